@@ -23,7 +23,7 @@ lint: web
 # The dashboard: bundled from the npm registry into viz/web/dist, embedded by viz/build.rs.
 web: viz/web/dist/index.html
 
-viz/web/dist/index.html: $(shell find viz/web -path viz/web/node_modules -prune -o -path viz/web/dist -prune -o -type f -print)
+viz/web/dist/index.html: docs/runbooks.md $(shell find viz/web -path viz/web/node_modules -prune -o -path viz/web/dist -prune -o -type f -print)
 	cd viz/web && npm ci --no-audit --no-fund && npm run build
 
 bench: setup-bench

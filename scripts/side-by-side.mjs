@@ -8,7 +8,7 @@
 // that no port of one is another's. What a program says is shown when it fails. Whatever it started ends with it, also
 // when this is interrupted. `make test` builds first and then calls this.
 import { execFileSync, spawn } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 
@@ -19,6 +19,9 @@ const OTHERS = {
   packages: ["scripts/package-test"],
   "browser/real": ["scripts/browser-test"],
   "browser/generated": ["npm", "--prefix", "viz/web", "run", "test:browser"],
+  "browser/alerts": ["npm", "--prefix", "viz/web", "run", "test:alerts"],
+  "browser/access": ["npm", "--prefix", "viz/web", "run", "test:access"],
+  "browser/sign-in": ["npm", "--prefix", "viz/web", "run", "test:sign-in"],
   "dashboard/types": ["npm", "--prefix", "viz/web", "run", "check"],
   "dashboard/units": ["npm", "--prefix", "viz/web", "test"],
   // The macro-benchmarks work; their numbers mean nothing here.
@@ -31,9 +34,14 @@ const LONG = [
   "packages",
   "tests/cluster",
   "tests/faults",
+  "tests/alerts",
+  "tests/access",
   "browser/real",
   "sim/simulation",
   "browser/generated",
+  "browser/alerts",
+  "browser/access",
+  "browser/sign-in",
   "broker/redis",
   "tests/fuzz_seeds",
   "tests/recipe",
@@ -51,6 +59,9 @@ const LONG = [
   "tests/linear",
   "tests/config",
 ];
+
+/** Those that mostly compute. They yield the CPU to the others, whose brokers elect and time out by the real clock. */
+const COMPUTING = ["packages", "sim/simulation", "cluster/simulation", "tests/fuzz_seeds"];
 
 /** All that are asked for: name, command, and where it runs. */
 function programs(words) {
@@ -79,6 +90,7 @@ function isolated(name, program) {
 
 const logs = mkdtempSync(join(tmpdir(), "strobe-tests-"));
 const running = new Set();
+const excerpts = [];
 
 /** Runs one in a process group that is ended whole; whether it was well. */
 function run({ name, command: [program, ...args], folder }) {
@@ -88,17 +100,38 @@ function run({ name, command: [program, ...args], folder }) {
   const child = spawn(program, args, { cwd: folder, stdio: ["ignore", out, out], detached: true });
   closeSync(out);
   running.add(child.pid);
+  if (COMPUTING.includes(name)) lowerPriority(child.pid);
   return new Promise((done) => {
     const over = (isWell, why = "") => {
       end(child.pid);
       const seconds = ((Date.now() - began) / 1000).toFixed(1);
       console.log(`${isWell ? "ok    " : "FAILED"} ${name.padEnd(32)} ${seconds.padStart(6)} s`);
-      if (!isWell) console.log(`${readFileSync(log, "utf8")}${why}`);
+      if (!isWell) {
+        const output = `${readFileSync(log, "utf8")}${why}`;
+        console.log(output);
+        excerpts.push(`-- ${name}\n${excerpt(output)}`);
+      }
       done(isWell);
     };
     child.on("error", (error) => over(false, String(error)));
     child.on("exit", (code) => over(code === 0));
   });
+}
+
+/** Each program has a session of its own, and between sessions only the autogroup's nice value counts: sched(7). */
+function lowerPriority(pid) {
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, "7");
+  } catch {
+    // The kernel has no autogroups. The test is the same at the usual priority.
+  }
+}
+
+/** The panics in a program's output, or else its last lines. */
+function excerpt(output) {
+  const panics = output.match(/^thread .* panicked at .*(\n.+){0,3}/gm);
+  const lines = panics ? panics.join("\n").split("\n").slice(0, 20) : output.trimEnd().split("\n").slice(-20);
+  return lines.map((line) => line.slice(0, 300)).join("\n");
 }
 
 /** Whatever is left of a process group. */
@@ -124,6 +157,8 @@ const lane = async () => {
 };
 await Promise.all(Array.from({ length: LANES }, lane));
 if (failed.length > 0) {
+  // The reasons stand last, where somebody who sees only the end of a long log finds them.
+  console.log(excerpts.join("\n"));
   console.log(`failed: ${failed.join(", ")}. One of them again: scripts/side-by-side.mjs ${failed[0]}`);
   process.exitCode = 1;
 }

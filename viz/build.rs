@@ -1,7 +1,7 @@
-//! Embeds the dashboard: every file of `web/dist`, which `make web` makes, or else of a bundle made here.
+//! Embeds the dashboard: the files of `web/dist`, which `make web` builds, or else a bundle built here.
 //!
-//! `cargo install` has no `make` before it, so this asks npm for the bundler itself. With
-//! `STROBE_DASHBOARD=none` the program has one page in the dashboard's place, and needs no npm.
+//! No `make` runs before `cargo install`, so this script can run npm itself. With `STROBE_DASHBOARD=none`
+//! the program serves a placeholder page and needs no npm.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -20,12 +20,13 @@ fn main() -> io::Result<()> {
         println!("cargo::rerun-if-changed={}", web.join("dist").display());
         embed(Some(&web.join("dist")))?
     } else {
-        // All of it, so that a `dist` that appears is seen too.
+        // Watch the whole folder, so that a `dist` that appears later is noticed too.
         println!("cargo::rerun-if-changed={}", web.display());
+        println!("cargo::rerun-if-changed={}", web.join(RUNBOOKS).display());
         match bundle(&web, &out.join("web")) {
             Ok(dist) => embed(Some(&dist))?,
             Err(error) => {
-                // It ends the build.
+                // `cargo::error` fails the build although the script succeeds.
                 println!(
                     "cargo::error=the dashboard needs npm of Node.js 18 or newer. Install it, or build \
                      without a dashboard: STROBE_DASHBOARD=none. ({error})"
@@ -37,18 +38,23 @@ fn main() -> io::Result<()> {
     fs::write(out.join("assets.rs"), code)
 }
 
-/// Bundles the sources of `web` in `room`, since a build script writes nowhere else; the folder of the result.
-fn bundle(web: &Path, room: &Path) -> io::Result<PathBuf> {
-    if room.exists() {
-        fs::remove_dir_all(room)?;
+/// Bundles a copy of `web` in `build_dir`, since a build script must not write to the sources. Returns the
+/// folder of the result.
+fn bundle(web: &Path, build_dir: &Path) -> io::Result<PathBuf> {
+    if build_dir.exists() {
+        fs::remove_dir_all(build_dir)?;
     }
-    copy(web, room)?;
+    copy(web, build_dir)?;
 
     for arguments in [&["ci", "--omit=dev", "--no-audit", "--no-fund"][..], &["run", "build"]] {
-        let failure = match Command::new("npm").args(arguments).current_dir(room).output() {
-            Ok(ended) if ended.status.success() => continue,
-            Ok(ended) => {
-                String::from_utf8_lossy(&[ended.stderr, ended.stdout].concat()).into_owned()
+        // The runbooks lie outside the copied folder, so the bundler is told where they are.
+        let mut npm = Command::new("npm");
+        npm.args(arguments).current_dir(build_dir).env("STROBE_RUNBOOKS", web.join(RUNBOOKS));
+
+        let failure = match npm.output() {
+            Ok(output) if output.status.success() => continue,
+            Ok(output) => {
+                String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned()
             }
             Err(error) => error.to_string(),
         };
@@ -58,7 +64,7 @@ fn bundle(web: &Path, room: &Path) -> io::Result<PathBuf> {
             failure.lines().collect::<Vec<_>>().join(" "),
         )));
     }
-    Ok(room.join("dist"))
+    Ok(build_dir.join("dist"))
 }
 
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
@@ -75,7 +81,7 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The table of the files below `dist`, as code.
+/// Returns the Rust source of the table of the files below `dist`.
 fn embed(dist: Option<&Path>) -> io::Result<String> {
     let mut code = String::from("pub(crate) static ASSETS: &[Asset] = &[\n");
     if let Some(dist) = dist {
@@ -83,6 +89,7 @@ fn embed(dist: Option<&Path>) -> io::Result<String> {
         collect(dist, &mut files)?;
         files.sort();
 
+        // A `.gz` file is a variant of its original, not an asset of its own.
         for file in
             files.iter().filter(|file| !file.extension().is_some_and(|e| e == "gz" || e == "map"))
         {
@@ -110,7 +117,8 @@ fn collect(folder: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
 fn entry(code: &mut String, dist: &Path, file: &Path, gzip: Option<&Path>) -> io::Result<()> {
     let name = file.strip_prefix(dist).map_err(io::Error::other)?;
     let body = fs::read(file)?;
-    // FNV-1a: names a content, guards nothing.
+
+    // FNV-1a is enough: the hash is an ETag and protects nothing.
     let hash = body.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
     });
@@ -118,6 +126,7 @@ fn entry(code: &mut String, dist: &Path, file: &Path, gzip: Option<&Path>) -> io
         || "None".to_owned(),
         |path| format!("Some(include_bytes!({:?}))", path.display().to_string()),
     );
+
     writeln!(
         code,
         "    Asset {{ path: {:?}, etag: \"{hash:016x}\", body: include_bytes!({:?}), gzip: {gzip} }},",
@@ -126,3 +135,6 @@ fn entry(code: &mut String, dist: &Path, file: &Path, gzip: Option<&Path>) -> io
     )
     .map_err(io::Error::other)
 }
+
+/// The runbooks that the dashboard serves, relative to `web`.
+const RUNBOOKS: &str = "../../docs/runbooks.md";

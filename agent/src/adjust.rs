@@ -1,13 +1,22 @@
-//! What the kernel's clock discipline says: adjtimex(2), asked and never set.
+//! Reads the state of the kernel's clock discipline by adjtimex(2). Nothing is ever set.
 
 use std::mem::MaybeUninit;
 
-/// The clock's state (`TIME_OK` … `TIME_ERROR`) and its parameters; `None` where they are denied.
-pub(crate) fn adjustment() -> Option<(i32, libc::timex)> {
+/// The answer of adjtimex(2).
+pub(crate) struct ClockDiscipline {
+    /// One of `TIME_OK` … `TIME_ERROR`.
+    pub(crate) state: i32,
+    pub(crate) parameters: libc::timex,
+}
+
+/// Asks the kernel. Returns `None` where the system call is denied.
+pub(crate) fn clock_discipline() -> Option<ClockDiscipline> {
     // SAFETY: `timex` is a C struct of integers, for which all zeroes are values; no mode bit set
     // means that nothing is changed.
-    let mut time: libc::timex = unsafe { MaybeUninit::zeroed().assume_init() };
+    let mut parameters: libc::timex = unsafe { MaybeUninit::zeroed().assume_init() };
+
     // SAFETY: the pointer is to a whole `timex` of ours that outlives the call.
-    let state = unsafe { libc::adjtimex(&raw mut time) };
-    (0 <= state).then_some((state, time))
+    let state = unsafe { libc::adjtimex(&raw mut parameters) };
+
+    (0 <= state).then_some(ClockDiscipline { state, parameters })
 }

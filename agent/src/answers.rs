@@ -1,12 +1,12 @@
-//! What is asked of this host, in text: the processes, sockets and mounts that there are now. It reads, and
-//! changes nothing; every answer has a bound.
+//! Text answers to an operator's questions about this host: its processes, sockets and mounts. They change
+//! nothing, and each is bounded in size.
 
-use crate::config::Config;
+use crate::config::AgentConfig;
 use crate::exposition;
-use crate::readers::text::{number, words};
+use crate::kernel::text::{number, words};
 use crate::sampler::CATALOG;
-use crate::sampler::{Sampler, Tick, Trees};
-use crate::schemas::Table;
+use crate::sampler::{Sampler, SamplerConfig, TickTime};
+use crate::schemas::SchemaTableState;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs;
@@ -18,14 +18,14 @@ use std::time::Duration;
 use strobe_wire::foreign;
 use strobe_wire::message::ANSWER_BYTES_MAX;
 
-/// What processes had used at one moment.
+/// The resource usage of all processes at one moment.
 #[derive(Debug, Default)]
-pub(crate) struct Used {
-    by_pid: BTreeMap<u64, Process>,
+pub(crate) struct ProcessSnapshot {
+    by_pid: BTreeMap<u64, ProcessUsage>,
 }
 
 #[derive(Clone, Debug)]
-struct Process {
+struct ProcessUsage {
     name: String,
     state: char,
     started: u64,
@@ -34,32 +34,40 @@ struct Process {
     threads: u64,
 }
 
-/// Looks at all processes, [`PROCESSES_MAX`] at most.
-pub(crate) fn used(procfs: &Path) -> Used {
-    let mut used = Used::default();
+/// Reads the usage of up to [`PROCESSES_MAX`] processes.
+pub(crate) fn snapshot_processes(procfs: &Path) -> ProcessSnapshot {
+    let mut used = ProcessSnapshot::default();
     let Ok(entries) = fs::read_dir(procfs) else { return used };
     let pids = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
     for pid in pids.take(PROCESSES_MAX) {
+        // The process may have exited since the directory was listed.
         let stat = fs::read(procfs.join(format!("{pid}/stat"))).ok();
-        if let Some(process) = stat.as_deref().and_then(process) {
+        if let Some(process) = stat.as_deref().and_then(parse_process) {
             used.by_pid.insert(pid, process);
         }
     }
     used
 }
 
-/// Those that used most of the processors between two moments, then those that have most memory.
-pub(crate) fn top(before: &Used, after: &Used, ms: u64, page_bytes: u64) -> String {
-    let mut rows: Vec<(u64, u64, &Process)> = Vec::new();
+/// Lists the processes that used most CPU between two snapshots, then those that hold most memory.
+pub(crate) fn top(
+    before: &ProcessSnapshot,
+    after: &ProcessSnapshot,
+    ms: u64,
+    page_bytes: u64,
+) -> String {
+    let mut rows: Vec<(u64, u64, &ProcessUsage)> = Vec::new();
     for (pid, process) in &after.by_pid {
+        // The start time tells a reused pid from the same process.
         let same = before.by_pid.get(pid).filter(|before| before.started == process.started);
         let ticks = same.map_or(0, |before| process.ticks.saturating_sub(before.ticks));
-        // A tick is 10 ms wherever Linux tells user space of it.
+        // Linux reports CPU time to user space in ticks of 10 ms.
         rows.push((ticks * 1_000 * 10 / ms.max(1), *pid, process));
     }
+
     let mut out = format!("{} processes; CPU within {ms} ms\n", rows.len());
     out += "      PID   CPU%    RSS MiB THREADS STATE NAME\n";
-    let mut say = |rows: &[(u64, u64, &Process)]| {
+    let mut print_top = |rows: &[(u64, u64, &ProcessUsage)]| {
         for (permille, pid, process) in rows.iter().take(TOP) {
             let kib = process.pages.saturating_mul(page_bytes) >> 10;
             let written = writeln!(
@@ -76,53 +84,64 @@ pub(crate) fn top(before: &Used, after: &Used, ms: u64, page_bytes: u64) -> Stri
             debug_assert!(written.is_ok(), "writing to a String does not fail");
         }
     };
+
     rows.sort_by_key(|(permille, pid, _)| (std::cmp::Reverse(*permille), *pid));
-    say(&rows);
+    print_top(&rows);
     rows.sort_by_key(|(_, pid, process)| (std::cmp::Reverse(process.pages), *pid));
-    say(&rows);
+    print_top(&rows);
     out
 }
 
-/// Sockets that listen or are connected.
+/// Lists the TCP and UDP sockets.
 pub(crate) fn sockets(procfs: &Path) -> String {
     let mut out = "PROTO STATE        RECV-Q   SEND-Q LOCAL REMOTE UID\n".to_owned();
-    let (mut told, mut left) = (0, 0_u64);
+    let (mut listed, mut left) = (0, 0_u64);
     for protocol in ["tcp", "tcp6", "udp", "udp6"] {
-        // The host's, where /proc is another namespace's.
+        // Process 1 shows the host's sockets even if the agent is in another network namespace.
         let first = fs::File::open(procfs.join("1/net").join(protocol));
         let file = first.or_else(|_| fs::File::open(procfs.join("net").join(protocol)));
         // Line by line: a million sockets are 150 MB of text.
         let lines = file.into_iter().flat_map(|file| BufReader::new(file).lines());
         for line in lines.map_while(Result::ok).skip(1) {
-            if SOCKETS_MAX <= told || ANSWER_BYTES_MAX / 2 < out.len() {
+            if SOCKETS_MAX <= listed || ANSWER_BYTES_MAX / 2 < out.len() {
                 left += 1;
-            } else if let Some(row) = socket(protocol, &line) {
+            } else if let Some(row) = format_socket(protocol, &line) {
                 out += &row;
-                told += 1;
+                listed += 1;
             }
         }
     }
+
     if 0 < left {
         out += &format!("… and {left} more\n");
     }
     out
 }
 
-/// Mounts with their space; one that does not answer is named as such.
-pub(crate) fn mounts(config: &Config, clock: fn() -> u64, now: Tick, wait: Duration) -> String {
-    let mut trees: Trees = config.trees();
-    trees.choice.enable.clear();
+/// Lists the mounts with their space, and marks those that do not respond.
+pub(crate) fn mounts(
+    config: &AgentConfig,
+    clock: fn() -> u64,
+    now: TickTime,
+    wait: Duration,
+) -> String {
+    // Use a sampler with only the filesystem collector, which already copes with mounts that hang.
+    let mut sampler_config: SamplerConfig = config.sampler_config();
+    sampler_config.choice.enable.clear();
     let others =
         CATALOG.iter().map(|collector| collector.name).filter(|name| *name != "filesystem");
-    trees.choice.disable = others.map(str::to_owned).collect();
-    let mut sampler = Sampler::new(&trees, clock, Arc::new(Table::new()));
+    sampler_config.choice.disable = others.map(str::to_owned).collect();
+    let mut sampler = Sampler::new(&sampler_config, clock, Arc::new(SchemaTableState::new()));
     let text = exposition::sample(&mut sampler, now, wait);
+
+    // The series of one mount share their labels.
     let mut rows: BTreeMap<&str, BTreeMap<&str, f64>> = BTreeMap::new();
     for line in text.lines().filter_map(|line| line.strip_prefix("node_filesystem_")) {
         let Some((name, rest)) = line.split_once('{') else { continue };
         let Some((labels, value)) = rest.rsplit_once("} ") else { continue };
         rows.entry(labels).or_default().insert(name, value.parse().unwrap_or(0.0));
     }
+
     let mut out = "   SIZE MiB  AVAIL MiB USED% MOUNT\n".to_owned();
     for (labels, of) in rows.iter().take(MOUNTS_MAX) {
         let value = |name: &str| of.get(name).copied().unwrap_or(0.0);
@@ -137,7 +156,7 @@ pub(crate) fn mounts(config: &Config, clock: fn() -> u64, now: Tick, wait: Durat
     out
 }
 
-/// As df(1) has it: of what is not kept back for root, and never less than there is.
+/// Computes the usage as df(1) does: without the space reserved for root, and rounded up.
 fn percent_used(size: f64, free: f64, available: f64) -> String {
     let used = size - free;
     if used + available <= 0.0 {
@@ -146,8 +165,8 @@ fn percent_used(size: f64, free: f64, available: f64) -> String {
     format!("{:.0}%", (100.0 * used / (used + available)).ceil())
 }
 
-/// An answer that fits.
-pub(crate) fn bounded(mut text: String) -> String {
+/// Cuts `text` to the size limit of an answer.
+pub(crate) fn truncate_answer(mut text: String) -> String {
     if ANSWER_BYTES_MAX < text.len() {
         let at = text.floor_char_boundary(ANSWER_BYTES_MAX - 16);
         text.truncate(at);
@@ -156,7 +175,7 @@ pub(crate) fn bounded(mut text: String) -> String {
     text
 }
 
-fn process(stat: &[u8]) -> Option<Process> {
+fn parse_process(stat: &[u8]) -> Option<ProcessUsage> {
     // The name is in brackets and may hold any byte, brackets too.
     let open = stat.iter().position(|byte| *byte == b'(')?;
     let close = stat.iter().rposition(|byte| *byte == b')')?;
@@ -164,9 +183,11 @@ fn process(stat: &[u8]) -> Option<Process> {
     let name = foreign::line(&name).into_owned();
     let mut rest = words(stat.get(close + 1..)?);
     let state = rest.next()?.first().copied()?;
+
+    // Index 0 is field 4 of proc_pid_stat(5).
     let values: Vec<u64> = rest.map(|word| number(word).unwrap_or(0)).collect();
     let value = |at: usize| values.get(at).copied().unwrap_or(0);
-    Some(Process {
+    Some(ProcessUsage {
         name,
         state: char::from(state),
         ticks: value(10).saturating_add(value(11)),
@@ -176,10 +197,12 @@ fn process(stat: &[u8]) -> Option<Process> {
     })
 }
 
-fn socket(protocol: &str, line: &str) -> Option<String> {
+fn format_socket(protocol: &str, line: &str) -> Option<String> {
     let mut words = line.split_ascii_whitespace().skip(1);
-    let (local, remote) = (address(words.next()?)?, address(words.next()?)?);
+    let (local, remote) = (format_address(words.next()?)?, format_address(words.next()?)?);
     let state = usize::from_str_radix(words.next()?, 16).ok()?;
+
+    // The kernel reuses TCP's state numbers for UDP, where their names would mislead.
     let state = if protocol.starts_with("udp") { "-" } else { STATES.get(state).copied()? };
     let (send, receive) = words.next()?.split_once(':')?;
     let queue = |text| u64::from_str_radix(text, 16).ok();
@@ -188,15 +211,16 @@ fn socket(protocol: &str, line: &str) -> Option<String> {
     Some(format!("{protocol:<5} {state:<12} {receive:>6} {send:>8} {local} {remote} {uid:.10}\n"))
 }
 
-/// `0100007F:1F90`, or with 32 digits, in the order of this machine's bytes.
-fn address(text: &str) -> Option<String> {
+/// Formats a kernel address such as `0100007F:1F90`. IPv6 has 32 digits. Both are in host byte order.
+fn format_address(text: &str) -> Option<String> {
     let (ip, port) = text.split_once(':')?;
     let port = u16::from_str_radix(port, 16).ok()?;
     let word = |at: usize| {
         let word = u32::from_str_radix(ip.get(8 * at..8 * at + 8)?, 16).ok()?;
-        // What the kernel prints as one number are four bytes of its memory.
+        // The kernel prints each four bytes of the address as one native integer.
         Some(if cfg!(target_endian = "big") { word.to_be_bytes() } else { word.to_le_bytes() })
     };
+
     let ip: IpAddr = match ip.len() {
         8 => Ipv4Addr::from(word(0)?).into(),
         32 => {
@@ -208,6 +232,7 @@ fn address(text: &str) -> Option<String> {
         }
         _ => return None,
     };
+
     Some(std::net::SocketAddr::new(ip, port).to_string())
 }
 
@@ -238,21 +263,21 @@ mod tests {
     #[test]
     fn processes_and_sockets_of_hostile_files() {
         let line = b"7 (a) b\x1b) R 1 1 1 0 -1 4194304 0 0 0 0 150 50 0 0 20 0 3 0 999 10000 25 18";
-        let found = process(line).unwrap();
+        let found = parse_process(line).unwrap();
         assert_eq!((found.name.as_str(), found.state, found.ticks), ("a) b\\u001b", 'R', 200));
         assert_eq!((found.threads, found.started, found.pages), (3, 999, 25));
         for end in 0..line.len() {
-            process(&line[..end]);
+            parse_process(&line[..end]);
         }
         let text =
             "  0: 0100007F:1F90 00000000:0000 0A 00000002:00000001 00:00000000 00000000  1000 0 1";
-        let row = socket("tcp", text).unwrap();
+        let row = format_socket("tcp", text).unwrap();
         assert_eq!(row, "tcp   LISTEN            1        2 127.0.0.1:8080 0.0.0.0:0 1000\n");
         for end in 0..text.len() {
-            socket("tcp", text.get(..end).unwrap());
+            format_socket("tcp", text.get(..end).unwrap());
         }
-        assert_eq!(socket("tcp", &text.replace(" 0A ", " FF ")), None);
-        let six = address("00000000000000000000000001000000:0050").unwrap();
+        assert_eq!(format_socket("tcp", &text.replace(" 0A ", " FF ")), None);
+        let six = format_address("00000000000000000000000001000000:0050").unwrap();
         assert_eq!(six, "[::1]:80");
     }
 
@@ -272,7 +297,7 @@ mod tests {
 
     #[test]
     fn who_used_most_comes_first() {
-        let of = |ticks, started| Process {
+        let of = |ticks, started| ProcessUsage {
             name: format!("p{started}"),
             state: 'S',
             started,
@@ -280,7 +305,9 @@ mod tests {
             pages: 256 * started,
             threads: 1,
         };
-        let used = |list: &[(u64, Process)]| Used { by_pid: list.iter().cloned().collect() };
+        let used = |list: &[(u64, ProcessUsage)]| ProcessSnapshot {
+            by_pid: list.iter().cloned().collect(),
+        };
         let before = used(&[(1, of(10, 1)), (2, of(10, 2)), (3, of(500, 3))]);
         let after = used(&[(1, of(10, 1)), (2, of(60, 2)), (3, of(900, 4))]);
         let text = top(&before, &after, 1_000, 4_096);
@@ -288,13 +315,13 @@ mod tests {
         assert!(lines[0].contains(" 50.0 ") && lines[0].ends_with("p2"), "{text}");
         // Another process of the same number has used nothing yet, and most of the memory.
         assert!(lines[3].contains("  0.0 ") && lines[3].ends_with("p4"), "{text}");
-        assert!(bounded("ü".repeat(ANSWER_BYTES_MAX)).len() <= ANSWER_BYTES_MAX);
+        assert!(truncate_answer("ü".repeat(ANSWER_BYTES_MAX)).len() <= ANSWER_BYTES_MAX);
         let here = used_here();
         assert!(here.contains("processes") && here.lines().count() > 3, "{here}");
     }
 
     fn used_here() -> String {
-        let used = used(Path::new("/proc"));
+        let used = snapshot_processes(Path::new("/proc"));
         top(&used, &used, 1_000, 4_096)
     }
 }

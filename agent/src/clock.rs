@@ -24,23 +24,25 @@ pub fn monotonic_ns() -> u64 {
     read(ClockId::CLOCK_MONOTONIC)
 }
 
-/// From `now_ns` on the wall clock to the next multiple of `every`, `after` it. Never less than a
-/// quarter of `every`: one that has just been is not due again because the clock was slewed.
+/// Returns the time from `now_ns` to the next multiple of `every`, offset by `after`. It is at least a
+/// quarter of `every`, so that a slewed clock does not repeat the tick that has just happened.
 #[must_use]
 pub fn until_multiple_ns(now_ns: i64, every: Duration, after: Duration) -> i64 {
     let every_ns = ns(every).max(1);
+
+    // `rem_euclid` keeps this positive even if the wall clock is before 1970.
     let since_ns = now_ns.saturating_sub(ns(after)).rem_euclid(every_ns);
     let until_ns = every_ns - since_ns;
     if until_ns < every_ns / 4 { until_ns + every_ns } else { until_ns }
 }
 
-/// The host's own moment within the interval: the agents of a fleet, whose clocks are in step,
-/// neither read nor send all in the same millisecond. It is in the interval's first half, the same
-/// in every life of the host, and never at the beginning, where everybody else's timers are.
+/// Returns this host's offset within the interval, which keeps a fleet with synchronised clocks from
+/// reading and sending in the same millisecond. The offset is in the first half of the interval, stays the
+/// same across restarts, and is never zero, where other programs' timers fire.
 #[must_use]
 pub fn moment(every: Duration, host: u128) -> Duration {
     let spread = (every / 2).min(SPREAD_MAX);
-    // The id's low bits are random: as many 65,536ths of the spread.
+    // The id's low 16 bits are random, and serve as a fraction of the spread.
     let share = u32::try_from(host & 0xffff).unwrap_or(0);
     spread / 20 + spread.mul_f64(f64::from(share) * 0.95 / 65_536.0)
 }
@@ -56,7 +58,7 @@ fn read(clock: ClockId) -> u64 {
     seconds.saturating_mul(1_000_000_000).saturating_add(nanos)
 }
 
-/// Beyond that nobody gains from more spread, and people wait.
+/// A wider spread gains nothing and delays what people see.
 const SPREAD_MAX: Duration = Duration::from_millis(500);
 
 #[cfg(test)]

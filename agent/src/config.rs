@@ -1,28 +1,35 @@
-//! The agent's configuration: the table of keys, and the texts made into values, once.
+//! The agent's configuration: its keys, parsed once into typed values.
 
-mod forms;
 mod keys;
+mod values;
 
 #[cfg(feature = "inputs")]
-use crate::input::{Inputs, config::INPUT_KEYS};
-use crate::sampler::{Choice, Scoring, Trees, collector};
+use crate::inputs::InputsConfig;
+#[cfg(feature = "inputs")]
+use crate::inputs::config::INPUT_KEYS;
+use crate::sampler::{CollectorChoice, SamplerConfig, ScoringMode, collector};
 use crate::spool::SpoolConfig;
-use forms::{
+use keys::HOST_KEYS;
+use std::fmt;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use strobe_wire::message::HostQuestionKind;
+use strobe_wire::schema::Labels;
+use strobe_wire::settings::{
+    FleetOverlay, SettingKey, SettingSource, Settings, SettingsError, boolean, duration_within,
+    labels,
+};
+use values::{
     broker, commands, cost_max_ppm, dir, instance, interface, job, listen, names, path, ring_slots,
     spool_bytes, spool_memory_bytes,
 };
-use keys::HOST_KEYS;
-use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
-use strobe_wire::message::Question;
-use strobe_wire::schema::Labels;
-use strobe_wire::settings::{
-    Key, Settings, SettingsError, Source, boolean, duration_within, labels,
-};
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_config::*;
 
 /// How a host is watched.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Config {
+#[derive(Clone, PartialEq, Eq)]
+pub struct AgentConfig {
     /// Time between two samples.
     pub interval_ms: u64,
     /// Time between two readings of the file systems' space.
@@ -35,7 +42,7 @@ pub struct Config {
     pub token: Option<String>,
     /// Where `/metrics` is served, if anywhere.
     pub listen: Option<SocketAddr>,
-    /// On which interface this host says that it is here, if anywhere.
+    /// The interface on which this host is announced by multicast DNS, if any.
     pub announce: Option<Ipv4Addr>,
     /// The tree that stands for `/proc`.
     pub procfs: PathBuf,
@@ -44,12 +51,12 @@ pub struct Config {
     /// Where the host's `/` is.
     pub rootfs: PathBuf,
     /// Which collectors are read, and how often.
-    pub choice: Choice,
+    pub choice: CollectorChoice,
     /// The flight recorder, if there is to be one.
-    pub recorder: Option<Pace>,
-    /// Other inputs.
+    pub recorder: Option<RecorderConfig>,
+    /// The inputs besides the host's collectors.
     #[cfg(feature = "inputs")]
-    pub inputs: Inputs,
+    pub inputs: InputsConfig,
     /// The `instance` label; none means the host's name.
     pub instance: Option<String>,
     /// The `job` label.
@@ -58,17 +65,18 @@ pub struct Config {
     pub labels: Labels,
     /// Slots of the ring between sampler and uplink.
     pub ring_slots: usize,
-    /// Bytes that frames may take on the disk while no broker takes them; 0 is no spool.
+    /// The size limit of the spool on disk. 0 turns the spool off.
     pub spool_bytes: u64,
-    /// Bytes that they may take in memory while no disk takes them either.
+    /// The size limit of the spool in memory, for when the disk cannot be written.
     pub spool_memory_bytes: usize,
-    /// What may be asked of this host by its broker's operators.
-    pub commands: Vec<Question>,
+    /// The questions that the broker's operators may ask this host.
+    pub commands: Vec<HostQuestionKind>,
     /// Keys that the fleet's configuration does not change here.
     pub locked: Vec<String>,
-    /// What sampling may cost where the fleet's configuration changes it, in millionths of a core.
+    /// The CPU limit for sampling under a new version of the fleet's configuration, in millionths of a
+    /// core.
     pub cost_max_ppm: u32,
-    /// What all of this was read from, with what the fleet's configuration puts above it.
+    /// The settings that these values were parsed from, including the fleet's overrides.
     pub settings: Settings,
     /// Print one sample and end.
     pub once: bool,
@@ -76,17 +84,34 @@ pub struct Config {
     pub costs: bool,
 }
 
-/// The flight recorder's.
+// The other fields are parsed from the settings, which hide the token.
+impl fmt::Debug for AgentConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AgentConfig").field("settings", &self.settings).finish_non_exhaustive()
+    }
+}
+
+/// A host's configuration with a version of the fleet's applied.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct EffectiveConfig {
+    /// The configuration to run.
+    pub config: AgentConfig,
+    /// The version's keys that were ignored because the host locks them.
+    pub locked_keys: Vec<String>,
+}
+
+/// The configuration of the flight recorder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Pace {
+pub struct RecorderConfig {
     /// Time between two samples.
     pub interval_ms: u64,
     /// How much of the past is kept.
     pub window_ms: u64,
 }
 
-/// Every key; `--config FILE` (`STROBE_CONFIG`) names the file they may stand in.
-pub const KEYS: &[Key] = &{
+/// All keys of the agent. They may also be set in the file named by `--config` (`STROBE_CONFIG`).
+pub const KEYS: &[SettingKey] = &{
+    // Slices cannot be concatenated in a constant, so the keys are copied one by one.
     let mut all = [HOST_KEYS[0]; HOST_KEYS.len() + INPUT_KEYS.len()];
     let mut at = 0;
     while at < all.len() {
@@ -98,13 +123,13 @@ pub const KEYS: &[Key] = &{
 };
 
 #[cfg(not(feature = "inputs"))]
-const INPUT_KEYS: &[Key] = &[];
+const INPUT_KEYS: &[SettingKey] = &[];
 
-impl Config {
-    /// Makes values of texts. `env` is asked for `HOME` if `agent.dir` is not set.
+impl AgentConfig {
+    /// Parses all keys. `env` is asked for `HOME` if `agent.dir` is not set.
     ///
     /// # Errors
-    /// The first value of the wrong form: who set it, to what, and what is wanted.
+    /// Returns the first invalid value, with where it was set and what is expected.
     pub fn new(
         settings: &Settings,
         env: &dyn Fn(&str) -> Option<String>,
@@ -117,15 +142,18 @@ impl Config {
         let between = |name, min_ms: u64, max_ms: u64| {
             settings.parse(name, |text| duration_within(text, min_ms, max_ms))
         };
-        let pace = Pace {
+
+        // The recorder's keys are validated even while it is off.
+        let recorder = RecorderConfig {
             interval_ms: between("agent.recorder.interval", 10, 1000)?,
             window_ms: between("agent.recorder.window", 1000, 60_000)?,
         };
         let is_on = settings.parse("agent.recorder.on", boolean)?;
+
         Ok(Self {
-            recorder: is_on.then_some(pace),
+            recorder: is_on.then_some(recorder),
             #[cfg(feature = "inputs")]
-            inputs: Inputs::new(settings)?,
+            inputs: InputsConfig::new(settings)?,
             interval_ms: between("agent.interval", 100, 300_000)?,
             filesystem_interval_ms: between("agent.filesystem_interval", 100, 3_600_000)?,
             dir: settings.parse("agent.dir", |text| dir(text, env))?,
@@ -136,7 +164,7 @@ impl Config {
             procfs: path("agent.procfs")?,
             sysfs: path("agent.sysfs")?,
             rootfs: path("agent.rootfs")?,
-            choice: choice(settings)?,
+            choice: parse_collector_choice(settings)?,
             instance: settings.parse("agent.instance", instance)?,
             job: settings.parse("agent.job", job)?,
             labels: settings.parse("agent.labels", labels)?,
@@ -152,22 +180,25 @@ impl Config {
         })
     }
 
-    /// With what a version of the fleet's configuration says above it, and the keys that it says in vain,
-    /// because they are locked here.
+    /// Returns this configuration overridden by a version of the fleet's, except for locked keys.
     ///
     /// # Errors
     /// The first value that is wrong.
-    pub fn with_fleet(
+    pub fn apply_fleet(
         &self,
         version: u64,
         values: &[(String, String)],
-    ) -> Result<(Self, Vec<String>), SettingsError> {
-        let (settings, stayed) = self.settings.with_fleet(version, values, &self.locked);
+    ) -> Result<EffectiveConfig, SettingsError> {
+        let FleetOverlay { settings, ignored: locked_keys } =
+            self.settings.overlay_fleet(version, values, &self.locked);
+
+        // Any `HOME` will do, because the parsed `dir` is not used.
         let home = |_: &str| Some("/".to_owned());
         let read = Self::new(&settings, &home)?;
         let spool = values.iter().any(|(key, _)| key == "agent.spool.size");
-        // Only what a fleet may decide: the rest is this life's, whoever set it.
-        let with = Self {
+
+        // Take only the fields that a fleet may set. The others stay as they are until the agent restarts.
+        let config = Self {
             interval_ms: read.interval_ms,
             filesystem_interval_ms: read.filesystem_interval_ms,
             choice: read.choice,
@@ -177,17 +208,17 @@ impl Config {
             settings,
             ..self.clone()
         };
-        Ok((with, stayed))
+        Ok(EffectiveConfig { config, locked_keys })
     }
 
-    /// Keys that were set and mean nothing to an agent without a broker, and who set them.
+    /// Returns the keys that are set but have no effect without a broker, each with where it was set.
     pub fn without_effect(&self) -> impl Iterator<Item = (&'static str, String)> {
-        let is_set = |key: &&str| *self.settings.source(key) != Source::Default;
-        let keys = FOR_A_BROKER.into_iter().filter(is_set);
+        let is_set = |key: &&str| *self.settings.source(key) != SettingSource::Default;
+        let keys = BROKER_ONLY_KEYS.into_iter().filter(is_set);
         keys.map(|key| (key, self.settings.origin(key)))
     }
 
-    /// Where frames go that the ring cannot hold, if anywhere.
+    /// Returns the spool's configuration, unless the spool is off.
     #[must_use]
     pub fn spool(&self) -> Option<SpoolConfig> {
         (0 < self.spool_bytes).then(|| SpoolConfig {
@@ -197,10 +228,10 @@ impl Config {
         })
     }
 
-    /// What the sampler reads.
+    /// Returns the sampler's part of the configuration.
     #[must_use]
-    pub fn trees(&self) -> Trees {
-        Trees {
+    pub fn sampler_config(&self) -> SamplerConfig {
+        SamplerConfig {
             procfs: self.procfs.clone(),
             sysfs: self.sysfs.clone(),
             rootfs: self.rootfs.clone(),
@@ -210,7 +241,7 @@ impl Config {
     }
 }
 
-/// The text of `--help`, from the table.
+/// Returns the text of `--help`.
 #[must_use]
 pub fn help() -> String {
     "Watches this host: reads /proc and sends it to a Strobe broker, or serves it to Prometheus.\n\n\
@@ -219,18 +250,16 @@ pub fn help() -> String {
         + &strobe_wire::program::help(KEYS)
 }
 
-/// Which collectors are read: each key's own mistakes are named as that key's.
-fn choice(settings: &Settings) -> Result<Choice, SettingsError> {
+/// Parses the keys that select collectors. An error names the key that caused it.
+fn parse_collector_choice(settings: &Settings) -> Result<CollectorChoice, SettingsError> {
     let list = |text: &str| {
         let names = text.split(',').map(str::trim).filter(|name| !name.is_empty());
         names.map(|name| collector(name).map(|known| known.name.to_owned())).collect()
     };
-    let intervals = |text: &str| {
-        let pairs = text.split(',').map(str::trim).filter(|pair| !pair.is_empty());
-        pairs.map(interval).collect::<Result<Vec<_>, _>>()
-    };
+
+    // Enabling and disabling the same collector is an error only if the user did both.
     let mut enable: Vec<String> = settings.parse("agent.collectors.enable", list)?;
-    let is_own = *settings.source("agent.collectors.enable") != Source::Default;
+    let is_own = *settings.source("agent.collectors.enable") != SettingSource::Default;
     let disable = settings.parse("agent.collectors.disable", |text| {
         let disable: Vec<String> = list(text)?;
         match disable.iter().find(|name| is_own && enable.contains(name)) {
@@ -238,19 +267,29 @@ fn choice(settings: &Settings) -> Result<Choice, SettingsError> {
             None => Ok(disable),
         }
     })?;
-    // What nobody asked for gives way.
+    // A collector that is enabled merely by default can be disabled.
     enable.retain(|name| !disable.contains(name));
-    let intervals = settings.parse("agent.intervals.*", intervals)?;
+
+    let intervals = settings.parse("agent.intervals.*", |text| {
+        let intervals = names(text).map(parse_interval);
+        intervals.map(|parsed| parsed.map(|of| (of.collector, of.interval_ms))).collect()
+    })?;
     let named = !settings.text("agent.textfiles").is_empty();
     let textfiles = named.then(|| settings.parse("agent.textfiles", path)).transpose()?;
     let scores = settings.parse("agent.scores", boolean)?;
-    let scoring = if scores { Scoring::On } else { Scoring::Off };
-    Ok(Choice { enable, disable, intervals, textfiles, scoring })
+    let scoring = if scores { ScoringMode::On } else { ScoringMode::Off };
+    Ok(CollectorChoice { enable, disable, intervals, textfiles, scoring })
 }
 
-/// `netclass=1m`.
-fn interval(pair: &str) -> Result<(String, u64), String> {
-    let (name, text) = pair.split_once('=').ok_or("name=time is wanted, as in netclass=1m")?;
+/// How often one collector is read.
+struct ConfiguredInterval {
+    collector: String,
+    interval_ms: u64,
+}
+
+/// Parses a pair such as `netclass=1m`.
+fn parse_interval(pair: &str) -> Result<ConfiguredInterval, String> {
+    let (name, text) = pair.split_once('=').ok_or("expected name=time, as in netclass=1m")?;
     let interval_ms =
         duration_within(text, 100, 86_400_000).map_err(|why| format!("{name}: {why}"))?;
     let collector = collector(name)?;
@@ -259,11 +298,11 @@ fn interval(pair: &str) -> Result<(String, u64), String> {
             "{name} has no interval of its own (filesystems: agent.filesystem_interval)"
         ));
     }
-    Ok((collector.name.to_owned(), interval_ms))
+    Ok(ConfiguredInterval { collector: collector.name.to_owned(), interval_ms })
 }
 
-/// What frames are like, and what becomes of them.
-const FOR_A_BROKER: [&str; 11] = [
+/// The keys that only affect what is sent to a broker.
+const BROKER_ONLY_KEYS: [&str; 11] = [
     "agent.token",
     "agent.job",
     "agent.labels",
@@ -277,17 +316,15 @@ const FOR_A_BROKER: [&str; 11] = [
     "agent.cost_max",
 ];
 
-/// Whether this is an agent for small machines.
-pub(crate) const SMALL: bool = cfg!(feature = "small");
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn config(args: &[&str]) -> Result<Config, String> {
+    fn config(args: &[&str]) -> Result<AgentConfig, String> {
         let args: Vec<String> = args.iter().map(|arg| (*arg).to_owned()).collect();
-        let settings = Settings::load(KEYS, None, &|_| None, &args).map_err(|e| e.to_string())?;
-        Config::new(&settings, &|name| (name == "HOME").then(|| "/home/me".to_owned()))
+        let settings =
+            Settings::from_sources(KEYS, None, &|_| None, &args).map_err(|e| e.to_string())?;
+        AgentConfig::new(&settings, &|name| (name == "HOME").then(|| "/home/me".to_owned()))
             .map_err(|error| error.to_string())
     }
 
@@ -316,24 +353,24 @@ mod tests {
         for (args, wanted) in [
             (
                 ["--interval", "50ms"],
-                "--interval: `agent.interval` is \"50ms\": 100ms to 5m is wanted",
+                "--interval: `agent.interval` is \"50ms\": expected 100ms to 5m",
             ),
-            (["--broker", "x"], "host:port is wanted"),
-            (["--broker", ":1"], "host:port is wanted"),
-            (["--announce", "eth0"], "an IPv4 address is wanted"),
-            (["--listen", "7802"], "address:port is wanted"),
+            (["--broker", "x"], "expected host:port"),
+            (["--broker", ":1"], "expected host:port"),
+            (["--announce", "eth0"], "expected an IPv4 address"),
+            (["--listen", "7802"], "expected address:port"),
             (["--labels", "job=x"], "not job, instance"),
             (["--labels", "a=1,a=2"], "stands twice"),
             (["--ring-slots", "100"], "power of two"),
-            (["--instance", &"x".repeat(4097)], "longer than 4096 letters"),
-            (["--spool-size", "1KiB"], "0, or 1MiB to 64GiB is wanted"),
-            (["--spool-memory", "0"], "64KiB to 1GiB is wanted"),
+            (["--instance", &"x".repeat(4097)], "longer than 4096 bytes"),
+            (["--spool-size", "1KiB"], "expected 0, or 1MiB to 64GiB"),
+            (["--spool-memory", "0"], "expected 64KiB to 1GiB"),
             (["--interva", "1s"], "did you mean `interval`?"),
             (
                 ["--interval.netclas", "1m"],
                 "no collector is called \"netclas\"; did you mean \"netclass\"?",
             ),
-            (["--interval.netclass", "1"], "a number and one of ms, s, m, h, d, w, y is wanted"),
+            (["--interval.netclass", "1"], "expected a number and one of ms, s, m, h, d, w, y"),
             (["--collector.ksmd", "--no-collector.ksmd"], "\"ksmd\" is enabled as well"),
             (["--collectr.ksmd", "--once"], "unknown key `collectr.ksmd`"),
             (["--interval.uname", "1m"], "uname has no interval of its own"),
@@ -342,5 +379,21 @@ mod tests {
             let error = config(&args).unwrap_err();
             assert!(error.contains(wanted), "{error}");
         }
+    }
+
+    #[test]
+    fn the_token_is_not_printed() {
+        let printed = format!("{:?}", config(&["--broker=h:1", "--token=hunter2"]).unwrap());
+        assert!(printed.contains("h:1"), "{printed}");
+        assert!(!printed.contains("hunter2"));
+    }
+
+    /// `--collector.xfs=false` used to enable the collector.
+    #[test]
+    fn the_value_of_a_collector_flag_is_not_ignored() {
+        assert_eq!(config(&["--collector.xfs=false"]).unwrap().choice.disable, ["xfs"]);
+        assert_eq!(config(&["--no-collector.xfs=0"]).unwrap().choice.enable, ["xfs"]);
+        assert!(config(&["--collector.xfs=x"]).unwrap_err().contains("true or false"));
+        assert_eq!(config(&["--collector.xfs=true"]).unwrap().choice.enable, ["xfs"]);
     }
 }

@@ -1,31 +1,34 @@
 //! What each collector costs on this host, measured: `strobe-agent --costs`.
 
-use crate::sampler::{CATALOG, Choice, Collector, Sampler, SectionRow, Tick};
+use crate::sampler::{CATALOG, Collector, CollectorChoice, Sampler, SectionRow, TickTime};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_costs::*;
+
 /// What a collector costs.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Cost {
+pub struct CollectorCost {
     /// Its name.
     pub name: &'static str,
     /// Time between two readings; 0 is every tick.
     pub interval_ms: u64,
-    /// The mean of a reading; none if it is off.
+    /// The mean cost of a reading; `None` if the collector is off.
     pub reading_us: Option<f64>,
-    /// Whether it could be read at last; what was not due is taken to be.
+    /// Whether its last reading succeeded; true if there was none.
     pub success: bool,
 }
 
-impl Cost {
-    /// What that is a second.
+impl CollectorCost {
+    /// Returns its cost in µs a second.
     #[must_use]
     pub fn second_us(&self) -> Option<f64> {
         Some(self.reading_us? / seconds(self.interval_ms))
     }
 
-    /// `tick`, `15s`, `1m`.
+    /// Formats the interval: `tick`, `15s`, `1m`.
     #[must_use]
     pub fn interval(&self) -> String {
         match self.interval_ms {
@@ -36,12 +39,13 @@ impl Cost {
     }
 }
 
-/// Prints a line a collector.
+/// Measures all collectors and formats a table with a line for each.
 #[must_use]
-pub fn table(sampler: &mut Sampler, choice: &Choice, now: Tick) -> String {
+pub fn table(sampler: &mut Sampler, choice: &CollectorChoice, now: TickTime) -> String {
     let heading = ["collector", "interval", "us/reading", "us/second"];
     let [name, interval, reading, second] = heading;
     let mut text = format!("{name:<20} {interval:>8} {reading:>12} {second:>12}\n");
+
     let mut sum = 0.0;
     for cost in measure(sampler, choice, now) {
         let name = cost.name;
@@ -53,47 +57,59 @@ pub fn table(sampler: &mut Sampler, choice: &Choice, now: Tick) -> String {
         let every = cost.interval();
         let _ = writeln!(text, "{name:<20} {every:>8} {reading_us:>12.1} {second_us:>12.2}");
     }
+
     let _ = writeln!(text, "{:<20} {:>8} {:>12} {sum:>12.2}", "all, a tick a second", "", "");
     text
 }
 
-/// Reads for an hour of the sampler's time: of each collector the mean of its readings, walks and looks
-/// for what is not there included.
+/// Runs the sampler through a simulated hour. Returns each collector's mean cost of a reading, including
+/// discovery and the searches for what is absent.
 #[must_use]
-pub fn measure(sampler: &mut Sampler, choice: &Choice, now: Tick) -> Vec<Cost> {
+pub fn measure(
+    sampler: &mut Sampler,
+    choice: &CollectorChoice,
+    now: TickTime,
+) -> Vec<CollectorCost> {
     let mut now = now;
-    sampler.tell_all();
+
+    // This also makes the sampler measure its costs at every tick.
+    sampler.emit_all_rows();
     let mut success: BTreeMap<String, bool> = BTreeMap::new();
-    let mut begun: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut spent_at_start: BTreeMap<&str, u64> = BTreeMap::new();
+
     for reading in 0..=READINGS {
         if 0 < reading {
             sampler.settle(now, WAIT);
         }
-        sampler.tick(now, |row| add(&row, &mut success));
+        sampler.tick(now, |row| note_successes(&row, &mut success));
         if reading == 0 {
-            // The first reading learns, which is no reading like the others.
-            begun = sampler.spent().collect();
+            // The first reading opens files and names columns, so it is not counted.
+            spent_at_start = sampler.costs_ns().collect();
         }
+
+        // Only the sampler's idea of the time advances; nothing sleeps.
         now.boottime_ns = now.boottime_ns.saturating_add(STEP_NS);
         now.wall_ns = now.wall_ns.saturating_add_unsigned(STEP_NS);
     }
-    let spent: BTreeMap<_, _> = sampler.spent().collect();
+
+    let spent: BTreeMap<_, _> = sampler.costs_ns().collect();
     let cost = |collector: &Collector| {
         let (name, interval_ms) = (collector.name, choice.interval_ms(collector));
         let reading_us = spent.get(name).map(|spent| {
-            let spent = us(spent - begun.get(name).unwrap_or(&0));
-            // What is read more often than that is read once a step here.
+            let spent = us(spent - spent_at_start.get(name).unwrap_or(&0));
+
+            // A collector whose interval is shorter than a step is still read only once a step.
             let step = Duration::from_nanos(STEP_NS).as_secs_f64();
             spent / f64::from(READINGS) / step * seconds(interval_ms).max(step)
         });
         let success = success.get(name).copied().unwrap_or(true);
-        Cost { name, interval_ms, reading_us, success }
+        CollectorCost { name, interval_ms, reading_us, success }
     };
     CATALOG.iter().map(cost).collect()
 }
 
-/// Adds what all say of their success.
-fn add(row: &SectionRow<'_>, success: &mut BTreeMap<String, bool>) {
+/// Notes each `node_scrape_collector_success` in the row.
+fn note_successes(row: &SectionRow<'_>, success: &mut BTreeMap<String, bool>) {
     for (column, value) in row.schema.columns.iter().zip(row.values) {
         if column.name == "node_scrape_collector_success" {
             let collector = column.labels.value("collector").unwrap_or("");
@@ -111,15 +127,15 @@ fn seconds(interval_ms: u64) -> f64 {
 }
 
 const READINGS: u32 = 240;
-/// The usual interval of what is read seldom: an hour in all.
+/// The usual interval of slow collectors; [`READINGS`] of it make an hour.
 const STEP_NS: u64 = 15_000_000_000;
 const WAIT: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sampler::Trees;
-    use crate::schemas::Table;
+    use crate::sampler::SamplerConfig;
+    use crate::schemas::SchemaTableState;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -131,16 +147,16 @@ mod tests {
 
     #[test]
     fn a_reading_costs_the_same_whatever_its_interval() {
-        let choice = Choice::default();
-        let trees = Trees {
+        let choice = CollectorChoice::default();
+        let config = SamplerConfig {
             procfs: "/proc".into(),
             sysfs: "/sys".into(),
             rootfs: "/".into(),
             filesystem_interval_ms: 5_000,
             choice: choice.clone(),
         };
-        let mut sampler = Sampler::new(&trees, clock, Arc::new(Table::new()));
-        let costs = measure(&mut sampler, &choice, Tick { wall_ns: 0, boottime_ns: STEP_NS });
+        let mut sampler = Sampler::new(&config, clock, Arc::new(SchemaTableState::new()));
+        let costs = measure(&mut sampler, &choice, TickTime { wall_ns: 0, boottime_ns: STEP_NS });
         // One file at each tick, one every 5 s, one every 15 s.
         for (name, every, second_us) in
             [("loadavg", "tick", 1.0), ("softnet", "5s", 0.2), ("arp", "15s", 1.0 / 15.0)]

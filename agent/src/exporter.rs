@@ -7,10 +7,12 @@
 use crate::clock::{boottime_ns, monotonic_ns, wall_ns};
 use crate::exposition::{CONTENT_TYPE, gather};
 #[cfg(feature = "inputs")]
-use crate::input::{Inputs, latest::LatestSeries};
+use crate::inputs::InputsConfig;
 #[cfg(feature = "inputs")]
-use crate::run::{AgentError, Stop, read_inputs};
-use crate::sampler::{Sampler, Tick};
+use crate::inputs::latest::LatestSeries;
+#[cfg(feature = "inputs")]
+use crate::run::{AgentError, StopHandle, read_inputs};
+use crate::sampler::{Sampler, TickTime};
 use mio::net::{TcpListener, TcpStream};
 use mio::{Events, Interest, Poll, Token};
 use std::io::{self, Read, Write};
@@ -22,16 +24,16 @@ use std::time::Duration;
 pub struct Exporter {
     poll: Poll,
     listener: TcpListener,
-    peers: Vec<Option<Peer>>,
+    peers: Vec<Option<ExporterConnection>>,
     sampler: Sampler,
-    /// What other inputs bring, where it goes nowhere else.
+    /// The inputs' series, which are served here when there is no broker.
     #[cfg(feature = "inputs")]
     inputs: Option<LatestSeries>,
 }
 
-/// One connection: its request so far, then its answer from here on.
+/// One connection, with the request received so far and the response still to be sent.
 #[derive(Debug)]
-struct Peer {
+struct ExporterConnection {
     stream: TcpStream,
     since_ns: u64,
     head: Vec<u8>,
@@ -39,9 +41,9 @@ struct Peer {
     sent: usize,
 }
 
-/// What a request is, as far as its head has come.
+/// What a request asks for, judged by the head received so far.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Request {
+enum ExporterRequest {
     Partial,
     Metrics,
     Index,
@@ -56,7 +58,7 @@ impl Exporter {
     /// Listens on `address`.
     ///
     /// # Errors
-    /// The kernel's, with the address.
+    /// The address cannot be bound. The error names it.
     pub fn bind(address: SocketAddr, sampler: Sampler) -> io::Result<Self> {
         let named = |error: io::Error| {
             io::Error::new(error.kind(), format!("listening on {address}: {error}"))
@@ -64,6 +66,7 @@ impl Exporter {
         let poll = Poll::new()?;
         let mut listener = TcpListener::bind(address).map_err(named)?;
         poll.registry().register(&mut listener, LISTENER, Interest::READABLE)?;
+
         Ok(Self {
             poll,
             listener,
@@ -74,44 +77,52 @@ impl Exporter {
         })
     }
 
-    /// Serves what other inputs bring, too, until a signal ends it with all that they started.
+    /// Starts the inputs and serves their series too, until a signal stops both.
     ///
     /// # Errors
-    /// The poll's, or that an input cannot begin.
+    /// Polling fails, or the inputs cannot be started.
     #[cfg(feature = "inputs")]
-    pub fn run_with_inputs(mut self, inputs: &Inputs, stop: &Stop) -> Result<(), AgentError> {
+    pub fn run_with_inputs(
+        mut self,
+        inputs: &InputsConfig,
+        stop: &StopHandle,
+    ) -> Result<(), AgentError> {
         let reading = read_inputs(inputs, stop)?;
         self.inputs = Some(LatestSeries::new(reading.outbox()));
         let io = |what| move |source| AgentError::Io { what, source };
         stop.watch(self.poll.registry(), STOP).map_err(io("watch for signals"))?;
 
         let ended = self.run().map_err(io("serve /metrics"));
+
+        // Wait for the inputs even after an error, so that none of their commands outlives the agent.
         stop.stop();
         reading.wait();
         ended
     }
 
-    /// Where it listens.
+    /// Returns the address it listens on.
     ///
     /// # Errors
-    /// The kernel's.
+    /// The kernel does not report the address.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
     }
 
-    /// Serves until the poll fails, or a signal comes that is watched for.
+    /// Serves until polling fails or a watched signal arrives.
     ///
     /// # Errors
-    /// The poll's.
+    /// Polling fails.
     pub fn run(mut self) -> io::Result<()> {
         let mut events = Events::with_capacity(PEERS_MAX + 1);
         loop {
-            let busy = self.peers.iter().any(Option::is_some) || self.takes_inputs();
+            // With no connection to time out and no outbox to empty, there is no reason to wake up.
+            let busy = self.peers.iter().any(Option::is_some) || self.poll_inputs();
             match self.poll.poll(&mut events, busy.then_some(SWEEP)) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 other => other?,
             }
-            self.drop_late(monotonic_ns());
+
+            self.close_expired(monotonic_ns());
             for event in &events {
                 match event.token() {
                     STOP => return Ok(()),
@@ -122,46 +133,52 @@ impl Exporter {
         }
     }
 
-    /// Takes what other inputs have brought; whether there are any.
-    fn takes_inputs(&mut self) -> bool {
+    /// Empties the inputs' outbox. Returns whether any inputs are running.
+    fn poll_inputs(&mut self) -> bool {
         #[cfg(feature = "inputs")]
         if let Some(inputs) = &mut self.inputs {
-            inputs.take(boottime_ns());
+            inputs.update(boottime_ns());
             return true;
         }
         false
     }
 
     fn metrics(&mut self) -> String {
-        let now = Tick { wall_ns: wall_ns(), boottime_ns: boottime_ns() };
+        let now = TickTime { wall_ns: wall_ns(), boottime_ns: boottime_ns() };
         #[cfg_attr(not(feature = "inputs"), expect(unused_mut, reason = "nothing is added"))]
-        let mut exposition = gather(&mut self.sampler, now, SETTLE);
+        let mut exposition = gather(&mut self.sampler, now, FILESYSTEM_WAIT);
         #[cfg(feature = "inputs")]
         if let Some(inputs) = &mut self.inputs {
-            inputs.take(now.boottime_ns);
-            inputs.tell(&mut exposition);
+            inputs.update(now.boottime_ns);
+            inputs.expose(&mut exposition);
         }
         exposition.text()
     }
 
-    fn drop_late(&mut self, now_ns: u64) {
+    fn close_expired(&mut self, now_ns: u64) {
         for peer in &mut self.peers {
-            if peer.as_ref().is_some_and(|peer| PEER_NS < now_ns.saturating_sub(peer.since_ns)) {
+            if peer
+                .as_ref()
+                .is_some_and(|peer| CONNECTION_TIMEOUT_NS < now_ns.saturating_sub(peer.since_ns))
+            {
                 *peer = None;
             }
         }
     }
 
     fn accept(&mut self) {
-        // Any error ends the round: WouldBlock is the end, and out of descriptors must not spin.
+        // Any error ends the loop: `WouldBlock` means done, and a lack of descriptors must not make it
+        // spin.
         while let Ok((mut stream, _)) = self.listener.accept() {
+            // Without a free slot the stream is dropped, which closes it.
             let Some(index) = self.peers.iter().position(Option::is_none) else { continue };
+
             let interest = Interest::READABLE | Interest::WRITABLE;
             if self.poll.registry().register(&mut stream, Token(index), interest).is_err() {
                 continue;
             }
             if let Some(peer) = self.peers.get_mut(index) {
-                *peer = Some(Peer::new(stream, monotonic_ns()));
+                *peer = Some(ExporterConnection::new(stream, monotonic_ns()));
             }
             self.serve(index);
         }
@@ -170,9 +187,10 @@ impl Exporter {
     fn serve(&mut self, index: usize) {
         let Some(Some(peer)) = self.peers.get_mut(index) else { return };
         let done = match peer.step() {
-            Ok(Request::Partial) => false,
+            Ok(ExporterRequest::Partial) => false,
             Ok(request) => {
-                let metrics = (request == Request::Metrics).then(|| self.metrics());
+                // Sampling borrows all of `self`, so the connection is looked up again afterwards.
+                let metrics = (request == ExporterRequest::Metrics).then(|| self.metrics());
                 let Some(Some(peer)) = self.peers.get_mut(index) else { return };
                 peer.answer = answer(request, metrics);
                 peer.flush().unwrap_or(true)
@@ -185,19 +203,22 @@ impl Exporter {
     }
 }
 
-impl Peer {
+impl ExporterConnection {
     fn new(stream: TcpStream, since_ns: u64) -> Self {
         Self { stream, since_ns, head: Vec::new(), answer: Vec::new(), sent: 0 }
     }
 
-    /// Reads on, or writes on; an error other than `WouldBlock` is the end.
-    fn step(&mut self) -> io::Result<Request> {
+    /// Continues reading or writing. Any error but `WouldBlock` means that the connection is to be closed.
+    fn step(&mut self) -> io::Result<ExporterRequest> {
         if !self.answer.is_empty() {
+            // A connection serves one request, so a complete response ends it.
             return match self.flush()? {
                 true => Err(io::ErrorKind::ConnectionAborted.into()),
-                false => Ok(Request::Partial),
+                false => Ok(ExporterRequest::Partial),
             };
         }
+
+        // Events are edge-triggered, so read until the head is complete or the socket is empty.
         let mut chunk = [0; 2048];
         loop {
             let length = self.stream.read(&mut chunk)?;
@@ -206,13 +227,13 @@ impl Peer {
             }
             self.head.extend_from_slice(chunk.get(..length).unwrap_or(&[]));
             let request = parse(&self.head);
-            if request != Request::Partial {
+            if request != ExporterRequest::Partial {
                 return Ok(request);
             }
         }
     }
 
-    /// Whether all of the answer is out.
+    /// Sends as much as the socket takes. Returns whether the response is complete.
     fn flush(&mut self) -> io::Result<bool> {
         while let Some(rest) = self.answer.get(self.sent..).filter(|rest| !rest.is_empty()) {
             #[expect(
@@ -229,52 +250,56 @@ impl Peer {
     }
 }
 
-fn parse(head: &[u8]) -> Request {
+fn parse(head: &[u8]) -> ExporterRequest {
     let ended = head.windows(4).any(|part| part == b"\r\n\r\n");
     if HEAD_BYTES_MAX < head.len() {
-        return Request::TooLarge;
+        return ExporterRequest::TooLarge;
     }
     if !ended {
-        return Request::Partial;
+        return ExporterRequest::Partial;
     }
+
+    // Only the request line matters. No header changes the response.
     let line = head.split(|byte| *byte == b'\r').next().unwrap_or(&[]);
     let mut words = line.split(|byte| *byte == b' ');
     let (method, target, version) = (words.next(), words.next(), words.next());
     let (Some(method), Some(target), Some(version), None) = (method, target, version, words.next())
     else {
-        return Request::Malformed;
+        return ExporterRequest::Malformed;
     };
     if !version.starts_with(b"HTTP/1.") || !target.starts_with(b"/") {
-        return Request::Malformed;
+        return ExporterRequest::Malformed;
     }
+
     let path = target.split(|byte| *byte == b'?').next().unwrap_or(target);
     match (method, path) {
-        (b"GET", b"/metrics") => Request::Metrics,
-        (b"GET", b"/") => Request::Index,
-        (b"GET", b"/-/healthy") => Request::Healthy,
-        (b"GET", _) => Request::NotFound,
-        _ => Request::Method,
+        (b"GET", b"/metrics") => ExporterRequest::Metrics,
+        (b"GET", b"/") => ExporterRequest::Index,
+        (b"GET", b"/-/healthy") => ExporterRequest::Healthy,
+        (b"GET", _) => ExporterRequest::NotFound,
+        _ => ExporterRequest::Method,
     }
 }
 
-fn answer(request: Request, metrics: Option<String>) -> Vec<u8> {
+fn answer(request: ExporterRequest, metrics: Option<String>) -> Vec<u8> {
     let plain = "text/plain; charset=utf-8";
     let (status, kind, body) = match request {
-        Request::Metrics => ("200 OK", CONTENT_TYPE, metrics.unwrap_or_default()),
-        Request::Index => {
+        ExporterRequest::Metrics => ("200 OK", CONTENT_TYPE, metrics.unwrap_or_default()),
+        ExporterRequest::Index => {
             let page = "<!doctype html><title>Strobe agent</title><a href=\"/metrics\">Metrics</a>";
             ("200 OK", "text/html; charset=utf-8", page.to_owned())
         }
-        Request::Healthy => ("200 OK", plain, "healthy\n".to_owned()),
-        Request::NotFound => ("404 Not Found", plain, "there is /metrics\n".to_owned()),
-        Request::Method => ("405 Method Not Allowed", plain, "GET is served\n".to_owned()),
-        Request::TooLarge => {
+        ExporterRequest::Healthy => ("200 OK", plain, "healthy\n".to_owned()),
+        ExporterRequest::NotFound => ("404 Not Found", plain, "there is /metrics\n".to_owned()),
+        ExporterRequest::Method => ("405 Method Not Allowed", plain, "GET is served\n".to_owned()),
+        ExporterRequest::TooLarge => {
             ("431 Request Header Fields Too Large", plain, "at most 8 KiB\n".to_owned())
         }
-        Request::Malformed | Request::Partial => {
+        ExporterRequest::Malformed | ExporterRequest::Partial => {
             ("400 Bad Request", plain, "not an HTTP/1 request\n".to_owned())
         }
     };
+
     let head = format!(
         "HTTP/1.1 {status}\r\nContent-Type: {kind}\r\nContent-Length: {}\r\nConnection: close\r\n\
          X-Content-Type-Options: nosniff\r\n\r\n",
@@ -287,10 +312,10 @@ const LISTENER: Token = Token(usize::MAX - 1);
 const STOP: Token = Token(usize::MAX - 2);
 const PEERS_MAX: usize = 32;
 const HEAD_BYTES_MAX: usize = 8 << 10;
-const PEER_NS: u64 = 5_000_000_000;
+const CONNECTION_TIMEOUT_NS: u64 = 5_000_000_000;
 const SWEEP: Duration = Duration::from_secs(1);
 /// How long a scrape waits for file systems.
-const SETTLE: Duration = Duration::from_millis(500);
+const FILESYSTEM_WAIT: Duration = Duration::from_millis(500);
 
 #[cfg(test)]
 mod tests {
@@ -300,14 +325,14 @@ mod tests {
     fn requests() {
         let long = vec![b'x'; HEAD_BYTES_MAX + 1];
         for (head, wanted) in [
-            (&b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"[..], Request::Metrics),
-            (b"GET /metrics?a=b HTTP/1.0\r\n\r\n", Request::Metrics),
-            (b"GET /metrics HTTP/1.1\r\nHost: x\r\n", Request::Partial),
-            (b"POST /metrics HTTP/1.1\r\n\r\n", Request::Method),
-            (b"GET /x HTTP/1.1\r\n\r\n", Request::NotFound),
-            (b"\x16\x03\x01\x00\r\n\r\n", Request::Malformed),
-            (b"GET http://x/ HTTP/1.1\r\n\r\n", Request::Malformed),
-            (&long, Request::TooLarge),
+            (&b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"[..], ExporterRequest::Metrics),
+            (b"GET /metrics?a=b HTTP/1.0\r\n\r\n", ExporterRequest::Metrics),
+            (b"GET /metrics HTTP/1.1\r\nHost: x\r\n", ExporterRequest::Partial),
+            (b"POST /metrics HTTP/1.1\r\n\r\n", ExporterRequest::Method),
+            (b"GET /x HTTP/1.1\r\n\r\n", ExporterRequest::NotFound),
+            (b"\x16\x03\x01\x00\r\n\r\n", ExporterRequest::Malformed),
+            (b"GET http://x/ HTTP/1.1\r\n\r\n", ExporterRequest::Malformed),
+            (&long, ExporterRequest::TooLarge),
         ] {
             assert_eq!(parse(head), wanted, "{}", head.escape_ascii());
         }

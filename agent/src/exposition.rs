@@ -1,57 +1,63 @@
-//! One sample as Prometheus text (format 0.0.4).
+//! Writes the rows of one tick as Prometheus text (format 0.0.4).
 
 use crate::family_notes::FamilyNotes;
-use crate::sampler::{Sampler, SectionRow, Tick};
+use crate::sampler::{Sampler, SectionRow, TickTime};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
-use strobe_wire::schema::{Column, Kind, Labels};
+use strobe_wire::schema::{Column, ColumnKind, Labels};
 
-/// What [`Exposition::text`] is, for `Content-Type`.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_exposition::*;
+
+/// The `Content-Type` of [`ExpositionWriter::text`].
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Collects rows and prints them with the lines of each metric together.
 #[derive(Debug, Default)]
-pub struct Exposition {
-    families: BTreeMap<String, Family>,
+pub struct ExpositionWriter {
+    families: BTreeMap<String, MetricFamily>,
     notes: FamilyNotes,
 }
 
 #[derive(Debug)]
-struct Family {
+struct MetricFamily {
     kind: &'static str,
-    series: Vec<Series>,
+    series: Vec<ExposedSeries>,
 }
 
 #[derive(Debug)]
-struct Series {
-    /// `_bucket` of a histogram, and so on; of a plain metric nothing.
+struct ExposedSeries {
+    /// A suffix such as a histogram's `_bucket`. Empty for a plain metric.
     suffix: &'static str,
     labels: Labels,
     value: f64,
 }
 
-/// Samples once, waiting up to `timeout` for file systems, and prints it.
+/// Samples once, waiting up to `timeout` for file systems, and returns the text.
 #[must_use]
-pub fn sample(sampler: &mut Sampler, now: Tick, timeout: Duration) -> String {
+pub fn sample(sampler: &mut Sampler, now: TickTime, timeout: Duration) -> String {
     gather(sampler, now, timeout).text()
 }
 
-/// The same, to be added to.
+/// Like [`sample`], but returns the writer, so that more series can be added.
 #[must_use]
-pub fn gather(sampler: &mut Sampler, now: Tick, timeout: Duration) -> Exposition {
+pub fn gather(sampler: &mut Sampler, now: TickTime, timeout: Duration) -> ExpositionWriter {
     let notes = sampler.family_notes();
     notes.keep();
-    let mut exposition = Exposition { notes, ..Exposition::default() };
+    let mut exposition = ExpositionWriter { notes, ..ExpositionWriter::default() };
+
+    // Collectors that may hang answer on other threads. A single sample has to wait for them.
     sampler.settle(now, timeout);
     sampler.tick(now, |row| exposition.add(row));
     exposition
 }
 
-impl Exposition {
+impl ExpositionWriter {
     /// Adds the columns of `row` that have a value.
     pub fn add(&mut self, row: SectionRow<'_>) {
         for (index, (column, raw)) in row.schema.columns.iter().zip(row.values).enumerate() {
+            // `valid` has one bit per column, lowest first.
             let byte = row.valid.get(index / 8).copied().unwrap_or(0);
             if byte >> (index % 8) & 1 == 0 {
                 continue;
@@ -61,51 +67,55 @@ impl Exposition {
         }
     }
 
-    /// Adds a series of which nobody says what it counts.
+    /// Adds a series of unknown type.
     pub fn add_series(&mut self, name: &str, labels: &Labels, value: f64) {
         self.put(name, labels, "untyped", value);
     }
 
     fn put(&mut self, name: &str, labels: &Labels, kind: &'static str, value: f64) {
-        let (family, suffix) = self.notes.family_of(name);
-        let series = Series { suffix, labels: labels.clone(), value };
+        // The format requires the lines of a family to be adjacent, whichever rows they come from.
+        let suffix = self.notes.family_suffix(name);
+        let family = name.strip_suffix(suffix).unwrap_or(name);
+        let series = ExposedSeries { suffix, labels: labels.clone(), value };
         match self.families.get_mut(family) {
             Some(family) => family.series.push(series),
             None => {
-                let new = Family { kind, series: vec![series] };
+                let new = MetricFamily { kind, series: vec![series] };
                 self.families.insert(family.to_owned(), new);
             }
         }
     }
 
-    /// All of it, by name.
+    /// Returns the text of all families, sorted by name.
     #[must_use]
     pub fn text(&self) -> String {
         let mut out = String::with_capacity(64 << 10);
-        for (name, Family { kind, series }) in &self.families {
+        for (name, MetricFamily { kind, series }) in &self.families {
+            // What a text file declares about its metric wins over the type of the column.
             let note = self.notes.note(name);
             if let Some(help) = note.help {
                 let _ = writeln!(out, "# HELP {name} {help}");
             }
             let _ = writeln!(out, "# TYPE {name} {}", note.kind.unwrap_or(kind));
-            for Series { suffix, labels, value } in series {
+
+            for ExposedSeries { suffix, labels, value } in series {
                 out.push_str(name);
                 out.push_str(suffix);
                 write_labels(&mut out, labels);
-                let _ = writeln!(out, " {}", Number(*value));
+                let _ = writeln!(out, " {}", ExposedValue(*value));
             }
         }
         out
     }
 }
 
-/// node_exporter says `untyped` of what it copies without knowing it.
+/// Returns a column's `# TYPE`. As in node_exporter, fields copied verbatim from the kernel are `untyped`.
 fn family_type(column: &Column) -> &'static str {
     let copied = ["node_vmstat_", "node_netstat_"];
     match column.kind {
         _ if copied.iter().any(|prefix| column.name.starts_with(prefix)) => "untyped",
-        Kind::Counter { .. } => "counter",
-        Kind::Gauge { .. } | Kind::Float => "gauge",
+        ColumnKind::Counter { .. } => "counter",
+        ColumnKind::Gauge { .. } | ColumnKind::Float => "gauge",
     }
 }
 
@@ -126,14 +136,16 @@ fn write_labels(out: &mut String, labels: &Labels) {
         }
         out.push('"');
     }
+
+    // Without labels no brace was opened.
     if before == ',' {
         out.push('}');
     }
 }
 
-struct Number(f64);
+struct ExposedValue(f64);
 
-impl std::fmt::Display for Number {
+impl std::fmt::Display for ExposedValue {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.0 {
             infinite if infinite.is_infinite() => {
@@ -162,15 +174,15 @@ mod tests {
         let schema = Arc::new(Schema {
             section: "disk".to_owned(),
             columns: vec![
-                column("b_total", "a\"\\\n", Kind::Counter { scale: 3 }),
-                column("a", "x", Kind::Gauge { scale: 0 }),
-                column("b_total", "y", Kind::Counter { scale: 3 }),
-                column("a", "gone", Kind::Gauge { scale: 0 }),
-                column("f", "", Kind::Float),
+                column("b_total", "a\"\\\n", ColumnKind::Counter { scale: 3 }),
+                column("a", "x", ColumnKind::Gauge { scale: 0 }),
+                column("b_total", "y", ColumnKind::Counter { scale: 3 }),
+                column("a", "gone", ColumnKind::Gauge { scale: 0 }),
+                column("f", "", ColumnKind::Float),
             ],
         });
         let values = [1234, (-2_i64).cast_unsigned(), 5, 9, f64::INFINITY.to_bits()];
-        let mut exposition = Exposition::default();
+        let mut exposition = ExpositionWriter::default();
         exposition.add(SectionRow {
             schema: &schema,
             id: SchemaId(0),

@@ -1,15 +1,16 @@
-//! What the files of others say of their metrics besides values: `# HELP` and `# TYPE`.
+//! The `# HELP` and `# TYPE` lines of text files, on their way from the `textfile` collector to
+//! `/metrics`.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// By metric; clones share it. Kept only for who prints it.
+/// The notes by metric name, shared between clones. None are stored until [`Self::keep`] is called.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FamilyNotes {
     notes: Arc<Mutex<Option<BTreeMap<String, FamilyNote>>>>,
 }
 
-/// The words of `# HELP`, as they were written, and of `# TYPE`.
+/// A metric's `# HELP` text as it was written, and its `# TYPE`.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(crate) struct FamilyNote {
     pub(crate) help: Option<String>,
@@ -17,35 +18,31 @@ pub(crate) struct FamilyNote {
 }
 
 impl FamilyNotes {
-    /// From now on they are kept.
+    /// Starts storing notes, for a caller that will print them.
     pub(crate) fn keep(&self) {
         self.lock().get_or_insert_default();
     }
 
-    /// Replaces all of them, if they are kept.
+    /// Replaces all notes. `notes` is not even called unless they are stored.
     pub(crate) fn set(&self, notes: impl FnOnce() -> BTreeMap<String, FamilyNote>) {
         if let Some(kept) = &mut *self.lock() {
             *kept = notes();
         }
     }
 
-    /// Of one metric.
+    /// Returns the note of a metric; empty if it has none.
     pub(crate) fn note(&self, name: &str) -> FamilyNote {
         self.lock().as_ref().and_then(|notes| notes.get(name)).cloned().unwrap_or_default()
     }
 
-    /// The metric that a series belongs to, and what its name has behind that one's.
-    pub(crate) fn family_of<'n>(&self, name: &'n str) -> (&'n str, &'static str) {
+    /// Returns `_bucket`, `_sum` or `_count` if the series `name` belongs to a histogram or summary, else `""`.
+    pub(crate) fn family_suffix(&self, name: &str) -> &'static str {
         let notes = self.lock();
-        let Some(notes) = notes.as_ref().filter(|notes| !notes.is_empty()) else {
-            return (name, "");
-        };
-        let parted = SUFFIXES.iter().find_map(|suffix| {
-            let base = name.strip_suffix(suffix)?;
-            let kind = notes.get(base)?.kind;
-            matches!(kind, Some("histogram" | "summary")).then_some((base, *suffix))
-        });
-        parted.unwrap_or((name, ""))
+        let Some(notes) = notes.as_ref().filter(|notes| !notes.is_empty()) else { return "" };
+
+        let family_kind = |suffix: &str| notes.get(name.strip_suffix(suffix)?)?.kind;
+        let is_part = |suffix: &&str| matches!(family_kind(suffix), Some("histogram" | "summary"));
+        SUFFIXES.into_iter().find(is_part).unwrap_or("")
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<BTreeMap<String, FamilyNote>>> {
@@ -53,5 +50,5 @@ impl FamilyNotes {
     }
 }
 
-/// Of a histogram's or a summary's series.
+/// The suffixes of the series of a histogram or summary.
 const SUFFIXES: [&str; 3] = ["_bucket", "_sum", "_count"];

@@ -1,19 +1,22 @@
-//! How a host is watched: /proc readers, the sampler, the ring and the uplink.
+//! The agent, which watches one host: collectors and inputs, the sampler, the ring and the uplink.
 //!
-//! The sampler's thread reads and seals, the network loop sends; the ring between them is the only
-//! thing they share beside the table of schemas.
+//! The sampler's thread reads values and seals them into frames, and the network loop sends those. Data
+//! passes between them only through the [`ring`] and the table of [`schemas`]. [`run`] starts both.
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_root::*;
 
 pub mod config;
 #[cfg(any(fuzzing, feature = "fuzz"))]
 pub mod fuzz;
+mod kernel;
 
-mod readers;
+mod collectors;
 
 #[expect(unsafe_code, reason = "adjtimex(2) has no safe wrapper in nix")]
 mod adjust;
 
-mod hazard;
-pub mod input;
+pub mod inputs;
 pub mod sampler;
 pub mod schemas;
 
@@ -26,7 +29,7 @@ pub mod score;
 pub mod recorder;
 
 mod answers;
-pub mod managed;
+pub mod remote_config;
 
 pub mod spool;
 
@@ -44,3 +47,5 @@ pub mod doctor;
 pub mod exporter;
 pub mod exposition;
 mod family_notes;
+
+mod deprecated;

@@ -1,58 +1,64 @@
-//! The schemas of the frames in the ring: written by the sampler when a set changes, read by the
-//! uplink before the first frame of a schema it has not sent yet.
+//! The schemas of the frames in the ring. The sampler publishes one when a section's columns change, and
+//! the uplink looks it up before the first frame that uses it. The lock is taken only at those two moments.
 //!
-//! The lock is taken only when a set changes and when a frame names a schema the uplink has not
-//! seen. What a section uses now is always there. What it has outgrown is there for as long as rows of it may be
-//! in the ring, up to `NEEDED_COLUMNS_MAX` columns, which are some 160 bytes each; beside that, because sets
-//! come back, `OUTGROWN_COLUMNS_MAX` columns and `SCHEMAS_MAX` schemas. The oldest goes first.
+//! Each section's current schema is always kept. A replaced schema is kept while the ring may hold rows of
+//! it, up to `NEEDED_COLUMNS_MAX` columns of about 160 bytes each. Because sets of columns come back,
+//! further ones are kept up to `OUTGROWN_COLUMNS_MAX` columns and `SCHEMAS_MAX` schemas. The oldest is
+//! evicted first.
 
-use crate::config::SMALL;
-use crate::ring::Marks;
+use crate::ring::RingMarks;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use strobe_wire::ids::SchemaId;
 use strobe_wire::schema::Schema;
 
-/// See the module.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_schemas::*;
+
+/// The table of schemas by id, shared between threads.
 #[derive(Debug, Default)]
-pub struct Table {
-    schemas: Mutex<VecDeque<Entry>>,
-    /// Of the ring that the rows go to.
-    marks: Option<Marks>,
+pub struct SchemaTableState {
+    schemas: Mutex<VecDeque<SchemaEntry>>,
+    /// The progress of the ring that the rows go to.
+    marks: Option<RingMarks>,
 }
 
 #[derive(Debug)]
-struct Entry {
+struct SchemaEntry {
     id: SchemaId,
     schema: Arc<Schema>,
-    /// Of one that its section has outgrown: slots of the ring before this may hold rows of it.
+    /// Set once the schema is replaced: only tickets below this may hold rows of it.
     until: Option<u64>,
 }
 
-impl Table {
-    /// Empty; no rows of it are in any ring.
+impl SchemaTableState {
+    /// Creates an empty table for rows that do not go into a ring.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Empty; rows go to this ring.
+    /// Creates an empty table for rows that go into `ring`.
     #[must_use]
-    pub fn of(ring: Marks) -> Self {
+    pub fn of(ring: RingMarks) -> Self {
         Self { marks: Some(ring), ..Self::default() }
     }
 
-    /// Adds a schema, or makes it its section's newest again; returns its name.
+    /// Makes `schema` the current one of its section. Returns its id.
     pub fn publish(&self, schema: &Arc<Schema>) -> SchemaId {
         let id = schema.id();
         self.put(id, schema);
         id
     }
 
-    /// The same, of which the name is known.
+    /// Like [`Self::publish`], for a schema whose id is already computed.
     pub fn put(&self, id: SchemaId, schema: &Arc<Schema>) {
         let claimed = self.marks.as_ref().map_or(0, |ring| ring.claimed() + QUEUED_MAX);
-        let released = self.marks.as_ref().map_or(u64::MAX, Marks::released);
+
+        // Without a ring, no replaced schema is ever needed.
+        let released = self.marks.as_ref().map_or(u64::MAX, RingMarks::released);
+
+        // A schema that returns moves to the back, which keeps the list in order of eviction.
         let mut schemas = self.lock();
         schemas.retain(|entry| entry.id != id);
         for entry in schemas.iter_mut().filter(|entry| entry.until.is_none()) {
@@ -60,69 +66,77 @@ impl Table {
                 entry.until = Some(claimed);
             }
         }
-        schemas.push_back(Entry { id, schema: Arc::clone(schema), until: None });
-        while let Some(at) = over(&schemas, released) {
+        schemas.push_back(SchemaEntry { id, schema: Arc::clone(schema), until: None });
+
+        while let Some(at) = next_to_evict(&schemas, released) {
             schemas.remove(at);
         }
     }
 
-    /// The schema of this name.
+    /// Looks up a schema by its id.
     #[must_use]
     pub fn schema(&self, id: SchemaId) -> Option<Arc<Schema>> {
         let schemas = self.lock();
         schemas.iter().find(|entry| entry.id == id).map(|entry| Arc::clone(&entry.schema))
     }
 
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Entry>> {
+    fn lock(&self) -> MutexGuard<'_, VecDeque<SchemaEntry>> {
         // Nothing under the lock leaves the list half-changed.
         self.schemas.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Which one has to go, if the bounds are exceeded.
-fn over(schemas: &VecDeque<Entry>, released: u64) -> Option<usize> {
+/// Returns the index of the entry to evict, if a bound is exceeded.
+fn next_to_evict(schemas: &VecDeque<SchemaEntry>, released: u64) -> Option<usize> {
     let of = |needed: bool| {
-        let is = move |entry: &Entry| entry.until.is_some_and(|until| (released < until) == needed);
+        let is = move |entry: &SchemaEntry| {
+            entry.until.is_some_and(|until| (released < until) == needed)
+        };
         let columns = schemas.iter().filter(move |entry| is(entry));
         let columns: usize = columns.map(|entry| entry.schema.columns.len()).sum();
         (columns, schemas.iter().position(is))
     };
+
     let ((needed, first_needed), (outgrown, first)) = (of(true), of(false));
     let former = schemas.iter().filter(|entry| entry.until.is_some()).count();
     if NEEDED_COLUMNS_MAX < needed {
         first_needed
     } else if OUTGROWN_COLUMNS_MAX < outgrown || SCHEMAS_MAX < former || ALL_MAX < schemas.len() {
-        // So many may be needed, or even used: then these go.
+        // If no unneeded schema is left, a needed one has to go, or even one in use.
         first.or(first_needed).or(Some(0))
     } else {
         None
     }
 }
 
-/// Former sets.
+/// The limit on replaced schemas.
 const SCHEMAS_MAX: usize = 512;
-/// With those in use, of which a large machine has a hundred.
+/// The limit including those in use, of which a large machine has about a hundred.
 const ALL_MAX: usize = 8 * SCHEMAS_MAX;
-/// Of sets that come back: some minutes of a family that changes every ten seconds.
+/// For sets of columns that come back: some minutes of a family that changes every ten seconds.
 const OUTGROWN_COLUMNS_MAX: usize = 8192;
-/// Of rows that wait: 5 MiB, or 1.3 in the small build, where a set changes each second and no broker answers.
-const NEEDED_COLUMNS_MAX: usize = if SMALL { 8192 } else { 32_768 };
+/// For rows that wait: 5 MiB, or 1.3 in the small build. It is reached if columns change every second while
+/// no broker answers.
+#[cfg(not(feature = "small"))]
+const NEEDED_COLUMNS_MAX: usize = 32_768;
+#[cfg(feature = "small")]
+const NEEDED_COLUMNS_MAX: usize = 8192;
 /// Rows of inputs that are still on their way to the ring.
 const QUEUED_MAX: u64 = 64;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ring::Ring;
-    use strobe_wire::schema::{Column, Kind, Labels};
+    use crate::ring::FrameRing;
+    use strobe_wire::schema::{Column, ColumnKind, Labels};
 
     #[test]
     fn churn_in_one_section_keeps_the_others() {
-        let table = Table::new();
+        let table = SchemaTableState::new();
         let schema = |section: &str, device: usize| {
             let device = device.to_string();
             let labels = Labels::of(&[("device", &device)]);
-            let columns = vec![Column { name: "x".to_owned(), labels, kind: Kind::Float }];
+            let columns = vec![Column { name: "x".to_owned(), labels, kind: ColumnKind::Float }];
             Arc::new(Schema { section: section.to_owned(), columns })
         };
         let host = table.publish(&schema("host", 0));
@@ -136,14 +150,16 @@ mod tests {
     /// A family of hundreds of columns whose set changed every ten seconds would have kept 512 sets.
     #[test]
     fn what_is_outgrown_is_bounded_by_its_columns() {
-        let region = hugepage_config::Region::map(4 * 4096, hugepage_config::Want::Plain).unwrap();
-        let Ring { mut writer, mut reader } = Ring::new(4, region).unwrap();
-        let table = Table::of(writer.marks());
+        let region =
+            hugepage_config::MemoryRegion::map(4 * 4096, hugepage_config::WantedPages::Plain)
+                .unwrap();
+        let FrameRing { mut writer, mut reader } = FrameRing::new(4, region).unwrap();
+        let table = SchemaTableState::of(writer.marks());
         let schema = |number: usize| {
             let number = number.to_string();
             let column = |at: usize| {
                 let labels = Labels::of(&[("at", &at.to_string()), ("set", &number)]);
-                Column { name: "x".to_owned(), labels, kind: Kind::Float }
+                Column { name: "x".to_owned(), labels, kind: ColumnKind::Float }
             };
             let columns = (0..400).map(column).collect();
             Arc::new(Schema { section: "cgroup".to_owned(), columns })

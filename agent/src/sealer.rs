@@ -1,40 +1,46 @@
 //! Numbers a boot's frames and puts them into the ring, in order and without holes.
 //!
-//! A frame that finds the ring full keeps its number and becomes part of the open [`Loss`], which is
-//! sealed as a frame of its own as soon as there is room, before anything else: a reader meets a
-//! hole's reason directly behind the hole, and is never kept waiting for it by a ring that is full
-//! of what came later. So (boot, seq) has no hole without a reason. The first frame of a boot is
-//! the event `start`; a step of the wall clock is an event too.
+//! A frame that finds the ring full keeps its number and joins the open [`LossPayload`]. That is sealed as
+//! a frame of its own as soon as there is room, before anything else. So every gap in (boot, seq) is
+//! directly followed by its reason, and later frames cannot crowd the reason out. The first frame of a boot
+//! is the event `start`. A step of the wall clock is an event too.
 
-use crate::ring::Writer;
-use crate::sampler::{SectionRow, Tick};
-use strobe_wire::frame::{self, Burst, Event, FrameError, FrameKind, Header, Loss, Row};
+use crate::ring::RingWriter;
+use crate::sampler::{SectionRow, TickTime};
+use strobe_wire::frame::{
+    self, BurstPayload, EventPayload, FrameError, FrameHeader, FrameKind, LossPayload, RowPayload,
+};
 use strobe_wire::ids::{BootId, HostId, SchemaId, Seq};
 
-/// One boot's numbering.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_sealer::*;
+
+/// Numbers and seals the frames of one boot. Call [`Self::begin`] at the start of every tick.
 #[derive(Debug)]
-pub struct Sealer {
+pub struct FrameSealer {
     host: HostId,
     boot: BootId,
-    writer: Writer,
+    writer: RingWriter,
     seq: Seq,
-    /// What is lost and not told yet.
-    loss: Option<Loss>,
+    /// The lost frames that are not reported yet.
+    loss: Option<LossPayload>,
     lost: u64,
     /// Wall time minus boot time at the last tick.
     offset_ns: Option<i64>,
 }
 
-impl Sealer {
-    /// Nothing sealed yet.
+impl FrameSealer {
+    /// Creates a sealer whose first frame gets the number 1.
     #[must_use]
-    pub fn new(host: HostId, boot: BootId, writer: Writer) -> Self {
+    pub fn new(host: HostId, boot: BootId, writer: RingWriter) -> Self {
         Self { host, boot, writer, seq: Seq(0), loss: None, lost: 0, offset_ns: None }
     }
 
-    /// Begins a tick: owns up to a loss, and to steps of the wall clock.
-    pub fn begin(&mut self, now: Tick) {
-        self.settle(now);
+    /// Begins a tick by reporting any open loss and any step of the wall clock.
+    pub fn begin(&mut self, now: TickTime) {
+        self.report_loss(now);
+
+        // Boot time never steps, so a jump in the difference means that the wall clock was set.
         let boottime_ns = i64::try_from(now.boottime_ns).unwrap_or(i64::MAX);
         let offset_ns = now.wall_ns.saturating_sub(boottime_ns);
         let step_ns = self.offset_ns.replace(offset_ns).map_or(0, |b| offset_ns.saturating_sub(b));
@@ -45,10 +51,12 @@ impl Sealer {
     }
 
     /// Seals a section's row.
-    pub fn row(&mut self, now: Tick, row: &SectionRow<'_>) {
-        self.settle(now);
-        let header = self.header(now, FrameKind::Row, row.id);
-        let content = Row { values: row.values, valid: row.valid, scores: row.scores };
+    pub fn row(&mut self, now: TickTime, row: &SectionRow<'_>) {
+        self.report_loss(now);
+        let header = self.next_header(now, FrameKind::Row, row.id);
+        let content = RowPayload { values: row.values, valid: row.valid, scores: row.scores };
+
+        // No frame may overtake a loss that is not reported yet.
         let sealed = match self.loss.is_none().then(|| self.writer.claim()).flatten() {
             None => Err("ring_full"),
             Some(mut claim) => match frame::seal_row(&mut claim, &header, &content) {
@@ -61,41 +69,51 @@ impl Sealer {
                 Err(_) => Err("malformed"),
             },
         };
+
         if let Err(reason) = sealed {
-            self.lose(now, reason, header.seq);
+            self.record_loss(now, reason, header.seq);
         }
     }
 
-    /// Seals a block of a burst, of which the first sample is of `first`.
-    pub fn burst(&mut self, now: Tick, first: Tick, schema: SchemaId, burst: &Burst<'_>) {
-        self.settle(now);
-        let header = self.header(first, FrameKind::Burst, schema);
+    /// Seals one block of a burst. `first` is the time of its first sample.
+    pub fn burst(
+        &mut self,
+        now: TickTime,
+        first: TickTime,
+        schema: SchemaId,
+        burst: &BurstPayload<'_>,
+    ) {
+        self.report_loss(now);
+        let header = self.next_header(first, FrameKind::Burst, schema);
         let claim = self.loss.is_none().then(|| self.writer.claim()).flatten();
         let sealed = claim.map(|mut claim| {
             frame::seal_burst(&mut claim, &header, burst).map(|length| claim.publish(length))
         });
+
         match sealed {
-            None => self.lose(now, "ring_full", header.seq),
-            Some(Err(_)) => self.lose(now, "oversize", header.seq),
+            None => self.record_loss(now, "ring_full", header.seq),
+            Some(Err(_)) => self.record_loss(now, "oversize", header.seq),
             Some(Ok(_)) => {}
         }
     }
 
     /// Seals an event.
-    pub fn event(&mut self, now: Tick, name: &str, text: &str) {
-        self.settle(now);
-        let header = self.header(now, FrameKind::Event, SchemaId(0));
-        let event = Event { name: name.to_owned(), text: text.chars().take(512).collect() };
+    pub fn event(&mut self, now: TickTime, name: &str, text: &str) {
+        self.report_loss(now);
+        let header = self.next_header(now, FrameKind::Event, SchemaId(0));
+
+        // The text is cut so that the event fits into one slot.
+        let event = EventPayload { name: name.to_owned(), text: text.chars().take(512).collect() };
         let put = match frame::seal_event(&header, &event) {
             Ok(bytes) => self.put(&bytes),
             Err(_) => Err("oversize"),
         };
         if let Err(reason) = put {
-            self.lose(now, reason, header.seq);
+            self.record_loss(now, reason, header.seq);
         }
     }
 
-    /// The last number given.
+    /// Returns the last sequence number assigned.
     #[must_use]
     pub fn seq(&self) -> Seq {
         self.seq
@@ -108,18 +126,18 @@ impl Sealer {
     }
 
     /// Seals the open loss, if there is room for it.
-    fn settle(&mut self, now: Tick) {
+    fn report_loss(&mut self, now: TickTime) {
         let Some(loss) = self.loss.take() else { return };
-        let header = self.header(now, FrameKind::Loss, SchemaId(0));
+        let header = self.next_header(now, FrameKind::Loss, SchemaId(0));
         let sealed = frame::seal_loss(&header, &loss).map_err(|_| "oversize");
         if sealed.and_then(|bytes| self.claim_and_copy(&bytes)).is_err() {
-            // Its number was not used by anybody: it is given again, and the loss stays.
+            // The report did not fit. Its number is reused, and the loss stays open.
             self.seq = Seq(self.seq.0 - 1);
             self.loss = Some(loss);
         }
     }
 
-    /// With a loss untold, all that follows belongs to it.
+    /// Copies a sealed frame into the ring, unless an open loss has to go first.
     fn put(&mut self, bytes: &[u8]) -> Result<(), &'static str> {
         if self.loss.is_none() { self.claim_and_copy(bytes) } else { Err("ring_full") }
     }
@@ -131,20 +149,20 @@ impl Sealer {
         Ok(())
     }
 
-    /// The loss keeps the reason of its first frame; what joins it found the ring full.
-    fn lose(&mut self, now: Tick, reason: &str, seq: Seq) {
+    /// Adds a frame to the open loss, which keeps the reason of its first frame.
+    fn record_loss(&mut self, now: TickTime, reason: &str, seq: Seq) {
         self.lost += 1;
         let loss = self.loss.get_or_insert_with(|| {
             let (reason, from_ns) = (reason.to_owned(), now.wall_ns);
-            Loss { reason, first: seq.0, last: seq.0, from_ns, to_ns: from_ns }
+            LossPayload { reason, first: seq.0, last: seq.0, from_ns, to_ns: from_ns }
         });
         loss.last = seq.0;
         loss.to_ns = now.wall_ns;
     }
 
-    fn header(&mut self, now: Tick, kind: FrameKind, schema: SchemaId) -> Header {
+    fn next_header(&mut self, now: TickTime, kind: FrameKind, schema: SchemaId) -> FrameHeader {
         self.seq = self.seq.next();
-        Header {
+        FrameHeader {
             kind,
             host: self.host,
             boot: self.boot,
@@ -162,34 +180,39 @@ const STEP_NS: i64 = 500_000_000;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ring::{Reader, Ring};
-    use hugepage_config::{Region, Want};
-    use strobe_wire::frame::Payload;
+    use crate::ring::{FrameRing, RingReader};
+    use hugepage_config::{MemoryRegion, WantedPages};
+    use strobe_wire::frame::FramePayload;
     use strobe_wire::limits::FRAME_BYTES_MAX;
 
-    const NOW: Tick = Tick { wall_ns: 1_000_000_000_000, boottime_ns: 5_000_000_000 };
+    const NOW: TickTime = TickTime { wall_ns: 1_000_000_000_000, boottime_ns: 5_000_000_000 };
 
-    fn sealer(slots: usize) -> (Sealer, Reader) {
-        let ring =
-            Ring::new(slots, Region::map(slots * FRAME_BYTES_MAX, Want::Plain).unwrap()).unwrap();
-        (Sealer::new(HostId(1), BootId(2), ring.writer), ring.reader)
+    fn sealer(slots: usize) -> (FrameSealer, RingReader) {
+        let ring = FrameRing::new(
+            slots,
+            MemoryRegion::map(slots * FRAME_BYTES_MAX, WantedPages::Plain).unwrap(),
+        )
+        .unwrap();
+        (FrameSealer::new(HostId(1), BootId(2), ring.writer), ring.reader)
     }
 
-    fn read(ring: &mut Reader) -> Vec<(u64, String)> {
+    fn read(ring: &mut RingReader) -> Vec<(u64, String)> {
         read_some(ring, usize::MAX)
     }
 
-    fn read_some(ring: &mut Reader, most: usize) -> Vec<(u64, String)> {
+    fn read_some(ring: &mut RingReader, most: usize) -> Vec<(u64, String)> {
         let mut seen = Vec::new();
         while seen.len() < most
             && let Some(slot) = ring.next()
         {
             let frame = frame::open(&slot).unwrap();
             let what = match frame.payload {
-                Payload::Event(event) => event.name.to_string(),
-                Payload::Loss(loss) => format!("{}..={} {}", loss.first, loss.last, loss.reason),
-                Payload::Row(_) => "row".to_owned(),
-                Payload::Burst(_) => "burst".to_owned(),
+                FramePayload::Event(event) => event.name.to_string(),
+                FramePayload::Loss(loss) => {
+                    format!("{}..={} {}", loss.first, loss.last, loss.reason)
+                }
+                FramePayload::Row(_) => "row".to_owned(),
+                FramePayload::Burst(_) => "burst".to_owned(),
             };
             seen.push((frame.header.seq.0, what));
             let ticket = slot.ticket();
@@ -263,12 +286,12 @@ mod tests {
                 _ => 0,
             };
             wall_ns += (step_s + 1) * 1_000_000_000;
-            let now = Tick { wall_ns, boottime_ns: NOW.boottime_ns + second * 1_000_000_000 };
+            let now = TickTime { wall_ns, boottime_ns: NOW.boottime_ns + second * 1_000_000_000 };
             sealer.begin(now);
             sealer.event(now, "tick", "");
             while let Some(slot) = ring.next() {
                 let frame = frame::open(&slot).unwrap();
-                let Payload::Event(event) = frame.payload else { panic!("{frame:?}") };
+                let FramePayload::Event(event) = frame.payload else { panic!("{frame:?}") };
                 told.push((frame.header.seq.0, event.name.to_string(), event.text.to_string()));
                 let ticket = slot.ticket();
                 ring.release(ticket);
@@ -286,7 +309,7 @@ mod tests {
     fn a_set_clock_is_an_event_and_a_suspend_is_none() {
         let (mut sealer, mut ring) = sealer(4);
         sealer.begin(NOW);
-        let later = |wall_s: i64, boot_s: u64| Tick {
+        let later = |wall_s: i64, boot_s: u64| TickTime {
             wall_ns: NOW.wall_ns + wall_s * 1_000_000_000,
             boottime_ns: NOW.boottime_ns + boot_s * 1_000_000_000,
         };

@@ -9,113 +9,132 @@
 //!     +--------- soon, to another broker <--- Redirect ------------+
 //! ```
 //!
-//! Frames stay in the ring until they are acknowledged: the ring is the retransmission buffer, and
-//! here is only the list of what was read from it. After a reconnect it is read again from the
-//! first frame that was not released; what `Welcome` says is stored is not sent twice. A schema
-//! goes once a connection, before the first row that uses it.
+//! In each turn, pass the link's events to [`Uplink::handle_event`], call [`Uplink::on_timeout`],
+//! [`Uplink::dial`] if [`Uplink::wants`] names a broker, and then [`Uplink::pump`] and [`Uplink::replay`].
 //!
-//! When the broker says that the certificate nears its end, a new key is made here and a request
-//! sent; what the broker signs is [`Uplink::renewed`]'s, and [`Uplink::reconnect`] goes on with it.
-//! Nothing is lost or doubled by that: what was not acknowledged is still in the ring, and the
-//! broker says in its `Welcome` what it has.
+//! Frames stay in the ring until they are acknowledged, so the ring is the retransmission buffer. After a
+//! reconnect it is read again from the first unreleased frame, skipping what `Welcome` reports as stored. A
+//! schema is sent once per connection, before the first row that uses it.
 //!
-//! Bounds: unacknowledged frames by the ring's slots; chunks waiting for QUIC by `CHUNKS_MAX`;
-//! a full ring refuses the sampler, which counts it.
+//! When the broker says that the certificate is about to expire, a new key is made and a request sent. The
+//! caller takes the result from [`Uplink::renewed`] and calls [`Uplink::reconnect`]. As with any reconnect,
+//! no frame is lost or stored twice.
+//!
+//! Unacknowledged frames are bounded by the ring's slots, and chunks that wait for QUIC by `CHUNKS_MAX`. A
+//! full ring refuses the sampler, which counts the loss.
 
 mod brokers;
 mod fleet;
 mod frames;
+mod health;
+mod management;
 mod replay;
+mod sent_schemas;
 mod silence;
+mod spooling;
 mod status;
 
-pub use status::Status;
+pub use fleet::BrokerQuestion;
+pub use status::UplinkStatus;
 
-use brokers::Brokers;
-use fleet::Fleet;
-use replay::Replay;
-use silence::{Haste, Silence};
+use brokers::BrokerRotation;
+use fleet::FleetMessages;
+use replay::SpoolReplay;
+use silence::{AwaitedReply, SilenceDetector, SilenceLimits};
 
-use crate::managed::Pushed;
-use crate::ring::{Reader as Ring, Ticket};
-use crate::sampler::Tick;
+use crate::remote_config::PushedVersion;
+use crate::ring::{RingReader, SlotTicket};
+use crate::sampler::TickTime;
 use bytes::Bytes;
 use std::collections::{HashSet, VecDeque};
+use std::fmt;
 use std::time::{Duration, Instant};
 use strobe_wire::back_off::BackOff;
 use strobe_wire::ids::SchemaId;
 use strobe_wire::link::{
-    Alpn, ConnId, Dial, Distrust, Event, Link, LinkError, Received, StreamId, Why,
+    Alpn, CloseReason, ConnId, DialMode, DistrustReason, LinkError, LinkEvent, QuicLink,
+    ReceiveProgress, StreamId,
 };
-use strobe_wire::message::{Hello, Incoming, Message, Question, Reader, encode};
+use strobe_wire::message::{
+    ControlMessage, Hello, HostQuestionKind, IncomingMessage, MessageReader, encode,
+};
 use strobe_wire::pki;
 
-/// What an uplink is made of.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_uplink::*;
+
+/// The configuration of an uplink.
 #[derive(Clone, Debug)]
 pub struct UplinkConfig {
     /// `host:port` of the brokers, tried in turn; at least one.
     pub brokers: Vec<String>,
-    /// Who this is.
+    /// The greeting that identifies this agent.
     pub hello: Hello,
-    /// Of the back-off's jitter, so that a fleet does not come back in step.
+    /// Seeds the back-off's jitter, so that a fleet does not reconnect all at once.
     pub seed: u64,
 }
 
-/// The state machine.
+/// The state machine that delivers the ring's frames to a broker.
 #[derive(Debug)]
 pub struct Uplink {
     hello: Hello,
-    fleet: Fleet,
-    state: State,
-    brokers: Brokers,
-    silence: Silence,
-    /// Packets that a connection had lost when it was looked at.
-    lost: Option<(ConnId, u64)>,
+    fleet: FleetMessages,
+    state: UplinkState,
+    brokers: BrokerRotation,
+    silence: SilenceDetector,
+    /// A connection's count of lost packets at the last check.
+    lost_packets: Option<(ConnId, u64)>,
     back_off: BackOff,
-    reader: Reader,
+    reader: MessageReader,
     /// Frames read from the ring and not released, in the ring's order.
-    unacknowledged: VecDeque<Sent>,
+    unacknowledged: VecDeque<UnackedFrame>,
     /// What QUIC could not take yet.
     chunks: VecDeque<Bytes>,
     schemas_sent: HashSet<SchemaId>,
     /// Frames up to this one are stored at the broker.
     stored_seq: u64,
-    /// What the host's clocks say.
-    clocks: Option<Tick>,
-    /// What waits in the spool of this boot, as the next broker is to hear; none if the spool is empty.
+    /// The host's clocks, for the next greeting.
+    clocks: Option<TickTime>,
+    /// This boot's first and last frame in the spool, for the next greeting. `None` if the spool is empty.
     spooled: Option<(u64, u64)>,
-    replay: Replay,
-    /// The private key (PKCS#8) of the request that is with the broker.
-    renewing: Option<Vec<u8>>,
-    renewed: Option<Renewed>,
-    /// Whose certificate was not believed, if the last connection failed of that.
-    distrust: Option<Distrust>,
-    /// What a person should read of the last failure.
+    replay: SpoolReplay,
+    /// The pending renewal request, with its private key.
+    renewing: Option<pki::CertificateRequest>,
+    renewed: Option<RenewedCertificate>,
+    /// Which certificate was rejected, if that ended the last connection.
+    distrust: Option<DistrustReason>,
+    /// The last failure, until the caller has taken it for the log.
     complaint: Option<String>,
-    status: Status,
+    status: UplinkStatus,
 }
 
 /// A frame that was read from the ring.
 #[derive(Clone, Copy, Debug)]
-struct Sent {
+struct UnackedFrame {
     seq: u64,
-    ticket: Ticket,
+    ticket: SlotTicket,
     at: Instant,
 }
 
 /// A new key and what the broker signed for it, not checked yet.
-#[derive(Debug)]
-pub struct Renewed {
-    /// PKCS#8.
+pub struct RenewedCertificate {
+    /// The private key, as PKCS#8.
     pub key_der: Vec<u8>,
     /// The certificate.
     pub certificate_der: Vec<u8>,
-    /// The authority's.
+    /// The certificate of the authority.
     pub ca_der: Vec<u8>,
 }
 
+// The private key stays out of logs.
+impl fmt::Debug for RenewedCertificate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RenewedCertificate").finish_non_exhaustive()
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
-enum State {
+enum UplinkState {
     Waiting { until: Instant },
     Connecting { conn: ConnId, since: Instant },
     Greeting { conn: ConnId, stream: StreamId, since: Instant },
@@ -123,242 +142,270 @@ enum State {
 }
 
 impl Uplink {
-    /// An uplink that wants to dial at once.
+    /// Creates an uplink that wants to dial at once.
     ///
     /// # Panics
-    /// Without a broker.
+    /// If the list of brokers is empty.
     #[must_use]
     pub fn new(config: UplinkConfig, now: Instant) -> Self {
         let back_off = BackOff::new(BACK_OFF_MIN, BACK_OFF_MAX, config.seed);
         Self {
             hello: config.hello,
-            fleet: Fleet::default(),
-            state: State::Waiting { until: now },
-            brokers: Brokers::new(config.brokers),
-            silence: Silence::default(),
-            lost: None,
+            fleet: FleetMessages::default(),
+            state: UplinkState::Waiting { until: now },
+            brokers: BrokerRotation::new(config.brokers),
+            silence: SilenceDetector::default(),
+            lost_packets: None,
             back_off,
-            reader: Reader::default(),
+            reader: MessageReader::default(),
             unacknowledged: VecDeque::new(),
             chunks: VecDeque::new(),
             schemas_sent: HashSet::new(),
             stored_seq: 0,
             clocks: None,
             spooled: None,
-            replay: Replay::default(),
+            replay: SpoolReplay::default(),
             renewing: None,
             renewed: None,
             distrust: None,
             complaint: None,
-            status: Status::default(),
+            status: UplinkStatus::default(),
         }
     }
 
-    /// `host:port` to resolve and [`Self::dial`] now, if it is time.
+    /// Returns the `host:port` to resolve and [`Self::dial`], if an attempt is due.
     #[must_use]
     pub fn wants(&self, now: Instant) -> Option<String> {
         match self.state {
-            State::Waiting { until } if until <= now => Some(self.brokers.target().to_owned()),
+            UplinkState::Waiting { until } if until <= now => {
+                Some(self.brokers.target().to_owned())
+            }
             _ => None,
         }
     }
 
-    /// Dials what [`Self::wants`] said, as it was resolved; an error is a failed attempt.
+    /// Connects to the resolved address of [`Self::wants`]. A failed lookup counts as a failed attempt.
     pub fn dial(
         &mut self,
         now: Instant,
-        link: &mut Link,
+        link: &mut QuicLink,
         resolved: Result<std::net::SocketAddr, String>,
     ) {
         self.status.broker = self.brokers.target().to_owned();
         let begun = resolved.and_then(|remote| {
-            link.connect(now, remote, &Dial::With(Alpn::Agent))
+            link.connect(now, remote, &DialMode::With(Alpn::Agent))
                 .map_err(|error: LinkError| error.to_string())
         });
+
         match begun {
             Ok(conn) => {
-                self.silence = Silence::default();
-                self.state = State::Connecting { conn, since: now };
+                // The detector's counts belong to the previous connection.
+                self.silence = SilenceDetector::default();
+                self.state = UplinkState::Connecting { conn, since: now };
             }
             Err(why) => self.fail(now, why, false),
         }
     }
 
-    /// When [`Self::on_timeout`] or [`Self::wants`] should be asked at the latest.
+    /// Returns when [`Self::on_timeout`] and [`Self::wants`] are due at the latest.
     #[must_use]
     pub fn timeout(&self) -> Option<Instant> {
         let by_state = match self.state {
-            State::Waiting { until } => Some(until),
-            State::Connecting { since, .. } if self.has_choice() => Some(since + CONNECT_TIMEOUT),
-            State::Connecting { .. } => None,
-            State::Greeting { since, .. } => Some(since + GREETING_TIMEOUT),
-            State::Streaming { .. } if self.unacknowledged.is_empty() => None,
-            State::Streaming { progress, .. } => Some(progress + STALL_TIMEOUT),
+            UplinkState::Waiting { until } => Some(until),
+            UplinkState::Connecting { since, .. } if self.has_choice() => {
+                Some(since + CONNECT_TIMEOUT)
+            }
+            // With no other broker to try, the handshake is left to QUIC's own time-out.
+            UplinkState::Connecting { .. } => None,
+            UplinkState::Greeting { since, .. } => Some(since + GREETING_TIMEOUT),
+            UplinkState::Streaming { .. } if self.unacknowledged.is_empty() => None,
+            UplinkState::Streaming { progress, .. } => Some(progress + STALL_TIMEOUT),
         };
-        let silence = self.awaited().map(|(_, since)| self.silence.timeout(since, self.haste()));
+
+        let silence =
+            self.awaited().map(|reply| self.silence.timeout(reply.since, self.silence_limits()));
         [by_state, silence].into_iter().flatten().min()
     }
 
-    fn haste(&self) -> Haste {
-        if self.has_choice() { Haste::WITH_CHOICE } else { Haste::ALONE }
+    fn silence_limits(&self) -> SilenceLimits {
+        if self.has_choice() { SilenceLimits::WITH_CHOICE } else { SilenceLimits::ALONE }
     }
 
-    /// Since when something has waited for an answer.
-    fn awaited(&self) -> Option<(ConnId, Instant)> {
+    /// Returns the oldest wait for a reply from the broker, if there is one.
+    fn awaited(&self) -> Option<AwaitedReply> {
         match self.state {
-            State::Waiting { .. } | State::Connecting { .. } => None,
-            State::Greeting { conn, since, .. } => Some((conn, since)),
-            State::Streaming { conn, .. } => {
-                self.unacknowledged.front().map(|sent| (conn, sent.at))
+            UplinkState::Waiting { .. } | UplinkState::Connecting { .. } => None,
+            UplinkState::Greeting { conn, since, .. } => Some(AwaitedReply { conn, since }),
+            UplinkState::Streaming { conn, .. } => {
+                self.unacknowledged.front().map(|sent| AwaitedReply { conn, since: sent.at })
             }
         }
     }
 
-    /// Whether more than one broker is known.
+    /// Returns whether more than one broker is known.
     #[must_use]
     pub fn has_choice(&self) -> bool {
         self.brokers.has_choice()
     }
 
-    /// Notes whether something was heard, for whoever does not call [`Self::on_timeout`] now.
-    pub fn listen(&mut self, now: Instant, link: &mut Link) {
-        if let Some((conn, _)) = self.awaited() {
+    /// Notes whether datagrams have arrived. It is for turns that do not call [`Self::on_timeout`].
+    pub fn listen(&mut self, now: Instant, link: &mut QuicLink) {
+        if let Some(AwaitedReply { conn, .. }) = self.awaited() {
             self.silence.listen(now, link, conn);
         }
     }
 
-    /// Where the brokers are, once after a broker told something new: to be kept for the next start.
+    /// Takes the list of brokers if it has changed, for the caller to save.
     pub fn brokers(&mut self) -> Option<Vec<String>> {
-        self.brokers.news()
+        self.brokers.changed_list()
     }
 
     /// Gives up on a broker that does not answer.
-    pub fn on_timeout(&mut self, now: Instant, link: &mut Link, ring: &mut Ring) {
+    pub fn on_timeout(&mut self, now: Instant, link: &mut QuicLink, ring: &mut RingReader) {
         if self.timeout().is_none_or(|at| now < at) {
             return;
         }
+
         if let Some(awaited) = self.awaited() {
-            if self.silence.is_over(now, link, awaited, self.haste()) {
-                return self.leave(now, link, ring, awaited.0);
+            if self.silence.has_timed_out(now, link, awaited, self.silence_limits()) {
+                return self.leave_silent_broker(now, link, ring, awaited.conn);
             }
-            // Nothing else is due as often as this.
+            // The check above has moved the silence deadline, and usually no other one is due.
             if self.timeout().is_none_or(|at| now < at) {
                 return;
             }
         }
+
         let (conn, why) = match self.state {
-            State::Connecting { conn, .. } => return self.leave(now, link, ring, conn),
-            State::Greeting { conn, .. } => (conn, "the broker does not answer Hello"),
-            State::Streaming { conn, .. } => (conn, "the broker acknowledges nothing"),
-            State::Waiting { .. } => return,
+            UplinkState::Connecting { conn, .. } => {
+                return self.leave_silent_broker(now, link, ring, conn);
+            }
+            UplinkState::Greeting { conn, .. } => (conn, "the broker does not answer Hello"),
+            UplinkState::Streaming { conn, .. } => (conn, "the broker acknowledges nothing"),
+            UplinkState::Waiting { .. } => return,
         };
         self.hang_up(now, link, ring, conn, why);
     }
 
-    /// The link says what happened.
-    pub fn told(&mut self, now: Instant, event: &Event, link: &mut Link, ring: &mut Ring) {
+    /// Handles an event of the link.
+    pub fn handle_event(
+        &mut self,
+        now: Instant,
+        event: &LinkEvent,
+        link: &mut QuicLink,
+        ring: &mut RingReader,
+    ) {
+        // Events of earlier connections may still arrive, so every arm compares the id.
         match (event, self.state) {
-            (Event::Connected { conn, .. }, State::Connecting { conn: mine, .. })
+            (LinkEvent::Connected { conn, .. }, UplinkState::Connecting { conn: mine, .. })
                 if *conn == mine =>
             {
                 self.greet(now, link, mine);
             }
-            (Event::Closed { conn, why }, _) if Some(*conn) == self.conn() => {
+            (LinkEvent::Closed { conn, why }, _) if Some(*conn) == self.conn() => {
                 self.distrust = match why {
-                    Why::Distrust(why) => Some(*why),
+                    CloseReason::Distrust(why) => Some(*why),
                     _ => None,
                 };
                 self.forget_connection(ring);
-                self.fail(now, why.to_string(), *why == Why::Silence);
+                self.fail(now, why.to_string(), *why == CloseReason::Silence);
             }
             (
-                Event::Readable { conn, stream },
-                State::Greeting { conn: mine, stream: ours, .. }
-                | State::Streaming { conn: mine, stream: ours, .. },
+                LinkEvent::Readable { conn, stream },
+                UplinkState::Greeting { conn: mine, stream: ours, .. }
+                | UplinkState::Streaming { conn: mine, stream: ours, .. },
             ) if *conn == mine && *stream == ours => self.read(now, link, ring),
-            (Event::Readable { conn, stream }, State::Streaming { conn: mine, .. })
+            (LinkEvent::Readable { conn, stream }, UplinkState::Streaming { conn: mine, .. })
                 if *conn == mine && self.replay.is_on(*stream) =>
             {
                 self.replay.read(now, link, mine);
             }
-            // `pump` is called after all events, and it is what `Writable` asks for.
+            // `Writable` needs nothing here, because `pump` is called after all events.
             _ => {}
         }
     }
 
-    /// What the host's clocks say, before [`Self::told`] hears of a connection: the broker is told so, and
-    /// stores rows at the right time though the wall clock may be wrong.
-    pub fn set_clocks(&mut self, now: Tick) {
+    /// Sets the host's clocks. Call it before [`Self::handle_event`] gets `Connected`: the greeting carries
+    /// them, so that the broker stores rows at the right time even if the wall clock is wrong.
+    pub fn set_clocks(&mut self, now: TickTime) {
         self.clocks = Some(now);
     }
 
-    /// What the broker signed, once.
-    pub fn renewed(&mut self) -> Option<Renewed> {
+    /// Takes the renewed certificate, if one has arrived.
+    pub fn renewed(&mut self) -> Option<RenewedCertificate> {
         self.renewed.take()
     }
 
-    /// Whose certificate was not believed, if that is why the last connection failed.
+    /// Returns which certificate was rejected, if that ended the last connection.
     #[must_use]
-    pub fn distrust(&self) -> Option<Distrust> {
+    pub fn distrust(&self) -> Option<DistrustReason> {
         self.distrust
     }
 
-    /// Leaves the connection and dials the same broker at once, to show it another certificate.
-    pub fn reconnect(&mut self, now: Instant, link: &mut Link, ring: &mut Ring) {
+    /// Closes the connection and dials the same broker at once, to present a new certificate.
+    pub fn reconnect(&mut self, now: Instant, link: &mut QuicLink, ring: &mut RingReader) {
         if let Some(conn) = self.conn() {
             link.close(now, conn, "renewed; connecting anew");
             self.forget_connection(ring);
         }
-        self.state = State::Waiting { until: now };
+        self.state = UplinkState::Waiting { until: now };
     }
 
-    /// What is to be logged of the last failure, once. Logging may wait for a disk or a pipe, and
-    /// so is done by who may wait.
-    pub fn complaint(&mut self) -> Option<String> {
+    /// Takes the last failure, for the log. Logging can block, so it is left to a thread that may wait.
+    pub fn take_warning(&mut self) -> Option<String> {
         self.complaint.take()
     }
 
     fn conn(&self) -> Option<ConnId> {
         match self.state {
-            State::Waiting { .. } => None,
-            State::Connecting { conn, .. }
-            | State::Greeting { conn, .. }
-            | State::Streaming { conn, .. } => Some(conn),
+            UplinkState::Waiting { .. } => None,
+            UplinkState::Connecting { conn, .. }
+            | UplinkState::Greeting { conn, .. }
+            | UplinkState::Streaming { conn, .. } => Some(conn),
         }
     }
 
-    fn greet(&mut self, now: Instant, link: &mut Link, conn: ConnId) {
+    fn greet(&mut self, now: Instant, link: &mut QuicLink, conn: ConnId) {
         self.status.connections += 1;
-        self.reader = Reader::default();
+        self.reader = MessageReader::default();
         let Some(stream) = link.open(conn) else {
             link.close(now, conn, "an agent needs a stream");
             return self.fail(now, "the broker allows no stream".to_owned(), false);
         };
-        self.state = State::Greeting { conn, stream, since: now };
+        self.state = UplinkState::Greeting { conn, stream, since: now };
+
         let (acknowledged_seq, silent) = (self.status.acknowledged_seq, self.brokers.silent());
-        let mut words = Vec::with_capacity(4);
-        if let Some(Tick { wall_ns, boottime_ns }) = self.clocks.filter(|_| link.knows_clocks(conn))
+        let mut messages = Vec::with_capacity(4);
+
+        // The broker answers `Hello`, so all that it needs for the answer is sent first. An older broker
+        // would not understand `Clock`.
+        if let Some(TickTime { wall_ns, boottime_ns }) =
+            self.clocks.filter(|_| link.knows_clocks(conn))
         {
-            words.push(encode(&Message::Clock { wall_ns, boottime_ns }));
+            messages.push(encode(&ControlMessage::Clock { wall_ns, boottime_ns }));
         }
+
+        // A broker that takes over has to learn how far another one had acknowledged.
         if acknowledged_seq != 0 || !silent.is_empty() {
             let silent = silent.to_owned();
-            words.push(encode(&Message::Resume { acknowledged_seq, silent }));
+            messages.push(encode(&ControlMessage::Resume { acknowledged_seq, silent }));
         }
         if let Some((first_seq, last_seq)) = self.spooled {
-            words.push(encode(&Message::Spooled { first_seq, last_seq }));
+            messages.push(encode(&ControlMessage::Spooled { first_seq, last_seq }));
         }
-        words.push(encode(&Message::Hello(self.hello.clone())));
+
+        messages.push(encode(&ControlMessage::Hello(self.hello.clone())));
         // A stream's first bytes always fit: its window is larger than any Hello that is sent
         // (labels are bounded by the configuration). If not, the greeting times out.
-        let sent = link.send(conn, stream, &mut words);
+        let sent = link.send(conn, stream, &mut messages);
         log::debug!("uplink: connected to {}, Hello: {sent:?}", self.status.broker);
     }
 
-    fn read(&mut self, now: Instant, link: &mut Link, ring: &mut Ring) {
+    fn read(&mut self, now: Instant, link: &mut QuicLink, ring: &mut RingReader) {
         loop {
-            let (State::Greeting { conn, stream, .. } | State::Streaming { conn, stream, .. }) =
-                self.state
+            // Any message may end the connection, so the state is checked in every round.
+            let (UplinkState::Greeting { conn, stream, .. }
+            | UplinkState::Streaming { conn, stream, .. }) = self.state
             else {
                 return;
             };
@@ -368,154 +415,191 @@ impl Uplink {
             };
             loop {
                 match self.reader.pull() {
-                    Ok(Some(incoming)) => self.heard(now, link, ring, incoming),
+                    Ok(Some(incoming)) => self.handle_message(now, link, ring, incoming),
                     Ok(None) => break,
                     Err(error) => return self.hang_up(now, link, ring, conn, &error.to_string()),
                 }
             }
+
             match received {
-                Received::More => {}
-                Received::Blocked => return,
-                Received::Finished if self.conn() == Some(conn) => {
+                ReceiveProgress::More => {}
+                ReceiveProgress::Blocked => return,
+                ReceiveProgress::Finished if self.conn() == Some(conn) => {
                     return self.hang_up(now, link, ring, conn, "the broker ended the stream");
                 }
-                Received::Finished => return,
+                ReceiveProgress::Finished => return,
             }
         }
     }
 
-    fn heard(&mut self, now: Instant, link: &mut Link, ring: &mut Ring, incoming: Incoming) {
+    fn handle_message(
+        &mut self,
+        now: Instant,
+        link: &mut QuicLink,
+        ring: &mut RingReader,
+        incoming: IncomingMessage,
+    ) {
         let Some(conn) = self.conn() else { return };
-        let Incoming::Control(message) = incoming else {
-            return self.hang_up(now, link, ring, conn, "a broker sends an agent no frames");
+        let IncomingMessage::Control(message) = incoming else {
+            return self.hang_up(now, link, ring, conn, "the broker sent an unexpected frame");
         };
+
         match (*message, self.state) {
-            (Message::Welcome { stored_seq, version }, State::Greeting { conn, stream, .. }) => {
+            (
+                ControlMessage::Welcome { stored_seq, version },
+                UplinkState::Greeting { conn, stream, .. },
+            ) => {
                 log::info!(
                     "uplink: {} (version {version}) has frames up to {stored_seq}",
                     self.status.broker
                 );
                 self.brokers.welcomed();
                 self.stored_seq = stored_seq;
-                self.state = State::Streaming { conn, stream, progress: now };
-                if link.is_newest(conn) {
+                self.state = UplinkState::Streaming { conn, stream, progress: now };
+
+                // An older broker would not understand the configuration status.
+                if link.knows_fleet_config(conn) {
                     self.chunks.extend(self.fleet.welcomed());
                 }
             }
-            (Message::Ack { boot, seq }, State::Streaming { conn, stream, .. })
+            (ControlMessage::Ack { boot, seq }, UplinkState::Streaming { conn, stream, .. })
                 if boot == self.hello.boot =>
             {
+                // Only an acknowledgement resets the back-off. A broker that greets and then fails does
+                // not.
                 self.back_off.succeeded();
-                self.state = State::Streaming { conn, stream, progress: now };
+                self.state = UplinkState::Streaming { conn, stream, progress: now };
                 self.acknowledge(ring, seq);
             }
-            // A late word about another life of this agent.
-            (Message::Ack { .. }, _) => {}
-            (Message::Redirect { broker }, _) => {
+            // This is a late acknowledgement, or one for another boot.
+            (ControlMessage::Ack { .. }, _) => {}
+            (ControlMessage::Redirect { broker }, _) => {
                 link.close(now, conn, "redirected");
                 self.forget_connection(ring);
                 self.redirected(now, broker);
             }
-            (Message::Brokers(told), _) => self.brokers.told(told),
-            (Message::Burst, State::Streaming { .. }) => self.fleet.asks(0, Question::Burst),
-            (Message::Ask { id, what }, State::Streaming { .. }) => self.fleet.asks(id, what),
-            (Message::Configure { version, values }, State::Streaming { .. }) => {
-                self.fleet.pushed = Some(Pushed { version, values });
+            (ControlMessage::Brokers(members), _) => self.brokers.set_members(members),
+            (ControlMessage::Burst, UplinkState::Streaming { .. }) => {
+                // Id 0 means that no answer is expected.
+                self.fleet.push_question(0, HostQuestionKind::Burst);
             }
-            // A request is with the broker already.
-            (Message::RenewDue, _) if self.renewing.is_some() => {}
-            (Message::RenewDue, _) => match pki::request() {
-                Ok((key_der, csr)) => {
-                    self.renewing = Some(key_der);
-                    self.chunks.push_back(encode(&Message::Renew { csr }));
+            (ControlMessage::Ask { id, what }, UplinkState::Streaming { .. }) => {
+                self.fleet.push_question(id, what);
+            }
+            (ControlMessage::Configure { version, values }, UplinkState::Streaming { .. }) => {
+                self.fleet.pushed = Some(PushedVersion { version, values });
+            }
+            // A renewal is already pending.
+            (ControlMessage::RenewDue, _) if self.renewing.is_some() => {}
+            (ControlMessage::RenewDue, _) => match pki::CertificateRequest::generate() {
+                Ok(request) => {
+                    let csr = request.csr_der.clone();
+                    self.renewing = Some(request);
+                    self.chunks.push_back(encode(&ControlMessage::Renew { csr }));
                 }
-                // It asks again.
+                // The broker will ask again.
                 Err(why) => {
-                    self.complaint = Some(format!("the certificate is not renewed: {why}"));
+                    self.complaint = Some(format!("cannot renew the certificate: {why}"));
                 }
             },
-            (Message::Enrolled { certificate: certificate_der, ca: ca_der }, _)
-                if let Some(key_der) = self.renewing.take() =>
+            (ControlMessage::Enrolled { certificate: certificate_der, ca: ca_der }, _)
+                if let Some(pki::CertificateRequest { key_der, .. }) = self.renewing.take() =>
             {
-                self.renewed = Some(Renewed { key_der, certificate_der, ca_der });
+                self.renewed = Some(RenewedCertificate { key_der, certificate_der, ca_der });
             }
-            (Message::Refused { why }, _) => {
+            (ControlMessage::Refused { why }, _) => {
                 let why = format!("refused by the broker: {why}");
                 self.hang_up(now, link, ring, conn, &why);
             }
             (_, _) => {
-                self.hang_up(now, link, ring, conn, "the broker said what an agent never hears");
+                self.hang_up(now, link, ring, conn, "the broker sent an unexpected message");
             }
         }
     }
 
     fn redirected(&mut self, now: Instant, broker: String) {
+        // The address comes from the peer, so it is cut short for the log.
         let circles = format!("redirected in circles, last to {broker:.100}");
         if !self.brokers.redirected(broker) {
             return self.fail(now, circles, false);
         }
-        self.state = State::Waiting { until: now + self.back_off.spread(REDIRECT_SPREAD) };
+        self.state = UplinkState::Waiting { until: now + self.back_off.spread(REDIRECT_SPREAD) };
     }
 
-    fn hang_up(&mut self, now: Instant, link: &mut Link, ring: &mut Ring, conn: ConnId, why: &str) {
+    fn hang_up(
+        &mut self,
+        now: Instant,
+        link: &mut QuicLink,
+        ring: &mut RingReader,
+        conn: ConnId,
+        why: &str,
+    ) {
         link.close(now, conn, why);
         self.forget_connection(ring);
         self.fail(now, why.to_owned(), false);
     }
 
-    /// Nothing is heard from this broker: another one's turn, or its own once more.
-    fn leave(&mut self, now: Instant, link: &mut Link, ring: &mut Ring, conn: ConnId) {
+    /// Leaves a silent broker, to dial the next one or the same one again.
+    fn leave_silent_broker(
+        &mut self,
+        now: Instant,
+        link: &mut QuicLink,
+        ring: &mut RingReader,
+        conn: ConnId,
+    ) {
         link.close(now, conn, "nothing was heard");
         self.forget_connection(ring);
         self.fail(now, "nothing is heard from the broker".to_owned(), true);
     }
 
-    fn forget_connection(&mut self, ring: &mut Ring) {
+    fn forget_connection(&mut self, ring: &mut RingReader) {
         self.chunks.clear();
-        self.fleet.gone();
+        self.fleet.disconnected();
         self.renewing = None;
         self.schemas_sent.clear();
         self.unacknowledged.clear();
-        self.replay.forget();
+        self.replay.reset();
+
+        // The next connection sends everything again that was not acknowledged.
         ring.rewind();
     }
 
     fn fail(&mut self, now: Instant, why: String, silent: bool) {
         self.brokers.failed(silent);
         let wait = self.back_off.failed();
-        // The others are asked soon, each once, before the waits grow.
+        // Every other broker is tried once without much delay before the back-off applies.
         let round = self.has_choice() && (self.back_off.failures() as usize) < self.brokers.count();
         let wait = if round { self.back_off.spread(REDIRECT_SPREAD) } else { wait };
-        self.state = State::Waiting { until: now + wait };
+        self.state = UplinkState::Waiting { until: now + wait };
         self.complaint = Some(format!("{}: {why}; again in {wait:?}", self.status.broker));
         self.status.last_error = why;
     }
 }
 
 const BACK_OFF_MIN: Duration = Duration::from_millis(250);
-/// Waits that only double make the gap twice as long as the outage was.
+/// Without a cap, doubling waits could make a gap twice as long as the outage.
 const BACK_OFF_MAX: Duration = Duration::from_secs(8);
 /// A broker that took the connection answers Hello within this.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
 /// A broker commits every 50 ms; one that acknowledges nothing for this long is stuck.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
-/// A handshake is two round trips; a lost datagram of it is sent again after half a second, and a second.
+/// A handshake takes two round trips. A lost datagram is repeated after half a second, then after a second.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// A fleet that is sent elsewhere, or whose broker is gone, arrives within this.
+/// The agents of a redirect or a failover spread their reconnects over this time.
 const REDIRECT_SPREAD: Duration = Duration::from_millis(150);
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use strobe_wire::link::{LinkConfig, Side};
+    use strobe_wire::link::{LinkConfig, LinkSide};
 
     #[test]
     fn failures_go_round_the_brokers_and_wait_longer_and_longer() {
         #[expect(clippy::disallowed_methods, reason = "an Instant can only be made so")]
         let start = Instant::now();
-        let mut link = Link::new(&LinkConfig {
+        let mut link = QuicLink::new(&LinkConfig {
             identity: None,
-            side: Side::Agent,
+            side: LinkSide::Agent,
             connections_max: 1,
             whole_datagrams: false,
             wall_s: 0,
@@ -539,5 +623,12 @@ mod tests {
             assert!(wanted.contains(&(until - now)), "attempt {attempt}");
             now = until;
         }
+    }
+
+    #[test]
+    fn a_renewed_key_is_not_printed() {
+        let renewed =
+            RenewedCertificate { key_der: vec![222], certificate_der: vec![1], ca_der: vec![2] };
+        assert!(!format!("{renewed:?}").contains("222"), "{renewed:?}");
     }
 }

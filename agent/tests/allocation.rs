@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use strobe_agent::clock::{boottime_ns, monotonic_ns, wall_ns};
-use strobe_agent::ring::Ring;
-use strobe_agent::sampler::{CATALOG, Choice, Sampler, Tick, Trees};
-use strobe_agent::schemas::Table;
-use strobe_agent::sealer::Sealer;
+use strobe_agent::ring::FrameRing;
+use strobe_agent::sampler::{CATALOG, CollectorChoice, Sampler, SamplerConfig, TickTime};
+use strobe_agent::schemas::SchemaTableState;
+use strobe_agent::sealer::FrameSealer;
 use strobe_wire::ids::{BootId, HostId};
 
 struct Counting;
@@ -70,22 +70,23 @@ fn mounts_and_caches_are_read_without_allocating() {
     let tree = tree::Tree::unpack("allocation", server);
     let others = |name: &&str| !wanted.contains(name);
     let names = CATALOG.iter().map(|collector| collector.name);
-    let trees = Trees {
+    let trees = SamplerConfig {
         procfs: tree.path("proc").into(),
         sysfs: tree.path("sys").into(),
         rootfs: tree.path("").into(),
         filesystem_interval_ms: 100,
-        choice: Choice {
+        choice: CollectorChoice {
             enable: wanted.map(str::to_owned).into(),
             disable: names.filter(others).map(str::to_owned).collect(),
             intervals: wanted.map(|name| (name.to_owned(), 1000)).into(),
-            ..Choice::default()
+            ..CollectorChoice::default()
         },
     };
-    let mut sampler = Sampler::new(&trees, monotonic_ns, Arc::new(Table::new()));
+    let mut sampler = Sampler::new(&trees, monotonic_ns, Arc::new(SchemaTableState::new()));
     let (mut rows, mut plain, mut calls) = (0, 0, 0);
     for second in 0..60 {
-        let now = Tick { wall_ns: wall_ns(), boottime_ns: boottime_ns() + second * 1_000_000_000 };
+        let now =
+            TickTime { wall_ns: wall_ns(), boottime_ns: boottime_ns() + second * 1_000_000_000 };
         let (before, changes) = (ALL_CALLS.load(Relaxed), sampler.changes());
         sampler.settle(now, Duration::from_secs(10));
         sampler.tick(now, |row| {
@@ -104,12 +105,12 @@ fn groups_and_processes_are_read_without_allocating() {
     let named = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
     let others =
         |name: &String| !["cgroup", "process", "disk_latency", "process_exits"].contains(&&**name);
-    let trees = Trees {
+    let trees = SamplerConfig {
         procfs: "/proc".into(),
         sysfs: "/sys".into(),
         rootfs: "/".into(),
         filesystem_interval_ms: 100,
-        choice: Choice {
+        choice: CollectorChoice {
             enable: named(&["cgroup", "process", "disk_latency", "process_exits"]),
             // What others do on their threads, and when they look for what is not there, is not
             // what is counted here.
@@ -119,14 +120,14 @@ fn groups_and_processes_are_read_without_allocating() {
                 .filter(others)
                 .collect(),
             intervals: ["cgroup", "process"].map(|name| (name.to_owned(), 1000)).into(),
-            ..Choice::default()
+            ..CollectorChoice::default()
         },
     };
-    let mut sampler = Sampler::new(&trees, monotonic_ns, Arc::new(Table::new()));
+    let mut sampler = Sampler::new(&trees, monotonic_ns, Arc::new(SchemaTableState::new()));
     let (mut rows, mut plain, mut calls) = (0, 0, 0);
     for second in 0..120 {
         let at_ns = second * 1_000_000_000;
-        let now = Tick { wall_ns: wall_ns(), boottime_ns: boottime_ns() + at_ns };
+        let now = TickTime { wall_ns: wall_ns(), boottime_ns: boottime_ns() + at_ns };
         let (before, changes) = (ALL_CALLS.load(Relaxed), sampler.changes());
         sampler.settle(now, Duration::from_secs(10));
         sampler.tick(now, |row| {
@@ -144,21 +145,22 @@ fn groups_and_processes_are_read_without_allocating() {
 
 #[expect(clippy::unwrap_used, reason = "a test may panic")]
 fn a_tick_reads_seals_and_allocates_nothing() {
-    let trees = Trees {
+    let trees = SamplerConfig {
         procfs: "/proc".into(),
         sysfs: "/sys".into(),
         rootfs: "/".into(),
         filesystem_interval_ms: 100,
-        choice: Choice::default(),
+        choice: CollectorChoice::default(),
     };
-    let mut sampler = Sampler::new(&trees, monotonic_ns, Arc::new(Table::new()));
-    let region = hugepage_config::Region::map(64 * 4096, hugepage_config::Want::Plain).unwrap();
-    let Ring { writer, mut reader } = Ring::new(64, region).unwrap();
-    let mut sealer = Sealer::new(HostId(1), BootId(1), writer);
+    let mut sampler = Sampler::new(&trees, monotonic_ns, Arc::new(SchemaTableState::new()));
+    let region =
+        hugepage_config::MemoryRegion::map(64 * 4096, hugepage_config::WantedPages::Plain).unwrap();
+    let FrameRing { writer, mut reader } = FrameRing::new(64, region).unwrap();
+    let mut sealer = FrameSealer::new(HostId(1), BootId(1), writer);
     let mut rows = 0;
     let mut calls = Vec::with_capacity(1000);
     for _ in 0..1000 {
-        let now = Tick { wall_ns: wall_ns(), boottime_ns: boottime_ns() };
+        let now = TickTime { wall_ns: wall_ns(), boottime_ns: boottime_ns() };
         let (before, changes) = (CALLS.with(Cell::get), sampler.changes());
         sealer.begin(now);
         sampler.tick(now, |row| {

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use strobe_agent::clock::monotonic_ns;
-use strobe_agent::ring::Ring;
-use strobe_agent::sampler::{Choice, Sampler, Tick, Trees};
-use strobe_agent::schemas::Table;
-use strobe_agent::sealer::Sealer;
+use strobe_agent::ring::FrameRing;
+use strobe_agent::sampler::{CollectorChoice, Sampler, SamplerConfig, TickTime};
+use strobe_agent::schemas::SchemaTableState;
+use strobe_agent::sealer::FrameSealer;
 use strobe_wire::ids::{BootId, HostId};
 
 struct Counting;
@@ -87,22 +87,23 @@ impl Drop for Tree {
 fn an_hour_of_churn_leaves_nothing_behind() {
     let tree = Tree::new();
     tree.second(0);
-    let trees = Trees {
+    let trees = SamplerConfig {
         procfs: tree.0.clone(),
         sysfs: tree.0.join("no-sys"),
         rootfs: tree.0.clone(),
         filesystem_interval_ms: 1_000_000_000,
-        choice: Choice::default(),
+        choice: CollectorChoice::default(),
     };
-    let mut sampler = Sampler::new(&trees, monotonic_ns, Arc::new(Table::new()));
-    let region = hugepage_config::Region::map(64 * 4096, hugepage_config::Want::Plain);
-    let Ring { writer, mut reader } = Ring::new(64, region.expect("memory")).expect("a ring");
-    let mut sealer = Sealer::new(HostId(1), BootId(1), writer);
+    let mut sampler = Sampler::new(&trees, monotonic_ns, Arc::new(SchemaTableState::new()));
+    let region = hugepage_config::MemoryRegion::map(64 * 4096, hugepage_config::WantedPages::Plain);
+    let FrameRing { writer, mut reader } =
+        FrameRing::new(64, region.expect("memory")).expect("a ring");
+    let mut sealer = FrameSealer::new(HostId(1), BootId(1), writer);
     let mut most = [0; 2];
     for second in 0..7200 {
         tree.second(second);
         let boottime_ns = (1 + second as u64) * 1_000_000_000;
-        let now = Tick { wall_ns: boottime_ns.cast_signed(), boottime_ns };
+        let now = TickTime { wall_ns: boottime_ns.cast_signed(), boottime_ns };
         sealer.begin(now);
         sampler.tick(now, |row| sealer.row(now, &row));
         let mut last = None;

@@ -1,5 +1,5 @@
-//! A file system whose server takes the question how full it is and never answers: statfs(2) on it does not
-//! return. The agent goes on ticking in time, and says of that mount that it hangs.
+//! On a file system whose server never answers, statfs(2) does not return. The agent keeps ticking on time,
+//! and reports that mount as hung.
 //!
 //! In a mount namespace of the test's own, with a FUSE server of forty lines. Where that is not
 //! permitted there is nothing to test, and the test says so.
@@ -52,7 +52,7 @@ impl Drop for Dead {
     }
 }
 
-/// Says hello to the kernel (FUSE_INIT), and never a word to anybody else.
+/// Answers the kernel's FUSE_INIT, and no request after it.
 fn serve(mut device: File, asked: &AtomicBool) {
     let mut request = vec![0; 64 << 10];
     while let Ok(length) = device.read(&mut request) {

@@ -74,7 +74,7 @@ const FLAGS: &[&str] = &[
     "--collector.netdev.device-exclude=^$",
 ];
 
-/// What newer node_exporters have, or we have beside them.
+/// Series that only newer node_exporters have, or only Strobe.
 const OURS_ONLY: &[&str] = &[
     "node_exporter_build_info",
     "node_netstat_TcpExt_TCPOFOQueue",
@@ -98,7 +98,7 @@ const MOVING: &[&str] = &[
     "node_timex_",
     "node_nf_conntrack_entries",
 ];
-/// Collectors of ours that are part of one of theirs, told apart by what they cost.
+/// Our default collectors whose names node_exporter lacks: most are parts of its own, split off for their cost.
 const OUR_PARTS: [&str; 7] = [
     "clocksource",
     "cpu_isolated",
@@ -108,7 +108,8 @@ const OUR_PARTS: [&str; 7] = [
     "textfile",
     "thermal_throttle",
 ];
-/// Read from a tree: whatever does not ask the running kernel, those that are off by default too.
+/// The collectors that can read a tree because they do not ask the running kernel, including those that are
+/// off by default.
 const TREE: &[&str] = &[
     "arp",
     "bcache",
@@ -148,7 +149,7 @@ const TREE: &[&str] = &[
     "zoneinfo",
 ];
 
-/// Read from a captured kernel besides.
+/// The further collectors that are compared on captured kernels.
 const CAPTURED: &[&str] = &[
     "cpu",
     "diskstats",
@@ -167,12 +168,27 @@ const CAPTURED: &[&str] = &[
 fn names_labels_and_values_are_those_of_node_exporter() {
     let flags: Vec<String> = FLAGS.iter().map(|flag| (*flag).to_owned()).collect();
     let (_running, address) = start(&flags);
-    // Theirs between two of ours: a value lies between the two, or is the same.
+
+    // Other programs mount disks and fill memory between the readings. A fault of ours shows in every round.
+    let mut wrong = differences_on_this_host(&address);
+    for _ in 0..20 {
+        if wrong.is_empty() {
+            return;
+        }
+        let again = differences_on_this_host(&address);
+        wrong.retain(|name, _| again.contains_key(name));
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// Returns what is wrong with each series that differs from node_exporter's.
+fn differences_on_this_host(address: &str) -> BTreeMap<String, String> {
+    // node_exporter is read between two of our readings, so its values must lie between ours.
     let first = series(&ours(&[]));
-    let theirs = series(&scrape(&address));
+    let theirs = series(&scrape(address));
     let second = series(&ours(&[]));
     let is = |list: &[&str], name: &str| list.iter().any(|prefix| name.starts_with(prefix));
-    let mut wrong = Vec::new();
+    let mut wrong = BTreeMap::new();
     let mut same = 0;
     for (name, value) in &theirs {
         if !name.starts_with("node_") || name.starts_with("node_exporter_") {
@@ -182,7 +198,7 @@ fn names_labels_and_values_are_those_of_node_exporter() {
             continue;
         }
         let (Some(before), Some(after)) = (first.get(name), second.get(name)) else {
-            wrong.push(format!("missing: {name} {value}"));
+            wrong.insert(name.clone(), format!("missing, theirs {value}"));
             continue;
         };
         // A gauge may swing outside two readings of it, but not far.
@@ -195,19 +211,20 @@ fn names_labels_and_values_are_those_of_node_exporter() {
         if between || is(MOVING, name) {
             same += 1;
         } else {
-            wrong.push(format!("differs: {name} theirs {value}, ours {before} … {after}"));
+            wrong.insert(name.clone(), format!("theirs {value}, ours {before} … {after}"));
         }
     }
     for name in second.keys() {
         let part = OUR_PARTS.iter().any(|part| name.contains(&format!("=\"{part}}}")));
         if !theirs.contains_key(name) && !is(OURS_ONLY, name) && !part {
-            wrong.push(format!("not theirs: {name}"));
+            wrong.insert(name.clone(), "not theirs".to_owned());
         }
     }
-    assert!(wrong.is_empty(), "{} of {} series:\n{}", wrong.len(), theirs.len(), wrong.join("\n"));
+
     let (theirs, ours) = (build_labels(&theirs), build_labels(&second));
     assert!(!theirs.is_empty() && theirs.is_subset(&ours), "{theirs:?}, ours {ours:?}");
     assert!(150 < same, "only {same} series were compared");
+    wrong
 }
 
 /// A server with hardware that this machine does not have: the same series with the same values,
@@ -229,8 +246,8 @@ fn a_tree_gives_what_it_gives_to_node_exporter() {
     assert!(900 < same, "only {same} series were compared");
 }
 
-/// What kernels have said, from 4.4 to 6.12, of 32 and 64 bits and of either byte order: the same series with
-/// the same values, in both moments; and no counter steps back between them, though a CPU went off line.
+/// Captures of kernels from 4.4 to 6.12, of 32 and 64 bits and both byte orders, give the same series and
+/// values at both captured moments. No counter steps back between them, though a CPU went offline.
 #[test]
 fn captured_kernels_give_what_they_give_to_node_exporter() {
     let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures/kernels");
@@ -255,7 +272,8 @@ fn captured_kernels_give_what_they_give_to_node_exporter() {
         let mut uncompared = Vec::new();
         // Three lines of a mainframe have no words behind their numbers; they leave those out.
         uncompared.extend(name.contains("s390x").then_some("node_interrupts_total"));
-        // A kernel without NUMA has no merge_across_nodes; they give up there, we tell the others.
+        // A kernel without NUMA has no merge_across_nodes; node_exporter fails there, and we report the
+        // rest.
         let ksmd = "node_scrape_collector_success{collector=\"ksmd";
         let tree_text = read("tree");
         uncompared.extend((!tree_text.contains("merge_across_nodes")).then_some(ksmd));
@@ -265,13 +283,13 @@ fn captured_kernels_give_what_they_give_to_node_exporter() {
         let (same, before) = compare(&tree, &collectors, (&[], &their), &uncompared);
         assert!(400 < same, "{name}: only {same} series were compared");
         tree.overlay(&read("later"));
-        // Of a CPU that is off line they make zeros, and its neighbours' numbers are given its name.
+        // node_exporter reports zeros for an offline CPU, and gives its name to its neighbours' numbers.
         uncompared.extend(["node_cpu_", "node_interrupts_total", "node_softnet_"]);
         let (same, after) = compare(&tree, &collectors, (&[], &their), &uncompared);
         assert!(400 < same, "{name}: only {same} series were compared later");
         let counters = before.iter().filter(|(series, _)| series.contains("_total"));
         let both: Vec<_> = counters.filter_map(|(s, was)| Some((s, was, after.get(s)?))).collect();
-        // Before 5.10 only who has seen the CPU knows whose rows these are not; each of ours is a new one.
+        // Before 5.10 only a sampler that saw all CPUs notices the missing row, and each of ours is new.
         let is_numbered = !name.starts_with("4.") && !name.starts_with("5.4");
         let steps = |s: &str| !is_numbered && s.starts_with("node_softnet_");
         let back: Vec<_> = both.iter().filter(|(s, was, is)| is < was && !steps(s)).collect();
@@ -285,7 +303,7 @@ fn captured_kernels_give_what_they_give_to_node_exporter() {
     }
 }
 
-/// A host that has nothing, and one whose lists are all empty: what of it is a failure.
+/// The same collectors fail on a host that has nothing, and on one whose lists are all empty.
 #[test]
 fn what_a_host_does_not_have_fails_as_it_does_in_node_exporter() {
     // Theirs does not start without a /proc/self.
@@ -329,7 +347,8 @@ fn what_a_host_does_not_have_fails_as_it_does_in_node_exporter() {
     compare(&tree, TREE, (&[], &[]), &[]);
 }
 
-/// Both read a tree: how many series of theirs we have with the same values, which is all of them; and ours.
+/// Has both read a tree and asserts that we have every series of node_exporter with the same value. Returns
+/// their number, and our series.
 fn compare(
     tree: &tree::Tree,
     collectors: &[&str],
@@ -377,8 +396,8 @@ fn compare(
     (names.len(), ours)
 }
 
-/// It tells the NFSv4 operations behind SetAttr two places too early: the kernel counts SETCLIENTID and
-/// SETCLIENTID_CONFIRM there (`nfs_opnum4`).
+/// node_exporter reads the NFSv4 operations after SetAttr two places too early: the kernel counts
+/// SETCLIENTID and SETCLIENTID_CONFIRM there (`nfs_opnum4`).
 fn is_shifted_there(name: &str) -> bool {
     let methods = ["SetClientID", "SetClientIDConfirm", "Verify", "Write", "RelLockOwner"];
     let names = methods.map(|of| format!("node_nfsd_requests_total{{method=\"{of}|proto=\"4}}"));

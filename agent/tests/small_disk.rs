@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use strobe_agent::machine::Machine;
-use strobe_agent::schemas::Table;
-use strobe_agent::spool::{Mark, Numbers, Spool, SpoolConfig, Spooled};
-use strobe_agent::state::{State, StateError};
-use strobe_wire::frame::{Event, FrameKind, Header, seal_event};
+use strobe_agent::machine::MachineIdentity;
+use strobe_agent::schemas::SchemaTableState;
+use strobe_agent::spool::{Spool, SpoolConfig, SpoolCounters, SpoolMark, SpooledItem};
+use strobe_agent::state::{StateDirectory, StateError};
+use strobe_wire::frame::{EventPayload, FrameHeader, FrameKind, seal_event};
 use strobe_wire::ids::{BootId, HostId, SchemaId, Seq};
 
 /// Set inside the namespace: where the small file system is to be mounted.
@@ -45,9 +45,9 @@ fn in_namespace(name: &str, test: fn(&Path)) {
 
 struct World {
     config: SpoolConfig,
-    numbers: Arc<Numbers>,
+    numbers: Arc<SpoolCounters>,
     spool: Spool,
-    table: Table,
+    table: SchemaTableState,
     seq: u64,
     flushes: u32,
 }
@@ -56,15 +56,16 @@ impl World {
     fn open(dir: &Path, boot: u128) -> Self {
         let dir = dir.join("spool");
         let config = SpoolConfig { dir, disk_bytes_max: 64 << 20, memory_bytes_max: 8 << 20 };
-        let numbers = Arc::new(Numbers::default());
-        let spool = Spool::open(config.clone(), (HostId(1), BootId(boot)), Arc::clone(&numbers));
-        Self { config, numbers, spool, table: Table::new(), seq: 0, flushes: 0 }
+        let numbers = Arc::new(SpoolCounters::default());
+        let spool =
+            Spool::open_for_boot(config.clone(), HostId(1), BootId(boot), Arc::clone(&numbers));
+        Self { config, numbers, spool, table: SchemaTableState::new(), seq: 0, flushes: 0 }
     }
 
     fn put(&mut self, count: usize, boot: u128) {
         for _ in 0..count {
             self.seq += 1;
-            let header = Header {
+            let header = FrameHeader {
                 kind: FrameKind::Event,
                 host: HostId(1),
                 boot: BootId(boot),
@@ -73,7 +74,7 @@ impl World {
                 boottime_ns: 1,
                 schema: SchemaId(0),
             };
-            let event = Event { name: "e".to_owned(), text: "x".repeat(500) };
+            let event = EventPayload { name: "e".to_owned(), text: "x".repeat(500) };
             self.spool.put(&seal_event(&header, &event).unwrap(), &self.table);
         }
         self.flush();
@@ -91,12 +92,12 @@ impl World {
         Instant::now() + Duration::from_secs(60) * self.flushes
     }
 
-    fn take(&mut self) -> Vec<Mark> {
+    fn take(&mut self) -> Vec<SpoolMark> {
         self.spool.rewind();
         let next = std::iter::from_fn(|| self.spool.next());
         next.filter_map(|next| match next {
-            Spooled::Frame { mark, .. } => Some(mark),
-            Spooled::Schema(..) => None,
+            SpooledItem::Frame { mark, .. } => Some(mark),
+            SpooledItem::Schema(..) => None,
         })
         .collect()
     }
@@ -116,7 +117,7 @@ fn remount(dir: &Path, how: &str) {
 #[test]
 fn a_full_or_read_only_disk_costs_no_frame_and_no_start() {
     in_namespace("a_full_or_read_only_disk_costs_no_frame_and_no_start", |dir| {
-        let state = State::open(dir, &Machine::default()).unwrap();
+        let state = StateDirectory::open(dir, &MachineIdentity::default()).unwrap();
         let host = state.host;
         let mut world = World::open(dir, 5);
         world.put(500, 5);
@@ -141,10 +142,13 @@ fn a_full_or_read_only_disk_costs_no_frame_and_no_start() {
         drop((world, state));
         // Read-only: the host is known, what waits is read, what comes stays in memory.
         remount(dir, "ro");
-        let state = State::open(dir, &Machine::default()).unwrap();
+        let state = StateDirectory::open(dir, &MachineIdentity::default()).unwrap();
         assert_eq!(state.host, host);
         assert!(
-            matches!(State::open(dir, &Machine::default()), Err(StateError::Locked(_))),
+            matches!(
+                StateDirectory::open(dir, &MachineIdentity::default()),
+                Err(StateError::Locked(_))
+            ),
             "locked all the same"
         );
         let mut world = World::open(dir, 6);

@@ -8,8 +8,8 @@ mod broker;
 use broker::{Broker, config, config_with, fresh_dir, open, wall_s};
 use strobe_agent::run::{Agent, AgentError};
 use strobe_wire::ids::HostId;
-use strobe_wire::message::{Message, encode};
-use strobe_wire::pki::{Identity, Role, Subject, Token};
+use strobe_wire::message::{ControlMessage, encode};
+use strobe_wire::pki::{CertificateRole, CertificateSubject, EnrolmentToken, TlsIdentity};
 
 #[test]
 fn a_host_enrols_sends_and_stops_and_the_next_start_needs_no_token() {
@@ -141,7 +141,7 @@ fn certificates_change_under_load_and_nothing_is_lost_or_doubled() {
     let connections = usize::try_from(broker.renewed).unwrap() + 1;
     assert_eq!((broker.hellos.len(), broker.ends_s.len()), (connections, connections));
     assert!(broker.ends_s.is_sorted_by(|a, b| a < b), "each with the newest: {:?}", broker.ends_s);
-    let kept = Identity::load(&dir, Role::Agent).unwrap().unwrap();
+    let kept = TlsIdentity::load(&dir, CertificateRole::Agent).unwrap().unwrap();
     let kept_s = strobe_wire::pki::expires_s(&kept.certificate_der).unwrap();
     assert!(*broker.ends_s.last().unwrap() <= kept_s, "and the newest is kept");
     std::fs::remove_dir_all(&dir).unwrap();
@@ -161,7 +161,7 @@ fn a_certificate_that_is_refused_is_replaced_with_a_token_and_a_bad_token_change
     broker.serve(|broker| 5 < broker.through());
     stop(&mut broker, agent);
     // The host was away for longer than its certificate lived.
-    let kept = Identity::load(&dir, Role::Agent).unwrap().unwrap();
+    let kept = TlsIdentity::load(&dir, CertificateRole::Agent).unwrap().unwrap();
     let subject = kept.subject().unwrap();
     let expired = broker.ca.issue(&subject, wall_s() - 10_000, 100).unwrap();
     expired.save(&dir).unwrap();
@@ -170,12 +170,12 @@ fn a_certificate_that_is_refused_is_replaced_with_a_token_and_a_bad_token_change
     let why = agent.status().last_error;
     assert!(why.contains("has expired") && why.contains("strobe token create"), "{why}");
     stop(&mut broker, agent);
-    let wrong = Token::create(broker.ca.fingerprint()).unwrap();
+    let wrong = EnrolmentToken::create(broker.ca.fingerprint()).unwrap();
     let agent = Agent::start(&config(&dir, broker.addr(), Some(&wrong))).unwrap();
     broker.serve(|_| 1 < agent.status().failures);
     assert!(!agent.is_finished(), "it goes on and says why");
     stop(&mut broker, agent);
-    assert_eq!(Identity::load(&dir, Role::Agent).unwrap().unwrap(), expired);
+    assert_eq!(TlsIdentity::load(&dir, CertificateRole::Agent).unwrap().unwrap(), expired);
     broker.stored.clear();
     let agent = Agent::start(&config(&dir, broker.addr(), Some(&token))).unwrap();
     broker.serve(|broker| 5 < broker.through());
@@ -188,7 +188,7 @@ fn a_certificate_that_is_refused_is_replaced_with_a_token_and_a_bad_token_change
 fn a_redirect_is_followed() {
     let dir = fresh_dir("redirect");
     let (mut first, mut owner) = (Broker::new(), Broker::new());
-    let subject = Subject { role: Role::Broker, host: HostId(2) };
+    let subject = CertificateSubject { role: CertificateRole::Broker, host: HostId(2) };
     let identity = first.ca.issue(&subject, wall_s(), 3600).unwrap();
     (owner.socket, owner.link, owner.poll) = open(&identity, "127.0.0.1:0".parse().unwrap());
     first.redirect = Some(owner.addr().to_string());
@@ -207,7 +207,7 @@ fn a_redirect_is_followed() {
 fn a_refused_token_ends_the_agent_and_leaves_no_identity() {
     let dir = fresh_dir("refused");
     let mut broker = Broker::new();
-    let wrong = Token::create(broker.ca.fingerprint()).unwrap();
+    let wrong = EnrolmentToken::create(broker.ca.fingerprint()).unwrap();
     let agent = Agent::start(&config(&dir, broker.addr(), Some(&wrong))).unwrap();
     broker.serve(|_| agent.is_finished());
     let why = agent.wait().unwrap_err().to_string();
@@ -236,7 +236,7 @@ fn a_full_ring_owns_up_to_what_it_lost() {
     let last = *broker.stored.keys().last().unwrap();
     // An acknowledgement goes out with the next word the broker hears; it must speak up itself.
     let (conn, stream) = *broker.conversations.keys().last().unwrap();
-    let ack = Message::Ack { boot: broker.hellos[0].boot, seq: last };
+    let ack = ControlMessage::Ack { boot: broker.hellos[0].boot, seq: last };
     broker.link.send(conn, stream, &mut [encode(&ack)]).unwrap();
     broker.serve(|broker| broker.stored.values().any(|what| what == "loss"));
     let stopping = std::thread::spawn(|| agent.stop());

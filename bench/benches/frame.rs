@@ -2,12 +2,12 @@
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use std::hint::black_box;
-use strobe_wire::frame::{FrameKind, Header, Row, open, seal_row};
+use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, open, seal_row};
 use strobe_wire::ids::{BootId, HostId, SchemaId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 
 fn frames(criterion: &mut Criterion) {
-    let header = Header {
+    let header = FrameHeader {
         kind: FrameKind::Row,
         host: HostId(1),
         boot: BootId(2),
@@ -20,7 +20,7 @@ fn frames(criterion: &mut Criterion) {
         let values: Vec<u64> = (0..columns).collect();
         let valid = vec![0xff; values.len().div_ceil(8)];
         let scores = vec![0; values.len()];
-        let row = Row { values: &values, valid: &valid, scores: &scores };
+        let row = RowPayload { values: &values, valid: &valid, scores: &scores };
         let mut slot = vec![0; FRAME_BYTES_MAX];
         let length = seal_row(&mut slot, &header, &row).expect("the row fits");
 

@@ -16,21 +16,21 @@
 
 #![expect(clippy::print_stdout, reason = "a benchmark's output")]
 
-use hugepage_config::{Region, Want};
+use hugepage_config::{MemoryRegion, WantedPages};
 use std::collections::BTreeMap;
 use std::hint::black_box;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::Duration;
-use strobe_agent::ring::Ring;
+use strobe_agent::ring::FrameRing;
 use strobe_bench::fleet::{Dir, Fleet, Plan, T0, config, equal};
 use strobe_bench::pair::{Pair, frame_of_1_kib, identities, read};
 use strobe_bench::{FILES, FIXTURE, Host, ROW_BYTES, SEALED_BYTES, Tree, look, seal};
-use strobe_broker::query::{Deadline, Engine, Limits as QueryLimits, parse};
-use strobe_broker::store::{Limits, Scratch, Store, TimeRange};
+use strobe_promql::{Deadline, QueryEngine, QueryLimits, parse};
+use strobe_store::{OpenedStore, ScanBuffers, ScanLimits, Store, TimeRange};
 use strobe_wire::limits::FRAME_BYTES_MAX;
-use strobe_wire::link::{Event, Side};
-use strobe_wire::message::{Message, Reader, encode};
+use strobe_wire::link::{LinkEvent, LinkSide};
+use strobe_wire::message::{ControlMessage, MessageReader, encode};
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -178,8 +178,8 @@ fn promql(text: &str, good: bool, times: u64) {
 
 /// Claims and publishes, reads, releases; the row's bytes are not touched.
 fn ring(part: &str, times: u64) {
-    let region = Region::map(64 * FRAME_BYTES_MAX, Want::Plain).expect("memory");
-    let Ring { mut writer, mut reader } = Ring::new(64, region).expect("a ring");
+    let region = MemoryRegion::map(64 * FRAME_BYTES_MAX, WantedPages::Plain).expect("memory");
+    let FrameRing { mut writer, mut reader } = FrameRing::new(64, region).expect("a ring");
     for _ in 0..times {
         let mut put = || writer.claim().expect("room").publish(SEALED_BYTES);
         if part == "claim and publish" {
@@ -206,29 +206,29 @@ fn link(part: &str, times: u64) {
     let mut pair = Pair::new(&server, &client);
     let (here, there) = pair.connect();
     let stream = pair.client.open(here).expect("two are allowed");
-    let (mut frames, mut acks) = (Reader::default(), Reader::default());
+    let (mut frames, mut acks) = (MessageReader::default(), MessageReader::default());
     for seq in 0..times {
         pair.now += Duration::from_millis(500);
-        let (frame, ack) = (frame_of_1_kib(), encode(&Message::Ack { boot: 1, seq }));
+        let (frame, ack) = (frame_of_1_kib(), encode(&ControlMessage::Ack { boot: 1, seq }));
         only(part == "frame sent", || {
             pair.client.send(here, stream, &mut [frame]).expect("it is open");
-            pair.send(Side::Agent)
+            pair.send(LinkSide::Agent)
         });
         only(part == "frame received", || {
-            pair.arrive(Side::Broker);
+            pair.arrive(LinkSide::Broker);
             assert_eq!(read(&mut pair.server, there, stream, &mut frames), 1);
         });
         only(part == "ack sent", || {
             pair.server.send(there, stream, &mut [ack]).expect("it is open");
-            pair.send(Side::Broker)
+            pair.send(LinkSide::Broker)
         });
         only(part == "ack received", || {
-            pair.arrive(Side::Agent);
+            pair.arrive(LinkSide::Agent);
             assert_eq!(read(&mut pair.client, here, stream, &mut acks), 1);
         });
         // What is late (acknowledgements of acknowledgements, timers) belongs to neither.
         pair.pass(Duration::from_millis(500));
-        let closed = |event| matches!(event, Some(Event::Closed { .. }));
+        let closed = |event| matches!(event, Some(LinkEvent::Closed { .. }));
         while let Some(event) = pair.server.poll().or_else(|| pair.client.poll()) {
             assert!(!closed(Some(event)), "the connection lives");
         }
@@ -268,10 +268,10 @@ fn sealed() -> Dir {
 fn scans(dir: &Path, times: u64) {
     let (store, _writer) = open(dir);
     let range = TimeRange { start_ms: T0, end_ms: END };
-    let limits = Limits { series_max: 1_000, samples_max: u64::MAX };
+    let limits = ScanLimits { series_max: 1_000, samples_max: u64::MAX };
     let parts = store.select(&[equal("instance", "host-0001")], range, &limits).expect("found");
     for _ in 0..times {
-        let (mut scratch, mut samples) = (Scratch::new(&limits), 0);
+        let (mut scratch, mut samples) = (ScanBuffers::new(&limits), 0);
         measured(|| {
             for part in &parts {
                 let visit = &mut |_: usize, times: &[i64], _: &[f64]| {
@@ -287,7 +287,7 @@ fn scans(dir: &Path, times: u64) {
 
 fn queries(part: &str, dir: &Path, times: u64) {
     let (store, _writer) = open(dir);
-    let engine = Engine::new(store);
+    let engine = QueryEngine::new(store);
     let (text, start_ms) = match part {
         "rate, 1 host, 1 h" => {
             (r#"rate(node_context_switches_total{instance="host-0001"}[1m])"#, T0)
@@ -303,8 +303,9 @@ fn queries(part: &str, dir: &Path, times: u64) {
 }
 
 /// The sealed fleet, in a process of its own.
-fn open(dir: &Path) -> (Store, strobe_broker::store::Writer) {
-    let (store, writer, _) = Store::open(config(dir), END).expect("the fleet's store");
+fn open(dir: &Path) -> (Store, strobe_store::StoreWriter) {
+    let OpenedStore { store, writer, .. } =
+        OpenedStore::open(config(dir), END).expect("the fleet's store");
     (store, writer)
 }
 

@@ -10,16 +10,19 @@
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use std::time::{Duration, Instant};
-use strobe_journal::{Commit, Journal};
+use strobe_journal::{CommitMethod, Journal, RecoveredJournal};
 
 fn commits(criterion: &mut Criterion) {
     let dir = std::env::temp_dir().join(format!("strobe-bench-journal-{}", std::process::id()));
-    let (mut journal, _) = Journal::open(&dir, &mut |_, _| ()).expect("a new journal");
+    let RecoveredJournal { mut journal, .. } =
+        Journal::recover(&dir, &mut |_, _| ()).expect("a new journal");
     let row = [7; ROW_BYTES];
     let mut group = criterion.benchmark_group("journal");
     for rows in [1, 50, 1_000] {
         group.throughput(Throughput::Bytes(rows * ROW_BYTES as u64));
-        for (name, how) in [("write, fdatasync", Commit::Plain), ("io_uring", Commit::Uring)] {
+        for (name, how) in
+            [("write, fdatasync", CommitMethod::Plain), ("io_uring", CommitMethod::Uring)]
+        {
             if let Err(why) = journal.commit_by(how) {
                 // Nothing to compare with: the other one's number stands alone.
                 eprintln!("journal: {why}");

@@ -7,9 +7,10 @@ use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_m
 use std::time::Duration;
 use strobe_bench::pair::{Pair, frame_of_1_kib, identities, link, read, start};
 use strobe_wire::link::{
-    Alpn, ConnId, Dial, Event, Link, Offload, Progress, Side, Socket, SocketConfig, StreamId,
+    Alpn, ConnId, DialMode, LinkEvent, LinkSide, LinkSocket, OffloadMode, QuicLink, SocketConfig,
+    SocketProgress, StreamId,
 };
-use strobe_wire::message::{Message, Reader, encode, frame_prefix};
+use strobe_wire::message::{ControlMessage, MessageReader, encode, frame_prefix};
 
 fn handshakes(criterion: &mut Criterion) {
     let (server, client) = identities();
@@ -41,16 +42,16 @@ fn frames(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("link");
     for agents in [1_usize, 100, 1_000] {
         let mut pair = Pair::new(&server, &client);
-        let mut fleet: Vec<(ConnId, ConnId, StreamId, Reader, Reader)> = (0..agents)
+        let mut fleet: Vec<(ConnId, ConnId, StreamId, MessageReader, MessageReader)> = (0..agents)
             .map(|_| {
                 let (here, there) = pair.connect();
                 let stream = pair.client.open(here).expect("two are allowed");
-                (here, there, stream, Reader::default(), Reader::default())
+                (here, there, stream, MessageReader::default(), MessageReader::default())
             })
             .collect();
         let (head, body) =
             (Bytes::copy_from_slice(&frame_prefix(1024)), Bytes::from(vec![7; 1024]));
-        let ack = encode(&Message::Ack { boot: 1, seq: 2 });
+        let ack = encode(&ControlMessage::Ack { boot: 1, seq: 2 });
         group.throughput(Throughput::Elements(u64::try_from(agents).unwrap_or(1)));
         group.bench_function(BenchmarkId::new("frame and ack", agents), |bencher| {
             bencher.iter(|| {
@@ -80,24 +81,25 @@ fn bulk(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("link");
     group.throughput(Throughput::Elements(BULK_FRAMES));
     group.sample_size(10);
-    for (name, offload) in [("GSO and GRO", Offload::Auto), ("one by one", Offload::Off)] {
-        let mut ends = [(Side::Broker, &server), (Side::Agent, &client)].map(|(side, identity)| {
-            let bind = "127.0.0.1:0".parse().expect("an address");
-            let config = SocketConfig { bind, offload, batch: 32, kernel_bytes: 4 << 20 };
-            (Socket::bind(&config).expect("a socket"), link(side, identity))
-        });
+    for (name, offload) in [("GSO and GRO", OffloadMode::Auto), ("one by one", OffloadMode::Off)] {
+        let mut ends =
+            [(LinkSide::Broker, &server), (LinkSide::Agent, &client)].map(|(side, identity)| {
+                let bind = "127.0.0.1:0".parse().expect("an address");
+                let config = SocketConfig { bind, offload, batch: 32, kernel_bytes: 4 << 20 };
+                (LinkSocket::bind(&config).expect("a socket"), link(side, identity))
+            });
         let to = ends[0].0.local_addr().expect("bound");
-        ends[1].1.connect(start(), to, &Dial::With(Alpn::Agent)).expect("room");
+        ends[1].1.connect(start(), to, &DialMode::With(Alpn::Agent)).expect("room");
         let (mut here, mut there) = (None, None);
         group.bench_function(BenchmarkId::new("bulk", name), |bencher| {
             bencher.iter(|| {
                 let mut left = BULK_FRAMES * 1029;
-                let (mut got, mut reader) = (0, Reader::default());
+                let (mut got, mut reader) = (0, MessageReader::default());
                 let mut waiting = [Bytes::new()];
                 while got < BULK_FRAMES {
                     turn(&mut ends);
                     while let Some(event) = ends[1].1.poll() {
-                        if let Event::Connected { conn, .. } = event {
+                        if let LinkEvent::Connected { conn, .. } = event {
                             here = ends[1].1.open(conn).map(|stream| (conn, stream));
                         }
                     }
@@ -113,7 +115,7 @@ fn bulk(criterion: &mut Criterion) {
                         }
                     }
                     while let Some(event) = ends[0].1.poll() {
-                        if let Event::Readable { conn, stream } = event {
+                        if let LinkEvent::Readable { conn, stream } = event {
                             there = Some((conn, stream));
                         }
                     }
@@ -127,12 +129,12 @@ fn bulk(criterion: &mut Criterion) {
     group.finish();
 }
 
-fn turn(ends: &mut [(Socket, Link); 2]) {
+fn turn(ends: &mut [(LinkSocket, QuicLink); 2]) {
     let now = start();
     for (socket, link) in ends {
-        while socket.receive(now, link).expect("loopback works") == Progress::More {}
+        while socket.receive(now, link).expect("loopback works") == SocketProgress::More {}
         link.on_timeout(now);
-        while socket.transmit(now, link) == Progress::More {}
+        while socket.transmit(now, link) == SocketProgress::More {}
     }
 }
 

@@ -5,9 +5,9 @@
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
-use strobe_broker::api::{Answer, handle};
-use strobe_broker::query::{Deadline, Engine, Limits, parse};
-use strobe_broker::store::{RemoteSeries, Store, StoreConfig, Writer};
+use strobe_broker::api::{ApiOutcome, handle};
+use strobe_promql::{Deadline, QueryEngine, QueryLimits, parse};
+use strobe_store::{OpenedStore, RemoteSeries, StoreConfig, StoreWriter};
 use strobe_wire::message::ApiRequest;
 use strobe_wire::schema::Labels;
 
@@ -15,10 +15,10 @@ use strobe_wire::schema::Labels;
 const T0: i64 = 1_699_999_200_000;
 const END_S: i64 = T0 / 1000 + 3_600;
 
-fn fleet() -> (Engine, Writer, std::path::PathBuf) {
+fn fleet() -> (QueryEngine, StoreWriter, std::path::PathBuf) {
     let dir = std::env::temp_dir().join(format!("bench-query-{}", std::process::id()));
     let config = StoreConfig { free_bytes_min: 0, ..StoreConfig::at(dir.clone()) };
-    let (store, mut writer, _) = Store::open(config, T0).expect("a new store");
+    let OpenedStore { store, mut writer, .. } = OpenedStore::open(config, T0).expect("a new store");
     for host in 0..100 {
         let series = |name: &str, extra: &[(&str, String)], slope: f64| {
             let mut pairs = vec![
@@ -41,7 +41,7 @@ fn fleet() -> (Engine, Writer, std::path::PathBuf) {
         writer.samples(&all).expect("room");
     }
     writer.commit(T0).expect("a commit");
-    (Engine::new(store), writer, dir)
+    (QueryEngine::new(store), writer, dir)
 }
 
 fn kernels(criterion: &mut Criterion) {
@@ -67,9 +67,9 @@ fn kernels(criterion: &mut Criterion) {
         };
         group.bench_function(name, |bench| {
             bench.iter(|| {
-                let limits = Limits::usual();
+                let limits = QueryLimits::usual();
                 let never = Deadline::never();
-                let Answer::Response(answer) =
+                let ApiOutcome::Response(answer) =
                     handle(&engine, &limits, black_box(&request), T0, never)
                 else {
                     panic!("a query is no write");

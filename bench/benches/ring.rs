@@ -20,12 +20,12 @@
 
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use crossbeam_queue::ArrayQueue;
-use hugepage_config::{Region, Want};
+use hugepage_config::{MemoryRegion, WantedPages};
 use std::hint::black_box;
 use std::sync::Barrier;
 use std::thread;
 use std::time::{Duration, Instant};
-use strobe_agent::ring::{Reader, Ring, Writer};
+use strobe_agent::ring::{FrameRing, RingReader, RingWriter};
 use strobe_bench::{ROW_BYTES, SEALED_BYTES, look, seal};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 
@@ -43,7 +43,8 @@ fn ring(criterion: &mut Criterion) {
 fn against<const PLACE: usize>(criterion: &mut Criterion, places: &str) {
     for producers in [1, 2] {
         let mut group = criterion.benchmark_group(format!("ring/{places}/{producers}-producer"));
-        for (name, want) in [("strobe", Want::Plain), ("strobe-huge", Want::Hugetlb)] {
+        for (name, want) in [("strobe", WantedPages::Plain), ("strobe-huge", WantedPages::Hugetlb)]
+        {
             group.bench_function(BenchmarkId::from_parameter(name), |bencher| {
                 bencher.iter_custom(|rows| strobe(rows, producers, want));
             });
@@ -63,18 +64,18 @@ fn against<const PLACE: usize>(criterion: &mut Criterion, places: &str) {
     }
 }
 
-fn strobe(rows: u64, producers: u64, want: Want) -> Duration {
-    let mut region = Region::map(SLOTS * FRAME_BYTES_MAX, want).expect("memory for the ring");
+fn strobe(rows: u64, producers: u64, want: WantedPages) -> Duration {
+    let mut region = MemoryRegion::map(SLOTS * FRAME_BYTES_MAX, want).expect("memory for the ring");
     region.prefault();
-    let Ring { writer, mut reader } = Ring::new(SLOTS, region).expect("a ring");
-    let produce = |seq, writer: &mut Writer| {
+    let FrameRing { writer, mut reader } = FrameRing::new(SLOTS, region).expect("a ring");
+    let produce = |seq, writer: &mut RingWriter| {
         let Some(mut claim) = writer.claim() else { return false };
         let length = seal(&mut claim, seq);
         claim.publish(length);
         true
     };
     // A batch is released at once, as a cumulative acknowledgement does.
-    let consume = |reader: &mut Reader| {
+    let consume = |reader: &mut RingReader| {
         let mut taken = 0;
         let mut last = None;
         while taken < BATCH {

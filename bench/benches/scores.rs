@@ -11,7 +11,7 @@
 use std::f64::consts::TAU;
 use std::hint::black_box;
 use std::time::Instant;
-use strobe_agent::score::{BriefScorer, Scorer};
+use strobe_agent::score::{AnomalyScorer, BriefScorer};
 
 fn main() {
     println!("area under the precision-recall curve");
@@ -60,7 +60,7 @@ fn main() {
 #[expect(clippy::disallowed_methods, reason = "a benchmark measures time")]
 fn time() {
     let (values, _) = column_with(0, 1.0, None);
-    let (mut scorer, mut brief) = (Scorer::default(), BriefScorer::default());
+    let (mut scorer, mut brief) = (AnomalyScorer::default(), BriefScorer::default());
     let began = Instant::now();
     for (at, value) in values.iter().enumerate() {
         black_box(scorer.score(at_s(at, 1.0), *value));
@@ -73,7 +73,7 @@ fn time() {
     let brief_ns = began.elapsed().as_nanos() / u128::from(SAMPLES);
     println!(
         "\none score: {full_ns} ns in {} B; brief: {brief_ns} ns in {} B",
-        size_of::<Scorer>(),
+        size_of::<AnomalyScorer>(),
         size_of::<BriefScorer>()
     );
 }
@@ -157,7 +157,7 @@ fn column_with(column: u32, step_s: f64, fault: Option<Fault>) -> (Vec<f64>, Vec
 
 /// Of strobe, strobe in brief, a z-score and chance.
 fn all_scores(values: &[f64], step_s: f64, seed: u32) -> [Vec<f64>; 4] {
-    let (mut scorer, mut brief) = (Scorer::default(), BriefScorer::default());
+    let (mut scorer, mut brief) = (AnomalyScorer::default(), BriefScorer::default());
     let full = values.iter().enumerate();
     let full = full.map(|(at, value)| scorer.score(at_s(at, step_s), *value)).collect();
     let brief = values.iter().map(|value| brief.score(*value)).collect();

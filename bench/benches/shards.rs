@@ -5,13 +5,13 @@
 //! alone: the longest stretch of the circle that one broker has, and the most shards, both over the
 //! mean; 256 shards are so few that the second is mostly chance. Then, with the bounded load: what
 //! share of shards sits where the ring alone would have put it. Movement is counted for what
-//! [`Owners::assign`] does, and for a ring that is computed anew with the same bound each time.
+//! [`ShardOwners::assign`] does, and for a ring that is computed anew with the same bound each time.
 
 use criterion::{Criterion, criterion_group};
 use std::collections::BTreeMap;
 use std::hint::black_box;
 use strobe_wire::limits::VIRTUAL_NODES;
-use strobe_wire::shard::{BrokerId, Owners, Ring, Shard, capacity};
+use strobe_wire::shard::{BrokerId, HashRing, Shard, ShardOwners, capacity};
 
 fn main() {
     report();
@@ -24,7 +24,7 @@ criterion_group!(times, assign);
 fn assign(criterion: &mut Criterion) {
     for count in [3, 100] {
         let (before, after) = (brokers(count), brokers(count + 1));
-        let owners = Owners::none().assign(&before);
+        let owners = ShardOwners::none().assign(&before);
         let name = format!("shards/join of {count}");
         criterion.bench_function(&name, |b| b.iter(|| black_box(&owners).assign(&after)));
     }
@@ -50,7 +50,7 @@ fn report() {
     let worst = (1..=100).map(|count| {
         let all = brokers(count);
         let best = 256_u64.div_ceil(count) as f64 * count as f64 / 256.0;
-        over_mean(&Owners::none().assign(&all), &all) / best.max(1.05)
+        over_mean(&ShardOwners::none().assign(&all), &all) / best.max(1.05)
     });
     let worst = worst.fold(0.0, f64::max);
     println!("most shards over max(1.05, the best an integer can do), worst: {worst:.3}");
@@ -60,12 +60,12 @@ fn report() {
 #[expect(clippy::print_stdout, reason = "a report")]
 fn line(count: u64, makings: &[Making; 3]) {
     let all = brokers(count);
-    let bounded = over_mean(&Owners::none().assign(&all), &all);
-    let rings = makings.map(|(_, making)| Ring::of(&all, making));
+    let bounded = over_mean(&ShardOwners::none().assign(&all), &all);
+    let rings = makings.map(|(_, making)| HashRing::of(&all, making));
     let [a, b, c] = makings.map(|(_, making)| stretch(count, making));
     let [d, e, f] = rings.each_ref().map(|ring| over_mean(&alone(ring), &all));
     let [g, h, i] = rings.each_ref().map(|ring| {
-        let strayed = Owners::none().assign_on(ring, &all).moved(&alone(ring)).count();
+        let strayed = ShardOwners::none().assign_on(ring, &all).moved(&alone(ring)).count();
         100.0 - strayed as f64 / 2.56
     });
     println!(
@@ -89,7 +89,7 @@ fn movement(makings: &[Making]) {
     for (name, making) in makings {
         let (mut moved, mut fewest) = (0, 0);
         walk(|after, owners| {
-            let next = Owners::none().assign_on(&Ring::of(after, making), after);
+            let next = ShardOwners::none().assign_on(&HashRing::of(after, making), after);
             moved += next.moved(owners).count();
             fewest += owners.moves_min(after);
             next
@@ -99,8 +99,8 @@ fn movement(makings: &[Making]) {
 }
 
 /// Joins up to 100 brokers, then leaves of the oldest down to one.
-fn walk(mut step: impl FnMut(&[BrokerId], &Owners) -> Owners) {
-    let mut owners = Owners::none().assign(&brokers(1));
+fn walk(mut step: impl FnMut(&[BrokerId], &ShardOwners) -> ShardOwners) {
+    let mut owners = ShardOwners::none().assign(&brokers(1));
     let joins = (2..=100).map(brokers);
     let leaves = (2..=100).map(|first| (first..=100).map(BrokerId).collect());
     for after in joins.chain(leaves) {
@@ -109,8 +109,8 @@ fn walk(mut step: impl FnMut(&[BrokerId], &Owners) -> Owners) {
 }
 
 /// Each shard at the first broker clockwise, however many it has.
-fn alone(ring: &Ring) -> Owners {
-    let mut owners = Owners::none();
+fn alone(ring: &HashRing) -> ShardOwners {
+    let mut owners = ShardOwners::none();
     Shard::all().for_each(|shard| owners.set(shard, ring.from(shard.point()).next()));
     owners
 }
@@ -129,7 +129,7 @@ fn stretch(count: u64, making: fn(BrokerId, u32) -> u32) -> f64 {
     lengths.into_values().fold(0.0, f64::max) * count as f64 / 2_f64.powi(32)
 }
 
-fn over_mean(owners: &Owners, brokers: &[BrokerId]) -> f64 {
+fn over_mean(owners: &ShardOwners, brokers: &[BrokerId]) -> f64 {
     let most = owners.loads(brokers).into_values().max().unwrap_or(0);
     most as f64 * brokers.len() as f64 / 256.0
 }

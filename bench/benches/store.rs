@@ -18,12 +18,14 @@ use nix::time::{ClockId, clock_gettime};
 use std::hint::black_box;
 use std::time::Duration;
 use strobe_bench::fleet::{Fleet, Plan, T0, config, equal};
-use strobe_broker::query::{Deadline, Engine, Limits as QueryLimits};
-use strobe_broker::store::{Limits, Matcher, Part, Scratch, Store, StoreConfig, TimeRange};
+use strobe_promql::{Deadline, QueryEngine, QueryLimits};
+use strobe_store::{
+    LabelMatcher, OpenedStore, ScanBuffers, ScanLimits, SelectedPart, Store, StoreConfig, TimeRange,
+};
 use strobe_wire::schema::Labels;
 
 const END: i64 = T0 + 3_600_000;
-const LIMITS: Limits = Limits { series_max: 1_000_000, samples_max: u64::MAX };
+const LIMITS: ScanLimits = ScanLimits { series_max: 1_000_000, samples_max: u64::MAX };
 
 /// Seconds of all threads of this process.
 struct CpuTime;
@@ -88,7 +90,8 @@ fn blocks(criterion: &mut Criterion<CpuTime>) {
     let dir = host.dir().with_extension("read");
     copy(host.dir(), &dir);
     let config = StoreConfig { head_bytes_max: 0, ..config(&dir) };
-    let (cold, _writer, _) = Store::open(config, T0).expect("a store");
+    let OpenedStore { store: cold, writer: _writer, .. } =
+        OpenedStore::open(config, T0).expect("a store");
     let parts = cold.select(&all, range, &LIMITS).expect("found");
     group.bench_function("scan, from its file", |bench| {
         bench.iter(|| scan(&cold, &parts, range));
@@ -107,8 +110,8 @@ fn copy(from: &std::path::Path, to: &std::path::Path) {
     }
 }
 
-fn scan(store: &Store, parts: &[Part], range: TimeRange) -> usize {
-    let (mut scratch, mut samples) = (Scratch::new(&LIMITS), 0);
+fn scan(store: &Store, parts: &[SelectedPart], range: TimeRange) -> usize {
+    let (mut scratch, mut samples) = (ScanBuffers::new(&LIMITS), 0);
     for part in parts {
         let visit = &mut |_: &Labels, times: &[i64], _: &[f64]| {
             samples += times.len();
@@ -142,7 +145,7 @@ fn reading(criterion: &mut Criterion<CpuTime>) {
     group.bench_function("select 1 column of 1000 hosts", |bench| {
         bench.iter(|| store.select(black_box(&column), range, &LIMITS).expect("found"));
     });
-    let which: [(&str, &[Matcher]); 2] = [("1 host", &one), ("1000 hosts", &column)];
+    let which: [(&str, &[LabelMatcher]); 2] = [("1 host", &one), ("1000 hosts", &column)];
     for (name, matchers) in which {
         let parts = store.select(matchers, range, &LIMITS).expect("found");
         group.bench_function(format!("scan 1 column of {name}, 30 min"), |bench| {
@@ -150,10 +153,10 @@ fn reading(criterion: &mut Criterion<CpuTime>) {
         });
     }
     group.finish();
-    questions(criterion, &Engine::new(store.clone()));
+    questions(criterion, &QueryEngine::new(store.clone()));
 }
 
-fn questions(criterion: &mut Criterion<CpuTime>, engine: &Engine) {
+fn questions(criterion: &mut Criterion<CpuTime>, engine: &QueryEngine) {
     let limits = QueryLimits { samples_max: u64::MAX, ..QueryLimits::usual() };
     let mut group = criterion.benchmark_group("query");
     group.sample_size(20);

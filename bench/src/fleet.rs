@@ -6,8 +6,8 @@
 use bytes::Bytes;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use strobe_broker::store::{MatchOp, Matcher, Store, StoreConfig, Writer};
-use strobe_perf::rows::{Model, Shape, Values, message};
+use strobe_perf::rows::{HostModel, HostValues, SectionLayout, row_message};
+use strobe_store::{LabelMatcher, MatchOp, OpenedStore, Store, StoreConfig, StoreWriter};
 use strobe_wire::ids::{BootId, HostId, SchemaId};
 use strobe_wire::schema::{Labels, Schema};
 
@@ -42,11 +42,11 @@ pub struct Fleet {
     /// For readers.
     pub store: Store,
     /// For more rows.
-    pub writer: Writer,
-    model: Arc<Model>,
+    pub writer: StoreWriter,
+    model: Arc<HostModel>,
     ids: Vec<SchemaId>,
     sections: &'static [(&'static str, i64)],
-    values: Vec<Values>,
+    values: Vec<HostValues>,
     /// Second of the next row.
     second: i64,
     dir: Dir,
@@ -63,8 +63,9 @@ impl Fleet {
         let dir = std::env::temp_dir().join(name);
         // Of an earlier process with this number.
         let _ = std::fs::remove_dir_all(&dir);
-        let (store, mut writer, _) = Store::open(config(&dir), T0).expect("a new store");
-        let model = Arc::new(Model::new(Shape::Host, SERIES));
+        let OpenedStore { store, mut writer, .. } =
+            OpenedStore::open(config(&dir), T0).expect("a new store");
+        let model = Arc::new(HostModel::new(SectionLayout::Host, SERIES));
         for schema in &model.schemas {
             writer.schema(schema).expect("a good schema");
         }
@@ -72,7 +73,7 @@ impl Fleet {
         for host in 1..=plan.hosts {
             let name = format!("host-{host:04}");
             writer.host(HostId(host), "node", &name, &Labels::default()).expect("a good name");
-            values.push(Values::new(Arc::clone(&model), u64::try_from(host).unwrap_or(0)));
+            values.push(HostValues::new(Arc::clone(&model), u64::try_from(host).unwrap_or(0)));
         }
         let (sections, dir) = (plan.sections, Dir(dir));
         let ids = model.schemas.iter().map(Schema::id).collect();
@@ -113,7 +114,7 @@ impl Fleet {
                 let wanted =
                     |(name, from): &(&str, i64)| *name == schema.section && *from <= self.second;
                 if self.sections.is_empty() || self.sections.iter().any(wanted) {
-                    let row = message(HostId(host), BootId(1), seq, wall_ns, (*id, row));
+                    let row = row_message(HostId(host), BootId(1), seq, wall_ns, *id, row);
                     let frame: Bytes = row.slice(PREFIX_BYTES..);
                     self.writer.frame(&frame).expect("a row");
                 }
@@ -194,8 +195,8 @@ pub fn config(dir: &Path) -> StoreConfig {
 
 /// A label that is equal.
 #[must_use]
-pub fn equal(name: &str, value: &str) -> Matcher {
-    Matcher { name: name.to_owned(), op: MatchOp::Equal, value: value.to_owned() }
+pub fn equal(name: &str, value: &str) -> LabelMatcher {
+    LabelMatcher { name: name.to_owned(), op: MatchOp::Equal, value: value.to_owned() }
 }
 
 /// Before a frame on a stream.

@@ -6,9 +6,9 @@ pub mod pair;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use strobe_agent::sampler::{Choice, Sampler, Tick, Trees};
-use strobe_agent::schemas::Table;
-use strobe_wire::frame::{FrameKind, Header, Row, open, seal_row};
+use strobe_agent::sampler::{CollectorChoice, Sampler, SamplerConfig, TickTime};
+use strobe_agent::schemas::SchemaTableState;
+use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, open, seal_row};
 use strobe_wire::ids::{BootId, HostId, SchemaId, Seq};
 
 /// Columns of the row: 80 header + 100 × 8 + 13 + 100 + 24 = 1,017 bytes sealed.
@@ -23,7 +23,7 @@ pub const ROW_BYTES: usize = 1024;
 /// Seals row `seq` into `out`, as the sampler does, and returns its length.
 #[must_use]
 pub fn seal(out: &mut [u8], seq: u64) -> usize {
-    let header = Header {
+    let header = FrameHeader {
         kind: FrameKind::Row,
         host: HostId(1),
         boot: BootId(2),
@@ -34,7 +34,8 @@ pub fn seal(out: &mut [u8], seq: u64) -> usize {
     };
     let mut values = [seq; COLUMNS];
     values[COLUMNS - 1] = !seq;
-    let row = Row { values: &values, valid: &[0xff; COLUMNS.div_ceil(8)], scores: &[9; COLUMNS] };
+    let row =
+        RowPayload { values: &values, valid: &[0xff; COLUMNS.div_ceil(8)], scores: &[9; COLUMNS] };
     seal_row(out, &header, &row).unwrap_or(0)
 }
 
@@ -71,22 +72,22 @@ pub const FILES: [&str; 15] = [
 #[derive(Debug)]
 pub struct Host {
     sampler: Sampler,
-    now: Tick,
+    now: TickTime,
 }
 
 impl Host {
     /// With this /proc; its file systems are asked once only.
     #[must_use]
     pub fn new(procfs: &Path) -> Self {
-        let trees = Trees {
+        let trees = SamplerConfig {
             procfs: procfs.to_owned(),
             sysfs: procfs.join("none"),
-            choice: Choice::default(),
+            choice: CollectorChoice::default(),
             rootfs: PathBuf::from("/"),
             filesystem_interval_ms: 3_600_000,
         };
-        let sampler = Sampler::new(&trees, || 0, Arc::new(Table::new()));
-        Self { sampler, now: Tick { wall_ns: 0, boottime_ns: 0 } }
+        let sampler = Sampler::new(&trees, || 0, Arc::new(SchemaTableState::new()));
+        Self { sampler, now: TickTime { wall_ns: 0, boottime_ns: 0 } }
     }
 
     /// A second later; how many rows there were.

@@ -6,10 +6,11 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use strobe_wire::ids::HostId;
 use strobe_wire::link::{
-    Alpn, ConnId, Datagram, Dial, Event, Link, LinkConfig, Received, Side, StreamId,
+    Alpn, ConnId, DialMode, IncomingDatagram, LinkConfig, LinkEvent, LinkSide, QuicLink,
+    ReceiveProgress, StreamId,
 };
-use strobe_wire::message::{Reader, frame_prefix};
-use strobe_wire::pki::{Authority, Identity, Role, Subject};
+use strobe_wire::message::{MessageReader, frame_prefix};
+use strobe_wire::pki::{CertificateAuthority, CertificateRole, CertificateSubject, TlsIdentity};
 
 /// The two.
 #[derive(Debug)]
@@ -17,9 +18,9 @@ pub struct Pair {
     /// Their clock.
     pub now: Instant,
     /// The broker's.
-    pub server: Link,
+    pub server: QuicLink,
     /// The agent's.
-    pub client: Link,
+    pub client: QuicLink,
     out: Vec<u8>,
     flying: Vec<(u8, BytesMut)>,
 }
@@ -27,14 +28,14 @@ pub struct Pair {
 impl Pair {
     /// Not connected.
     #[must_use]
-    pub fn new(server: &Identity, client: &Identity) -> Self {
-        let (server, client) = (link(Side::Broker, server), link(Side::Agent, client));
+    pub fn new(server: &TlsIdentity, client: &TlsIdentity) -> Self {
+        let (server, client) = (link(LinkSide::Broker, server), link(LinkSide::Agent, client));
         Self { now: start(), server, client, out: Vec::new(), flying: Vec::new() }
     }
 
     /// What one side has to say now is under way; whether there was anything.
-    pub fn send(&mut self, from: Side) -> bool {
-        let link = if from == Side::Agent { &mut self.client } else { &mut self.server };
+    pub fn send(&mut self, from: LinkSide) -> bool {
+        let link = if from == LinkSide::Agent { &mut self.client } else { &mut self.server };
         let mut said = false;
         while let Some(transmit) = link.transmit(self.now, 10, &mut self.out) {
             let bytes = self.out.get(..transmit.bytes).unwrap_or_default();
@@ -47,22 +48,22 @@ impl Pair {
     }
 
     /// What is under way arrives at the other side.
-    pub fn arrive(&mut self, at: Side) {
-        let to_broker = at == Side::Broker;
+    pub fn arrive(&mut self, at: LinkSide) {
+        let to_broker = at == LinkSide::Broker;
         let (link, last) = if to_broker { (&mut self.server, 1) } else { (&mut self.client, 2) };
         let from = SocketAddr::from(([127, 0, 0, last], 7801));
         for (ecn, bytes) in self.flying.drain(..) {
-            link.handle(self.now, Datagram { from, to: None, ecn, bytes });
+            link.handle(self.now, IncomingDatagram { from, to: None, ecn, bytes });
         }
     }
 
     /// Everything that is to be said now, there and back, until both are silent.
     pub fn settle(&mut self) {
         loop {
-            let there = self.send(Side::Agent);
-            self.arrive(Side::Broker);
-            let back = self.send(Side::Broker);
-            self.arrive(Side::Agent);
+            let there = self.send(LinkSide::Agent);
+            self.arrive(LinkSide::Broker);
+            let back = self.send(LinkSide::Broker);
+            self.arrive(LinkSide::Agent);
             if !there && !back {
                 return;
             }
@@ -83,12 +84,12 @@ impl Pair {
     /// If it fails.
     pub fn connect(&mut self) -> (ConnId, ConnId) {
         let to = SocketAddr::from(([127, 0, 0, 2], 7801));
-        let here = self.client.connect(self.now, to, &Dial::With(Alpn::Agent)).expect("room");
+        let here = self.client.connect(self.now, to, &DialMode::With(Alpn::Agent)).expect("room");
         self.settle();
-        let connected = |link: &mut Link| loop {
+        let connected = |link: &mut QuicLink| loop {
             match link.poll() {
-                Some(Event::Connected { conn, .. }) => break conn,
-                Some(Event::Closed { why, .. }) => panic!("{why}"),
+                Some(LinkEvent::Connected { conn, .. }) => break conn,
+                Some(LinkEvent::Closed { why, .. }) => panic!("{why}"),
                 Some(_) => {}
                 None => panic!("the handshake needs no time here"),
             }
@@ -99,14 +100,19 @@ impl Pair {
 }
 
 /// Reads what there is; how many messages.
-pub fn read(link: &mut Link, conn: ConnId, stream: StreamId, reader: &mut Reader) -> u64 {
+pub fn read(
+    link: &mut QuicLink,
+    conn: ConnId,
+    stream: StreamId,
+    reader: &mut MessageReader,
+) -> u64 {
     let mut count = 0;
     loop {
         let received = link.recv(conn, stream, reader);
         while let Ok(Some(_)) = reader.pull() {
             count += 1;
         }
-        if received != Ok(Received::More) {
+        if received != Ok(ReceiveProgress::More) {
             return count;
         }
     }
@@ -123,13 +129,13 @@ pub fn frame_of_1_kib() -> Bytes {
 /// # Panics
 /// If there is no randomness.
 #[must_use]
-pub fn identities() -> (Identity, Identity) {
-    let authority = Authority::create(NOW_S).expect("randomness");
+pub fn identities() -> (TlsIdentity, TlsIdentity) {
+    let authority = CertificateAuthority::create(NOW_S).expect("randomness");
     let issue = |role, host| {
-        let subject = Subject { role, host: HostId(host) };
+        let subject = CertificateSubject { role, host: HostId(host) };
         authority.issue(&subject, NOW_S, 86_400).expect("randomness")
     };
-    (issue(Role::Broker, 0), issue(Role::Agent, 7))
+    (issue(CertificateRole::Broker, 0), issue(CertificateRole::Agent, 7))
 }
 
 /// A link with this identity.
@@ -137,8 +143,8 @@ pub fn identities() -> (Identity, Identity) {
 /// # Panics
 /// If the identity does not fit.
 #[must_use]
-pub fn link(side: Side, identity: &Identity) -> Link {
-    Link::new(&LinkConfig {
+pub fn link(side: LinkSide, identity: &TlsIdentity) -> QuicLink {
+    QuicLink::new(&LinkConfig {
         identity: Some(identity.clone()),
         side,
         connections_max: 20_000,

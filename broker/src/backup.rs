@@ -1,25 +1,30 @@
-//! Backups: what a running broker has at one moment, in a folder that says what is in it; checked, and
-//! made into a state directory again.
+//! Backups: making a snapshot of a running broker in a folder with a manifest, checking one, and restoring
+//! a state directory from it.
 //!
 //! ```text
 //! TO/manifest.json        last: what is here, with a CRC32C each; without it this is no backup
 //!    version, ca/, link.secret, shared-store, agent/,
 //!    viz.pem, agreed.state, audit.log                    copied as they are
-//!    store/, registry.redb                               as at the mark (`Order::Link`)
+//!    store/, registry.redb                               as at the snapshot (`WriteCommand::Link`)
 //!    cluster.image                                       what the cluster had agreed on
+//!    keyring, keyring.copy                               if the directory is encrypted
 //! ```
 //!
-//! While one is made, `backup.part/` in the state directory has `to`, where it goes, and `names/`, the second
-//! names of what it takes; and TO has `manifest.part`. Behind its end, good or bad, and at a broker's start
-//! `clear` removes that, and what is in a TO that is marked so still.
+//! A backup is made by `begin`, the writer's snapshot, `gather`, `save_cluster_image` and `seal`, in this order.
+//! Meanwhile TO has `manifest.part`, and `backup.part/` in the state directory has `to` (the destination)
+//! and `names/` (hard links to the files). `clear` runs afterwards, whatever the result, and at a broker's
+//! start.
 //!
-//! The mark: whatever was acknowledged before it was made is in it. `store/store-id` is not: what Redis has
-//! of the store that goes on is not what the restored one will write. Nor is `cluster.redb`: an old vote must
-//! not be cast again, so a restored broker is a cluster of its own, with what was agreed on. What it is a copy of
-//! may live, and have a Redis: that one is not the copy's until somebody says so.
+//! Everything acknowledged before the snapshot is in the backup. Two files are left out on purpose.
+//! `store/store-id`: what the original store goes on writing to Redis is not what the restored one will
+//! write. `cluster.redb`: an old vote must not be cast again, so a restored broker forms a cluster of its
+//! own from the agreed state.
 
-use crate::dir::{DirError, StateDir};
-use crate::store::redis::{RESTORED, RESTORING};
+use crate::alerting::documents::mark_restored;
+use crate::cluster::ALONE_FILE;
+use crate::database;
+use crate::encryption::plain_files;
+use crate::state_dir::{DirError, StateDir};
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder, File, OpenOptions};
@@ -27,228 +32,280 @@ use std::io::{self, Read, Write};
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
-use strobe_cluster::{Identity, Store};
+use strobe_cluster::{AgreedState, NodeIdentity, RaftStore};
+use strobe_store::encryption::{DirectoryKeys, KEYRING_FILES};
+use strobe_store::redis::{RESTORED, RESTORING};
+use strobe_wire::at_rest;
 
-/// What is in a backup.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_backup::*;
+
+/// The list of a backup's contents.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Manifest {
-    /// Of this form.
+pub struct BackupManifest {
+    /// The version of the backup format.
     pub version: u32,
     /// When it was made, ms since 1970.
     pub made_ms: i64,
-    /// Where it is restored as part of a cluster.
-    pub cluster: Option<Seat>,
+    /// The cluster that the broker belonged to, if any.
+    pub cluster: Option<BackupOrigin>,
     /// Every file.
-    pub files: Vec<Item>,
+    pub files: Vec<BackupFile>,
 }
 
-/// Which broker of which cluster it is of.
+/// The cluster member that a backup was made of.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Seat {
-    /// The cluster, 32 digits.
+pub struct BackupOrigin {
+    /// The cluster's id, as 32 hexadecimal digits.
     pub cluster: String,
     /// The broker's number.
     pub broker: u64,
-    /// Where it was reached.
+    /// The address at which it was reached.
     pub address: String,
 }
 
 /// A file of a backup, with its length and checksum.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Item {
-    /// Below the backup's folder.
+pub struct BackupFile {
+    /// Its path relative to the backup's folder.
     pub path: String,
-    /// How long.
+    /// Its length.
     pub bytes: u64,
-    /// Of its bytes.
+    /// The checksum of its contents.
     pub crc32c: u32,
 }
 
-/// Why there is no backup, or no restoring it.
+/// Why a backup could not be made, checked or restored.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// The system refused.
+    /// A file operation failed.
     #[error("cannot {doing} {}: {source}", path.display())]
     Io {
         /// What was being done.
         doing: &'static str,
-        /// To what.
+        /// The file or folder concerned.
         path: PathBuf,
-        /// Why not.
+        /// The system's error.
         source: io::Error,
     },
-    /// There is something in it.
-    #[error("{} is not empty: name a folder that is, or is not there", .0.display())]
+    /// The destination is not empty.
+    #[error("{} is not empty: name an empty or new folder", .0.display())]
     NotEmpty(PathBuf),
     /// No manifest, or one that cannot be read.
-    #[error("{} is no whole backup: {why}", path.display())]
+    #[error("{} is not a complete backup: {why}", path.display())]
     NoBackup {
-        /// Which folder.
+        /// The folder that was named as a backup.
         path: PathBuf,
         /// What is missing.
         why: String,
     },
-    /// A newer one.
-    #[error("the backup is of form {0}, this program knows {VERSION}: use a newer one")]
+    /// The backup has a newer format.
+    #[error("the backup has format {0}, and this program reads {VERSION}: use a newer one")]
     Version(u32),
-    /// Files are not as they were.
+    /// Files differ from the manifest, or cannot be read.
     #[error("the backup is damaged: {}", .0.join("; "))]
     Damaged(Vec<String>),
-    /// The state directory.
+    /// The restored state directory cannot be opened.
     #[error(transparent)]
     Dir(#[from] DirError),
-    /// What was agreed on.
+    /// The cluster's agreed state cannot be restored.
     #[error(transparent)]
     Cluster(#[from] strobe_cluster::StoreError),
 }
 
-/// Makes the folder of a backup and the one for its second names, which it gives.
+#[derive(PartialEq, Eq)]
+struct FileChecksum {
+    bytes: u64,
+    crc32c: u32,
+}
+
+/// Creates the backup's folder and the staging folder. Returns the folder for the hard links.
 pub(crate) fn begin(dir: &Path, to: &Path) -> Result<PathBuf, BackupError> {
-    make_empty(to)?;
+    create_empty_dir(to)?;
     let staging = dir.join(STAGING);
     let names = staging.join(NAMES);
-    make(&names)?;
+    create_dir(&names)?;
+
+    // These two files let `clear` find an unfinished backup, even after a crash.
     write(&staging.join(DESTINATION), to.as_os_str().as_encoded_bytes())?;
     write(&to.join(UNSEALED), b"")?;
     Ok(names)
 }
 
-/// Copies what nobody changes while a broker runs, and moves what was linked in `names` to `to`.
+/// Copies the files that need no snapshot, and moves the hard links from `names` to `to`.
 pub(crate) fn gather(dir: &Path, names: &Path, to: &Path) -> Result<(), BackupError> {
+    // Only files are moved below, and a store without any segment or log file needs its folders too.
     for folder in ["store/segments", "store/wal"] {
-        make(&to.join(folder))?;
+        create_dir(&to.join(folder))?;
     }
+
     for name in FILES {
-        take(&dir.join(name), &to.join(name))?;
+        copy_if_file(&dir.join(name), &to.join(name))?;
     }
     for folder in FOLDERS {
         let Ok(entries) = fs::read_dir(dir.join(folder)) else { continue };
-        make(&to.join(folder))?;
+        create_dir(&to.join(folder))?;
         for entry in entries.flatten() {
-            take(&entry.path(), &to.join(folder).join(entry.file_name()))?;
+            copy_if_file(&entry.path(), &to.join(folder).join(entry.file_name()))?;
         }
     }
-    for path in files(names)? {
+
+    for path in list_files(names)? {
         let rest = path.strip_prefix(names).unwrap_or(&path);
         let to = to.join(rest);
-        to.parent().map_or(Ok(()), make)?;
+        to.parent().map_or(Ok(()), create_dir)?;
         if fs::rename(&path, &to).is_err() {
-            // Another disk.
+            // A rename fails if the destination is on another file system.
             copy(&path, &to)?;
         }
     }
     Ok(())
 }
 
-/// Removes the second names of the last backup, and what there is of it if it did not become one: both hold
-/// the room of what the store lets go of.
+/// Removes the staging folder, and the last backup if it was not finished. Their hard links would hold on
+/// to the space of files that the store has deleted.
 pub(crate) fn clear(dir: &Path) {
     let staging = dir.join(STAGING);
     if let Ok(to) = fs::read(staging.join(DESTINATION)) {
         let to = PathBuf::from(OsString::from_vec(to));
-        // Somebody may have put the folder to another use, or begun to live in it.
+        // The folder may have been put to another use since, or a broker may be running in it.
         if to.join(UNSEALED).exists() && !to.join("lock").exists() {
+            // Only the names that a backup uses are removed, so other people's files in the folder stay.
             let parts = FILES.iter().chain(&FOLDERS).chain(&[STORE, REGISTRY, IMAGE, UNSEALED]);
-            parts.for_each(|part| remove(&to.join(part)));
+            for path in parts.chain(&KEYRING_FILES).map(|part| to.join(part)) {
+                remove(&path.with_added_extension(ENCRYPTED_COPY));
+                remove(&path);
+            }
         }
     }
+
     remove(&staging);
 }
 
 /// Removes a file or a folder that may not be there.
 fn remove(path: &Path) {
     let removed = match fs::symlink_metadata(path) {
-        Ok(of) if of.is_dir() => fs::remove_dir_all(path),
+        Ok(entry) if entry.is_dir() => fs::remove_dir_all(path),
         Ok(_) => fs::remove_file(path),
         Err(why) => Err(why),
     };
+
+    // Cleaning up must not fail a broker's start or a finished backup, so a failure is only logged.
     match removed {
         Err(why) if why.kind() != io::ErrorKind::NotFound => {
             let path = path.display();
-            log::warn!("{path} is of a backup that was not made, and takes room; remove it: {why}");
+            log::warn!("{path} is left over from a failed backup; remove it: {why}");
         }
         _ => {}
     }
 }
 
-/// Writes down what is in a backup; from now on it is one.
+/// Writes the manifest, which makes the folder a valid backup.
 pub(crate) fn seal(
     to: &Path,
     made_ms: i64,
-    cluster: Option<Seat>,
-) -> Result<Manifest, BackupError> {
+    cluster: Option<BackupOrigin>,
+) -> Result<BackupManifest, BackupError> {
     let mut items = Vec::new();
     let (unsealed, sealed) = (to.join(UNSEALED), to.join(MANIFEST));
-    for path in files(to)?.into_iter().filter(|path| *path != unsealed) {
-        let (bytes, crc32c) = sum(&path)?;
+    for path in list_files(to)?.into_iter().filter(|path| *path != unsealed) {
+        let FileChecksum { bytes, crc32c } = checksum(&path)?;
         let rest = path.strip_prefix(to).unwrap_or(&path);
-        items.push(Item { path: rest.display().to_string(), bytes, crc32c });
+        items.push(BackupFile { path: rest.display().to_string(), bytes, crc32c });
     }
+
     items.sort_by(|a, b| a.path.cmp(&b.path));
-    let manifest = Manifest { version: VERSION, made_ms, cluster, files: items };
+    let manifest = BackupManifest { version: VERSION, made_ms, cluster, files: items };
     let text = serde_json::to_vec_pretty(&manifest).unwrap_or_default();
-    let mut file = OpenOptions::new().write(true).open(&unsealed).map_err(io("open", &unsealed))?;
+
+    // The manifest gets its name only once it is on disk whole.
+    let mut file =
+        OpenOptions::new().write(true).open(&unsealed).map_err(io_error("open", &unsealed))?;
     let written = file.write_all(&text).and_then(|()| file.sync_all());
-    written.map_err(io("write", &unsealed))?;
-    fs::rename(&unsealed, &sealed).map_err(io("rename", &unsealed))?;
+    written.map_err(io_error("write", &unsealed))?;
+    fs::rename(&unsealed, &sealed).map_err(io_error("rename", &unsealed))?;
     if let Err(why) = File::open(to).and_then(|folder| folder.sync_all()) {
-        // It may not be there after a crash: it is none, and goes as one that was not made.
-        fs::rename(&sealed, &unsealed).map_err(io("rename", &sealed))?;
-        return Err(io("sync", to)(why));
+        // The rename might not survive a crash, so it is undone, and `clear` removes the backup.
+        fs::rename(&sealed, &unsealed).map_err(io_error("rename", &sealed))?;
+        return Err(io_error("sync", to)(why));
     }
     Ok(manifest)
 }
 
-/// Whether every file of a backup is there, as it was, and every block in it can be read.
+/// Checks that every file of a backup is present and unchanged, and that every block can be read.
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn check(from: &Path) -> Result<Manifest, BackupError> {
+pub fn check(from: &Path) -> Result<BackupManifest, BackupError> {
     let fail = |why: String| BackupError::NoBackup { path: from.into(), why };
     let path = from.join(MANIFEST);
     let text = fs::read(&path).map_err(|why| fail(format!("{}: {why}", path.display())))?;
-    let manifest: Manifest = serde_json::from_slice(&text).map_err(|why| fail(why.to_string()))?;
+    let manifest: BackupManifest =
+        serde_json::from_slice(&text).map_err(|why| fail(why.to_string()))?;
+
+    // The other fields may mean something else in another version, so nothing is checked against them.
     if manifest.version != VERSION {
         return Err(BackupError::Version(manifest.version));
     }
-    let mut wrong = Vec::new();
-    // Whoever made the manifest says where files go when it is restored: below the directory only.
+
+    // The manifest decides where files are restored to, so no path may lead out of the directory.
     let is_below = |path: &str| {
         let mut parts = Path::new(path).components().peekable();
         parts.peek().is_some() && parts.all(|part| matches!(part, Component::Normal(_)))
     };
     if let Some(item) = manifest.files.iter().find(|item| !is_below(&item.path)) {
-        return Err(BackupError::Damaged(vec![format!("{:?} is no file of a backup", item.path)]));
+        return Err(BackupError::Damaged(vec![format!(
+            "{:?} does not belong in a backup",
+            item.path
+        )]));
     }
+
+    let mut damage = Vec::new();
     for item in &manifest.files {
-        match sum(&from.join(&item.path)) {
-            Ok(found) if found == (item.bytes, item.crc32c) => {}
-            Ok((bytes, _)) => {
-                let Item { path, bytes: wanted, .. } = item;
-                wrong.push(format!("{path} is not as it was ({bytes} bytes, {wanted} then)"));
+        match checksum(&from.join(&item.path)) {
+            Ok(found) if found == FileChecksum { bytes: item.bytes, crc32c: item.crc32c } => {}
+            Ok(FileChecksum { bytes, .. }) => {
+                let BackupFile { path, bytes: wanted, .. } = item;
+                damage.push(format!("{path} has changed ({bytes} bytes, expected {wanted})"));
             }
-            Err(why) => wrong.push(why.to_string()),
+            Err(why) => damage.push(why.to_string()),
         }
     }
-    if wrong.is_empty() {
-        match crate::store::check(&from.join("store")) {
-            Ok(report) => wrong.extend(report.damage),
-            Err(why) => wrong.push(why.to_string()),
+
+    // Without the keys every block would look damaged.
+    if damage.is_empty() && DirectoryKeys::exist_in(from) && DirectoryKeys::of(from).is_none() {
+        return Err(io_error("read", from)(io::Error::other(at_rest::NO_KEY)));
+    }
+
+    // Matching checksums do not rule out damage that the store had before the backup was made.
+    if damage.is_empty() {
+        match strobe_store::check(&from.join("store")) {
+            Ok(report) => damage.extend(report.damage),
+            Err(why) => damage.push(why.to_string()),
         }
     }
-    if wrong.is_empty() { Ok(manifest) } else { Err(BackupError::Damaged(wrong)) }
+    if damage.is_empty() { Ok(manifest) } else { Err(BackupError::Damaged(damage)) }
 }
 
-/// Makes a backup into a state directory again. One of a cluster becomes a cluster of one, reached at
-/// `address` or where it was; other brokers join it anew.
+/// Restores a state directory from a backup. A cluster's member becomes a cluster of one, at `address` or
+/// else at its old address; other brokers have to join it anew.
 ///
 /// # Errors
 /// The backup is not good, or `dir` is not empty.
-pub fn restore(from: &Path, dir: &Path, address: Option<&str>) -> Result<Manifest, BackupError> {
-    let (manifest, _state) = restore_files(from, dir)?;
-    if let Some(seat) = &manifest.cluster {
+pub fn restore(
+    from: &Path,
+    dir: &Path,
+    address: Option<&str>,
+) -> Result<BackupManifest, BackupError> {
+    let manifest = check(from)?;
+    let _lock = restore_files(&manifest, from, dir)?;
+
+    if let Some(origin) = &manifest.cluster {
         let path = from.join(IMAGE);
-        let image = fs::read(&path).map_err(io("read", &path))?;
+        let image = at_rest::read(&path).map_err(io_error("read", &path))?;
+        let image = without_sending(&image).unwrap_or(image);
+
+        // New ids keep the restored cluster apart from the old one, whose brokers may still be running.
         let mut random = [0; 24];
         getrandom::fill(&mut random).map_err(|why| BackupError::Io {
             doing: "make a number for",
@@ -258,132 +315,198 @@ pub fn restore(from: &Path, dir: &Path, address: Option<&str>) -> Result<Manifes
         let (cluster, disk) = random.split_first_chunk::<16>().unwrap_or((&[0; 16], &[]));
         let disk = disk.try_into().map_or(1, u64::from_le_bytes).max(1);
         let cluster = u128::from_le_bytes(*cluster);
-        let identity = Identity { cluster, broker: seat.broker, disk };
+        let identity = NodeIdentity { cluster, broker: origin.broker, disk };
+
         let path = dir.join("cluster.redb");
-        let database = redb::Database::create(&path).map_err(|why| BackupError::Io {
+        let database = database::create(&path).map_err(|why| BackupError::Io {
             doing: "make",
             path: path.clone(),
             source: io::Error::other(why.to_string()),
         })?;
-        Store::restore(&database, identity, address.unwrap_or(&seat.address), &image)?;
+        RaftStore::restore(&database, identity, address.unwrap_or(&origin.address), &image)?;
     }
     Ok(manifest)
 }
 
-/// As [`restore`], without what its cluster had agreed on: the broker is by itself, and may join the cluster that came
-/// back from another one's backup.
+/// Like [`restore`], but without the cluster's agreed state. The broker starts outside any cluster, and may
+/// join one that was restored from another broker's backup.
 ///
 /// # Errors
 /// The backup is not good, or `dir` is not empty.
-pub fn restore_alone(from: &Path, dir: &Path) -> Result<Manifest, BackupError> {
-    restore_files(from, dir).map(|(manifest, _)| manifest)
+pub fn restore_alone(from: &Path, dir: &Path) -> Result<BackupManifest, BackupError> {
+    let manifest = check(from)?;
+    restore_files(&manifest, from, dir)?;
+    Ok(manifest)
 }
 
-/// The directory is held as long as the second result lives.
-fn restore_files(from: &Path, dir: &Path) -> Result<(Manifest, StateDir), BackupError> {
-    let manifest = check(from)?;
+/// Copies the files of a backup that has passed [`check`]. Returns the lock on `dir`.
+fn restore_files(
+    manifest: &BackupManifest,
+    from: &Path,
+    dir: &Path,
+) -> Result<StateDir, BackupError> {
     if fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(BackupError::NotEmpty(dir.into()));
     }
-    make(dir)?;
+
+    create_dir(dir)?;
     write(&dir.join(RESTORED), b"")?;
+
+    // The keyring is restored too, so what is written anew below gets the backup's keys.
+    match DirectoryKeys::of(from) {
+        Some(keys) => keys.apply_to(dir),
+        None => DirectoryKeys::forget(dir),
+    }
+
+    // The image is no file of a state directory: `restore` builds the Raft store from it.
     let parts = manifest.files.iter().filter(|item| item.path != IMAGE);
     for item in parts {
+        // The original may still be using its Redis, so the copy gets it only when an operator says so.
         let to = dir.join(if item.path == SHARED { FORMER_SHARED } else { &item.path });
-        to.parent().map_or(Ok(()), make)?;
-        copy(&from.join(&item.path), &to)?;
+        to.parent().map_or(Ok(()), create_dir)?;
+        let path = from.join(&item.path);
+        if to.extension().is_some_and(|extension| extension == ENCRYPTED_COPY) {
+            write(&to.with_extension(""), &at_rest::read(&path).map_err(io_error("read", &path))?)?;
+        } else {
+            copy(&path, &to)?;
+        }
     }
-    // What Redis has of the log of the day since the backup is taken in at the start.
+
+    if let Some(image) =
+        at_rest::read(&dir.join(ALONE_FILE)).ok().as_deref().and_then(without_sending)
+    {
+        save_standalone_image(dir, dir, &image)?;
+    }
+
+    // This marker makes the first start recover what Redis has of the last day's log since the backup.
     let store = dir.join("store");
-    make(&store)?;
+    create_dir(&store)?;
     write(&store.join(RESTORING), b"")?;
-    // Of this version, and of nobody else while it is made.
-    let state = StateDir::open(dir)?;
-    Ok((manifest, state))
+
+    // Opening checks the directory's version, and keeps brokers out while the caller completes it.
+    Ok(StateDir::open(dir)?)
 }
 
-/// Keeps the cluster's image.
-pub(crate) fn keep_image(to: &Path, image: &[u8]) -> Result<(), BackupError> {
-    write(&to.join(IMAGE), image)
+/// Adds the image of the cluster's agreed state to a backup.
+pub(crate) fn save_cluster_image(dir: &Path, to: &Path, image: &[u8]) -> Result<(), BackupError> {
+    write_encrypted(dir, &to.join(IMAGE), image)
 }
 
-/// A folder that only its owner may look into, and that is empty.
-fn make_empty(to: &Path) -> Result<(), BackupError> {
-    make(to)?;
-    let mut entries = fs::read_dir(to).map_err(io("list", to))?;
+/// Replaces the agreed state of a standalone broker, in a backup or in a directory that is being restored.
+pub(crate) fn save_standalone_image(
+    dir: &Path,
+    to: &Path,
+    image: &[u8],
+) -> Result<(), BackupError> {
+    remove(&to.join(ALONE_FILE));
+    write_encrypted(dir, &to.join(ALONE_FILE), image)
+}
+
+/// Adds the wrapped data keys to a backup, if there are any.
+pub(crate) fn copy_keyring(dir: &Path, to: &Path) -> Result<(), BackupError> {
+    KEYRING_FILES.iter().try_for_each(|name| copy_if_file(&dir.join(name), &to.join(name)))
+}
+
+/// Writes a file, encrypted with the keys of `origin` if that has any.
+fn write_encrypted(origin: &Path, to: &Path, plain: &[u8]) -> Result<(), BackupError> {
+    write(to, &at_rest::encrypt(origin, plain).map_err(io_error("encrypt", to))?)
+}
+
+/// Returns the image with sending held back, if it has anybody to send to. A copy that is only tried out hears
+/// from no agent, and would page people about every host.
+fn without_sending(image: &[u8]) -> Option<Vec<u8>> {
+    let mut state = AgreedState::of_image(image).ok()?;
+    mark_restored(&mut state).then(|| state.image())
+}
+
+/// Creates a folder that only its owner may read, and checks that it is empty.
+fn create_empty_dir(to: &Path) -> Result<(), BackupError> {
+    create_dir(to)?;
+    let mut entries = fs::read_dir(to).map_err(io_error("list", to))?;
     if entries.next().is_some() { Err(BackupError::NotEmpty(to.into())) } else { Ok(()) }
 }
 
-fn make(path: &Path) -> Result<(), BackupError> {
-    DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(io("make", path))
+fn create_dir(path: &Path) -> Result<(), BackupError> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(io_error("make", path))
 }
 
-/// A file that may not be there; folders and sockets are left out.
-fn take(from: &Path, to: &Path) -> Result<(), BackupError> {
-    let is_file = fs::symlink_metadata(from).is_ok_and(|of| of.is_file());
+/// Copies a regular file if it exists. Folders and sockets are skipped.
+fn copy_if_file(from: &Path, to: &Path) -> Result<(), BackupError> {
+    let is_file = fs::symlink_metadata(from).is_ok_and(|entry| entry.is_file());
+
+    // A separate agent or dashboard has no keys, and keeps its files plain even in an encrypted directory.
+    if is_file && DirectoryKeys::of(from).is_some() && plain_files::is_plain(from) {
+        let plain = fs::read(from).map_err(io_error("read", from))?;
+        return write_encrypted(from, &to.with_added_extension(ENCRYPTED_COPY), &plain);
+    }
     if is_file { copy(from, to) } else { Ok(()) }
 }
 
 fn copy(from: &Path, to: &Path) -> Result<(), BackupError> {
-    let mut source = File::open(from).map_err(io("read", from))?;
+    let mut source = File::open(from).map_err(io_error("read", from))?;
     let mut options = OpenOptions::new();
+
+    // A backup contains the authority's private key, so only the owner may read its files.
     let options = options.create_new(true).write(true).mode(0o600);
-    let mut file = options.open(to).map_err(io("make", to))?;
+    let mut file = options.open(to).map_err(io_error("make", to))?;
     let copied = io::copy(&mut source, &mut file).and_then(|_| file.sync_all());
-    copied.map_err(io("write", to))
+    copied.map_err(io_error("write", to))
 }
 
 fn write(path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
     let mut options = OpenOptions::new();
     let options = options.create_new(true).write(true).mode(0o600);
-    let mut file = options.open(path).map_err(io("make", path))?;
-    file.write_all(bytes).and_then(|()| file.sync_all()).map_err(io("write", path))
+    let mut file = options.open(path).map_err(io_error("make", path))?;
+    file.write_all(bytes).and_then(|()| file.sync_all()).map_err(io_error("write", path))
 }
 
-fn sum(path: &Path) -> Result<(u64, u32), BackupError> {
-    let mut file = File::open(path).map_err(io("read", path))?;
+fn checksum(path: &Path) -> Result<FileChecksum, BackupError> {
+    let mut file = File::open(path).map_err(io_error("read", path))?;
     let (mut bytes, mut crc, mut buffer) = (0, 0, vec![0; 1 << 16]);
     loop {
-        let count = file.read(&mut buffer).map_err(io("read", path))?;
+        let count = file.read(&mut buffer).map_err(io_error("read", path))?;
         if count == 0 {
-            return Ok((bytes, crc));
+            return Ok(FileChecksum { bytes, crc32c: crc });
         }
         bytes += u64::try_from(count).unwrap_or(0);
         crc = crc32c::crc32c_append(crc, buffer.get(..count).unwrap_or_default());
     }
 }
 
-fn files(root: &Path) -> Result<Vec<PathBuf>, BackupError> {
+fn list_files(root: &Path) -> Result<Vec<PathBuf>, BackupError> {
     let (mut todo, mut found) = (vec![root.to_owned()], Vec::new());
     while let Some(folder) = todo.pop() {
-        for entry in fs::read_dir(&folder).map_err(io("list", &folder))? {
-            let path = entry.map_err(io("list", &folder))?.path();
+        for entry in fs::read_dir(&folder).map_err(io_error("list", &folder))? {
+            let path = entry.map_err(io_error("list", &folder))?.path();
             if path.is_dir() { todo.push(path) } else { found.push(path) }
         }
     }
     Ok(found)
 }
 
-fn io(doing: &'static str, path: &Path) -> impl Fn(io::Error) -> BackupError {
+fn io_error(doing: &'static str, path: &Path) -> impl Fn(io::Error) -> BackupError {
     let path = path.to_owned();
     move |source| BackupError::Io { doing, path: path.clone(), source }
 }
 
-/// In a restored directory: which Redis the old broker was given while it ran. Nobody goes there by it.
+/// The file of a restored directory that names the Redis given to the original at run time. It is not used
+/// to connect.
 pub const FORMER_SHARED: &str = "shared-store.of-backup";
 const SHARED: &str = "shared-store";
-/// On the state directory's disk, as second names are.
+/// It lies in the state directory, because hard links cannot cross file systems.
 const STAGING: &str = "backup.part";
 const NAMES: &str = "names";
 const DESTINATION: &str = "to";
 /// What is copied as it is.
 const FILES: [&str; 6] = ["version", "link.secret", SHARED, "viz.pem", "agreed.state", "audit.log"];
 const FOLDERS: [&str; 2] = ["ca", "agent"];
+/// The extension of a file that is encrypted only while it is in a backup.
+const ENCRYPTED_COPY: &str = "encrypted";
 const STORE: &str = "store";
 const REGISTRY: &str = "registry.redb";
 const VERSION: u32 = 1;
 const MANIFEST: &str = "manifest.json";
-/// It is there from the beginning, and takes its name when the backup is whole.
+/// Marks an unfinished backup, and is renamed to the manifest at the end.
 const UNSEALED: &str = "manifest.part";
 const IMAGE: &str = "cluster.image";
 
@@ -397,20 +520,20 @@ mod tests {
         let top = std::env::temp_dir().join(format!("strobe-unmade-{}", std::process::id()));
         let _ = fs::remove_dir_all(&top);
         let (dir, to) = (top.join("state"), top.join("backup"));
-        make(&dir.join("ca")).unwrap();
+        create_dir(&dir.join("ca")).unwrap();
         for name in ["version", "ca/key", "segment"] {
             write(&dir.join(name), b"x").unwrap();
         }
         let begin_and_gather = || {
             let names = begin(&dir, &to).unwrap();
-            make(&names.join("store/segments")).unwrap();
+            create_dir(&names.join("store/segments")).unwrap();
             for name in ["store/segments/1", "store/segments/2", "registry.redb"] {
                 fs::hard_link(dir.join("segment"), names.join(name)).unwrap();
             }
             gather(&dir, &names, &to).unwrap();
             fs::hard_link(dir.join("segment"), names.join("later")).unwrap();
         };
-        let left = |of: &Path| files(of).unwrap().len();
+        let left = |entry: &Path| list_files(entry).unwrap().len();
         begin_and_gather();
         assert_eq!((left(&dir), left(&to)), (5, 6));
         write(&to.join("note"), b"mine").unwrap();
@@ -437,20 +560,20 @@ mod tests {
         let top = std::env::temp_dir().join(format!("strobe-backup-{}", std::process::id()));
         let _ = fs::remove_dir_all(&top);
         let (from, to) = (top.join("backup"), top.join("restored"));
-        make(&from.join("store/segments")).unwrap();
-        make(&from.join("store/wal")).unwrap();
+        create_dir(&from.join("store/segments")).unwrap();
+        create_dir(&from.join("store/wal")).unwrap();
         // Whole in itself, and this file is there for whoever checks it.
         write(&top.join("escaped"), b"x").unwrap();
         write(&from.join("escaped"), b"x").unwrap();
-        let (bytes, crc32c) = sum(&top.join("escaped")).unwrap();
+        let FileChecksum { bytes, crc32c } = checksum(&top.join("escaped")).unwrap();
         let absolute = top.join("escaped").display().to_string();
         for path in ["../escaped", "ca/../../escaped", absolute.as_str(), "./../escaped", ""] {
-            let files = vec![Item { path: path.into(), bytes, crc32c }];
-            let manifest = Manifest { version: VERSION, made_ms: 0, cluster: None, files };
+            let files = vec![BackupFile { path: path.into(), bytes, crc32c }];
+            let manifest = BackupManifest { version: VERSION, made_ms: 0, cluster: None, files };
             let _ = fs::remove_file(from.join(MANIFEST));
             write(&from.join(MANIFEST), &serde_json::to_vec(&manifest).unwrap()).unwrap();
             let said = restore(&from, &to, None).unwrap_err().to_string();
-            assert!(said.contains("is no file of a backup"), "{path:?}: {said}");
+            assert!(said.contains("does not belong in a backup"), "{path:?}: {said}");
             assert!(!to.exists(), "{path:?}: nothing was begun");
         }
         fs::remove_dir_all(&top).unwrap();

@@ -1,76 +1,86 @@
-//! Certificates that this broker signs: for a token, again before they end, and its own.
+//! Issues certificates: for an enrolment token, as a renewal before expiry, and for this broker itself.
 //!
 //! ```text
 //!   life - life/3 - jitter        Renew (a new key's request)            end
 //! watched ------ RenewDue ------> asked ------ Enrolled ------> reconnects, or is closed
 //! ```
 //!
-//! The broker asks, because its clock is the one that judges: a host whose clock was never set
-//! renews all the same. It signs for the subject of the connection's certificate and for no other,
-//! once for each time it asked; what a request says beside its key is ignored. The jitter comes
-//! from the host id, so that a fleet that enrolled in one hour does not renew in one.
+//! The broker starts a renewal, because its clock decides on expiry; so a host whose clock was never set
+//! renews too. It signs once for each time that it has asked, and only for the subject of the connection's
+//! certificate. Of the signing request only the key is used.
 //!
-//! **After the end.** For as long as it lived (the link's grace), a certificate still opens a
-//! connection, on which its holder may renew and nothing else: a host that was away for a month
-//! comes back by itself. After that a new token is wanted. A session does not outlive its
-//! certificate: it is closed with the reason, which happens only if the peer answered no request.
-//!
-//! A life that was made shorter in the settings holds for certificates that are out already: those
-//! that end later than a new one would are renewed early.
+//! **After expiry** a certificate still opens a connection for one more lifetime (the link's grace period),
+//! on which its holder may only renew. So a host that was away for a month comes back by itself; later it
+//! needs a new token. A session does not outlive its certificate: if the peer has answered no request to
+//! renew, the session is closed with that reason.
 
-use crate::registry::Registry;
-use crate::trust::Standing;
+use crate::registry::HostRegistry;
+use crate::trust::CertificateStanding;
 use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;
 use std::sync::Arc;
 use strobe_wire::ids::HostId;
-use strobe_wire::message::Message;
-use strobe_wire::pki::{Authority, Identity, PkiError, Role, Subject};
+use strobe_wire::message::ControlMessage;
+use strobe_wire::pki::{
+    CertificateAuthority, CertificateRole, CertificateSubject, PkiError, TlsIdentity,
+};
 
-/// Who has which certificate, and when to look at it. `P` is how its owner names a conversation.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_certificates::*;
+
+/// Signs certificates and schedules their renewal. `P` identifies the stream on which a holder is reached.
 #[derive(Debug)]
-pub struct Certificates<P> {
-    authority: Arc<Authority>,
+pub struct CertificateIssuer<P> {
+    authority: Arc<CertificateAuthority>,
     life_s: u64,
-    own_until_s: u64,
-    /// What its own names: 0, or which broker of its cluster it is.
+    own_due_s: u64,
+    /// The id in this broker's own certificate: its id in the cluster, or 0.
     name: HostId,
-    watched: HashMap<P, Watched>,
+    watched: HashMap<P, WatchedCertificate>,
     /// One entry for each of `watched`.
     timers: BTreeSet<(u64, P)>,
     counts: CertificateCounts,
 }
 
-/// Numbers for `/metrics`.
+/// Counters of certificates, for `/metrics`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct CertificateCounts {
-    /// Given for a token.
+    /// Certificates issued for a token.
     pub enrolled: u64,
     /// Tokens refused.
     pub enrolments_refused: u64,
-    /// Given for a certificate that neared its end.
+    /// Certificates issued to replace one near its expiry.
     pub renewed: u64,
     /// Sessions closed because their certificate ended.
     pub expired: u64,
     /// Connections closed because their certificate was revoked.
     pub revoked: u64,
-    /// The last second of this broker's own.
+    /// The last second in which this broker's own certificate is valid.
     pub own_expires_s: u64,
 }
 
-/// What is to be done about a connection.
+/// What to do about a connection whose certificate is due.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Due {
-    /// Say `RenewDue`.
+pub enum RenewalAction {
+    /// Send `RenewDue`.
     Ask,
-    /// Close it.
+    /// Close the connection: its certificate has expired.
     Close,
+}
+
+/// A watched certificate whose timer has fired.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct DueRenewal<P> {
+    /// The stream that was passed to [`CertificateIssuer::watch`].
+    pub holder: P,
+    /// What to do on it.
+    pub action: RenewalAction,
 }
 
 /// What a client without a certificate asks for.
 #[derive(Debug)]
-pub struct Enrolment {
-    /// The token's.
+pub struct EnrolmentRequest {
+    /// The secret of its enrolment token.
     pub secret: Vec<u8>,
     /// Which host it is; 0 for a dashboard.
     pub host: HostId,
@@ -81,21 +91,24 @@ pub struct Enrolment {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Watched {
-    subject: Subject,
+struct WatchedCertificate {
+    subject: CertificateSubject,
+    /// When its timer fires next.
     at_s: u64,
+    /// When its connection is closed.
     closes_s: u64,
+    /// Whether a `RenewDue` is unanswered.
     asked: bool,
 }
 
-impl<P: Copy + Ord + Hash> Certificates<P> {
-    /// Nobody has one yet, this broker included.
+impl<P: Copy + Ord + Hash> CertificateIssuer<P> {
+    /// Creates an issuer of certificates that are valid for `life_s`. The broker's own is due at once.
     #[must_use]
-    pub fn new(authority: Arc<Authority>, life_s: u64) -> Self {
+    pub fn new(authority: Arc<CertificateAuthority>, life_s: u64) -> Self {
         Self {
             authority,
             life_s,
-            own_until_s: 0,
+            own_due_s: 0,
             name: HostId(0),
             watched: HashMap::new(),
             timers: BTreeSet::new(),
@@ -103,13 +116,15 @@ impl<P: Copy + Ord + Hash> Certificates<P> {
         }
     }
 
-    /// This broker's own identity, when it is time for another one.
-    pub fn own(&mut self, now_s: u64) -> Option<Result<Identity, PkiError>> {
-        if now_s < self.own_until_s {
+    /// Issues a new identity for this broker, if one is due.
+    pub fn own(&mut self, now_s: u64) -> Option<Result<TlsIdentity, PkiError>> {
+        if now_s < self.own_due_s {
             return None;
         }
-        self.own_until_s = now_s.saturating_add((self.life_s * 2 / 3).max(1));
-        let subject = Subject { role: Role::Broker, host: self.name };
+
+        // Like any other, it is replaced after two thirds of its life.
+        self.own_due_s = now_s.saturating_add((self.life_s * 2 / 3).max(1));
+        let subject = CertificateSubject { role: CertificateRole::Broker, host: self.name };
         let issued = self.authority.issue(&subject, now_s, self.life_s);
         if issued.is_ok() {
             self.counts.own_expires_s = now_s.saturating_add(self.life_s);
@@ -117,119 +132,146 @@ impl<P: Copy + Ord + Hash> Certificates<P> {
         Some(issued)
     }
 
-    /// The broker's own identity is its driver's affair: none is made here. For simulations, in which
-    /// nothing may come from the system's randomness.
-    pub fn keep_own(&mut self) {
-        self.own_until_s = u64::MAX;
+    /// Stops [`Self::own`] from issuing, and leaves the broker's identity to the caller. This is for
+    /// simulations, in which nothing may depend on the system's randomness.
+    pub fn stop_issuing_own(&mut self) {
+        self.own_due_s = u64::MAX;
     }
 
-    /// From now on it signs for this authority, and its own certificate names this broker.
-    pub fn seat(&mut self, authority: Arc<Authority>, name: HostId) {
+    /// Switches to a cluster's authority, and to this broker's id in that cluster.
+    pub fn enter_cluster(&mut self, authority: Arc<CertificateAuthority>, name: HostId) {
         (self.authority, self.name) = (authority, name);
-        if self.own_until_s != u64::MAX {
-            self.own_until_s = 0;
+
+        // Peers identify a broker by its certificate, so a new one is due at once, unless `keep_own` was
+        // called.
+        if self.own_due_s != u64::MAX {
+            self.own_due_s = 0;
         }
     }
 
-    /// How long one that is given now is good.
+    /// Returns how long a new certificate is valid.
     #[must_use]
     pub fn life_s(&self) -> u64 {
         self.life_s
     }
 
-    /// A connection was closed because its certificate was revoked.
+    /// Counts a connection that was closed because its certificate was revoked.
     pub fn count_revoked(&mut self) {
         self.counts.revoked += 1;
     }
 
-    /// The certificate for a good token. The token is used up on disk before anything is signed.
-    pub fn enrol(&mut self, registry: &Registry, ask: &Enrolment, now_ms: i64) -> Message {
-        match self.enrolled(registry, ask, now_ms) {
+    /// Redeems a token and returns `Enrolled` or `Refused`. The token is used up on disk before anything is
+    /// signed.
+    pub fn enrol(
+        &mut self,
+        registry: &HostRegistry,
+        request: &EnrolmentRequest,
+        now_ms: i64,
+    ) -> ControlMessage {
+        match self.redeem_and_sign(registry, request, now_ms) {
             Ok(certificate) => {
                 self.counts.enrolled += 1;
-                self.signed(certificate)
+                self.enrolled_message(certificate)
             }
             Err(why) => {
                 self.counts.enrolments_refused += 1;
-                Message::Refused { why }
+                ControlMessage::Refused { why }
             }
         }
     }
 
-    /// The certificate for a token that others found good, and used up.
-    pub fn grant(&mut self, registry: &Registry, ask: &Enrolment, now_ms: i64) -> Message {
-        match self.granted(registry, ask, now_ms) {
+    /// Like [`Self::enrol`], for a token that the cluster has already redeemed.
+    pub fn grant(
+        &mut self,
+        registry: &HostRegistry,
+        request: &EnrolmentRequest,
+        now_ms: i64,
+    ) -> ControlMessage {
+        match self.sign_enrolment(registry, request, now_ms) {
             Ok(certificate) => {
                 self.counts.enrolled += 1;
-                self.signed(certificate)
+                self.enrolled_message(certificate)
             }
             Err(why) => {
                 self.count_refused();
-                Message::Refused { why }
+                ControlMessage::Refused { why }
             }
         }
     }
 
-    /// A token was not good.
+    /// Counts a refused enrolment.
     pub fn count_refused(&mut self) {
         self.counts.enrolments_refused += 1;
     }
 
-    /// A conversation began whose peer's certificate ends at `expires_s`.
-    pub fn watch(&mut self, place: P, subject: Subject, expires_s: u64, now_s: u64) {
-        self.forget(place);
+    /// Schedules the renewal of a holder's certificate, which is valid until `expires_s`.
+    pub fn watch(&mut self, holder: P, subject: CertificateSubject, expires_s: u64, now_s: u64) {
+        self.forget(holder);
+
+        // Jitter derived from the host id keeps a fleet that enrolled in one hour from renewing in one
+        // hour.
         let jitter = |window: u64| {
             u64::try_from(subject.host.0 % u128::from((window / 12).max(1))).unwrap_or(0)
         };
         let (at_s, closes_s) = if expires_s < now_s {
+            // It is in its grace period, and gets just enough time to renew.
             (now_s, now_s.saturating_add(ANSWER_S))
         } else if now_s.saturating_add(self.life_s) < expires_s {
+            // It would outlive a new certificate. A shortened lifetime also applies to those already
+            // issued.
             (now_s.saturating_add(jitter(self.life_s)), expires_s + 1)
         } else {
+            // In the usual case, the last third of its life is left for retries.
             let before = self.life_s / 3 + jitter(self.life_s);
             (expires_s.saturating_sub(before), expires_s + 1)
         };
-        self.watched.insert(place, Watched { subject, at_s, closes_s, asked: false });
-        self.timers.insert((at_s, place));
+
+        self.watched.insert(holder, WatchedCertificate { subject, at_s, closes_s, asked: false });
+        self.timers.insert((at_s, holder));
     }
 
-    /// The conversation is over.
-    pub fn forget(&mut self, place: P) {
-        if let Some(watched) = self.watched.remove(&place) {
-            self.timers.remove(&(watched.at_s, place));
+    /// Stops watching a holder's certificate.
+    pub fn forget(&mut self, holder: P) {
+        if let Some(watched) = self.watched.remove(&holder) {
+            self.timers.remove(&(watched.at_s, holder));
         }
     }
 
-    /// Whom to see to now; call it until there is nobody.
-    pub fn due(&mut self, now_s: u64) -> Option<(P, Due)> {
-        let (_, place) = *self.timers.first().filter(|(at_s, _)| *at_s <= now_s)?;
+    /// Returns the next holder that needs attention. Call it until it returns `None`.
+    pub fn poll_due(&mut self, now_s: u64) -> Option<DueRenewal<P>> {
+        let (_, holder) = *self.timers.first().filter(|(at_s, _)| *at_s <= now_s)?;
         self.timers.pop_first();
-        let watched = self.watched.get_mut(&place)?;
+        let watched = self.watched.get_mut(&holder)?;
         if watched.closes_s <= now_s {
-            self.watched.remove(&place);
+            self.watched.remove(&holder);
             self.counts.expired += 1;
-            return Some((place, Due::Close));
+            return Some(DueRenewal { holder, action: RenewalAction::Close });
         }
+
+        // The request is repeated until the holder reconnects with a new certificate, or is closed.
         watched.asked = true;
         watched.at_s = now_s.saturating_add((self.life_s / 30).max(1)).min(watched.closes_s);
-        self.timers.insert((watched.at_s, place));
-        Some((place, Due::Ask))
+        self.timers.insert((watched.at_s, holder));
+        Some(DueRenewal { holder, action: RenewalAction::Ask })
     }
 
-    /// Signs what was asked for, so that `standing` lets it be good.
+    /// Signs a renewal, with an expiry late enough that no revocation in `standing` covers it.
     ///
     /// # Errors
     /// Nobody asked, or the request is malformed.
     pub fn renew(
         &mut self,
-        place: P,
+        holder: P,
         csr: &[u8],
-        standing: Standing,
+        standing: CertificateStanding,
         now_s: u64,
-    ) -> Result<Message, String> {
-        let watched = self.watched.get_mut(&place).filter(|watched| watched.asked);
+    ) -> Result<ControlMessage, String> {
+        let watched = self.watched.get_mut(&holder).filter(|watched| watched.asked);
         let watched = watched.ok_or("a certificate is renewed only when the broker asks for it")?;
         watched.asked = false;
+
+        // The subject comes from the certificate that was presented, so a client cannot renew into another
+        // identity.
         let subject = watched.subject;
         let certificate = self
             .authority
@@ -237,73 +279,79 @@ impl<P: Copy + Ord + Hash> Certificates<P> {
             .map_err(|why| why.to_string())?;
         self.counts.renewed += 1;
         log::info!("renewed the certificate of {subject}");
-        Ok(self.signed(certificate))
+        Ok(self.enrolled_message(certificate))
     }
 
-    /// Numbers for `/metrics`.
+    /// Returns the counters for `/metrics`.
     #[must_use]
     pub fn counts(&self) -> CertificateCounts {
         self.counts
     }
 
-    fn enrolled(
+    fn redeem_and_sign(
         &self,
-        registry: &Registry,
-        ask: &Enrolment,
+        registry: &HostRegistry,
+        request: &EnrolmentRequest,
         now_ms: i64,
     ) -> Result<Vec<u8>, String> {
-        role(ask)?;
-        registry.redeem_token(&ask.secret, now_ms).map_err(|why| why.to_string())?;
-        self.granted(registry, ask, now_ms)
+        // The role is checked first, so that a wrong one does not use up the token.
+        requested_role(request)?;
+        registry.redeem_token(&request.secret, now_ms).map_err(|why| why.to_string())?;
+        self.sign_enrolment(registry, request, now_ms)
     }
 
-    fn granted(
+    fn sign_enrolment(
         &self,
-        registry: &Registry,
-        ask: &Enrolment,
+        registry: &HostRegistry,
+        request: &EnrolmentRequest,
         now_ms: i64,
     ) -> Result<Vec<u8>, String> {
-        let role = role(ask)?;
-        let host = if role == Role::Viz { HostId(0) } else { ask.host };
-        let (subject, now_s) = (Subject { role, host }, seconds(now_ms));
+        let role = requested_role(request)?;
+
+        // All dashboards share host 0, whatever id the request claims.
+        let host = if role == CertificateRole::Viz { HostId(0) } else { request.host };
+        let (subject, now_s) = (CertificateSubject { role, host }, seconds(now_ms));
+
+        // Revocation goes by expiry, so the new certificate has to outlast the revoked ones to be accepted.
         let life_s = registry.standing(host).life_s(self.life_s, now_s);
         registry.certificate(host, now_s.saturating_add(life_s));
-        self.authority.sign(&ask.csr, &subject, now_s, life_s).map_err(|why| why.to_string())
+        self.authority.sign(&request.csr, &subject, now_s, life_s).map_err(|why| why.to_string())
     }
 
-    fn signed(&self, certificate: Vec<u8>) -> Message {
-        Message::Enrolled { certificate, ca: self.authority.certificate_der().to_vec() }
+    fn enrolled_message(&self, certificate: Vec<u8>) -> ControlMessage {
+        ControlMessage::Enrolled { certificate, ca: self.authority.certificate_der().to_vec() }
     }
 }
 
-fn role(ask: &Enrolment) -> Result<Role, String> {
-    match ask.role.as_str() {
-        "agent" if ask.host.0 != 0 => Ok(Role::Agent),
+fn requested_role(request: &EnrolmentRequest) -> Result<CertificateRole, String> {
+    match request.role.as_str() {
+        "agent" if request.host.0 != 0 => Ok(CertificateRole::Agent),
         "agent" => Err("an agent enrols with its host id".to_owned()),
-        "viz" => Ok(Role::Viz),
+        "viz" => Ok(CertificateRole::Viz),
         _ => Err("only agents and dashboards enrol".to_owned()),
     }
 }
 
-/// Milliseconds since 1970 as certificates count.
+/// Converts milliseconds since 1970 to the seconds that certificates use.
 pub(crate) fn seconds(ms: i64) -> u64 {
     u64::try_from(ms / 1000).unwrap_or(0)
 }
 
-/// A client that is past its end answers within this or is closed.
+/// How long a client with an expired certificate has to renew it before it is closed.
 const ANSWER_S: u64 = 10;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use strobe_wire::pki::{expires_s, request};
+    use strobe_wire::pki::{CertificateRequest, expires_s};
 
     const NOW_S: u64 = 1_790_000_000;
     const LIFE_S: u64 = 3_600;
-    const AGENT: Subject = Subject { role: Role::Agent, host: HostId(7) };
+    const AGENT: CertificateSubject =
+        CertificateSubject { role: CertificateRole::Agent, host: HostId(7) };
 
-    fn certificates() -> Certificates<u8> {
-        Certificates::new(Arc::new(Authority::create(NOW_S).unwrap()), LIFE_S)
+    fn certificates() -> CertificateIssuer<u8> {
+        CertificateIssuer::new(Arc::new(CertificateAuthority::create(NOW_S).unwrap()), LIFE_S)
     }
 
     /// When a certificate that ends at `expires_s` is asked about and closed, looked at each second.
@@ -312,11 +360,12 @@ mod tests {
         certificates.watch(place, AGENT, expires_s, NOW_S);
         let (mut asked, mut closed) = (Vec::new(), None);
         for now_s in NOW_S..NOW_S + 4 * LIFE_S {
-            while let Some((whom, due)) = certificates.due(now_s) {
+            while let Some(DueRenewal { holder: whom, action: due }) = certificates.poll_due(now_s)
+            {
                 assert_eq!(whom, place);
                 match due {
-                    Due::Ask => asked.push(now_s - NOW_S),
-                    Due::Close => assert_eq!(closed.replace(now_s - NOW_S), None),
+                    RenewalAction::Ask => asked.push(now_s - NOW_S),
+                    RenewalAction::Close => assert_eq!(closed.replace(now_s - NOW_S), None),
                 }
             }
         }
@@ -341,18 +390,20 @@ mod tests {
     #[test]
     fn a_renewal_is_for_the_same_subject_and_once_a_question() {
         let (mut certificates, place) = (certificates(), 1);
-        let ((_, csr), good) = (request().unwrap(), Standing::default());
+        let csr = CertificateRequest::generate().unwrap().csr_der;
+        let good = CertificateStanding::default();
         assert!(certificates.renew(place, &csr, good, NOW_S).is_err(), "nobody is there");
         certificates.watch(place, AGENT, NOW_S + LIFE_S, NOW_S);
         assert!(certificates.renew(place, &csr, good, NOW_S).is_err(), "nobody asked");
         let later_s = NOW_S + LIFE_S - 1;
-        assert_eq!(certificates.due(later_s), Some((place, Due::Ask)));
-        let Ok(Message::Enrolled { certificate, .. }) =
+        let due = DueRenewal { holder: place, action: RenewalAction::Ask };
+        assert_eq!(certificates.poll_due(later_s), Some(due));
+        let Ok(ControlMessage::Enrolled { certificate, .. }) =
             certificates.renew(place, &csr, good, later_s)
         else {
             panic!("it was asked for")
         };
-        assert_eq!(Subject::of_certificate(&certificate).unwrap(), AGENT);
+        assert_eq!(CertificateSubject::of_certificate(&certificate).unwrap(), AGENT);
         assert_eq!(expires_s(&certificate).unwrap(), later_s + LIFE_S);
         assert!(certificates.renew(place, &csr, good, later_s).is_err(), "once");
         assert_eq!(certificates.counts().renewed, 1);
@@ -364,6 +415,6 @@ mod tests {
         assert!(certificates.own(NOW_S).is_some());
         assert!(certificates.own(NOW_S + LIFE_S * 2 / 3 - 1).is_none());
         let next = certificates.own(NOW_S + LIFE_S * 2 / 3).unwrap().unwrap();
-        assert_eq!(next.subject().unwrap().role, Role::Broker);
+        assert_eq!(next.subject().unwrap().role, CertificateRole::Broker);
     }
 }

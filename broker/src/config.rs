@@ -1,54 +1,63 @@
 //! The broker's settings: one table of keys, and the typed values they become.
 
+mod access_keys;
+pub(crate) mod alerts;
+pub(crate) mod auth;
 mod keys;
 
 pub use keys::KEYS;
 
-pub use crate::class::Durability;
-use crate::lookout::LookoutConfig;
+use crate::auth::oidc::settings::OidcSettings;
+pub use crate::durability::Durability;
+use crate::host_checks::HostChecksConfig;
 use crate::scaling::ScalingConfig;
-use crate::store::redis::RedisConfig;
+use alerts::{AlertSettings, split_list};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use strobe_cluster::Pace;
+use strobe_cluster::RaftTiming;
+use strobe_store::redis::RedisConfig;
 use strobe_wire::limits::API_ANSWER_BYTES_MAX;
+use strobe_wire::networks::NetworkList;
 use strobe_wire::settings::{
     Settings, SettingsError, duration_ms, duration_within, size_bytes, size_within,
 };
 
-/// What the broker is told.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_config::*;
+
+/// The broker's parsed and checked settings.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Config {
+pub struct BrokerConfig {
     /// The state directory.
     pub dir: PathBuf,
     /// Where agents and dashboards connect (QUIC, UDP).
     pub listen: SocketAddr,
     /// Where samples go.
     pub store: StoreChoice,
-    /// Which Redis, and how it is used; without a URL, one that is given later.
+    /// How Redis is used. With an empty URL, this applies to a Redis that is attached later.
     pub redis: RedisConfig,
     /// What may change while it runs.
-    pub hot: Hot,
-    /// Longest wait for company before a commit.
+    pub hot: HotSettings,
+    /// How long a frame may wait for others to share its commit.
     pub commit_ms: u64,
-    /// How long a certificate is good.
+    /// How long a certificate is valid.
     pub certificate_life_s: u64,
-    /// How soon the brokers of a cluster miss each other.
-    pub pace: Pace,
-    /// Machines besides agents.
-    pub lookout: LookoutConfig,
+    /// The cluster's heartbeat and election timeouts.
+    pub pace: RaftTiming,
+    /// Machine discovery and health checks.
+    pub lookout: HostChecksConfig,
     /// When more brokers are proposed, or fewer.
     pub scaling: ScalingConfig,
     /// Keys that the fleet's configuration does not change here.
     pub locked: Vec<String>,
-    /// What all of this was read from, for what the fleet's configuration puts above it.
+    /// The settings that this was parsed from, over which the fleet's configuration is laid.
     pub settings: Settings,
 }
 
 /// What may change while a broker runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Hot {
+pub struct HotSettings {
     /// How long raw samples are kept.
     pub raw_retention_ms: i64,
     /// How long 1 min rollups are kept.
@@ -71,7 +80,7 @@ pub struct Hot {
     pub query_series_max: usize,
     /// Bytes of one answer.
     pub query_answer_bytes_max: usize,
-    /// What an acknowledgement is worth, where nothing else is said of a host.
+    /// The durability class of hosts for which no other is configured.
     pub durability: Durability,
 }
 
@@ -84,18 +93,30 @@ pub enum StoreChoice {
     Redis,
 }
 
-impl Config {
-    /// Typed values. `home` and `root` decide where `auto` is.
+impl BrokerConfig {
+    /// Parses and checks the settings. `home` and `root` decide which state directory `auto` means.
     ///
     /// # Errors
     /// The first value that is wrong, who set it, and what is wanted.
     pub fn of(settings: &Settings, home: Option<&Path>, root: bool) -> Result<Self, SettingsError> {
         let age = |name| settings.parse(name, |text| retention_ms(text, 3_600_000));
-        let url = settings.parse("broker.store", store)?;
+        let url = settings.parse("broker.store", parse_store)?;
+
+        trusted_dashboards(settings)?;
+
+        // `HotSettings` keeps this value. It is parsed here as well because it has to fit the store.
         settings.parse("broker.durability", |text| match (text.parse()?, &url) {
-            (Durability::WalRedis, None) => Err("broker.store has to be a Redis for it".into()),
+            (Durability::WalRedis, None) => Err("it requires broker.store to be a Redis".into()),
             _ => Ok(()),
         })?;
+
+        audit_bytes_max(settings)?;
+
+        // These are only checked here. Alerting reads them anew with each version of the fleet's configuration.
+        AlertSettings::of(settings)?;
+        auth::AuthSettings::of(settings)?;
+        OidcSettings::of(settings)?;
+
         Ok(Self {
             dir: settings.parse("broker.dir", |text| state_dir(text, home, root))?,
             listen: settings.parse("broker.listen", address)?,
@@ -106,11 +127,11 @@ impl Config {
             redis: RedisConfig {
                 url: url.unwrap_or_default(),
                 ca: settings.parse("broker.redis_ca", file)?,
-                identity: identity(settings)?,
+                identity: redis_identity(settings)?.map(|files| (files.certificate, files.key)),
                 read_replicas: settings.parse("broker.redis_reads", |text| match text {
                     "primary" => Ok(false),
                     "replica" => Ok(true),
-                    _ => Err("primary or replica is wanted".to_owned()),
+                    _ => Err("expected primary or replica".to_owned()),
                 })?,
                 prefix: settings.parse("broker.redis_prefix", prefix)?,
                 raw_ms: age("broker.redis_retention")?,
@@ -118,28 +139,38 @@ impl Config {
                 queue_ms: age("broker.redis_queue_retention")?,
                 queue_max: settings.parse("broker.redis_queue", count)?,
             },
-            hot: Hot::of(settings)?,
-            locked: list(settings.text("broker.locked")),
+            hot: HotSettings::of(settings)?,
+            locked: split_list(settings.text("broker.locked")),
             settings: settings.clone(),
             commit_ms: settings
                 .parse("broker.commit_interval", |text| duration_within(text, 1, 50))?,
             certificate_life_s: settings.parse("broker.certificate_life", |text| {
                 duration_within(text, 2_000, 365 * 86_400_000).map(|ms| ms / 1000)
             })?,
-            pace: pace(settings)?,
-            lookout: LookoutConfig::of(settings)?,
+            pace: raft_timing(settings)?,
+            lookout: HostChecksConfig::of(settings)?,
             scaling: ScalingConfig::of(settings)?,
         })
     }
 }
 
-impl Hot {
-    /// Of `settings`.
+pub(crate) fn trusted_dashboards(settings: &Settings) -> Result<NetworkList, SettingsError> {
+    settings.parse("broker.trusted_dashboards", str::parse)
+}
+
+/// Returns the size at which the audit log loses its oldest entries.
+pub(crate) fn audit_bytes_max(settings: &Settings) -> Result<u64, SettingsError> {
+    settings.parse("broker.audit_size", |text| size_within(text, 1 << 20, 16 << 30))
+}
+
+impl HotSettings {
+    /// Parses and checks the settings that may change at run time.
     ///
     /// # Errors
-    /// As of [`Config::of`].
+    /// The same as for [`BrokerConfig::of`].
     pub fn of(settings: &Settings) -> Result<Self, SettingsError> {
         let age = |name| settings.parse(name, |text| retention_ms(text, 3_600_000));
+
         Ok(Self {
             raw_retention_ms: age("broker.retention")?,
             minute_retention_ms: age("broker.minute_retention")?,
@@ -167,28 +198,24 @@ impl Hot {
     }
 }
 
-/// What a dashboard in a process of its own takes.
+/// The largest answer that a dashboard in a separate process accepts.
 const ANSWER_BYTES_MAX: u64 = 256 << 20;
 const _: () = assert!(256 << 20 <= API_ANSWER_BYTES_MAX);
 
-fn pace(settings: &Settings) -> Result<Pace, SettingsError> {
+fn raft_timing(settings: &Settings) -> Result<RaftTiming, SettingsError> {
     let within =
         |text: &str, least, most| duration_within(text, least, most).map(Duration::from_millis);
     let heartbeat = settings.parse("broker.cluster_heartbeat", |text| within(text, 50, 2_000))?;
+
     let election_min = settings.parse("broker.cluster_election", |text| {
         let election = within(text, 100, 10_000)?;
         // A heartbeat may come late once without an election.
         if election < 2 * heartbeat {
-            return Err("two times broker.cluster_heartbeat is the least".to_owned());
+            return Err("it must be at least twice broker.cluster_heartbeat".to_owned());
         }
         Ok(election)
     })?;
-    Ok(Pace { heartbeat, election_min })
-}
-
-fn list(text: &str) -> Vec<String> {
-    let names = text.split(',').map(str::trim).filter(|name| !name.is_empty());
-    names.map(str::to_owned).collect()
+    Ok(RaftTiming { heartbeat, election_min })
 }
 
 /// The state directory that `text` means.
@@ -197,7 +224,7 @@ fn list(text: &str) -> Vec<String> {
 /// `auto` without a home.
 pub fn state_dir(text: &str, home: Option<&Path>, root: bool) -> Result<PathBuf, String> {
     match (text, home) {
-        ("", _) => Err("a path is wanted".to_owned()),
+        ("", _) => Err("expected a path".to_owned()),
         ("auto", _) if root => Ok(PathBuf::from("/var/lib/strobe")),
         ("auto", Some(home)) => Ok(home.join(".local/share/strobe")),
         ("auto", None) => Err("HOME is not set; name a directory".to_owned()),
@@ -206,15 +233,15 @@ pub fn state_dir(text: &str, home: Option<&Path>, root: bool) -> Result<PathBuf,
 }
 
 fn address(text: &str) -> Result<SocketAddr, String> {
-    let wanted = "ADDRESS:PORT is wanted, as in 127.0.0.1:7801";
+    let wanted = "expected ADDRESS:PORT, as in 127.0.0.1:7801";
     text.to_socket_addrs()
         .map_err(|why| format!("{why}; {wanted}"))?
         .next()
         .ok_or_else(|| wanted.to_owned())
 }
 
-/// The URL of a Redis; `None`: none.
-pub(crate) fn store(text: &str) -> Result<Option<String>, String> {
+/// Parses `broker.store`. Returns the URL of a Redis, or `None` for `local`.
+pub(crate) fn parse_store(text: &str) -> Result<Option<String>, String> {
     match text {
         "local" => Ok(None),
         url if SCHEMES.iter().any(|scheme| url.starts_with(scheme)) => Ok(Some(url.to_owned())),
@@ -224,23 +251,29 @@ pub(crate) fn store(text: &str) -> Result<Option<String>, String> {
     }
 }
 
-/// A path; empty: none.
+/// Parses an optional path, for which empty text means none.
 #[expect(clippy::unnecessary_wraps, reason = "as every reader of a setting")]
 fn file(text: &str) -> Result<Option<PathBuf>, String> {
     Ok((!text.is_empty()).then(|| PathBuf::from(text)))
 }
 
-fn identity(settings: &Settings) -> Result<Option<(PathBuf, PathBuf)>, SettingsError> {
+/// The PEM files with which the broker authenticates itself to Redis.
+struct RedisIdentityFiles {
+    certificate: PathBuf,
+    key: PathBuf,
+}
+
+fn redis_identity(settings: &Settings) -> Result<Option<RedisIdentityFiles>, SettingsError> {
     let certificate = settings.parse("broker.redis_certificate", file)?;
     settings.parse("broker.redis_key", |text| match (certificate, file(text)?) {
-        (Some(certificate), Some(key)) => Ok(Some((certificate, key))),
+        (Some(certificate), Some(key)) => Ok(Some(RedisIdentityFiles { certificate, key })),
         (None, None) => Ok(None),
         _ => Err("broker.redis_certificate and broker.redis_key go together".to_owned()),
     })
 }
 
 fn count(text: &str) -> Result<u64, String> {
-    text.parse().map_err(|_| "a number is wanted".to_owned())
+    text.parse().map_err(|_| "expected a number".to_owned())
 }
 
 fn prefix(text: &str) -> Result<String, String> {
@@ -249,21 +282,21 @@ fn prefix(text: &str) -> Result<String, String> {
     if text.len() <= 64 && text.chars().all(good) {
         Ok(text.to_owned())
     } else {
-        Err("at most 64 letters, digits and signs but { and } are wanted".to_owned())
+        Err("expected at most 64 printable characters, without { and }".to_owned())
     }
 }
 
 fn retention_ms(text: &str, least_ms: u64) -> Result<i64, String> {
     let ms = duration_ms(text)?;
     if ms < least_ms {
-        return Err("1h or more is wanted".to_owned());
+        return Err("expected 1h or more".to_owned());
     }
     i64::try_from(ms).map_err(|_| "that is too long".to_owned())
 }
 
 fn at_least(text: &str, least: u64) -> Result<u64, String> {
     let bytes = size_bytes(text)?;
-    if bytes < least { Err(format!("{}MiB or more is wanted", least >> 20)) } else { Ok(bytes) }
+    if bytes < least { Err(format!("expected {}MiB or more", least >> 20)) } else { Ok(bytes) }
 }
 
 const SCHEMES: [&str; 7] = [
@@ -280,10 +313,10 @@ const SCHEMES: [&str; 7] = [
 mod tests {
     use super::*;
 
-    fn config(args: &[&str]) -> Result<Config, SettingsError> {
+    fn config(args: &[&str]) -> Result<BrokerConfig, SettingsError> {
         let args: Vec<String> = args.iter().map(|a| (*a).to_owned()).collect();
-        let settings = Settings::load(KEYS, None, &|_| None, &args)?;
-        Config::of(&settings, Some(Path::new("/home/a")), false)
+        let settings = Settings::from_sources(KEYS, None, &|_| None, &args)?;
+        BrokerConfig::of(&settings, Some(Path::new("/home/a")), false)
     }
 
     #[test]
@@ -292,7 +325,7 @@ mod tests {
         assert_eq!(config.dir, Path::new("/home/a/.local/share/strobe"));
         assert_eq!(config.listen.to_string(), "127.0.0.1:7801");
         assert_eq!((config.hot.raw_retention_ms, config.commit_ms), (604_800_000, 20));
-        assert_eq!(config.pace, Pace::USUAL);
+        assert_eq!(config.pace, RaftTiming::USUAL);
     }
 
     #[test]
@@ -308,15 +341,15 @@ mod tests {
         check(&["--store", "mysql://x"], "redis://HOST:PORT");
         check(&["--retention", "1m"], "1h or more");
         let redis = |more: [&'static str; 2]| [&["--store", "redis://h"], &more[..]].concat();
-        check(&redis(["--redis-prefix", "a{b}"]), "but { and }");
+        check(&redis(["--redis-prefix", "a{b}"]), "without { and }");
         check(&redis(["--redis-retention", "1m"]), "1h or more");
         check(&redis(["--redis-key", "x"]), "go together");
         check(&redis(["--redis-reads", "all"]), "primary or replica");
-        check(&["--durability", "wal+redis"], "broker.store has to be a Redis");
+        check(&["--durability", "wal+redis"], "requires broker.store to be a Redis");
         check(&["--durability", "none"], "wal or wal+redis");
         check(&["--size-max", "1MiB"], "16MiB or more");
-        check(&["--cluster-heartbeat", "3s"], "50ms to 2s is wanted");
-        check(&["--cluster-heartbeat", "600ms"], "two times broker.cluster_heartbeat");
+        check(&["--cluster-heartbeat", "3s"], "expected 50ms to 2s");
+        check(&["--cluster-heartbeat", "600ms"], "twice broker.cluster_heartbeat");
         check(&["--broker-listen", "7801"], "ADDRESS:PORT");
         check(&["--broker-listn", "x"], "did you mean `broker-listen`?");
     }

@@ -1,7 +1,7 @@
-//! The operator's door: a Unix socket in the state directory, for the user who owns it (mode 0600).
+//! The operator's socket: a Unix socket in the state directory, for the user who owns it (mode 0600).
 //!
-//! One [`ApiRequest`] and its [`ApiResponse`] a connection, framed as on QUIC. What only the owner
-//! may do (making tokens) is answered here and nowhere else.
+//! A connection carries one [`ApiRequest`] and its [`ApiResponse`], framed as on QUIC. The routes that only
+//! the owner may call, such as making tokens, are served here and nowhere else.
 
 use nix::sys::socket::sockopt::PeerCredentials;
 use nix::sys::socket::{Shutdown, getsockopt, shutdown};
@@ -12,7 +12,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use strobe_wire::message::{ApiRequest, ApiResponse, Incoming, Message, Reader, encode};
+use strobe_wire::message::{
+    ApiRequest, ApiResponse, ControlMessage, IncomingMessage, MessageReader, encode,
+};
 
 /// The socket's name in the state directory.
 pub const NAME: &str = "control.sock";
@@ -22,29 +24,33 @@ pub const NAME: &str = "control.sock";
 /// # Errors
 /// No broker runs there, or it does not answer.
 pub fn ask(dir: &Path, request: ApiRequest, wait: Duration) -> io::Result<ApiResponse> {
-    let mut stream = within(dir, |path| UnixStream::connect(path))?;
+    let mut stream = with_socket_path(dir, |path| UnixStream::connect(path))?;
     stream.set_read_timeout(Some(wait))?;
     stream.set_write_timeout(Some(wait))?;
-    stream.write_all(&encode(&Message::ApiRequest(request)))?;
+
+    stream.write_all(&encode(&ControlMessage::ApiRequest(request)))?;
     match receive(&mut stream)? {
-        Message::ApiResponse(response) => Ok(response),
-        _ => Err(io::Error::other("the broker's answer is none")),
+        ControlMessage::ApiResponse(response) => Ok(response),
+        _ => Err(io::Error::other("the broker's answer is malformed")),
     }
 }
 
-/// Binds the socket in `dir`; a dead one of an earlier life is replaced. The caller holds the
-/// directory's lock, so no living one is.
+/// Binds the socket in `dir`. The caller must hold the directory's lock.
 pub(crate) fn bind(dir: &Path) -> io::Result<UnixListener> {
+    // With the lock held, a socket that is there can only be left over from an earlier run.
     match std::fs::remove_file(dir.join(NAME)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    let listener = within(dir, |path| UnixListener::bind(path))?;
+
+    let listener = with_socket_path(dir, |path| UnixListener::bind(path))?;
+
+    // The file's mode is the only check: whoever can connect is the owner.
     std::fs::set_permissions(dir.join(NAME), std::fs::Permissions::from_mode(0o600))?;
     Ok(listener)
 }
 
-/// Ends the waiting for connections, whatever became of the socket's name.
+/// Ends a thread's wait for connections, even if the socket's file has been removed.
 pub(crate) fn close(listener: &UnixListener) {
     if let Err(error) = shutdown(listener.as_raw_fd(), Shutdown::Both) {
         log::error!("the control socket stays open: {error}");
@@ -56,19 +62,21 @@ pub(crate) fn serve(
     stream: &mut UnixStream,
     answer: impl FnOnce(ApiRequest, &str) -> ApiResponse,
 ) -> io::Result<()> {
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(PATIENCE))?;
+    // A client that stalls must not hold one of the few connections for ever.
+    stream.set_read_timeout(Some(CLIENT_TIMEOUT))?;
+    stream.set_write_timeout(Some(CLIENT_TIMEOUT))?;
+
     match receive(stream)? {
-        Message::ApiRequest(request) => {
-            let who = user(stream);
-            stream.write_all(&encode(&Message::ApiResponse(answer(request, &who))))
+        ControlMessage::ApiRequest(request) => {
+            let who = connected_user(stream);
+            stream.write_all(&encode(&ControlMessage::ApiResponse(answer(request, &who))))
         }
         _ => Err(io::Error::other("not a request")),
     }
 }
 
-/// The user at the other end, by the kernel's word.
-fn user(stream: &UnixStream) -> String {
+/// Returns the user at the other end, as the kernel reports it.
+fn connected_user(stream: &UnixStream) -> String {
     let Ok(peer) = getsockopt(stream, PeerCredentials) else { return "unknown".to_owned() };
     let uid = peer.uid();
     match User::from_uid(Uid::from_raw(uid)) {
@@ -77,15 +85,18 @@ fn user(stream: &UnixStream) -> String {
     }
 }
 
-fn receive(stream: &mut UnixStream) -> io::Result<Message> {
-    let mut reader = Reader::default();
+fn receive(stream: &mut UnixStream) -> io::Result<ControlMessage> {
+    let mut reader = MessageReader::default();
     let mut buffer = vec![0; 64 << 10];
     loop {
         match reader.pull().map_err(io::Error::other)? {
-            Some(Incoming::Control(message)) => return Ok(*message),
-            Some(Incoming::Frame(_)) => return Err(io::Error::other("a frame is no answer")),
+            Some(IncomingMessage::Control(message)) => return Ok(*message),
+            Some(IncomingMessage::Frame(_)) => {
+                return Err(io::Error::other("the broker sent a frame instead of an answer"));
+            }
             None => {}
         }
+
         match stream.read(&mut buffer) {
             Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(read) => reader.push(buffer.get(..read).unwrap_or_default()),
@@ -95,18 +106,20 @@ fn receive(stream: &mut UnixStream) -> io::Result<Message> {
     }
 }
 
-/// Socket addresses end at 107 bytes and paths do not: a long one goes by its open directory.
-fn within<T>(dir: &Path, act: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
+/// Calls `act` with a path to the socket in `dir` that is short enough for a socket address.
+fn with_socket_path<T>(dir: &Path, act: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
     let path = dir.join(NAME);
     if path.as_os_str().len() <= ADDRESS_BYTES_MAX {
         return act(&path);
     }
+
+    // A socket address has at most 107 bytes, so a longer path goes through the open directory in /proc.
     let open = std::fs::File::open(dir)?;
     act(&PathBuf::from(format!("/proc/self/fd/{}/{NAME}", open.as_raw_fd())))
 }
 
 const ADDRESS_BYTES_MAX: usize = 107;
-const PATIENCE: Duration = Duration::from_secs(5);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {

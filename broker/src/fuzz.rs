@@ -1,18 +1,19 @@
-//! What the fuzz targets may call of what is private otherwise. Not part of any normal build.
+//! Entry points for the fuzz targets into code that is otherwise private. Not part of any normal build.
 
-pub use crate::store::fuzz::{
-    BlockParts, Recovered, WalOp, block, block_of, block_round_trip, segment, wal,
+pub use crate::auth::fuzz::credentials;
+pub use strobe_store::fuzz::{
+    BlockParts, RecoveredLog, WalOp, block, block_of, block_round_trip, segment, wal,
 };
 
-use crate::api::{self, Answer};
-use crate::query::{Deadline, Engine, Limits};
-use crate::store::{RemoteSeries, Store, StoreConfig, TimeRange};
+use crate::api::{self, ApiOutcome};
 use std::sync::LazyLock;
+use strobe_promql::{Deadline, QueryEngine, QueryLimits};
+use strobe_store::{OpenedStore, RemoteSeries, StoreConfig, TimeRange};
 use strobe_wire::message::ApiRequest;
 use strobe_wire::schema::Labels;
 
-/// A query at once and over a range, or a request with any path (before the first space), any
-/// query string (before the second) and any body.
+/// With an even `kind`, evaluates `text` as an instant and as a range query. With an odd one, sends it as a
+/// request: path, query string and body, separated by spaces.
 ///
 /// # Panics
 /// If an answer is not what the API may send.
@@ -25,6 +26,7 @@ pub fn promql(kind: u8, text: &str) {
         let _ = engine.range(text, range, 7_000, &LIMITS, Deadline::never());
         return;
     }
+
     let mut parts = text.splitn(3, ' ');
     let mut part = || parts.next().unwrap_or("").to_owned();
     let request = ApiRequest {
@@ -35,7 +37,9 @@ pub fn promql(kind: u8, text: &str) {
         body: part().into_bytes(),
         ..ApiRequest::default()
     };
-    if let Answer::Response(response) =
+
+    // Any error is a valid answer. Only a panic, an impossible status or broken JSON is a finding.
+    if let ApiOutcome::Response(response) =
         api::handle(engine, &LIMITS, &request, T0_MS, Deadline::never())
     {
         assert!((200..600).contains(&response.status), "{}", response.status);
@@ -46,13 +50,22 @@ pub fn promql(kind: u8, text: &str) {
     }
 }
 
-/// Counters, gauges, a histogram, a stale marker and a gap, of three instances.
-static ENGINE: LazyLock<Engine> = LazyLock::new(|| {
+/// Tries `data` as the token of a message's link, and as its signed content.
+///
+/// # Panics
+/// If an unsigned token is accepted, or a signed one is misread.
+pub fn link_token(data: &[u8]) {
+    crate::alert_links::fuzz(data);
+}
+
+/// A store with counters, gauges, a histogram, a stale marker and a gap, for three instances.
+static ENGINE: LazyLock<QueryEngine> = LazyLock::new(|| {
     let dir = std::env::temp_dir().join(format!("strobe-fuzz-promql-{}", std::process::id()));
     drop(std::fs::remove_dir_all(&dir));
     let config = StoreConfig { free_bytes_min: 0, ..StoreConfig::at(dir.clone()) };
-    let (store, mut writer, _) =
-        Store::open(config, T0_MS).expect("the temporary directory can be written");
+    let OpenedStore { store, mut writer, .. } =
+        OpenedStore::open(config, T0_MS).expect("the temporary directory can be written");
+
     let stale = f64::from_bits(0x7ff0_0000_0000_0002);
     let mut all = Vec::new();
     for instance in ["a", "b", "c"] {
@@ -66,7 +79,7 @@ static ENGINE: LazyLock<Engine> = LazyLock::new(|| {
                 let value = match (name, n) {
                     (_, 20) => stale,
                     ("temp", n) => f64::from(n % 7) - 3.0,
-                    // A reset at 25.
+                    // Counters reset at the 25th sample.
                     (_, n) => f64::from(n % 25),
                 };
                 (T0_MS + i64::from(n) * 5_000, value)
@@ -75,15 +88,16 @@ static ENGINE: LazyLock<Engine> = LazyLock::new(|| {
             all.push(RemoteSeries { labels: Labels::new(labels.collect()), samples });
         }
     }
+
     writer.samples(&all).expect("there is room");
     writer.commit(T0_MS).expect("there is room");
     // Open files and memory are enough from here on.
     drop(std::fs::remove_dir_all(&dir));
-    Engine::new(store)
+    QueryEngine::new(store)
 });
 
 const T0_MS: i64 = 1_700_000_000_000;
-const LIMITS: Limits = Limits {
+const LIMITS: QueryLimits = QueryLimits {
     steps_max: 100,
     series_max: 100,
     samples_max: 100_000,

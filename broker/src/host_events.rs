@@ -1,7 +1,8 @@
-//! What happened to hosts that a person should know, and that their series do not say by themselves: that one
-//! had to be told apart from another, that a clock is wrong.
+//! Facts about hosts that operators should know and that their series do not show: a host was renamed
+//! because of a namesake, its clock is wrong, or why it is gone.
 //!
-//! In memory only: it is told again when the host comes again. Bounded: of each host the newest of a kind.
+//! Events are kept in memory only, and are recorded again when the host reconnects. Each host has at most
+//! the newest event of each kind.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -14,19 +15,19 @@ pub struct HostEvents {
     hosts: Mutex<BTreeMap<HostId, Vec<HostEvent>>>,
 }
 
-/// Something that happened.
+/// Something that has happened to a host.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct HostEvent {
     /// One word: its kind.
     pub name: String,
-    /// When.
+    /// Its wall time.
     pub at_ms: i64,
     /// A sentence for people.
     pub text: String,
 }
 
 impl HostEvent {
-    /// The host has another `instance` than it says.
+    /// Creates the event of a host that was given another `instance` than it reports.
     #[must_use]
     pub fn namesake(instance: &str, at_ms: i64) -> Self {
         let text = format!(
@@ -35,7 +36,7 @@ impl HostEvent {
         Self { name: "namesake".to_owned(), at_ms, text }
     }
 
-    /// Why the host's last connection ended.
+    /// Creates the event that says why a host's last connection ended.
     #[must_use]
     pub fn departure(text: &str, at_ms: i64) -> Self {
         Self { name: DEPARTURE.to_owned(), at_ms, text: text.to_owned() }
@@ -52,29 +53,31 @@ impl HostEvent {
 pub const DEPARTURE: &str = "departure";
 
 impl HostEvents {
-    /// Something happened; what is known already is not told again.
+    /// Records an event in place of the last one of its kind, unless that has the same text.
     pub fn tell(&self, host: HostId, event: HostEvent) {
         let mut hosts = self.lock();
         let known = hosts.entry(host).or_default();
         if known.iter().any(|old| (&old.name, &old.text) == (&event.name, &event.text)) {
             return;
         }
-        // Of a network that fails there would be one of every host.
+
+        // Departures are not logged: a network failure would produce a line for every host.
         if !event.is_departure() {
             log::warn!("host {host}: {}", event.text);
         }
+
         known.retain(|old| old.name != event.name);
         known.push(event);
     }
 
-    /// What was told under this name does not hold any more.
+    /// Removes a host's event of this kind, because it no longer applies.
     pub fn end(&self, host: HostId, name: &str) {
         if let Some(known) = self.lock().get_mut(&host) {
             known.retain(|old| old.name != name);
         }
     }
 
-    /// All of them.
+    /// Returns the current events of all hosts.
     #[must_use]
     pub fn all(&self) -> BTreeMap<HostId, Vec<HostEvent>> {
         self.lock().clone()

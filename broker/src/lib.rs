@@ -1,42 +1,61 @@
-//! How a fleet is remembered: ingest, registry, the store of samples, and the answers about them.
+//! The broker: takes in what agents send, stores it, and answers questions about it.
+//!
+//! [`Broker`] is the way in. Frames pass through [`sessions`], [`ingest`] and [`writer`] to the store. Requests pass
+//! through the table of routes in [`api`] to a handler, and from there to one of the services in `services/`. The
+//! threads and clocks that drive all this are in `run/`.
 
+mod alert_links;
+mod alerting;
 pub mod api;
 pub mod audit;
+mod auth;
 pub mod backup;
+mod broker;
 pub mod certificates;
-pub mod class;
 pub mod cluster;
 pub mod config;
+mod config_diff;
 pub mod control;
+pub mod dashboard;
 mod database;
-mod dir;
-mod fleet;
+pub mod durability;
+mod encryption;
+mod finding_series;
 #[cfg(any(fuzzing, feature = "fuzz"))]
 pub mod fuzz;
-mod gate;
+pub mod host_checks;
 pub mod host_events;
-pub mod hub;
+mod http_client;
 pub mod ingest;
+pub mod live_feed;
+pub mod live_settings;
 mod liveness;
-pub mod lookout;
-pub mod managed;
-pub mod net;
-mod own;
+mod notify;
 pub mod peers;
-pub mod query;
+mod redis_ack_gate;
 pub mod registry;
+pub mod remote_config;
 pub mod remote_write;
+mod rules;
 mod run;
 pub mod scaling;
-pub mod store;
+mod services;
+pub mod sessions;
+mod state_dir;
 pub mod tokens;
 pub mod trust;
-pub mod tune;
 pub mod vitals;
-pub mod window;
 pub mod writer;
 
-pub use config::Config;
-pub use dir::DirError;
-pub use hub::{Subscription, Update};
-pub use run::{Broker, BrokerError};
+mod deprecated;
+
+pub use alerting::files::{read_routing, routing_request_body};
+pub use api::{Requester, RequesterRole};
+pub use broker::Broker;
+pub use config::BrokerConfig;
+pub use live_feed::{FeedUpdate, Subscription};
+pub use run::error::BrokerError;
+pub use state_dir::DirError;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_root::*;

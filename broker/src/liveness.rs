@@ -1,65 +1,64 @@
 //! Whether hosts are alive: the series `up` of each, 1 while its samples come and 0 soon after they stop.
 //!
 //! ```text
-//!   begin ──▶ see, for each host that is this broker's ──▶ wake_ms: when to look again
-//!                                                     └──▶ tell: samples to store
+//!   begin_pass ──▶ observe_host, for each host here ──▶ wake_ms: when to look again
+//!                                                     └──▶ finish_pass: samples to store
 //!
 //!   Unclear ── heard of ──▶ Up ── silent for too long ──▶ Down ── heard of ──▶ Up
 //!      └──────────── not heard of in time ─────────────────▶┘
 //! ```
 //!
-//! A state machine; `run/liveness.rs` has the thread. Of a host that may just be on its way here, after a
-//! start or from another broker, nothing is told: what was told last holds for as long as a query looks
-//! back, so there is neither a gap nor a false 0. A value is told when it changes and every
-//! [`TELL_EVERY_MS`], not each second. It stands among the host's own series; the one of a host that is
-//! taken out of use ends with a stale marker.
+//! This is a state machine; its thread is in `run`. Nothing is written for a host that may be on its way
+//! here, after a restart or from another broker. Its last value then holds for a query's look-back, so
+//! there is neither a gap nor a false 0. A value is written when it changes and every [`WRITE_EVERY_MS`],
+//! not every second. The series is stored among the host's own, and ends with a stale marker when the host
+//! is retired.
 
-use crate::store::HostSample;
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use strobe_store::HostSample;
 use strobe_wire::ids::HostId;
 use strobe_wire::message::Hello;
 use strobe_wire::schema::{Labels, STALE};
 
-/// The state machine.
+/// Derives the `up` series from when each host was last heard.
 #[derive(Debug, Default)]
-pub(crate) struct Liveness {
+pub(crate) struct LivenessTracker {
     hosts: HashMap<HostId, WatchedHost>,
-    /// By the labels of their hosts: of two that are called alike, one that lives is enough.
+    /// Keyed by labels. Hosts with the same labels share a series, which is up if any of them is.
     series: HashMap<Labels, UpSeries>,
-    look: Look,
-    /// Number of the look that is under way or was last.
-    number: u64,
-    /// Until then nobody's silence counts.
+    tick: LivenessTick,
+    /// The number of the current or last pass over all hosts.
+    pass: u64,
+    /// Until then, no host's silence counts against it.
     excused_ms: u64,
-    /// Until then those may come who were here before the start.
+    /// Until then, hosts from before the broker's start may still be reconnecting.
     return_ms: u64,
     wake_ms: u64,
 }
 
-/// When it is looked, and by whose ears.
+/// The circumstances of one pass over all hosts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Look {
-    /// By a clock that never steps.
+pub(crate) struct LivenessTick {
+    /// Monotonic time.
     pub(crate) now_ms: u64,
     /// The time of day.
     pub(crate) wall_ms: i64,
-    /// Whether this broker reads what its agents send. One that does not hears nobody, and must not
-    /// take them for dead.
+    /// Whether this broker is reading from its agents. If not, their silence must not count as death.
     pub(crate) is_listening: bool,
 }
 
 /// What is known of a host.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HostAccount<'a> {
-    /// What it said of itself.
+    /// Its name, labels and interval.
     pub(crate) hello: &'a Hello,
-    /// Wall time of its last frame here; only that it changes matters, and by how much it is past.
+    /// The wall time of its last frame here. Only its changes and its age matter.
     pub(crate) last_seen_ms: i64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Standing {
+enum LivenessState {
     Down,
     Unclear,
     Up,
@@ -67,103 +66,121 @@ enum Standing {
 
 #[derive(Debug)]
 struct WatchedHost {
-    /// That stand on all its series.
+    /// The labels that all its series carry.
     labels: Labels,
     last_seen_ms: i64,
-    /// When it was heard of last, in this broker's care.
+    /// The monotonic time at which it was last heard, since this broker has been responsible for it.
     heard_ms: Option<u64>,
     /// Until then it may be on its way here.
     excused_ms: u64,
-    standing: Standing,
-    number: u64,
+    state: LivenessState,
+    /// The last pass that saw it.
+    pass: u64,
 }
 
 #[derive(Debug)]
 struct UpSeries {
-    /// The one of its hosts that it is told of.
+    /// The host that its samples are stored with.
     host: HostId,
-    told: Option<f64>,
+    last_value: Option<f64>,
     /// Wall time of the next sample if nothing changes.
     due_ms: i64,
-    standing: Standing,
-    number: u64,
+    state: LivenessState,
+    pass: u64,
 }
 
-impl Liveness {
-    /// A look at all hosts begins.
-    pub(crate) fn begin(&mut self, look: Look) {
-        if self.number == 0 {
-            self.return_ms = look.now_ms + START_MS;
+struct UpSample {
+    time_ms: i64,
+    value: f64,
+}
+
+impl LivenessTracker {
+    /// Begins a pass over all hosts.
+    pub(crate) fn begin_pass(&mut self, tick: LivenessTick) {
+        if self.pass == 0 {
+            self.return_ms = tick.now_ms + START_MS;
         }
-        // Who did not look, because the machine stood still, may not have listened either.
-        let is_late = self.number != 0 && self.wake_ms() + LATE_MS < look.now_ms;
-        if !look.is_listening || is_late {
-            self.excused_ms = self.excused_ms.max(look.now_ms + RETURN_MS);
+
+        // A late pass means that the machine stood still, and then it has not been listening either.
+        let is_late = self.pass != 0 && self.wake_ms() + LATE_MS < tick.now_ms;
+        if !tick.is_listening || is_late {
+            self.excused_ms = self.excused_ms.max(tick.now_ms + RETURN_MS);
         }
-        self.number += 1;
-        self.wake_ms = look.now_ms + LOOK_EVERY_MS;
-        self.look = look;
+
+        self.pass += 1;
+        self.wake_ms = tick.now_ms + PASS_EVERY_MS;
+        self.tick = tick;
     }
 
-    /// A host that is registered, and this broker's to tell of.
-    pub(crate) fn see(&mut self, account: HostAccount<'_>) {
-        let Look { now_ms, wall_ms, .. } = self.look;
+    /// Judges one registered host that this broker is responsible for.
+    pub(crate) fn observe_host(&mut self, account: HostAccount<'_>) {
+        let LivenessTick { now_ms, wall_ms, .. } = self.tick;
         let HostAccount { hello, last_seen_ms } = account;
         let host = self.hosts.entry(HostId(hello.host)).or_insert_with(|| WatchedHost {
             labels: labels(hello),
             last_seen_ms,
             heard_ms: None,
             excused_ms: now_ms + RETURN_MS,
-            standing: Standing::Unclear,
-            number: 0,
+            state: LivenessState::Unclear,
+            pass: 0,
         });
-        if !is_named(&host.labels, hello) {
+        if !labels_match(&host.labels, hello) {
             host.labels = labels(hello);
         }
+
         if host.last_seen_ms != last_seen_ms {
-            // The clock of the day may have stepped since: it is believed for one interval of looks.
+            // The wall clock may have stepped since, so the age is believed only up to one interval between
+            // passes.
             let past_ms = u64::try_from(wall_ms.saturating_sub(last_seen_ms)).unwrap_or(0);
-            host.heard_ms = Some(now_ms.saturating_sub(past_ms.min(LOOK_EVERY_MS)));
+            host.heard_ms = Some(now_ms.saturating_sub(past_ms.min(PASS_EVERY_MS)));
             host.last_seen_ms = last_seen_ms;
         }
+
         let silent_at_ms = host.heard_ms.map(|heard_ms| heard_ms + silence_ms_max(hello));
-        host.standing = match silent_at_ms {
+        host.state = match silent_at_ms {
             Some(at_ms) if now_ms < at_ms => {
+                // The next pass is due no later than the moment at which this host would count as down.
                 self.wake_ms = self.wake_ms.min(at_ms);
-                Standing::Up
+                LivenessState::Up
             }
-            Some(_) if now_ms < self.excused_ms => Standing::Unclear,
+
+            // The host has gone silent, but this broker may be the one that was not listening.
+            Some(_) if now_ms < self.excused_ms => LivenessState::Unclear,
+
+            // It has never been heard here, and may still be looking for this broker.
             None if now_ms < self.excused_ms.max(self.return_ms).max(host.excused_ms) => {
-                Standing::Unclear
+                LivenessState::Unclear
             }
-            Some(_) | None => Standing::Down,
+            Some(_) | None => LivenessState::Down,
         };
-        host.number = self.number;
+        host.pass = self.pass;
     }
 
-    /// When to look again, by the clock that never steps.
+    /// Returns the monotonic time at which the next pass is due.
     #[must_use]
     pub(crate) fn wake_ms(&self) -> u64 {
-        self.wake_ms.max(self.look.now_ms + LOOK_PAUSE_MS)
+        self.wake_ms.max(self.tick.now_ms + PASS_PAUSE_MS)
     }
 
-    /// What has changed since the last time, and what is due. A host that was not seen and is still
-    /// this broker's is out of use; another broker tells of the others.
-    pub(crate) fn tell(&mut self, is_ours: impl Fn(HostId) -> bool) -> Vec<HostSample> {
-        let (number, wall_ms) = (self.number, self.look.wall_ms);
-        self.hosts.retain(|_, host| host.number == number);
+    /// Ends the pass, and returns the samples that have changed or are due. A host that the pass did not
+    /// see counts as retired if it `is_ours`; otherwise another broker now writes its series.
+    pub(crate) fn finish_pass(&mut self, is_ours: impl Fn(HostId) -> bool) -> Vec<HostSample> {
+        let (pass, wall_ms) = (self.pass, self.tick.wall_ms);
+        self.hosts.retain(|_, host| host.pass == pass);
 
-        // What holds of the hosts of one name. Labels are cloned once in a host's life, not at each look.
+        // Each series takes the best state among its hosts. Labels are cloned only when a series is new.
         for (id, host) in &self.hosts {
             let Some(series) = self.series.get_mut(&host.labels) else {
-                let (standing, told, due_ms) = (host.standing, None, i64::MIN);
-                let series = UpSeries { host: *id, told, due_ms, standing, number };
+                let (state, last_value, due_ms) = (host.state, None, i64::MIN);
+                let series = UpSeries { host: *id, last_value, due_ms, state, pass };
                 self.series.insert(host.labels.clone(), series);
                 continue;
             };
-            let is_first = series.number != number;
-            if is_first || (series.standing, series.host) < (host.standing, *id) {
-                (series.standing, series.host, series.number) = (host.standing, *id, number);
+
+            // The id breaks ties, so that the choice does not depend on the order of the hash map.
+            let is_first = series.pass != pass;
+            if is_first || (series.state, series.host) < (host.state, *id) {
+                (series.state, series.host, series.pass) = (host.state, *id, pass);
             }
         }
 
@@ -174,14 +191,14 @@ impl Liveness {
         };
         let hosts = &self.hosts;
         self.series.retain(|labels, series| {
-            if series.number != number {
-                // One that is only called otherwise has taken its series along.
+            if series.pass != pass {
+                // A host that was only renamed has taken its series along, and gets no stale marker.
                 if is_ours(series.host) && !hosts.contains_key(&series.host) {
                     put(series.host, labels, wall_ms, f64::from_bits(STALE));
                 }
                 return false;
             }
-            if let Some((time_ms, value)) = series.next_sample(labels, wall_ms) {
+            if let Some(UpSample { time_ms, value }) = series.next_sample(labels, wall_ms) {
                 put(series.host, labels, time_ms, value);
             }
             true
@@ -191,72 +208,75 @@ impl Liveness {
 }
 
 impl UpSeries {
-    fn next_sample(&mut self, labels: &Labels, wall_ms: i64) -> Option<(i64, f64)> {
-        let value = match self.standing {
-            Standing::Up => 1.0,
-            Standing::Down => 0.0,
-            Standing::Unclear => return None,
+    fn next_sample(&mut self, labels: &Labels, wall_ms: i64) -> Option<UpSample> {
+        let value = match self.state {
+            LivenessState::Up => 1.0,
+            LivenessState::Down => 0.0,
+            LivenessState::Unclear => return None,
         };
-        let is_news = self.told != Some(value);
-        // A clock that was set back must not silence the series until it is there again.
-        let is_due = self.due_ms <= wall_ms || wall_ms + TELL_EVERY_MS < self.due_ms;
-        if !is_news && !is_due {
+        let has_changed = self.last_value != Some(value);
+
+        // A clock that was set back must not silence the series until it has caught up.
+        let is_due = self.due_ms <= wall_ms || wall_ms + WRITE_EVERY_MS < self.due_ms;
+        if !has_changed && !is_due {
             return None;
         }
-        // At steps of the clock, which cost nothing to store: the value has held since.
-        let is_on_step = !is_news && (0..TELL_EVERY_MS).contains(&(wall_ms - self.due_ms));
+
+        // An unchanged value is dated when it was due, because evenly spaced times cost nothing to store.
+        let is_on_step = !has_changed && (0..WRITE_EVERY_MS).contains(&(wall_ms - self.due_ms));
         let at_ms = if is_on_step { self.due_ms } else { wall_ms };
         let phase_ms = phase_ms(labels);
-        let step = (wall_ms - phase_ms).div_euclid(TELL_EVERY_MS) + 1;
-        (self.told, self.due_ms) = (Some(value), step * TELL_EVERY_MS + phase_ms);
-        Some((at_ms, value))
+        let step = (wall_ms - phase_ms).div_euclid(WRITE_EVERY_MS) + 1;
+        (self.last_value, self.due_ms) = (Some(value), step * WRITE_EVERY_MS + phase_ms);
+        Some(UpSample { time_ms: at_ms, value })
     }
 }
 
-/// How long a host may be silent: three of its rows are missing by then, or it is nearly five seconds.
+/// Returns how long a host may be silent: three of its intervals, and at least [`SILENCE_MS`].
 fn silence_ms_max(hello: &Hello) -> u64 {
     hello.interval_ms.saturating_mul(3).clamp(SILENCE_MS, SILENCE_MS_MAX)
 }
 
-/// Those that stand on the host's other series.
+/// Returns the labels that the host's other series carry.
 fn labels(hello: &Hello) -> Labels {
     let own = [("instance", &*hello.instance), ("job", &*hello.job)];
     let own = own.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
     let is_free = |name: &str| name != "instance" && name != "job";
-    let told = hello.labels.iter().filter(|(name, _)| is_free(name)).cloned();
-    Labels::new(own.chain(told).collect())
+    let custom = hello.labels.iter().filter(|(name, _)| is_free(name)).cloned();
+    Labels::new(own.chain(custom).collect())
 }
 
-/// Whether these are [`labels`] of it; asked of every host at each look.
-fn is_named(labels: &Labels, hello: &Hello) -> bool {
+/// Returns whether `labels` equal [`labels()`] of the hello. It runs for every host in every pass, so it
+/// does not allocate.
+fn labels_match(labels: &Labels, hello: &Hello) -> bool {
     let has = |name: &str, value: &str| labels.value(name).unwrap_or("") == value;
-    let told = hello.labels.iter().filter(|(_, value)| !value.is_empty()).count();
+    let custom = hello.labels.iter().filter(|(_, value)| !value.is_empty()).count();
     let own = [&hello.instance, &hello.job].into_iter().filter(|value| !value.is_empty()).count();
-    labels.0.len() == own + told
+    labels.0.len() == own + custom
         && has("instance", &hello.instance)
         && has("job", &hello.job)
         && hello.labels.iter().all(|(name, value)| has(name, value))
 }
 
-/// The steps of a fleet's series are spread, so that not all are written in one second.
+/// Returns a series' offset in the write interval, which keeps a fleet from being written in one second.
 fn phase_ms(labels: &Labels) -> i64 {
     let mut hasher = DefaultHasher::new();
     labels.value("instance").hash(&mut hasher);
-    let seconds = TELL_EVERY_MS.unsigned_abs() / 1000;
+    let seconds = WRITE_EVERY_MS.unsigned_abs() / 1000;
     i64::try_from(hasher.finish() % seconds).unwrap_or(0) * 1000
 }
 
 /// As Prometheus calls it.
 const UP: &str = "up";
-/// With the pause between two looks it is within the five seconds that are promised.
+/// With the pause between two passes, this stays within the five seconds that are promised.
 const SILENCE_MS: u64 = 4_000;
-/// What an interval may say; beyond it nothing is promised.
+/// The longest silence that a host's interval can excuse.
 const SILENCE_MS_MAX: u64 = 7 * 86_400_000;
 /// Often enough for `avg_over_time(up[1m])`; 10,000 hosts make 667 samples a second of it.
-const TELL_EVERY_MS: i64 = 15_000;
-const LOOK_EVERY_MS: u64 = 1_000;
-const LOOK_PAUSE_MS: u64 = 100;
-/// A look that comes so late says that this broker stood still.
+const WRITE_EVERY_MS: i64 = 15_000;
+const PASS_EVERY_MS: u64 = 1_000;
+const PASS_PAUSE_MS: u64 = 100;
+/// A pass that is this late shows that the broker stood still.
 const LATE_MS: u64 = 1_500;
 /// After a long time without their broker, agents try again every 30 s.
 const START_MS: u64 = 35_000;
@@ -272,7 +292,7 @@ mod tests {
     /// A broker's looks at hosts that speak, or do not.
     #[derive(Default)]
     struct World {
-        liveness: Liveness,
+        liveness: LivenessTracker,
         now_ms: u64,
         hosts: Vec<(Hello, i64)>,
         told: Vec<(u64, String, f64)>,
@@ -314,14 +334,18 @@ mod tests {
                     *last_seen_ms = (*last_seen_ms).max(wall(row_ms));
                 }
                 self.now_ms = next_ms;
-                self.liveness.begin(Look { now_ms: next_ms, wall_ms: wall(next_ms), is_listening });
+                self.liveness.begin_pass(LivenessTick {
+                    now_ms: next_ms,
+                    wall_ms: wall(next_ms),
+                    is_listening,
+                });
                 for (hello, last_seen_ms) in &self.hosts {
                     if is_ours(HostId(hello.host)) {
                         let last_seen_ms = *last_seen_ms;
-                        self.liveness.see(HostAccount { hello, last_seen_ms });
+                        self.liveness.observe_host(HostAccount { hello, last_seen_ms });
                     }
                 }
-                for one in self.liveness.tell(is_ours) {
+                for one in self.liveness.finish_pass(is_ours) {
                     let name = one.labels.value("instance").unwrap_or("").to_owned();
                     self.told.push((next_ms, name, one.value));
                 }

@@ -4,7 +4,7 @@ use nix::sys::signal::{SigSet, Signal};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use strobe_broker::config::KEYS;
-use strobe_broker::{Broker, Config};
+use strobe_broker::{Broker, BrokerConfig};
 use strobe_wire::program;
 
 fn main() -> ExitCode {
@@ -27,26 +27,32 @@ fn run(args: &[String]) -> Result<(), String> {
         program::say(concat!("strobe-broker ", env!("CARGO_PKG_VERSION")));
         return Ok(());
     }
+
     program::log_to_stderr("strobe-broker", log::LevelFilter::Info);
-    let config = config(args)?;
-    // Blocked before any thread starts, so that every thread inherits it and only we hear them.
+    let config = load_config(args)?;
+
+    // Signals are blocked before any thread starts, so every thread inherits that and only this one gets them.
     let mut signals = SigSet::empty();
     signals.add(Signal::SIGINT);
     signals.add(Signal::SIGTERM);
+    signals.add(Signal::SIGHUP);
     signals.thread_block().map_err(|why| format!("cannot block signals: {why}"))?;
+
     let broker = Broker::start(config).map_err(|why| why.to_string())?;
     let dir = broker.config().dir.display();
     program::say(&format!("strobe-broker: QUIC on {}, state in {dir}", broker.quic_addr()));
-    let waited = signals.wait();
+
+    // The broker is stopped even if the wait fails, so that what it took in reaches the disk.
+    let waited = broker.wait_for_stop_signal();
     broker.stop();
-    waited.map(|_| ()).map_err(|why| format!("cannot wait for signals: {why}"))
+    waited.map_err(|why| format!("cannot wait for signals: {why}"))
 }
 
-fn config(args: &[String]) -> Result<Config, String> {
+fn load_config(args: &[String]) -> Result<BrokerConfig, String> {
     let settings = program::settings(KEYS, args).map_err(|why| why.to_string())?;
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let root = nix::unistd::geteuid().is_root();
-    Config::of(&settings, home.as_deref().map(Path::new), root).map_err(|why| why.to_string())
+    BrokerConfig::of(&settings, home.as_deref().map(Path::new), root).map_err(|why| why.to_string())
 }
 
 fn help() -> String {

@@ -1,57 +1,80 @@
-//! Who is known: hosts with what they said and when they were seen, the windows of what is stored of
-//! them, enrolment tokens, and whose certificates are believed. All of it in memory; on disk in one
-//! redb file.
+//! The registry of hosts: their hellos and when they were seen, the sequence windows of their stored
+//! frames, enrolment tokens, and revocations. It is held in memory and saved in one redb file.
 //!
-//! A token is on disk before it is given out and before it is honoured, and so is a revocation. Hosts and windows are
-//! written together, now and then and before the log lets go of what they tell, so that a restart
-//! knows every stored (host, boot, seq) from the two.
+//! A token is on disk before it is handed out, and its use before it is honoured; so is a revocation before
+//! it is confirmed. Hosts and windows are saved together, periodically and before the log that they cover
+//! is deleted. So after a restart, the registry and the log together know every stored (host, boot, seq).
 
 mod namesakes;
 
-pub use namesakes::Renamed;
+pub use namesakes::HostRename;
 
 use crate::database;
 use crate::host_events::HostEvents;
-use crate::managed::Managed;
-use crate::tokens::{Entry, TokenError, TokenHash, Tokens};
-use crate::trust::{Standing, Trust};
-use crate::window::Window;
-use namesakes::Namesakes;
+use crate::ingest::seq_window::SeqWindow;
+use crate::remote_config::ManagedHosts;
+use crate::tokens::{TokenEntry, TokenError, TokenHash, TokenTable};
+use crate::trust::{CertificateStanding, TrustTable};
+use namesakes::NamesakeTracker;
 use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
 use rkyv::rancor::Failure;
 use rkyv::{Archive, Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::message::{Hello, HostInfo};
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_registry::*;
+
 /// The registry; clones share it.
 #[derive(Clone, Debug)]
-pub struct Registry {
-    shared: Arc<Shared>,
+pub struct HostRegistry {
+    shared: Arc<RegistryShared>,
+}
+
+/// A registry that has just been opened, with the windows that were saved in it.
+#[derive(Debug)]
+pub struct LoadedRegistry {
+    /// The registry, ready for use.
+    pub registry: HostRegistry,
+    /// The windows to pass to [`Ingest::restore`](crate::ingest::Ingest::restore).
+    pub windows: Vec<SavedWindow>,
+}
+
+/// The sequence window of one boot, as of the last checkpoint.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SavedWindow {
+    /// The host that sent the frames.
+    pub host: HostId,
+    /// The boot that they belong to.
+    pub boot: BootId,
+    /// The sequence numbers that are taken.
+    pub window: SeqWindow,
 }
 
 /// What the registry could not do.
 #[derive(Debug, thiserror::Error)]
 pub enum RegistryError {
-    /// redb refused.
+    /// The database failed.
     #[error("cannot {doing} {}: {why}", path.display())]
     Database {
         /// What was being done.
         doing: &'static str,
         /// To which file.
         path: PathBuf,
-        /// redb's words.
+        /// The error that redb gave.
         why: String,
     },
-    /// A token is not good.
+    /// A token was refused.
     #[error(transparent)]
     Token(#[from] TokenError),
 }
 
-/// The windows of one boot, as kept.
+/// The stored form of one boot's sequence window.
 #[derive(Archive, Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct BootRecord {
     boot: u128,
@@ -60,50 +83,62 @@ pub struct BootRecord {
 }
 
 #[derive(Debug)]
-struct Shared {
+struct RegistryShared {
     path: PathBuf,
-    /// None after it failed, until it is opened again: redb refuses for good after one failure.
+    /// `None` after a failure, until it is reopened: redb refuses all calls after one has failed.
     database: Mutex<Option<Database>>,
-    memory: Mutex<Memory>,
-    /// `Release` behind a change of the memory, `Acquire` before a look at it.
+    memory: Mutex<RegistryCache>,
+    /// Incremented with `Release` after the trust table has changed, and read with `Acquire` before a look
+    /// at it.
     revocations: AtomicU64,
-    managed: Managed,
+    managed: ManagedHosts,
     events: HostEvents,
 }
 
 #[derive(Debug, Default)]
-struct Memory {
+struct RegistryCache {
     hosts: BTreeMap<HostId, HostInfo>,
-    namesakes: Namesakes,
-    tokens: Tokens,
-    trust: Trust,
-    /// Hosts whose record on disk is behind, and the same in the order in which they fell behind.
+    namesakes: NamesakeTracker,
+    tokens: TokenTable,
+    trust: TrustTable,
+    /// Hosts whose record on disk is out of date.
     dirty: BTreeSet<HostId>,
+    /// The same hosts, in the order in which they became so.
     behind: VecDeque<HostId>,
 }
 
-impl Registry {
-    /// Opens or makes `registry.redb` in `dir`, and gives the windows kept there.
+impl strobe_store::redis::HostDirectory for HostRegistry {
+    fn host(&self, host: HostId) -> Option<HostInfo> {
+        self.host(host)
+    }
+
+    fn restore(&self, info: HostInfo) {
+        self.restore(info);
+    }
+}
+
+impl HostRegistry {
+    /// Opens or creates `registry.redb` in `dir`, and reads all of it.
     ///
     /// # Errors
     /// The file cannot be opened or read.
-    #[expect(clippy::type_complexity, reason = "said once, and taken apart at once")]
-    pub fn open(dir: &Path) -> Result<(Self, Vec<(HostId, BootId, Window)>), RegistryError> {
+    pub fn load(dir: &Path) -> Result<LoadedRegistry, RegistryError> {
         let path = dir.join("registry.redb");
         let fail = |doing, why: String| RegistryError::Database { doing, path: path.clone(), why };
         let database =
             database::open(&path, CACHE_BYTES).map_err(|e| fail("open", e.to_string()))?;
-        let mut memory = Memory::default();
+        let mut memory = RegistryCache::default();
         let windows = load(&database, &mut memory).map_err(|e| fail("read", e.to_string()))?;
+
         let (memory, revocations) = (Mutex::new(memory), AtomicU64::new(0));
         let database = Mutex::new(Some(database));
-        let (managed, events) = (Managed::default(), HostEvents::default());
-        let shared = Shared { path, database, memory, revocations, managed, events };
+        let (managed, events) = (ManagedHosts::default(), HostEvents::default());
+        let shared = RegistryShared { path, database, memory, revocations, managed, events };
         let shared = Arc::new(shared);
-        Ok((Self { shared }, windows))
+        Ok(LoadedRegistry { registry: Self { shared }, windows })
     }
 
-    /// Writes all that is on disk into another file.
+    /// Copies what has been saved into a new database, for a backup.
     ///
     /// # Errors
     /// One of the two cannot be read or written.
@@ -113,34 +148,38 @@ impl Registry {
             path: path.to_owned(),
             why,
         };
-        self.with(|database| copy(database, path)).map_err(|why| fail(why.to_string()))
+        self.with_database(|database| copy(database, path)).map_err(|why| fail(why.to_string()))
     }
 
-    /// A host said hello. What its series are called may be another `instance` than it says.
+    /// Records a host's hello. The returned record has another `instance` if the host was renamed.
     pub fn hello(&self, hello: &Hello, now_ms: i64) -> HostInfo {
         let id = HostId(hello.host);
         let mut memory = self.lock();
-        memory.touch(id);
+        memory.mark_dirty(id);
         let info = memory.hosts.entry(id).or_insert_with(|| HostInfo {
             first_seen_ms: now_ms,
             last_seen_ms: now_ms,
             ..HostInfo::default()
         });
+
         let before = info.clone();
         let instance = namesakes::instance_of(hello, &before.hello.instance);
         info.hello = Hello { instance, ..hello.clone() };
         info.connected = true;
         let info = info.clone();
+
+        // The host may have changed its name, so its old entry is removed before the new one is compared.
         memory.forget_namesake(&before);
         memory.doubt_namesakes(&info, now_ms);
         info
     }
 
-    /// A host that an earlier life of this broker knew; what it says itself stands above that.
+    /// Restores a host that this broker knew earlier. If it is registered already, only its times are
+    /// merged.
     pub fn restore(&self, info: HostInfo) {
         let id = HostId(info.hello.host);
         let mut memory = self.lock();
-        memory.touch(id);
+        memory.mark_dirty(id);
         match memory.hosts.get_mut(&id) {
             Some(known) => {
                 known.first_seen_ms = known.first_seen_ms.min(info.first_seen_ms);
@@ -150,17 +189,17 @@ impl Registry {
         }
     }
 
-    /// A frame of the host came.
+    /// Records that a frame of the host has arrived.
     pub fn seen(&self, host: HostId, now_ms: i64) {
         let mut memory = self.lock();
         if let Some(info) = memory.hosts.get_mut(&host) {
-            // The clock may have been set back: what is seen now is seen now.
+            // This is not a maximum, because the clock may have been set back.
             info.last_seen_ms = now_ms;
-            memory.touch(host);
+            memory.mark_dirty(host);
         }
     }
 
-    /// The host's session is gone.
+    /// Marks a host as disconnected, and returns its record.
     pub fn gone(&self, host: HostId) -> Option<HostInfo> {
         let mut memory = self.lock();
         let info = memory.hosts.get_mut(&host)?;
@@ -176,8 +215,8 @@ impl Registry {
         self.lock().hosts.get(&host).cloned()
     }
 
-    /// The `instance` that stands on every series of a host, which may be another name than the host gives
-    /// itself; none if it is not registered here, or any more.
+    /// Returns the `instance` on a registered host's series, which may differ from the name that it
+    /// reports.
     #[must_use]
     pub fn instance(&self, host: HostId) -> Option<String> {
         self.lock().hosts.get(&host).map(|info| info.hello.instance.clone())
@@ -189,37 +228,39 @@ impl Registry {
         self.lock().hosts.values().cloned().collect()
     }
 
-    /// Calls `visit` with each host, by id, and how its certificates stand. Nobody else gets at the
-    /// registry meanwhile.
-    pub fn each_host(&self, visit: &mut dyn FnMut(&HostInfo, Standing)) {
+    /// Calls `visit` with each host and the standing of its certificates, by id. The registry is locked
+    /// meanwhile.
+    pub fn each_host(&self, visit: &mut dyn FnMut(&HostInfo, CertificateStanding)) {
         let memory = self.lock();
         memory.hosts.iter().for_each(|(id, info)| visit(info, memory.trust.of(*id)));
     }
 
-    /// Hosts with a certificate that is good and who never said hello.
+    /// Returns the hosts that have an unrevoked certificate but have never said hello.
     #[must_use]
     pub fn enrolled(&self) -> Vec<HostId> {
         let memory = self.lock();
         let good = memory.trust.standings().filter(|(_, standing)| !standing.is_revoked());
+
+        // Host 0 stands for all dashboards.
         let ids = good.map(|(id, _)| id).filter(|id| id.0 != 0);
         ids.filter(|id| !memory.hosts.contains_key(id)).collect()
     }
 
-    /// A certificate of the host ends then.
+    /// Records that the host has a certificate that is valid until `expires_s`.
     pub fn certificate(&self, host: HostId, expires_s: u64) {
         let mut memory = self.lock();
         if memory.trust.note(host, expires_s) {
-            memory.touch(host);
+            memory.mark_dirty(host);
         }
     }
 
-    /// How the host's certificates stand.
+    /// Returns the expiry and revocation of the host's certificates.
     #[must_use]
-    pub fn standing(&self, host: HostId) -> Standing {
+    pub fn standing(&self, host: HostId) -> CertificateStanding {
         self.lock().trust.of(host)
     }
 
-    /// Whether a certificate of the host that ends then is refused.
+    /// Returns whether the host's certificate with this expiry has been revoked.
     #[must_use]
     pub fn is_refused(&self, host: HostId, expires_s: u64) -> bool {
         self.lock().trust.is_refused(host, expires_s)
@@ -230,6 +271,7 @@ impl Registry {
     /// # Errors
     /// It could not be written; until the next start it holds all the same.
     pub fn revoke(&self, host: HostId, now_s: u64, life_s: u64) -> Result<(), RegistryError> {
+        // Memory comes first, so that the host is shut out even if the disk refuses the write.
         let standing = self.lock().trust.revoke(host, now_s, life_s);
         self.shared.revocations.fetch_add(1, Ordering::Release);
         self.write(|tables| {
@@ -238,13 +280,15 @@ impl Registry {
         })
     }
 
-    /// Others revoked these, up to these ends; those that were not known are on disk when this returns.
+    /// Adopts the cluster's revocations, each a host and the last expiry refused. New ones are on disk on
+    /// return.
     ///
     /// # Errors
     /// They could not be written; until the next start they hold all the same.
     pub fn refuse(&self, all: &[(HostId, u64)]) -> Result<(), RegistryError> {
+        // The cluster always sends its whole list, most of which is known already.
         let mut memory = self.lock();
-        let news: Vec<(HostId, Standing)> = all
+        let news: Vec<(HostId, CertificateStanding)> = all
             .iter()
             .filter_map(|&(host, refused_s)| Some((host, memory.trust.refuse(host, refused_s)?)))
             .collect();
@@ -252,6 +296,7 @@ impl Registry {
         if news.is_empty() {
             return Ok(());
         }
+
         self.shared.revocations.fetch_add(1, Ordering::Release);
         self.write(|tables| {
             for (host, standing) in &news {
@@ -261,7 +306,8 @@ impl Registry {
         })
     }
 
-    /// How many revocations there were in this life: whoever holds connections looks at them anew.
+    /// Returns a counter of revocations since start. When it changes, open connections have to be checked
+    /// again.
     #[must_use]
     pub fn revocations(&self) -> u64 {
         self.shared.revocations.load(Ordering::Acquire)
@@ -269,7 +315,7 @@ impl Registry {
 
     /// What its hosts run, and what they are asked.
     #[must_use]
-    pub fn managed(&self) -> &Managed {
+    pub fn managed(&self) -> &ManagedHosts {
         &self.shared.managed
     }
 
@@ -285,8 +331,7 @@ impl Registry {
         self.lock().behind.len()
     }
 
-    /// Writes these windows, and so many of the hosts that changed, those first that wait longest,
-    /// in one transaction.
+    /// Saves these windows and up to `hosts_max` changed hosts, longest waiting first, in one transaction.
     ///
     /// # Errors
     /// Nothing of it was written.
@@ -299,18 +344,24 @@ impl Registry {
         let count = hosts_max.min(memory.behind.len());
         let taken: Vec<HostId> = memory.behind.drain(..count).collect();
         let mut hosts: Vec<(HostId, HostInfo)> = Vec::with_capacity(count);
-        let mut standings: Vec<(HostId, Standing)> = Vec::with_capacity(count);
+        let mut standings: Vec<(HostId, CertificateStanding)> = Vec::with_capacity(count);
         for id in &taken {
             memory.dirty.remove(id);
+
+            // A host that has enrolled but never said hello has a standing and no record.
             hosts.extend(memory.hosts.get(id).map(|info| (*id, info.clone())));
             standings.push((*id, memory.trust.of(*id)));
         }
+
+        // The network loop takes this lock in every turn, and must not wait for the disk.
         drop(memory);
         let written = self.write(|tables| {
             for (id, info) in &hosts {
-                tables.hosts.insert(id.0, bytes_of(info).as_slice())?;
+                tables.hosts.insert(id.0, encode_host(info).as_slice())?;
             }
-            for (id, standing) in standings.iter().filter(|(_, of)| *of != Standing::default()) {
+            for (id, standing) in
+                standings.iter().filter(|(_, of)| *of != CertificateStanding::default())
+            {
                 tables.certificates.insert(id.0, (standing.expires_s, standing.refused_s))?;
             }
             for (id, boots) in windows {
@@ -319,9 +370,11 @@ impl Registry {
             }
             Ok(())
         });
+
+        // The hosts were marked clean above, so after a failure they have to be queued again.
         if written.is_err() {
             let mut memory = self.lock();
-            taken.into_iter().for_each(|id| memory.touch(id));
+            taken.into_iter().for_each(|id| memory.mark_dirty(id));
         }
         written
     }
@@ -338,9 +391,12 @@ impl Registry {
     ) -> Result<(), RegistryError> {
         let hash = TokenHash::of(secret);
         let mut memory = self.lock();
+
+        // The table only grows here, so this is also where old tokens are removed to make room.
         let gone = memory.tokens.expire(now_ms);
         let entry = memory.tokens.issue(hash, lifetime_ms, now_ms)?;
         drop(memory);
+
         self.write(|tables| {
             for old in &gone {
                 tables.tokens.remove(old.0)?;
@@ -350,7 +406,7 @@ impl Registry {
         })
     }
 
-    /// Whether a token was made here, good or not.
+    /// Returns whether a token was issued here, valid or not.
     #[must_use]
     pub fn knows_token(&self, secret: &[u8]) -> bool {
         self.lock().tokens.knows(TokenHash::of(secret))
@@ -358,16 +414,18 @@ impl Registry {
 
     /// Whether a token that was made here could be used now.
     #[must_use]
-    pub fn is_good_token(&self, secret: &[u8], now_ms: i64) -> bool {
-        self.lock().tokens.is_good(TokenHash::of(secret), now_ms)
+    pub fn is_token_usable(&self, secret: &[u8], now_ms: i64) -> bool {
+        self.lock().tokens.is_usable(TokenHash::of(secret), now_ms)
     }
 
     /// Uses a token up; that is on disk when this returns.
     ///
     /// # Errors
-    /// Why it is not good, or it could not be written (it is used up all the same).
+    /// The token is not valid, or its use could not be saved (it is used up all the same).
     pub fn redeem_token(&self, secret: &[u8], now_ms: i64) -> Result<(), RegistryError> {
         let hash = TokenHash::of(secret);
+
+        // Checking and marking happen under one lock, so two clients cannot both redeem the token.
         let entry = self.lock().tokens.redeem(hash, now_ms)?;
         self.write(|tables| {
             tables.tokens.insert(hash.0, (entry.expires_ms, entry.used_ms))?;
@@ -377,11 +435,11 @@ impl Registry {
 
     fn write(
         &self,
-        change: impl FnOnce(&mut Tables<'_>) -> Result<(), redb::StorageError>,
+        change: impl FnOnce(&mut RegistryTables<'_>) -> Result<(), redb::StorageError>,
     ) -> Result<(), RegistryError> {
         let run = |database: &Database| -> Result<(), redb::Error> {
             let transaction = database.begin_write()?;
-            change(&mut Tables {
+            change(&mut RegistryTables {
                 hosts: transaction.open_table(HOSTS)?,
                 windows: transaction.open_table(WINDOWS)?,
                 tokens: transaction.open_table(TOKENS)?,
@@ -390,15 +448,16 @@ impl Registry {
             transaction.commit()?;
             Ok(())
         };
-        self.with(run).map_err(|why| RegistryError::Database {
+
+        self.with_database(run).map_err(|why| RegistryError::Database {
             doing: "write",
             path: self.shared.path.clone(),
             why: why.to_string(),
         })
     }
 
-    /// With the database; one that failed before is written anew and opened again.
-    fn with(
+    /// Runs `act` on the database. One that has failed before is first copied anew and reopened.
+    fn with_database(
         &self,
         act: impl FnOnce(&Database) -> Result<(), redb::Error>,
     ) -> Result<(), redb::Error> {
@@ -409,31 +468,34 @@ impl Registry {
             None => {
                 database::renew(path)?;
                 let database = database::open(path, CACHE_BYTES)?;
-                log::info!("{}: it failed, and is written to again", path.display());
+                log::info!("{}: writable again after a failure", path.display());
                 database
             }
         };
+
+        // On an error the database is not put back, which closes it and makes the next call renew it.
         act(&database)?;
         *kept = Some(database);
         Ok(())
     }
 
-    fn lock(&self) -> MutexGuard<'_, Memory> {
+    fn lock(&self) -> MutexGuard<'_, RegistryCache> {
         self.shared.memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// What one transaction may change.
-struct Tables<'a> {
+struct RegistryTables<'a> {
     hosts: redb::Table<'a, u128, &'static [u8]>,
     windows: redb::Table<'a, u128, &'static [u8]>,
     tokens: redb::Table<'a, [u8; 32], (i64, i64)>,
-    /// Of each host, as [`Standing`]: the last end there was, and up to which end they are refused.
+    /// Each host's [`CertificateStanding`], as `expires_s` and `refused_s`.
     certificates: redb::Table<'a, u128, (u64, u64)>,
 }
 
-impl Memory {
-    fn touch(&mut self, id: HostId) {
+impl RegistryCache {
+    fn mark_dirty(&mut self, id: HostId) {
+        // A host keeps its place in the queue however often it changes, so that busy hosts get saved too.
         if self.dirty.insert(id) {
             self.behind.push_back(id);
         }
@@ -441,59 +503,70 @@ impl Memory {
 }
 
 impl BootRecord {
-    /// Of a window.
+    /// Converts a window to its stored form.
     #[must_use]
-    pub fn of(boot: BootId, window: &Window) -> Self {
-        let (through, beyond) = window.to_parts();
-        Self { boot: boot.0, through, beyond }
+    pub fn of(boot: BootId, window: &SeqWindow) -> Self {
+        let beyond = window.ranges_beyond().map(RangeInclusive::into_inner).collect();
+        Self { boot: boot.0, through: window.through(), beyond }
     }
 }
 
-fn load(
-    database: &Database,
-    memory: &mut Memory,
-) -> Result<Vec<(HostId, BootId, Window)>, redb::Error> {
+fn load(database: &Database, memory: &mut RegistryCache) -> Result<Vec<SavedWindow>, redb::Error> {
+    // Only a write transaction creates missing tables, and a read would fail on them.
     let transaction = database.begin_write()?;
     transaction.open_table(HOSTS)?;
     transaction.open_table(WINDOWS)?;
     transaction.open_table(TOKENS)?;
     transaction.open_table(CERTIFICATES)?;
     transaction.commit()?;
+
     let transaction = database.begin_read()?;
     for entry in transaction.open_table(HOSTS)?.iter()? {
         let (id, bytes) = entry?;
+
+        // A record that cannot be decoded is skipped. The host's next hello writes it anew.
         if let Ok(info) = rkyv::from_bytes::<HostInfo, Failure>(bytes.value()) {
+            // No connection survives a restart, whatever the record says.
             memory.hosts.insert(HostId(id.value()), HostInfo { connected: false, ..info });
         }
     }
+
     for entry in transaction.open_table(TOKENS)?.iter()? {
         let (hash, entry) = entry?;
         let (expires_ms, used_ms) = entry.value();
-        memory.tokens.load(TokenHash(hash.value()), Entry { expires_ms, used_ms });
+        memory.tokens.load(TokenHash(hash.value()), TokenEntry { expires_ms, used_ms });
     }
+
     for entry in transaction.open_table(CERTIFICATES)?.iter()? {
         let (id, standing) = entry?;
         let (expires_s, refused_s) = standing.value();
-        memory.trust.load(HostId(id.value()), Standing { expires_s, refused_s });
+        memory.trust.load(HostId(id.value()), CertificateStanding { expires_s, refused_s });
     }
+
     let mut windows = Vec::new();
     for entry in transaction.open_table(WINDOWS)?.iter()? {
         let (id, bytes) = entry?;
         let boots = rkyv::from_bytes::<Vec<BootRecord>, Failure>(bytes.value());
         for record in boots.unwrap_or_default() {
-            let window = Window::from_parts(record.through, &record.beyond);
-            windows.push((HostId(id.value()), BootId(record.boot), window));
+            let window = SeqWindow::from_parts(record.through, &record.beyond);
+            windows.push(SavedWindow {
+                host: HostId(id.value()),
+                boot: BootId(record.boot),
+                window,
+            });
         }
     }
     Ok(windows)
 }
 
-fn bytes_of(info: &HostInfo) -> Vec<u8> {
+fn encode_host(info: &HostInfo) -> Vec<u8> {
     rkyv::to_bytes::<Failure>(info).map(|b| b.to_vec()).unwrap_or_default()
 }
 
 fn copy(from: &Database, path: &Path) -> Result<(), redb::Error> {
-    let to = Database::create(path)?;
+    let to = database::create(path)?;
+
+    // One read transaction gives a consistent view of all four tables.
     let (from, to) = (from.begin_read()?, to.begin_write()?);
     for table in [HOSTS, WINDOWS] {
         let mut copied = to.open_table(table)?;
@@ -502,22 +575,26 @@ fn copy(from: &Database, path: &Path) -> Result<(), redb::Error> {
             copied.insert(key.value(), value.value())?;
         }
     }
+
     let mut tokens = to.open_table(TOKENS)?;
     for row in from.open_table(TOKENS)?.iter()? {
         let (key, value) = row?;
         tokens.insert(key.value(), value.value())?;
     }
+
     let mut certificates = to.open_table(CERTIFICATES)?;
     for row in from.open_table(CERTIFICATES)?.iter()? {
         let (key, value) = row?;
         certificates.insert(key.value(), value.value())?;
     }
+
+    // The tables borrow the transaction, which the commit consumes.
     drop((tokens, certificates));
     to.commit()?;
     Ok(())
 }
 
-/// Of redb's pages; what is asked for often is in memory by itself.
+/// The size of redb's page cache. It can be small, since frequent reads are served from memory.
 const CACHE_BYTES: usize = 16 << 20;
 const HOSTS: TableDefinition<'_, u128, &[u8]> = TableDefinition::new("hosts");
 const WINDOWS: TableDefinition<'_, u128, &[u8]> = TableDefinition::new("windows");
@@ -538,12 +615,12 @@ mod tests {
     #[test]
     fn a_replayed_token_is_refused_after_a_restart_too() {
         let dir = dir("token");
-        let (registry, _) = Registry::open(&dir).unwrap();
+        let registry = HostRegistry::load(&dir).unwrap().registry;
         registry.issue_token(b"one", 60_000, 1_000).unwrap();
         registry.issue_token(b"two", 60_000, 1_000).unwrap();
         registry.redeem_token(b"one", 2_000).unwrap();
         drop(registry);
-        let (registry, _) = Registry::open(&dir).unwrap();
+        let registry = HostRegistry::load(&dir).unwrap().registry;
         let said = |secret: &[u8], now_ms| registry.redeem_token(secret, now_ms).unwrap_err();
         assert!(matches!(said(b"one", 3_000), RegistryError::Token(TokenError::Used)));
         assert!(matches!(said(b"two", 61_000), RegistryError::Token(TokenError::Expired)));
@@ -555,17 +632,17 @@ mod tests {
     #[test]
     fn hosts_and_windows_come_back() {
         let dir = dir("hosts");
-        let (registry, _) = Registry::open(&dir).unwrap();
+        let registry = HostRegistry::load(&dir).unwrap().registry;
         let hello = Hello { host: 7, instance: "a".into(), interval_ms: 1000, ..Hello::default() };
         registry.hello(&hello, 5_000);
         registry.seen(HostId(7), 9_000);
-        let mut window = Window::default();
+        let mut window = SeqWindow::default();
         window.admit(1);
         window.admit(3);
         registry.save(&[(HostId(7), vec![BootRecord::of(BootId(2), &window)])], 1).unwrap();
         drop(registry);
-        let (registry, windows) = Registry::open(&dir).unwrap();
-        assert_eq!(windows, [(HostId(7), BootId(2), window)]);
+        let LoadedRegistry { registry, windows } = HostRegistry::load(&dir).unwrap();
+        assert_eq!(windows, [SavedWindow { host: HostId(7), boot: BootId(2), window }]);
         let info = registry.host(HostId(7)).unwrap();
         assert_eq!((info.first_seen_ms, info.last_seen_ms, info.connected), (5_000, 9_000, false));
         std::fs::remove_dir_all(dir).unwrap();
@@ -574,15 +651,18 @@ mod tests {
     #[test]
     fn a_revocation_is_kept() {
         let dir = dir("revoked");
-        let (registry, _) = Registry::open(&dir).unwrap();
+        let registry = HostRegistry::load(&dir).unwrap().registry;
         registry.certificate(HostId(7), 500);
         registry.certificate(HostId(8), 500);
         registry.revoke(HostId(7), 100, 50).unwrap();
         registry.save(&[], 9).unwrap();
         drop(registry);
-        let (registry, _) = Registry::open(&dir).unwrap();
+        let registry = HostRegistry::load(&dir).unwrap().registry;
         assert!(registry.is_refused(HostId(7), 500) && !registry.is_refused(HostId(7), 501));
-        assert_eq!(registry.standing(HostId(8)), Standing { expires_s: 500, refused_s: 0 });
+        assert_eq!(
+            registry.standing(HostId(8)),
+            CertificateStanding { expires_s: 500, refused_s: 0 }
+        );
         std::fs::remove_dir_all(dir).unwrap();
     }
 
@@ -590,7 +670,7 @@ mod tests {
     #[test]
     fn hosts_are_written_in_the_order_in_which_they_fell_behind() {
         let dir = dir("slices");
-        let (registry, _) = Registry::open(&dir).unwrap();
+        let registry = HostRegistry::load(&dir).unwrap().registry;
         for host in [3, 1, 2] {
             registry.hello(&Hello { host, ..Hello::default() }, 5_000);
         }
@@ -602,7 +682,7 @@ mod tests {
         }
         assert_eq!(registry.behind(), 2);
         drop(registry);
-        let (registry, _) = Registry::open(&dir).unwrap();
+        let registry = HostRegistry::load(&dir).unwrap().registry;
         let known: Vec<HostId> = registry.hosts().iter().map(|i| HostId(i.hello.host)).collect();
         assert_eq!(known, [HostId(1), HostId(2), HostId(3)]);
         std::fs::remove_dir_all(dir).unwrap();

@@ -1,33 +1,33 @@
-//! Prometheus remote-write as the broker takes it: a body becomes series for the store, and a tally of
-//! what of it cannot be stored.
+//! Decodes the body of a Prometheus remote-write request into series for the store, and counts the samples
+//! that cannot be stored.
 
-use crate::store::RemoteSeries;
 use strobe_formats::remote_write as format;
 use strobe_formats::remote_write::{WriteBodyError, WrittenLabel, WrittenSample, WrittenSeries};
+use strobe_store::RemoteSeries;
 use strobe_wire::limits::{TIME_AHEAD_MAX_MS, TIME_BEHIND_MAX_MS};
 use strobe_wire::schema::Labels;
 
 pub use strobe_formats::remote_write::{RefusalReason, TimeBounds, WriteTally};
 
-/// Bytes of a request once decompressed.
+/// The most bytes that a request may have once it is decompressed.
 pub const BODY_BYTES_MAX: usize = 32 << 20;
 
 /// What of a request can be stored, and what became of the rest.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ReceivedWrite {
-    /// To be stored.
+    /// The series that are to be stored.
     pub series: Vec<RemoteSeries>,
-    /// How much that is, how much is left out, and why.
+    /// How many samples are kept, and how many are left out for which reason.
     pub tally: WriteTally,
 }
 
 /// Why a request is refused; the sender should not repeat it.
 #[derive(Debug, thiserror::Error)]
 pub enum RemoteWriteError {
-    /// Nothing of it can be read.
+    /// The body cannot be read at all.
     #[error("remote-write: {0}")]
     Body(#[from] WriteBodyError),
-    /// A series that the data model does not allow, where all were wanted ([`decode`]).
+    /// A series is not allowed by the data model. Only [`decode`] refuses a whole request for that.
     #[error("remote-write: {0}")]
     Series(Box<WriteTally>),
 }
@@ -35,9 +35,11 @@ pub enum RemoteWriteError {
 /// Reads a request's body; what cannot be stored is left out and counted.
 ///
 /// # Errors
-/// It is no such message; nothing of it is kept.
+/// The body is no remote-write message. Nothing of it is kept.
 pub fn receive(body: &[u8], times: TimeBounds) -> Result<ReceivedWrite, RemoteWriteError> {
     let message = format::decompress(body, BODY_BYTES_MAX)?;
+
+    // The decoder only lends its labels, and the series go on to the writer's thread, so they are copied.
     let (mut series, mut tally) = (Vec::new(), WriteTally::new(times));
     format::read_series(&message, &mut tally, |written| {
         let labels = written.labels.iter();
@@ -48,14 +50,15 @@ pub fn receive(body: &[u8], times: TimeBounds) -> Result<ReceivedWrite, RemoteWr
     Ok(ReceivedWrite { series, tally })
 }
 
-/// Decodes a request's body, of any time, of which every series can be stored; native histograms are
-/// read over.
+/// Decodes a request's body, and fails unless every series is valid. Samples of any time are accepted, and
+/// native histograms are skipped.
 ///
 /// # Errors
 /// See [`RemoteWriteError`]; nothing of a bad request is kept.
 pub fn decode(body: &[u8]) -> Result<Vec<RemoteSeries>, RemoteWriteError> {
     let received =
         receive(body, TimeBounds { now_ms: 0, behind_max_ms: i64::MAX, ahead_max_ms: i64::MAX })?;
+
     let is_histogram = |(reason, _)| reason == RefusalReason::NativeHistogram;
     if received.tally.refused().all(is_histogram) {
         Ok(received.series)
@@ -64,8 +67,8 @@ pub fn decode(body: &[u8]) -> Result<Vec<RemoteSeries>, RemoteWriteError> {
     }
 }
 
-/// Takes out what [`decode`] lets in and a frame might not claim either: samples of more than a week ago
-/// and of more than ten minutes ahead. Returns how many those were.
+/// Removes the samples that [`decode`] accepts but that a frame could not have either: those of more than a
+/// week ago, or more than ten minutes ahead. Returns how many it removed.
 pub fn keep_in_time(series: &mut Vec<RemoteSeries>, now_ms: i64) -> u64 {
     let mut refused = 0;
     series.retain_mut(|one| {
@@ -75,6 +78,8 @@ pub fn keep_in_time(series: &mut Vec<RemoteSeries>, now_ms: i64) -> u64 {
             (-TIME_BEHIND_MAX_MS..=TIME_AHEAD_MAX_MS).contains(&ahead_ms)
         });
         refused += u64::try_from(before - one.samples.len()).unwrap_or(0);
+
+        // A series is dropped only if it lost its samples here, not if it came without any.
         !one.samples.is_empty() || before == 0
     });
     refused

@@ -5,50 +5,54 @@
 //!                                                       └── for so long without a break ──> Proposal
 //! ```
 //!
-//! What is too much of one broker alone is no reason for another one: shards are spread evenly, so a
-//! broker that is slower than the others has a slower disk. Between the two bounds nothing is proposed, and
-//! after a proposal, or a change of the members, nothing for a while.
+//! One overloaded broker is no reason to add another: shards are spread evenly, so a broker that is slower
+//! than the rest has a slower disk. Nothing is proposed while the load lies between the two thresholds, nor
+//! during the cool-down after a proposal or a change of members.
 
-use crate::vitals::Vitals;
+use crate::vitals::BrokerVitals;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use strobe_discovery::probe;
-use strobe_discovery::webhook::{self, Url};
+use strobe_discovery::webhook::{self, WebhookUrl};
+use strobe_wire::secret_source::SecretSource;
 use strobe_wire::secret_url::SecretUrl;
 use strobe_wire::settings::{Settings, SettingsError, duration_ms, size_bytes};
 
-/// When more brokers are proposed, and who is told.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_scaling::*;
+
+/// The thresholds for scaling the cluster, and who is notified.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScalingConfig {
-    /// Agents a broker, on average, above which another one is proposed.
+    /// The average number of agents per broker above which another broker is proposed.
     pub agents_max: u64,
-    /// Percent of a core a broker, on average.
+    /// The same for the average CPU use, in percent of a core.
     pub cpu_percent_max: u64,
-    /// The p99 of acknowledgements, ms, of more than half of the brokers.
+    /// The same for the p99 latency of acknowledgements, if more than half of the brokers exceed it.
     pub ack_ms_max: u64,
-    /// Resident memory of a broker, on average.
+    /// The same for the average resident memory.
     pub memory_bytes_max: u64,
-    /// Bytes of the log whose rows are in no segment yet, of more than half of the brokers.
+    /// The same for the bytes of log not yet in a segment, if more than half of the brokers exceed it.
     pub wal_bytes_max: u64,
-    /// How long it has to last.
+    /// How long a condition has to last before anything is proposed.
     pub hold_ms: u64,
     /// How long nothing is proposed after a proposal or a change of the members.
     pub cool_down_ms: u64,
-    /// Never fewer.
+    /// The fewest brokers that a proposal may leave.
     pub brokers_min: usize,
-    /// Never more.
+    /// The most brokers that a proposal may lead to.
     pub brokers_max: usize,
     /// A program that makes and removes machines.
     pub command: Option<PathBuf>,
-    /// An `http://` or `https://` URL that is told.
+    /// An `http://` or `https://` URL to which proposals are posted, or the [`SecretSource`] of one.
     pub webhook: Option<String>,
 }
 
-/// Without what is secret of the URL.
+/// Leaves out the secret parts of the webhook's URL.
 impl fmt::Debug for ScalingConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let webhook = self.webhook.as_deref().map(|url| SecretUrl::new(url).place());
@@ -60,40 +64,40 @@ impl fmt::Debug for ScalingConfig {
     }
 }
 
-/// What is proposed.
+/// A proposed change of the number of brokers.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Proposal {
-    /// Another broker.
+pub enum ScalingProposal {
+    /// Add a broker.
     Out {
-        /// A sentence.
+        /// The reason, as a sentence.
         why: String,
     },
-    /// One fewer.
+    /// Remove a broker.
     In {
-        /// Which may go.
+        /// The broker that may go.
         broker: u64,
-        /// A sentence.
+        /// The reason, as a sentence.
         why: String,
     },
 }
 
-/// The state machine.
+/// Watches the brokers' load over time, and makes proposals.
 #[derive(Debug, Default)]
-pub struct Scaling {
+pub struct ScalingAdvisor {
     voters: BTreeSet<u64>,
-    before: BTreeMap<u64, Vitals>,
-    /// Which way, and since when without a break.
-    leaning: Option<(Way, u64)>,
-    rest_until_ms: u64,
-    standing: Option<Proposal>,
+    before: BTreeMap<u64, BrokerVitals>,
+    /// The direction that the load calls for, and since when it has done so without a break.
+    trend: Option<(ScalingDirection, u64)>,
+    cool_down_until_ms: u64,
+    standing: Option<ScalingProposal>,
 }
 
-/// What all brokers have to do.
+/// The load of all brokers together.
 #[derive(Clone, Copy, Debug)]
-struct Used {
+struct ClusterLoad {
     agents: u64,
-    /// Of a core.
+    /// CPU use, in percent of one core.
     percent: u64,
     memory_bytes: u64,
     /// Brokers whose acknowledgements take long.
@@ -103,13 +107,13 @@ struct Used {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Way {
+enum ScalingDirection {
     Out,
     In,
 }
 
 impl ScalingConfig {
-    /// Typed values.
+    /// Parses and checks the settings.
     ///
     /// # Errors
     /// The first value that is wrong, who set it, and what is wanted.
@@ -117,10 +121,11 @@ impl ScalingConfig {
         let count = |name| {
             settings.parse(name, |text| match text.parse::<u64>() {
                 Ok(number) if 0 < number => Ok(number),
-                _ => Err("a number above 0 is wanted".to_owned()),
+                _ => Err("expected a number above 0".to_owned()),
             })
         };
-        let few = |name| count(name).map(|n| usize::try_from(n).unwrap_or(usize::MAX));
+        let broker_count = |name| count(name).map(|n| usize::try_from(n).unwrap_or(usize::MAX));
+
         Ok(Self {
             agents_max: count("broker.scale_agents")?,
             cpu_percent_max: count("broker.scale_cpu")?,
@@ -129,20 +134,21 @@ impl ScalingConfig {
             wal_bytes_max: settings.parse("broker.scale_wal", size_bytes)?,
             hold_ms: settings.parse("broker.scale_hold", duration_ms)?,
             cool_down_ms: settings.parse("broker.scale_cool_down", duration_ms)?,
-            brokers_min: few("broker.scale_min")?,
-            brokers_max: few("broker.scale_max")?,
+            brokers_min: broker_count("broker.scale_min")?,
+            brokers_max: broker_count("broker.scale_max")?,
             command: settings.parse("broker.scale_command", |text| {
                 Ok((!text.is_empty()).then(|| PathBuf::from(text)))
             })?,
             webhook: settings.parse("broker.scale_webhook", |text| match text {
                 "" => Ok(None),
-                url => Url::of(url).map(|_| Some(url.to_owned())),
+                source if is_secret_source(source) => Ok(Some(source.to_owned())),
+                url => WebhookUrl::of(url).map(|_| Some(url.to_owned())),
             })?,
         })
     }
 }
 
-impl Proposal {
+impl ScalingProposal {
     /// The reason in words for people.
     #[must_use]
     pub fn why(&self) -> &str {
@@ -150,105 +156,128 @@ impl Proposal {
             Self::Out { why } | Self::In { why, .. } => why,
         }
     }
+
+    fn direction(&self) -> ScalingDirection {
+        match self {
+            Self::Out { .. } => ScalingDirection::Out,
+            Self::In { .. } => ScalingDirection::In,
+        }
+    }
 }
 
-impl Scaling {
-    /// Looks at the brokers that vote and are heard of, at `now_ms` of a clock that never steps; what is
-    /// proposed now, once. `me` leads, and is not proposed to go. While one of them does not answer (it may
-    /// have too much to do) nothing is known, and what has lasted goes on lasting.
-    pub fn look(
+impl ScalingAdvisor {
+    /// Evaluates the vitals of the live `voters` at the monotonic time `now_ms`. Returns each proposal once.
+    /// `me` is the leader, which is never proposed for removal.
+    pub fn evaluate(
         &mut self,
         config: &ScalingConfig,
         now_ms: u64,
-        (me, voters): (u64, &BTreeSet<u64>),
-        vitals: BTreeMap<u64, Vitals>,
-    ) -> Option<Proposal> {
+        me: u64,
+        voters: &BTreeSet<u64>,
+        vitals: BTreeMap<u64, BrokerVitals>,
+    ) -> Option<ScalingProposal> {
         if self.voters != *voters {
-            // Shards are on the way: what is counted now says nothing.
+            // Shards are moving after a change of members, so the present load means nothing.
             self.voters.clone_from(voters);
             self.before = vitals;
-            self.rest(now_ms, config);
+            self.cool_down(now_ms, config);
             return None;
         }
+
+        // A broker that does not answer may be overloaded. The round is skipped without breaking the trend.
         if !voters.iter().eq(vitals.keys()) {
             return None;
         }
+
         let before = std::mem::replace(&mut self.before, vitals);
-        let wanted = wanted(config, me, &before, &self.before);
-        let Some((way, proposal)) = wanted else {
-            (self.leaning, self.standing) = (None, None);
+        let Some(proposal) = proposal_for_load(config, me, &before, &self.before) else {
+            (self.trend, self.standing) = (None, None);
             return None;
         };
-        let since_ms = match self.leaning {
-            Some((leaning, since_ms)) if leaning == way => since_ms,
+
+        let direction = proposal.direction();
+        let since_ms = match self.trend {
+            Some((trend, since_ms)) if trend == direction => since_ms,
             _ => now_ms,
         };
-        self.leaning = Some((way, since_ms));
+        self.trend = Some((direction, since_ms));
+
+        // The trend builds up during a cool-down too, so a lasting need is proposed as soon as that ends.
         let lasts = config.hold_ms <= now_ms.saturating_sub(since_ms);
-        if !lasts || now_ms < self.rest_until_ms {
+        if !lasts || now_ms < self.cool_down_until_ms {
             return None;
         }
-        self.rest(now_ms, config);
+
+        self.cool_down(now_ms, config);
         self.standing = Some(proposal.clone());
         Some(proposal)
     }
 
     /// What was proposed and still holds.
     #[must_use]
-    pub fn standing(&self) -> Option<&Proposal> {
+    pub fn standing(&self) -> Option<&ScalingProposal> {
         self.standing.as_ref()
     }
 
-    /// Another broker leads, or this one is alone.
+    /// Resets the advisor, for when this broker does not lead a cluster.
     pub fn forget(&mut self) {
         *self = Self::default();
     }
 
-    fn rest(&mut self, now_ms: u64, config: &ScalingConfig) {
-        (self.leaning, self.standing) = (None, None);
-        self.rest_until_ms = now_ms.saturating_add(config.cool_down_ms);
+    fn cool_down(&mut self, now_ms: u64, config: &ScalingConfig) {
+        (self.trend, self.standing) = (None, None);
+        self.cool_down_until_ms = now_ms.saturating_add(config.cool_down_ms);
     }
 }
 
-fn wanted(
+/// Returns what the present load calls for, however briefly it has lasted.
+fn proposal_for_load(
     config: &ScalingConfig,
     me: u64,
-    before: &BTreeMap<u64, Vitals>,
-    now: &BTreeMap<u64, Vitals>,
-) -> Option<(Way, Proposal)> {
-    let agents: u64 = now.values().map(|of| of.sessions).sum();
-    let percents = now.iter().map(|(id, of)| {
-        let then = before.get(id).unwrap_or(of);
-        let passed_ms = u64::try_from(of.now_ms.saturating_sub(then.now_ms)).unwrap_or(0);
-        of.cpu_ms
+    before: &BTreeMap<u64, BrokerVitals>,
+    now: &BTreeMap<u64, BrokerVitals>,
+) -> Option<ScalingProposal> {
+    let agents: u64 = now.values().map(|vitals| vitals.sessions).sum();
+
+    // Vitals carry total CPU time, so its rate comes from two readings, timed by that broker's own clock.
+    let percents = now.iter().map(|(id, vitals)| {
+        let then = before.get(id).unwrap_or(vitals);
+        let passed_ms = u64::try_from(vitals.now_ms.saturating_sub(then.now_ms)).unwrap_or(0);
+        vitals
+            .cpu_ms
             .saturating_sub(then.cpu_ms)
             .saturating_mul(100)
             .checked_div(passed_ms)
             .unwrap_or(0)
     });
-    let used = Used {
+
+    let used = ClusterLoad {
         agents,
         percent: percents.sum(),
-        memory_bytes: now.values().map(|of| of.memory_bytes).sum(),
+        memory_bytes: now.values().map(|vitals| vitals.memory_bytes).sum(),
         slow: now
             .values()
-            .filter(|of| of.ack_ms_p99.is_some_and(|ms| config.ack_ms_max < ms))
+            .filter(|vitals| vitals.ack_ms_p99.is_some_and(|ms| config.ack_ms_max < ms))
             .count(),
-        behind: now.values().filter(|of| config.wal_bytes_max < of.wal_bytes).count(),
+        behind: now.values().filter(|vitals| config.wal_bytes_max < vitals.wal_bytes).count(),
     };
-    let Some(reason) = used.too_much(config, now.len()) else {
-        return fewer(config, me, now, &used);
+
+    let Some(reason) = used.overload(config, now.len()) else {
+        return propose_removal(config, me, now, &used);
     };
-    let more = now.len() < config.brokers_max;
-    more.then_some((Way::Out, Proposal::Out { why: format!("{reason}: add a broker") }))
+    let may_grow = now.len() < config.brokers_max;
+    may_grow.then(|| ScalingProposal::Out { why: format!("{reason}: add a broker") })
 }
 
-impl Used {
-    /// What is too much for so many brokers.
-    fn too_much(&self, config: &ScalingConfig, brokers: usize) -> Option<String> {
+impl ClusterLoad {
+    /// Returns the first threshold that the load exceeds for this many brokers, as a sentence.
+    fn overload(&self, config: &ScalingConfig, brokers: usize) -> Option<String> {
         let Self { agents, percent, memory_bytes, slow, behind } = *self;
         let count = u64::try_from(brokers).unwrap_or(u64::MAX);
         let over = |used: u64, most: u64| most.saturating_mul(count) < used;
+
+        // Agents, CPU and memory are shared out, so their totals count. Latency and backlog may be due to
+        // one bad disk, so they count only if most brokers have them.
         Some(if over(agents, config.agents_max) {
             format!(
                 "{agents} agents are more than {} for each of {count} brokers",
@@ -274,65 +303,90 @@ impl Used {
     }
 }
 
-/// Whether one broker fewer would have it easy.
-fn fewer(
+/// Proposes to remove a broker if the others would carry the load easily.
+fn propose_removal(
     config: &ScalingConfig,
     me: u64,
-    now: &BTreeMap<u64, Vitals>,
-    &Used { agents, percent, memory_bytes, slow, behind }: &Used,
-) -> Option<(Way, Proposal)> {
+    now: &BTreeMap<u64, BrokerVitals>,
+    &ClusterLoad { agents, percent, memory_bytes, slow, behind }: &ClusterLoad,
+) -> Option<ScalingProposal> {
     let left = u64::try_from(now.len().checked_sub(1)?).ok().filter(|left| 0 < *left)?;
+
+    // The margin keeps a removal from leading straight to a proposal to add a broker again.
     let easy = |used: u64, most: u64| {
         used.saturating_mul(100) < most.saturating_mul(left).saturating_mul(EASY_PERCENT)
     };
     let fits = easy(agents, config.agents_max)
         && easy(percent, config.cpu_percent_max)
         && easy(memory_bytes, config.memory_bytes_max);
+
     if now.len() <= config.brokers_min || !fits || 0 < slow + behind {
         return None;
     }
+
+    // Removing the broker with the fewest agents disturbs the fewest.
     let others = now.iter().filter(|(id, _)| **id != me);
-    let (broker, _) = others.min_by_key(|(id, of)| (of.sessions, **id))?;
+    let (broker, _) = others.min_by_key(|(id, vitals)| (vitals.sessions, **id))?;
     let why = format!(
         "{left} brokers would have {agents} agents and use {percent} % of a core, well below what makes \
          another one worth it: broker {broker} may go"
     );
-    Some((Way::In, Proposal::In { broker: *broker, why }))
+    Some(ScalingProposal::In { broker: *broker, why })
 }
 
-/// Tells the program and the webhook, in the caller's thread, for a minute at most.
+/// Passes a proposal to the configured program and webhook. Each may block the caller for up to a minute.
 ///
 /// # Errors
-/// Whom it could not tell, and why.
+/// Which of them failed, and why.
 pub fn tell(
     config: &ScalingConfig,
-    proposal: &Proposal,
+    proposal: &ScalingProposal,
     address: &str,
     clock: fn() -> Instant,
 ) -> Result<(), String> {
-    let (way, broker) = match proposal {
-        Proposal::Out { .. } => ("out", None),
-        Proposal::In { broker, .. } => ("in", Some(broker.to_string())),
+    let (direction, broker) = match proposal {
+        ScalingProposal::Out { .. } => ("out", None),
+        ScalingProposal::In { broker, .. } => ("in", Some(broker.to_string())),
     };
-    let mut wrong = Vec::new();
+
+    // A failure of the program does not keep the webhook from being called.
+    let mut errors = Vec::new();
     if let Some(program) = &config.command {
-        let mut args = vec![way, proposal.why()];
+        let mut args = vec![direction, proposal.why()];
         args.extend(broker.iter().flat_map(|broker| [broker.as_str(), address]));
-        let run = probe::run(program, &args, TELL_WITHIN, clock);
-        wrong.extend(run.err().map(|why| format!("{}: {why}", program.display())));
+        let run = probe::run(program, &args, NOTIFY_TIMEOUT, clock);
+        errors.extend(run.err().map(|why| format!("{}: {why}", program.display())));
     }
-    if let Some(url) = &config.webhook {
+
+    if let Some(setting) = &config.webhook {
         let body = json!({
-            "scale": way, "why": proposal.why(), "broker": broker, "address": address,
+            "scale": direction, "why": proposal.why(), "broker": broker, "address": address,
         });
-        let told = webhook::post(url, "application/json", &body.to_string(), TELL_WITHIN, clock);
-        wrong.extend(told.err().map(|why| format!("{}: {why}", SecretUrl::new(url).place())));
+        let posted = webhook_url(setting).and_then(|url| {
+            webhook::post(&url, "application/json", &body.to_string(), NOTIFY_TIMEOUT, clock)
+                .map_err(|why| format!("{}: {why}", SecretUrl::new(url).place()))
+        });
+        errors.extend(posted.err());
     }
-    if wrong.is_empty() { Ok(()) } else { Err(wrong.join("; ")) }
+
+    if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
 }
 
-const TELL_WITHIN: Duration = Duration::from_secs(60);
-/// Of what makes another broker worth it: below this with one fewer, one may go.
+/// Returns the URL that `broker.scale_webhook` is or points to.
+fn webhook_url(setting: &str) -> Result<String, String> {
+    if !is_secret_source(setting) {
+        return Ok(setting.to_owned());
+    }
+    SecretSource::parse(setting).read().map_err(|why| format!("broker.scale_webhook: {why}"))
+}
+
+fn is_secret_source(text: &str) -> bool {
+    // A relative path is more likely a URL without its scheme.
+    SecretSource::parse(text).path().is_none_or(Path::is_absolute)
+}
+
+const NOTIFY_TIMEOUT: Duration = Duration::from_secs(60);
+/// A broker may go if the others would stay below this percentage of the thresholds for adding one.
 const EASY_PERCENT: u64 = 60;
 
 #[cfg(test)]
@@ -342,36 +396,37 @@ mod tests {
 
     fn config(args: &[&str]) -> Result<ScalingConfig, String> {
         let args: Vec<String> = args.iter().map(|arg| (*arg).to_owned()).collect();
-        let settings = Settings::load(KEYS, None, &|_| None, &args).map_err(|e| e.to_string())?;
+        let settings =
+            Settings::from_sources(KEYS, None, &|_| None, &args).map_err(|e| e.to_string())?;
         ScalingConfig::of(&settings).map_err(|why| why.to_string())
     }
 
     /// Of each broker: its agents, its CPU in percent of a core, and the p99 of its acknowledgements.
-    fn at(now_ms: u64, brokers: &[(u64, u64, u64)]) -> BTreeMap<u64, Vitals> {
-        let one = |(sessions, percent, ack): &(u64, u64, u64)| Vitals {
+    fn at(now_ms: u64, brokers: &[(u64, u64, u64)]) -> BTreeMap<u64, BrokerVitals> {
+        let one = |(sessions, percent, ack): &(u64, u64, u64)| BrokerVitals {
             sessions: *sessions,
             cpu_ms: now_ms * percent / 100,
             ack_ms_p99: Some(*ack),
             now_ms: i64::try_from(now_ms).unwrap(),
-            ..Vitals::default()
+            ..BrokerVitals::default()
         };
         (1..).zip(brokers.iter().map(one)).collect()
     }
 
     /// What is proposed, and when, if brokers are like this from one time to another.
     fn run(
-        scaling: &mut Scaling,
+        scaling: &mut ScalingAdvisor,
         from_s: u64,
         to_s: u64,
         brokers: &[(u64, u64, u64)],
-    ) -> Vec<(u64, Proposal)> {
+    ) -> Vec<(u64, ScalingProposal)> {
         let config = config(&["--scale-hold", "1m", "--scale-cool-down", "5m"]).unwrap();
         let times = (from_s..to_s).step_by(10);
         times
             .filter_map(|s| {
                 let vitals = at(s * 1000, brokers);
                 let voters = vitals.keys().copied().collect();
-                let found = scaling.look(&config, s * 1000, (1, &voters), vitals);
+                let found = scaling.evaluate(&config, s * 1000, 1, &voters, vitals);
                 Some((s, found?))
             })
             .collect()
@@ -380,12 +435,12 @@ mod tests {
     #[test]
     fn what_lasts_is_proposed_once_in_a_while() {
         let busy = [(6_000, 10, 30), (5_500, 10, 30), (5_000, 10, 30)];
-        let mut scaling = Scaling::default();
+        let mut scaling = ScalingAdvisor::default();
         let found = run(&mut scaling, 0, 1_000, &busy);
         let times: Vec<u64> = found.iter().map(|(s, _)| *s).collect();
         // The members are news at first, which is a change of them.
         assert_eq!(times, [300, 600, 900]);
-        let Proposal::Out { why } = &found[0].1 else { panic!("{found:?}") };
+        let ScalingProposal::Out { why } = &found[0].1 else { panic!("{found:?}") };
         assert!(why.starts_with("16500 agents are more than 5000 for each of 3 brokers"), "{why}");
         assert_eq!(scaling.standing(), Some(&found[0].1));
         // A breath in between, and it has to last anew.
@@ -399,7 +454,7 @@ mod tests {
     fn a_silent_broker_does_not_begin_everything_anew() {
         let config = config(&["--scale-hold", "1m", "--scale-cool-down", "1m"]).unwrap();
         let voters = [1, 2, 3].into();
-        let mut scaling = Scaling::default();
+        let mut scaling = ScalingAdvisor::default();
         let found: Vec<u64> = (0..30)
             .map(|turn| turn * 10_000)
             .filter(|now_ms| {
@@ -407,7 +462,7 @@ mod tests {
                 if now_ms / 10_000 % 2 == 1 {
                     vitals.remove(&3);
                 }
-                scaling.look(&config, *now_ms, (1, &voters), vitals).is_some()
+                scaling.evaluate(&config, *now_ms, 1, &voters, vitals).is_some()
             })
             .collect();
         assert_eq!(found, [80_000, 160_000, 240_000]);
@@ -416,7 +471,7 @@ mod tests {
     #[test]
     fn one_slow_broker_is_no_reason_and_most_of_them_are() {
         let said = |brokers: &[(u64, u64, u64)]| {
-            let found = run(&mut Scaling::default(), 0, 500, brokers);
+            let found = run(&mut ScalingAdvisor::default(), 0, 500, brokers);
             found.first().map(|(_, proposal)| proposal.why().to_owned())
         };
         assert_eq!(said(&[(3_000, 50, 900), (3_000, 50, 30), (3_000, 50, 30)]), None);
@@ -430,13 +485,13 @@ mod tests {
     fn memory_and_logs_count_too() {
         let config = config(&["--scale-hold", "1m", "--scale-cool-down", "1m"]).unwrap();
         let said = |memory_bytes: u64, logs: [u64; 4]| {
-            let mut scaling = Scaling::default();
+            let mut scaling = ScalingAdvisor::default();
             let found = (0..20).find_map(|turn| {
                 let mut vitals = at(turn * 10_000, &[(10, 1, 30); 4]);
                 for (of, wal_bytes) in vitals.values_mut().zip(logs) {
                     (of.memory_bytes, of.wal_bytes) = (memory_bytes, wal_bytes);
                 }
-                scaling.look(&config, turn * 10_000, (1, &[1, 2, 3, 4].into()), vitals)
+                scaling.evaluate(&config, turn * 10_000, 1, &[1, 2, 3, 4].into(), vitals)
             });
             found.map(|proposal| proposal.why().to_owned()).unwrap_or_default()
         };
@@ -454,18 +509,33 @@ mod tests {
     #[test]
     fn the_emptiest_may_go_but_not_the_leader_and_not_below_three() {
         let idle = [(10, 1, 30), (200, 1, 30), (100, 1, 30), (150, 1, 30)];
-        let mut scaling = Scaling::default();
+        let mut scaling = ScalingAdvisor::default();
         let found = run(&mut scaling, 0, 400, &idle);
-        assert!(matches!(found.as_slice(), [(300, Proposal::In { broker: 3, .. })]), "{found:?}");
-        assert_eq!(run(&mut Scaling::default(), 0, 1_000, &idle[..3]), []);
+        assert!(
+            matches!(found.as_slice(), [(300, ScalingProposal::In { broker: 3, .. })]),
+            "{found:?}"
+        );
+        assert_eq!(run(&mut ScalingAdvisor::default(), 0, 1_000, &idle[..3]), []);
         // Neither too much nor little enough.
-        assert_eq!(run(&mut Scaling::default(), 0, 1_000, &[(3_000, 20, 30); 4]), []);
+        assert_eq!(run(&mut ScalingAdvisor::default(), 0, 1_000, &[(3_000, 20, 30); 4]), []);
         // A broker that comes, goes or is silent begins everything anew.
-        let mut scaling = Scaling::default();
+        let mut scaling = ScalingAdvisor::default();
         for round in 0..20 {
             let brokers = if round % 2 == 0 { &idle[..] } else { &idle[..3] };
             assert_eq!(run(&mut scaling, round * 60, round * 60 + 60, brokers), []);
         }
+    }
+
+    #[test]
+    fn the_url_of_the_webhook_may_stand_in_a_file() {
+        let file = std::env::temp_dir().join(format!("strobe-webhook-{}", std::process::id()));
+        let setting =
+            config(&["--scale-webhook", file.to_str().unwrap()]).unwrap().webhook.unwrap();
+        std::fs::write(&file, "http://localhost/secret\n").unwrap();
+        assert_eq!(webhook_url(&setting).unwrap(), "http://localhost/secret");
+
+        std::fs::remove_file(file).unwrap();
+        assert!(webhook_url(&setting).unwrap_err().contains("No such file"));
     }
 
     #[test]

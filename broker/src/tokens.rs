@@ -7,14 +7,17 @@
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
-/// A secret as it is kept.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_tokens::*;
+
+/// The SHA-256 of a token's secret, which is all that is stored of it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct TokenHash(pub [u8; 32]);
 
 /// What is known of a token.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Entry {
-    /// Good until, ms since the epoch.
+pub struct TokenEntry {
+    /// When it expires, in ms since the epoch.
     pub expires_ms: i64,
     /// When it was used; 0 if it was not.
     pub used_ms: i64,
@@ -22,20 +25,20 @@ pub struct Entry {
 
 /// All tokens of this broker, by their hashes.
 #[derive(Clone, Debug, Default)]
-pub struct Tokens {
-    entries: BTreeMap<TokenHash, Entry>,
+pub struct TokenTable {
+    entries: BTreeMap<TokenHash, TokenEntry>,
 }
 
-/// Why a token is refused; also what the one who showed it is told.
+/// Why a token is refused. The client is shown this text.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum TokenError {
     /// No such secret, or long expired.
     #[error("the token is not known here; make one with `strobe token create` on this broker")]
     Unknown,
-    /// Too late.
+    /// Its lifetime is over.
     #[error("the token has expired; make another with `strobe token create`")]
     Expired,
-    /// A replay.
+    /// It has been redeemed before.
     #[error("the token was used before; each is good for one enrolment")]
     Used,
     /// The list is full.
@@ -47,20 +50,20 @@ pub enum TokenError {
 }
 
 impl TokenHash {
-    /// Of a secret.
+    /// Hashes a token's secret.
     #[must_use]
     pub fn of(secret: &[u8]) -> Self {
         Self(Sha256::digest(secret).into())
     }
 }
 
-impl Tokens {
-    /// Takes in what was kept on disk.
-    pub fn load(&mut self, hash: TokenHash, entry: Entry) {
+impl TokenTable {
+    /// Adds an entry that was read from disk.
+    pub fn load(&mut self, hash: TokenHash, entry: TokenEntry) {
         self.entries.insert(hash, entry);
     }
 
-    /// A new token, good for `lifetime_ms`.
+    /// Adds a new token that is valid for `lifetime_ms`.
     ///
     /// # Errors
     /// [`TokenError::Full`] or [`TokenError::Lifetime`].
@@ -69,7 +72,7 @@ impl Tokens {
         hash: TokenHash,
         lifetime_ms: u64,
         now_ms: i64,
-    ) -> Result<Entry, TokenError> {
+    ) -> Result<TokenEntry, TokenError> {
         let lifetime_ms = i64::try_from(lifetime_ms).map_err(|_| TokenError::Lifetime)?;
         if !(1_000..=LIFETIME_MAX_MS).contains(&lifetime_ms) {
             return Err(TokenError::Lifetime);
@@ -77,7 +80,8 @@ impl Tokens {
         if TOKENS_MAX <= self.entries.len() {
             return Err(TokenError::Full);
         }
-        let entry = Entry { expires_ms: now_ms.saturating_add(lifetime_ms), used_ms: 0 };
+
+        let entry = TokenEntry { expires_ms: now_ms.saturating_add(lifetime_ms), used_ms: 0 };
         self.entries.insert(hash, entry);
         Ok(entry)
     }
@@ -90,15 +94,15 @@ impl Tokens {
 
     /// Whether it could be used now.
     #[must_use]
-    pub fn is_good(&self, hash: TokenHash, now_ms: i64) -> bool {
+    pub fn is_usable(&self, hash: TokenHash, now_ms: i64) -> bool {
         self.entries.get(&hash).is_some_and(|entry| entry.used_ms == 0 && now_ms < entry.expires_ms)
     }
 
     /// Uses a token up. What it returns must be on disk before anything is given for it.
     ///
     /// # Errors
-    /// Why it is not good.
-    pub fn redeem(&mut self, hash: TokenHash, now_ms: i64) -> Result<Entry, TokenError> {
+    /// The token is unknown, used or expired.
+    pub fn redeem(&mut self, hash: TokenHash, now_ms: i64) -> Result<TokenEntry, TokenError> {
         let entry = self.entries.get_mut(&hash).ok_or(TokenError::Unknown)?;
         if entry.used_ms != 0 {
             return Err(TokenError::Used);
@@ -106,13 +110,16 @@ impl Tokens {
         if entry.expires_ms <= now_ms {
             return Err(TokenError::Expired);
         }
+
+        // Zero means unused, so it must not be stored even if the clock says so.
         entry.used_ms = now_ms.max(1);
         Ok(*entry)
     }
 
-    /// Forgets tokens that expired a day ago and says which.
+    /// Removes the tokens that expired more than a day ago, and returns them.
     pub fn expire(&mut self, now_ms: i64) -> Vec<TokenHash> {
-        let old = |entry: &Entry| entry.expires_ms.saturating_add(DAY_MS) < now_ms;
+        // For that day, a late client is told that its token has expired rather than that it is unknown.
+        let old = |entry: &TokenEntry| entry.expires_ms.saturating_add(DAY_MS) < now_ms;
         let gone = self.entries.iter().filter(|(_, e)| old(e)).map(|(h, _)| *h).collect();
         self.entries.retain(|_, entry| !old(entry));
         gone
@@ -130,13 +137,14 @@ mod tests {
 
     #[test]
     fn a_token_is_good_once_and_for_its_time() {
-        let (mut tokens, one, two) = (Tokens::default(), TokenHash::of(b"1"), TokenHash::of(b"2"));
+        let (mut tokens, one, two) =
+            (TokenTable::default(), TokenHash::of(b"1"), TokenHash::of(b"2"));
         assert_eq!(tokens.redeem(one, 0), Err(TokenError::Unknown));
         tokens.issue(one, 5_000, 1_000).unwrap();
         tokens.issue(two, 5_000, 1_000).unwrap();
-        assert!(tokens.is_good(one, 5_999) && !tokens.is_good(one, 6_000));
+        assert!(tokens.is_usable(one, 5_999) && !tokens.is_usable(one, 6_000));
         assert!(tokens.redeem(one, 5_999).is_ok());
-        assert!(!tokens.is_good(one, 5_999));
+        assert!(!tokens.is_usable(one, 5_999));
         assert_eq!(tokens.redeem(one, 5_999), Err(TokenError::Used), "a replay");
         assert_eq!(tokens.redeem(two, 6_000), Err(TokenError::Expired));
         assert_eq!(tokens.expire(DAY_MS + 6_001).len(), 2);
@@ -145,7 +153,7 @@ mod tests {
 
     #[test]
     fn lifetimes_are_bounded() {
-        let mut tokens = Tokens::default();
+        let mut tokens = TokenTable::default();
         for (lifetime_ms, good) in [(0, false), (999, false), (1_000, true), (u64::MAX, false)] {
             let made = tokens.issue(TokenHash::of(&lifetime_ms.to_le_bytes()), lifetime_ms, 0);
             assert_eq!(made.is_ok(), good, "{lifetime_ms}");

@@ -1,59 +1,63 @@
-//! Which certificates are out, and which of them are no longer believed.
+//! Tracks which certificates have been issued, and which are revoked.
 //!
-//! A certificate is known by whose it is and when it ends. To revoke a host is to refuse whatever
-//! ends no later than its last one could; what is given to it afterwards, for a new token, ends
-//! later than that and is good. Dashboards are all host 0, and are revoked together.
+//! A certificate is identified by its host and its expiry. Revoking a host refuses every certificate that
+//! expires no later than its newest one could. One that is issued afterwards, for a new token, expires
+//! later and is accepted. Dashboards all have host id 0, and are revoked together.
 
 use std::collections::BTreeMap;
 use strobe_wire::ids::HostId;
 
-/// Of one host's certificates.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_trust::*;
+
+/// The expiry and revocation of one host's certificates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Standing {
-    /// The last second of the one that ends last; 0 if none was seen.
+pub struct CertificateStanding {
+    /// The latest expiry among them; 0 if none has been seen.
     pub expires_s: u64,
-    /// Those that end up to this second are refused; 0 if none is.
+    /// Certificates that expire up to this second are refused; 0 if none are.
     pub refused_s: u64,
 }
 
-/// Of all hosts.
+/// The standing of every host's certificates.
 #[derive(Clone, Debug, Default)]
-pub struct Trust {
-    standings: BTreeMap<HostId, Standing>,
+pub struct TrustTable {
+    standings: BTreeMap<HostId, CertificateStanding>,
 }
 
-impl Standing {
+impl CertificateStanding {
     /// Whether its last certificate is refused.
     #[must_use]
     pub fn is_revoked(self) -> bool {
         self.refused_s != 0 && self.expires_s <= self.refused_s
     }
 
-    /// Seconds a certificate that is made now has to live to be good, and at least `life_s`.
+    /// Returns the lifetime for a certificate issued now: `life_s`, or more if that is needed to outlast a
+    /// revocation.
     #[must_use]
     pub fn life_s(self, life_s: u64, now_s: u64) -> u64 {
         life_s.max(self.refused_s.saturating_add(1).saturating_sub(now_s))
     }
 }
 
-impl Trust {
-    /// Takes in what was kept on disk.
-    pub fn load(&mut self, host: HostId, standing: Standing) {
+impl TrustTable {
+    /// Adds a standing that was read from disk.
+    pub fn load(&mut self, host: HostId, standing: CertificateStanding) {
         self.standings.insert(host, standing);
     }
 
-    /// Of this host.
+    /// Returns one host's standing.
     #[must_use]
-    pub fn of(&self, host: HostId) -> Standing {
+    pub fn of(&self, host: HostId) -> CertificateStanding {
         self.standings.get(&host).copied().unwrap_or_default()
     }
 
-    /// Of every host.
-    pub fn standings(&self) -> impl Iterator<Item = (HostId, Standing)> {
+    /// Returns every host's standing.
+    pub fn standings(&self) -> impl Iterator<Item = (HostId, CertificateStanding)> {
         self.standings.iter().map(|(id, standing)| (*id, *standing))
     }
 
-    /// One that ends then was seen or given; whether that is news.
+    /// Records a certificate that was seen or issued. Returns whether it expires later than all known ones.
     pub fn note(&mut self, host: HostId, expires_s: u64) -> bool {
         let standing = self.standings.entry(host).or_default();
         let is_news = standing.expires_s < expires_s;
@@ -61,22 +65,24 @@ impl Trust {
         is_news
     }
 
-    /// Refuses all that the host has. One that was given lately and not seen yet lives for `life_s`.
-    pub fn revoke(&mut self, host: HostId, now_s: u64, life_s: u64) -> Standing {
+    /// Revokes all certificates that the host has.
+    pub fn revoke(&mut self, host: HostId, now_s: u64, life_s: u64) -> CertificateStanding {
         let standing = self.standings.entry(host).or_default();
+
+        // One that was issued recently and not seen here yet can be valid for up to `life_s` from now.
         standing.refused_s = standing.expires_s.max(now_s.saturating_add(life_s));
         *standing
     }
 
-    /// Another broker refuses what ends up to then; the standing, if that is news.
-    pub fn refuse(&mut self, host: HostId, refused_s: u64) -> Option<Standing> {
+    /// Adopts another broker's revocation. Returns the new standing if it has changed.
+    pub fn refuse(&mut self, host: HostId, refused_s: u64) -> Option<CertificateStanding> {
         let standing = self.standings.entry(host).or_default();
         let is_news = standing.refused_s < refused_s;
         standing.refused_s = standing.refused_s.max(refused_s);
         is_news.then_some(*standing)
     }
 
-    /// Whether a certificate of the host that ends then is refused.
+    /// Returns whether the host's certificate with this expiry has been revoked.
     #[must_use]
     pub fn is_refused(&self, host: HostId, expires_s: u64) -> bool {
         let refused_s = self.of(host).refused_s;
@@ -85,9 +91,8 @@ impl Trust {
 }
 
 /// What the holder of a refused certificate is told.
-pub const REVOKED: &str = "this certificate was revoked by the operator of the broker: remove \
-     identity.pem (a dashboard's is viz.pem) and enrol anew with a token of `strobe token create` \
-     (--token)";
+pub const REVOKED: &str = "this certificate was revoked by the operator of the broker: remove identity.pem (a dashboard's \
+ is viz.pem) and enrol again with a token of `strobe token create` (--token)";
 
 #[cfg(test)]
 mod tests {
@@ -95,7 +100,7 @@ mod tests {
 
     #[test]
     fn what_is_given_after_a_revocation_is_good() {
-        let (mut trust, host, now_s, life_s) = (Trust::default(), HostId(7), 1000, 100);
+        let (mut trust, host, now_s, life_s) = (TrustTable::default(), HostId(7), 1000, 100);
         assert!(trust.note(host, 1050) && !trust.note(host, 1040));
         assert!(!trust.of(host).is_revoked() && !trust.is_refused(host, 1050));
         trust.revoke(host, now_s, life_s);

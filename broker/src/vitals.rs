@@ -1,19 +1,22 @@
-//! How one broker is doing, as it tells the others and whoever looks after the cluster.
+//! A broker's health and load, as it reports them to other brokers and to operators.
 
-use crate::net::NetCounts;
-use crate::scaling::Proposal;
-use crate::store::StoreCounts;
-use crate::store::redis::MirrorCounts;
+use crate::scaling::ScalingProposal;
+use crate::sessions::SessionCounts;
 use serde::{Deserialize, Serialize};
+use strobe_store::StoreCounts;
+use strobe_store::redis::MirrorCounts;
 
-/// A broker's own numbers, of this moment.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_vitals::*;
+
+/// A snapshot of one broker's health and load.
 ///
-/// What a field is called stands in the page that shows it, and in what brokers of other versions send:
-/// a new field has a default.
+/// The field names are a format: the dashboard reads them, and brokers of other versions send them. A new
+/// field needs a default.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Vitals {
-    /// Of its program.
+pub struct BrokerVitals {
+    /// The version of its program.
     pub version: String,
     /// When it was asked, by its own wall clock.
     pub now_ms: i64,
@@ -23,7 +26,7 @@ pub struct Vitals {
     pub connections: u64,
     /// Frames taken since it started.
     pub frames: u64,
-    /// So long 99 of 100 frames waited for their acknowledgement, at most.
+    /// An upper bound of the 99th percentile of recent acknowledgement latencies.
     pub ack_ms_p99: Option<u64>,
     /// Frames that are not on its disk yet.
     pub in_flight: u64,
@@ -31,7 +34,7 @@ pub struct Vitals {
     pub wal_bytes: u64,
     /// The same rows in memory.
     pub head_bytes: u64,
-    /// Its segments.
+    /// The size of its sealed segments.
     pub segment_bytes: u64,
     /// Whether it takes frames.
     pub storing: bool,
@@ -39,43 +42,59 @@ pub struct Vitals {
     pub cpu_ms: u64,
     /// Its memory: resident pages.
     pub memory_bytes: u64,
-    /// Where it writes to Redis.
-    pub redis: Option<Redis>,
+    /// `None` unless it writes to a Redis.
+    pub redis: Option<RedisVitals>,
     /// What it proposes, if it leads.
-    pub scaling: Option<Proposal>,
+    pub scaling: Option<ScalingProposal>,
     /// What it waits for, if it drains.
     pub leaving: Option<String>,
 }
 
-/// How far Redis is.
+/// A broker's vitals with the faults that rules watch for. As JSON it is one object, which reads as either type.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct VitalsReport {
+    #[serde(flatten)]
+    pub(crate) vitals: BrokerVitals,
+    /// Whether it has recorded lost frames within the last hour.
+    pub(crate) has_lost_frames: bool,
+    /// Whether it has read a damaged block within the last hour.
+    pub(crate) has_found_damage: bool,
+    /// Whether its own certificate should have been renewed long ago.
+    pub(crate) is_certificate_overdue: bool,
+    /// The first hundred of its connected hosts whose certificates should have been renewed long ago.
+    pub(crate) overdue_hosts: Vec<String>,
+}
+
+/// How far Redis has caught up with a broker's store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Redis {
-    /// Whether it took the last pass.
+pub struct RedisVitals {
+    /// Whether the last attempt to write succeeded.
     pub connected: bool,
-    /// From the first sample that is sealed and not there until now.
+    /// The age of the oldest sealed sample that Redis lacks.
     pub lag_ms: u64,
-    /// Segments not whole there.
+    /// Segments that Redis does not have in full.
     pub lag_segments: u64,
-    /// Segments that were written there since it was first wanted.
+    /// Segments written to Redis since it was attached.
     pub segments_done: u64,
-    /// Segments of before Redis that are still to be moved there.
+    /// Segments from before Redis was attached that are still to be moved there.
     pub import_left: u64,
     /// Shards that a newer owner writes to.
     pub fenced_shards: u64,
 }
 
-impl Vitals {
-    /// Of what it counts.
+impl BrokerVitals {
+    /// Collects the vitals from the broker's counters. The caller fills in `scaling` and what follows it.
     #[must_use]
     pub fn of(
-        net: &NetCounts,
+        net: &SessionCounts,
         store: &StoreCounts,
         mirror: Option<&MirrorCounts>,
         now_ms: i64,
     ) -> Self {
         let count = |n: usize| u64::try_from(n).unwrap_or(u64::MAX);
-        let redis = |of: &MirrorCounts| Redis {
+        let redis = |of: &MirrorCounts| RedisVitals {
             connected: of.connected,
             lag_ms: of.lag_ms,
             lag_segments: of.lag_segments,
@@ -83,6 +102,7 @@ impl Vitals {
             import_left: of.import_left,
             fenced_shards: of.fenced_shards,
         };
+
         Self {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             now_ms,
@@ -98,8 +118,7 @@ impl Vitals {
             cpu_ms: cpu_ms(),
             memory_bytes: memory_bytes(),
             redis: mirror.map(redis),
-            scaling: None,
-            leaving: None,
+            ..Self::default()
         }
     }
 }
@@ -112,8 +131,8 @@ fn cpu_ms() -> u64 {
     })
 }
 
-/// proc_pid_statm(5): the second number, in pages.
 fn memory_bytes() -> u64 {
+    // The resident set is the second field, in pages: see proc_pid_statm(5).
     let text = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     let pages = text.split(' ').nth(1).and_then(|pages| pages.parse::<u64>().ok());
     let size = nix::unistd::sysconf(nix::unistd::SysconfVar::PAGE_SIZE).ok().flatten();

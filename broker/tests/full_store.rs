@@ -1,8 +1,8 @@
 //! A store that has filled its small disk makes room by itself, if what fills it is a log that is sealed.
 //!
-//! Once it refused for ever: a log file is removed when the windows of its frames are kept, these were kept
-//! behind a commit only, and a commit was refused for want of room. And each try to seal left one more
-//! empty log file behind.
+//! It once refused writes for ever: a log file is removed when the windows of its frames are saved, windows
+//! were only saved after a successful commit, and commits failed for lack of room. Each attempt to seal
+//! also left another empty log file behind.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on says where")]
 
@@ -11,16 +11,18 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use strobe_broker::class::Durability;
-use strobe_broker::registry::Registry;
-use strobe_broker::store::{Store, StoreConfig};
-use strobe_broker::writer::{Batch, Item, Order, Report, Scribe, Windows};
-use strobe_journal::disk::{Call, Fate, watch};
-use strobe_wire::frame::{FrameKind, Header, Row, seal_row};
+use strobe_broker::durability::Durability;
+use strobe_broker::registry::HostRegistry;
+use strobe_broker::writer::{
+    WindowCheckpoint, WriteBatch, WriteCommand, WriteEvent, WriteItem, WriteLoop,
+};
+use strobe_journal::disk::{CallOutcome, DiskCall, watch};
+use strobe_store::{OpenedStore, StoreConfig};
+use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 use strobe_wire::message::Hello;
-use strobe_wire::schema::{Column, Kind, Labels, Schema};
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 const T0: i64 = 1_699_999_200_000;
 const COLUMNS: usize = 200;
@@ -39,11 +41,14 @@ fn used(dir: &Path) -> u64 {
 }
 
 /// The next second's row of a host, which does not compress.
-fn batch(seq: u64, failures: u64) -> Batch {
-    let column =
-        |n: usize| Column { name: format!("c{n}"), labels: Labels::default(), kind: Kind::Float };
+fn batch(seq: u64, failures: u64) -> WriteBatch {
+    let column = |n: usize| Column {
+        name: format!("c{n}"),
+        labels: Labels::default(),
+        kind: ColumnKind::Float,
+    };
     let schema = Schema { section: "s".into(), columns: (0..COLUMNS).map(column).collect() };
-    let header = Header {
+    let header = FrameHeader {
         kind: FrameKind::Row,
         host: HostId(7),
         boot: BootId(1),
@@ -60,11 +65,15 @@ fn batch(seq: u64, failures: u64) -> Batch {
         random >> 2
     });
     let mut slot = [0; FRAME_BYTES_MAX];
-    let row = Row { values: &values, valid: &[255; COLUMNS.div_ceil(8)], scores: &[] };
+    let row = RowPayload { values: &values, valid: &[255; COLUMNS.div_ceil(8)], scores: &[] };
     let bytes = seal_row(&mut slot, &header, &row).unwrap();
-    let host = Item::Host(Box::new(Hello { host: 7, ..Hello::default() }));
-    let frame = Item::Frame(Bytes::copy_from_slice(&slot[..bytes]), Durability::Wal);
-    Batch { turn: seq, failures, items: vec![host, Item::Schema(Arc::new(schema)), frame] }
+    let host = WriteItem::Host(Box::new(Hello { host: 7, ..Hello::default() }));
+    let frame = WriteItem::Frame(Bytes::copy_from_slice(&slot[..bytes]), Durability::Wal);
+    WriteBatch {
+        turn: seq,
+        failures,
+        items: vec![host, WriteItem::Schema(Arc::new(schema)), frame],
+    }
 }
 
 fn now_ms(seq: u64) -> i64 {
@@ -76,12 +85,12 @@ fn a_store_full_of_a_sealed_log_takes_frames_again() {
     let dir = std::env::temp_dir().join(format!("strobe-full-store-{}", std::process::id()));
     drop(fs::remove_dir_all(&dir));
     fs::create_dir_all(&dir).unwrap();
-    let (registry, _) = Registry::open(&dir).unwrap();
+    let registry = HostRegistry::load(&dir).unwrap().registry;
     let store = dir.join("store");
     let disk = store.clone();
     watch(move |call| match call {
-        Call::Free(_) => Fate::Short(DISK.saturating_sub(used(&disk))),
-        _ => Fate::Pass,
+        DiskCall::Free(_) => CallOutcome::Short(DISK.saturating_sub(used(&disk))),
+        _ => CallOutcome::Pass,
     });
     let config = StoreConfig {
         bytes_max: 3 << 20,
@@ -89,19 +98,19 @@ fn a_store_full_of_a_sealed_log_takes_frames_again() {
         free_bytes_min: FLOOR,
         ..StoreConfig::at(store.clone())
     };
-    let (_store, writer, _) = Store::open(config, T0).unwrap();
+    let OpenedStore { store: _store, writer, .. } = OpenedStore::open(config, T0).unwrap();
     #[expect(clippy::disallowed_methods, reason = "an Instant can only be made so")]
     let mut now = Instant::now();
-    let mut scribe = Scribe::new(writer, registry, EVERY, 64, now);
+    let mut write_loop = WriteLoop::new(writer, registry, EVERY, 64, now);
     let (mut seq, mut failures, mut unkept, mut storing) = (0, 0, 0, true);
     while storing {
         seq += 1;
         assert!(seq < 100_000, "it is never full");
-        scribe.take(Order::Batch(batch(seq, failures)));
+        write_loop.take(WriteCommand::Batch(batch(seq, failures)));
         now += EVERY;
-        scribe.on_timeout(now, now_ms(seq), &mut |report| match report {
-            Report::Stopped => storing = false,
-            Report::Failed { failures: so_far, .. } => failures = so_far,
+        write_loop.on_timeout(now, now_ms(seq), &mut |report| match report {
+            WriteEvent::Stopped => storing = false,
+            WriteEvent::Failed { failures: so_far, .. } => failures = so_far,
             _ => {}
         });
     }
@@ -109,12 +118,12 @@ fn a_store_full_of_a_sealed_log_takes_frames_again() {
     for turn in 0..60 * 20 {
         if turn % 100 == 0 {
             let hosts = vec![(HostId(7), Vec::new())];
-            scribe.take(Order::Windows(Windows { failures, unkept, hosts }));
+            write_loop.take(WriteCommand::Windows(WindowCheckpoint { failures, unkept, hosts }));
         }
         now += EVERY;
-        scribe.on_timeout(now, now_ms(seq) + turn * 50, &mut |report| match report {
-            Report::Resumed => storing = true,
-            Report::Unkept { unkept: so_far, .. } => unkept = so_far,
+        write_loop.on_timeout(now, now_ms(seq) + turn * 50, &mut |report| match report {
+            WriteEvent::Resumed => storing = true,
+            WriteEvent::Unkept { unkept: so_far, .. } => unkept = so_far,
             _ => {}
         });
     }
@@ -125,6 +134,6 @@ fn a_store_full_of_a_sealed_log_takes_frames_again() {
         .collect();
     assert!(storing, "a minute later it refuses still: {sizes:?}");
     assert!(sizes.iter().filter(|bytes| **bytes <= 4).count() <= 1, "{sizes:?}");
-    drop(scribe);
+    drop(write_loop);
     fs::remove_dir_all(dir).unwrap();
 }

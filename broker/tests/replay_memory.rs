@@ -5,11 +5,11 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use strobe_broker::store::{Limits, Scratch, Store, StoreConfig, TimeRange};
-use strobe_wire::frame::{FrameKind, Header, Row, seal_row};
+use strobe_store::{OpenedStore, ScanBuffers, ScanLimits, StoreConfig, TimeRange};
+use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
-use strobe_wire::schema::{Column, Kind, Labels, Schema};
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 const T0: i64 = 1_699_999_200_000;
 const HOSTS: u128 = 100;
@@ -29,9 +29,12 @@ fn config(dir: &Path) -> StoreConfig {
 
 /// Rows that do not compress, and nobody who seals them: 25 MB of log.
 fn fill(dir: &Path) {
-    let (_, mut writer, _) = Store::open(config(dir), T0).unwrap();
-    let column =
-        |n: usize| Column { name: format!("c{n}"), labels: Labels::default(), kind: Kind::Float };
+    let OpenedStore { mut writer, .. } = OpenedStore::open(config(dir), T0).unwrap();
+    let column = |n: usize| Column {
+        name: format!("c{n}"),
+        labels: Labels::default(),
+        kind: ColumnKind::Float,
+    };
     let schema = Schema { section: "s".into(), columns: (0..COLUMNS).map(column).collect() };
     writer.schema(&schema).unwrap();
     let mut random = 1_u64;
@@ -45,7 +48,7 @@ fn fill(dir: &Path) {
                 random ^= random << 17;
                 *value = random >> 2;
             }
-            let header = Header {
+            let header = FrameHeader {
                 kind: FrameKind::Row,
                 host: HostId(host),
                 boot: BootId(1),
@@ -54,7 +57,8 @@ fn fill(dir: &Path) {
                 boottime_ns: 0,
                 schema: schema.id(),
             };
-            let row = Row { values: &values, valid: &[255; COLUMNS.div_ceil(8)], scores: &[] };
+            let row =
+                RowPayload { values: &values, valid: &[255; COLUMNS.div_ceil(8)], scores: &[] };
             let length = seal_row(&mut slot, &header, &row).unwrap();
             writer.frame(&bytes::Bytes::copy_from_slice(&slot[..length])).unwrap();
         }
@@ -85,15 +89,16 @@ fn a_large_log_is_replayed_in_bounded_memory_and_nothing_is_lost() {
     // 5: the peak is counted from here.
     std::fs::write("/proc/self/clear_refs", "5").unwrap();
     let before = peak();
-    let (store, _writer, recovery) = Store::open(config(&dir), T0).unwrap();
+    let OpenedStore { store, writer: _writer, recovery } =
+        OpenedStore::open(config(&dir), T0).unwrap();
     let grown = peak() - before;
     assert_eq!(recovery.damage, Vec::<String>::new());
     // The bound of the head, a file's rows, and what encoding and reading need: 12 MB. Without a
     // bound it was 29.
     assert!(grown < 16 << 20, "{grown} bytes of memory for {log} bytes of log");
     let all = TimeRange { start_ms: i64::MIN, end_ms: i64::MAX };
-    let limits = Limits { series_max: 1_000_000, samples_max: u64::MAX };
-    let mut scratch = Scratch::new(&limits);
+    let limits = ScanLimits { series_max: 1_000_000, samples_max: u64::MAX };
+    let mut scratch = ScanBuffers::new(&limits);
     for part in store.select(&[], all, &limits).unwrap() {
         store.scan(&part, all, &mut scratch, &mut |_, _, _| Ok(())).unwrap();
     }

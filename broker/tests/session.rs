@@ -10,12 +10,12 @@ use peer::{Peer, enrol, hello, row, wall_ms};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use strobe_broker::config::KEYS;
-use strobe_broker::store::{Limits, MatchOp, Matcher, Scratch, TimeRange};
-use strobe_broker::{Broker, Config, Update, control};
+use strobe_broker::{Broker, BrokerConfig, FeedUpdate, control};
+use strobe_store::{LabelMatcher, MatchOp, ScanBuffers, ScanLimits, TimeRange};
 use strobe_wire::ids::HostId;
-use strobe_wire::link::{Alpn, Dial};
-use strobe_wire::message::{ApiRequest, Hello, Message, encode};
-use strobe_wire::pki::Token;
+use strobe_wire::link::{Alpn, DialMode};
+use strobe_wire::message::{ApiRequest, ControlMessage, Hello, encode};
+use strobe_wire::pki::EnrolmentToken;
 use strobe_wire::schema::Labels;
 use strobe_wire::settings::Settings;
 
@@ -30,15 +30,15 @@ fn dir(name: &str) -> PathBuf {
 fn start(dir: &Path) -> Broker {
     let args = ["--dir", dir.to_str().unwrap(), "--broker-listen", "127.0.0.1:0"];
     let args: Vec<String> = args.iter().map(|a| (*a).to_owned()).collect();
-    let settings = Settings::load(KEYS, None, &|_| None, &args).unwrap();
-    Broker::start(Config::of(&settings, None, false).unwrap()).unwrap()
+    let settings = Settings::from_sources(KEYS, None, &|_| None, &args).unwrap();
+    Broker::start(BrokerConfig::of(&settings, None, false).unwrap()).unwrap()
 }
 
 /// Times of series `x`, as a query sees them.
 fn times(broker: &Broker) -> Vec<i64> {
-    let limits = Limits { series_max: 100, samples_max: 100_000 };
+    let limits = ScanLimits { series_max: 100, samples_max: 100_000 };
     let range = TimeRange { start_ms: 0, end_ms: i64::MAX };
-    let matcher = Matcher { name: "__name__".into(), op: MatchOp::Equal, value: "x".into() };
+    let matcher = LabelMatcher { name: "__name__".into(), op: MatchOp::Equal, value: "x".into() };
     let mut out = Vec::new();
     for part in broker.store().select(&[matcher], range, &limits).unwrap() {
         let mut visit = |labels: &Labels, times: &[i64], _: &[f64]| {
@@ -46,7 +46,7 @@ fn times(broker: &Broker) -> Vec<i64> {
             out.extend_from_slice(times);
             Ok(())
         };
-        broker.store().scan(&part, range, &mut Scratch::new(&limits), &mut visit).unwrap();
+        broker.store().scan(&part, range, &mut ScanBuffers::new(&limits), &mut visit).unwrap();
     }
     out
 }
@@ -80,8 +80,8 @@ fn what_is_acknowledged_is_there_once_after_a_restart() {
     assert_eq!(times(&broker), wanted);
     let updates: Vec<_> =
         std::iter::from_fn(|| listening.recv_timeout(Duration::from_millis(200))).collect();
-    assert!(matches!(updates.first(), Some(Update::Host(_))), "{updates:?}");
-    let frames = updates.iter().filter(|u| matches!(u, Update::Frame(_))).count();
+    assert!(matches!(updates.first(), Some(FeedUpdate::Host(_))), "{updates:?}");
+    let frames = updates.iter().filter(|u| matches!(u, FeedUpdate::Frame(_))).count();
     assert_eq!(frames, 20);
     // The acknowledgement was lost: the agent comes back and sends half of it again.
     drop(agent);
@@ -118,11 +118,11 @@ fn a_token_is_good_once_and_only_for_agents_and_dashboards() {
     let broker = start(&dir);
     let (status, text) = operate(&dir, "POST", "/api/strobe/v1/tokens", "lifetime_ms=60000");
     assert_eq!(status, 200, "{text}");
-    let token: Token = text.trim().parse().unwrap();
+    let token: EnrolmentToken = text.trim().parse().unwrap();
     assert!(enrol(&broker, &token, HOST).is_ok());
     let replay = enrol(&broker, &token, HOST).unwrap_err();
     assert!(replay.contains("used before"), "{replay}");
-    let guess = Token { secret: [7; 32], ..token };
+    let guess = EnrolmentToken { secret: [7; 32], ..token };
     assert!(enrol(&broker, &guess, HOST).unwrap_err().contains("not known"));
     let (status, _) = operate(&dir, "POST", "/api/strobe/v1/tokens", "lifetime_ms=1");
     assert_eq!(status, 422);
@@ -132,7 +132,8 @@ fn a_token_is_good_once_and_only_for_agents_and_dashboards() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// Closed at once, refused with the reason, after a restart too; a token lets it in again.
+/// A revoked host is closed at once and refused with the reason, also after a restart. A token lets it in
+/// again.
 #[test]
 fn a_revoked_host_is_out_until_it_enrols_anew() {
     let dir = dir("revoked");
@@ -155,9 +156,9 @@ fn a_revoked_host_is_out_until_it_enrols_anew() {
     drop(broker);
 
     let broker = start(&dir);
-    let dial = Dial::With(Alpn::Agent);
+    let dial = DialMode::With(Alpn::Agent);
     let mut agent = Peer::dial(broker.quic_addr(), Some(identity), &dial);
-    agent.send(encode(&Message::Hello(hello(HOST, "a"))));
+    agent.send(encode(&ControlMessage::Hello(hello(HOST, "a"))));
     assert_eq!(agent.message(Duration::from_secs(5)), None);
     let why = agent.closed.unwrap_or_default();
     assert!(why.contains("revoked by the operator"), "{why}");
@@ -175,9 +176,9 @@ fn a_liar_is_closed_and_told_why() {
     let broker = start(&dir);
     let token = broker.enrolment_token(Duration::from_secs(60)).unwrap();
     let identity = enrol(&broker, &token, HOST).unwrap();
-    let dial = Dial::With(Alpn::Agent);
+    let dial = DialMode::With(Alpn::Agent);
     let mut peer = Peer::dial(broker.quic_addr(), Some(identity), &dial);
-    peer.send(encode(&Message::Hello(Hello { host: 99, ..hello(HOST, "a") })));
+    peer.send(encode(&ControlMessage::Hello(Hello { host: 99, ..hello(HOST, "a") })));
     assert_eq!(peer.message(Duration::from_secs(5)), None);
     let why = peer.closed.unwrap_or_default();
     assert!(why.contains("certificate"), "{why}");
@@ -200,7 +201,8 @@ fn a_broker_stops_though_its_directory_is_gone() {
     stopped.recv_timeout(Duration::from_secs(20)).expect("it stops");
 }
 
-/// Their rows were mixed into one series, of which `rate` said 82 million forks a second.
+/// The rows of two hosts with one name were mixed into one series, for which `rate` gave 82 million forks a
+/// second.
 #[test]
 fn two_hosts_that_call_themselves_alike_stay_two() {
     let dir = dir("alike");
@@ -241,7 +243,7 @@ fn two_hosts_that_call_themselves_alike_stay_two() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// Of a host that is hours ahead every row was dropped, and it looked fresh.
+/// Every row of a host whose clock was hours ahead was dropped, while the host looked healthy.
 #[test]
 fn rows_of_a_host_with_a_wrong_clock_have_the_right_time() {
     for (ahead_ms, wanted) in [(10_800_000, "3 h 0 min ahead"), (-7_500_000, "2 h 5 min behind")] {
@@ -253,7 +255,10 @@ fn rows_of_a_host_with_a_wrong_clock_have_the_right_time() {
         // Rows of seven seconds have waited for the connection.
         let now_ms = wall_ms();
         let (wall_ns, boottime_ns) = ((now_ms + ahead_ms) * 1_000_000, 7_000_000_000);
-        let words = [Message::Clock { wall_ns, boottime_ns }, Message::Hello(hello(HOST, "a"))];
+        let words = [
+            ControlMessage::Clock { wall_ns, boottime_ns },
+            ControlMessage::Hello(hello(HOST, "a")),
+        ];
         let (mut agent, _) = Peer::begin_with(&broker, &identity, &words);
         let made_ms: Vec<i64> = (1..=7).map(|second| now_ms - 7000 + second * 1000).collect();
         for (seq, made_ms) in (1..).zip(&made_ms) {
@@ -287,9 +292,9 @@ fn events(dir: &Path) -> Vec<String> {
 
 /// Of series `x`.
 fn instances(broker: &Broker) -> Vec<String> {
-    let limits = Limits { series_max: 100, samples_max: 100_000 };
+    let limits = ScanLimits { series_max: 100, samples_max: 100_000 };
     let range = TimeRange { start_ms: 0, end_ms: i64::MAX };
-    let matcher = Matcher { name: "__name__".into(), op: MatchOp::Equal, value: "x".into() };
+    let matcher = LabelMatcher { name: "__name__".into(), op: MatchOp::Equal, value: "x".into() };
     let parts = broker.store().select(&[matcher], range, &limits).unwrap();
     let mut names: Vec<_> =
         parts.iter().filter_map(|part| part.label(0, "instance").map(str::to_owned)).collect();

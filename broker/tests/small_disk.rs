@@ -9,11 +9,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use strobe_broker::store::{Limits, Scratch, Store, StoreConfig, StoreError, TimeRange, Writer};
-use strobe_wire::frame::{FrameKind, Header, Row, seal_row};
+use strobe_store::{
+    OpenedStore, ScanBuffers, ScanLimits, Store, StoreConfig, StoreError, StoreWriter, TimeRange,
+};
+use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
-use strobe_wire::schema::{Column, Kind, Labels, Schema};
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 const T0: i64 = 1_699_999_200_000;
 const COLUMNS: usize = 200;
@@ -53,11 +55,11 @@ struct Host {
 }
 
 impl Host {
-    fn new(writer: &mut Writer, seq: u64) -> Self {
+    fn new(writer: &mut StoreWriter, seq: u64) -> Self {
         let column = |n: usize| Column {
             name: format!("c{n}"),
             labels: Labels::default(),
-            kind: Kind::Float,
+            kind: ColumnKind::Float,
         };
         let schema = Schema { section: "s".into(), columns: (0..COLUMNS).map(column).collect() };
         writer.schema(&schema).unwrap();
@@ -66,7 +68,7 @@ impl Host {
     }
 
     /// Appends the next row, which does not compress.
-    fn append(&mut self, writer: &mut Writer) -> Result<(), StoreError> {
+    fn append(&mut self, writer: &mut StoreWriter) -> Result<(), StoreError> {
         let mut values = [0; COLUMNS];
         for value in &mut values {
             self.random ^= self.random << 13;
@@ -74,7 +76,7 @@ impl Host {
             self.random ^= self.random << 17;
             *value = self.random >> 2;
         }
-        let header = Header {
+        let header = FrameHeader {
             kind: FrameKind::Row,
             host: HostId(7),
             boot: BootId(1),
@@ -84,7 +86,7 @@ impl Host {
             schema: self.schema.id(),
         };
         let mut slot = [0; FRAME_BYTES_MAX];
-        let row = Row { values: &values, valid: &[255; COLUMNS.div_ceil(8)], scores: &[] };
+        let row = RowPayload { values: &values, valid: &[255; COLUMNS.div_ceil(8)], scores: &[] };
         let length = seal_row(&mut slot, &header, &row).unwrap();
         writer.frame(&bytes::Bytes::copy_from_slice(&slot[..length]))?;
         self.seq += 1;
@@ -99,8 +101,8 @@ impl Host {
 /// Times of the rows, each in every column exactly once.
 fn rows(store: &Store) -> Vec<i64> {
     let all = TimeRange { start_ms: i64::MIN, end_ms: i64::MAX };
-    let limits = Limits { series_max: 1_000, samples_max: u64::MAX };
-    let mut scratch = Scratch::new(&limits);
+    let limits = ScanLimits { series_max: 1_000, samples_max: u64::MAX };
+    let mut scratch = ScanBuffers::new(&limits);
     let mut found: Option<Vec<i64>> = None;
     for part in store.select(&[], all, &limits).unwrap() {
         let visit = &mut |_: &Labels, times: &[i64], _: &[f64]| {
@@ -118,7 +120,7 @@ fn expected(seq: u64) -> Vec<i64> {
 }
 
 /// Commits row after row until the store refuses; returns how many are acknowledged.
-fn until_full(host: &mut Host, writer: &mut Writer) -> u64 {
+fn until_full(host: &mut Host, writer: &mut StoreWriter) -> u64 {
     let mut acknowledged = host.seq;
     loop {
         if let Err(error) = host.append(writer).and_then(|()| writer.commit(host.now_ms())) {
@@ -140,7 +142,7 @@ fn fill_and_go_on(dir: &Path, floor: u64) {
         wal_file_bytes: 1 << 20,
         ..StoreConfig::at(dir.join("store"))
     };
-    let (store, mut writer, _) = Store::open(config.clone(), T0).unwrap();
+    let OpenedStore { store, mut writer, .. } = OpenedStore::open(config.clone(), T0).unwrap();
     let ballast = dir.join("ballast");
     fs::write(&ballast, vec![1; 4 << 20]).unwrap();
     let mut host = Host::new(&mut writer, 0);
@@ -160,14 +162,14 @@ fn fill_and_go_on(dir: &Path, floor: u64) {
     drop((store, writer));
     // A restart on a full disk keeps what was acknowledged; it may keep the row that was not.
     fs::write(dir.join("last"), vec![1; 12 << 20]).unwrap_err();
-    let (store, writer, recovery) = Store::open(config.clone(), T0).unwrap();
+    let OpenedStore { store, writer, recovery } = OpenedStore::open(config.clone(), T0).unwrap();
     assert_eq!(recovery.damage, Vec::<String>::new());
     let kept = rows(&store);
     assert!([acknowledged, acknowledged + 1].map(expected).contains(&kept), "{}", kept.len());
     drop((store, writer));
     fs::remove_file(dir.join("last")).unwrap();
-    let (store, mut writer, _) =
-        Store::open(StoreConfig { bytes_max: 4 << 20, free_bytes_min: 0, ..config }, T0)
+    let OpenedStore { store, mut writer, .. } =
+        OpenedStore::open(StoreConfig { bytes_max: 4 << 20, free_bytes_min: 0, ..config }, T0)
             .unwrap_or_else(|error| panic!("{error}"));
     let kept = rows(&store).len() as u64;
     assert!(acknowledged <= kept, "{kept}");

@@ -1,5 +1,5 @@
-//! What grows with what is stored grows in proportion. Counted in bytes that are allocated, which are the same
-//! on a machine that is busy.
+//! Work grows linearly with what is stored. It is measured in bytes allocated, which do not depend on how
+//! busy the machine is.
 #![expect(unsafe_code, reason = "a global allocator that counts is an unsafe trait")]
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on says where")]
 
@@ -7,8 +7,9 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::path::PathBuf;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use strobe_broker::store::{
-    Limits, MatchOp, Matcher, RemoteSeries, Store, StoreConfig, StoreError, TimeRange, Writer,
+use strobe_store::{
+    LabelMatcher, MatchOp, OpenedStore, RemoteSeries, ScanLimits, Store, StoreConfig, StoreError,
+    StoreWriter, TimeRange,
 };
 use strobe_wire::schema::Labels;
 
@@ -63,7 +64,7 @@ fn series(instance: &str, number: i64, samples: Vec<(i64, f64)>) -> RemoteSeries
 /// after the other and each at its own times, as who copies history from elsewhere sends them.
 fn start_after(samples: i64) -> usize {
     let config = config("start");
-    let (store, mut writer, _) = Store::open(config.clone(), NOW).unwrap();
+    let OpenedStore { store, mut writer, .. } = OpenedStore::open(config.clone(), NOW).unwrap();
     for number in 0..20 {
         for first in (0..samples).step_by(10) {
             let time = |at| NOW - 6 * DAY_MS + number + at * 15_000;
@@ -73,7 +74,7 @@ fn start_after(samples: i64) -> usize {
     }
     writer.commit(NOW).unwrap();
     drop((store, writer));
-    let (opened, bytes) = counted(|| Store::open(config.clone(), NOW).unwrap());
+    let (opened, bytes) = counted(|| OpenedStore::open(config.clone(), NOW).unwrap());
     drop(opened);
     std::fs::remove_dir_all(config.dir).unwrap();
     bytes
@@ -89,9 +90,9 @@ fn history_that_was_brought_along_is_read_in_proportion() {
 }
 
 /// A store with so many targets of a thousand series each.
-fn fleet(targets: i64) -> (Store, Writer, PathBuf) {
+fn fleet(targets: i64) -> (Store, StoreWriter, PathBuf) {
     let config = config("fleet");
-    let (store, mut writer, _) = Store::open(config.clone(), NOW).unwrap();
+    let OpenedStore { store, mut writer, .. } = OpenedStore::open(config.clone(), NOW).unwrap();
     for target in 0..targets {
         let instance = format!("host-{target}");
         for from in [0, 10] {
@@ -109,12 +110,12 @@ fn fleet(targets: i64) -> (Store, Writer, PathBuf) {
 fn selecting_costs_in_proportion_and_refusing_next_to_nothing() {
     let _turn = TURN.lock();
     let (name, op, value) = ("__name__".to_owned(), MatchOp::Regex, "metric.*".to_owned());
-    let matchers = [Matcher { name, op, value }];
+    let matchers = [LabelMatcher { name, op, value }];
     let range = TimeRange { start_ms: NOW - 60_000, end_ms: NOW };
     let [few, many] = [3, 30].map(|targets| {
         let (store, writer, dir) = fleet(targets);
         let select = |series_max| {
-            let limits = Limits { series_max, samples_max: u64::MAX };
+            let limits = ScanLimits { series_max, samples_max: u64::MAX };
             store.select(&matchers, range, &limits).map(|parts| parts.len())
         };
         let (found, selected) = counted(|| select(1_000_000));

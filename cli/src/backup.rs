@@ -1,6 +1,7 @@
 //! `strobe backup` and `strobe restore`.
 
-use crate::ask::{To, encoded, get};
+use crate::ask::{BrokerTarget, call, percent_encode};
+use crate::encryption::KeyFileArgs;
 use std::path::PathBuf;
 use strobe_broker::api::moment;
 use strobe_broker::backup;
@@ -8,7 +9,7 @@ use strobe_broker::backup;
 /// Where to, or what to check.
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
-pub(crate) struct Args {
+pub(crate) struct BackupArgs {
     /// A folder that is empty or not there yet; on the state directory's disk it takes no space at first.
     #[arg(value_name = "FOLDER", required = true)]
     to: Option<PathBuf>,
@@ -16,22 +17,24 @@ pub(crate) struct Args {
     #[arg(long, value_name = "PATH", env = "STROBE_DIR")]
     dir: Option<PathBuf>,
     #[command(subcommand)]
-    act: Option<Act>,
+    act: Option<BackupCommand>,
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Act {
+enum BackupCommand {
     /// Read every byte of a backup; says what is in it, or what is wrong.
     Check {
         /// The backup.
         #[arg(value_name = "FOLDER")]
         from: PathBuf,
+        #[command(flatten)]
+        keys: KeyFileArgs,
     },
 }
 
 /// From where, and where to.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Restore {
+pub(crate) struct RestoreArgs {
     /// The backup.
     #[arg(value_name = "FOLDER")]
     from: PathBuf,
@@ -44,39 +47,48 @@ pub(crate) struct Restore {
     /// Without its cluster: to join the one that was restored from another broker's backup, with its part of the history.
     #[arg(long)]
     alone: bool,
+    #[command(flatten)]
+    keys: KeyFileArgs,
 }
 
-/// What to print.
-pub(crate) fn run(args: &Args) -> Result<String, String> {
-    if let Some(Act::Check { from }) = &args.act {
+/// Makes or checks a backup. Returns the text to print.
+pub(crate) fn run(args: &BackupArgs) -> Result<String, String> {
+    if let Some(BackupCommand::Check { from, keys }) = &args.act {
+        keys.unlock(from)?;
         let manifest = backup::check(from).map_err(|why| why.to_string())?;
-        return Ok(format!("{} files, all as they were: {}", manifest.files.len(), of(&manifest)));
+        return Ok(format!("{} files, all intact: {}", manifest.files.len(), describe(&manifest)));
     }
+
+    // The broker writes the backup, and its working directory is not ours.
     let to = args.to.as_ref().ok_or("name a folder for it")?;
     let to = std::path::absolute(to).map_err(|why| format!("{}: {why}", to.display()))?;
-    let asked = To::of_dir(args.dir.clone());
-    let to = encoded(&to.display().to_string());
-    get(&asked, "POST", "/api/strobe/v1/backup", &format!("to={to}"))
+    let broker = BrokerTarget::of_dir(args.dir.clone());
+    let to = percent_encode(&to.display().to_string());
+    call(&broker, "POST", "/api/strobe/v1/backup", &format!("to={to}"))
 }
 
-/// What to print.
-pub(crate) fn restore(args: &Restore) -> Result<String, String> {
-    let Restore { from, dir, address, alone } = args;
+/// Restores a backup. Returns the text to print, which says what to do next.
+pub(crate) fn restore(args: &RestoreArgs) -> Result<String, String> {
+    let RestoreArgs { from, dir, address, alone, keys } = args;
+    keys.unlock(from)?;
     let restored = match alone {
         true => backup::restore_alone(from, dir),
         false => backup::restore(from, dir, address.as_deref()),
     };
     let manifest = restored.map_err(|why| why.to_string())?;
-    let more = match &manifest.cluster {
+
+    let next_step = match &manifest.cluster {
         _ if *alone => "Start it with this --dir, then `strobe cluster join` at it.".to_owned(),
         None => "Start it with this --dir.".to_owned(),
-        Some(seat) => format!(
+        Some(membership) => format!(
             "Start it with this --dir and where it listened ({}). It is a cluster of its own now, with all that was \
              agreed on: stop what is left of the old one first. Others join it with empty directories, or from backups \
              of their own that were restored with --alone.",
-            address.as_ref().unwrap_or(&seat.address)
+            address.as_ref().unwrap_or(&membership.address)
         ),
     };
+
+    // A restored broker does not write to the old one's Redis by itself. The URL is kept for the operator.
     let former = dir.join(backup::FORMER_SHARED);
     let redis = if former.exists() {
         format!(
@@ -87,14 +99,20 @@ pub(crate) fn restore(args: &Restore) -> Result<String, String> {
     } else {
         String::new()
     };
-    Ok(format!("{} is restored, {}. {more}{redis}", dir.display(), of(&manifest)))
+    let alerts =
+        "If it has an alertmanager.yml, it sends no notifications until `strobe alerts resume`.";
+    Ok(format!(
+        "{} is restored, {}. {next_step}{redis} {alerts}",
+        dir.display(),
+        describe(&manifest)
+    ))
 }
 
-fn of(manifest: &backup::Manifest) -> String {
-    let seat = manifest.cluster.as_ref();
-    let whose = seat.map_or_else(
+fn describe(manifest: &backup::BackupManifest) -> String {
+    let membership = manifest.cluster.as_ref();
+    let whose = membership.map_or_else(
         || "a broker by itself".to_owned(),
-        |seat| format!("broker {} of cluster {}", seat.broker, seat.cluster),
+        |membership| format!("broker {} of cluster {}", membership.broker, membership.cluster),
     );
     format!("{whose}, as it was at {}", moment(manifest.made_ms))
 }

@@ -1,32 +1,33 @@
-//! `strobe cluster …`: several brokers that are one Strobe.
+//! `strobe cluster …`: forms a cluster of brokers, changes it and reports on it.
 
-use crate::ask::{To, encoded, get};
-use crate::output::table;
+use crate::ask::{BrokerTarget, call, percent_encode};
+use crate::output::{print, table};
 use clap::Subcommand;
 use serde_json::Value;
 use std::path::PathBuf;
+use std::process::ExitCode;
 use strobe_wire::foreign;
 use strobe_wire::settings::duration_ms;
 
 /// What to do, and with which broker.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+pub(crate) struct ClusterArgs {
     /// State directory of the running broker (or `strobe up`) that is asked.
     #[arg(long, value_name = "PATH", env = "STROBE_DIR", global = true)]
     dir: Option<PathBuf>,
     #[command(subcommand)]
-    act: Act,
+    act: ClusterCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum Act {
+enum ClusterCommand {
     /// Make a cluster of one of this broker, while it runs; prints how others join.
     Init {
         /// Where other brokers and agents reach this one, HOST:PORT [default: where it listens].
         #[arg(long, value_name = "HOST:PORT")]
         address: Option<String>,
         #[command(flatten)]
-        share: Share,
+        share: ShareArgs,
     },
     /// Give all brokers a Redis that they share, while they run.
     Share {
@@ -54,7 +55,7 @@ enum Act {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        share: Share,
+        share: ShareArgs,
     },
     /// Let one more broker join: print the command, with a token, for its machine.
     Add {
@@ -105,7 +106,7 @@ enum Act {
 
 /// The Redis that all brokers share.
 #[derive(Debug, clap::Args)]
-struct Share {
+struct ShareArgs {
     /// Write to this Redis from now on: redis://HOST:PORT, redis+sentinel://… or redis+cluster://…
     #[arg(long, value_name = "URL")]
     store: Option<String>,
@@ -114,113 +115,136 @@ struct Share {
     import: bool,
 }
 
-impl Share {
+impl ShareArgs {
     fn query(&self) -> String {
         let import = if self.import { "&import=1" } else { "" };
-        let store = self.store.as_ref().map(|url| format!("&store={}", encoded(url)));
+        let store = self.store.as_ref().map(|url| format!("&store={}", percent_encode(url)));
         format!("{}{import}", store.unwrap_or_default())
     }
 }
 
-/// What to print, and whether all is well.
-pub(crate) fn run(args: &Args) -> Result<(String, bool), String> {
-    let to = To::of_dir(args.dir.clone());
+/// Runs the command and prints its result.
+pub(crate) fn run(args: &ClusterArgs) -> Result<ExitCode, String> {
+    let to = BrokerTarget::of_dir(args.dir.clone());
     let post = |what: &str, query: &str| {
-        get(&to, "POST", &format!("/api/strobe/v1/cluster/{what}"), query).map(|text| (text, true))
+        call(&to, "POST", &format!("/api/strobe/v1/cluster/{what}"), query)
     };
     let option = |name: &str, value: &Option<String>| {
-        value.as_ref().map_or(String::new(), |value| format!("&{name}={}", encoded(value)))
+        value.as_ref().map_or(String::new(), |value| format!("&{name}={}", percent_encode(value)))
     };
     let force = |force: bool| if force { "&force=1" } else { "" };
-    match &args.act {
-        Act::Init { address, share } => {
+
+    let text = match &args.act {
+        ClusterCommand::Init { address, share } => {
             post("init", &format!("{}{}", option("address", address), share.query()))
         }
-        Act::Share { store, import } => {
-            let share = Share { store: Some(store.clone()), import: *import };
+        ClusterCommand::Share { store, import } => {
+            let share = ShareArgs { store: Some(store.clone()), import: *import };
             post("share", &share.query())
         }
-        Act::Reclaim => post("reclaim", ""),
-        Act::Join { seed, token, address, force: forced, share } => {
-            let (seed, token) = (encoded(seed), encoded(token));
+        ClusterCommand::Reclaim => post("reclaim", ""),
+        ClusterCommand::Join { seed, token, address, force: forced, share } => {
+            let (seed, token) = (percent_encode(seed), percent_encode(token));
             let (address, force, share) =
                 (option("address", address), force(*forced), share.query());
             post("join", &format!("seed={seed}&token={token}{address}{force}{share}"))
         }
-        Act::Add { lifetime } => post("add", &of_lifetime(lifetime)?),
-        Act::Token { lifetime } => post("token", &of_lifetime(lifetime)?),
-        Act::Status { json } => {
-            let body = get(&to, "GET", "/api/strobe/v1/cluster/status", "")?;
-            if *json { Ok((body, true)) } else { status(&body).map(|text| (text, true)) }
+        ClusterCommand::Add { lifetime } => post("add", &lifetime_query(lifetime)?),
+        ClusterCommand::Token { lifetime } => post("token", &lifetime_query(lifetime)?),
+        ClusterCommand::Status { json } => {
+            let body = call(&to, "GET", "/api/strobe/v1/cluster/status", "")?;
+            if *json { Ok(body) } else { format_status(&body) }
         }
-        Act::Doctor => doctor(&get(&to, "GET", "/api/strobe/v1/cluster/doctor", "")?),
-        Act::TransferLeader { broker } => post("transfer-leader", &format!("broker={broker}")),
-        Act::Move { shard, broker } => {
-            post("move", &format!("shard={}&broker={broker}", encoded(shard)))
+        // The only command whose exit code depends on what a successful response says.
+        ClusterCommand::Doctor => {
+            return doctor(&call(&to, "GET", "/api/strobe/v1/cluster/doctor", "")?);
         }
-        Act::Drain { broker } => post("drain", &format!("broker={broker}")),
-        Act::Remove { broker, force: forced } => {
+        ClusterCommand::TransferLeader { broker } => {
+            post("transfer-leader", &format!("broker={broker}"))
+        }
+        ClusterCommand::Move { shard, broker } => {
+            post("move", &format!("shard={}&broker={broker}", percent_encode(shard)))
+        }
+        ClusterCommand::Drain { broker } => post("drain", &format!("broker={broker}")),
+        ClusterCommand::Remove { broker, force: forced } => {
             post("remove", &format!("broker={broker}{}", force(*forced)))
         }
-    }
+    }?;
+
+    print(&text);
+    Ok(ExitCode::SUCCESS)
 }
 
-fn of_lifetime(lifetime: &str) -> Result<String, String> {
+fn lifetime_query(lifetime: &str) -> Result<String, String> {
     let ms = duration_ms(lifetime).map_err(|why| format!("--lifetime: {why}"))?;
     Ok(format!("lifetime_ms={ms}"))
 }
 
-fn status(body: &str) -> Result<String, String> {
+fn format_status(body: &str) -> Result<String, String> {
     let status: Value = serde_json::from_str(body).map_err(|why| why.to_string())?;
-    let number = |value: &Value, key: &str| {
-        value.get(key).and_then(Value::as_u64).map_or_else(|| "-".to_owned(), |n| n.to_string())
-    };
-    let row = |member: &Value| {
-        let text = |key: &str| member.get(key).and_then(Value::as_str).unwrap_or_default();
-        let is = |key: &str| member.get(key).and_then(Value::as_bool).unwrap_or_default();
-        let notes = [(is("leader"), "leads"), (is("me"), "asked")];
-        let notes: Vec<&str> = notes.iter().filter(|(on, _)| *on).map(|(_, word)| *word).collect();
-        vec![
-            number(member, "id"),
-            text("address").to_owned(),
-            text("stage").to_owned(),
-            if is("down") { "down" } else { "up" }.to_owned(),
-            number(member, "shards"),
-            notes.join(", "),
-        ]
-    };
     let members = status.get("members").and_then(Value::as_array);
-    let rows: Vec<Vec<String>> = members.map_or(Vec::new(), |list| list.iter().map(row).collect());
+    let rows: Vec<Vec<String>> = members.into_iter().flatten().map(member_row).collect();
     let id = status.get("cluster").and_then(Value::as_str).unwrap_or_default();
+
+    // A broker that has left or knows no leader still answers, from its own state, which may be stale.
     let asked = number(&status, "broker");
-    let old = match status.get("leader").and_then(Value::as_u64) {
+    let caveat = match status.get("leader").and_then(Value::as_u64) {
         _ if status.get("left").and_then(Value::as_bool) == Some(true) => {
-            format!("Broker {asked}, which was asked, is no member any more; this is old:\n")
+            format!(
+                "Broker {asked}, which was asked, is no longer a member; this is out of date:\n"
+            )
         }
         None => format!("No leader is known, so this is what broker {asked} knew last:\n"),
         Some(_) => String::new(),
     };
+
     Ok(format!(
-        "cluster {id}, term {}, agreed up to {}\n{old}{}",
+        "cluster {id}, term {}, agreed up to {}\n{caveat}{}",
         number(&status, "term"),
         number(&status, "committed"),
         table(&["BROKER", "ADDRESS", "STAGE", "STATE", "SHARDS", ""], &rows)
     ))
 }
 
-fn doctor(body: &str) -> Result<(String, bool), String> {
+fn member_row(member: &Value) -> Vec<String> {
+    let text = |key: &str| member.get(key).and_then(Value::as_str).unwrap_or_default();
+    let is = |key: &str| member.get(key).and_then(Value::as_bool).unwrap_or_default();
+    let notes = [(is("leader"), "leads"), (is("me"), "asked")];
+    let notes: Vec<&str> = notes.iter().filter(|(on, _)| *on).map(|(_, word)| *word).collect();
+
+    vec![
+        number(member, "id"),
+        text("address").to_owned(),
+        text("stage").to_owned(),
+        if is("down") { "down" } else { "up" }.to_owned(),
+        number(member, "shards"),
+        notes.join(", "),
+    ]
+}
+
+fn number(value: &Value, key: &str) -> String {
+    value.get(key).and_then(Value::as_u64).map_or_else(|| "-".to_owned(), |n| n.to_string())
+}
+
+/// Prints the findings of `strobe cluster doctor`.
+fn doctor(body: &str) -> Result<ExitCode, String> {
     let found: Vec<Value> = serde_json::from_str(body).map_err(|why| why.to_string())?;
     let text = |finding: &Value, key: &str| {
         finding.get(key).and_then(Value::as_str).unwrap_or_default().to_owned()
     };
-    let well = !found.iter().any(|finding| text(finding, "kind") == "bad");
     if found.is_empty() {
-        return Ok(("Nothing is wrong.".to_owned(), true));
+        print("Nothing is wrong.");
+        return Ok(ExitCode::SUCCESS);
     }
+
     let line = |f: &Value| {
         let why = text(f, "why");
         format!("{}: {} ({})", text(f, "kind"), foreign::line(&why), text(f, "runbook"))
     };
     let lines = found.iter().map(line);
-    Ok((lines.collect::<Vec<_>>().join("\n"), well))
+    print(&lines.collect::<Vec<_>>().join("\n"));
+
+    // Milder findings are printed, but do not fail the command.
+    let is_bad = found.iter().any(|finding| text(finding, "kind") == "bad");
+    Ok(if is_bad { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }

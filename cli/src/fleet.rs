@@ -1,6 +1,7 @@
-//! `strobe config` of a fleet, `strobe host` and `strobe audit`: what is asked of a running broker.
+//! The fleet's `strobe config` commands and `strobe host`. All of them ask a running
+//! broker.
 
-use crate::ask::{self, ToOwn, encoded};
+use crate::ask::{self, LocalBroker, percent_encode};
 use crate::output::{self, table};
 use crate::settings::check_fleet;
 use clap::Subcommand;
@@ -8,30 +9,30 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
-use strobe_wire::fleet::Document;
+use strobe_wire::fleet_config::FleetConfig;
 use strobe_wire::utc::moment;
 use strobe_wire::{foreign, text_file};
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Config {
+pub(crate) enum FleetConfigCommand {
     /// Print a version of the fleet's configuration.
     Show {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// Its number [default: the one in force].
         number: Option<u64>,
     },
     /// Say what a configuration would change, for whom, and what that costs; nothing is changed.
     Try {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// The configuration (TOML).
         file: PathBuf,
     },
     /// Make a configuration the next version: one host or broker tries it first, then all run it.
     Apply {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// The configuration (TOML).
         file: PathBuf,
         /// Why, for those who read the history.
@@ -53,7 +54,7 @@ pub(crate) enum Config {
     /// List the versions: who made each, when, why, and what became of it.
     History {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// Print JSON.
         #[arg(long)]
         json: bool,
@@ -61,7 +62,7 @@ pub(crate) enum Config {
     /// What differs between two versions [default: the one in force and the one before it].
     Diff {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// From this one.
         a: Option<u64>,
         /// To this one.
@@ -70,7 +71,7 @@ pub(crate) enum Config {
     /// Go back to an earlier version, for all at once.
     Rollback {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// Which [default: the one before the one in force].
         number: Option<u64>,
         /// Why.
@@ -81,7 +82,7 @@ pub(crate) enum Config {
     /// `strobe-agent doctor` says the same there.
     Running {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// Print JSON.
         #[arg(long)]
         json: bool,
@@ -89,7 +90,7 @@ pub(crate) enum Config {
     /// Which version is in force or on trial, and who does not run it.
     Status {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// Print JSON.
         #[arg(long)]
         json: bool,
@@ -98,152 +99,140 @@ pub(crate) enum Config {
 
 /// A question to a host.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Host {
+pub(crate) struct HostArgs {
     #[command(subcommand)]
-    what: What,
+    what: HostCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum What {
+enum HostCommand {
     /// The processes that use most of CPU and memory.
-    Top(Whom),
+    Top(HostTarget),
     /// Sockets that listen or are connected.
-    Ss(Whom),
+    Ss(HostTarget),
     /// Mounts with their space.
-    Mounts(Whom),
+    Mounts(HostTarget),
     /// What `strobe-agent doctor` finds there.
-    Doctor(Whom),
+    Doctor(HostTarget),
 }
 
 #[derive(Debug, clap::Args)]
-struct Whom {
+struct HostTarget {
     #[command(flatten)]
-    to: ToOwn,
+    to: LocalBroker,
     /// Its instance, or its id as `strobe hosts` lists it.
     host: String,
 }
 
-/// The audit log.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Audit {
-    #[command(flatten)]
-    to: ToOwn,
-    /// Check that nothing in it was changed or cut off; exit code 1 if it was.
-    #[arg(long)]
-    verify: bool,
-    /// So many of the last entries.
-    #[arg(long, value_name = "COUNT", default_value_t = 100)]
-    last: usize,
-}
-
 /// `strobe host`.
-pub(crate) fn host(args: &Host) -> Result<String, String> {
-    let (what, whom) = match &args.what {
-        What::Top(whom) => ("top", whom),
-        What::Ss(whom) => ("ss", whom),
-        What::Mounts(whom) => ("mounts", whom),
-        What::Doctor(whom) => ("doctor", whom),
+pub(crate) fn host(args: &HostArgs) -> Result<String, String> {
+    let (what, target) = match &args.what {
+        HostCommand::Top(target) => ("top", target),
+        HostCommand::Ss(target) => ("ss", target),
+        HostCommand::Mounts(target) => ("mounts", target),
+        HostCommand::Doctor(target) => ("doctor", target),
     };
-    ask::host(&whom.to, what, &whom.host)
-}
-
-/// `strobe audit`.
-pub(crate) fn audit(args: &Audit) -> Result<ExitCode, String> {
-    if !args.verify {
-        output::print(&args.to.get("GET", AUDIT, &format!("last={}", args.last))?);
-        return Ok(ExitCode::SUCCESS);
-    }
-    let said = json(&args.to.get("GET", AUDIT, "verify=1")?)?;
-    let broken = said.get("broken").and_then(Value::as_array).cloned().unwrap_or_default();
-    for why in &broken {
-        output::complain(why.as_str().unwrap_or_default());
-    }
-    let number = |key: &str| said.get(key).and_then(Value::as_u64).unwrap_or_default();
-    let (entries, agreed) = (number("entries"), number("agreed"));
-    output::print(&match broken.is_empty() {
-        true => {
-            format!("{entries} entries, each as it was written; the brokers agreed on {agreed}.")
-        }
-        false => format!("{entries} entries, and {} places are wrong.", broken.len()),
-    });
-    Ok(if broken.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    ask::ask_host(&target.to, what, &target.host)
 }
 
 /// `strobe config` of a fleet.
-pub(crate) fn config(command: &Config) -> Result<ExitCode, String> {
+pub(crate) fn config(command: &FleetConfigCommand) -> Result<ExitCode, String> {
     let number =
         |name: &str, of: &Option<u64>| of.map_or(String::new(), |n| format!("{name}={n}&"));
+
     output::print(&match command {
-        Config::Show { to, number: of } => call(to, "show", &number("number", of))?,
-        Config::Diff { to, a, b } => call(to, "diff", &(number("a", a) + &number("b", b)))?,
-        Config::Try { to, file } => {
-            let text = read(file)?;
-            to.send(("POST", &path("try"), ""), &text)?
+        FleetConfigCommand::Show { to, number: of } => call(to, "show", &number("number", of))?,
+        FleetConfigCommand::Diff { to, a, b } => {
+            call(to, "diff", &(number("a", a) + &number("b", b)))?
         }
-        Config::History { to, json: true } => call(to, "history", "")?,
-        Config::History { to, json: false } => history(&json(&call(to, "history", "")?)?),
-        Config::Running { to, json: true } => call(to, "running", "")?,
-        Config::Running { to, json: false } => running(&json(&call(to, "running", "")?)?),
-        Config::Status { to, json: true } => call(to, "status", "")?,
-        Config::Status { to, json: false } => status(&json(&call(to, "status", "")?)?),
-        Config::Rollback { to, number: of, reason } => {
-            let reason =
-                reason.as_deref().map_or(String::new(), |r| format!("reason={}", encoded(r)));
-            let said = to.get("POST", &path("rollback"), &(number("number", of) + &reason))?;
-            let made = json(&said)?.get("number").and_then(Value::as_u64).unwrap_or_default();
+        FleetConfigCommand::Try { to, file } => {
+            let text = read_checked(file)?;
+            to.call_with_body("POST", &path("try"), "", &text)?
+        }
+        FleetConfigCommand::History { to, json: true } => call(to, "history", "")?,
+        FleetConfigCommand::History { to, json: false } => {
+            format_history(&parse_json(&call(to, "history", "")?)?)
+        }
+        FleetConfigCommand::Running { to, json: true } => call(to, "running", "")?,
+        FleetConfigCommand::Running { to, json: false } => {
+            format_running(&parse_json(&call(to, "running", "")?)?)
+        }
+        FleetConfigCommand::Status { to, json: true } => call(to, "status", "")?,
+        FleetConfigCommand::Status { to, json: false } => {
+            format_status(&parse_json(&call(to, "status", "")?)?)
+        }
+        FleetConfigCommand::Rollback { to, number: of, reason } => {
+            let reason = reason
+                .as_deref()
+                .map_or(String::new(), |r| format!("reason={}", percent_encode(r)));
+            let response = to.call("POST", &path("rollback"), &(number("number", of) + &reason))?;
+            let made =
+                parse_json(&response)?.get("number").and_then(Value::as_u64).unwrap_or_default();
             format!("Version {made} is in force.")
         }
-        Config::Apply { .. } => return apply(command),
+        FleetConfigCommand::Apply { .. } => return apply(command),
     });
     Ok(ExitCode::SUCCESS)
 }
 
-fn apply(command: &Config) -> Result<ExitCode, String> {
-    let Config::Apply { to, file, reason, base, canary, now, no_wait } = command else {
+fn apply(command: &FleetConfigCommand) -> Result<ExitCode, String> {
+    let FleetConfigCommand::Apply { to, file, reason, base, canary, now, no_wait } = command else {
         return Err("not apply".to_owned());
     };
-    let text = read(file)?;
-    output::print(&to.send(("POST", &path("try"), ""), &text)?);
-    let mut query = format!("reason={}", encoded(reason));
+
+    // A dry run comes first, so that the operator sees what is about to change.
+    let text = read_checked(file)?;
+    output::print(&to.call_with_body("POST", &path("try"), "", &text)?);
+
+    let mut query = format!("reason={}", percent_encode(reason));
     if let Some(base) = base {
         query += &format!("&base={base}");
     }
     if let Some(canary) = canary {
-        query += &format!("&canary={}", encoded(canary));
+        query += &format!("&canary={}", percent_encode(canary));
     }
     if *now {
         query += "&now=1";
     }
-    let said = json(&to.send(("POST", &path("apply"), &query), &text)?)?;
-    let number = said.get("number").and_then(Value::as_u64).ok_or("the broker's answer is none")?;
-    let Some(canary) = said.get("canary").and_then(Value::as_str) else {
+
+    let response = parse_json(&to.call_with_body("POST", &path("apply"), &query, &text)?)?;
+    let number = response
+        .get("number")
+        .and_then(Value::as_u64)
+        .ok_or("the broker's answer has no version number")?;
+    let Some(canary) = response.get("canary").and_then(Value::as_str) else {
+        // Without a canary there is no trial to wait for.
         output::print(&format!("Version {number} is in force."));
         return Ok(ExitCode::SUCCESS);
     };
+
     output::print(&format!("Version {number} is on trial with {}.", foreign::line(canary)));
     if *no_wait {
         return Ok(ExitCode::SUCCESS);
     }
-    wait_for(to, number)
+    wait_for_trial(to, number)
 }
 
+/// Polls the broker until the trial of version `number` has ended, and prints the outcome.
 #[expect(clippy::disallowed_methods, reason = "a command that waits for a person")]
-fn wait_for(to: &ToOwn, number: u64) -> Result<ExitCode, String> {
+fn wait_for_trial(to: &LocalBroker, number: u64) -> Result<ExitCode, String> {
     let mut failures = 0;
     loop {
-        std::thread::sleep(LOOK_EVERY);
-        let all = match call(to, "history", "").and_then(|text| json(&text)) {
+        std::thread::sleep(POLL_INTERVAL);
+        let all = match call(to, "history", "").and_then(|text| parse_json(&text)) {
             Ok(all) => all,
-            // A broker that starts again has not forgotten the trial.
+            // The trial survives a restart of the broker, so keep asking for a while.
             Err(_) if failures < FAILURES_MAX => {
                 failures += 1;
                 continue;
             }
             Err(why) => return Err(why),
         };
+
         let versions = all.as_array().into_iter().flatten();
-        let mut mine = versions.filter(|v| v.get("number").and_then(Value::as_u64) == Some(number));
-        let version = mine.next().ok_or_else(|| format!("version {number} is gone"))?;
+        let mut matching =
+            versions.filter(|v| v.get("number").and_then(Value::as_u64) == Some(number));
+        let version = matching.next().ok_or_else(|| format!("version {number} is gone"))?;
         let text =
             |key: &str| foreign::line(version.get(key).and_then(Value::as_str).unwrap_or_default());
         match &*text("stage") {
@@ -260,43 +249,44 @@ fn wait_for(to: &ToOwn, number: u64) -> Result<ExitCode, String> {
     }
 }
 
-fn read(file: &Path) -> Result<String, String> {
+fn read_checked(file: &Path) -> Result<String, String> {
     let fail = |why: &dyn std::fmt::Display| format!("{}: {why}", file.display());
     let text = text_file::read(file).map_err(|why| fail(&why))?;
-    let document = Document::read(&text).map_err(|why| fail(&why))?;
+
+    // Check here, with the agent's own code: the broker does not know the names of collectors.
+    let document = FleetConfig::read(&text).map_err(|why| fail(&why))?;
     check_fleet(&document).map_err(|why| fail(&why))?;
     Ok(text)
 }
 
-fn history(all: &Value) -> String {
-    let rows: Vec<Vec<String>> = all
-        .as_array()
-        .into_iter()
-        .flatten()
-        .map(|version| {
-            let text =
-                |key: &str| version.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
-            let number = |key: &str| version.get(key).and_then(Value::as_i64).unwrap_or_default();
-            let told = text("told");
-            let stage =
-                if told.is_empty() { text("stage") } else { format!("{}: {told}", text("stage")) };
-            vec![
-                number("number").to_string(),
-                moment(number("at_ms")),
-                text("author"),
-                format!("+{} -{}", number("added"), number("removed")),
-                text("reason"),
-                stage,
-            ]
-        })
-        .collect();
+fn format_history(all: &Value) -> String {
+    let rows: Vec<Vec<String>> = all.as_array().into_iter().flatten().map(version_row).collect();
+
     if rows.is_empty() {
         return "There is no version yet: every host runs its own configuration.".to_owned();
     }
     table(&["VERSION", "MADE", "BY", "LINES", "REASON", "STATE"], &rows)
 }
 
-fn running(all: &Value) -> String {
+fn version_row(version: &Value) -> Vec<String> {
+    let text = |key: &str| version.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
+    let number = |key: &str| version.get(key).and_then(Value::as_i64).unwrap_or_default();
+
+    // The API's `told` is the outcome of the version's trial, in words.
+    let outcome = text("told");
+    let stage =
+        if outcome.is_empty() { text("stage") } else { format!("{}: {outcome}", text("stage")) };
+    vec![
+        number("number").to_string(),
+        moment(number("at_ms")),
+        text("author"),
+        format!("+{} -{}", number("added"), number("removed")),
+        text("reason"),
+        stage,
+    ]
+}
+
+fn format_running(all: &Value) -> String {
     let keys = all.as_array().into_iter().flatten();
     let rows: Vec<Vec<String>> = keys
         .map(|key| {
@@ -307,26 +297,28 @@ fn running(all: &Value) -> String {
     table(&["KEY", "VALUE", "FROM"], &rows)
 }
 
-fn status(said: &Value) -> String {
+fn format_status(response: &Value) -> String {
     let number = |of: &Value, key: &str| of.get(key).and_then(Value::as_u64).unwrap_or_default();
-    let list = |key: &str| said.get(key).and_then(Value::as_array).cloned().unwrap_or_default();
+    let list = |key: &str| response.get(key).and_then(Value::as_array).cloned().unwrap_or_default();
     let text =
         |of: &Value, key: &str| of.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let mut out = match number(said, "in_force") {
+
+    let mut out = match number(response, "in_force") {
         0 => "No version is in force: every host runs its own configuration.\n".to_owned(),
         version => format!("Version {version} is in force.\n"),
     };
-    if let Some(trial) = said.get("trial").filter(|trial| trial.is_object()) {
+    if let Some(trial) = response.get("trial").filter(|trial| trial.is_object()) {
         out += &format!(
             "Version {} is on trial with {}.\n",
             number(trial, "number"),
             foreign::line(&text(trial, "canary"))
         );
     }
-    if let Some(last) = said.get("last").filter(|last| text(last, "stage") == "taken back") {
+    if let Some(last) = response.get("last").filter(|last| text(last, "stage") == "taken back") {
         let (number, told) = (number(last, "number"), text(last, "told"));
         out += &format!("Version {number} was taken back: {}\n", foreign::line(&told));
     }
+
     let mut rows: Vec<Vec<String>> = list("brokers")
         .iter()
         .map(|broker| {
@@ -341,26 +333,25 @@ fn status(said: &Value) -> String {
         .collect();
     rows.extend(list("hosts").iter().map(|host| {
         let of = host.get("configuration").cloned().unwrap_or_default();
-        let runs = ask::configuration(Some(&of));
+        let runs = crate::host_table::configuration(Some(&of));
         vec![text(host, "instance"), runs, text(&of, "locked"), text(&of, "why")]
     }));
     out + &table(&["WHO", "RUNS", "LOCKED", "WHY NOT"], &rows)
 }
 
-fn call(to: &ToOwn, what: &str, query: &str) -> Result<String, String> {
-    to.get("GET", &path(what), query)
+fn call(to: &LocalBroker, what: &str, query: &str) -> Result<String, String> {
+    to.call("GET", &path(what), query)
 }
 
 fn path(what: &str) -> String {
     format!("/api/strobe/v1/config/{what}")
 }
 
-fn json(text: &str) -> Result<Value, String> {
-    serde_json::from_str(text).map_err(|why| format!("the broker's answer is none: {why}"))
+fn parse_json(text: &str) -> Result<Value, String> {
+    serde_json::from_str(text).map_err(|why| format!("the broker's answer is not JSON: {why}"))
 }
 
-const AUDIT: &str = "/api/strobe/v1/audit";
-const LOOK_EVERY: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 const FAILURES_MAX: u32 = 200;
 
 #[cfg(test)]
@@ -373,17 +364,17 @@ mod tests {
             "number": 2, "at_ms": 0, "author": "ann (uid 0)", "reason": "why", "stage": "taken back",
             "told": "it fell", "added": 1, "removed": 0,
         }]);
-        let text = history(&all);
+        let text = format_history(&all);
         assert!(text.contains("taken back: it fell") && text.contains("+1 -0"), "{text}");
     }
 
     #[test]
     fn names_of_collectors_are_known_before_a_host_is_asked() {
         let document =
-            Document::read("[label.\"a=b\".agent]\ncollectors.enable = [\"netclas\"]").unwrap();
+            FleetConfig::read("[label.\"a=b\".agent]\ncollectors.enable = [\"netclas\"]").unwrap();
         let why = check_fleet(&document).unwrap_err();
         assert!(why.contains("hosts with a=b") && why.contains("netclass"), "{why}");
-        let document = Document::read("[broker]\nretention = \"2d\"").unwrap();
+        let document = FleetConfig::read("[broker]\nretention = \"2d\"").unwrap();
         assert_eq!(check_fleet(&document), Ok(()));
     }
 }

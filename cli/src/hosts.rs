@@ -1,20 +1,21 @@
-//! `strobe hosts`: which machines there are, and what an operator says of them.
+//! `strobe hosts`: lists the known machines, and adds, removes, finds and revokes them.
 
-use crate::ask::{self, To, ToOwn, encoded, get};
+use crate::ask::{self, BrokerTarget, LocalBroker, call, percent_encode};
+use crate::host_table::{HOSTS_HEAD, host_rows};
 use crate::output::{print, table};
 use clap::Subcommand;
 use serde_json::Value;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
-use strobe_discovery::scan::{Plan, scan};
+use strobe_discovery::scan::{ScanPlan, scan};
 use strobe_wire::foreign;
 
 /// `strobe hosts`.
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
-pub(crate) struct Hosts {
+pub(crate) struct HostsArgs {
     #[command(flatten)]
-    to: To,
+    to: BrokerTarget,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -25,15 +26,15 @@ pub(crate) struct Hosts {
     #[arg(long = "tag")]
     tags: Vec<String>,
     #[command(subcommand)]
-    act: Option<Act>,
+    act: Option<HostsCommand>,
 }
 
 #[derive(Debug, Subcommand)]
-enum Act {
+enum HostsCommand {
     /// Say that there is a machine, or how it is: what was said of it before is replaced.
     Add {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// Its name; of an agent's host: its instance.
         host: String,
         /// Where it is, if the name does not say it.
@@ -45,21 +46,21 @@ enum Act {
         /// A word by which it is found again.
         #[arg(long = "tag", value_delimiter = ',')]
         tags: Vec<String>,
-        /// What is checked of it, with commas between: tcp:PORT, http:PORT/PATH, quic:PORT or script:NAME.
+        /// What is checked of it, with commas between: tcp:PORT, http:PORT/PATH, dns:PORT/NAME, quic:PORT or script:NAME.
         #[arg(long = "check", value_delimiter = ',')]
         checks: Vec<String>,
     },
     /// Forget a machine, or a host whose agent is gone for good; its samples stay as long as all others.
     Remove {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// Its name, or the id of an agent's host.
         host: String,
     },
     /// Take a machine out of use: it is not checked, and does not count as lost.
     Retire {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// Its name, or the id of an agent's host.
         host: String,
         /// It is in use again.
@@ -69,7 +70,7 @@ enum Act {
     /// Look for machines now, in the ways that the broker is told of.
     Find {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
     },
     /// Scan ranges from here, once: says what it will do, and does it with --yes.
     Scan {
@@ -92,22 +93,23 @@ enum Act {
     /// Refuse every certificate a host has, at once and for good; a new token lets it in again.
     Revoke {
         #[command(flatten)]
-        to: ToOwn,
+        to: LocalBroker,
         /// Its instance, or its id as `strobe hosts` lists it; 32 zeros are all dashboards.
         host: String,
     },
 }
 
-/// Does what is asked; what is to be printed.
-pub(crate) fn run(hosts: &Hosts) -> Result<String, String> {
-    let post = |to: &ToOwn, what: &str, form: &[(&str, &str)]| {
-        let pair = |(name, value): &(&str, &str)| format!("{name}={}", encoded(value));
+/// Runs the command. Returns the text to print.
+pub(crate) fn run(hosts: &HostsArgs) -> Result<String, String> {
+    let post = |to: &LocalBroker, what: &str, form: &[(&str, &str)]| {
+        let pair = |(name, value): &(&str, &str)| format!("{name}={}", percent_encode(value));
         let form: Vec<String> = form.iter().map(pair).collect();
-        to.get("POST", &format!("/api/strobe/v1/hosts/{what}"), &form.join("&"))
+        to.call("POST", &format!("/api/strobe/v1/hosts/{what}"), &form.join("&"))
     };
+
     match &hosts.act {
         None => list(hosts),
-        Some(Act::Add { to, host, address, group, tags, checks }) => {
+        Some(HostsCommand::Add { to, host, address, group, tags, checks }) => {
             let mut form = vec![("host", host.as_str())];
             form.extend(address.iter().map(|address| ("address", address.as_str())));
             form.extend(group.iter().map(|group| ("group", group.as_str())));
@@ -115,47 +117,52 @@ pub(crate) fn run(hosts: &Hosts) -> Result<String, String> {
             form.extend(checks.iter().map(|check| ("check", check.as_str())));
             post(to, "add", &form)
         }
-        Some(Act::Remove { to, host }) => post(to, "remove", &[("host", host)]),
-        Some(Act::Retire { to, host, undo: false }) => post(to, "retire", &[("host", host)]),
-        Some(Act::Retire { to, host, undo: true }) => {
+        Some(HostsCommand::Remove { to, host }) => post(to, "remove", &[("host", host)]),
+        Some(HostsCommand::Retire { to, host, undo: false }) => {
+            post(to, "retire", &[("host", host)])
+        }
+        Some(HostsCommand::Retire { to, host, undo: true }) => {
             post(to, "retire", &[("host", host), ("undo", "1")])
         }
-        Some(Act::Find { to }) => post(to, "find", &[]),
-        Some(Act::Scan { ranges, ports, rate, timeout, yes }) => {
+        Some(HostsCommand::Find { to }) => post(to, "find", &[]),
+        Some(HostsCommand::Scan { ranges, ports, rate, timeout, yes }) => {
+            // A scan runs in this process and needs no broker.
             let wait = strobe_wire::settings::duration_ms(timeout);
             let wait = Duration::from_millis(wait.map_err(|why| format!("--timeout: {why}"))?);
             let parsed: Result<_, String> =
                 ranges.iter().map(|range| range.parse().map_err(|why| format!("{why}"))).collect();
-            let plan = Plan::new(parsed?, ports.clone(), *rate, wait);
+            let plan = ScanPlan::new(parsed?, ports.clone(), *rate, wait);
             scan_here(&plan.map_err(|why| why.to_string())?, *yes)
         }
-        Some(Act::Revoke { to, host }) => ask::revoke(to, host),
+        Some(HostsCommand::Revoke { to, host }) => ask::revoke_host(to, host),
     }
 }
 
-fn list(hosts: &Hosts) -> Result<String, String> {
-    let body = get(&hosts.to, "GET", "/api/strobe/v1/hosts", "")?;
+fn list(hosts: &HostsArgs) -> Result<String, String> {
+    let body = call(&hosts.to, "GET", "/api/strobe/v1/hosts", "")?;
     let all: Vec<Value> = serde_json::from_str(&body).map_err(|why| why.to_string())?;
-    let all: Vec<Value> = all.into_iter().filter(|host| fits(host, hosts)).collect();
+    let all: Vec<Value> = all.into_iter().filter(|host| matches_filter(host, hosts)).collect();
     if hosts.json {
         return Ok(Value::Array(all).to_string());
     }
-    let told = match (all.is_empty(), &hosts.group, hosts.tags.is_empty()) {
+
+    let listing = match (all.is_empty(), &hosts.group, hosts.tags.is_empty()) {
         (true, None, true) => "No host has sent anything yet, and no machine is known.".to_owned(),
         (true, ..) => "No host fits.".to_owned(),
-        _ => table(&ask::HOSTS_HEAD, &ask::host_rows(&all)),
+        _ => table(&HOSTS_HEAD, &host_rows(&all)),
     };
-    // Whoever may see hosts may see this too; a broker of before does not know it.
-    let cluster = get(&hosts.to, "GET", "/api/strobe/v1/cluster", "").unwrap_or_default();
+
+    // Whoever may list hosts may ask this too. An older broker lacks the route, so a failure is ignored.
+    let cluster = call(&hosts.to, "GET", "/api/strobe/v1/cluster", "").unwrap_or_default();
     let cluster: Value = serde_json::from_str(&cluster).unwrap_or_default();
-    Ok([told].into_iter().chain(silent(&cluster)).collect::<Vec<_>>().join("\n"))
+    Ok([listing].into_iter().chain(silent_broker_warnings(&cluster)).collect::<Vec<_>>().join("\n"))
 }
 
-/// A sentence for each broker that does not answer: of hosts that only it has heard of nobody can tell.
-fn silent(cluster: &Value) -> Vec<String> {
+/// Warns of each broker that does not answer: hosts that only it has heard of are missing from the list.
+fn silent_broker_warnings(cluster: &Value) -> Vec<String> {
     let members = cluster.get("members").and_then(Value::as_array);
     let silent = members.into_iter().flatten().filter(|member| member["vitals"].is_null());
-    let told = |member: &Value| {
+    let warning = |member: &Value| {
         let address = foreign::line(member["address"].as_str().unwrap_or_default());
         let id = &member["id"];
         format!(
@@ -163,24 +170,27 @@ fn silent(cluster: &Value) -> Vec<String> {
              missing from this list."
         )
     };
-    silent.map(told).collect()
+    silent.map(warning).collect()
 }
 
-fn fits(host: &Value, hosts: &Hosts) -> bool {
+fn matches_filter(host: &Value, hosts: &HostsArgs) -> bool {
     let group = host.get("group").and_then(Value::as_str).unwrap_or_default();
     let tags = host.get("tags").and_then(Value::as_array);
     let has = |tag: &String| tags.is_some_and(|tags| tags.iter().any(|one| one == tag.as_str()));
     hosts.group.as_deref().is_none_or(|wanted| wanted == group) && hosts.tags.iter().all(has)
 }
 
-fn scan_here(plan: &Plan, yes: bool) -> Result<String, String> {
+fn scan_here(plan: &ScanPlan, yes: bool) -> Result<String, String> {
     if !yes {
         return Ok(format!("{plan}. Nothing was sent; --yes does it. Scan only what is yours."));
     }
+
+    // A scan is paced and may take long, so open ports are printed as they are found.
     print(&format!("{plan}"));
     let scanned =
         scan(plan, clock, &AtomicBool::new(false), |ip, port| print(&format!("{ip}\t{port}")));
     let done = scanned.map_err(|why| format!("the scan ended early: {why}"))?;
+
     Ok(format!(
         "{} open, {} refused, {} silent, {} not tried",
         done.open,
@@ -203,7 +213,7 @@ mod tests {
     #[derive(Debug, Parser)]
     struct Program {
         #[command(flatten)]
-        hosts: Hosts,
+        hosts: HostsArgs,
     }
 
     fn said(line: &str) -> Result<String, String> {
@@ -228,12 +238,12 @@ mod tests {
             { "id": 1, "address": "a:1", "vitals": { "sessions": 3 } },
             { "id": 2, "address": "b:1", "vitals": null },
         ] });
-        let told = silent(&cluster);
+        let told = silent_broker_warnings(&cluster);
         assert!(
             told.len() == 1 && told[0].starts_with("Broker 2 (b:1) does not answer"),
             "{told:?}"
         );
-        assert!(silent(&Value::Null).is_empty());
+        assert!(silent_broker_warnings(&Value::Null).is_empty());
     }
 
     #[test]
@@ -243,7 +253,10 @@ mod tests {
             let words = ["hosts"].into_iter().chain(line.split(' '));
             Program::try_parse_from(words).unwrap().hosts
         };
-        assert!(fits(&host, &asked("--group web --tag eu --tag new")));
-        assert!(!fits(&host, &asked("--tag us")) && !fits(&host, &asked("--group db")));
+        assert!(matches_filter(&host, &asked("--group web --tag eu --tag new")));
+        assert!(
+            !matches_filter(&host, &asked("--tag us"))
+                && !matches_filter(&host, &asked("--group db"))
+        );
     }
 }

@@ -1,119 +1,205 @@
-//! One request to the HTTP door of a running Strobe: `--url http://HOST:PORT`.
+//! Requests to a running Strobe over HTTP or HTTPS: `--url`, with a key and an authority to trust.
 
-use std::io::{self, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use strobe_wire::message::{ApiRequest, ApiResponse};
 use strobe_wire::secret_url::SecretUrl;
+use strobe_wire::text_file;
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
-/// Where a URL leads: host with port, and what stands before every path.
+/// What a Strobe that asks for sign-in needs. The key has no flag, since `ps` would show it to everybody.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub(crate) struct HttpCredentials {
+    /// With --url: a file that holds a key. Without it, the key is taken from STROBE_KEY.
+    #[arg(long, value_name = "FILE", env = "STROBE_KEY_FILE")]
+    pub(crate) key_file: Option<PathBuf>,
+    /// With --url: the authority to trust instead of the system's, such as the fleet's authority.crt.
+    #[arg(long, value_name = "FILE", env = "STROBE_CA_FILE")]
+    pub(crate) ca_file: Option<PathBuf>,
+}
+
+/// Sends requests to one server.
+#[derive(Clone)]
+pub(crate) struct HttpClient {
+    base: BaseUrl,
+    key: Option<String>,
+    tls: TlsConfig,
+}
+
+/// A parsed `--url`: scheme, host, port, and the prefix of every path.
 #[derive(Clone, PartialEq, Eq, Debug)]
-struct Place {
+struct BaseUrl {
+    scheme: String,
     host: String,
     port: u16,
     prefix: String,
 }
 
-/// Asks.
-pub(crate) fn ask(url: &str, request: &ApiRequest, wait: Duration) -> Result<ApiResponse, String> {
-    let place = Place::of(url)?;
-    let url = SecretUrl::new(url);
-    exchange(&place, request, wait).map_err(|why| format!("{url} does not answer: {why}"))
-}
-
-fn exchange(place: &Place, request: &ApiRequest, wait: Duration) -> io::Result<ApiResponse> {
-    let Place { host, port, prefix } = place;
-    let mut failed = io::Error::other("its name has no address");
-    let mut stream = None;
-    for address in (host.trim_matches(['[', ']']), *port).to_socket_addrs()? {
-        match TcpStream::connect_timeout(&address, CONNECT.min(wait)) {
-            Ok(connected) => {
-                stream = Some(connected);
-                break;
-            }
-            Err(why) => failed = why,
-        }
+impl HttpCredentials {
+    pub(crate) fn has_key(&self) -> bool {
+        self.key_file.is_some() || std::env::var(KEY_VARIABLE).is_ok_and(|key| !key.is_empty())
     }
-    let Some(mut stream) = stream else { return Err(failed) };
-    stream.set_read_timeout(Some(wait))?;
-    stream.set_write_timeout(Some(wait))?;
-    let (method, path, query) = (&request.method, &request.path, &request.query);
-    let head = format!(
-        "{method} {prefix}{path}?{query} HTTP/1.1\r\nHost: {host}:{port}\r\n\
-         Content-Length: {}\r\nConnection: close\r\n\r\n",
-        request.body.len()
-    );
-    stream.write_all(head.as_bytes())?;
-    stream.write_all(&request.body)?;
-    let mut answer = Vec::new();
-    stream.take(ANSWER_BYTES_MAX).read_to_end(&mut answer)?;
-    response(&answer).ok_or_else(|| io::Error::other("it does not speak HTTP"))
-}
 
-/// An answer that ends with its connection; Strobe never sends chunks.
-fn response(answer: &[u8]) -> Option<ApiResponse> {
-    let end = answer.windows(4).position(|four| four == b"\r\n\r\n")?;
-    let (head, body) = answer.split_at_checked(end)?;
-    let head = str::from_utf8(head).ok()?;
-    let mut lines = head.split("\r\n");
-    let status = lines.next()?.strip_prefix("HTTP/1.")?.split(' ').nth(1)?.parse().ok()?;
-    let field = |name: &str| {
-        let lines = head.split("\r\n").skip(1).filter_map(|line| line.split_once(':'));
-        lines
-            .filter(|(key, _)| key.eq_ignore_ascii_case(name))
-            .map(|(_, value)| value.trim())
-            .next()
-    };
-    let body = body.get(4..)?;
-    let length = field("content-length").and_then(|length| length.parse::<usize>().ok());
-    let body = match length {
-        Some(length) => body.get(..length)?,
-        None => body,
-    };
-    let content_type = field("content-type").unwrap_or_default().to_owned();
-    Some(ApiResponse { status, content_type, body: body.to_vec() })
-}
+    fn read_key(&self) -> Result<String, String> {
+        let (source, text) = match &self.key_file {
+            Some(path) => (path.display().to_string(), read_file(path)?),
+            None => (KEY_VARIABLE.to_owned(), std::env::var(KEY_VARIABLE).unwrap_or_default()),
+        };
 
-impl Place {
-    fn of(url: &str) -> Result<Self, String> {
-        let said = SecretUrl::new(url);
-        let bad = |why: &str| format!("--url {said}: {why}; it looks like http://127.0.0.1:7800");
-        if url.starts_with("https://") {
-            return Err(bad("https is not spoken by this command; ask on the machine itself"));
+        // A wrong file may hold another secret, which is neither sent nor shown.
+        let key = text.trim();
+        if !key.starts_with("strobe_") || !key.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return Err(format!("{source} holds no key; expected what `strobe key create` prints"));
         }
-        let rest =
-            url.strip_prefix("http://").ok_or_else(|| bad("it does not begin with http://"))?;
+        Ok(key.to_owned())
+    }
+
+    fn read_authorities(&self) -> Result<Vec<CertificateDer<'static>>, String> {
+        let Some(path) = &self.ca_file else {
+            return Ok(rustls_native_certs::load_native_certs().certs);
+        };
+        let text = read_file(path)?;
+        let all = CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>();
+        let all = all.ok().filter(|all| !all.is_empty());
+        all.ok_or_else(|| format!("{}: expected certificates in PEM", path.display()))
+    }
+}
+
+impl HttpClient {
+    pub(crate) fn new(url: &str, credentials: &HttpCredentials) -> Result<Self, String> {
+        let base = BaseUrl::parse(url)?;
+        let key = credentials.has_key().then(|| credentials.read_key()).transpose()?;
+        let is_secure = base.scheme == "https";
+        if key.is_some() && !is_secure && !base.is_loopback() {
+            return Err(format!("--url {url}: the key would travel unencrypted; use https://"));
+        }
+
+        // Plain HTTP does not wait for the system's certificates to be read.
+        let roots = if is_secure { credentials.read_authorities()? } else { Vec::new() };
+        let roots: Vec<_> = roots.iter().map(|der| Certificate::from_der(der).to_owned()).collect();
+        #[expect(deprecated, reason = "the other provider, aws-lc-rs, needs CMake to build")]
+        let tls = TlsConfig::builder()
+            .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()))
+            .root_certs(RootCerts::new_with_certs(&roots))
+            .build();
+        Ok(Self { base, key, tls })
+    }
+
+    /// Sends `request` and reads the response, within `wait`.
+    pub(crate) fn ask(&self, request: &ApiRequest, wait: Duration) -> Result<ApiResponse, String> {
+        let BaseUrl { scheme, host, port, prefix } = &self.base;
+        let url = format!("{scheme}://{host}:{port}{prefix}");
+
+        // The TLS library's errors arrive inside those of I/O, where only their text is left to go by.
+        self.exchange(&url, request, wait).map_err(|why| match why.into_io().to_string() {
+            why if why.contains("certificate") => format!(
+                "{url} is not trusted: {why}. For the fleet's certificate, pass --ca-file with the \
+                 authority.crt of the dashboard's state directory"
+            ),
+            why => format!("{url} does not answer: {why}"),
+        })
+    }
+
+    fn exchange(
+        &self,
+        url: &str,
+        request: &ApiRequest,
+        wait: Duration,
+    ) -> Result<ApiResponse, ureq::Error> {
+        // Neither a redirect nor a proxy from the environment may take the key anywhere else.
+        let config = ureq::Agent::config_builder()
+            .max_redirects(0)
+            .proxy(None)
+            .user_agent(concat!("Strobe/", env!("CARGO_PKG_VERSION")))
+            .http_status_as_error(false)
+            .timeout_connect(Some(CONNECT_TIMEOUT))
+            .timeout_global(Some(wait))
+            .tls_config(self.tls.clone());
+        let agent = config.build().new_agent();
+
+        let ApiRequest { method, path, query, content_type, body, .. } = request;
+        let mut head = ureq::http::Request::builder()
+            .method(method.as_str())
+            .uri(format!("{url}{path}?{query}"));
+        if let Some(key) = &self.key {
+            head = head.header("Authorization", format!("Bearer {key}"));
+        }
+        if !content_type.is_empty() {
+            head = head.header("Content-Type", content_type);
+        }
+
+        // The library refuses a GET with a body, even an empty one.
+        let mut response = match method.as_str() {
+            "GET" => agent.run(head.body(())?)?,
+            _ => agent.run(head.body(body.as_slice())?)?,
+        };
+        Ok(ApiResponse {
+            status: response.status().as_u16(),
+            content_type: response.body().mime_type().unwrap_or_default().to_owned(),
+            body: response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?,
+        })
+    }
+}
+
+impl BaseUrl {
+    fn parse(url: &str) -> Result<Self, String> {
+        // Errors quote the URL, which may contain a password.
+        let redacted = SecretUrl::new(url);
+        let bad =
+            |why: &str| format!("--url {redacted}: {why}; it looks like http://127.0.0.1:7800");
+        let Some((scheme @ ("http" | "https"), rest)) = url.split_once("://") else {
+            return Err(bad("it does not begin with http:// or https://"));
+        };
         let (host, prefix) = rest.split_once('/').unwrap_or((rest, ""));
-        // Nothing that would end the request line or a head line early.
+
+        // Refuse anything that would end the request line or a header early.
         let plain = |text: &str| text.bytes().all(|byte| byte.is_ascii_graphic());
         if host.is_empty() || !plain(rest) || rest.contains(['?', '#', '@']) {
-            return Err(bad("host and port are wanted"));
+            return Err(bad("expected host and port"));
         }
+
+        // In `[::1]` the last colon is part of the address, and there is no port.
         let (name, port) = match host.rsplit_once(':') {
             Some((name, port)) if !port.ends_with(']') => {
-                (name, port.parse().map_err(|_| bad("its port is no number"))?)
+                (name, port.parse().map_err(|_| bad("its port is not a number"))?)
             }
-            _ => (host, 80),
+            _ => (host, if scheme == "https" { 443 } else { 80 }),
         };
+
         let prefix = prefix.trim_end_matches('/');
         let prefix = if prefix.is_empty() { String::new() } else { format!("/{prefix}") };
-        Ok(Self { host: name.to_owned(), port, prefix })
+        Ok(Self { scheme: scheme.to_owned(), host: name.to_owned(), port, prefix })
+    }
+
+    fn is_loopback(&self) -> bool {
+        let address = self.host.trim_matches(['[', ']']).parse::<IpAddr>();
+        self.host == "localhost" || address.is_ok_and(|address| address.is_loopback())
     }
 }
 
-const CONNECT: Duration = Duration::from_secs(5);
+fn read_file(path: &Path) -> Result<String, String> {
+    text_file::read(path).map_err(|why| format!("{}: {why}", path.display()))
+}
+
+const KEY_VARIABLE: &str = "STROBE_KEY";
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// More than any answer the API gives.
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::io::{BufRead, BufReader, Write};
     use std::net::TcpListener;
 
     #[test]
     fn urls_are_places() {
         let check = |url: &str, wanted: Option<(&str, u16, &str)>| {
-            let place = Place::of(url).ok();
+            let place = BaseUrl::parse(url).ok();
             let place = place.as_ref().map(|p| (p.host.as_str(), p.port, p.prefix.as_str()));
             assert_eq!(place, wanted, "{url}");
         };
@@ -121,10 +207,11 @@ mod tests {
         check("http://a/strobe/", Some(("a", 80, "/strobe")));
         check("http://[::1]:7800/", Some(("[::1]", 7800, "")));
         check("http://[::1]", Some(("[::1]", 80, "")));
+        check("https://a", Some(("a", 443, "")));
         for bad in [
             "",
             "a:1",
-            "https://a",
+            "ftp://a",
             "http://",
             "http://a:x",
             "http://a b",
@@ -138,27 +225,48 @@ mod tests {
     #[test]
     fn answers_are_read_and_cut_ones_refused() {
         let whole = b"HTTP/1.1 422 X\r\nContent-Type: a/b\r\nContent-Length: 5\r\n\r\nhello";
-        let got = response(whole).unwrap();
+        let got = ask_server(whole).unwrap();
         assert_eq!(
             (got.status, got.content_type.as_str(), &got.body[..]),
             (422, "a/b", &b"hello"[..])
         );
         for cut in 0..whole.len() {
-            assert!(response(&whole[..cut]).is_none(), "{cut}");
+            assert!(ask_server(&whole[..cut]).is_err(), "{cut}");
         }
-        assert!(response(b"nonsense\r\n\r\n").is_none());
+        assert!(ask_server(b"nonsense\r\n\r\n").is_err());
     }
 
     #[test]
-    fn a_server_is_asked() {
+    fn the_chunks_of_a_proxy_are_joined() {
+        let answer =
+            b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\no\r\n1\r\nk\r\n0\r\n\r\n";
+        assert_eq!(ask_server(answer).unwrap().body, b"ok");
+    }
+
+    #[test]
+    fn a_key_leaves_the_machine_only_encrypted() {
+        let path = std::env::temp_dir().join(format!("strobe-key-{}", std::process::id()));
+        std::fs::write(&path, "\u{feff}strobe_00\r\n").unwrap();
+        let credentials = HttpCredentials { key_file: Some(path.clone()), ca_file: None };
+        let key_for = |url| HttpClient::new(url, &credentials).map(|client| client.key);
+
+        for url in ["https://a.invalid", "http://localhost", "http://[::1]:1", "http://127.0.0.1"] {
+            assert_eq!(key_for(url).unwrap().unwrap(), "strobe_00");
+        }
+        assert!(key_for("http://a.invalid").unwrap_err().contains("unencrypted"));
+        std::fs::remove_file(path).unwrap();
+    }
+
+    /// Asks a server that sends `answer`, and checks what it was asked.
+    fn ask_server(answer: &'static [u8]) -> Result<ApiResponse, String> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}/x", listener.local_addr().unwrap());
         let server = std::thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
-            let mut buffer = [0; 500];
-            let read = stream.read(&mut buffer).unwrap();
-            stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok").unwrap();
-            String::from_utf8_lossy(&buffer[..read]).into_owned()
+            let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+            let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+            stream.write_all(answer).unwrap();
+            head
         });
         let request = ApiRequest {
             method: "GET".to_owned(),
@@ -166,7 +274,10 @@ mod tests {
             query: "query=up".to_owned(),
             ..ApiRequest::default()
         };
-        assert_eq!(ask(&url, &request, CONNECT).unwrap().body, b"ok");
-        assert!(server.join().unwrap().starts_with("GET /x/api/v1/query?query=up HTTP/1.1\r\n"));
+
+        let client = HttpClient::new(&url, &HttpCredentials::default()).unwrap();
+        let response = client.ask(&request, Duration::from_mins(1));
+        assert_eq!(server.join().unwrap()[0], "GET /x/api/v1/query?query=up HTTP/1.1");
+        response
     }
 }

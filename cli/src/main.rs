@@ -1,18 +1,24 @@
 //! `strobe`: everything in one process, and the operator's commands.
 
+mod access;
+mod alerts;
 mod ask;
 mod backup;
+mod client;
 mod cluster;
+mod encryption;
 mod fleet;
+mod host_table;
 mod hosts;
 mod http;
 mod output;
-mod patience;
 mod query;
+mod rules;
 mod score;
 mod settings;
 mod sim;
 mod up;
+mod waiting;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use std::path::PathBuf;
@@ -40,41 +46,62 @@ struct Cli {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Start agent, broker and dashboard in this process.
-    Up(up::Args),
+    Up(up::UpArgs),
     /// Make enrolment tokens for agents and dashboards on other machines, and take them back.
     #[command(subcommand)]
-    Token(Token),
+    Token(TokenCommand),
     /// List the machines that a running broker knows, and say what is to be known of them.
-    Hosts(hosts::Hosts),
+    Hosts(hosts::HostsArgs),
+    /// List the alerts that fire, and look after the routes and channels by which people are told.
+    Alerts(alerts::AlertsArgs),
+    /// Check rule files, try them out, and put them in force.
+    #[command(subcommand)]
+    Rules(rules::RulesCommand),
+    /// Say that you are on an alert, which stops its repeats and its escalation.
+    Ack(alerts::ack::AckArgs),
+    /// List, add and end silences.
+    Silence(alerts::silence::SilenceArgs),
     /// Make one Strobe of several brokers, and look after it.
-    Cluster(cluster::Args),
+    Cluster(cluster::ClusterArgs),
     /// Keep all that a running broker has at this moment in a folder, or check such a folder.
-    Backup(backup::Args),
+    Backup(backup::BackupArgs),
     /// Make a backup into a state directory again.
-    Restore(backup::Restore),
+    Restore(backup::RestoreArgs),
+    /// Make and change the keys that encrypt what a broker stores.
+    #[command(subcommand)]
+    Encryption(encryption::EncryptionCommand),
     /// Ask a host for what its flight recorder has: the last minute at 100 Hz, and ten seconds more.
     Burst {
         #[command(flatten)]
-        to: ask::ToOwn,
+        to: ask::LocalBroker,
         /// Its instance, or its id as `strobe hosts` lists it.
         host: String,
     },
     /// Ask a host what is going on there, as far as its own configuration allows it.
-    Host(fleet::Host),
+    Host(fleet::HostArgs),
     /// What people did with this broker and its hosts.
-    Audit(fleet::Audit),
+    Audit(access::audit::AuditArgs),
+    /// Add, change and remove the people who may sign in.
+    #[command(subcommand)]
+    User(access::user::UserCommand),
+    /// Create and revoke keys for programs such as Grafana and Prometheus.
+    #[command(subcommand)]
+    Key(access::key::KeyCommand),
+    /// List who is signed in, and sign people out.
+    #[command(subcommand)]
+    Session(access::session::SessionCommand),
     /// Ask a PromQL expression.
-    Query(query::Args),
+    Query(query::QueryArgs),
     /// Score how unusual each value of a CSV file is, as agents do with what they sample.
-    Score(score::Args),
+    Score(score::ScoreArgs),
     /// Simulate a whole cluster on virtual clocks, with faults from a seed.
-    Sim(sim::Args),
+    Sim(sim::SimArgs),
     /// Configure the fleet, in versions; check a configuration file, or explain a key of it.
     #[command(subcommand)]
-    Config(Config),
+    Config(ConfigCommand),
     /// Look after stored samples.
     #[command(subcommand)]
-    Store(Store),
+    Store(StoreCommand),
     /// Print a completion script for a shell.
     Completions {
         /// Which shell.
@@ -85,11 +112,11 @@ enum Command {
 }
 
 #[derive(Debug, Subcommand)]
-enum Token {
+enum TokenCommand {
     /// Make a token, good for one enrolment.
     Create {
         #[command(flatten)]
-        to: ask::ToOwn,
+        to: ask::LocalBroker,
         /// How long it is good, up to 7d.
         #[arg(long, value_name = "DURATION", default_value = "1h")]
         lifetime: String,
@@ -97,16 +124,16 @@ enum Token {
     /// Take a token back that was not used yet.
     Revoke {
         #[command(flatten)]
-        to: ask::ToOwn,
+        to: ask::LocalBroker,
         /// As `strobe token create` or `strobe cluster token` printed it.
         token: String,
     },
 }
 
 #[derive(Debug, Subcommand)]
-enum Config {
+enum ConfigCommand {
     #[command(flatten)]
-    Fleet(fleet::Config),
+    Fleet(fleet::FleetConfigCommand),
     /// Check file and environment; says the first thing that is wrong.
     Check {
         /// The file.
@@ -124,49 +151,56 @@ enum Config {
 }
 
 #[derive(Debug, Subcommand)]
-enum Store {
+enum StoreCommand {
     /// Verify every checksum of the store in a state directory; exit code 1 if one is wrong.
     Check {
         /// The state directory.
         dir: PathBuf,
+        #[command(flatten)]
+        keys: encryption::KeyFileArgs,
     },
 }
 
 fn run(command: Command) -> Result<ExitCode, String> {
     match command {
         Command::Up(args) => up::run(&args)?,
-        Command::Token(Token::Create { to, lifetime }) => {
-            output::print(&ask::token(&to, &lifetime)?);
+        Command::Token(TokenCommand::Create { to, lifetime }) => {
+            output::print(&ask::create_token(&to, &lifetime)?);
         }
-        Command::Token(Token::Revoke { to, token }) => {
+        Command::Token(TokenCommand::Revoke { to, token }) => {
             output::print(&ask::revoke_token(&to, &token)?);
         }
         Command::Hosts(args) => output::print(&hosts::run(&args)?),
-        Command::Cluster(args) => {
-            let (text, well) = cluster::run(&args)?;
-            output::print(&text);
-            return Ok(if well { ExitCode::SUCCESS } else { ExitCode::FAILURE });
-        }
-        Command::Burst { to, host } => output::print(&ask::host(&to, "burst", &host)?),
+        Command::Alerts(args) => return alerts::run(&args),
+        Command::Rules(command) => return rules::run(&command),
+        Command::Ack(args) => output::print(&alerts::ack::run(&args)?),
+        Command::Silence(args) => output::print(&alerts::silence::run(&args)?),
+        Command::Cluster(args) => return cluster::run(&args),
+        Command::Burst { to, host } => output::print(&ask::ask_host(&to, "burst", &host)?),
         Command::Host(args) => output::print(&fleet::host(&args)?),
-        Command::Audit(args) => return fleet::audit(&args),
-        Command::Config(Config::Fleet(command)) => return fleet::config(&command),
+        Command::Audit(args) => return access::audit::run(&args),
+        Command::User(command) => output::print(&access::user::run(&command)?),
+        Command::Key(command) => output::print(&access::key::run(&command)?),
+        Command::Session(command) => output::print(&access::session::run(&command)?),
+        Command::Config(ConfigCommand::Fleet(command)) => return fleet::config(&command),
         Command::Query(args) => output::print(&query::run(&args)?),
         Command::Score(args) => score::run(&args)?,
         Command::Sim(args) => return sim::run(&args),
-        Command::Config(Config::Check { config }) => {
-            let loaded = settings::Loaded::of(config.as_deref(), &[])?;
+        Command::Config(ConfigCommand::Check { config }) => {
+            let loaded = settings::LoadedSettings::load(config.as_deref(), &[])?;
             loaded.check()?;
             loaded.check_urls()?;
             output::print("The configuration is good.");
         }
-        Command::Config(Config::Explain { key, config }) => {
+        Command::Config(ConfigCommand::Explain { key, config }) => {
             output::print(&settings::explain(key.as_deref(), config.as_deref())?);
         }
         Command::Backup(args) => output::print(&backup::run(&args)?),
         Command::Restore(args) => output::print(&backup::restore(&args)?),
-        Command::Store(Store::Check { dir }) => return store_check(&dir),
+        Command::Encryption(command) => return encryption::run(&command),
+        Command::Store(StoreCommand::Check { dir, keys }) => return store_check(&dir, &keys),
         Command::Completions { shell } => {
+            // clap_complete panics if a write fails, as it would on a closed pipe. So it writes to memory.
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "strobe", &mut script);
             output::print(String::from_utf8_lossy(&script).trim_end());
@@ -176,12 +210,14 @@ fn run(command: Command) -> Result<ExitCode, String> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn store_check(dir: &std::path::Path) -> Result<ExitCode, String> {
+fn store_check(dir: &std::path::Path, keys: &encryption::KeyFileArgs) -> Result<ExitCode, String> {
     let store = dir.join("store");
     if !store.is_dir() {
         return Err(format!("{} holds no store; name a state directory", dir.display()));
     }
-    let report = strobe_broker::store::check(&store).map_err(|why| why.to_string())?;
+
+    keys.unlock(dir)?;
+    let report = strobe_store::check(&store).map_err(|why| why.to_string())?;
     output::print(&format!(
         "{} segments, {} blocks, {} log records read; {} damaged places",
         report.segments,
@@ -189,6 +225,7 @@ fn store_check(dir: &std::path::Path) -> Result<ExitCode, String> {
         report.wal_records,
         report.damage.len()
     ));
+
     for damage in &report.damage {
         output::complain(damage);
     }

@@ -1,31 +1,35 @@
-//! What people read: lines, tables, sparklines.
+//! Terminal output: lines, tables and sparklines.
 
 use strobe_wire::foreign;
 
-/// Standard output.
+/// Prints a line to standard output.
 pub(crate) fn print(text: &str) {
     strobe_wire::program::say(text);
 }
 
-/// Standard error. A reason may have lines: a parser points at the place.
+/// Prints an error to standard error. It may have several lines, as when a parser points at a position.
 pub(crate) fn complain(why: &str) {
     strobe_wire::program::complain(&format!("strobe: {}", why.trim_end()));
 }
 
-/// Columns as wide as their widest cell; a cell is one line, whatever is in it.
+/// Formats a table whose columns are as wide as their widest cell.
 pub(crate) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
+    // Cells hold text from other machines. Line breaks and terminal escapes in it are made visible.
     let cells: Vec<Vec<String>> =
         std::iter::once(head.iter().map(|h| (*h).to_owned()).collect())
             .chain(rows.iter().map(|row| {
                 row.iter().map(|cell| foreign::line(cell).into_owned()).collect::<Vec<_>>()
             }))
             .collect();
+
+    // Widths are counted in characters, as `format!` pads: a sparkline's bars take three bytes each.
     let mut widths = vec![0; head.len()];
     for row in &cells {
         for (width, cell) in widths.iter_mut().zip(row) {
             *width = cell.chars().count().max(*width);
         }
     }
+
     let lines = cells.iter().map(|row| {
         let padded = row.iter().zip(&widths).map(|(cell, &width)| format!("{cell:width$}"));
         padded.collect::<Vec<_>>().join("  ").trim_end().to_owned()
@@ -33,12 +37,14 @@ pub(crate) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// One character a value, the lowest `▁` and the highest `█`; a gap is a space.
+/// Draws one character per value, from `▁` for the lowest to `█` for the highest. A gap is a space.
 pub(crate) fn sparkline(values: &[Option<f64>]) -> String {
     let known = values.iter().flatten().copied().filter(|v| v.is_finite());
     let (low, high) =
         known.fold((f64::INFINITY, f64::NEG_INFINITY), |(low, high), v| (low.min(v), high.max(v)));
+
     let bar = |value: f64| {
+        // A constant series has no span, and is drawn at half height.
         let span = high - low;
         let part = if 0.0 < span { (value - low) / span } else { 0.5 };
         let bars = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];

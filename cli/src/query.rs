@@ -1,15 +1,15 @@
 //! `strobe query`: a PromQL expression now or over a range, as a table, sparklines or JSON.
 
-use crate::ask::{To, encoded, get};
+use crate::ask::{BrokerTarget, call, percent_encode};
 use crate::output::{sparkline, table};
 use serde_json::Value;
 use strobe_wire::settings::duration_ms;
 
 /// A question.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+pub(crate) struct QueryArgs {
     #[command(flatten)]
-    to: To,
+    to: BrokerTarget,
     /// The expression, as in `sum by (mode) (rate(node_cpu_seconds_total[1m]))`.
     expression: String,
     /// Print the API's JSON.
@@ -20,20 +20,23 @@ pub(crate) struct Args {
     range: Option<String>,
 }
 
-/// Asks and formats.
-pub(crate) fn run(args: &Args) -> Result<String, String> {
-    let expression = encoded(&args.expression);
+/// Sends the query. Returns the text to print.
+pub(crate) fn run(args: &QueryArgs) -> Result<String, String> {
+    let expression = percent_encode(&args.expression);
     let body = match &args.range {
-        None => get(&args.to, "GET", "/api/v1/query", &format!("query={expression}"))?,
+        None => call(&args.to, "GET", "/api/v1/query", &format!("query={expression}"))?,
         Some(range) => {
             let ms = duration_ms(range).map_err(|why| format!("--range: {why}"))?;
-            let (end_ms, step_ms) = (crate::up::wall_ms(), (ms / SPARKS).max(1_000));
+
+            // One step per character of the sparkline, but at least a second.
+            let (end_ms, step_ms) = (crate::up::wall_ms(), (ms / SPARKLINE_POINTS).max(1_000));
             let start_ms = end_ms.saturating_sub(i64::try_from(ms).unwrap_or(i64::MAX));
             let (start, end, step) = (seconds(start_ms), seconds(end_ms), seconds_of(step_ms));
             let query = format!("query={expression}&start={start}&end={end}&step={step}");
-            get(&args.to, "GET", "/api/v1/query_range", &query)?
+            call(&args.to, "GET", "/api/v1/query_range", &query)?
         }
     };
+
     if args.json {
         return Ok(body);
     }
@@ -47,6 +50,7 @@ fn format_data(data: &Value) -> String {
     let series = result.and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
     match data.get("resultType").and_then(Value::as_str) {
         Some("scalar" | "string") => {
+            // Here the result is not a list of series but one `[time, "value"]` pair.
             series.get(1).and_then(Value::as_str).unwrap_or_default().to_owned()
         }
         _ if series.is_empty() => "No series match.".to_owned(),
@@ -63,38 +67,44 @@ fn format_data(data: &Value) -> String {
 
 fn instant_row(series: &Value) -> Vec<String> {
     let value = series.get("value").and_then(|v| v.get(1)).and_then(Value::as_str);
-    vec![name(series), value.unwrap_or_default().to_owned()]
+    vec![series_name(series), value.unwrap_or_default().to_owned()]
 }
 
 fn range_row(series: &Value) -> Vec<String> {
+    // The API sends values as strings, since JSON has no NaN or infinity.
     let points = series.get("values").and_then(Value::as_array);
     let value = |point: &Value| point.get(1)?.as_str()?.parse::<f64>().ok();
     let values: Vec<_> = points.into_iter().flatten().map(value).collect();
     let known = || values.iter().flatten().copied();
+
     vec![
-        name(series),
-        short(known().fold(f64::INFINITY, f64::min)),
-        short(known().fold(f64::NEG_INFINITY, f64::max)),
-        known().last().map(short).unwrap_or_default(),
+        series_name(series),
+        format_number(known().fold(f64::INFINITY, f64::min)),
+        format_number(known().fold(f64::NEG_INFINITY, f64::max)),
+        known().last().map(format_number).unwrap_or_default(),
         sparkline(&values),
     ]
 }
 
-/// `name{label="value", …}`.
-fn name(series: &Value) -> String {
+/// Formats a series as `name{label="value", …}`.
+fn series_name(series: &Value) -> String {
     let labels = series.get("metric").and_then(Value::as_object);
+
+    // A JSON string displays with its quotes and escapes, as a label value should.
     let pairs =
         |(key, value): (&String, &Value)| (key != "__name__").then(|| format!("{key}={value}"));
     let inner: Vec<String> = labels.into_iter().flatten().filter_map(pairs).collect();
-    let own = labels.and_then(|l| l.get("__name__")).and_then(Value::as_str).unwrap_or_default();
-    if inner.is_empty() && !own.is_empty() {
-        own.to_owned()
+
+    let metric = labels.and_then(|l| l.get("__name__")).and_then(Value::as_str).unwrap_or_default();
+    if inner.is_empty() && !metric.is_empty() {
+        metric.to_owned()
     } else {
-        format!("{own}{{{}}}", inner.join(", "))
+        format!("{metric}{{{}}}", inner.join(", "))
     }
 }
 
-fn short(value: f64) -> String {
+pub(crate) fn format_number(value: f64) -> String {
+    // Three decimals would show a tiny value as 0, so it gets an exponent like a huge one.
     if value.abs() < 1e6 && (1e-3 <= value.abs() || value.abs() <= 0.0) {
         let text = format!("{value:.3}");
         text.trim_end_matches('0').trim_end_matches('.').to_owned()
@@ -112,7 +122,7 @@ fn seconds_of(ms: u64) -> String {
 }
 
 /// Points of a sparkline.
-const SPARKS: u64 = 60;
+const SPARKLINE_POINTS: u64 = 60;
 
 #[cfg(test)]
 mod tests {
@@ -140,7 +150,7 @@ mod tests {
     fn numbers_are_short() {
         for (value, wanted) in [(0.0, "0"), (12.5, "12.5"), (1.0e9, "1.000e9"), (1e-5, "1.000e-5")]
         {
-            assert_eq!(short(value), wanted);
+            assert_eq!(format_number(value), wanted);
         }
     }
 }

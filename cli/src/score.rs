@@ -1,19 +1,20 @@
 //! `strobe score FILE.csv`: the agent's anomaly scores for rows of `timestamp,value`.
 //!
-//! The output is the input with a column more, row by row as it is read, so it may be a pipe.
+//! The output is the input with one more column. Rows are scored as they are read, so the input may be a
+//! pipe.
 
-mod moment;
 mod table;
+mod timestamp;
 
-use moment::{DateOrder, check_first, seconds};
 use std::fs::File;
 use std::io::{self, BufWriter, Read, Write};
 use std::path::PathBuf;
-use strobe_agent::score::{BriefScorer, Scorer};
+use strobe_agent::score::{AnomalyScorer, BriefScorer};
 use table::{TableText, number};
+use timestamp::{DateOrder, check_first, seconds};
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+pub(crate) struct ScoreArgs {
     /// Rows of timestamp and value in order of time, parted by commas, semicolons or tabs; - is standard input. A
     /// timestamp is Unix seconds (ms, µs and ns are told by their size), RFC 3339, or a date and time as spreadsheets
     /// write them, in UTC. Names in a first line are used to find the two columns; further columns are kept.
@@ -27,71 +28,91 @@ pub(crate) struct Args {
     dates: Option<DateOrder>,
 }
 
-pub(crate) fn run(args: &Args) -> Result<(), String> {
+pub(crate) fn run(args: &ScoreArgs) -> Result<(), String> {
     let name = args.file.display().to_string();
     let input: Box<dyn Read> = if name == "-" {
         Box::new(io::stdin().lock())
     } else {
         Box::new(File::open(&args.file).map_err(|why| format!("cannot read {name}: {why}"))?)
     };
+
     let out = BufWriter::new(io::stdout().lock());
-    match score(input, out, (args.brief, args.dates)) {
+    match score(input, out, args.brief, args.dates) {
         Ok(()) => Ok(()),
         // A reader that went away (`| head`) is no error.
-        Err(Failure::Write(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        Err(Failure::Write(error)) => Err(format!("cannot write the scores: {error}")),
-        Err(Failure::Row(line, why)) => Err(format!("{name}, line {line}: {why}")),
+        Err(ScoreFailure::Write(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        Err(ScoreFailure::Write(error)) => Err(format!("cannot write the scores: {error}")),
+        Err(ScoreFailure::Row(line, why)) => Err(format!("{name}, line {line}: {why}")),
     }
 }
 
-enum Failure {
+enum ScoreFailure {
     Write(io::Error),
     Row(u64, String),
 }
 
 /// Which columns are the time and the value.
 #[derive(Clone, Copy)]
-struct Columns {
+struct ColumnChoice {
     time: usize,
     value: usize,
 }
 
-/// Either kind of scorer.
-enum Scoring {
-    Full(Box<Scorer>),
+/// The time and value of one row.
+struct TimedValue {
+    time_s: f64,
+    /// NaN if the field is empty.
+    value: f64,
+}
+
+/// The scorer that `--brief` selects.
+enum ChosenScorer {
+    Full(Box<AnomalyScorer>),
     Brief(BriefScorer),
 }
 
 fn score(
     input: impl Read,
     out: impl Write,
-    (brief, order): (bool, Option<DateOrder>),
-) -> Result<(), Failure> {
+    brief: bool,
+    order: Option<DateOrder>,
+) -> Result<(), ScoreFailure> {
     let TableText { rest, delimiter } =
-        table::open(input).map_err(|why| Failure::Row(1, why.to_string()))?;
+        table::open(input).map_err(|why| ScoreFailure::Row(1, why.to_string()))?;
+
+    // Whether there is a header is decided below. Rows may differ in length, and the output keeps the
+    // input's delimiter.
     let mut rows = csv::ReaderBuilder::new();
     let mut rows = rows.has_headers(false).flexible(true).delimiter(delimiter).from_reader(rest);
     let mut out = csv::WriterBuilder::new().flexible(true).delimiter(delimiter).from_writer(out);
-    let mut columns = Columns { time: 0, value: 1 };
-    let mut scoring =
-        if brief { Scoring::Brief(BriefScorer::default()) } else { Scoring::Full(Box::default()) };
 
+    let mut columns = ColumnChoice { time: 0, value: 1 };
+    let mut scoring = if brief {
+        ChosenScorer::Brief(BriefScorer::default())
+    } else {
+        ChosenScorer::Full(Box::default())
+    };
+
+    // Records are bytes, so that other columns pass through in whatever encoding they have.
     let mut row = csv::ByteRecord::new();
     let (mut has_begun, mut has_values) = (false, false);
     loop {
         let more = rows.read_byte_record(&mut row);
         let line = row.position().map_or(1, csv::Position::line);
-        if !more.map_err(|why| Failure::Row(line, why.to_string()))? {
+        if !more.map_err(|why| ScoreFailure::Row(line, why.to_string()))? {
             break;
         }
+
         let is_empty = |field: &[u8]| field.trim_ascii().is_empty();
         if row.iter().all(is_empty) || !has_begun && is_title(&row) {
             // Spreadsheets leave rows empty, and people write a title above the names.
             write(&mut out, &row)?;
             continue;
         }
+
+        // Only the first row with content can be the header.
         if !std::mem::replace(&mut has_begun, true)
-            && let Some(named) = header(&row, delimiter)
+            && let Some(named) = parse_header(&row, delimiter)
         {
             columns = named;
             row.push_field(b"anomaly_score");
@@ -101,68 +122,73 @@ fn score(
 
         if !std::mem::replace(&mut has_values, true) {
             let first = text(&row, columns.time);
-            check_first(&first, order).map_err(|why| Failure::Row(line, why))?;
+            check_first(&first, order).map_err(|why| ScoreFailure::Row(line, why))?;
         }
-        let read = read(&row, columns, (delimiter, order));
-        let (time_s, value) = read.map_err(|why| Failure::Row(line, why))?;
+        let parsed = parse_row(&row, columns, delimiter, order);
+        let TimedValue { time_s, value } = parsed.map_err(|why| ScoreFailure::Row(line, why))?;
+
         let score = match &mut scoring {
-            Scoring::Full(scorer) => scorer.score(time_s, value),
-            Scoring::Brief(scorer) => scorer.score(value),
+            ChosenScorer::Full(scorer) => scorer.score(time_s, value),
+            ChosenScorer::Brief(scorer) => scorer.score(value),
         };
         row.push_field(format!("{score:.6}").as_bytes());
         write(&mut out, &row)?;
     }
-    out.flush().map_err(Failure::Write)
+    out.flush().map_err(ScoreFailure::Write)
 }
 
-fn write(out: &mut csv::Writer<impl Write>, row: &csv::ByteRecord) -> Result<(), Failure> {
+fn write(out: &mut csv::Writer<impl Write>, row: &csv::ByteRecord) -> Result<(), ScoreFailure> {
+    // Unwrap the I/O error, so that the caller can recognise a broken pipe.
     out.write_record(row).map_err(|why| match why.into_kind() {
-        csv::ErrorKind::Io(error) => Failure::Write(error),
-        kind => Failure::Write(io::Error::other(format!("{kind:?}"))),
+        csv::ErrorKind::Io(error) => ScoreFailure::Write(error),
+        kind => ScoreFailure::Write(io::Error::other(format!("{kind:?}"))),
     })
 }
 
-/// One text, and nothing beside it that could be a value.
+/// Whether the row has a text in its first field, and nothing else that could be a value.
 fn is_title(row: &csv::ByteRecord) -> bool {
     let filled = row.iter().filter(|field| !field.trim_ascii().is_empty()).count();
     let first = text(row, 0);
     filled == 1 && 1 < row.len() && !first.is_empty() && first.parse::<f64>().is_err()
 }
 
-/// A field as text; letters of an encoding that is not known matter in no number.
+/// Returns a field as text. Decoding is lossy, since no number contains bytes of an unknown encoding.
 fn text(row: &csv::ByteRecord, index: usize) -> String {
     row.get(index)
         .map_or_else(String::new, |field| String::from_utf8_lossy(field).trim().to_owned())
 }
 
-/// The columns that a first line names; `None` if it holds values.
-fn header(row: &csv::ByteRecord, delimiter: u8) -> Option<Columns> {
+/// Returns the columns that a header names, or `None` if the row holds values.
+fn parse_header(row: &csv::ByteRecord, delimiter: u8) -> Option<ColumnChoice> {
     let value = text(row, 1);
     if value.is_empty() || number(&value, delimiter).is_ok() {
         return None;
     }
+
     let named = |names: &[&str], other: usize| {
         let is =
             |index: &usize| names.iter().any(|name| text(row, *index).eq_ignore_ascii_case(name));
         (0..row.len()).find(is).unwrap_or(other)
     };
+
+    // Without known names, the time is the first column and the value the first that is not the time.
     let time = named(&["timestamp", "time", "date", "datetime"], 0);
-    Some(Columns { time, value: named(&["value"], usize::from(time == 0)) })
+    Some(ColumnChoice { time, value: named(&["value"], usize::from(time == 0)) })
 }
 
-/// Time in s and value of a row; an empty value is none.
-fn read(
+fn parse_row(
     row: &csv::ByteRecord,
-    columns: Columns,
-    (delimiter, order): (u8, Option<DateOrder>),
-) -> Result<(f64, f64), String> {
+    columns: ColumnChoice,
+    delimiter: u8,
+    order: Option<DateOrder>,
+) -> Result<TimedValue, String> {
     let time_s = seconds(&text(row, columns.time), order)?;
     if row.len() <= columns.value {
         return Err("there is no second column, the value".to_owned());
     }
     let value = text(row, columns.value);
     let value = if value.is_empty() { f64::NAN } else { number(&value, delimiter)? };
-    Ok((time_s, value))
+    Ok(TimedValue { time_s, value })
 }
 
 #[cfg(test)]
@@ -171,9 +197,9 @@ mod tests {
 
     fn scored(input: &str) -> Result<String, String> {
         let mut out = Vec::new();
-        score(input.as_bytes(), &mut out, (false, None)).map_err(|failure| match failure {
-            Failure::Write(error) => error.to_string(),
-            Failure::Row(line, why) => format!("line {line}: {why}"),
+        score(input.as_bytes(), &mut out, false, None).map_err(|failure| match failure {
+            ScoreFailure::Write(error) => error.to_string(),
+            ScoreFailure::Row(line, why) => format!("line {line}: {why}"),
         })?;
         Ok(String::from_utf8(out).unwrap())
     }
@@ -199,8 +225,8 @@ mod tests {
             let why = scored(input).unwrap_err();
             assert!(why.contains(wanted), "{why}");
         };
-        check("timestamp,value\n1,2\nx,3\n", "line 3: \"x\" is no timestamp");
-        check("1,2\n2,many\n", "line 2: \"many\" is no number");
+        check("timestamp,value\n1,2\nx,3\n", "line 3: \"x\" is not a timestamp");
+        check("1,2\n2,many\n", "line 2: \"many\" is not a number");
         check("1\n", "line 1: there is no second column");
         check("1,2\n3\n", "line 2");
     }
@@ -224,7 +250,7 @@ mod tests {
         let utf16: Vec<u8> =
             "\u{feff}t\tv\n1\t2\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
         let mut out = Vec::new();
-        assert!(score(&utf16[..], &mut out, (false, None)).is_ok());
+        assert!(score(&utf16[..], &mut out, false, None).is_ok());
         assert_eq!(String::from_utf8(out).unwrap(), "t\tv\tanomaly_score\n1\t2\t0.000000\n");
     }
 

@@ -1,25 +1,24 @@
-//! One table of all parts' keys: one file and one environment configure everything.
+//! The keys of agent, broker and viz in one table, so that one file and one environment configure them all.
 
 use std::path::{Path, PathBuf};
 use strobe_agent::config as agent;
 use strobe_broker::config as broker;
 use strobe_viz::config as viz;
-use strobe_wire::fleet::{Document, Scope, Section};
+use strobe_wire::fleet_config::{ConfigSection, FleetConfig, SectionScope};
 use strobe_wire::message::Hello;
 use strobe_wire::secret_url::SecretUrl;
-use strobe_wire::settings::{Key, Settings, Source, nearest};
+use strobe_wire::settings::{SettingKey, SettingSource, Settings, SettingsFile, nearest};
 use strobe_wire::text_file;
 
 /// The settings of all parts.
 #[derive(Debug)]
-pub(crate) struct Loaded {
+pub(crate) struct LoadedSettings {
     settings: Settings,
 }
 
-impl Loaded {
-    /// From the file, the environment, and `args` (`--broker.listen=…`; flags are the keys' names,
-    /// because two parts may have a flag of one name).
-    pub(crate) fn of(file: Option<&Path>, args: &[String]) -> Result<Self, String> {
+impl LoadedSettings {
+    /// Loads the file, the environment and `args`, whose flags are whole key names: `--broker.listen=…`.
+    pub(crate) fn load(file: Option<&Path>, args: &[String]) -> Result<Self, String> {
         let text = file
             .map(|path| {
                 text_file::read(path)
@@ -27,42 +26,54 @@ impl Loaded {
             })
             .transpose()?;
         let path = file.map(|path| path.display().to_string());
-        let file = path.as_deref().zip(text.as_deref());
-        let settings = Settings::load(&keys(), file, &|name| std::env::var(name).ok(), args)
-            .map_err(|why| why.to_string())?;
+        let file =
+            path.as_deref().zip(text.as_deref()).map(|(path, text)| SettingsFile { path, text });
+
+        let settings =
+            Settings::from_sources(&keys(), file, &|name| std::env::var(name).ok(), args)
+                .map_err(|why| why.to_string())?;
         Ok(Self { settings })
     }
 
-    /// The broker's part.
-    pub(crate) fn broker(&self) -> Result<broker::Config, String> {
+    /// Parses the broker's configuration.
+    pub(crate) fn broker(&self) -> Result<broker::BrokerConfig, String> {
         let root = nix::unistd::geteuid().is_root();
-        broker::Config::of(&self.settings, home().as_deref(), root).map_err(|why| why.to_string())
+        broker::BrokerConfig::of(&self.settings, home().as_deref(), root)
+            .map_err(|why| why.to_string())
     }
 
-    /// The agent's part. Where it is one with its broker, it names who is busy: the dashboard shows it.
-    pub(crate) fn agent(&self) -> Result<agent::Config, String> {
+    /// Parses the agent's configuration.
+    pub(crate) fn agent(&self) -> Result<agent::AgentConfig, String> {
         let env = |name: &str| std::env::var(name).ok();
+
+        // The dashboard shows which processes and cgroups are busy, so here their collectors are on by
+        // default.
         let settings =
             self.settings.clone().with_default("agent.collectors.enable", "process,cgroup");
-        agent::Config::new(&settings, &env).map_err(|why| why.to_string())
+        agent::AgentConfig::new(&settings, &env).map_err(|why| why.to_string())
     }
 
-    /// Keys that were set for programs that run by themselves, and mean nothing to one that is all of them.
+    /// The keys that are set but have no effect in `strobe up`, each with where it was set.
     pub(crate) fn without_effect(&self) -> impl Iterator<Item = (&'static str, String)> {
         let is_set = |key: &&str| {
-            // A variable may be there for another program.
-            matches!(self.settings.source(key), Source::File(_) | Source::Flag(_))
+            // An environment variable does not count: it may be meant for another program.
+            matches!(self.settings.source(key), SettingSource::File(_) | SettingSource::Flag(_))
         };
-        let keys = FOR_ONE_PART.into_iter().filter(is_set);
+        let keys = STANDALONE_KEYS.into_iter().filter(is_set);
         keys.map(|key| (key, self.settings.origin(key)))
     }
 
-    /// The dashboard's part; its state lies in `dir`.
-    pub(crate) fn viz(&self, dir: PathBuf) -> Result<viz::Config, String> {
-        viz::Config::from_settings(&self.settings, dir).map_err(|why| why.to_string())
+    /// Parses the dashboard's configuration, with `dir` as its state directory.
+    pub(crate) fn viz(&self, dir: PathBuf) -> Result<viz::VizConfig, String> {
+        viz::VizConfig::from_settings(&self.settings, dir).map_err(|why| why.to_string())
     }
 
-    /// Every value of every part.
+    /// Parses how the dashboard is guarded.
+    pub(crate) fn access(&self) -> Result<strobe_viz::AccessConfig, String> {
+        strobe_viz::AccessConfig::from_settings(&self.settings).map_err(|why| why.to_string())
+    }
+
+    /// Checks every value of every part.
     pub(crate) fn check(&self) -> Result<(), String> {
         let dir = self.broker()?.dir;
         self.agent()?;
@@ -70,9 +81,12 @@ impl Loaded {
         Ok(())
     }
 
-    /// Whether a URL can be read in two ways. Programs start with such a one as long as it leads to a host.
+    /// Refuses URLs that can be read in two ways. The programs themselves accept one as long as it names a
+    /// host.
     pub(crate) fn check_urls(&self) -> Result<(), String> {
         let (broker, agent) = (self.broker()?, self.agent()?);
+
+        // The error quotes the URL, so any password in it has to be hidden.
         let hidden = |url: &String| SecretUrl::new(&**url);
         let webhook = broker.scaling.webhook.iter();
         let webhook = webhook.map(|url| ("broker.scale_webhook".to_owned(), hidden(url)));
@@ -80,6 +94,7 @@ impl Loaded {
         let scrapes =
             scrapes.map(|target| (format!("agent.scrape.{}", target.name), target.url.clone()));
         let store = ("broker.store".to_owned(), hidden(&broker.redis.url));
+
         for (key, url) in [store].into_iter().chain(webhook).chain(scrapes) {
             url.check().map_err(|why| format!("`{key}` is {url:?}: {why}"))?;
         }
@@ -87,63 +102,76 @@ impl Loaded {
     }
 }
 
-/// Whether every agent could run what a configuration of the fleet says of it: what only an agent knows,
-/// as the names of collectors.
-pub(crate) fn check_fleet(document: &Document) -> Result<(), String> {
-    let settings = Settings::load(agent::KEYS, None, &|_| None, &[]).map_err(|w| w.to_string())?;
+/// Checks a fleet configuration for what only the agent knows, such as the names of collectors.
+pub(crate) fn check_fleet(document: &FleetConfig) -> Result<(), String> {
+    let settings =
+        Settings::from_sources(agent::KEYS, None, &|_| None, &[]).map_err(|w| w.to_string())?;
     let home = |_: &str| Some("/".to_owned());
-    for section in document.sections.iter().filter(|section| section.scope != Scope::Brokers) {
-        let alone = Document { sections: vec![Section { scope: Scope::Hosts, ..section.clone() }] };
+
+    for section in document.sections.iter().filter(|section| section.scope != SectionScope::Brokers)
+    {
+        // Each section is checked alone, as if it applied to all hosts: then a host without labels gets its
+        // values.
+        let alone = FleetConfig {
+            sections: vec![ConfigSection { scope: SectionScope::Hosts, ..section.clone() }],
+        };
         let values = alone.of_host(&Hello::default());
-        let (settings, _) = settings.with_fleet(0, &values, &[]);
-        agent::Config::new(&settings, &home).map_err(|why| format!("{}: {why}", section.scope))?;
+        let settings = settings.overlay_fleet(0, &values, &[]).settings;
+        agent::AgentConfig::new(&settings, &home)
+            .map_err(|why| format!("{}: {why}", section.scope))?;
     }
     Ok(())
 }
 
-/// What a key is for, its three names and its value; all keys if none is named.
+/// Describes a key: its purpose, flag, variable and value. Describes all keys if none is named.
 pub(crate) fn explain(name: Option<&str>, file: Option<&Path>) -> Result<String, String> {
-    let settings = Loaded::of(file, &[])?.settings;
-    let about = |key: &Key| {
-        let set = match settings.source(key.name) {
-            Source::Default => "the default".to_owned(),
-            _ => format!("set by {}", settings.origin(key.name)),
-        };
-        format!(
-            "{}\n  {}\n  flag --{}, variable {}, default {:?}\n  now {:?}, {set}",
-            key.name,
-            key.help,
-            flag_of(key.name),
-            key.env,
-            key.default,
-            settings.shown(key.name),
-        )
-    };
+    let settings = LoadedSettings::load(file, &[])?.settings;
+    let about = |key: &SettingKey| describe_key(key, &settings);
+
     let keys = keys();
     let Some(name) = name else {
         return Ok(keys.iter().map(about).collect::<Vec<_>>().join("\n\n"));
     };
+
     let running =
         if name.starts_with("agent.") { "strobe-agent doctor" } else { "strobe config running" };
-    let one = |key| {
-        format!("{}\n  what runs may have it from the fleet's version: {running}", about(key))
-    };
-    keys.iter().find(|key| key.name == name).map(one).ok_or_else(|| {
-        let tail = name.rsplit('.').next().unwrap_or(name);
-        let same = keys.iter().map(|key| key.name).filter(|key| key.ends_with(&format!(".{tail}")));
-        let near: Vec<_> = same.take(3).collect();
-        let near = if near.is_empty() {
-            nearest(keys.iter().map(|key| key.name), name).into_iter().collect()
-        } else {
-            near
-        };
-        let hint =
-            if near.is_empty() { String::new() } else { format!("; see {}", near.join(", ")) };
-        format!("there is no key {name:?}{hint}")
-    })
+    let key = keys.iter().find(|key| key.name == name).ok_or_else(|| unknown_key(name, &keys))?;
+    Ok(format!("{}\n  what runs may have it from the fleet's version: {running}", about(key)))
 }
 
-/// The state directory that is meant without reading a configuration.
+fn describe_key(key: &SettingKey, settings: &Settings) -> String {
+    let set = match settings.source(key.name) {
+        SettingSource::Default => "the default".to_owned(),
+        _ => format!("set by {}", settings.origin(key.name)),
+    };
+
+    format!(
+        "{}\n  {}\n  flag --{}, variable {}, default {:?}\n  now {:?}, {set}",
+        key.name,
+        key.help,
+        flag_of(key.name),
+        key.env,
+        key.default,
+        settings.shown(key.name),
+    )
+}
+
+/// The error for a key that does not exist, with suggestions.
+fn unknown_key(name: &str, keys: &[SettingKey]) -> String {
+    let names = || keys.iter().map(|key| key.name);
+
+    // The same name under another part (`agent.retention`) is suggested before a similar spelling.
+    let suffix = format!(".{}", name.rsplit('.').next().unwrap_or(name));
+    let mut near: Vec<_> = names().filter(|key| key.ends_with(&suffix)).take(3).collect();
+    if near.is_empty() {
+        near.extend(nearest(names(), name));
+    }
+
+    let hint = if near.is_empty() { String::new() } else { format!("; see {}", near.join(", ")) };
+    format!("there is no key {name:?}{hint}")
+}
+
+/// The named state directory, or else the default one. No configuration file is read.
 pub(crate) fn state_dir(named: Option<&Path>) -> Result<PathBuf, String> {
     if let Some(dir) = named {
         return Ok(dir.to_owned());
@@ -155,8 +183,8 @@ fn home() -> Option<PathBuf> {
     std::env::var_os("HOME").map(PathBuf::from)
 }
 
-/// `strobe up` is one place with one state directory, whose parts know each other.
-const FOR_ONE_PART: [&str; 8] = [
+/// Keys without effect in `strobe up`, which has one state directory and connects its parts itself.
+const STANDALONE_KEYS: [&str; 8] = [
     "agent.dir",
     "agent.broker",
     "agent.token",
@@ -167,17 +195,17 @@ const FOR_ONE_PART: [&str; 8] = [
     "viz.token",
 ];
 
-/// All keys; their flags are their names here.
-fn keys() -> Vec<Key> {
-    all().map(|key| Key { flag: key.name, ..*key }).collect()
+fn keys() -> Vec<SettingKey> {
+    // Two parts may have a flag of the same name, so here a key's flag is its whole name.
+    all().map(|key| SettingKey { flag: key.name, ..*key }).collect()
 }
 
-/// The flag of the part's own program.
+/// The flag that a key has in its part's own program.
 fn flag_of(name: &str) -> &'static str {
     all().find(|key| key.name == name).map_or("", |key| key.flag)
 }
 
-fn all() -> impl Iterator<Item = &'static Key> {
+fn all() -> impl Iterator<Item = &'static SettingKey> {
     broker::KEYS.iter().chain(agent::KEYS).chain(viz::KEYS)
 }
 
@@ -198,7 +226,7 @@ mod tests {
     #[test]
     fn passwords_are_not_told_and_unclear_ones_refused() {
         let check = |key: &str, url: &str| {
-            let loaded = Loaded::of(None, &[format!("--{key}={url}")]).unwrap();
+            let loaded = LoadedSettings::load(None, &[format!("--{key}={url}")]).unwrap();
             let said = loaded.check().and_then(|()| loaded.check_urls());
             assert!(!format!("{said:?}").contains("hunter"), "{said:?}");
             said

@@ -1,8 +1,8 @@
-//! `strobe sim`: a whole cluster on virtual clocks, with faults from a seed; a failure is shrunk and told.
+//! `strobe sim`: simulates a cluster with faults from a seed, and shrinks and reports a failure.
 //!
-//! Each run is a process of its own, for what fails panics, and a panic ends a process. A run is named
-//! by its seed, its length and the troubles that were not left out: the command that is printed in
-//! the end runs it again.
+//! Each run is a child process, because a failed check panics, and a panic ends the process. A run is
+//! identified by its seed, its length and the faults that were kept. The command printed at the end repeats
+//! it.
 
 use super::output::print;
 use nix::sys::signal::{SigSet, Signal};
@@ -11,10 +11,10 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use strobe_sim::{Plan, TROUBLES, Trace, shrink};
+use strobe_sim::{RunPlan, TROUBLES, TraceSink, shrink};
 
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct Args {
+pub(crate) struct SimArgs {
     /// The first seed.
     #[arg(long, default_value = "1")]
     seed: u64,
@@ -44,90 +44,133 @@ pub(crate) struct Args {
     here: bool,
 }
 
-/// What became of the runs so far.
+/// The sums over the runs that have passed so far.
 #[derive(Debug, Default)]
-struct Sum {
+struct RunTotals {
     counts: BTreeMap<String, u64>,
     simulated_ms: u64,
     seeds: u64,
 }
 
-pub(crate) fn run(args: &Args) -> Result<ExitCode, String> {
+/// A range of seeds that several threads work through. Its atomics carry no other data, and are `Relaxed`.
+struct SeedSweep<'a> {
+    args: &'a SimArgs,
+    next_seed: AtomicU64,
+    has_failed: AtomicBool,
+    is_interrupted: &'a AtomicBool,
+    began: Instant,
+    totals: Mutex<RunTotals>,
+    reported_at: Mutex<Instant>,
+}
+
+/// A run that failed, and its panic message.
+struct FailedRun {
+    plan: RunPlan,
+    why: String,
+}
+
+pub(crate) fn run(args: &SimArgs) -> Result<ExitCode, String> {
     if args.here {
-        here(args);
+        run_here(args);
         return Ok(ExitCode::SUCCESS);
     }
+
+    // These flags describe one particular run, which is shown as it is and not shrunk.
     if args.trace || args.only.is_some() || args.until_ms.is_some() {
-        let told = child(&plan(args), args, true)?;
-        return Ok(told.map_or_else(|why| failed(&why), |_| ExitCode::SUCCESS));
+        let outcome = run_child(&plan(args), args, true)?;
+        return Ok(outcome.map_or_else(|why| failed(&why), |_| ExitCode::SUCCESS));
     }
-    static ENDED: AtomicBool = AtomicBool::new(false);
-    catch_ends(&ENDED)?;
-    let ended = || ENDED.load(Ordering::Relaxed);
+
+    static INTERRUPTED: AtomicBool = AtomicBool::new(false);
+    catch_signals(&INTERRUPTED)?;
     let began = now();
-    let (sum, told_at) = (Mutex::new(Sum::default()), Mutex::new(began));
-    let (next, over) = (AtomicU64::new(args.seed), AtomicBool::new(false));
-    let end = if args.forever { u64::MAX } else { args.seed.saturating_add(args.seeds) };
-    let work = || -> Result<Option<(Plan, String)>, String> {
-        while !over.load(Ordering::Relaxed) && !ended() {
-            let seed = next.fetch_add(1, Ordering::Relaxed);
-            if end <= seed {
-                break;
-            }
-            let plan = Plan::of(seed, args.hours);
-            match child(&plan, args, false)? {
-                Ok(text) => sum.lock().unwrap_or_else(PoisonError::into_inner).add(&text),
-                // A terminal's Ctrl-C ends the runs as well.
-                Err(_) if ended() => return Ok(None),
-                Err(why) => {
-                    over.store(true, Ordering::Relaxed);
-                    return Ok(Some((plan, why)));
-                }
-            }
-            let mut told_at = told_at.lock().unwrap_or_else(PoisonError::into_inner);
-            if TELL_EVERY <= told_at.elapsed() {
-                *told_at = now();
-                print(&sum.lock().unwrap_or_else(PoisonError::into_inner).line(began));
-            }
-        }
-        Ok(None)
+    let sweep = SeedSweep {
+        args,
+        next_seed: AtomicU64::new(args.seed),
+        has_failed: AtomicBool::new(false),
+        is_interrupted: &INTERRUPTED,
+        began,
+        totals: Mutex::default(),
+        reported_at: Mutex::new(began),
     };
     let results: Vec<_> = std::thread::scope(|scope| {
-        let jobs: Vec<_> = (0..args.jobs).map(|_| scope.spawn(work)).collect();
+        // Collected first, so that all threads run before the first is joined.
+        let jobs: Vec<_> = (0..args.jobs).map(|_| scope.spawn(|| sweep.run_seeds())).collect();
         jobs.into_iter().map(|job| job.join().map_err(|_| "a thread ended".to_owned())).collect()
     });
-    let sum = sum.into_inner().unwrap_or_else(PoisonError::into_inner);
-    print(&sum.report(began));
+
+    let totals = sweep.totals.into_inner().unwrap_or_else(PoisonError::into_inner);
+    print(&totals.report(began));
     for result in results {
-        if let Some((plan, why)) = result?? {
-            return explain(&plan, &why, args);
+        if let Some(FailedRun { plan, why }) = result?? {
+            return shrink_and_report(&plan, &why, args);
         }
     }
     Ok(ExitCode::SUCCESS)
 }
 
-/// Shrinks a failure and tells it.
-fn explain(plan: &Plan, why: &str, args: &Args) -> Result<ExitCode, String> {
+impl SeedSweep<'_> {
+    /// Runs seed after seed until none is left, a run fails on any thread, or a signal arrives.
+    fn run_seeds(&self) -> Result<Option<FailedRun>, String> {
+        let args = self.args;
+        let end = if args.forever { u64::MAX } else { args.seed.saturating_add(args.seeds) };
+        let is_interrupted = || self.is_interrupted.load(Ordering::Relaxed);
+        let totals = || self.totals.lock().unwrap_or_else(PoisonError::into_inner);
+
+        while !self.has_failed.load(Ordering::Relaxed) && !is_interrupted() {
+            let seed = self.next_seed.fetch_add(1, Ordering::Relaxed);
+            if end <= seed {
+                break;
+            }
+
+            let plan = RunPlan::of(seed, args.hours);
+            match run_child(&plan, args, false)? {
+                Ok(text) => totals().add(&text),
+                // A terminal's Ctrl-C reaches the children too. That is not a failure of their seeds.
+                Err(_) if is_interrupted() => return Ok(None),
+                Err(why) => {
+                    self.has_failed.store(true, Ordering::Relaxed);
+                    return Ok(Some(FailedRun { plan, why }));
+                }
+            }
+
+            let mut reported_at = self.reported_at.lock().unwrap_or_else(PoisonError::into_inner);
+            if PROGRESS_INTERVAL <= reported_at.elapsed() {
+                *reported_at = now();
+                print(&totals().line(self.began));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Shrinks a failed plan, shows its trace, and prints the command that repeats it.
+fn shrink_and_report(plan: &RunPlan, why: &str, args: &SimArgs) -> Result<ExitCode, String> {
     print(&format!("seed {} fails: {why}", plan.seed));
-    print(&format!("leaving out of its {} troubles what does not matter ...", plan.troubles.len()));
-    let kind = kind(why);
+    print(&format!("reducing its {} faults to those that matter ...", plan.troubles.len()));
+
+    // A smaller plan counts only if it fails in the same way. Otherwise shrinking could drift to another
+    // bug.
+    let kind = failure_signature(why);
     let small = shrink(
         plan,
-        ASKS_MAX,
-        &mut |plan| matches!(child(plan, args, false), Ok(Err(why)) if self::kind(&why) == kind),
+        SHRINK_RUNS_MAX,
+        &mut |plan| matches!(run_child(plan, args, false), Ok(Err(why)) if failure_signature(&why) == kind),
     );
+
     print(&format!("with {} of them:", small.troubles.len()));
-    let told = child(&small, args, true)?;
+    let outcome = run_child(&small, args, true)?;
+
     let numbers = small.troubles.iter().map(|trouble| trouble.number.to_string());
     let numbers = numbers.collect::<Vec<_>>().join(",");
     let hours = args.hours.map_or(String::new(), |hours| format!(" --hours {hours}"));
     let (seed, until_ms) = (small.seed, small.suffering_ms);
-    // A list may be empty, a flag's value not.
+    // A flag's value cannot be empty. Faults are numbered from 1, so 0 selects none.
     let only = if numbers.is_empty() { "0".to_owned() } else { numbers };
     print(&format!(
         "this again: strobe sim --seed {seed}{hours} --only {only} --until-ms {until_ms}"
     ));
-    Ok(failed(&told.err().unwrap_or_else(|| "it did not fail once more".to_owned())))
+    Ok(failed(&outcome.err().unwrap_or_else(|| "the failure did not recur".to_owned())))
 }
 
 fn failed(why: &str) -> ExitCode {
@@ -136,53 +179,63 @@ fn failed(why: &str) -> ExitCode {
 }
 
 /// The plan that the arguments name.
-fn plan(args: &Args) -> Plan {
-    let plan = Plan::of(args.seed, args.hours);
+fn plan(args: &SimArgs) -> RunPlan {
+    let plan = RunPlan::of(args.seed, args.hours);
     let until_ms = args.until_ms.unwrap_or(plan.suffering_ms);
     let all: Vec<usize> = plan.troubles.iter().map(|trouble| trouble.number).collect();
     plan.only(args.only.as_deref().unwrap_or(&all), until_ms)
 }
 
 /// Runs what the arguments name in this process.
-fn here(args: &Args) {
-    let trace = if args.trace { Trace::to(print) } else { Trace::default() };
-    let tally = strobe_sim::run(plan(args), &strobe_sim::keys(), trace);
-    let counts = tally.counts().chain([(SIMULATED, tally.simulated_ms)]);
+fn run_here(args: &SimArgs) {
+    let trace = if args.trace { TraceSink::to(print) } else { TraceSink::default() };
+    let stats = strobe_sim::run(plan(args), &strobe_sim::keys(), trace);
+
+    // The parent process parses these lines in `RunTotals::add`.
+    let counts = stats.counts().chain([(SIMULATED, stats.simulated_ms)]);
     counts.for_each(|(what, count)| print(&format!("{count} {what}")));
 }
 
-/// Runs a plan in a process of its own: what it said, or why it failed.
-fn child(plan: &Plan, args: &Args, shown: bool) -> Result<Result<String, String>, String> {
-    let own = std::env::current_exe().map_err(|why| format!("cannot find myself: {why}"))?;
-    let mut command = Command::new(own);
+/// Runs a plan in a child process. The inner result is its output, or why it failed.
+fn run_child(
+    plan: &RunPlan,
+    args: &SimArgs,
+    is_traced: bool,
+) -> Result<Result<String, String>, String> {
+    let program = std::env::current_exe().map_err(|why| format!("cannot find myself: {why}"))?;
+    let mut command = Command::new(program);
     command.args(["sim", "--here", "--seed", &plan.seed.to_string()]);
     command.args(["--until-ms", &plan.suffering_ms.to_string()]);
     if let Some(hours) = args.hours {
         command.args(["--hours", &hours.to_string()]);
     }
-    let whole = Plan::of(plan.seed, args.hours).troubles.len();
+
+    // The child draws the whole plan from the seed again, so it only needs to know which faults to keep.
+    let whole = RunPlan::of(plan.seed, args.hours).troubles.len();
     if plan.troubles.len() < whole {
         let numbers = plan.troubles.iter().map(|trouble| trouble.number.to_string());
         let numbers: Vec<String> = std::iter::once("0".to_owned()).chain(numbers).collect();
         command.args(["--only", &numbers.join(",")]);
     }
-    if shown {
+
+    if is_traced {
         command.arg("--trace").stdout(Stdio::inherit());
     }
     command.env("RUST_BACKTRACE", "0").stdin(Stdio::null()).stderr(Stdio::piped());
-    if !shown {
+    if !is_traced {
         command.stdout(Stdio::piped());
     }
+
     let child = command.spawn().map_err(|why| format!("cannot start a run: {why}"))?;
     let done = child.wait_with_output().map_err(|why| format!("cannot wait for a run: {why}"))?;
     if done.status.success() {
         return Ok(Ok(String::from_utf8_lossy(&done.stdout).into_owned()));
     }
-    Ok(Err(why(&String::from_utf8_lossy(&done.stderr))))
+    Ok(Err(panic_message(&String::from_utf8_lossy(&done.stderr))))
 }
 
-/// What a panic says, and where.
-fn why(stderr: &str) -> String {
+/// Extracts the location and message of a panic.
+fn panic_message(stderr: &str) -> String {
     let lines = stderr.lines().skip_while(|line| !line.contains(" panicked at "));
     let lines = lines.take_while(|line| !line.starts_with("note: "));
     let text = lines.collect::<Vec<_>>().join("\n");
@@ -190,13 +243,13 @@ fn why(stderr: &str) -> String {
     place.unwrap_or_else(|| format!("it ended: {}", stderr.trim()))
 }
 
-/// A failure without its numbers: the same one again.
-fn kind(why: &str) -> String {
+/// A failure's message without its numbers, by which the same failure is recognised in another run.
+fn failure_signature(why: &str) -> String {
     let first = why.lines().take(2).collect::<String>();
     first.chars().filter(|c| !c.is_ascii_hexdigit()).take(120).collect()
 }
 
-impl Sum {
+impl RunTotals {
     fn add(&mut self, text: &str) {
         self.seeds += 1;
         for line in text.lines() {
@@ -214,6 +267,7 @@ impl Sum {
         let hours = Duration::from_millis(self.simulated_ms).as_secs_f64() / 3_600.0;
         let taken = began.elapsed().as_secs_f64();
         let troubles: u64 = TROUBLES.iter().filter_map(|what| self.counts.get(*what)).sum();
+
         format!(
             "{hours:.2} hours simulated in {taken:.0} s ({:.0} times as fast), {} seeds, {troubles} \
              faults survived",
@@ -234,17 +288,17 @@ impl Sum {
     }
 }
 
-/// From now on SIGINT and SIGTERM end no more than the run: no further seed is begun, and what was done is
-/// told. To be called before any thread is started; a child does not inherit it.
-fn catch_ends(ended: &'static AtomicBool) -> Result<(), String> {
+/// Makes SIGINT and SIGTERM set `ended`, so that no further seed is begun and the totals are still printed.
+/// Call it before any thread is started. Child processes do not inherit it.
+fn catch_signals(ended: &'static AtomicBool) -> Result<(), String> {
     let mut signals = SigSet::empty();
     signals.add(Signal::SIGINT);
     signals.add(Signal::SIGTERM);
     signals.thread_block().map_err(|why| format!("cannot block signals: {why}"))?;
     std::thread::spawn(move || {
-        // Relaxed: a word by itself.
+        // Relaxed: the flag carries no other data.
         ended.store(signals.wait().is_ok(), Ordering::Relaxed);
-        print("no further seed is begun; those under way are ended ...");
+        print("starting no more seeds; finishing those under way ...");
     });
     Ok(())
 }
@@ -255,9 +309,9 @@ fn now() -> Instant {
 }
 
 const SIMULATED: &str = "ms simulated";
-const TELL_EVERY: Duration = Duration::from_secs(10);
-/// Runs to shrink a failure with.
-const ASKS_MAX: usize = 300;
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+/// The most runs spent on shrinking one failure.
+const SHRINK_RUNS_MAX: usize = 300;
 
 #[cfg(test)]
 mod tests {
@@ -266,14 +320,17 @@ mod tests {
     #[test]
     fn a_failure_is_known_again_without_its_numbers() {
         let said = |host: u64, seq: u64| {
-            why(&format!(
+            panic_message(&format!(
                 "noise\n\nthread 'main' (17) panicked at sim/src/ledger.rs:140:17:\nId {{ host: {host}, seq: \
                  {seq} }} was acknowledged and is nowhere\nnote: run with"
             ))
         };
         assert!(said(1, 2).starts_with("sim/src/ledger.rs:140:17:\nId"));
-        assert_eq!(kind(&said(1, 2)), kind(&said(3, 456)));
-        assert_ne!(kind(&said(1, 2)), kind("sim/src/ledger.rs:9:9:\nit is stored twice"));
-        assert_eq!(why("killed\n"), "it ended: killed");
+        assert_eq!(failure_signature(&said(1, 2)), failure_signature(&said(3, 456)));
+        assert_ne!(
+            failure_signature(&said(1, 2)),
+            failure_signature("sim/src/ledger.rs:9:9:\nit is stored twice")
+        );
+        assert_eq!(panic_message("killed\n"), "it ended: killed");
     }
 }

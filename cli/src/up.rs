@@ -1,7 +1,7 @@
 //! `strobe up`: agent, broker and dashboard in one process, until Ctrl-C.
 
 use crate::output;
-use crate::settings::Loaded;
+use crate::settings::LoadedSettings;
 use clap::builder::BoolishValueParser;
 use nix::sys::signal::{SigSet, Signal};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -13,16 +13,16 @@ use strobe_agent::clock::monotonic_ns;
 use strobe_agent::exporter::Exporter;
 use strobe_agent::run::Agent;
 use strobe_agent::sampler::Sampler;
-use strobe_agent::schemas::Table;
+use strobe_agent::schemas::SchemaTableState;
 use strobe_agent::{announce, config as agent};
 use strobe_broker::Broker;
-use strobe_viz::Viz;
-use strobe_viz::backend::Backend;
+use strobe_viz::VizServer;
+use strobe_viz::backend::BrokerBackend;
 use strobe_wire::program;
 
 /// What to start, and where.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+pub(crate) struct UpArgs {
     /// Do not watch this host.
     #[arg(long, env = "STROBE_NO_AGENT", value_parser = BoolishValueParser::new())]
     no_agent: bool,
@@ -32,6 +32,21 @@ pub(crate) struct Args {
     /// Where browsers connect [default: 127.0.0.1:7800].
     #[arg(long, value_name = "ADDR", env = "STROBE_LISTEN")]
     listen: Option<String>,
+    /// Whether people and programs must sign in: always, never, or auto (beyond loopback) [default: auto] [env: STROBE_SIGN_IN].
+    #[arg(long, value_name = "WHEN")]
+    sign_in: Option<String>,
+    /// When the fleet's authority provides a certificate: always, or auto (beyond loopback) [default: auto] [env: STROBE_VIZ_HTTPS].
+    #[arg(long, value_name = "WHEN")]
+    https: Option<String>,
+    /// Host names under which browsers reach the dashboard, with commas between [env: STROBE_VIZ_NAMES].
+    #[arg(long, value_name = "NAMES")]
+    names: Option<String>,
+    /// Your own certificate chain, PEM [env: STROBE_VIZ_TLS_CERT].
+    #[arg(long, value_name = "FILE")]
+    tls_cert: Option<String>,
+    /// Its private key, PEM [env: STROBE_VIZ_TLS_KEY].
+    #[arg(long, value_name = "FILE")]
+    tls_key: Option<String>,
     /// Where agents and dashboards connect, UDP [default: 127.0.0.1:7801] [env: STROBE_BROKER_LISTEN].
     #[arg(long, value_name = "ADDR")]
     broker_listen: Option<String>,
@@ -42,6 +57,33 @@ pub(crate) struct Args {
     /// [env: STROBE_DIR].
     #[arg(long, value_name = "PATH")]
     dir: Option<PathBuf>,
+    /// Keys that encrypt all that is stored, from `strobe encryption create` [env: STROBE_ENCRYPTION_KEY_FILE].
+    #[arg(long, value_name = "FILE")]
+    encryption_key_file: Option<String>,
+    /// Prometheus rule files: paths, folders, or quoted patterns, which a reload looks up again [env: STROBE_RULES].
+    #[arg(long, value_name = "FILES", num_args = 1..)]
+    rules: Vec<String>,
+    /// An alertmanager.yml, which says who is told of which alerts [env: STROBE_ALERTMANAGER_CONFIG].
+    #[arg(long, value_name = "FILE")]
+    alertmanager_config: Option<String>,
+    /// Where people reach the dashboard, for links in messages [default: from --listen] [env: STROBE_EXTERNAL_URL].
+    #[arg(long, value_name = "URL")]
+    external_url: Option<String>,
+    /// Labels for the alerts of all rules, as in site=berlin,env=prod [env: STROBE_EXTERNAL_LABELS].
+    #[arg(long, value_name = "LABELS")]
+    external_labels: Option<String>,
+    /// Whether the default rules are evaluated [default: true] [env: STROBE_DEFAULT_RULES].
+    #[arg(long, value_name = "BOOL")]
+    default_rules: Option<String>,
+    /// Default rules that are off, with commas between [env: STROBE_DISABLED_RULES].
+    #[arg(long, value_name = "NAMES")]
+    disabled_rules: Option<String>,
+    /// How often rule groups without an interval are evaluated [default: 15s] [env: STROBE_EVALUATION_INTERVAL].
+    #[arg(long, value_name = "TIME")]
+    evaluation_interval: Option<String>,
+    /// Keep the alert Heartbeat firing, for a dead man's switch [env: STROBE_HEARTBEAT].
+    #[arg(long)]
+    heartbeat: bool,
     /// TOML file.
     #[arg(long, value_name = "FILE", env = "STROBE_CONFIG")]
     config: Option<PathBuf>,
@@ -50,40 +92,61 @@ pub(crate) struct Args {
     set: Vec<String>,
 }
 
-/// Runs until a signal.
-pub(crate) fn run(args: &Args) -> Result<(), String> {
+/// Runs all parts until SIGINT or SIGTERM.
+pub(crate) fn run(args: &UpArgs) -> Result<(), String> {
     program::log_to_stderr("strobe", log::LevelFilter::Warn);
-    let loaded = Loaded::of(args.config.as_deref(), &overrides(args))?;
+
+    // Check the settings of all parts first, so that none starts if another could not.
+    let loaded = LoadedSettings::load(args.config.as_deref(), &overrides(args))?;
     loaded.check()?;
     for (key, origin) in loaded.without_effect() {
         log::warn!("{key} ({origin}) has no effect in `strobe up`, whose parts know each other");
     }
-    // Blocked before any thread starts, so that every thread inherits it and only we hear them.
+
+    // Block the signals before any thread starts: threads inherit the mask, so only our `wait` gets them.
     let mut signals = SigSet::empty();
     signals.add(Signal::SIGINT);
     signals.add(Signal::SIGTERM);
+    signals.add(Signal::SIGHUP);
     signals.thread_block().map_err(|why| format!("cannot block signals: {why}"))?;
-    let broker = Broker::start(loaded.broker()?).map_err(|why| why.to_string())?;
-    let outcome = serve(args, &loaded, &broker, &signals);
+
+    // Messages that were left over go out before the dashboard is up, and need its address for their links.
+    let mut config = loaded.broker()?;
+    let viz = loaded.viz(config.dir.clone())?;
+    let url = viz.url(&loaded.access()?, viz.listen);
+    config.settings = config.settings.with_default("broker.alerts.external_url", &url);
+
+    // The other parts need the broker, so it starts first and stops last, also when one of them fails.
+    let broker = Broker::start(config).map_err(|why| why.to_string())?;
+    let outcome = serve(args, &loaded, &broker);
     broker.stop();
     outcome
 }
 
-fn serve(args: &Args, loaded: &Loaded, broker: &Broker, signals: &SigSet) -> Result<(), String> {
+fn serve(args: &UpArgs, loaded: &LoadedSettings, broker: &Broker) -> Result<(), String> {
     let viz = if args.no_viz { None } else { Some(start_viz(loaded, broker)?) };
     let agent = if args.no_agent { None } else { Some(start_agent(loaded, broker)?) };
     if agent.is_some() {
         serve_metrics(&loaded.agent()?)?;
     }
+
     output::print(&match &viz {
-        Some((viz, scheme)) => format!("Strobe is ready: {scheme}://{}", viz.addr()),
+        Some(viz) => format!("Strobe is ready: {}", viz.url()),
         None => format!("Strobe is ready: QUIC on {}", broker.quic_addr()),
     });
-    let over = AtomicBool::new(false);
+    if let Some(viz) = &viz {
+        viz.first_steps(&loaded.access()?).iter().for_each(|line| output::print(line));
+    }
+
+    // This thread blocks on the signals, so another one has to look after the agent.
+    let stopping = AtomicBool::new(false);
     let outcome = std::thread::scope(|scope| {
-        let agent = agent.map(|agent| scope.spawn(|| keep_agent(agent, loaded, broker, &over)));
-        let waited = signals.wait().map_err(|why| format!("cannot wait for signals: {why}"));
-        over.store(true, Ordering::Release);
+        let agent =
+            agent.map(|agent| scope.spawn(|| supervise_agent(agent, loaded, broker, &stopping)));
+        let waited =
+            broker.wait_for_stop_signal().map_err(|why| format!("cannot wait for signals: {why}"));
+
+        stopping.store(true, Ordering::Release);
         let agent = agent.map_or(Ok(Ok(())), |agent| {
             agent.thread().unpark();
             agent.join()
@@ -91,26 +154,30 @@ fn serve(args: &Args, loaded: &Loaded, broker: &Broker, signals: &SigSet) -> Res
         let agent = agent.unwrap_or_else(|_| Err("the agent's keeper panicked".to_owned()));
         waited.and(agent)
     });
-    if let Some((viz, _)) = viz {
+
+    if let Some(viz) = viz {
         viz.stop();
     }
     outcome
 }
 
-/// Until it is `over` (`Acquire`: it carries nothing but itself): where this broker joins a cluster, whose
-/// authority is another one, its own host enrols there.
-fn keep_agent(
+/// Keeps the agent enrolled with this broker until `stopping` is set, then stops it. The flag carries no
+/// other data.
+fn supervise_agent(
     agent: Agent,
-    loaded: &Loaded,
+    loaded: &LoadedSettings,
     broker: &Broker,
-    over: &AtomicBool,
+    stopping: &AtomicBool,
 ) -> Result<(), String> {
-    let (mut agent, mut fleet) = (agent, broker.authority());
-    while !over.load(Ordering::Acquire) {
-        std::thread::park_timeout(LOOK_EVERY);
-        let now = broker.authority();
-        if now != fleet {
-            fleet = now;
+    let (mut agent, mut authority) = (agent, broker.authority());
+    while !stopping.load(Ordering::Acquire) {
+        std::thread::park_timeout(AUTHORITY_CHECK_INTERVAL);
+
+        // A broker that joins a cluster takes on its certificate authority. The agent's certificate is of
+        // the old one, so it has to enrol again.
+        let current = broker.authority();
+        if current != authority {
+            authority = current;
             agent.stop().map_err(|why| why.to_string())?;
             agent = start_agent(loaded, broker)?;
             log::warn!("this host enrols at the cluster that its broker joined");
@@ -119,26 +186,31 @@ fn keep_agent(
     agent.stop().map_err(|why| why.to_string())
 }
 
-/// This host's agent: enrolled here by a token that is used at once or expires.
-fn start_agent(loaded: &Loaded, broker: &Broker) -> Result<Agent, String> {
+/// Starts this host's agent.
+fn start_agent(loaded: &LoadedSettings, broker: &Broker) -> Result<Agent, String> {
     let mut config = loaded.agent()?;
+
+    // An agent that is enrolled already does not use the token, which then simply expires.
     let token = broker.enrolment_token(TOKEN_LIFETIME).map_err(|why| why.to_string())?;
     config.dir = broker.config().dir.join("agent");
     config.broker = Some(reachable(broker.quic_addr()).to_string());
     config.token = Some(token.to_string());
-    let named = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
-    config.instance = config.instance.or_else(|| named.map(|name| name.trim().to_owned()));
+
+    let hostname = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
+    config.instance = config.instance.or_else(|| hostname.map(|name| name.trim().to_owned()));
     if let Some(instance) = &config.instance {
         broker.own_instance(instance);
     }
     Agent::start(&config).map_err(|why| why.to_string())
 }
 
-/// What the agent's own program does besides: `/metrics` for others, and its answers to multicast DNS.
-fn serve_metrics(config: &agent::Config) -> Result<(), String> {
+/// Starts what `strobe-agent` runs besides the agent: `/metrics` for scrapers, and the multicast DNS
+/// responder.
+fn serve_metrics(config: &agent::AgentConfig) -> Result<(), String> {
     if let Some(address) = config.listen {
-        let mut sampler = Sampler::new(&config.trees(), monotonic_ns, Arc::new(Table::new()));
-        sampler.tell_all();
+        let mut sampler =
+            Sampler::new(&config.sampler_config(), monotonic_ns, Arc::new(SchemaTableState::new()));
+        sampler.emit_all_rows();
         let exporter = Exporter::bind(address, sampler).map_err(|why| why.to_string())?;
         let serve = move || {
             if let Err(why) = exporter.run() {
@@ -146,23 +218,27 @@ fn serve_metrics(config: &agent::Config) -> Result<(), String> {
             }
         };
         let thread = std::thread::Builder::new().name("strobe-exporter".to_owned()).spawn(serve);
-        thread.map_err(|why| format!("no thread to serve /metrics: {why}"))?;
+        thread.map_err(|why| format!("cannot start the thread that serves /metrics: {why}"))?;
     }
+
     if let Some(interface) = config.announce {
-        let named = nix::unistd::gethostname().map_err(|why| why.to_string())?;
-        let named = named.to_string_lossy().into_owned();
+        let hostname = nix::unistd::gethostname().map_err(|why| why.to_string())?;
+        let hostname = hostname.to_string_lossy().into_owned();
         let port = config.listen.map_or(0, |address| address.port());
-        let instance = config.instance.as_ref().unwrap_or(&named);
+        let instance = config.instance.as_ref().unwrap_or(&hostname);
         announce::start(interface, instance, port).map_err(|why| why.to_string())?;
     }
     Ok(())
 }
 
-fn start_viz(loaded: &Loaded, broker: &Broker) -> Result<(Viz, &'static str), String> {
+fn start_viz(loaded: &LoadedSettings, broker: &Broker) -> Result<VizServer, String> {
     let config = loaded.viz(broker.config().dir.clone())?;
-    let scheme = if config.tls.is_some() { "https" } else { "http" };
-    let viz = Viz::start(config, Backend::Local(broker.clone())).map_err(|why| why.to_string())?;
-    Ok((viz, scheme))
+    let viz = VizServer::start_with(config, loaded.access()?, BrokerBackend::Local(broker.clone()))
+        .map_err(|why| why.to_string())?;
+
+    // The bound address, not the configured one, whose port may be 0.
+    broker.set_dashboard_url(viz.url());
+    Ok(viz)
 }
 
 /// An address of this machine that reaches a socket bound to `bound`.
@@ -175,15 +251,31 @@ fn reachable(bound: SocketAddr) -> SocketAddr {
     SocketAddr::new(ip, bound.port())
 }
 
-fn overrides(args: &Args) -> Vec<String> {
+/// Translates the flags of `strobe up` into `--key=value` arguments.
+fn overrides(args: &UpArgs) -> Vec<String> {
     let mut out = Vec::new();
     let mut put = |key: &str, value: Option<String>| {
         out.extend(value.map(|value| format!("--{key}={value}")));
     };
     put("viz.listen", args.listen.clone());
+    put("viz.sign_in", args.sign_in.clone());
+    put("viz.https", args.https.clone());
+    put("viz.names", args.names.clone());
+    put("viz.tls_cert", args.tls_cert.clone());
+    put("viz.tls_key", args.tls_key.clone());
     put("broker.dir", args.dir.as_ref().map(|dir| dir.display().to_string()));
     put("broker.listen", args.broker_listen.clone());
+    put("broker.encryption_key_file", args.encryption_key_file.clone());
     put("broker.store", args.store.clone());
+    put("broker.alerts.rules", (!args.rules.is_empty()).then(|| args.rules.join(",")));
+    put("broker.alerts.alertmanager_config", args.alertmanager_config.clone());
+    put("broker.alerts.external_url", args.external_url.clone());
+    put("broker.alerts.external_labels", args.external_labels.clone());
+    put("broker.alerts.default_rules", args.default_rules.clone());
+    put("broker.alerts.disabled_rules", args.disabled_rules.clone());
+    put("broker.alerts.evaluation_interval", args.evaluation_interval.clone());
+    put("broker.alerts.heartbeat", args.heartbeat.then(|| "true".to_owned()));
+
     out.extend(args.set.iter().map(|pair| format!("--{pair}")));
     out
 }
@@ -195,6 +287,6 @@ pub(crate) fn wall_ms() -> i64 {
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
-/// How soon a broker's joining is seen.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How often to check whether the broker has joined a cluster.
+const AUTHORITY_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const TOKEN_LIFETIME: Duration = Duration::from_secs(60);

@@ -1,15 +1,19 @@
-//! What raft says and writes, as bytes: the fields of its messages, in protobuf, read by `prost`.
+//! Encodes raft's messages and stored records as protobuf, with `prost`.
 //!
-//! The bytes are those of raft's own codec, but its parser (protobuf 2.28, which recurses without a
-//! bound on unknown groups: RUSTSEC-2024-0437) never sees any that came from elsewhere.
+//! The bytes are the same as those of raft's own codec. But its parser, protobuf 2.28, recurses without a
+//! bound on unknown groups (RUSTSEC-2024-0437), so it is never given bytes from a peer or a disk.
 
+use crate::log_position::LogPosition;
 use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_codec::*;
+
 /// An entry of the log.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Entry {
+pub struct EntryRecord {
     #[prost(int32, tag = "1")]
     kind: i32,
     #[prost(uint64, tag = "2")]
@@ -22,7 +26,7 @@ pub struct Entry {
 
 /// Term, vote and commit index.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Hard {
+pub struct HardStateRecord {
     #[prost(uint64, tag = "1")]
     term: u64,
     #[prost(uint64, tag = "2")]
@@ -31,9 +35,9 @@ pub struct Hard {
     commit: u64,
 }
 
-/// Who votes and who listens.
+/// Raft's configuration: its voters and learners.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Conf {
+pub struct ConfStateRecord {
     #[prost(uint64, repeated, tag = "1")]
     voters: Vec<u64>,
     #[prost(uint64, repeated, tag = "2")]
@@ -48,36 +52,36 @@ pub struct Conf {
 
 /// A change of the configuration.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Change {
+pub struct ConfChangeRecord {
     #[prost(int32, tag = "1")]
     transition: i32,
     #[prost(message, repeated, tag = "2")]
-    changes: Vec<Single>,
+    changes: Vec<NodeChangeRecord>,
 }
 
-/// One node's part in it.
+/// The change of one node within a [`ConfChangeRecord`].
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Single {
+pub struct NodeChangeRecord {
     #[prost(int32, tag = "1")]
     kind: i32,
     #[prost(uint64, tag = "2")]
     node: u64,
 }
 
-/// Up to where a snapshot goes; its data travels apart.
+/// The log position and configuration of a snapshot. Its data is sent separately.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Meta {
+pub struct SnapshotMetaRecord {
     #[prost(message, optional, tag = "1")]
-    conf: Option<Conf>,
+    conf: Option<ConfStateRecord>,
     #[prost(uint64, tag = "2")]
     index: u64,
     #[prost(uint64, tag = "3")]
     term: u64,
 }
 
-/// A message of raft.
+/// A raft message between two brokers.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Message {
+pub struct MessageRecord {
     #[prost(int32, tag = "1")]
     kind: i32,
     #[prost(uint64, tag = "2")]
@@ -91,11 +95,11 @@ pub struct Message {
     #[prost(uint64, tag = "6")]
     index: u64,
     #[prost(message, repeated, tag = "7")]
-    entries: Vec<Entry>,
+    entries: Vec<EntryRecord>,
     #[prost(uint64, tag = "8")]
     commit: u64,
     #[prost(message, optional, tag = "9")]
-    meta: Option<Meta>,
+    meta: Option<SnapshotMetaRecord>,
     #[prost(bool, tag = "10")]
     reject: bool,
     #[prost(uint64, tag = "11")]
@@ -110,71 +114,74 @@ pub struct Message {
     commit_term: u64,
 }
 
-/// Bytes that are none of these.
+/// Bytes that do not decode as the expected record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("these bytes are no {0} of raft")]
+#[error("cannot decode a raft {0}")]
 pub struct CodecError(&'static str);
 
-/// An entry as it is kept.
+/// Encodes a log entry for the store.
 #[must_use]
 pub fn entry_bytes(entry: &eraftpb::Entry) -> Vec<u8> {
-    Entry::of(entry).encode_to_vec()
+    EntryRecord::from_raft(entry).encode_to_vec()
 }
 
-/// A kept entry.
+/// Decodes a stored log entry.
 ///
 /// # Errors
-/// It is none.
+/// The bytes are malformed.
 pub fn entry(bytes: &[u8]) -> Result<eraftpb::Entry, CodecError> {
-    Entry::decode(bytes).map_err(|_| CodecError("entry"))?.into_raft()
+    EntryRecord::decode(bytes).map_err(|_| CodecError("entry"))?.into_raft()
 }
 
-/// A hard state as it is kept.
+/// Encodes a hard state for the store.
 #[must_use]
 pub fn hard_bytes(hard: &eraftpb::HardState) -> Vec<u8> {
-    Hard { term: hard.term, vote: hard.vote, commit: hard.commit }.encode_to_vec()
+    HardStateRecord { term: hard.term, vote: hard.vote, commit: hard.commit }.encode_to_vec()
 }
 
-/// A kept hard state.
+/// Decodes a stored hard state.
 ///
 /// # Errors
-/// It is none.
+/// The bytes are malformed.
 pub fn hard(bytes: &[u8]) -> Result<eraftpb::HardState, CodecError> {
-    let hard = Hard::decode(bytes).map_err(|_| CodecError("hard state"))?;
+    let hard = HardStateRecord::decode(bytes).map_err(|_| CodecError("hard state"))?;
     let mut state = eraftpb::HardState::default();
     (state.term, state.vote, state.commit) = (hard.term, hard.vote, hard.commit);
     Ok(state)
 }
 
-/// A configuration as it is kept.
+/// Encodes a configuration for the store.
 #[must_use]
 pub fn conf_bytes(conf: &eraftpb::ConfState) -> Vec<u8> {
-    Conf::of(conf).encode_to_vec()
+    ConfStateRecord::from_raft(conf).encode_to_vec()
 }
 
-/// A kept configuration.
+/// Decodes a stored configuration.
 ///
 /// # Errors
-/// It is none.
+/// The bytes are malformed.
 pub fn conf(bytes: &[u8]) -> Result<eraftpb::ConfState, CodecError> {
-    Ok(Conf::decode(bytes).map_err(|_| CodecError("configuration"))?.into_raft())
+    Ok(ConfStateRecord::decode(bytes).map_err(|_| CodecError("configuration"))?.into_raft())
 }
 
-/// The change of configuration in an entry's data.
+/// Decodes the configuration change in an entry's data.
 ///
 /// # Errors
-/// It is none.
+/// The bytes are malformed.
 pub fn change(bytes: &[u8]) -> Result<eraftpb::ConfChangeV2, CodecError> {
     use eraftpb::{ConfChangeTransition as Transition, ConfChangeType as Type};
-    let fail = CodecError("change of configuration");
-    let change = Change::decode(bytes).map_err(|_| fail)?;
+    let malformed = CodecError("change of configuration");
+    let change = ConfChangeRecord::decode(bytes).map_err(|_| malformed)?;
+
+    // The numbers here and below are those of raft's eraftpb.proto.
     let mut v2 = eraftpb::ConfChangeV2::default();
     v2.set_transition(match change.transition {
         0 => Transition::Auto,
         1 => Transition::Implicit,
         2 => Transition::Explicit,
-        _ => return Err(fail),
+        _ => return Err(malformed),
     });
+
     let mut changes = Vec::with_capacity(change.changes.len());
     for single in change.changes {
         let mut one = eraftpb::ConfChangeSingle::default();
@@ -182,7 +189,7 @@ pub fn change(bytes: &[u8]) -> Result<eraftpb::ConfChangeV2, CodecError> {
             0 => Type::AddNode,
             1 => Type::RemoveNode,
             2 => Type::AddLearnerNode,
-            _ => return Err(fail),
+            _ => return Err(malformed),
         });
         one.node_id = single.node;
         changes.push(one);
@@ -191,8 +198,8 @@ pub fn change(bytes: &[u8]) -> Result<eraftpb::ConfChangeV2, CodecError> {
     Ok(v2)
 }
 
-impl Entry {
-    fn of(entry: &eraftpb::Entry) -> Self {
+impl EntryRecord {
+    fn from_raft(entry: &eraftpb::Entry) -> Self {
         let kind = entry.get_entry_type() as i32;
         Self { kind, term: entry.term, index: entry.index, data: entry.data.clone() }
     }
@@ -200,6 +207,8 @@ impl Entry {
     fn into_raft(self) -> Result<eraftpb::Entry, CodecError> {
         use eraftpb::EntryType as Type;
         let mut entry = eraftpb::Entry::default();
+
+        // Type 1 is raft's older form of a configuration change, which no broker proposes.
         entry.set_entry_type(match self.kind {
             0 => Type::EntryNormal,
             2 => Type::EntryConfChangeV2,
@@ -210,8 +219,8 @@ impl Entry {
     }
 }
 
-impl Conf {
-    fn of(conf: &eraftpb::ConfState) -> Self {
+impl ConfStateRecord {
+    fn from_raft(conf: &eraftpb::ConfState) -> Self {
         Self {
             voters: conf.voters.clone(),
             learners: conf.learners.clone(),
@@ -229,15 +238,16 @@ impl Conf {
     }
 }
 
-impl Message {
-    /// Of raft's; a snapshot's data is left out.
+impl MessageRecord {
+    /// Converts a message of raft. A snapshot's data is left out.
     #[must_use]
     pub fn of(message: &eraftpb::Message) -> Self {
         let meta = message.snapshot.as_ref().map(|snapshot| {
             let meta = snapshot.get_metadata();
-            let conf = Some(Conf::of(meta.get_conf_state()));
-            Meta { conf, index: meta.index, term: meta.term }
+            let conf = Some(ConfStateRecord::from_raft(meta.get_conf_state()));
+            SnapshotMetaRecord { conf, index: meta.index, term: meta.term }
         });
+
         Self {
             kind: message.get_msg_type() as i32,
             to: message.to,
@@ -245,7 +255,7 @@ impl Message {
             term: message.term,
             log_term: message.log_term,
             index: message.index,
-            entries: message.entries.iter().map(Entry::of).collect(),
+            entries: message.entries.iter().map(EntryRecord::from_raft).collect(),
             commit: message.commit,
             meta,
             reject: message.reject,
@@ -257,21 +267,23 @@ impl Message {
         }
     }
 
-    /// Raft's, with the data that its snapshot has.
+    /// Converts back to a message of raft. `data` is the data of its snapshot, if it has one.
     ///
     /// # Errors
-    /// A part of it is nothing that brokers send each other.
+    /// The message or one of its entries has a type that brokers do not send to each other.
     pub fn into_raft(self, data: Bytes) -> Result<eraftpb::Message, CodecError> {
         let mut message = eraftpb::Message::default();
-        message.set_msg_type(kind(self.kind).ok_or(CodecError("message"))?);
+        message.set_msg_type(peer_message_type(self.kind).ok_or(CodecError("message"))?);
         message.to = self.to;
         message.from = self.from;
         message.term = self.term;
         message.log_term = self.log_term;
         message.index = self.index;
-        let entries: Result<Vec<_>, _> = self.entries.into_iter().map(Entry::into_raft).collect();
+        let entries: Result<Vec<_>, _> =
+            self.entries.into_iter().map(EntryRecord::into_raft).collect();
         message.set_entries(entries?.into());
         message.commit = self.commit;
+
         if let Some(meta) = self.meta {
             let mut snapshot = eraftpb::Snapshot { data, ..eraftpb::Snapshot::default() };
             snapshot.mut_metadata().index = meta.index;
@@ -280,6 +292,7 @@ impl Message {
             snapshot.mut_metadata().set_conf_state(conf);
             message.set_snapshot(snapshot);
         }
+
         message.reject = self.reject;
         message.reject_hint = self.reject_hint;
         message.context = self.context;
@@ -293,13 +306,13 @@ impl Message {
         self.term
     }
 
-    pub(crate) fn parties(&self) -> (u64, u64) {
-        (self.from, self.to)
+    pub(crate) fn is_between(&self, from: u64, to: u64) -> bool {
+        self.from == from && self.to == to
     }
 
-    /// The (index, term) of the snapshot it carries.
-    pub(crate) fn snapshot_at(&self) -> Option<(u64, u64)> {
-        self.meta.as_ref().map(|meta| (meta.index, meta.term))
+    /// Returns the position of the snapshot that the message carries.
+    pub(crate) fn snapshot_position(&self) -> Option<LogPosition> {
+        self.meta.as_ref().map(|meta| LogPosition { index: meta.index, term: meta.term })
     }
 
     pub(crate) fn is_snapshot(&self) -> bool {
@@ -307,8 +320,9 @@ impl Message {
     }
 }
 
-/// The kinds that brokers send each other. Proposals go another way, and the rest is local.
-fn kind(kind: i32) -> Option<eraftpb::MessageType> {
+/// Accepts the types that brokers send to each other. Proposals have their own payload, and the other types
+/// are local to a node.
+fn peer_message_type(kind: i32) -> Option<eraftpb::MessageType> {
     use eraftpb::MessageType as Kind;
     const KINDS: [Kind; 13] = [
         Kind::MsgAppend,

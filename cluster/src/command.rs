@@ -1,79 +1,40 @@
-//! What is proposed: a command of one kind, named by (broker, life, number) so that it counts once
-//! however often it comes.
+//! Applies the commands of the log, each exactly once however often it was sent.
 //!
-//! A broker numbers the commands of each of its lives from 1, at most [`IN_FLIGHT_MAX`] without an
-//! outcome at once. The state keeps the outcomes of its last life that it may still ask for
-//! (`settled` says below which number it does not), and only for members: bounded by both.
+//! A command is identified by (broker, life, number), where a life is one run of a broker between restarts.
+//! A broker numbers the commands of each life from 1, and has at most [`IN_FLIGHT_MAX`] without an outcome.
+//! [`crate::session`] remembers the outcomes by which duplicates are recognised.
 
+use crate::failpoint::PlantedBug;
 use crate::kinds;
 use crate::kinds::members;
-use crate::plant::Plant;
-use crate::state::State;
+use crate::records;
+use crate::refusal::CommandRefusal;
+use crate::session::{self, ProposerSession, RecordedOutcome};
+use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
 
-/// Names a command.
+/// Identifies a command across the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct CommandId {
-    /// Whose.
+    /// The broker that proposed it.
     pub broker: u64,
-    /// In which of its lives.
+    /// The life of that broker: how often it had opened its store.
     pub life: u64,
-    /// Which of them.
+    /// The command's number within that life.
     pub number: u64,
-}
-
-/// Why a command changed nothing. The same on every node.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error, prost::Enumeration)]
-#[repr(i32)]
-pub enum Refusal {
-    /// Its bytes mean nothing.
-    #[error("the command cannot be read")]
-    Malformed = 1,
-    /// It, or what it would make, is beyond a bound.
-    #[error("that is more than the cluster keeps")]
-    TooMuch = 2,
-    /// There is no such broker.
-    #[error("no broker of this cluster has that id")]
-    NoBroker = 3,
-    /// The broker is in another state than the command is for.
-    #[error("the broker is not in a state for that")]
-    BrokerState = 4,
-    /// Without this voter there would be none.
-    #[error("that is the last voter")]
-    LastVoter = 5,
-    /// The broker still owns shards.
-    #[error("the broker still owns shards: drain it first")]
-    OwnsShards = 6,
-    /// The shard has moved on since.
-    #[error("the shard has another epoch by now")]
-    Epoch = 7,
-    /// Somebody else was first.
-    #[error("another version was put in between")]
-    Version = 8,
-    /// There is no such thing.
-    #[error("that does not exist")]
-    Missing = 9,
-    /// There is already.
-    #[error("that exists already")]
-    Exists = 10,
-    /// Its time is over, or it was used or taken back.
-    #[error("that is no longer good")]
-    Spent = 11,
-    /// Of an earlier life, or numbered beyond what may be in flight.
-    #[error("the command comes from an earlier life of its broker")]
-    Stale = 12,
 }
 
 /// A command as it is in the log.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct Envelope {
+pub(crate) struct CommandEnvelope {
     #[prost(uint64, tag = "1")]
     pub(crate) broker: u64,
     #[prost(uint64, tag = "2")]
     pub(crate) life: u64,
     #[prost(uint64, tag = "3")]
     pub(crate) number: u64,
+    /// The proposer no longer waits for any command with a lower number.
     #[prost(uint64, tag = "4")]
     pub(crate) settled: u64,
     #[prost(uint32, tag = "5")]
@@ -82,124 +43,101 @@ pub(crate) struct Envelope {
     pub(crate) body: Bytes,
 }
 
-/// The commands of a broker's last life.
-#[derive(Clone, PartialEq, Message)]
-struct Session {
-    #[prost(uint64, tag = "1")]
-    life: u64,
-    #[prost(uint64, tag = "2")]
-    settled: u64,
-    #[prost(message, repeated, tag = "3")]
-    outcomes: Vec<Told>,
-}
-
-/// An outcome: of a refusal the code, otherwise the value.
-#[derive(Clone, PartialEq, Message)]
-struct Told {
-    #[prost(uint64, tag = "1")]
-    number: u64,
-    #[prost(uint64, tag = "2")]
-    value: u64,
-    #[prost(enumeration = "Refusal", optional, tag = "3")]
-    refusal: Option<i32>,
-}
-
-/// An entry that this version does not understand: it must not be skipped, others may know it.
+/// A command that this version does not know. It must not be skipped, since newer brokers apply it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("the cluster uses a kind of command ({kind}) that this broker does not know: upgrade it")]
 pub struct UnknownKind {
     kind: u32,
 }
 
-/// What became of an entry.
+/// The result of applying a log entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Applied {
+pub(crate) struct AppliedEntry {
     pub(crate) id: CommandId,
-    pub(crate) outcome: Result<u64, Refusal>,
-    /// It changed the state; otherwise it had come before, or was stale.
-    pub(crate) fresh: bool,
+    pub(crate) outcome: Result<u64, CommandRefusal>,
+    /// Whether the command was executed now. Otherwise it was a duplicate, stale, or from no member.
+    pub(crate) is_fresh: bool,
 }
 
-/// Takes one entry of the log into the state.
-pub(crate) fn apply(state: &mut State, data: &[u8]) -> Result<Option<Applied>, UnknownKind> {
-    let Ok(envelope) = Envelope::decode(data) else { return Ok(None) };
-    let Envelope { broker, life, number, settled, kind, ref body } = envelope;
+/// Applies one log entry to the state. Returns `None` if the entry is no command.
+pub(crate) fn apply(
+    state: &mut AgreedState,
+    data: &[u8],
+) -> Result<Option<AppliedEntry>, UnknownKind> {
+    // Every node skips the same undecodable bytes, so they stay in agreement.
+    let Ok(envelope) = CommandEnvelope::decode(data) else { return Ok(None) };
+    let CommandEnvelope { broker, life, number, settled, kind, ref body } = envelope;
     let id = CommandId { broker, life, number };
-    let refused = |refusal| Ok(Some(Applied { id, outcome: Err(refusal), fresh: false }));
+    let refused = |refusal| Ok(Some(AppliedEntry { id, outcome: Err(refusal), is_fresh: false }));
+
+    // Only members have a session, which bounds the number of sessions.
     if !members::is_member(state, broker) {
-        return refused(Refusal::NoBroker);
+        return refused(CommandRefusal::NoBroker);
     }
-    let mut session: Session = kinds::load(state, &key(broker)).unwrap_or_default();
+
+    // A broker that restarted numbers from 1 again, and no longer waits for its earlier commands.
+    let mut session: ProposerSession =
+        records::load(state, &session::key(broker)).unwrap_or_default();
     if life < session.life {
-        return refused(Refusal::Stale);
+        return refused(CommandRefusal::Stale);
     }
     if session.life < life {
-        session = Session { life, ..Session::default() };
+        session = ProposerSession { life, ..ProposerSession::default() };
     }
-    let known = session.outcomes.iter().find(|told| told.number == number);
-    if let Some(told) = known.filter(|_| !state.plants.has(Plant::ForgetDedup)) {
-        return Ok(Some(Applied { id, outcome: told.outcome(), fresh: false }));
+
+    // A duplicate gets the first outcome again, and changes nothing.
+    let known = session.outcomes.iter().find(|recorded| recorded.number == number);
+    if let Some(recorded) = known.filter(|_| !state.planted_bugs.has(PlantedBug::ForgetDedup)) {
+        return Ok(Some(AppliedEntry { id, outcome: recorded.outcome(), is_fresh: false }));
     }
-    let again = state.plants.has(Plant::ForgetDedup);
+
+    // Below the window a duplicate could no longer be recognised. Above it, the outcomes to be kept would
+    // have no bound.
+    let forgets_dedup = state.planted_bugs.has(PlantedBug::ForgetDedup);
     let settled = session.settled.max(settled.min(number)).max(1);
-    if (number < settled && !again) || settled.saturating_add(IN_FLIGHT_MAX) <= number {
-        return refused(Refusal::Stale);
+    if (number < settled && !forgets_dedup) || settled.saturating_add(IN_FLIGHT_MAX) <= number {
+        return refused(CommandRefusal::Stale);
     }
+
     let outcome = kinds::apply(state, kind, body).ok_or(UnknownKind { kind })?;
+
+    // A refusal is recorded like a success. Otherwise a duplicate could succeed against a later state,
+    // after the proposer was told that the command changed nothing.
     session.settled = settled;
-    session.outcomes.retain(|told| session.settled <= told.number && told.number != number);
-    session.outcomes.push(Told::of(number, outcome));
-    session.outcomes.sort_unstable_by_key(|told| told.number);
-    // The command itself may have been the broker's end.
+    session
+        .outcomes
+        .retain(|recorded| session.settled <= recorded.number && recorded.number != number);
+    session.outcomes.push(RecordedOutcome::new(number, outcome));
+    session.outcomes.sort_unstable_by_key(|recorded| recorded.number);
+
+    // The command may have removed its own proposer, whose session must not come back.
     if members::is_member(state, broker) {
-        kinds::save(state, key(broker), &session);
+        records::save(state, session::key(broker), &session);
     }
-    Ok(Some(Applied { id, outcome, fresh: true }))
+    Ok(Some(AppliedEntry { id, outcome, is_fresh: true }))
 }
 
-/// What became of a command, as far as the state still knows.
-pub(crate) fn outcome(state: &State, id: CommandId) -> Option<Result<u64, Refusal>> {
-    let session: Session = kinds::load(state, &key(id.broker))?;
-    let told = session.outcomes.iter().find(|told| told.number == id.number)?;
-    (session.life == id.life).then(|| told.outcome())
+/// Returns the outcome of a command, if the state still has it.
+pub(crate) fn outcome(state: &AgreedState, id: CommandId) -> Option<Result<u64, CommandRefusal>> {
+    let session: ProposerSession = records::load(state, &session::key(id.broker))?;
+    let recorded = session.outcomes.iter().find(|recorded| recorded.number == id.number)?;
+    (session.life == id.life).then(|| recorded.outcome())
 }
 
-/// Forgets a broker that left.
-pub(crate) fn forget(state: &mut State, broker: u64) {
-    state.remove(&key(broker));
-}
-
-impl Told {
-    fn of(number: u64, outcome: Result<u64, Refusal>) -> Self {
-        let value = outcome.unwrap_or(0);
-        Self { number, value, refusal: outcome.err().map(i32::from) }
-    }
-
-    fn outcome(&self) -> Result<u64, Refusal> {
-        match self.refusal {
-            None => Ok(self.value),
-            Some(code) => Err(Refusal::try_from(code).unwrap_or(Refusal::Malformed)),
-        }
-    }
-}
-
-fn key(broker: u64) -> Vec<u8> {
-    kinds::key(kinds::SESSIONS, &broker.to_be_bytes())
-}
-
-/// Commands of one broker without an outcome.
+/// Commands of one broker that may wait for their outcome at once.
 pub(crate) const IN_FLIGHT_MAX: u64 = 64;
 /// Bytes of one command.
 pub(crate) const COMMAND_BYTES_MAX: usize = 128 << 10;
+const _: () = assert!(crate::batches::PART_BYTES + 1024 <= COMMAND_BYTES_MAX);
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::kinds::hosts;
 
-    fn send(state: &mut State, life: u64, number: u64, settled: u64) -> Applied {
-        let (kind, body) = hosts::Change::forget(u128::from(number)).into_body();
-        let envelope = Envelope { broker: 1, life, number, settled, kind, body };
+    fn send(state: &mut AgreedState, life: u64, number: u64, settled: u64) -> AppliedEntry {
+        let kinds::EncodedCommand { kind, body } = hosts::HostChange::forget(u128::from(number));
+        let envelope = CommandEnvelope { broker: 1, life, number, settled, kind, body };
         apply(state, &envelope.encode_to_vec()).unwrap().unwrap()
     }
 
@@ -208,15 +146,19 @@ mod tests {
         let mut state = members::first_state(1, "a:1", 7);
         let first = send(&mut state, 1, 1, 1);
         let hash = state.hash();
-        assert!(first.fresh);
-        assert_eq!(send(&mut state, 1, 1, 1), Applied { fresh: false, ..first });
+        assert!(first.is_fresh);
+        assert_eq!(send(&mut state, 1, 1, 1), AppliedEntry { is_fresh: false, ..first });
         assert_eq!(state.hash(), hash);
-        assert!(send(&mut state, 1, 3, 2).fresh);
-        assert!(send(&mut state, 1, 2, 2).fresh, "they may come in any order");
-        assert_eq!(send(&mut state, 1, 1, 2).outcome, Err(Refusal::Stale), "it said it knows");
-        assert!(send(&mut state, 2, 1, 1).fresh, "another life");
-        assert_eq!(send(&mut state, 1, 4, 4).outcome, Err(Refusal::Stale));
-        assert_eq!(send(&mut state, 2, 65, 1).outcome, Err(Refusal::Stale), "too far ahead");
-        assert!(send(&mut state, 2, 65, 65).fresh, "it knows all before");
+        assert!(send(&mut state, 1, 3, 2).is_fresh);
+        assert!(send(&mut state, 1, 2, 2).is_fresh, "they may come in any order");
+        assert_eq!(
+            send(&mut state, 1, 1, 2).outcome,
+            Err(CommandRefusal::Stale),
+            "it said it knows"
+        );
+        assert!(send(&mut state, 2, 1, 1).is_fresh, "another life");
+        assert_eq!(send(&mut state, 1, 4, 4).outcome, Err(CommandRefusal::Stale));
+        assert_eq!(send(&mut state, 2, 65, 1).outcome, Err(CommandRefusal::Stale), "too far ahead");
+        assert!(send(&mut state, 2, 65, 65).is_fresh, "it knows all before");
     }
 }

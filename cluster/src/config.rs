@@ -1,55 +1,55 @@
-//! How fast a node is and how much it keeps.
+//! The timing and the limits of a node.
 
-use crate::plant::Plant;
+use crate::failpoint::PlantedBug;
 use std::time::Duration;
 
-/// How soon brokers miss each other: the same at all of a cluster.
+/// How quickly brokers detect a failure. All brokers of a cluster use the same timing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Pace {
-    /// How often a leader is heard.
+pub struct RaftTiming {
+    /// The interval between a leader's heartbeats.
     pub heartbeat: Duration,
-    /// A silence of the leader this long, or up to half as long again, begins an election.
+    /// An election begins when the leader has been silent for 1 to 1.5 times this long.
     pub election_min: Duration,
 }
 
-/// What a [`crate::Node`] goes by.
+/// The settings of a [`crate::ClusterNode`].
 #[derive(Clone, Debug)]
-pub struct Config {
-    /// How often a leader is heard.
+pub struct NodeConfig {
+    /// The interval between a leader's heartbeats.
     pub heartbeat: Duration,
-    /// A silence of the leader this long, or up to half as long again, begins an election.
+    /// An election begins when the leader has been silent for 1 to 1.5 times this long.
     pub election_min: Duration,
-    /// Entries kept behind the applied one for followers that lag; who lags more gets a snapshot.
+    /// Applied entries that are kept for lagging followers. One that lags further gets a snapshot.
     pub log_keep: u64,
-    /// A proposal or read without an outcome after this is told to be unknown.
+    /// After this long, a proposal's outcome is reported as unknown, and a read as failed.
     pub patience: Duration,
-    /// Bytes of one piece of a snapshot.
+    /// Bytes of one chunk of a snapshot.
     pub chunk_bytes: usize,
-    /// Moves of shards a second, when nothing forces them.
+    /// The rate of rebalancing. The shards of a failed broker move at once, regardless of it.
     pub moves_per_second: usize,
-    /// Of the election timeouts.
+    /// The seed from which election timeouts are drawn.
     pub seed: u64,
-    /// A bug to put in; does nothing without the feature `plant`.
+    /// A bug to inject; does nothing without the feature `plant`.
     #[doc(hidden)]
-    pub plant: Option<Plant>,
+    pub plant: Option<PlantedBug>,
 }
 
-impl Pace {
-    /// What a broker uses unless it is told otherwise.
+impl RaftTiming {
+    /// The default timing of a broker.
     pub const USUAL: Self =
         Self { heartbeat: Duration::from_millis(500), election_min: Duration::from_secs(1) };
 }
 
-impl Config {
-    /// What a broker uses unless it is told otherwise.
+impl NodeConfig {
+    /// Returns the default settings of a broker.
     #[must_use]
     pub fn usual(seed: u64) -> Self {
-        Self::paced(seed, Pace::USUAL)
+        Self::paced(seed, RaftTiming::USUAL)
     }
 
-    /// The same at another pace.
+    /// Returns the default settings with another timing.
     #[must_use]
-    pub fn paced(seed: u64, Pace { heartbeat, election_min }: Pace) -> Self {
+    pub fn paced(seed: u64, RaftTiming { heartbeat, election_min }: RaftTiming) -> Self {
         Self {
             heartbeat,
             election_min,
@@ -70,7 +70,10 @@ impl Config {
     pub(crate) fn raft(&self, id: u64, applied: u64) -> raft::Config {
         let tick_us = self.tick().as_micros().max(1);
         let election = usize::try_from(self.election_min.as_micros().div_ceil(tick_us));
+
+        // Raft counts in ticks, and refuses an election timeout that is not longer than a heartbeat.
         let election = election.unwrap_or(usize::MAX / 4).max(2 * HEARTBEAT_TICKS as usize);
+
         raft::Config {
             id,
             applied,
@@ -82,6 +85,8 @@ impl Config {
             max_inflight_msgs: IN_FLIGHT_MESSAGES,
             max_uncommitted_size: UNCOMMITTED_BYTES,
             max_committed_size_per_ready: READY_BYTES,
+            // A leader that is cut off steps down, and a node that was cut off cannot depose a working
+            // leader with its higher term when it returns.
             check_quorum: true,
             pre_vote: true,
             ..raft::Config::default()
@@ -89,7 +94,7 @@ impl Config {
     }
 }
 
-/// Of 50 ms at the usual heartbeat.
+/// A tick is 50 ms at the default heartbeat.
 const HEARTBEAT_TICKS: u32 = 10;
 const MESSAGE_BYTES: u64 = 256 << 10;
 const IN_FLIGHT_MESSAGES: usize = 64;

@@ -1,18 +1,22 @@
-//! What the leader does by itself so that the cluster is as its state says: one thing at a time,
-//! decided by nothing but what it is shown.
+//! Decides what the leader does on its own to bring the cluster in line with the agreed state. It picks one
+//! action at a time, from nothing but a [`LeaderView`], in this order:
 //!
-//! In this order: leave a joint configuration; hand the lead over if it has left itself; note who is
-//! no longer, or again, heard of; give the shards of those who are gone to others, all at once;
-//! take learners that caught up as voters; make raft's configuration that of the members; move
-//! shards where the ring wants them, a few at a time; hand the lead over when it is to leave itself.
+//! 1. Leave a joint configuration.
+//! 2. Transfer leadership, if the leader itself has left.
+//! 3. Report a member that went down or came back.
+//! 4. Reassign the shards of members that are gone, all at once.
+//! 5. Promote a learner that has caught up.
+//! 6. Make raft's configuration match the members.
+//! 7. Move shards to where the hash ring wants them, a few at a time.
+//! 8. Transfer leadership, if the leader is draining.
 //!
-//! Nobody is sent away: a broker that drains says itself when what it has stored is elsewhere
-//! ([`members::Change::leave`]), since nobody else can know.
+//! The leader makes nobody leave. Only a draining broker knows when its data is safe elsewhere, so it
+//! proposes [`members::MemberChange::leave`] itself.
 
-use crate::kinds::members::{self, Member, Stage};
-use crate::kinds::shards::Owned;
-use crate::kinds::{Command, shards};
-use crate::state::State;
+use crate::kinds::members::{self, Member, MemberStage};
+use crate::kinds::shards::{ShardMove, ShardOwnership};
+use crate::kinds::{EncodedCommand, shards};
+use crate::state::AgreedState;
 use raft::eraftpb::{
     ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState,
 };
@@ -22,126 +26,151 @@ use strobe_wire::shard::BrokerId;
 
 /// What a leader sees.
 #[derive(Debug)]
-pub(crate) struct View<'a> {
+pub(crate) struct LeaderView<'a> {
     pub(crate) me: u64,
-    pub(crate) state: &'a State,
+    pub(crate) state: &'a AgreedState,
     pub(crate) conf: &'a ConfState,
     pub(crate) committed: u64,
-    /// Of every peer that raft follows.
-    pub(crate) peers: BTreeMap<u64, Peer>,
-    /// After so long a silence a peer is down.
-    pub(crate) silence: Duration,
-    /// Shards that may be moved now without need.
-    pub(crate) moves: usize,
-    /// The shards of this very state were looked at, and are where they belong.
-    pub(crate) balanced: bool,
+    /// Every node whose progress raft tracks.
+    pub(crate) peers: BTreeMap<u64, PeerProgress>,
+    /// A peer that is silent for this long is down.
+    pub(crate) down_after: Duration,
+    /// How many shards may be moved now for the sake of balance.
+    pub(crate) moves_max: usize,
+    /// Whether this same placement was examined before, and found balanced.
+    pub(crate) is_balanced: bool,
 }
 
 /// What a leader knows of a peer.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Peer {
+pub(crate) struct PeerProgress {
     /// How long it has been silent.
-    pub(crate) silent: Duration,
-    /// How much of the log it has.
+    pub(crate) silent_for: Duration,
+    /// The highest log index that it is known to have.
     pub(crate) matched: u64,
 }
 
-/// What is to be done.
-#[derive(Debug, PartialEq)]
-pub(crate) enum Action {
-    Propose(Command),
-    /// Moves without need.
-    Move(Command),
-    Configure(ConfChangeV2),
-    Transfer(u64),
+/// A shard that the hash ring assigns to another broker than its owner.
+struct PlannedMove {
+    ownership: ShardOwnership,
+    to: u64,
 }
 
-impl View<'_> {
-    /// The next thing to be done; `None` when all is as it should be.
-    pub(crate) fn next(&self) -> Option<Action> {
+/// One step that the leader takes.
+#[derive(Debug, PartialEq)]
+pub(crate) enum LeaderAction {
+    Propose(EncodedCommand),
+    /// Like `Propose`, but counts against the rate of rebalancing.
+    Rebalance(EncodedCommand),
+    Configure(ConfChangeV2),
+    TransferLeadership(u64),
+}
+
+impl LeaderView<'_> {
+    /// Returns the next action, or `None` if there is nothing to do.
+    pub(crate) fn next_action(&self) -> Option<LeaderAction> {
         let members = members::members(self.state);
         if !self.conf.voters_outgoing.is_empty() {
-            // Nothing in it means: leave the joint configuration.
-            return Some(Action::Configure(ConfChangeV2::default()));
+            // An empty change tells raft to leave the joint configuration.
+            return Some(LeaderAction::Configure(ConfChangeV2::default()));
         }
-        let left = |member: &Member| member.id == self.me && member.stage() == Stage::Left;
+
+        let left = |member: &Member| member.id == self.me && member.stage() == MemberStage::Left;
         if members.iter().any(left) {
-            // What it proposes is refused: whoever follows it does the rest.
+            // The commands of a broker that has left are refused, so its successor has to do the rest.
             return self.configure(&members).or_else(|| self.hand_over(&members));
         }
-        if let Some(report) = self.report(&members) {
+
+        // The plan below goes by who is recorded as down, so that has to be current first.
+        if let Some(report) = self.report_liveness(&members) {
             return Some(report);
         }
+
         let plan = self.plan(&members);
-        self.rescue(&members, &plan)
+        self.reassign_orphans(&members, &plan)
             .or_else(|| self.promote(&members))
             .or_else(|| self.configure(&members))
             .or_else(|| self.rebalance(&plan))
             .or_else(|| self.hand_over(&members))
     }
 
-    fn report(&self, members: &[Member]) -> Option<Action> {
-        let changed = members.iter().filter(|member| member.stage() != Stage::Left).find(|m| {
-            let up = self.is_heard(m.id);
-            m.down == up
-        })?;
-        Some(Action::Propose(members::Change::report(changed.id, changed.down)))
+    fn report_liveness(&self, members: &[Member]) -> Option<LeaderAction> {
+        let mut current = members.iter().filter(|member| member.stage() != MemberStage::Left);
+        let changed = current.find(|member| member.down == self.is_heard(member.id))?;
+
+        // The record is the opposite of the truth, so one recorded as down is reported as up.
+        Some(LeaderAction::Propose(members::MemberChange::report(changed.id, changed.down)))
     }
 
-    /// Shards without an owner that could serve them.
-    fn rescue(&self, members: &[Member], plan: &[(Owned, u64)]) -> Option<Action> {
-        let serves = |owned: &Owned| {
+    /// Reassigns the shards that have no owner able to serve them.
+    fn reassign_orphans(&self, members: &[Member], plan: &[PlannedMove]) -> Option<LeaderAction> {
+        let serves = |owned: &ShardOwnership| {
             members.iter().any(|member| {
                 let stage = member.stage();
-                let serves = matches!(stage, Stage::Voter | Stage::Draining) && !member.down;
+                let serves =
+                    matches!(stage, MemberStage::Voter | MemberStage::Draining) && !member.down;
                 serves && member.id == owned.owner
             })
         };
-        let lost: Vec<_> = plan.iter().filter(|(owned, _)| !serves(owned)).collect();
-        (!lost.is_empty()).then(|| Action::Propose(moves(&lost)))
+
+        // Nobody takes the samples of these shards meanwhile, so the rate of moves does not apply.
+        let lost: Vec<_> = plan.iter().filter(|planned| !serves(&planned.ownership)).collect();
+        (!lost.is_empty()).then(|| LeaderAction::Propose(move_command(&lost)))
     }
 
-    fn rebalance(&self, plan: &[(Owned, u64)]) -> Option<Action> {
-        let some: Vec<_> = plan.iter().take(self.moves).collect();
-        (!some.is_empty()).then(|| Action::Move(moves(&some)))
+    fn rebalance(&self, plan: &[PlannedMove]) -> Option<LeaderAction> {
+        let batch: Vec<_> = plan.iter().take(self.moves_max).collect();
+        (!batch.is_empty()).then(|| LeaderAction::Rebalance(move_command(&batch)))
     }
 
-    /// What the ring would move, and to whom.
-    fn plan(&self, members: &[Member]) -> Vec<(Owned, u64)> {
-        if self.balanced {
+    /// Returns the moves that would put every shard where the hash ring wants it.
+    fn plan(&self, members: &[Member]) -> Vec<PlannedMove> {
+        if self.is_balanced {
             return Vec::new();
         }
-        let fit = |member: &&Member| member.stage() == Stage::Voter && !member.down;
+
+        // A draining broker is left out of the ring, which is what moves its shards away.
+        let may_own = |member: &&Member| member.stage() == MemberStage::Voter && !member.down;
         let brokers: Vec<BrokerId> =
-            members.iter().filter(fit).map(|member| BrokerId(member.id)).collect();
-        let now = shards::owners(self.state);
-        let then = now.assign(&brokers);
-        let to = |shard| Some((shards::owned(self.state, shard), then.owner(shard)?.0));
-        then.moved(&now).filter_map(to).collect()
+            members.iter().filter(may_own).map(|member| BrokerId(member.id)).collect();
+
+        let current = shards::owners(self.state);
+        let wanted = current.assign(&brokers);
+        let planned = |shard| {
+            Some(PlannedMove {
+                ownership: shards::owned(self.state, shard),
+                to: wanted.owner(shard)?.0,
+            })
+        };
+        wanted.moved(&current).filter_map(planned).collect()
     }
 
-    /// A learner that has nearly all of the log may vote.
-    fn promote(&self, members: &[Member]) -> Option<Action> {
+    /// Promotes a learner that has nearly all of the log.
+    fn promote(&self, members: &[Member]) -> Option<LeaderAction> {
         let ready = members.iter().find(|member| {
-            // In a young cluster nothing at all is within the lag: it has to have something.
+            // In a young cluster even an empty log is within the lag, so the learner must have an entry.
             let caught_up =
-                |peer: &Peer| 0 < peer.matched && self.committed <= peer.matched + LAG_MAX;
-            member.stage() == Stage::Learner
+                |peer: &PeerProgress| 0 < peer.matched && self.committed <= peer.matched + LAG_MAX;
+            member.stage() == MemberStage::Learner
                 && !member.down
                 && self.conf.learners.contains(&member.id)
                 && self.peers.get(&member.id).is_some_and(caught_up)
         })?;
-        Some(Action::Propose(members::Change::promote(ready.id)))
+        Some(LeaderAction::Propose(members::MemberChange::promote(ready.id)))
     }
 
-    fn configure(&self, members: &[Member]) -> Option<Action> {
-        let of = |wanted: &dyn Fn(Stage) -> bool| -> BTreeSet<u64> {
+    /// Makes raft's voters and learners match the members in the agreed state.
+    fn configure(&self, members: &[Member]) -> Option<LeaderAction> {
+        let ids_in = |wanted: &dyn Fn(MemberStage) -> bool| -> BTreeSet<u64> {
             members.iter().filter(|m| wanted(m.stage())).map(|member| member.id).collect()
         };
-        let voters = of(&|stage| matches!(stage, Stage::Voter | Stage::Draining));
-        let learners = of(&|stage| stage == Stage::Learner);
-        let now = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<u64>>();
-        let (had_voters, had_learners) = (now(&self.conf.voters), now(&self.conf.learners));
+
+        // A draining broker keeps its vote until it has left.
+        let voters = ids_in(&|stage| matches!(stage, MemberStage::Voter | MemberStage::Draining));
+        let learners = ids_in(&|stage| stage == MemberStage::Learner);
+        let to_set = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<u64>>();
+        let (had_voters, had_learners) = (to_set(&self.conf.voters), to_set(&self.conf.learners));
+
         let mut changes: Vec<ConfChangeSingle> = Vec::new();
         let mut change = |kind, id| {
             let mut single = ConfChangeSingle::default();
@@ -155,43 +184,57 @@ impl View<'_> {
         let had: BTreeSet<u64> = had_voters.union(&had_learners).copied().collect();
         let wanted: BTreeSet<u64> = voters.union(&learners).copied().collect();
         had.difference(&wanted).for_each(|&id| change(ConfChangeType::RemoveNode, id));
+
+        // A leader that is to be removed transfers leadership first, unless only one voter remains.
         if changes.is_empty() || (!wanted.contains(&self.me) && 1 < voters.len()) {
             return None;
         }
+
+        // Raft can change several nodes at once only through a joint configuration, which a later action
+        // leaves.
         let mut v2 = ConfChangeV2::default();
         if 1 < changes.len() {
             v2.set_transition(ConfChangeTransition::Explicit);
         }
         v2.set_changes(changes.into());
-        Some(Action::Configure(v2))
+        Some(LeaderAction::Configure(v2))
     }
 
-    fn hand_over(&self, members: &[Member]) -> Option<Action> {
-        let mine = members.iter().find(|member| member.id == self.me)?;
-        if !matches!(mine.stage(), Stage::Draining | Stage::Left) {
+    /// Transfers leadership if this broker is draining or has left.
+    fn hand_over(&self, members: &[Member]) -> Option<LeaderAction> {
+        let me = members.iter().find(|member| member.id == self.me)?;
+        if !matches!(me.stage(), MemberStage::Draining | MemberStage::Left) {
             return None;
         }
-        let fit = |id: &u64| {
-            members.iter().any(|m| m.id == *id && m.stage() == Stage::Voter && self.is_heard(m.id))
+
+        let may_lead = |id: &u64| {
+            members
+                .iter()
+                .any(|m| m.id == *id && m.stage() == MemberStage::Voter && self.is_heard(m.id))
         };
-        let best = self.peers.iter().filter(|(id, _)| **id != self.me && fit(id));
-        best.max_by_key(|(_, peer)| peer.matched).map(|(&id, _)| Action::Transfer(id))
+
+        // The successor has to catch up before it takes over, so the one with the longest log is the
+        // quickest.
+        let candidates = self.peers.iter().filter(|(id, _)| **id != self.me && may_lead(id));
+        candidates
+            .max_by_key(|(_, peer)| peer.matched)
+            .map(|(&id, _)| LeaderAction::TransferLeadership(id))
     }
 
     fn is_heard(&self, id: u64) -> bool {
-        id == self.me || self.peers.get(&id).is_some_and(|peer| peer.silent < self.silence)
+        id == self.me || self.peers.get(&id).is_some_and(|peer| peer.silent_for < self.down_after)
     }
 }
 
-fn moves(plan: &[&(Owned, u64)]) -> Command {
-    let of = |(owned, to): &&(Owned, u64)| {
-        let shard = u16::try_from(owned.shard).expect("it came from a Shard");
-        (shard, owned.epoch, *to)
-    };
-    shards::Change::moves(&plan.iter().map(of).collect::<Vec<_>>())
+fn move_command(plan: &[&PlannedMove]) -> EncodedCommand {
+    shards::ShardChange::reassign(plan.iter().map(|PlannedMove { ownership, to }| ShardMove {
+        shard: ownership.shard,
+        epoch: ownership.epoch,
+        to: *to,
+    }))
 }
 
-/// Entries that a learner may lack when it is taken as a voter.
+/// Entries that a learner may lack when it is promoted.
 const LAG_MAX: u64 = 16;
 
 #[cfg(test)]
@@ -199,32 +242,36 @@ mod tests {
     use super::*;
     use crate::kinds;
 
-    fn peer(silent_ms: u64, matched: u64) -> Peer {
-        Peer { silent: Duration::from_millis(silent_ms), matched }
+    fn peer(silent_ms: u64, matched: u64) -> PeerProgress {
+        PeerProgress { silent_for: Duration::from_millis(silent_ms), matched }
     }
 
     /// Runs what the controller proposes until it proposes no more.
-    fn settle(state: &mut State, conf: &mut ConfState, peers: &BTreeMap<u64, Peer>) -> Vec<String> {
+    fn settle(
+        state: &mut AgreedState,
+        conf: &mut ConfState,
+        peers: &BTreeMap<u64, PeerProgress>,
+    ) -> Vec<String> {
         let mut did = Vec::new();
         while did.len() < 100 {
             let silence = Duration::from_millis(1500);
-            let view = View {
+            let view = LeaderView {
                 me: 1,
                 state,
                 conf,
                 committed: 100,
                 peers: peers.clone(),
-                silence,
-                moves: 8,
-                balanced: false,
+                down_after: silence,
+                moves_max: 8,
+                is_balanced: false,
             };
-            let Some(action) = view.next() else { return did };
+            let Some(action) = view.next_action() else { return did };
             did.push(match action {
-                Action::Propose(command) | Action::Move(command) => {
+                LeaderAction::Propose(command) | LeaderAction::Rebalance(command) => {
                     let done = kinds::apply(state, command.kind, &command.body).unwrap();
                     format!("{} {done:?}", command.kind)
                 }
-                Action::Configure(change) => {
+                LeaderAction::Configure(change) => {
                     for one in change.changes.iter() {
                         conf.voters.retain(|&id| id != one.node_id);
                         conf.learners.retain(|&id| id != one.node_id);
@@ -236,7 +283,9 @@ mod tests {
                     }
                     format!("configure {:?} {:?}", conf.voters, conf.learners)
                 }
-                Action::Transfer(to) => return [did, vec![format!("transfer {to}")]].concat(),
+                LeaderAction::TransferLeadership(to) => {
+                    return [did, vec![format!("transfer {to}")]].concat();
+                }
             });
         }
         panic!("it does not come to rest: {did:?}");
@@ -248,7 +297,7 @@ mod tests {
         let mut conf = ConfState::from((vec![1], vec![]));
         let mut peers = BTreeMap::from([(1, peer(0, 100))]);
         assert_eq!(settle(&mut state, &mut conf, &peers), ["2 Ok(256)"], "all to the only one");
-        let add = members::Change::add("b:1", 2);
+        let add = members::MemberChange::add("b:1", 2);
         kinds::apply(&mut state, add.kind, &add.body).unwrap().unwrap();
         peers.insert(2, peer(0, 50));
         assert_eq!(settle(&mut state, &mut conf, &peers), ["configure [1] [2]"], "it lags");
@@ -262,12 +311,12 @@ mod tests {
         peers.insert(2, peer(0, 99));
         let did = settle(&mut state, &mut conf, &peers);
         assert_eq!((did.len(), shards::owned_by(&state, 2)), (17, 122), "it is back");
-        let drain = members::Change::drain(2);
+        let drain = members::MemberChange::drain(2);
         kinds::apply(&mut state, drain.kind, &drain.body).unwrap().unwrap();
         let did = settle(&mut state, &mut conf, &peers);
         assert_eq!((did.len(), shards::owned_by(&state, 1)), (16, 256));
         assert!(members::is_member(&state, 2), "it owns nothing, and may have stored a lot");
-        let leave = members::Change::leave(2);
+        let leave = members::MemberChange::leave(2);
         kinds::apply(&mut state, leave.kind, &leave.body).unwrap().unwrap();
         assert_eq!(settle(&mut state, &mut conf, &peers), ["configure [1] []"]);
     }
@@ -278,9 +327,9 @@ mod tests {
         let mut conf = ConfState::from((vec![1], vec![]));
         let peers = BTreeMap::from([(1, peer(0, 100)), (2, peer(0, 99)), (3, peer(0, 100))]);
         for (id, command) in [
-            (2, members::Change::add("b:1", 2)),
-            (3, members::Change::add("c:1", 3)),
-            (1, members::Change::drain(1)),
+            (2, members::MemberChange::add("b:1", 2)),
+            (3, members::MemberChange::add("c:1", 3)),
+            (1, members::MemberChange::drain(1)),
         ] {
             if id == 1 {
                 settle(&mut state, &mut conf, &peers);
@@ -298,13 +347,13 @@ mod tests {
     fn a_leader_that_has_left_only_hands_over() {
         let mut state = members::first_state(1, "a:1", 1);
         for command in [
-            members::Change::add("b:1", 2),
-            members::Change::promote(2),
-            members::Change::add("c:1", 3),
-            members::Change::promote(3),
-            members::Change::report(2, false),
-            members::Change::drain(1),
-            members::Change::leave(1),
+            members::MemberChange::add("b:1", 2),
+            members::MemberChange::promote(2),
+            members::MemberChange::add("c:1", 3),
+            members::MemberChange::promote(3),
+            members::MemberChange::report(2, false),
+            members::MemberChange::drain(1),
+            members::MemberChange::leave(1),
         ] {
             kinds::apply(&mut state, command.kind, &command.body).unwrap().unwrap();
         }

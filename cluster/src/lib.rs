@@ -4,35 +4,46 @@
 //!   propose, read, step(peer's bytes), on_timeout          poll -> bytes to peers, events
 //!            |                                                          ^
 //!            v                                                          |
-//!   [ Node: raft | Controller (leader only) | snapshot transfers | proposals ]
+//!   [ ClusterNode: raft | controller (leader only) | snapshot transfers | proposals ]
 //!                                  |
-//!                                  v  one transaction a Ready
-//!   [ Store: redb: log, hard state, configuration, applied State ]
+//!                                  v  one transaction for each of raft's Readys
+//!   [ RaftStore: redb: log, hard state, configuration, AgreedState ]
 //! ```
 //!
-//! A crate of its own, so that it is built and tested without the broker, and so that a
-//! broker without a cluster need not build raft. It knows no socket and no clock: the
-//! simulation in `tests/` runs whole clusters of it by seed.
+//! This is a crate of its own so that it is built and tested without the broker, and so that a broker
+//! without a cluster need not build raft. It uses no socket and no clock: the simulation in `tests/` runs
+//! whole clusters from a seed.
 //!
-//! Never a sample goes through here.
+//! No sample ever passes through here. To make brokers agree on something new, see [`kinds`].
 
+mod batches;
 pub mod codec;
 mod command;
 mod config;
 mod controller;
+mod failpoint;
 pub mod kinds;
+mod log_position;
 mod node;
 mod peer;
-mod plant;
 mod proposals;
+mod records;
+mod refusal;
+mod session;
 mod state;
 mod store;
 mod transfer;
 
-pub use command::{CommandId, Refusal, UnknownKind};
-pub use config::{Config, Pace};
-pub use node::{Event, Node, NodeError, Output, Role, Status, Ticket};
-pub use plant::Plant;
-pub use proposals::Outcome;
-pub use state::{ImageError, State};
-pub use store::{Identity, Store, StoreError};
+mod deprecated;
+
+pub use command::{CommandId, UnknownKind};
+pub use config::{NodeConfig, RaftTiming};
+pub use failpoint::PlantedBug;
+pub use node::{ClusterNode, NodeError, NodeEvent, NodeOutput, NodeRole, NodeStatus, ReadTicket};
+pub use proposals::ProposalOutcome;
+pub use refusal::CommandRefusal;
+pub use state::{AgreedState, ImageError};
+pub use store::{NodeIdentity, RaftStore, StoreError};
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_root::*;

@@ -6,12 +6,15 @@
 //!                                                          3. what had to wait for it, events
 //! ```
 //!
-//! The owner recites: hand in what came, `on_timeout` when [`Node::timeout`] is due, then `poll` until it
-//! gives nothing. `poll` is where the disk is written; after an error from it the node is over, for
-//! nobody knows what is on the disk: open the store again.
+//! The owner's loop passes in what arrived, calls `on_timeout` when [`ClusterNode::timeout`] is due, and
+//! then calls `poll` until it returns nothing. `poll` writes the disk. After an error from it the node is
+//! unusable, since nobody knows what is on the disk: open the store again.
 //!
-//! **Bounds.** Proposals and reads that wait: refused beyond. Messages: raft's own bounds, and the owner
-//! may drop any (it then says [`Node::unreachable`]). Snapshots: one piece a window and peer.
+//! Every input first finishes the Ready under way, because raft must not be changed while one is out.
+//!
+//! **Bounds.** Proposals and reads are refused when too many wait. Messages have raft's own bounds, and the
+//! owner may drop any (it then calls [`ClusterNode::unreachable`]). A snapshot has one window of chunks in
+//! flight to each peer.
 
 mod guard;
 mod lead;
@@ -20,121 +23,132 @@ mod requests;
 mod snapshots;
 
 use crate::command::CommandId;
-use crate::config::Config;
-use crate::kinds::Command;
+use crate::config::NodeConfig;
+use crate::failpoint::{PlantedBug, PlantedBugs};
+use crate::kinds::EncodedCommand;
 use crate::kinds::members;
-use crate::peer::{Body, Envelope, Gone};
-use crate::plant::{Plant, Plants};
-use crate::proposals::{Outcome, Proposals};
-use crate::state::State;
-use crate::store::{Store, StoreError};
-use crate::transfer::{Receiving, Sending};
+use crate::peer::{PeerEnvelope, PeerPayload, RemovalNotice};
+use crate::proposals::{PendingProposals, ProposalOutcome};
+use crate::state::AgreedState;
+use crate::store::{RaftStore, StoreError};
+use crate::transfer::{IncomingSnapshot, OutgoingSnapshot};
 use bytes::Bytes;
 use prost::Message as _;
 use raft::{RawNode, Ready, SnapshotStatus, StateRole};
-use requests::Reading;
+use requests::PendingRead;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Instant;
 
-/// The state machine.
-pub struct Node {
-    raft: RawNode<Store>,
-    config: Config,
-    plants: Plants,
-    proposals: Proposals,
-    reads: BTreeMap<u64, Reading>,
-    read_next: u64,
+/// One broker's raft node, with its store and its pending requests.
+pub struct ClusterNode {
+    raft: RawNode<RaftStore>,
+    config: NodeConfig,
+    planted_bugs: PlantedBugs,
+    proposals: PendingProposals,
+    reads: BTreeMap<u64, PendingRead>,
+    next_read_ticket: u64,
     /// A Ready whose messages are out and whose transaction is not done.
     ready: Option<Ready>,
-    outputs: VecDeque<Output>,
-    sending: BTreeMap<u64, Sending>,
-    receiving: Option<Receiving>,
-    heard: BTreeMap<u64, Instant>,
+    outputs: VecDeque<NodeOutput>,
+    sending: BTreeMap<u64, OutgoingSnapshot>,
+    receiving: Option<IncomingSnapshot>,
+    /// When each peer's last message arrived.
+    heard_at: BTreeMap<u64, Instant>,
     tick_at: Instant,
-    seen: (Role, u64, u64),
-    turns: u64,
-    /// What the controller waits for, and when it may move shards again.
-    controlled: Option<CommandId>,
+    leadership: ObservedLeadership,
+    /// How often role, term or leader changed. Each change draws another election timeout.
+    leadership_changes: u64,
+    /// The controller's proposal that has no outcome yet.
+    controller_proposal: Option<CommandId>,
+    /// When the controller may next move shards for the sake of balance.
     moves_at: Instant,
     /// The placement in which every shard was found where it belongs.
-    balanced: Option<[u128; 2]>,
+    balanced_placement: Option<[u128; 2]>,
     refused: u64,
-    failed: bool,
+    has_failed: bool,
 }
 
-/// What comes out.
+/// Raft's role, term and leader when they were last looked at.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct ObservedLeadership {
+    role: NodeRole,
+    term: u64,
+    leader: u64,
+}
+
+/// What [`ClusterNode::poll`] returns.
 #[derive(Debug)]
-pub enum Output {
+pub enum NodeOutput {
     /// Bytes for a peer, best effort.
     Send {
-        /// Which.
+        /// The peer's broker id.
         to: u64,
         /// One message.
         bytes: Vec<u8>,
     },
     /// Something that concerns the owner.
-    Event(Event),
+    Event(NodeEvent),
 }
 
-/// What the owner is told.
+/// An event that the node reports to its owner.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Event {
+pub enum NodeEvent {
     /// A proposal has its outcome.
-    Outcome(CommandId, Outcome),
-    /// The state here is now as new as the read asked; false: nobody answered in time.
-    Read(Ticket, bool),
+    Outcome(CommandId, ProposalOutcome),
+    /// A read has ended. If true, the local state is as new as it asked for; if false, it timed out.
+    Read(ReadTicket, bool),
     /// Who leads, as far as this node knows, and in which term.
     Leader(Option<u64>, u64),
-    /// A command, of whatever broker, was taken into the state here, at this index of the log, with
-    /// this outcome. After a crash the last ones are taken again.
-    Taken(u64, CommandId, Outcome),
-    /// The state is another one.
+    /// A command of any broker was applied here, at this log index and with this outcome. After a crash the
+    /// last ones are applied, and reported, again.
+    Taken(u64, CommandId, ProposalOutcome),
+    /// The agreed state may have changed.
     Changed,
     /// This peer says that this broker has left the cluster, which may not be in its own log.
     Gone(u64),
 }
 
-/// Names a read.
+/// Identifies a read until it is answered.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct Ticket(u64);
+pub struct ReadTicket(u64);
 
-/// What part a node plays.
+/// A node's role in raft.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Role {
+pub enum NodeRole {
     /// Follows, or listens as a learner.
     Follower,
-    /// Wants to lead.
+    /// Stands for election.
     Candidate,
-    /// Leads.
+    /// Leads the cluster.
     Leader,
 }
 
-/// How a node stands.
+/// A summary of a node's raft state.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Status {
-    /// Its part.
-    pub role: Role,
-    /// In which term.
+pub struct NodeStatus {
+    /// Its current role.
+    pub role: NodeRole,
+    /// Its current term.
     pub term: u64,
     /// Who leads, if known.
     pub leader: Option<u64>,
-    /// Agreed up to here.
+    /// The highest log index known to be committed.
     pub committed: u64,
-    /// Taken into the state up to here.
+    /// The highest log index applied to the state.
     pub applied: u64,
-    /// Who votes.
+    /// The ids of the voters.
     pub voters: Vec<u64>,
-    /// Who learns.
+    /// The ids of the learners.
     pub learners: Vec<u64>,
-    /// Messages that were refused.
+    /// How many messages from peers were refused.
     pub refused: u64,
 }
 
-/// Why a node is over, or does not begin.
+/// Why a node has failed, or cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// Its store.
+    /// Its store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// Raft cannot work with what it is given.
@@ -143,189 +157,216 @@ pub enum NodeError {
     /// The log has a command of a newer version.
     #[error(transparent)]
     Unknown(#[from] crate::command::UnknownKind),
-    /// It forgot what it had promised to keep.
+    /// It has lost log entries that it had acknowledged.
     #[error("this broker lost entries that it had confirmed: remove it and add it with a new disk")]
     LostLog,
-    /// It was over before.
-    #[error("the node ended with an error before")]
+    /// It was used after an earlier failure.
+    #[error("the node has already stopped with an error")]
     Over,
 }
 
-impl Node {
-    /// Begins a life on `store`.
+impl ClusterNode {
+    /// Starts a node on an opened store.
     ///
     /// # Errors
-    /// The settings do not fit.
-    pub fn new(mut store: Store, config: Config, now: Instant) -> Result<Self, NodeError> {
-        let plants = Plants::new(config.plant);
-        store.state_mut().plants = plants;
+    /// Raft rejects the settings or the stored state.
+    pub fn new(mut store: RaftStore, config: NodeConfig, now: Instant) -> Result<Self, NodeError> {
+        let planted_bugs = PlantedBugs::new(config.plant);
+        store.state_mut().planted_bugs = planted_bugs;
+
+        // The state on disk includes the applied entries, so raft is told to hand out only later ones.
         let (id, life) = (store.identity().broker, store.life());
-        let raft = config.raft(id, store.disk.applied.index);
+        let raft = config.raft(id, store.meta.applied.index);
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let raft =
             RawNode::new(&raft, store, &logger).map_err(|why| NodeError::Raft(why.to_string()))?;
+
         let mut node = Self {
             raft,
-            plants,
-            proposals: Proposals::new(id, life),
+            planted_bugs,
+            proposals: PendingProposals::new(id, life),
             reads: BTreeMap::new(),
-            read_next: 1,
+            next_read_ticket: 1,
             ready: None,
             outputs: VecDeque::new(),
             sending: BTreeMap::new(),
             receiving: None,
-            heard: BTreeMap::new(),
+            heard_at: BTreeMap::new(),
             tick_at: now + config.tick(),
-            seen: (Role::Follower, 0, 0),
-            turns: 0,
-            controlled: None,
+            leadership: ObservedLeadership {
+                role: NodeRole::Follower,
+                term: 0,
+                leader: raft::INVALID_ID,
+            },
+            leadership_changes: 0,
+            controller_proposal: None,
             moves_at: now,
-            balanced: None,
+            balanced_placement: None,
             refused: 0,
-            failed: false,
+            has_failed: false,
             config,
         };
-        node.after(now);
+        node.observe_leadership(now);
         Ok(node)
     }
 
-    /// A peer's bytes, from whom its certificate says it is.
+    /// Handles a message from a peer. `from` must be the id in the peer's certificate.
     ///
     /// # Errors
-    /// The node is over.
+    /// The node has failed, and must not be used again.
     pub fn step(&mut self, now: Instant, from: u64, bytes: &[u8]) -> Result<(), NodeError> {
-        self.settle(now)?;
+        self.finish_ready(now)?;
+
+        // The sender that the envelope names must be the one that the certificate proved.
         let identity = self.raft.store().identity();
-        let envelope = Envelope::decode(bytes).ok();
+        let envelope = PeerEnvelope::decode(bytes).ok();
         let envelope = envelope.filter(|envelope| envelope.is_for(identity));
-        let Some(Envelope { body: Some(body), .. }) = envelope
+        let Some(PeerEnvelope { body: Some(body), .. }) = envelope
             .filter(|envelope| envelope.from == from && self.is_known_disk(from, envelope.disk))
         else {
             self.refused += 1;
             return Ok(());
         };
-        self.heard.insert(from, now);
-        if matches!(body, Body::Raft(_)) && self.has_let_go(from) {
-            self.send(from, Body::Gone(Gone {}));
+
+        // Any accepted message shows that the peer is alive, which is what the controller goes by.
+        self.heard_at.insert(from, now);
+
+        // A removed broker is no longer sent the log, so it may never see its own removal there.
+        if matches!(body, PeerPayload::Raft(_)) && self.is_removed(from) {
+            self.send(from, PeerPayload::Gone(RemovalNotice {}));
         }
+
         match body {
-            Body::Gone(_) => self.event(Event::Gone(from)),
-            Body::Raft(message) => self.step_raft(message, Bytes::new(), from)?,
-            Body::Propose(command) => self.on_propose(from, &command),
-            Body::Chunk(chunk) => self.on_chunk(from, chunk)?,
-            Body::Got(got) => self.on_got(now, from, got),
+            PeerPayload::Gone(_) => self.emit(NodeEvent::Gone(from)),
+            PeerPayload::Raft(message) => self.step_raft(message, Bytes::new(), from)?,
+            PeerPayload::Propose(command) => self.on_propose(from, &command),
+            PeerPayload::Chunk(chunk) => self.on_chunk(from, chunk)?,
+            PeerPayload::Ack(ack) => self.on_snapshot_ack(now, from, ack),
         }
-        self.after(now);
+        self.observe_leadership(now);
         Ok(())
     }
 
-    /// Wants a command applied; [`Event::Outcome`] follows. `None`: too much waits already.
+    /// Proposes a command; [`NodeEvent::Outcome`] follows. Returns `None` if too many wait, or it is too
+    /// large.
     ///
     /// # Errors
-    /// The node is over.
+    /// The node has failed, and must not be used again.
     pub fn propose(
         &mut self,
         now: Instant,
-        command: Command,
+        command: EncodedCommand,
     ) -> Result<Option<CommandId>, NodeError> {
-        self.settle(now)?;
+        self.finish_ready(now)?;
+
+        // The command is queued even on the leader: an entry in its log can still be lost with its
+        // leadership, and then has to be proposed again.
         let id = self.proposals.add(now, command, self.config.patience);
         self.send_proposals(now);
-        self.after(now);
+        self.observe_leadership(now);
         Ok(id)
     }
 
-    /// Wants the state here to hold all that is agreed now; [`Event::Read`] follows. `None`: too many
-    /// wait already.
+    /// Begins a linearizable read: [`NodeEvent::Read`] follows once the local state holds all that is
+    /// agreed now. Returns `None` if too many reads wait.
     ///
     /// # Errors
-    /// The node is over.
-    pub fn read(&mut self, now: Instant) -> Result<Option<Ticket>, NodeError> {
-        self.settle(now)?;
+    /// The node has failed, and must not be used again.
+    pub fn read(&mut self, now: Instant) -> Result<Option<ReadTicket>, NodeError> {
+        self.finish_ready(now)?;
         if READS_MAX <= self.reads.len() {
             return Ok(None);
         }
-        let ticket = self.read_next;
-        self.read_next += 1;
+
+        let ticket = self.next_read_ticket;
+        self.next_read_ticket += 1;
         let until = now + self.config.patience;
-        let index = self.plants.has(Plant::ReadStale).then_some(0);
-        self.reads.insert(ticket, Reading { again: now, until, attempt: 0, index });
-        self.ask_reads(now);
-        self.after(now);
-        Ok(Some(Ticket(ticket)))
+        let index = self.planted_bugs.has(PlantedBug::ReadStale).then_some(0);
+        self.reads
+            .insert(ticket, PendingRead { retry_at: now, expires_at: until, attempt: 0, index });
+        self.send_reads(now);
+        self.observe_leadership(now);
+        Ok(Some(ReadTicket(ticket)))
     }
 
-    /// Hands the lead to `to`, if this node has it.
+    /// Transfers leadership to `to`, if this node is the leader.
     ///
     /// # Errors
-    /// The node is over.
+    /// The node has failed, and must not be used again.
     pub fn transfer_leader(&mut self, now: Instant, to: u64) -> Result<(), NodeError> {
-        self.settle(now)?;
+        self.finish_ready(now)?;
         self.raft.transfer_leader(to);
-        self.after(now);
+        self.observe_leadership(now);
         Ok(())
     }
 
-    /// What was sent to `peer` may not have reached it.
+    /// Reports that messages to `peer` may have been lost.
     ///
     /// # Errors
-    /// The node is over.
+    /// The node has failed, and must not be used again.
     pub fn unreachable(&mut self, now: Instant, peer: u64) -> Result<(), NodeError> {
-        self.settle(now)?;
+        self.finish_ready(now)?;
         self.raft.report_unreachable(peer);
-        self.after(now);
+        self.observe_leadership(now);
         Ok(())
     }
 
-    /// When [`Self::on_timeout`] wants to be called at the latest.
+    /// Returns when [`Self::on_timeout`] has to be called next.
     #[must_use]
     pub fn timeout(&self) -> Instant {
         self.tick_at
     }
 
-    /// Does what is due.
+    /// Advances raft's clock, retries or expires requests, and runs the controller.
     ///
     /// # Errors
-    /// The node is over.
+    /// The node has failed, and must not be used again.
     pub fn on_timeout(&mut self, now: Instant) -> Result<(), NodeError> {
-        self.settle(now)?;
+        self.finish_ready(now)?;
+
         let mut ticks = 0;
         while self.tick_at <= now {
             self.tick_at += self.config.tick();
             ticks += 1;
-            // Who was stopped for long does not make up for it: it would think all others silent.
+
+            // After a long pause the node does not catch up on its ticks: it would take all peers for
+            // silent.
             if ticks <= TICKS_MAX {
                 self.raft.tick();
-                self.draw_timeout();
+                self.draw_election_timeout();
             } else {
                 self.tick_at = now + self.config.tick();
             }
         }
-        self.expire(now);
+
+        self.expire_requests(now);
         self.send_proposals(now);
-        self.ask_reads(now);
-        self.tend_snapshots(now);
-        self.control(now);
-        self.after(now);
+        self.send_reads(now);
+        self.retry_snapshots(now);
+        self.run_controller(now);
+        self.observe_leadership(now);
         Ok(())
     }
 
-    /// What comes out next; writes the disk where that has to come first.
+    /// Returns the next message or event. Writes the disk first where that output depends on it.
     ///
     /// # Errors
-    /// The node is over.
-    pub fn poll(&mut self, now: Instant) -> Result<Option<Output>, NodeError> {
+    /// The node has failed, and must not be used again.
+    pub fn poll(&mut self, now: Instant) -> Result<Option<NodeOutput>, NodeError> {
         loop {
-            if self.failed {
+            if self.has_failed {
                 return Err(NodeError::Over);
             }
+
+            // Outputs go before the write, so that a leader's entries travel while it writes them itself.
             if let Some(output) = self.outputs.pop_front() {
                 return Ok(Some(output));
             }
+
             if self.ready.is_some() {
-                self.settle(now)?;
+                self.finish_ready(now)?;
             } else if self.raft.has_ready() {
-                self.begin(now);
+                self.begin_ready(now);
             } else {
                 return Ok(None);
             }
@@ -334,7 +375,7 @@ impl Node {
 
     /// The agreed state, as far as it is applied here.
     #[must_use]
-    pub fn state(&self) -> &State {
+    pub fn state(&self) -> &AgreedState {
         self.raft.store().state()
     }
 
@@ -344,13 +385,14 @@ impl Node {
         self.raft.raft.id
     }
 
-    /// How it stands.
+    /// Returns a summary of raft's state.
     #[must_use]
-    pub fn status(&self) -> Status {
-        let disk = &self.raft.store().disk;
-        // While they change, those of before have to agree as well.
+    pub fn status(&self) -> NodeStatus {
+        let disk = &self.raft.store().meta;
+
+        // In a joint configuration the outgoing voters still count.
         let voters = disk.conf.voters.iter().chain(&disk.conf.voters_outgoing).copied();
-        Status {
+        NodeStatus {
             role: role(self.raft.raft.state),
             term: self.raft.raft.term,
             leader: Some(self.raft.raft.leader_id).filter(|&id| id != raft::INVALID_ID),
@@ -362,7 +404,7 @@ impl Node {
         }
     }
 
-    /// Term and index of an entry that is still in the log, to compare nodes.
+    /// Returns the term of an entry that is still in the log, for comparing nodes.
     #[must_use]
     pub fn term_at(&self, index: u64) -> Option<u64> {
         self.raft.store().term_at(index)
@@ -372,74 +414,87 @@ impl Node {
         self.raft.raft.state == StateRole::Leader
     }
 
-    /// A broker that speaks from another disk than the one it was added with is not it. Who is not known
-    /// here may be newer than this node's state.
+    /// Returns whether a broker still has the disk that it was added with.
     fn is_known_disk(&self, from: u64, disk: u64) -> bool {
+        // An unknown sender is accepted: it may have joined in entries that this node has not applied yet.
         let known = members::member(self.state(), from);
-        known.is_none_or(|member| member.disk == disk) || self.plants.has(Plant::ReuseId)
+        known.is_none_or(|member| member.disk == disk) || self.planted_bugs.has(PlantedBug::ReuseId)
     }
 
-    /// Who has left and is not sent the log any more; nobody comes back from there.
-    fn has_let_go(&self, from: u64) -> bool {
+    /// Returns whether a broker has left and is out of raft's configuration too. That is final.
+    fn is_removed(&self, from: u64) -> bool {
         let known = members::member(self.state(), from);
-        let left = known.is_some_and(|member| member.stage() == members::Stage::Left);
+        let left = known.is_some_and(|member| member.stage() == members::MemberStage::Left);
         left && self.raft.raft.prs().get(from).is_none()
     }
 
-    fn send(&mut self, to: u64, body: Body) {
-        let envelope = Envelope::new(self.raft.store().identity(), to, body);
-        self.outputs.push_back(Output::Send { to, bytes: envelope.encode_to_vec() });
+    fn send(&mut self, to: u64, body: PeerPayload) {
+        let envelope = PeerEnvelope::new(self.raft.store().identity(), to, body);
+        self.outputs.push_back(NodeOutput::Send { to, bytes: envelope.encode_to_vec() });
     }
 
-    fn event(&mut self, event: Event) {
-        self.outputs.push_back(Output::Event(event));
+    fn emit(&mut self, event: NodeEvent) {
+        self.outputs.push_back(NodeOutput::Event(event));
     }
 
-    /// Tells a change of leader, and does what follows from one.
-    fn after(&mut self, now: Instant) {
+    /// Reacts to a change of role, term or leader. Must be called after anything that may have advanced
+    /// raft.
+    fn observe_leadership(&mut self, now: Instant) {
         let raft = &self.raft.raft;
         let (role, term, leader) = (role(raft.state), raft.term, raft.leader_id);
-        let before = std::mem::replace(&mut self.seen, (role, term, leader));
-        let changed = before != self.seen;
-        self.turns += u64::from(changed);
-        self.draw_timeout();
+        let before =
+            std::mem::replace(&mut self.leadership, ObservedLeadership { role, term, leader });
+        let changed = before != self.leadership;
+        self.leadership_changes += u64::from(changed);
+
+        // Raft may have drawn a timeout of its own even if nothing visible changed.
+        self.draw_election_timeout();
         if !changed {
             return;
         }
-        if (term, leader) != (before.1, before.2) {
+
+        // What was sent to the old leader may be lost, so all pending requests are due again at once.
+        if (term, leader) != (before.term, before.leader) {
             let known = Some(leader).filter(|&id| id != raft::INVALID_ID);
-            self.event(Event::Leader(known, term));
-            self.proposals.all_again(now);
-            self.reads.values_mut().for_each(|read| read.again = now);
+            self.emit(NodeEvent::Leader(known, term));
+            self.proposals.retry_all(now);
+            self.reads.values_mut().for_each(|read| read.retry_at = now);
         }
-        if role != Role::Leader {
-            self.controlled = None;
-            let gone: Vec<u64> = std::mem::take(&mut self.sending).into_keys().collect();
-            gone.into_iter().for_each(|id| self.end_snapshot(id, SnapshotStatus::Failure));
-        } else if before.0 != Role::Leader {
-            // Who was heard lately, by whoever led, is given the time that is left of that.
+
+        // Only a leader runs the controller and sends snapshots.
+        if role != NodeRole::Leader {
+            self.controller_proposal = None;
+            let receivers: Vec<u64> = std::mem::take(&mut self.sending).into_keys().collect();
+            receivers.into_iter().for_each(|id| self.end_snapshot(id, SnapshotStatus::Failure));
+        } else if before.role != NodeRole::Leader {
+            // A peer that was never heard counts as silent from now on. The others keep their time.
             for (&id, _) in self.raft.raft.prs().iter() {
-                self.heard.entry(id).or_insert(now);
+                self.heard_at.entry(id).or_insert(now);
             }
         }
     }
 
-    /// Election timeouts come from the seed: raft draws its own from the system's randomness.
-    fn draw_timeout(&mut self) {
+    /// Sets an election timeout derived from the seed. Raft's own comes from the system's randomness, with
+    /// which a simulation could not be repeated.
+    fn draw_election_timeout(&mut self) {
         let config = self.config.raft(self.id(), 0);
-        let (least, most) = (config.min_election_tick, config.max_election_tick);
+        let (ticks_min, ticks_max) = (config.min_election_tick, config.max_election_tick);
+
+        // The timeout has to differ between nodes and between elections, or a split vote would repeat.
         let seed = self.config.seed ^ self.id().wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let place = self.raft.raft.term.wrapping_mul(0xd6e8_feb8_6659_fd93) ^ self.turns;
-        let mut x = seed ^ place.wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let round =
+            self.raft.raft.term.wrapping_mul(0xd6e8_feb8_6659_fd93) ^ self.leadership_changes;
+        let mut x = seed ^ round.wrapping_mul(0xbf58_476d_1ce4_e5b9);
         x = (x ^ (x >> 32)).wrapping_mul(0xd6e8_feb8_6659_fd93);
         x ^= x >> 32;
-        let spread = (most - least) as u64;
-        let ticks = least + usize::try_from(x % spread).expect("less than the spread");
+
+        let spread = (ticks_max - ticks_min) as u64;
+        let ticks = ticks_min + usize::try_from(x % spread).expect("less than the spread");
         self.raft.raft.set_randomized_election_timeout(ticks);
     }
 }
 
-impl fmt::Debug for Node {
+impl fmt::Debug for ClusterNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Node")
             .field("id", &self.id())
@@ -448,14 +503,14 @@ impl fmt::Debug for Node {
     }
 }
 
-fn role(state: StateRole) -> Role {
+fn role(state: StateRole) -> NodeRole {
     match state {
-        StateRole::Follower => Role::Follower,
-        StateRole::Candidate | StateRole::PreCandidate => Role::Candidate,
-        StateRole::Leader => Role::Leader,
+        StateRole::Follower => NodeRole::Follower,
+        StateRole::Candidate | StateRole::PreCandidate => NodeRole::Candidate,
+        StateRole::Leader => NodeRole::Leader,
     }
 }
 
-/// Ticks made up for at once: half a heartbeat's.
+/// The most ticks that are caught up on at once: half a heartbeat.
 const TICKS_MAX: u32 = 5;
 const READS_MAX: usize = 1024;

@@ -1,16 +1,16 @@
-//! What brokers of a cluster say to each other, on the QUIC stream that is theirs.
+//! The messages that brokers of a cluster send to each other, on a QUIC stream of their own.
 //!
-//! Every envelope names the cluster, both brokers and the sender's disk: who was wiped and comes
-//! back under an old id is not heard, since it would vote without knowing what it promised.
+//! Every envelope names the cluster, both brokers and the sender's disk. A broker that was wiped and comes
+//! back under its old id is ignored, since it would vote without knowing what it had promised.
 
 use crate::codec;
-use crate::store::Identity;
+use crate::store::NodeIdentity;
 use bytes::Bytes;
 use prost::Message;
 
-/// One message.
+/// One message, with its sender and its receiver.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct Envelope {
+pub(crate) struct PeerEnvelope {
     #[prost(fixed64, tag = "1")]
     cluster_high: u64,
     #[prost(fixed64, tag = "2")]
@@ -21,43 +21,41 @@ pub(crate) struct Envelope {
     pub(crate) to: u64,
     #[prost(fixed64, tag = "5")]
     pub(crate) disk: u64,
-    #[prost(oneof = "Body", tags = "6, 7, 8, 9, 10")]
-    pub(crate) body: Option<Body>,
+    #[prost(oneof = "PeerPayload", tags = "6, 7, 8, 9, 10")]
+    pub(crate) body: Option<PeerPayload>,
 }
 
-/// What it says.
+/// The content of a message.
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub(crate) enum Body {
-    /// Raft's own.
+pub(crate) enum PeerPayload {
     #[prost(message, tag = "6")]
-    Raft(codec::Message),
+    Raft(codec::MessageRecord),
     /// A command for the leader's log.
     #[prost(bytes = "bytes", tag = "7")]
     Propose(Bytes),
-    /// A piece of a snapshot.
     #[prost(message, tag = "8")]
-    Chunk(Chunk),
-    /// How far a snapshot came.
+    Chunk(SnapshotChunk),
     #[prost(message, tag = "9")]
-    Got(Got),
-    /// To who has left and does not know: nobody sends it the log any more.
+    Ack(SnapshotAck),
+    /// Sent to a broker that has left and does not know it, since nobody sends it the log any more.
     #[prost(message, tag = "10")]
-    Gone(Gone),
+    Gone(RemovalNotice),
 }
 
 /// The receiver has left the cluster.
 #[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct Gone {}
+pub(crate) struct RemovalNotice {}
 
 /// A piece of a snapshot.
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct Chunk {
-    /// Raft's message, to be handed on when all is there.
+pub(crate) struct SnapshotChunk {
+    /// Raft's message, which is passed on when the image is complete.
     #[prost(message, optional, tag = "1")]
-    pub(crate) message: Option<codec::Message>,
+    pub(crate) message: Option<codec::MessageRecord>,
+    /// The length of the whole image.
     #[prost(uint64, tag = "2")]
     pub(crate) total: u64,
-    /// CRC32C of the whole.
+    /// The CRC32C of the whole image.
     #[prost(fixed32, tag = "3")]
     pub(crate) crc: u32,
     #[prost(uint64, tag = "4")]
@@ -66,46 +64,47 @@ pub(crate) struct Chunk {
     pub(crate) data: Bytes,
 }
 
-/// How far a snapshot came.
+/// Tells the sender how much of a snapshot has arrived.
 #[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct Got {
+pub(crate) struct SnapshotAck {
     #[prost(uint64, tag = "1")]
     pub(crate) index: u64,
     #[prost(uint64, tag = "2")]
     pub(crate) term: u64,
-    /// Bytes from the beginning.
+    /// The bytes received, from the beginning and without a gap.
     #[prost(uint64, tag = "3")]
     pub(crate) through: u64,
-    #[prost(enumeration = "Verdict", tag = "4")]
+    #[prost(enumeration = "SnapshotVerdict", tag = "4")]
     pub(crate) verdict: i32,
 }
 
-/// What the receiver thinks of it.
+/// The state of a transfer at its receiver.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, prost::Enumeration)]
 #[repr(i32)]
-pub(crate) enum Verdict {
-    /// More is wanted.
+pub(crate) enum SnapshotVerdict {
+    /// More chunks are needed.
     More = 0,
-    /// It was whole and was handed to raft.
+    /// The snapshot was complete, and was passed to raft.
     Taken = 1,
-    /// It is of no use: damaged, or too large.
+    /// The snapshot is damaged or too large.
     Refused = 2,
 }
 
-impl Envelope {
-    pub(crate) fn new(identity: Identity, to: u64, body: Body) -> Self {
+impl PeerEnvelope {
+    pub(crate) fn new(identity: NodeIdentity, to: u64, body: PeerPayload) -> Self {
         let [high, low] = halves(identity.cluster);
-        let Identity { broker: from, disk, .. } = identity;
+        let NodeIdentity { broker: from, disk, .. } = identity;
         Self { cluster_high: high, cluster_low: low, from, to, disk, body: Some(body) }
     }
 
     /// Whether it is meant for this broker of this cluster.
-    pub(crate) fn is_for(&self, identity: Identity) -> bool {
+    pub(crate) fn is_for(&self, identity: NodeIdentity) -> bool {
         [self.cluster_high, self.cluster_low] == halves(identity.cluster)
             && self.to == identity.broker
     }
 }
 
+/// Splits a cluster id, since protobuf has no integers of 128 bits.
 fn halves(cluster: u128) -> [u64; 2] {
     let [a, b, c, d, e, f, g, h, rest @ ..] = cluster.to_be_bytes();
     [u64::from_be_bytes([a, b, c, d, e, f, g, h]), u64::from_be_bytes(rest)]

@@ -1,41 +1,49 @@
-//! What the cluster agreed on: an ordered map that every node has alike.
+//! The replicated state: an ordered map that is the same on every node.
 //!
 //! ```text
 //!   key   = kind u8 | the kind's own bytes       value = the kind's record, protobuf
 //!   image = "SCS1" | version u16 | count u32 | count × (key u16 + bytes, value u32 + bytes) | CRC32C
 //! ```
 //!
-//! The image is canonical: keys ascend, each once, and a record has one encoding. So two nodes of
-//! one applied index have the same image, and a half-received one can be completed from another
-//! leader. The hash is a sum over the entries, kept as they change.
+//! The image is canonical: keys ascend and are unique, and a record has one encoding. So two nodes at the
+//! same applied index have the same image, and a half-received one can be completed by another leader. The
+//! hash is a sum over the entries, updated as they change.
 
-use crate::plant::Plants;
+use crate::failpoint::PlantedBugs;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The agreed state.
+/// The records of all [`crate::kinds`], by key.
 #[derive(Clone, Default, Debug)]
-pub struct State {
+pub struct AgreedState {
     entries: BTreeMap<Vec<u8>, Vec<u8>>,
-    /// Of each kind: the sum over its entries.
+    /// For each kind, the sum of its entries' digests.
     hashes: BTreeMap<u8, u128>,
+    /// Keys that have changed since the store last wrote the state.
     dirty: BTreeSet<Vec<u8>>,
-    pub(crate) plants: Plants,
+    pub(crate) planted_bugs: PlantedBugs,
 }
 
-/// Why bytes are no image of a state.
+/// An entry that has to be written to the store.
+pub(crate) struct ChangedEntry {
+    pub(crate) key: Vec<u8>,
+    /// `None` if the entry was removed.
+    pub(crate) value: Option<Vec<u8>>,
+}
+
+/// Why an image cannot be decoded.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ImageError {
-    /// It ends early, or goes on behind its end.
-    #[error("the image of the state has another length than it says")]
+    /// It is truncated, or has trailing bytes.
+    #[error("the image of the state has the wrong length")]
     Length,
     /// Made by another program.
-    #[error("these bytes are no image of a cluster's state")]
+    #[error("these bytes are not an image of a cluster's state")]
     Magic,
     /// Made by a newer version.
     #[error("the image of the state has version {0}; this broker knows {VERSION}: upgrade it")]
     Version(u16),
-    /// The checksum does not fit.
+    /// The checksum does not match.
     #[error("the image of the state is damaged")]
     Checksum,
     /// Keys do not ascend.
@@ -43,7 +51,7 @@ pub enum ImageError {
     Order,
 }
 
-impl State {
+impl AgreedState {
     /// The value at `key`.
     #[must_use]
     pub fn get(&self, key: &[u8]) -> Option<&[u8]> {
@@ -58,42 +66,26 @@ impl State {
             .map(|(key, value)| (key.as_slice(), value.as_slice()))
     }
 
-    /// Equal for equal states; of different ones it differs, unless somebody wants it not to.
+    /// Returns a fingerprint of the state. It detects accidental differences, but not deliberate
+    /// collisions.
     #[must_use]
     pub fn hash(&self) -> u128 {
         self.hashes.values().fold(0, |sum, hash| sum.wrapping_add(*hash))
     }
 
-    /// The same of one kind's entries.
+    /// Returns the fingerprint of one kind's entries.
     pub(crate) fn hash_of(&self, kind: u8) -> u128 {
         self.hashes.get(&kind).copied().unwrap_or(0)
     }
 
-    /// A command takes effect, for a broker that agrees with nobody but itself.
-    ///
-    /// # Errors
-    /// Why it changed nothing.
-    pub fn run(&mut self, command: &crate::kinds::Command) -> Result<u64, crate::Refusal> {
-        let outcome = crate::kinds::apply(self, command.kind, &command.body);
-        outcome.unwrap_or(Err(crate::Refusal::Malformed))
-    }
-
-    /// What a broker by itself had agreed on goes into the cluster that is made of it.
-    pub(crate) fn take_along(&mut self, alone: &Self) {
-        for kind in crate::kinds::OF_ONE {
-            for (key, value) in alone.scan(&[kind]) {
-                self.put(key.to_vec(), value.to_vec());
-            }
-        }
-    }
-
-    /// The canonical bytes.
+    /// Encodes the state as its canonical image.
     #[must_use]
     pub fn image(&self) -> Vec<u8> {
         let mut image = MAGIC.to_vec();
         image.extend_from_slice(&VERSION.to_le_bytes());
         let count = u32::try_from(self.entries.len()).expect("kinds bound their entries");
         image.extend_from_slice(&count.to_le_bytes());
+
         for (key, value) in &self.entries {
             let key_len = u16::try_from(key.len()).expect("kinds bound their keys");
             let value_len = u32::try_from(value.len()).expect("kinds bound their records");
@@ -102,21 +94,24 @@ impl State {
             image.extend_from_slice(&value_len.to_le_bytes());
             image.extend_from_slice(value);
         }
+
         let crc = crc32c::crc32c(&image);
         image.extend_from_slice(&crc.to_le_bytes());
         image
     }
 
-    /// Of an image.
+    /// Decodes the state from an image.
     ///
     /// # Errors
-    /// It is not one.
+    /// The image is damaged, or of another format or version.
     pub fn of_image(image: &[u8]) -> Result<Self, ImageError> {
         let (body, crc) = image.split_last_chunk::<4>().ok_or(ImageError::Length)?;
-        let mut rest = Rest(body);
+        let mut rest = ImageReader(body);
         if rest.array::<4>()? != *MAGIC {
             return Err(ImageError::Magic);
         }
+
+        // The checksum comes before the version, so that damage is not mistaken for a newer format.
         if crc32c::crc32c(body) != u32::from_le_bytes(*crc) {
             return Err(ImageError::Checksum);
         }
@@ -124,17 +119,21 @@ impl State {
         if version != VERSION {
             return Err(ImageError::Version(version));
         }
+
         let mut state = Self::default();
         for _ in 0..u32::from_le_bytes(rest.array()?) {
             let key_len = u16::from_le_bytes(rest.array()?);
             let key = rest.take(usize::from(key_len))?.to_vec();
             let value_len = u32::from_le_bytes(rest.array()?);
             let value = rest.take(usize::try_from(value_len).map_err(|_| ImageError::Length)?)?;
+
+            // Only the canonical form is accepted, so encoding the state again gives the same bytes.
             if state.entries.last_key_value().is_some_and(|(last, _)| key <= *last) {
                 return Err(ImageError::Order);
             }
             state.put(key, value.to_vec());
         }
+
         if rest.0.is_empty() { Ok(state) } else { Err(ImageError::Length) }
     }
 
@@ -143,41 +142,48 @@ impl State {
             if *before == value {
                 return;
             }
-            let gone = digest(&key, before);
-            self.add(&key, gone.wrapping_neg());
+
+            // The hash is a sum, so the old value is taken out of it without reading any other entry.
+            let old_digest = digest(&key, before);
+            self.add_to_hash(&key, old_digest.wrapping_neg());
         }
-        self.add(&key, digest(&key, &value));
+
+        self.add_to_hash(&key, digest(&key, &value));
         self.dirty.insert(key.clone());
         self.entries.insert(key, value);
     }
 
     pub(crate) fn remove(&mut self, key: &[u8]) {
         if let Some(before) = self.entries.remove(key) {
-            self.add(key, digest(key, &before).wrapping_neg());
+            self.add_to_hash(key, digest(key, &before).wrapping_neg());
             self.dirty.insert(key.to_vec());
         }
     }
 
-    fn add(&mut self, key: &[u8], digest: u128) {
+    fn add_to_hash(&mut self, key: &[u8], digest: u128) {
         let hash = self.hashes.entry(key.first().copied().unwrap_or(0)).or_insert(0);
         *hash = hash.wrapping_add(digest);
     }
 
-    /// What changed since it was last asked; `None` was removed.
-    pub(crate) fn take_changes(&mut self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
-        let dirty = std::mem::take(&mut self.dirty);
-        dirty.into_iter().map(|key| (self.entries.get(&key).cloned(), key)).map(swap).collect()
+    /// Returns the entries that have changed since the last call.
+    pub(crate) fn take_changes(&mut self) -> Vec<ChangedEntry> {
+        let dirty = std::mem::take(&mut self.dirty).into_iter();
+        dirty.map(|key| ChangedEntry { value: self.entries.get(&key).cloned(), key }).collect()
     }
 
-    /// Every entry, as if all had changed.
-    pub(crate) fn all_changed(&mut self) {
+    pub(crate) fn forget_changes(&mut self) {
+        self.dirty.clear();
+    }
+
+    /// Marks every entry as changed, so that the whole state is written.
+    pub(crate) fn mark_all_changed(&mut self) {
         self.dirty = self.entries.keys().cloned().collect();
     }
 }
 
-struct Rest<'a>(&'a [u8]);
+struct ImageReader<'a>(&'a [u8]);
 
-impl<'a> Rest<'a> {
+impl<'a> ImageReader<'a> {
     fn take(&mut self, count: usize) -> Result<&'a [u8], ImageError> {
         let (taken, rest) = self.0.split_at_checked(count).ok_or(ImageError::Length)?;
         self.0 = rest;
@@ -189,11 +195,8 @@ impl<'a> Rest<'a> {
     }
 }
 
-fn swap((value, key): (Option<Vec<u8>>, Vec<u8>)) -> (Vec<u8>, Option<Vec<u8>>) {
-    (key, value)
-}
-
 fn digest(key: &[u8], value: &[u8]) -> u128 {
+    // The key's length goes in first, or moving bytes from key to value would give the same digest.
     let mut sha = Sha256::new();
     sha.update(u64::try_from(key.len()).unwrap_or(u64::MAX).to_le_bytes());
     sha.update(key);
@@ -203,15 +206,15 @@ fn digest(key: &[u8], value: &[u8]) -> u128 {
 }
 
 const MAGIC: &[u8; 4] = b"SCS1";
-/// Of the image's form; a record grows by protobuf's rules without it.
+/// The version of the image's layout. Records can gain protobuf fields without a new one.
 const VERSION: u16 = 1;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn state() -> State {
-        let mut state = State::default();
+    fn state() -> AgreedState {
+        let mut state = AgreedState::default();
         state.put(b"\x01b".to_vec(), b"two".to_vec());
         state.put(b"\x01a".to_vec(), b"one".to_vec());
         state.put(b"\x02".to_vec(), vec![]);
@@ -220,7 +223,7 @@ mod tests {
 
     #[test]
     fn an_image_is_canonical_and_comes_back() {
-        let mut other = State::default();
+        let mut other = AgreedState::default();
         other.put(b"\x02".to_vec(), b"wrong".to_vec());
         other.put(b"\x03".to_vec(), b"gone".to_vec());
         other.put(b"\x01a".to_vec(), b"one".to_vec());
@@ -229,7 +232,7 @@ mod tests {
         other.put(b"\x02".to_vec(), vec![]);
         other.remove(b"\x03");
         assert_eq!((other.hash(), other.image()), (state().hash(), state().image()));
-        let back = State::of_image(&state().image()).unwrap();
+        let back = AgreedState::of_image(&state().image()).unwrap();
         assert_eq!((back.hash(), back.image()), (state().hash(), state().image()));
     }
 
@@ -237,10 +240,10 @@ mod tests {
     fn no_damaged_image_is_taken() {
         let image = state().image();
         for at in 0..image.len() {
-            assert!(State::of_image(&image[..at]).is_err(), "cut at {at}");
+            assert!(AgreedState::of_image(&image[..at]).is_err(), "cut at {at}");
             let mut damaged = image.clone();
             damaged[at] ^= 1;
-            assert!(State::of_image(&damaged).is_err(), "damaged at {at}");
+            assert!(AgreedState::of_image(&damaged).is_err(), "damaged at {at}");
         }
     }
 

@@ -1,33 +1,34 @@
-//! Snapshots on their way, in pieces: what a leader sends, what a follower has of one.
+//! The two ends of a snapshot's transfer in chunks.
 //!
-//! The receiver says how far it is, the sender goes on from there: after a lost piece, a broken
-//! connection, and, since images are canonical, under another leader too. A sender that hears
-//! nothing new [`TRIES`] times over gives up, and raft is told so; nothing is left open.
+//! The receiver says how much it has, and the sender resumes from there: after a lost chunk, after a broken
+//! connection, and, since images are canonical, under another leader too. A sender gives up after [`TIMEOUTS_MAX`]
+//! timeouts without progress, and that is reported to raft.
 
 use crate::codec;
-use crate::peer::{Chunk, Got, Verdict};
-use crate::state::State;
+use crate::log_position::LogPosition;
+use crate::peer::{SnapshotAck, SnapshotChunk, SnapshotVerdict};
+use crate::state::AgreedState;
 use bytes::Bytes;
+use raft::SnapshotStatus;
 use std::time::{Duration, Instant};
 
 /// A snapshot that is being sent.
 #[derive(Debug)]
-pub(crate) struct Sending {
-    message: codec::Message,
+pub(crate) struct OutgoingSnapshot {
+    message: codec::MessageRecord,
     image: Bytes,
     crc: u32,
-    /// The receiver has these many bytes; these many were sent.
-    got: usize,
-    sent: usize,
-    heard: Instant,
-    silent: u32,
-    /// From where it was last sent again because the receiver said so.
-    again: Option<usize>,
+    acked_bytes: usize,
+    sent_bytes: usize,
+    waiting_since: Instant,
+    timeouts: u32,
+    /// The offset from which chunks were last sent again because an ack showed a gap.
+    resent_from: Option<usize>,
 }
 
-/// A snapshot of which a part is here. In memory: a restart begins anew.
+/// A partly received snapshot. It is only in memory, so the transfer starts over after a restart.
 #[derive(Debug)]
-pub(crate) struct Receiving {
+pub(crate) struct IncomingSnapshot {
     index: u64,
     term: u64,
     total: usize,
@@ -35,117 +36,151 @@ pub(crate) struct Receiving {
     bytes: Vec<u8>,
 }
 
-/// What a piece made of it.
+/// The result of receiving a chunk.
 #[derive(Debug)]
-pub(crate) enum Step {
-    /// The answer, and nothing else yet.
-    Answer(Got),
-    /// All is here: what raft is to be told, if it takes it.
-    Whole(Got, Box<codec::Message>, Bytes),
+pub(crate) enum TransferStep {
+    /// There is nothing to do but send this ack.
+    Ack(SnapshotAck),
+    /// The snapshot is complete: the ack, the message for raft, and the image.
+    Complete(SnapshotAck, Box<codec::MessageRecord>, Bytes),
 }
 
-impl Sending {
-    pub(crate) fn new(now: Instant, message: codec::Message, image: Bytes) -> Self {
+impl OutgoingSnapshot {
+    pub(crate) fn new(now: Instant, message: codec::MessageRecord, image: Bytes) -> Self {
         let crc = crc32c::crc32c(&image);
-        Self { message, image, crc, got: 0, sent: 0, heard: now, silent: 0, again: None }
+        Self {
+            message,
+            image,
+            crc,
+            acked_bytes: 0,
+            sent_bytes: 0,
+            waiting_since: now,
+            timeouts: 0,
+            resent_from: None,
+        }
     }
 
-    /// The next piece, when one may be sent now.
-    pub(crate) fn next(&mut self, piece_bytes: usize) -> Option<Chunk> {
-        if self.image.len() <= self.sent || self.got + WINDOW * piece_bytes <= self.sent {
+    /// Returns the next chunk, unless all are sent or the window is full.
+    pub(crate) fn next_chunk(&mut self, chunk_bytes: usize) -> Option<SnapshotChunk> {
+        if self.image.len() <= self.sent_bytes
+            || self.acked_bytes + WINDOW_CHUNKS * chunk_bytes <= self.sent_bytes
+        {
             return None;
         }
-        let end = (self.sent + piece_bytes).min(self.image.len());
-        let chunk = Chunk {
+
+        // Every chunk repeats raft's message, the length and the checksum, so a receiver that has restarted
+        // can tell from any of them which snapshot it is sent.
+        let end = (self.sent_bytes + chunk_bytes).min(self.image.len());
+        let chunk = SnapshotChunk {
             message: Some(self.message.clone()),
             total: self.image.len() as u64,
             crc: self.crc,
-            offset: self.sent as u64,
-            data: self.image.slice(self.sent..end),
+            offset: self.sent_bytes as u64,
+            data: self.image.slice(self.sent_bytes..end),
         };
-        self.sent = end;
+        self.sent_bytes = end;
         Some(chunk)
     }
 
-    /// The receiver said how far it is; the outcome, when that is known.
-    pub(crate) fn on_got(&mut self, now: Instant, got: Got) -> Option<bool> {
-        if self.message.snapshot_at() != Some((got.index, got.term)) {
+    /// Handles the receiver's ack. Returns the outcome if the transfer has ended.
+    pub(crate) fn on_ack(&mut self, now: Instant, ack: SnapshotAck) -> Option<SnapshotStatus> {
+        // A late ack may belong to an earlier transfer to the same peer.
+        if self.message.snapshot_position()
+            != Some(LogPosition { index: ack.index, term: ack.term })
+        {
             return None;
         }
-        match got.verdict() {
-            Verdict::Taken => return Some(true),
-            Verdict::Refused => return Some(false),
-            Verdict::More => {}
+        match ack.verdict() {
+            SnapshotVerdict::Taken => return Some(SnapshotStatus::Finish),
+            SnapshotVerdict::Refused => return Some(SnapshotStatus::Failure),
+            SnapshotVerdict::More => {}
         }
-        let through = usize::try_from(got.through).unwrap_or(usize::MAX).min(self.image.len());
-        if self.got < through {
-            (self.got, self.heard, self.silent) = (through, now, 0);
-            self.sent = self.sent.max(through);
-        } else if self.again != Some(through) {
-            // A piece is missing, or all of them since the receiver began anew: once it is said of a place,
-            // it is sent from there again; what comes of those sent meanwhile says the same.
-            (self.got, self.sent, self.again) = (through, through, Some(through));
+
+        let through = usize::try_from(ack.through).unwrap_or(usize::MAX).min(self.image.len());
+        if self.acked_bytes < through {
+            (self.acked_bytes, self.waiting_since, self.timeouts) = (through, now, 0);
+
+            // The receiver may have more than was sent, from an earlier leader's transfer.
+            self.sent_bytes = self.sent_bytes.max(through);
+        } else if self.resent_from != Some(through) {
+            // A chunk was lost, or the receiver restarted. Chunks still in flight will all cause this same
+            // ack, so the sender goes back only once for each offset.
+            (self.acked_bytes, self.sent_bytes, self.resent_from) =
+                (through, through, Some(through));
         }
         None
     }
 
-    /// Goes on from what was heard last after a silence; false when there were too many.
+    /// After `pause` without progress, goes back to the last ack. Returns false when it is time to give up.
     pub(crate) fn on_timeout(&mut self, now: Instant, pause: Duration) -> bool {
-        if self.heard + pause <= now {
-            (self.heard, self.sent, self.again) = (now, self.got, None);
-            self.silent += 1;
+        if self.waiting_since + pause <= now {
+            (self.waiting_since, self.sent_bytes, self.resent_from) = (now, self.acked_bytes, None);
+            self.timeouts += 1;
         }
-        self.silent < TRIES
+        self.timeouts < TIMEOUTS_MAX
     }
 }
 
-impl Receiving {
-    /// Takes a piece into `slot`, where the only half-received snapshot is.
-    pub(crate) fn take(slot: &mut Option<Self>, chunk: Chunk) -> Option<Step> {
-        let Chunk { message, total, crc, offset, data } = chunk;
-        let message = message.filter(codec::Message::is_snapshot)?;
-        let (index, term) = message.snapshot_at()?;
-        let got = |through: usize, verdict: Verdict| Got {
+impl IncomingSnapshot {
+    /// Adds a chunk to `slot`, which holds the one partly received snapshot. Returns `None` if it is
+    /// ignored.
+    pub(crate) fn receive(slot: &mut Option<Self>, chunk: SnapshotChunk) -> Option<TransferStep> {
+        let SnapshotChunk { message, total, crc, offset, data } = chunk;
+        let message = message.filter(codec::MessageRecord::is_snapshot)?;
+        let LogPosition { index, term } = message.snapshot_position()?;
+        let ack = |through: usize, verdict: SnapshotVerdict| SnapshotAck {
             index,
             term,
             through: through as u64,
             verdict: verdict.into(),
         };
+
+        // The image is collected in memory, so the size that the sender claims needs a bound.
         let total = usize::try_from(total).ok().filter(|&total| total <= IMAGE_BYTES_MAX);
-        let Some(total) = total else { return Some(Step::Answer(got(0, Verdict::Refused))) };
-        let same = |known: &Self| {
-            (known.index, known.term, known.total, known.crc) == (index, term, total, crc)
+        let Some(total) = total else {
+            return Some(TransferStep::Ack(ack(0, SnapshotVerdict::Refused)));
         };
-        if slot.as_ref().is_some_and(|known| !same(known) && index < known.index) {
+
+        // A late chunk of an older snapshot must not discard the progress of a newer one.
+        let is_same = |partial: &Self| {
+            (partial.index, partial.term, partial.total, partial.crc) == (index, term, total, crc)
+        };
+        if slot.as_ref().is_some_and(|partial| !is_same(partial) && index < partial.index) {
             return None;
         }
-        if !slot.as_ref().is_some_and(same) {
+        if !slot.as_ref().is_some_and(is_same) {
             *slot = Some(Self { index, term, total, crc, bytes: Vec::new() });
         }
-        let known = slot.as_mut()?;
-        let have = known.bytes.len();
+
+        // Only bytes that continue the image are kept. A chunk after a gap adds nothing, and the ack then
+        // shows the sender where the gap is.
+        let partial = slot.as_mut()?;
+        let have = partial.bytes.len();
         let skip = usize::try_from(offset).ok().and_then(|offset| have.checked_sub(offset));
         if let Some(new) = skip.and_then(|skip| data.get(skip..)) {
             let room = total.saturating_sub(have);
-            known.bytes.extend(new.iter().take(room));
+            partial.bytes.extend(new.iter().take(room));
         }
-        if known.bytes.len() < total {
-            return Some(Step::Answer(got(known.bytes.len(), Verdict::More)));
+
+        if partial.bytes.len() < total {
+            return Some(TransferStep::Ack(ack(partial.bytes.len(), SnapshotVerdict::More)));
         }
-        let image = Bytes::from(std::mem::take(&mut known.bytes));
+
+        // The image is decoded once on trial. After raft has accepted it, a bad one would stop the node.
+        let image = Bytes::from(std::mem::take(&mut partial.bytes));
         *slot = None;
-        if crc32c::crc32c(&image) != crc || State::of_image(&image).is_err() {
-            return Some(Step::Answer(got(0, Verdict::Refused)));
+        if crc32c::crc32c(&image) != crc || AgreedState::of_image(&image).is_err() {
+            return Some(TransferStep::Ack(ack(0, SnapshotVerdict::Refused)));
         }
-        Some(Step::Whole(got(total, Verdict::Taken), Box::new(message), image))
+        Some(TransferStep::Complete(ack(total, SnapshotVerdict::Taken), Box::new(message), image))
     }
 }
 
-/// Pieces on their way at once.
-const WINDOW: usize = 4;
-/// Silences in a row after which a sender gives up.
-const TRIES: u32 = 5;
-/// Of a state: a hundred thousand hosts are 10 MB.
+/// Chunks in flight at once.
+const WINDOW_CHUNKS: usize = 4;
+/// Timeouts in a row after which a sender gives up.
+const TIMEOUTS_MAX: u32 = 5;
+/// For scale: a state with a hundred thousand hosts has 10 MB.
 const IMAGE_BYTES_MAX: usize = 256 << 20;
 
 #[cfg(test)]
@@ -159,11 +194,11 @@ mod tests {
         Instant::now()
     }
 
-    fn message() -> codec::Message {
+    fn message() -> codec::MessageRecord {
         let mut message = eraftpb::Message::default();
         message.set_msg_type(eraftpb::MessageType::MsgSnapshot);
         message.mut_snapshot().mut_metadata().index = 9;
-        codec::Message::of(&message)
+        codec::MessageRecord::of(&message)
     }
 
     /// Pieces get lost, the sender is replaced by another leader's, and it is whole all the same.
@@ -172,26 +207,28 @@ mod tests {
         let state = members::first_state(1, &"a".repeat(200), 7);
         let image = Bytes::from(state.image());
         let now = now();
-        let mut sender = Sending::new(now, message(), image.clone());
+        let mut sender = OutgoingSnapshot::new(now, message(), image.clone());
         let mut slot = None;
-        assert!(Receiving::take(&mut slot, sender.next(50).unwrap()).is_some());
-        let _lost = sender.next(50).unwrap();
-        let Some(Step::Answer(got)) = Receiving::take(&mut slot, sender.next(50).unwrap()) else {
+        assert!(IncomingSnapshot::receive(&mut slot, sender.next_chunk(50).unwrap()).is_some());
+        let _lost = sender.next_chunk(50).unwrap();
+        let Some(TransferStep::Ack(got)) =
+            IncomingSnapshot::receive(&mut slot, sender.next_chunk(50).unwrap())
+        else {
             panic!("not whole yet")
         };
         assert_eq!(got.through, 50, "behind the hole nothing counts");
-        let mut sender = Sending::new(now, message(), image.clone());
-        assert_eq!(sender.on_got(now, got), None);
+        let mut sender = OutgoingSnapshot::new(now, message(), image.clone());
+        assert_eq!(sender.on_ack(now, got), None);
         let mut pieces = 1;
         loop {
-            let chunk = sender.next(50).expect("not at the end");
+            let chunk = sender.next_chunk(50).expect("not at the end");
             assert!(50 <= chunk.offset);
             pieces += 1;
-            match Receiving::take(&mut slot, chunk).unwrap() {
-                Step::Answer(got) => assert_eq!(sender.on_got(now, got), None),
-                Step::Whole(got, _, whole) => {
+            match IncomingSnapshot::receive(&mut slot, chunk).unwrap() {
+                TransferStep::Ack(got) => assert_eq!(sender.on_ack(now, got), None),
+                TransferStep::Complete(got, _, whole) => {
                     assert_eq!(whole, image);
-                    assert_eq!(sender.on_got(now, got), Some(true));
+                    assert_eq!(sender.on_ack(now, got), Some(SnapshotStatus::Finish));
                     break;
                 }
             }
@@ -202,10 +239,10 @@ mod tests {
     #[test]
     fn a_sender_that_hears_nothing_gives_up() {
         let (mut now, pause) = (now(), Duration::from_secs(1));
-        let mut sender = Sending::new(now, message(), Bytes::from_static(b"image"));
+        let mut sender = OutgoingSnapshot::new(now, message(), Bytes::from_static(b"image"));
         let mut sent = 0;
         while sender.on_timeout(now, pause) {
-            sent += usize::from(sender.next(50).is_some());
+            sent += usize::from(sender.next_chunk(50).is_some());
             now += pause;
         }
         assert_eq!(sent, 5);
@@ -214,12 +251,12 @@ mod tests {
     #[test]
     fn a_damaged_snapshot_is_refused() {
         let image = Bytes::from(members::first_state(1, "a", 7).image());
-        let mut chunk = Sending::new(now(), message(), image).next(9999).unwrap();
+        let mut chunk = OutgoingSnapshot::new(now(), message(), image).next_chunk(9999).unwrap();
         let mut bytes = chunk.data.to_vec();
         bytes[20] ^= 1;
         chunk.data = bytes.into();
-        let step = Receiving::take(&mut None, chunk).unwrap();
-        let Step::Answer(got) = step else { panic!("taken") };
-        assert_eq!(got.verdict(), Verdict::Refused);
+        let step = IncomingSnapshot::receive(&mut None, chunk).unwrap();
+        let TransferStep::Ack(got) = step else { panic!("taken") };
+        assert_eq!(got.verdict(), SnapshotVerdict::Refused);
     }
 }

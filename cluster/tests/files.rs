@@ -6,13 +6,16 @@
 use redb::Database;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use strobe_cluster::kinds::members::{self, Stage};
-use strobe_cluster::kinds::{Command, hosts};
-use strobe_cluster::{Config, Event, Identity, Node, Outcome, Output, Role, Store};
+use strobe_cluster::kinds::members::{self, MemberStage};
+use strobe_cluster::kinds::{EncodedCommand, accounts, hosts};
+use strobe_cluster::{
+    AgreedState, ClusterNode, NodeConfig, NodeEvent, NodeIdentity, NodeOutput, NodeRole,
+    ProposalOutcome, RaftStore,
+};
 
 struct Three {
     now: Instant,
-    nodes: Vec<Node>,
+    nodes: Vec<ClusterNode>,
     mail: Vec<(u64, u64, Vec<u8>)>,
     applied: usize,
 }
@@ -21,8 +24,8 @@ impl Three {
     fn open(dir: &Path, count: u64) -> Self {
         let open = |id| {
             let database = Database::create(dir.join(format!("{id}.redb"))).expect("it works");
-            let store = Store::open(database).expect("it works");
-            Node::new(store, Config::usual(id), now()).expect("it works")
+            let store = RaftStore::open(database).expect("it works");
+            ClusterNode::new(store, NodeConfig::usual(id), now()).expect("it works")
         };
         let nodes = (1..=count).map(open).collect();
         Self { now: now(), nodes, mail: Vec::new(), applied: 0 }
@@ -34,9 +37,11 @@ impl Three {
             for node in &mut self.nodes {
                 while let Some(output) = node.poll(self.now).expect("it works") {
                     match output {
-                        Output::Send { to, bytes } => self.mail.push((node.id(), to, bytes)),
-                        Output::Event(Event::Outcome(_, Outcome::Applied(_))) => self.applied += 1,
-                        Output::Event(_) => {}
+                        NodeOutput::Send { to, bytes } => self.mail.push((node.id(), to, bytes)),
+                        NodeOutput::Event(NodeEvent::Outcome(_, ProposalOutcome::Applied(_))) => {
+                            self.applied += 1;
+                        }
+                        NodeOutput::Event(_) => {}
                     }
                 }
             }
@@ -60,41 +65,65 @@ impl Three {
         }
     }
 
-    fn propose(&mut self, command: Command) {
-        let leader = self.nodes.iter_mut().find(|node| node.status().role == Role::Leader);
+    fn propose(&mut self, command: EncodedCommand) {
+        let leader = self.nodes.iter_mut().find(|node| node.status().role == NodeRole::Leader);
         let leader = leader.expect("one of them leads");
         leader.propose(self.now, command).expect("it works").expect("there is room");
     }
+}
+
+/// Applying an entry was not synced, so a broker that crashed and then found no leader took a revoked key again.
+#[test]
+fn a_change_of_accounts_survives_a_crash_without_a_leader() {
+    let dir = std::env::temp_dir().join(format!("strobe-crashed-{}", std::process::id()));
+    std::fs::create_dir_all(&dir).unwrap();
+    let (path, copy) = (dir.join("1.redb"), dir.join("crashed.redb"));
+    let identity = NodeIdentity { cluster: 7, broker: 1, disk: 1 };
+    RaftStore::init(&Database::create(&path).unwrap(), identity, "a:1", &AgreedState::default())
+        .unwrap();
+
+    let mut one = Three::open(&dir, 1);
+    one.wait(10_000);
+    one.propose(accounts::change(0, Vec::new()).remove(0));
+    one.settle();
+
+    // A copy of the open file is what a crash leaves.
+    std::fs::copy(&path, &copy).unwrap();
+    let crashed = RaftStore::open(Database::open(&copy).unwrap()).unwrap();
+    assert_eq!(accounts::revision(crashed.state()), 1);
+    std::fs::remove_dir_all(dir).unwrap();
 }
 
 #[test]
 fn what_three_agreed_on_is_there_in_their_next_life() {
     let dir = dir("files");
     let database = Database::create(dir.join("1.redb")).expect("it works");
-    Store::init(&database, identity(1), "127.0.0.1:1", &strobe_cluster::State::default())
+    RaftStore::init(&database, identity(1), "127.0.0.1:1", &AgreedState::default())
         .expect("it works");
-    let again = Store::init(&database, identity(1), "again", &strobe_cluster::State::default());
+    let again = RaftStore::init(&database, identity(1), "again", &AgreedState::default());
     assert!(again.is_err(), "it belongs to a cluster");
     drop(database);
     let mut three = Three::open(&dir, 1);
     three.wait(2_000);
     for id in 2..=3 {
-        three.propose(members::Change::add(&format!("127.0.0.1:{id}"), id));
+        three.propose(members::MemberChange::add(&format!("127.0.0.1:{id}"), id));
         three.settle();
         let database = Database::create(dir.join(format!("{id}.redb"))).expect("it works");
-        Store::join(&database, identity(id)).expect("it works");
-        let store = Store::open(database).expect("it works");
-        three.nodes.push(Node::new(store, Config::usual(id), three.now).expect("it works"));
+        RaftStore::join(&database, identity(id)).expect("it works");
+        let store = RaftStore::open(database).expect("it works");
+        three
+            .nodes
+            .push(ClusterNode::new(store, NodeConfig::usual(id), three.now).expect("it works"));
         three.wait(10_000);
     }
-    let stages = |node: &Node| {
+    let stages = |node: &ClusterNode| {
         let members = members::members(node.state());
         members.iter().map(members::Member::stage).collect::<Vec<_>>()
     };
-    assert_eq!(stages(&three.nodes[2]), [Stage::Voter; 3]);
+    assert_eq!(stages(&three.nodes[2]), [MemberStage::Voter; 3]);
     assert_eq!(three.nodes[0].status().voters.len(), 3);
 
-    let host = |number| hosts::Change::put(number, "a host", "", 1);
+    let host = |number| hosts::HostChange::put(number, "a host", "", 1);
     let (begun, before) = (now(), three.applied);
     for number in 1..=200 {
         three.propose(host(number));
@@ -119,7 +148,7 @@ fn what_three_agreed_on_is_there_in_their_next_life() {
     three.settle();
     three.wait(1_000);
     assert_eq!(hosts::hosts(three.nodes[2].state()), 1201);
-    assert!(three.nodes.iter().all(|node| stages(node) == [Stage::Voter; 3]));
+    assert!(three.nodes.iter().all(|node| stages(node) == [MemberStage::Voter; 3]));
     std::fs::remove_dir_all(dir).expect("it works");
 }
 
@@ -128,14 +157,14 @@ fn what_three_agreed_on_is_there_in_their_next_life() {
 fn an_empty_store_says_so() {
     let dir = dir("empty");
     let database = Database::create(dir.join("1.redb")).expect("it works");
-    let why = Store::open(database).expect_err("it is empty").to_string();
+    let why = RaftStore::open(database).expect_err("it is empty").to_string();
     assert!(why.contains("`init` or `join`"), "{why}");
     std::fs::remove_dir_all(dir).expect("it works");
 }
 
-fn identity(id: u64) -> Identity {
+fn identity(id: u64) -> NodeIdentity {
     let disk = if id == 1 { 100 } else { id };
-    Identity { cluster: 7, broker: id, disk }
+    NodeIdentity { cluster: 7, broker: id, disk }
 }
 
 fn dir(name: &str) -> PathBuf {

@@ -1,52 +1,63 @@
-//! What is checked of a machine, and when it counts as down.
+//! Health checks: their text form, their schedule, and when a machine counts as down.
 //!
 //! ```text
-//!   text    tcp:22 | http:9100/metrics | quic:7801 | script:NAME
+//!   text    tcp:22 | http:9100/metrics | dns:53/example.com | quic:7801 | script:NAME
 //!   state   up --3 failures in a row--> down --1 success--> up
 //! ```
 
+use crate::dns_check::ask_address;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// One thing that is tried.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_check::*;
+
+/// One way of testing whether a machine is healthy.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Check {
+pub enum HealthCheck {
     /// A TCP connection can be opened.
     Tcp {
-        /// Where.
+        /// The TCP port.
         port: u16,
     },
     /// `GET` is answered with 200 to 399.
     Http {
-        /// Where.
+        /// The TCP port.
         port: u16,
-        /// What is asked for, from its `/` on.
+        /// The request path, with its leading `/`.
         path: String,
     },
-    /// Something there speaks QUIC: it answers an unknown version as RFC 9000, 6.1 wants it.
+    /// A QUIC endpoint answers an unknown version with Version Negotiation (RFC 9000, 6.1).
     Quic {
-        /// Where.
+        /// The UDP port.
         port: u16,
     },
-    /// A program of the scripts' directory, given name and address, ends with 0.
+    /// A program in the scripts directory, called with the machine's name and address, exits with 0.
     Script {
         /// Its file name.
         name: String,
     },
+    /// A name server answers a query for the IPv4 address of a name with at least one record.
+    Dns {
+        /// The UDP port.
+        port: u16,
+        /// The name to ask for.
+        name: String,
+    },
 }
 
-/// Why a text is no check.
+/// Why a text is not a valid health check.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "{text:?} is no check: {why}; tcp:PORT, http:PORT/PATH, quic:PORT or script:NAME is wanted"
+    "{text:?} is not a check: {why}; expected tcp:PORT, http:PORT/PATH, dns:PORT/NAME, quic:PORT or script:NAME"
 )]
 pub struct CheckError {
     text: String,
     why: &'static str,
 }
 
-impl FromStr for Check {
+impl FromStr for HealthCheck {
     type Err = CheckError;
 
     fn from_str(text: &str) -> Result<Self, CheckError> {
@@ -56,22 +67,36 @@ impl FromStr for Check {
             Ok(port) if 0 < port => Ok(port),
             _ => Err(refuse("a port is 1 to 65535")),
         };
+
         match kind {
             "tcp" => Ok(Self::Tcp { port: port(rest)? }),
             "quic" => Ok(Self::Quic { port: port(rest)? }),
             "http" => {
                 let (number, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
                 let path = if path.is_empty() { "/" } else { path };
-                let plain = path.bytes().all(|byte| byte.is_ascii_graphic());
-                if PATH_BYTES_MAX < path.len() || !plain {
+
+                // The path goes into the request line unescaped, so it must not hold spaces or line breaks.
+                let is_printable = path.bytes().all(|byte| byte.is_ascii_graphic());
+                if PATH_BYTES_MAX < path.len() || !is_printable {
                     return Err(refuse("a path has at most 1,024 printable characters"));
                 }
                 Ok(Self::Http { port: port(number)?, path: path.to_owned() })
             }
+            "dns" => {
+                let (number, name) = rest.split_once('/').unwrap_or((rest, ""));
+                let port = port(number)?;
+                let is_plain =
+                    name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+                if !is_plain || ask_address(0, name).is_err() {
+                    return Err(refuse("a valid DNS name has to follow the port"));
+                }
+                Ok(Self::Dns { port, name: name.to_owned() })
+            }
             "script" => {
-                let plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-                let good = !rest.is_empty() && rest.len() <= SCRIPT_BYTES_MAX;
-                if !good || rest.starts_with('.') || !rest.chars().all(plain) {
+                // The name is joined to the scripts directory and must not lead out of it.
+                let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+                let length_fits = !rest.is_empty() && rest.len() <= SCRIPT_BYTES_MAX;
+                if !length_fits || rest.starts_with('.') || !rest.chars().all(is_allowed) {
                     return Err(refuse("a script is a file's name, without its directory"));
                 }
                 Ok(Self::Script { name: rest.to_owned() })
@@ -81,46 +106,59 @@ impl FromStr for Check {
     }
 }
 
-impl fmt::Display for Check {
+impl fmt::Display for HealthCheck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Tcp { port } => write!(f, "tcp:{port}"),
             Self::Http { port, path } => write!(f, "http:{port}{path}"),
+            Self::Dns { port, name } => write!(f, "dns:{port}/{name}"),
             Self::Quic { port } => write!(f, "quic:{port}"),
             Self::Script { name } => write!(f, "script:{name}"),
         }
     }
 }
 
-/// Checks of machines, each at a moment of its own within the interval.
+/// One check of one machine.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct MachineCheck {
+    /// The machine's name.
+    pub name: String,
+    /// What is checked.
+    pub check: HealthCheck,
+}
+
+/// Decides when each check runs, spread over the interval, and tracks the results.
 ///
-/// At most [`JOBS_MAX`]; what is more is refused. One that is still under way when it is due again
-/// is passed over and counted.
+/// Call [`Self::set`] whenever the machines change and [`Self::take_due`] at [`Self::timeout_ms`], then
+/// report each result to [`Self::done`].
+///
+/// Checks beyond [`JOBS_MAX`] are refused. A check that is still running when it is due again is skipped.
+/// Both are counted.
 #[derive(Debug)]
-pub struct Rounds {
+pub struct CheckSchedule {
     interval_ms: u64,
     strikes_max: u32,
-    jobs: BTreeMap<(String, Check), Job>,
+    jobs: BTreeMap<MachineCheck, ScheduledCheck>,
     refused: u64,
     passed_over: u64,
 }
 
-/// How a check stands.
+/// The state of a check after its latest results.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Standing {
+pub enum CheckStatus {
     /// Nothing is known yet.
     Untried,
-    /// It succeeded lately.
+    /// Its last run succeeded.
     Up,
-    /// It failed, not yet often enough.
+    /// It has failed this many times in a row, too few to count as down.
     Failing(u32),
-    /// It failed so often that it is told as down.
+    /// It has failed often enough in a row to be reported as down.
     Down,
 }
 
-/// A change that is worth a sentence.
+/// A change of status that should be reported.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Turn {
+pub enum CheckTransition {
     /// It is down from now on.
     Down,
     /// It is up again.
@@ -128,118 +166,141 @@ pub enum Turn {
 }
 
 #[derive(Debug)]
-struct Job {
+struct ScheduledCheck {
     due_ms: u64,
-    under_way: bool,
-    standing: Standing,
+    is_running: bool,
+    status: CheckStatus,
 }
 
-impl Rounds {
-    /// None yet.
+impl CheckSchedule {
+    /// Creates an empty schedule. A check is down after `strikes_max` failures in a row.
     #[must_use]
     pub fn new(interval_ms: u64, strikes_max: u32) -> Self {
         let interval_ms = interval_ms.max(1);
         Self { interval_ms, strikes_max, jobs: BTreeMap::new(), refused: 0, passed_over: 0 }
     }
 
-    /// These are to be checked from now on, and no others. What is known of those that stay is kept.
-    pub fn set(&mut self, wanted: impl IntoIterator<Item = (String, Check)>, now_ms: u64) {
+    /// Replaces the set of checks, given by machine name. Those that remain keep their status and timing.
+    pub fn set(&mut self, wanted: impl IntoIterator<Item = (String, HealthCheck)>, now_ms: u64) {
         let mut before = std::mem::take(&mut self.jobs);
+
         self.refused = 0;
-        for key in wanted {
+        for (name, check) in wanted {
+            // A repeated entry would find its state already taken from `before`, and start afresh.
+            let key = MachineCheck { name, check };
+            if self.jobs.contains_key(&key) {
+                continue;
+            }
             if JOBS_MAX <= self.jobs.len() {
                 self.refused += 1;
                 continue;
             }
-            let job = before.remove(&key).unwrap_or_else(|| Job {
-                due_ms: now_ms + spread(&key) % self.interval_ms,
-                under_way: false,
-                standing: Standing::Untried,
+
+            // A new check starts at its own offset, so that a long list of machines is not probed all at once.
+            let job = before.remove(&key).unwrap_or_else(|| ScheduledCheck {
+                due_ms: now_ms + offset_hash(&key) % self.interval_ms,
+                is_running: false,
+                status: CheckStatus::Untried,
             });
             self.jobs.insert(key, job);
         }
     }
 
-    /// At most so many that are due, each of which is to be [`Rounds::done`] some time.
-    pub fn due(&mut self, now_ms: u64, most: usize) -> Vec<(String, Check)> {
+    /// Marks up to `most` due checks as running and returns them. Report each to [`Self::done`].
+    pub fn take_due(&mut self, now_ms: u64, most: usize) -> Vec<MachineCheck> {
         let mut due = Vec::new();
         for (key, job) in &mut self.jobs {
             if now_ms < job.due_ms || due.len() == most {
                 continue;
             }
-            // On its own grid, however late this was.
+
+            // Advance by whole intervals, so that a late call does not make the checks bunch up.
             let missed = (now_ms - job.due_ms) / self.interval_ms;
             job.due_ms += (missed + 1) * self.interval_ms;
-            if job.under_way {
+
+            // A slow machine must not pile up probes, so this round is skipped.
+            if job.is_running {
                 self.passed_over += 1;
                 continue;
             }
-            job.under_way = true;
+
+            job.is_running = true;
             due.push(key.clone());
         }
         due
     }
 
-    /// When the next one is due.
+    /// Returns when the next check is due.
     #[must_use]
     pub fn timeout_ms(&self) -> Option<u64> {
         self.jobs.values().map(|job| job.due_ms).min()
     }
 
-    /// What came of one; `None` if it is not wanted any more, or nothing turned.
-    pub fn done(&mut self, name: &str, check: &Check, succeeded: bool) -> Option<Turn> {
-        let job = self.jobs.get_mut(&(name.to_owned(), check.clone()))?;
-        job.under_way = false;
-        let before = job.standing;
-        job.standing = match (succeeded, before) {
-            (true, _) => Standing::Up,
-            (false, Standing::Down) => Standing::Down,
-            (false, Standing::Failing(n)) if self.strikes_max <= n + 1 => Standing::Down,
-            (false, Standing::Failing(n)) => Standing::Failing(n + 1),
-            (false, _) if self.strikes_max <= 1 => Standing::Down,
-            (false, _) => Standing::Failing(1),
+    /// Records a result. Returns `None` if the check has been removed, or went neither down nor up.
+    pub fn done(
+        &mut self,
+        name: &str,
+        check: &HealthCheck,
+        succeeded: bool,
+    ) -> Option<CheckTransition> {
+        let job =
+            self.jobs.get_mut(&MachineCheck { name: name.to_owned(), check: check.clone() })?;
+        job.is_running = false;
+
+        let before = job.status;
+        job.status = match (succeeded, before) {
+            (true, _) => CheckStatus::Up,
+            (false, CheckStatus::Down) => CheckStatus::Down,
+            (false, CheckStatus::Failing(n)) if self.strikes_max <= n + 1 => CheckStatus::Down,
+            (false, CheckStatus::Failing(n)) => CheckStatus::Failing(n + 1),
+            (false, _) if self.strikes_max <= 1 => CheckStatus::Down,
+            (false, _) => CheckStatus::Failing(1),
         };
-        match (before, job.standing) {
-            (Standing::Down, Standing::Up) => Some(Turn::Up),
-            (before, Standing::Down) if before != Standing::Down => Some(Turn::Down),
+
+        // Failures short of `Down` were never reported, so the recovery from them is not either.
+        match (before, job.status) {
+            (CheckStatus::Down, CheckStatus::Up) => Some(CheckTransition::Up),
+            (before, CheckStatus::Down) if before != CheckStatus::Down => {
+                Some(CheckTransition::Down)
+            }
             _ => None,
         }
     }
 
-    /// How one stands, if it is wanted.
+    /// Returns the status of a check, if it is scheduled.
     #[must_use]
-    pub fn standing(&self, name: &str, check: &Check) -> Option<Standing> {
-        let job = self.jobs.get(&(name.to_owned(), check.clone()))?;
-        Some(job.standing)
+    pub fn standing(&self, name: &str, check: &HealthCheck) -> Option<CheckStatus> {
+        let job = self.jobs.get(&MachineCheck { name: name.to_owned(), check: check.clone() })?;
+        Some(job.status)
     }
 
-    /// How every check stands.
-    pub fn standings(&self) -> impl Iterator<Item = (&str, &Check, Standing)> {
-        self.jobs.iter().map(|((name, check), job)| (name.as_str(), check, job.standing))
+    /// Iterates over the machine name, check and status of everything scheduled.
+    pub fn standings(&self) -> impl Iterator<Item = (&str, &HealthCheck, CheckStatus)> {
+        self.jobs.iter().map(|(key, job)| (key.name.as_str(), &key.check, job.status))
     }
 
-    /// Checks that there was no room for.
+    /// Returns how many checks the last [`Self::set`] had no room for.
     #[must_use]
     pub fn refused(&self) -> u64 {
         self.refused
     }
 
-    /// Times that a check was due while it was still under way.
+    /// Returns how often a check was skipped because it was still running.
     #[must_use]
-    pub fn passed_over(&self) -> u64 {
+    pub fn skipped_count(&self) -> u64 {
         self.passed_over
     }
 }
 
-/// The same moment for the same check, whoever makes it (FNV-1a).
-fn spread((name, check): &(String, Check)) -> u64 {
+/// Hashes a check (FNV-1a) to its offset in the interval, which is the same on every broker.
+fn offset_hash(MachineCheck { name, check }: &MachineCheck) -> u64 {
     let check = check.to_string();
     name.bytes().chain(check.bytes()).fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     })
 }
 
-/// Checks of all machines.
+/// The maximum number of checks, over all machines.
 pub const JOBS_MAX: usize = 10_000;
 const PATH_BYTES_MAX: usize = 1024;
 const SCRIPT_BYTES_MAX: usize = 128;
@@ -249,7 +310,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn check(text: &str) -> Check {
+    fn check(text: &str) -> HealthCheck {
         text.parse().unwrap()
     }
 
@@ -259,7 +320,7 @@ mod tests {
             assert_eq!(check(text).to_string(), text);
         }
         assert_eq!(check("http:80").to_string(), "http:80/");
-        let said = |text: &str| text.parse::<Check>().unwrap_err().to_string();
+        let said = |text: &str| text.parse::<HealthCheck>().unwrap_err().to_string();
         assert!(said("22").contains("it has no colon"));
         assert!(said("tcp:0").contains("a port is 1 to 65535"));
         assert!(said("icmp:1").contains("that kind is not known"));
@@ -270,28 +331,31 @@ mod tests {
 
     #[test]
     fn three_strikes_and_one_success() {
-        let mut rounds = Rounds::new(30_000, 3);
+        let mut rounds = CheckSchedule::new(30_000, 3);
         rounds.set([("a".to_owned(), check("tcp:22"))], 0);
         let mut tell = |good: &[bool]| {
             good.iter().map(|good| rounds.done("a", &check("tcp:22"), *good)).collect::<Vec<_>>()
         };
         assert_eq!(tell(&[true, false, false, true]), [None; 4]);
-        assert_eq!(tell(&[false, false, false, false]), [None, None, Some(Turn::Down), None]);
-        assert_eq!(tell(&[true, true]), [Some(Turn::Up), None]);
+        assert_eq!(
+            tell(&[false, false, false, false]),
+            [None, None, Some(CheckTransition::Down), None]
+        );
+        assert_eq!(tell(&[true, true]), [Some(CheckTransition::Up), None]);
         assert_eq!(rounds.done("b", &check("tcp:22"), false), None);
     }
 
     #[test]
     fn each_is_due_once_an_interval_at_a_moment_of_its_own() {
-        let mut rounds = Rounds::new(30_000, 3);
+        let mut rounds = CheckSchedule::new(30_000, 3);
         let wanted = |n: u64| (0..n).map(|n| (format!("host{n}"), check("tcp:22")));
         rounds.set(wanted(300), 1_000);
         let mut times: BTreeMap<String, Vec<u64>> = BTreeMap::new();
         let mut most = 0;
         for now_ms in (1_000..=91_000).step_by(100) {
-            let due = rounds.due(now_ms, 100);
+            let due = rounds.take_due(now_ms, 100);
             most = most.max(due.len());
-            for (name, check) in due {
+            for MachineCheck { name, check } in due {
                 rounds.done(&name, &check, true);
                 times.entry(name).or_default().push(now_ms);
             }
@@ -303,18 +367,29 @@ mod tests {
         // Who stays keeps what is known of it.
         rounds.done("host1", &check("tcp:22"), false);
         rounds.set(wanted(2), 91_000);
-        let left: Vec<Standing> = rounds.standings().map(|(.., standing)| standing).collect();
-        assert_eq!(left, [Standing::Up, Standing::Failing(1)]);
+        let left: Vec<CheckStatus> = rounds.standings().map(|(.., standing)| standing).collect();
+        assert_eq!(left, [CheckStatus::Up, CheckStatus::Failing(1)]);
+    }
+
+    /// A check that was set both for all machines and for one lost its failures whenever the list was set.
+    #[test]
+    fn a_check_that_is_listed_twice_keeps_its_status() {
+        let mut schedule = CheckSchedule::new(1_000, 3);
+        let twice = || vec![("a".to_owned(), check("tcp:22")); 2];
+        schedule.set(twice(), 0);
+        schedule.done("a", &check("tcp:22"), false);
+        schedule.set(twice(), 0);
+        assert_eq!(schedule.standing("a", &check("tcp:22")), Some(CheckStatus::Failing(1)));
     }
 
     #[test]
     fn what_is_under_way_is_not_begun_twice() {
-        let mut rounds = Rounds::new(1_000, 3);
+        let mut rounds = CheckSchedule::new(1_000, 3);
         rounds.set([("a".to_owned(), check("tcp:22"))], 0);
-        assert_eq!(rounds.due(5_000, 9).len(), 1);
-        assert_eq!((rounds.due(7_000, 9).len(), rounds.passed_over()), (0, 1));
+        assert_eq!(rounds.take_due(5_000, 9).len(), 1);
+        assert_eq!((rounds.take_due(7_000, 9).len(), rounds.skipped_count()), (0, 1));
         rounds.done("a", &check("tcp:22"), true);
-        assert_eq!(rounds.due(8_500, 9).len(), 1);
+        assert_eq!(rounds.take_due(8_500, 9).len(), 1);
         rounds.set((0..=JOBS_MAX).map(|n| (n.to_string(), check("tcp:1"))), 0);
         assert_eq!((rounds.standings().count(), rounds.refused()), (JOBS_MAX, 1));
     }
@@ -322,8 +397,8 @@ mod tests {
     proptest! {
         #[test]
         fn any_text_is_a_check_or_refused(text in ".{0,40}") {
-            if let Ok(check) = text.parse::<Check>() {
-                prop_assert_eq!(check.to_string().parse::<Check>(), Ok(check));
+            if let Ok(check) = text.parse::<HealthCheck>() {
+                prop_assert_eq!(check.to_string().parse::<HealthCheck>(), Ok(check));
             }
         }
     }

@@ -1,9 +1,9 @@
-//! Questions and answers of DNS (RFC 1035, RFC 2782) and multicast DNS (RFC 6762, RFC 6763), as bytes.
+//! Encodes and decodes DNS (RFC 1035, RFC 2782) and multicast DNS (RFC 6762, RFC 6763) messages.
 //!
-//! Whatever answers is not believed further than this: names are those that [`crate::is_name`] lets
-//! through, lists are bounded, and an answer to another question is no answer.
+//! Responses are untrusted: names must pass [`crate::is_name`], lists are bounded, and a response to
+//! another query is rejected.
 
-use crate::{Found, is_name};
+use crate::{FoundMachine, is_name};
 use simple_dns::rdata::{A, PTR, RData, SRV};
 use simple_dns::{
     CLASS, Name, Packet, PacketFlag, QCLASS, QTYPE, Question, RCODE, ResourceRecord, TYPE,
@@ -11,16 +11,19 @@ use simple_dns::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_dns::*;
+
 /// Why there is no answer.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum DnsError {
-    /// The name cannot be asked for.
+    /// The name is not a valid DNS name.
     #[error("{0:?} is no DNS name")]
     Name(String),
-    /// What came is no message, or one that answers something else.
+    /// The response cannot be parsed, or belongs to another query.
     #[error("the answer cannot be read: {0}")]
     Malformed(String),
-    /// The server says no.
+    /// The server gave a definite negative answer.
     #[error("{name}: {why}")]
     Refused {
         /// What was asked for.
@@ -28,51 +31,55 @@ pub enum DnsError {
         /// What the server says.
         why: &'static str,
     },
-    /// The server cannot say: another one may.
+    /// This server cannot answer, but another one might.
     #[error("{0}")]
     Unable(&'static str),
-    /// It has to be asked for again by TCP.
+    /// The response was truncated; the query must be repeated over TCP.
     #[error("the answer does not fit a datagram")]
     Truncated,
 }
 
 /// Where a service is (RFC 2782).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Service {
-    /// Those with the least are to be used.
+pub struct SrvRecord {
+    /// Records with the lowest priority are preferred.
     pub priority: u16,
-    /// Of one priority: how much of the use.
+    /// The relative share of traffic among records of the same priority.
     pub weight: u16,
     /// The port.
     pub port: u16,
-    /// The machine.
+    /// The host name of the machine.
     pub target: String,
 }
 
-/// The question for `name`'s SRV records.
+/// Encodes a query for the SRV records of `name`.
 ///
 /// # Errors
-/// It is no name.
+/// `name` is not a valid DNS name.
 pub fn ask_srv(id: u16, name: &str) -> Result<Vec<u8>, DnsError> {
     let mut packet = Packet::new_query(id);
     packet.set_flags(PacketFlag::RECURSION_DESIRED);
     packet.questions.push(question(name, TYPE::SRV)?);
-    bytes(&packet, name)
+    encode(&packet, name)
 }
 
-/// What a server answered to [`ask_srv`].
+/// Decodes the response to [`ask_srv`]. Records are sorted by priority.
 ///
 /// # Errors
-/// It is no answer to that, or a refusal, or cut off.
-pub fn read_srv(message: &[u8], id: u16, name: &str) -> Result<Vec<Service>, DnsError> {
+/// The response is malformed, negative, truncated, or belongs to another query.
+pub fn read_srv(message: &[u8], id: u16, name: &str) -> Result<Vec<SrvRecord>, DnsError> {
     let malformed = |why: &str| DnsError::Malformed(why.to_owned());
     let packet = Packet::parse(message).map_err(|why| malformed(&why.to_string()))?;
     if packet.id() != id || !packet.has_flags(PacketFlag::RESPONSE) {
         return Err(malformed("it belongs to another question"));
     }
+
+    // A truncated response may hold some of the records, but using them would hide the other machines.
     if packet.has_flags(PacketFlag::TRUNCATION) {
         return Err(DnsError::Truncated);
     }
+
+    // SERVFAIL and REFUSED describe the server, not the name, so another server may still answer.
     let refused = |why| Err(DnsError::Refused { name: name.to_owned(), why });
     match packet.rcode() {
         RCODE::NoError => {}
@@ -81,15 +88,16 @@ pub fn read_srv(message: &[u8], id: u16, name: &str) -> Result<Vec<Service>, Dns
         RCODE::Refused => return Err(DnsError::Unable("it refuses to answer (REFUSED)")),
         _ => return refused("the server answers with an error"),
     }
-    let mut services: Vec<Service> = packet
+
+    let mut services: Vec<SrvRecord> = packet
         .answers
         .iter()
         .filter_map(|record| match &record.rdata {
-            RData::SRV(srv) => Some(Service {
+            RData::SRV(srv) => Some(SrvRecord {
                 priority: srv.priority,
                 weight: srv.weight,
                 port: srv.port,
-                target: text(&srv.target),
+                target: name_text(&srv.target),
             }),
             _ => None,
         })
@@ -101,71 +109,80 @@ pub fn read_srv(message: &[u8], id: u16, name: &str) -> Result<Vec<Service>, Dns
     Ok(services)
 }
 
-/// What machines on the link say of themselves, gathered from any number of messages.
+/// Collects what machines on the link announce, over any number of mDNS responses.
 ///
-/// PTR names the instances of a service, SRV their machine and port, A or AAAA its address. A machine
-/// may send all of it at once or wait to be asked for the rest ([`Gathered::next`]).
+/// PTR records name the instances of a service, SRV records their machine and port, A or AAAA records its
+/// address. A machine may send them all at once or wait to be asked for each.
+///
+/// Send [`Self::first`] and pass the responses to [`Self::take`]. Repeat with [`Self::next`] while it
+/// returns a query, then read [`Self::found`].
 #[derive(Debug)]
-pub struct Gathered {
+pub struct MdnsAnswers {
     services: BTreeSet<String>,
+    /// Host name and port by instance name; `None` until the SRV record has arrived.
     instances: BTreeMap<String, Option<(String, u16)>>,
     addresses: BTreeMap<String, IpAddr>,
 }
 
-impl Gathered {
-    /// Nothing yet, of services as `_ssh._tcp.local`.
+impl MdnsAnswers {
+    /// Starts a search for services named like `_ssh._tcp.local`.
     #[must_use]
     pub fn new(services: &[String]) -> Self {
-        let services = services.iter().map(|service| plain(service)).collect();
+        let services = services.iter().map(|service| normalize(service)).collect();
         Self { services, instances: BTreeMap::new(), addresses: BTreeMap::new() }
     }
 
-    /// The first question.
+    /// Encodes the first query, which asks for the instances of every service.
     ///
     /// # Errors
-    /// A service is no name.
+    /// A service name is not a valid DNS name.
     pub fn first(&self) -> Result<Vec<u8>, DnsError> {
         let services = self.services.iter();
-        ask_all(&services.map(|service| (service.as_str(), TYPE::PTR)).collect::<Vec<_>>())
+        encode_query(&services.map(|service| (service.as_str(), TYPE::PTR)).collect::<Vec<_>>())
     }
 
-    /// A message that came. What cannot be read, and what nobody asked for, is passed over.
+    /// Takes in a received message. Malformed messages and instances of other services are ignored.
     pub fn take(&mut self, message: &[u8]) {
         let Ok(packet) = Packet::parse(message) else { return };
         if !packet.has_flags(PacketFlag::RESPONSE) {
             return;
         }
+
+        // PTR records go first: an SRV record is kept only for a known instance, and a message may list
+        // them in any order.
         let records = || packet.answers.iter().chain(&packet.additional_records);
         for record in records() {
-            let of = text(&record.name);
+            let owner = name_text(&record.name);
             if let RData::PTR(PTR(instance)) = &record.rdata
-                && self.services.contains(&of)
+                && self.services.contains(&owner)
                 && self.instances.len() < RECORDS_MAX
             {
-                self.instances.entry(text(instance)).or_default();
+                self.instances.entry(name_text(instance)).or_default();
             }
         }
+
         for record in records() {
-            let of = text(&record.name);
+            let owner = name_text(&record.name);
             match &record.rdata {
                 RData::SRV(srv) => {
-                    if let Some(place) = self.instances.get_mut(&of) {
-                        *place = Some((text(&srv.target), srv.port));
+                    if let Some(endpoint) = self.instances.get_mut(&owner) {
+                        *endpoint = Some((name_text(&srv.target), srv.port));
                     }
                 }
-                RData::A(a) => self.address(of, Ipv4Addr::from(a.address).into()),
-                RData::AAAA(aaaa) => self.address(of, Ipv6Addr::from(aaaa.address).into()),
+                RData::A(a) => self.add_address(owner, Ipv4Addr::from(a.address).into()),
+                RData::AAAA(aaaa) => self.add_address(owner, Ipv6Addr::from(aaaa.address).into()),
                 _ => {}
             }
         }
     }
 
-    /// What is to be asked for now; `None`: everything is known.
+    /// Encodes a query for the records that are still missing. Returns `None` if there are none.
     #[must_use]
     pub fn next(&self) -> Option<Vec<u8>> {
+        // A set, because several instances may be on the same machine.
         let mut wanted: BTreeSet<(&String, u16)> = BTreeSet::new();
-        for (instance, place) in &self.instances {
-            match place {
+        for (instance, endpoint) in &self.instances {
+            match endpoint {
                 None => drop(wanted.insert((instance, TYPE::SRV.into()))),
                 Some((target, _)) if !self.addresses.contains_key(target) => {
                     wanted.insert((target, TYPE::A.into()));
@@ -176,27 +193,32 @@ impl Gathered {
         if wanted.is_empty() {
             return None;
         }
-        let few = wanted.into_iter().take(QUESTIONS_MAX);
-        ask_all(&few.map(|(name, kind)| (name.as_str(), TYPE::from(kind))).collect::<Vec<_>>()).ok()
+
+        let questions = wanted.into_iter().take(QUESTIONS_MAX);
+        encode_query(
+            &questions.map(|(name, kind)| (name.as_str(), TYPE::from(kind))).collect::<Vec<_>>(),
+        )
+        .ok()
     }
 
-    /// The machines, by name.
+    /// Returns the machines found so far, sorted by name.
     #[must_use]
-    pub fn found(&self) -> Vec<Found> {
+    pub fn found(&self) -> Vec<FoundMachine> {
         let machine = |(target, port): &(String, u16)| {
             let name = target.strip_suffix(".local").unwrap_or(target);
             let address = self.addresses.get(target).copied();
-            is_name(name).then(|| Found { name: name.to_owned(), address, port: *port })
+            is_name(name).then(|| FoundMachine { name: name.to_owned(), address, port: *port })
         };
-        let found: BTreeSet<Found> =
+
+        let found: BTreeSet<FoundMachine> =
             self.instances.values().flatten().filter_map(machine).collect();
         found.into_iter().collect()
     }
 
-    fn address(&mut self, of: String, address: IpAddr) {
-        if self.addresses.len() < RECORDS_MAX || self.addresses.contains_key(&of) {
-            let known = self.addresses.entry(of).or_insert(address);
-            // A link-local address of IPv6 is of no use without its link.
+    fn add_address(&mut self, owner: String, address: IpAddr) {
+        if self.addresses.len() < RECORDS_MAX || self.addresses.contains_key(&owner) {
+            let known = self.addresses.entry(owner).or_insert(address);
+            // Prefer IPv4: a link-local IPv6 address is useless without its interface.
             if address.is_ipv4() {
                 *known = address;
             }
@@ -204,40 +226,54 @@ impl Gathered {
     }
 }
 
-/// What a machine says of itself when it is asked.
+/// The records with which a machine answers mDNS queries.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Announced {
-    /// `_strobe-agent._tcp.local`.
+pub struct MdnsAnnouncement {
+    /// The service name, such as `_strobe-agent._tcp.local`.
     pub service: String,
     /// What the machine is called, without `.local`.
     pub name: String,
     /// Its address.
     pub address: Ipv4Addr,
-    /// Where the service is.
+    /// The port of the service.
     pub port: u16,
 }
 
-impl Announced {
-    /// The answer to `message`, if it asks for any of this. `legacy`: it came from another port than
-    /// mDNS's own, so it is answered as plain DNS (RFC 6762, 6.7).
+impl MdnsAnnouncement {
+    /// Encodes the response to `message`, if it asks for any of these records.
+    ///
+    /// `legacy` means that the query did not come from the mDNS port, and is answered as plain DNS (RFC
+    /// 6762, 6.7).
     #[must_use]
     pub fn answer(&self, message: &[u8], legacy: bool) -> Option<Vec<u8>> {
         let asked = Packet::parse(message).ok()?;
+
+        // Responses arrive on the same group, including our own. Answering them could start a loop.
         if asked.has_flags(PacketFlag::RESPONSE) {
             return None;
         }
-        let (machine, service) = (format!("{}.local", self.name), plain(&self.service));
+
+        let (machine, service) = (format!("{}.local", self.name), normalize(&self.service));
         let instance = format!("{}.{service}", self.name);
-        let is = |question: &&Question<'_>, name: &str, kind| {
-            text(&question.qname) == plain(name) && is_kind(question.qtype, kind)
+        let matches = |question: &&Question<'_>, name: &str, kind| {
+            name_text(&question.qname) == normalize(name) && is_kind(question.qtype, kind)
         };
-        let any = |name: &str, kind| asked.questions.iter().any(|asked| is(&asked, name, kind));
-        let wants = [any(&service, TYPE::PTR), any(&instance, TYPE::SRV), any(&machine, TYPE::A)];
+        let is_asked =
+            |name: &str, kind| asked.questions.iter().any(|asked| matches(&asked, name, kind));
+        let wants = [
+            is_asked(&service, TYPE::PTR),
+            is_asked(&instance, TYPE::SRV),
+            is_asked(&machine, TYPE::A),
+        ];
+
+        // A plain DNS client matches a response by its id and its repeated questions.
         let mut reply = Packet::new_reply(if legacy { asked.id() } else { 0 });
         reply.set_flags(PacketFlag::AUTHORITATIVE_ANSWER);
         if legacy {
             reply.questions.clone_from(&asked.questions);
         }
+
+        // Records that were not asked for go along as additional ones, which saves the asker a round.
         let target = Name::new(&machine).ok()?;
         let srv = SRV { priority: 0, weight: 0, port: self.port, target };
         let data = [
@@ -248,23 +284,24 @@ impl Announced {
         for ((name, data), wanted) in data.into_iter().zip(wants) {
             let name = Name::new(name).ok()?;
             let record = ResourceRecord::new(name, CLASS::IN, TTL_S, data);
-            let place = if wanted { &mut reply.answers } else { &mut reply.additional_records };
-            place.push(record);
+            let section = if wanted { &mut reply.answers } else { &mut reply.additional_records };
+            section.push(record);
         }
+
         wants.contains(&true).then(|| reply.build_bytes_vec_compressed().ok())?
     }
 }
 
-fn ask_all(wanted: &[(&str, TYPE)]) -> Result<Vec<u8>, DnsError> {
-    // Answers to a port that is not 5353 carry the id (RFC 6762, 6.7); nothing here rests on it.
+fn encode_query(wanted: &[(&str, TYPE)]) -> Result<Vec<u8>, DnsError> {
+    // Responses to a port other than 5353 echo the id (RFC 6762, 6.7), but nothing here relies on it.
     let mut packet = Packet::new_query(0);
     for (name, kind) in wanted {
         packet.questions.push(question(name, *kind)?);
     }
-    bytes(&packet, "")
+    encode(&packet, "")
 }
 
-fn question(name: &str, kind: TYPE) -> Result<Question<'_>, DnsError> {
+pub(crate) fn question(name: &str, kind: TYPE) -> Result<Question<'_>, DnsError> {
     let bad = || DnsError::Name(name.to_owned());
     let labels = name.trim_end_matches('.');
     let name = Name::new(labels).map_err(|_| bad())?;
@@ -274,7 +311,7 @@ fn question(name: &str, kind: TYPE) -> Result<Question<'_>, DnsError> {
     Ok(Question::new(name, QTYPE::TYPE(kind), QCLASS::CLASS(CLASS::IN), false))
 }
 
-fn bytes(packet: &Packet<'_>, name: &str) -> Result<Vec<u8>, DnsError> {
+pub(crate) fn encode(packet: &Packet<'_>, name: &str) -> Result<Vec<u8>, DnsError> {
     packet.build_bytes_vec().map_err(|_| DnsError::Name(name.to_owned()))
 }
 
@@ -282,20 +319,20 @@ fn is_kind(asked: QTYPE, kind: TYPE) -> bool {
     matches!(asked, QTYPE::ANY) || asked == QTYPE::TYPE(kind)
 }
 
-fn text(name: &Name<'_>) -> String {
-    plain(&name.to_string())
+fn name_text(name: &Name<'_>) -> String {
+    normalize(&name.to_string())
 }
 
-/// Names are equal whatever their case, with a dot behind or without.
-fn plain(name: &str) -> String {
+/// Normalizes a name for comparison: case and a trailing dot do not matter.
+fn normalize(name: &str) -> String {
     name.trim_end_matches('.').to_ascii_lowercase()
 }
 
-/// Of one question.
+/// The maximum number of records kept for one query.
 const RECORDS_MAX: usize = 1024;
-/// In one message: about 1,200 bytes of names.
+/// The maximum number of questions in one message: about 1,200 bytes of names.
 const QUESTIONS_MAX: usize = 30;
-/// RFC 6762, 10: of records that name a machine.
+/// The TTL of records that name a machine (RFC 6762, 10).
 const TTL_S: u32 = 120;
 
 #[cfg(test)]
@@ -337,26 +374,26 @@ mod tests {
     #[test]
     fn a_machine_is_gathered_from_what_it_announces() {
         let service = "_strobe-agent._tcp.local".to_owned();
-        let announced = |name: &str, last| Announced {
+        let announced = |name: &str, last| MdnsAnnouncement {
             service: service.clone(),
             name: name.to_owned(),
             address: Ipv4Addr::new(10, 0, 0, last),
             port: 7802,
         };
-        let mut gathered = Gathered::new(std::slice::from_ref(&service));
+        let mut gathered = MdnsAnswers::new(std::slice::from_ref(&service));
         let first = gathered.first().unwrap();
         for (name, last) in [("Web1", 1), ("web2", 2), ("bad name", 3)] {
             gathered.take(&announced(name, last).answer(&first, true).unwrap());
         }
         assert_eq!(gathered.next(), None);
-        let found = |name: &str, last| Found {
+        let found = |name: &str, last| FoundMachine {
             name: name.to_owned(),
             address: Some(Ipv4Addr::new(10, 0, 0, last).into()),
             port: 7802,
         };
         assert_eq!(gathered.found(), [found("web1", 1), found("web2", 2)]);
         // Another service's machines keep silent, and nobody answers answers.
-        let other = Gathered::new(&["_ssh._tcp.local".to_owned()]).first().unwrap();
+        let other = MdnsAnswers::new(&["_ssh._tcp.local".to_owned()]).first().unwrap();
         assert_eq!(announced("web1", 1).answer(&other, true), None);
         let answer = announced("web1", 1).answer(&first, false).unwrap();
         assert_eq!(announced("web1", 1).answer(&answer, true), None);
@@ -365,7 +402,7 @@ mod tests {
     #[test]
     fn what_a_machine_left_out_is_asked_for() {
         let service = "_ssh._tcp.local".to_owned();
-        let machine = Announced {
+        let machine = MdnsAnnouncement {
             service: service.clone(),
             name: "nas".to_owned(),
             address: Ipv4Addr::new(10, 0, 0, 9),
@@ -376,7 +413,7 @@ mod tests {
             packet.additional_records.clear();
             packet.build_bytes_vec().unwrap()
         };
-        let mut gathered = Gathered::new(std::slice::from_ref(&service));
+        let mut gathered = MdnsAnswers::new(std::slice::from_ref(&service));
         let mut question = gathered.first().unwrap();
         for round in 0..3 {
             gathered.take(&bare(&machine.answer(&question, true).unwrap()));
@@ -391,12 +428,12 @@ mod tests {
     proptest! {
         #[test]
         fn any_bytes_are_read_without_panic(message: Vec<u8>, id: u16) {
-            let mut gathered = Gathered::new(&["_ssh._tcp.local".to_owned()]);
+            let mut gathered = MdnsAnswers::new(&["_ssh._tcp.local".to_owned()]);
             gathered.take(&message);
             drop(read_srv(&message, id, "a"));
             let address = Ipv4Addr::LOCALHOST;
             let (service, name) = ("_ssh._tcp.local".to_owned(), "a".to_owned());
-            drop(Announced { service, name, address, port: 1 }.answer(&message, true));
+            drop(MdnsAnnouncement { service, name, address, port: 1 }.answer(&message, true));
         }
     }
 }

@@ -3,17 +3,19 @@
 //! ```text
 //!   settings ─┐
 //!   DNS SRV  ─┤
-//!   mDNS     ─┼─> Found { name, address, source } ──> the broker's list of targets
+//!   mDNS     ─┼─> FoundMachine { name, address, port } ──> the broker's list of targets
 //!   a scan   ─┤                                              │
 //!   operator ─┘                      checks, every 30 s: tcp, http, quic, script ──> series
 //! ```
 //!
-//! [`range`], [`dns`] and [`check`] are pure: text and bytes in, values out. [`resolver`], [`mdns`],
-//! [`scan`] and [`probe`] wait for the network, each for a bounded time and in a thread of whoever
-//! calls them. Nothing here sends anything that it was not told to send: the defaults are silence.
+//! [`range`], [`dns`] and [`check`] do no I/O. [`resolver`], [`mdns`], [`scan`], [`probe`] and [`webhook`]
+//! block the calling thread on the network for a bounded time. By default nothing is sent: every query,
+//! scan and check has to be configured.
 
 pub mod check;
 pub mod dns;
+mod dns_check;
+mod http;
 pub mod mdns;
 pub mod probe;
 pub mod range;
@@ -21,29 +23,36 @@ pub mod resolver;
 pub mod scan;
 pub mod webhook;
 
+mod deprecated;
+
 use std::net::IpAddr;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_root::*;
 
 /// A machine that was found.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Found {
-    /// What it is called: at most [`NAME_BYTES_MAX`] printable bytes without blanks.
+pub struct FoundMachine {
+    /// Its name: at most [`NAME_BYTES_MAX`] printable bytes, without spaces.
     pub name: String,
-    /// Where it is, if that is known.
+    /// Its address, if known.
     pub address: Option<IpAddr>,
-    /// The port by which it was found; 0: none.
+    /// The port on which it was found, or 0.
     pub port: u16,
 }
 
-/// Whether people, labels and command lines can bear this as a name: what others announce may become
-/// the argument of a script, and is never an option of it.
+/// Returns whether `text` is safe to show, to use as a label and to pass on a command line.
+///
+/// A name that another machine announces may become an argument of a script, and must never be taken for an
+/// option.
 #[must_use]
 pub fn is_name(text: &str) -> bool {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_.:".contains(c);
-    let begins = text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_');
-    begins && text.len() <= NAME_BYTES_MAX && text.chars().all(plain)
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_.:".contains(c);
+    let starts_well = text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_');
+    starts_well && text.len() <= NAME_BYTES_MAX && text.chars().all(is_allowed)
 }
 
-/// As in DNS (RFC 1035, 2.3.4).
+/// The maximum length of a name, as in DNS (RFC 1035, 2.3.4).
 pub const NAME_BYTES_MAX: usize = 253;
 
 #[cfg(test)]

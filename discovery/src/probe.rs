@@ -1,43 +1,49 @@
-//! Tries a check of one machine, in the caller's thread, for a bounded time.
+//! Runs one health check against one machine, blocking the calling thread for a bounded time.
 
-use crate::check::Check;
+use crate::check::HealthCheck;
+use crate::dns_check::{ask_address, judge_response};
+use crate::http::request_status;
 use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
-use std::io::{self, Read, Write};
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, UdpSocket};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// What a check needs besides itself.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_probe::*;
+
+/// The machine to check, and the limits of the check.
 #[derive(Clone, Copy, Debug)]
-pub struct Probe<'a> {
-    /// What the machine is called; scripts are given it.
+pub struct ProbeTarget<'a> {
+    /// The machine's name, which is passed to scripts.
     pub name: &'a str,
-    /// Where it is.
+    /// The machine's address.
     pub address: IpAddr,
-    /// How long it may take in all.
+    /// The timeout of the whole check.
     pub patience: Duration,
-    /// Where scripts are; `None`: there are none.
+    /// The directory of check scripts, if there is one.
     pub scripts: Option<&'a Path>,
-    /// What time it is.
+    /// Returns the current time.
     pub clock: fn() -> Instant,
 }
 
-impl Probe<'_> {
-    /// Whether the check succeeds; if not, why.
+impl ProbeTarget<'_> {
+    /// Runs `check` against the machine.
     ///
     /// # Errors
-    /// It does not, in a sentence's second half.
-    pub fn try_check(&self, check: &Check) -> Result<(), String> {
+    /// Why it failed, worded as the second half of a sentence.
+    pub fn try_check(&self, check: &HealthCheck) -> Result<(), String> {
         let until = (self.clock)() + self.patience;
         match check {
-            Check::Tcp { port } => self.connect(*port).map(drop),
-            Check::Http { port, path } => self.http(*port, path, until),
-            Check::Quic { port } => self.quic(*port, until),
-            Check::Script { name } => self.script(name),
+            HealthCheck::Tcp { port } => self.connect(*port).map(drop),
+            HealthCheck::Http { port, path } => self.check_http(*port, path, until),
+            HealthCheck::Dns { port, name } => self.check_dns(*port, name, until),
+            HealthCheck::Quic { port } => self.check_quic(*port, until),
+            HealthCheck::Script { name } => self.check_script(name),
         }
     }
 
@@ -46,7 +52,7 @@ impl Probe<'_> {
         TcpStream::connect_timeout(&to, self.patience).map_err(|why| format!("{to}: {why}"))
     }
 
-    fn left(&self, until: Instant) -> Result<Duration, String> {
+    fn time_left(&self, until: Instant) -> Result<Duration, String> {
         let left = until.saturating_duration_since((self.clock)());
         if left.is_zero() {
             return Err(format!("no answer within {} ms", self.patience.as_millis()));
@@ -54,22 +60,24 @@ impl Probe<'_> {
         Ok(left)
     }
 
-    fn http(&self, port: u16, path: &str, until: Instant) -> Result<(), String> {
+    fn check_http(&self, port: u16, path: &str, until: Instant) -> Result<(), String> {
         let mut stream = self.connect(port)?;
         let socket = stream.try_clone().map_err(|why| why.to_string())?;
+
         let request = format!(
             "GET {path} HTTP/1.1\r\nHost: {}\r\nUser-Agent: strobe\r\nAccept: */*\r\nConnection: \
              close\r\n\r\n",
             self.http_host(port)
         );
-        match status_of((&mut stream, &socket), &request, until, self.clock)? {
+        match request_status(&mut stream, &socket, &request, until, self.clock)? {
             200..=399 => Ok(()),
             status => Err(format!("the answer to GET {path} is {status}")),
         }
     }
 
-    /// As a browser would send it: the machine's name, by which a server of several sites chooses one.
+    /// Returns the `Host` header as a browser would send it: a server of several sites chooses by name.
     fn http_host(&self, port: u16) -> String {
+        // A name may be free text. Only one that looks like a host name is safe to put in a header.
         let is_name = self.name.parse::<IpAddr>().is_err()
             && self.name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
         match (is_name && !self.name.is_empty(), port) {
@@ -79,52 +87,83 @@ impl Probe<'_> {
         }
     }
 
-    /// A long header of a version that nobody has: RFC 9000, 6.1 wants a Version Negotiation packet
-    /// back, without any state at the other end.
-    fn quic(&self, port: u16, until: Instant) -> Result<(), String> {
-        let any: SocketAddr = match self.address {
-            IpAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
-            IpAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
-        };
+    /// Sends a long-header packet of a reserved version. RFC 9000, 6.1 asks the server to reply with
+    /// Version Negotiation, for which it keeps no state.
+    fn check_quic(&self, port: u16, until: Instant) -> Result<(), String> {
+        // The reply echoes both connection ids, so random ones tell it from stray datagrams.
         let mut ids = [0; 16];
         getrandom::fill(&mut ids).map_err(|why| why.to_string())?;
-        let (there, here) = ids.split_at(8);
+        let (destination_id, source_id) = ids.split_at(8);
+
+        // The first byte has the long-header bit and the fixed bit. Each id is preceded by its length.
         let mut packet = Vec::with_capacity(QUIC_BYTES_MIN);
         packet.push(0xc0);
-        packet.extend_from_slice(&QUIC_NO_VERSION);
-        for id in [there, here] {
+        packet.extend_from_slice(&QUIC_RESERVED_VERSION);
+        for id in [destination_id, source_id] {
             packet.push(8);
             packet.extend_from_slice(id);
         }
         packet.resize(QUIC_BYTES_MIN, 0);
-        let socket = UdpSocket::bind(any).map_err(|why| why.to_string())?;
-        let run = || -> io::Result<()> {
-            socket.connect((self.address, port))?;
-            socket.send(&packet).map(drop)
+
+        self.exchange(port, &packet, until, |answer| {
+            is_negotiation(answer, source_id, destination_id).then_some(Ok(()))
+        })
+    }
+
+    fn check_dns(&self, port: u16, name: &str, until: Instant) -> Result<(), String> {
+        // The response echoes the id, so a random one tells it from stray datagrams.
+        let mut id = [0; 2];
+        getrandom::fill(&mut id).map_err(|why| why.to_string())?;
+        let id = u16::from_le_bytes(id);
+        self.exchange(port, &ask_address(id, name)?, until, |answer| {
+            judge_response(answer, id, name)
+        })
+    }
+
+    /// Sends a datagram until `judge` has a result for one that comes back.
+    fn exchange(
+        &self,
+        port: u16,
+        packet: &[u8],
+        until: Instant,
+        judge: impl Fn(&[u8]) -> Option<Result<(), String>>,
+    ) -> Result<(), String> {
+        let any: SocketAddr = match self.address {
+            IpAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
+            IpAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
         };
-        run().map_err(|why| why.to_string())?;
-        let mut answer = [0; 256];
+
+        // A connected socket also receives ICMP errors, so a closed port fails without waiting.
+        let socket = UdpSocket::bind(any).map_err(|why| why.to_string())?;
+        let send = || -> io::Result<()> {
+            socket.connect((self.address, port))?;
+            socket.send(packet).map(drop)
+        };
+        send().map_err(|why| why.to_string())?;
+
+        // Wait in slices of the timeout, to leave time for sending again.
+        let mut answer = [0; 4096];
         loop {
-            let left = self.left(until)?.min(self.patience / TRIES);
+            let left = self.time_left(until)?.min(self.patience / TRIES);
             socket.set_read_timeout(Some(left)).map_err(|why| why.to_string())?;
             match socket.recv(&mut answer) {
                 Ok(length) => {
                     let answer = answer.get(..length).unwrap_or_default();
-                    if is_negotiation(answer, here, there) {
-                        return Ok(());
+                    if let Some(result) = judge(answer) {
+                        return result;
                     }
                 }
-                // The question, or its answer, may be lost.
+                // The packet or its reply may have been lost.
                 Err(why) if why.kind() == io::ErrorKind::WouldBlock => {
-                    drop(socket.send(&packet));
+                    drop(socket.send(packet));
                 }
                 Err(why) => return Err(why.to_string()),
             }
         }
     }
 
-    /// With name and address as arguments.
-    fn script(&self, name: &str) -> Result<(), String> {
+    /// Runs a script with the machine's name and address as its arguments.
+    fn check_script(&self, name: &str) -> Result<(), String> {
         let dir = self.scripts.ok_or("this broker has no directory of scripts")?;
         let address = self.address.to_string();
         run(&dir.join(name), &[self.name, &address], self.patience, self.clock)
@@ -132,11 +171,11 @@ impl Probe<'_> {
     }
 }
 
-/// Runs a program with an empty environment but PATH, no input and no output, and kills it with all that
-/// it started when its time is over.
+/// Runs a program without input or output and with only `PATH` in its environment. After `patience` it is
+/// killed, with everything it started.
 ///
 /// # Errors
-/// It does not end with 0, in a sentence's second half.
+/// It did not exit with 0. The reason is worded as the second half of a sentence.
 pub fn run(
     program: &Path,
     args: &[&str],
@@ -144,6 +183,8 @@ pub fn run(
     clock: fn() -> Instant,
 ) -> Result<(), String> {
     let until = clock() + patience;
+
+    // In a process group of its own, the program can be killed together with its children.
     let mut command = Command::new(program);
     command
         .args(args)
@@ -153,80 +194,53 @@ pub fn run(
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .process_group(0);
+
     let mut child =
         strobe_wire::program::spawn(&mut command).map_err(|why| format!("cannot be run: {why}"))?;
+
+    // `waitid` has no timeout, so the child is polled.
     let ended = loop {
-        match code_of(&child) {
+        match peek_exit(&child) {
             Ok(None) => {}
-            Ok(Some(code)) => break Ok(code),
+            Ok(Some(exit)) => break Ok(exit),
             Err(why) => break Err(why),
         }
         let left = until.saturating_duration_since(clock());
         if left.is_zero() {
             break Err("did not end in time and was killed".to_owned());
         }
-        pause(left.min(LOOK_EVERY));
+        pause(left.min(POLL_INTERVAL));
     };
-    // What it started and left behind goes with it, and only then is it reaped: the group's number is
-    // somebody else's after that.
-    kill(&mut child);
+
+    // Kill what the program left behind before reaping it: once it is reaped, the id of its group may be
+    // given to another process.
+    kill_and_reap(&mut child);
     match ended? {
-        Some(0) => Ok(()),
-        Some(code) => Err(format!("ended with {code}")),
-        None => Err("was killed".to_owned()),
+        ChildExit::Code(0) => Ok(()),
+        ChildExit::Code(code) => Err(format!("ended with {code}")),
+        ChildExit::Signal => Err("was killed".to_owned()),
     }
 }
 
-/// Whether a child has ended, and if by itself with which code; it is not reaped.
-#[expect(clippy::option_option, reason = "not yet, by a signal, with a code")]
-fn code_of(child: &Child) -> Result<Option<Option<i32>>, String> {
+/// How a child process ended.
+enum ChildExit {
+    Code(i32),
+    Signal,
+}
+
+/// Returns how a child has ended, or `None` while it runs. Does not reap it.
+fn peek_exit(child: &Child) -> Result<Option<ChildExit>, String> {
     let pid = i32::try_from(child.id()).map_err(|why| why.to_string())?;
     let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
     match waitid(Id::Pid(Pid::from_raw(pid)), flags) {
-        Ok(WaitStatus::Exited(_, code)) => Ok(Some(Some(code))),
-        Ok(WaitStatus::Signaled(..)) => Ok(Some(None)),
+        Ok(WaitStatus::Exited(_, code)) => Ok(Some(ChildExit::Code(code))),
+        Ok(WaitStatus::Signaled(..)) => Ok(Some(ChildExit::Signal)),
         Ok(_) => Ok(None),
         Err(why) => Err(why.to_string()),
     }
 }
 
-/// Sends a request and reads the status line of its answer, and no more. `socket` is what waits: the stream,
-/// or what is below it.
-pub(crate) fn status_of(
-    (stream, socket): (&mut (impl Read + Write), &TcpStream),
-    request: &str,
-    until: Instant,
-    clock: fn() -> Instant,
-) -> Result<u16, String> {
-    let left = || {
-        let left = until.saturating_duration_since(clock());
-        if left.is_zero() { Err("no answer in time".to_owned()) } else { Ok(left) }
-    };
-    let io = |why: io::Error| match why.kind() {
-        io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut => "no answer in time".to_owned(),
-        _ => why.to_string(),
-    };
-    // A handshake reads before all is written.
-    socket.set_read_timeout(Some(left()?)).map_err(io)?;
-    socket.set_write_timeout(Some(left()?)).map_err(io)?;
-    stream.write_all(request.as_bytes()).map_err(io)?;
-    let mut line = Vec::new();
-    let mut some = [0; 128];
-    while !line.contains(&b'\n') && line.len() < STATUS_BYTES_MAX {
-        socket.set_read_timeout(Some(left()?)).map_err(io)?;
-        match stream.read(&mut some).map_err(io)? {
-            0 => break,
-            read => line.extend_from_slice(some.get(..read).unwrap_or_default()),
-        }
-    }
-    let text = String::from_utf8_lossy(&line);
-    let mut words = text.lines().next().unwrap_or_default().split(' ');
-    let speaks = words.next().is_some_and(|word| word.starts_with("HTTP/1."));
-    let status = words.next().filter(|_| speaks).and_then(|word| word.parse().ok());
-    status.ok_or_else(|| "what answers does not speak HTTP".to_owned())
-}
-
-/// A poll of nothing: whatever ends it early, it is looked again.
+/// Sleeps by polling no descriptors. Waking early is harmless: the caller checks again.
 fn pause(wait: Duration) {
     let ms = u16::try_from(wait.as_millis()).unwrap_or(u16::MAX);
     if let Err(why) = nix::poll::poll(&mut [], ms) {
@@ -234,34 +248,34 @@ fn pause(wait: Duration) {
     }
 }
 
-fn kill(child: &mut Child) {
+fn kill_and_reap(child: &mut Child) {
     if let Ok(group) = i32::try_from(child.id()) {
-        // It may be gone: that is what is wanted.
+        // This fails if the group is already gone, which is the goal anyway.
         let gone = killpg(Pid::from_raw(group), Signal::SIGKILL).is_err();
         log::trace!("group {group} was gone: {gone}");
     }
     drop(child.wait());
 }
 
-/// RFC 9000, 17.2.1: version 0, our two ids the other way round.
-fn is_negotiation(packet: &[u8], here: &[u8], there: &[u8]) -> bool {
+/// Recognizes Version Negotiation (RFC 9000, 17.2.1): version 0, and our two connection ids swapped.
+fn is_negotiation(packet: &[u8], source_id: &[u8], destination_id: &[u8]) -> bool {
     let Some((first, rest)) = packet.split_first() else { return false };
-    let wanted = [&[0, 0, 0, 0, 8], here, &[8], there].concat();
+    let wanted = [&[0, 0, 0, 0, 8], source_id, &[8], destination_id].concat();
     first & 0x80 != 0 && rest.starts_with(&wanted)
 }
 
 /// RFC 9000, 15: versions of this form are for exercising negotiation.
-const QUIC_NO_VERSION: [u8; 4] = [0x1a, 0x2a, 0x3a, 0x4a];
+const QUIC_RESERVED_VERSION: [u8; 4] = [0x1a, 0x2a, 0x3a, 0x4a];
 /// RFC 9000, 14.1: smaller datagrams are dropped.
 const QUIC_BYTES_MIN: usize = 1200;
-const STATUS_BYTES_MAX: usize = 1024;
 const TRIES: u32 = 3;
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::webhook;
+    use std::io::{Read, Write};
     use std::net::TcpListener;
     use std::os::unix::fs::PermissionsExt;
 
@@ -270,9 +284,9 @@ mod tests {
         Instant::now()
     }
 
-    fn probe(scripts: Option<&Path>) -> Probe<'_> {
+    fn probe(scripts: Option<&Path>) -> ProbeTarget<'_> {
         let (address, patience) = (Ipv4Addr::LOCALHOST.into(), Duration::from_millis(400));
-        Probe { name: "a", address, patience, scripts, clock }
+        ProbeTarget { name: "a", address, patience, scripts, clock }
     }
 
     fn said(text: &str) -> Result<(), String> {
@@ -317,7 +331,7 @@ mod tests {
     /// A server with several sites answers by name.
     #[test]
     fn a_machine_is_asked_by_its_name() {
-        let of = |name, port| Probe { name, ..probe(None) }.http_host(port);
+        let of = |name, port| ProbeTarget { name, ..probe(None) }.http_host(port);
         assert_eq!(
             (of("shop.example", 80), of("shop.example", 8080)),
             ("shop.example".into(), "shop.example:8080".into())
@@ -350,7 +364,7 @@ mod tests {
         put("bad.sh", "exit 7");
         put("slow.sh", &format!("sleep 30 & echo $! > {}/pid; wait", dir.display()));
         let probe = probe(Some(&dir));
-        let run = |name: &str| probe.try_check(&Check::Script { name: name.to_owned() });
+        let run = |name: &str| probe.try_check(&HealthCheck::Script { name: name.to_owned() });
         assert_eq!(run("good.sh"), Ok(()));
         assert_eq!(run("bad.sh"), Err("bad.sh ended with 7".to_owned()));
         assert!(run("none.sh").unwrap_err().contains("cannot be run"));
@@ -360,7 +374,7 @@ mod tests {
         let stat = format!("/proc/{}/stat", pid.trim());
         let gone = (0..200).any(|_| {
             let text = std::fs::read_to_string(&stat).unwrap_or_default();
-            pause(LOOK_EVERY);
+            pause(POLL_INTERVAL);
             text.is_empty() || text.contains(") Z ")
         });
         assert!(gone, "{stat}");

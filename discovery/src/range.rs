@@ -1,54 +1,57 @@
-//! Ranges of addresses, as `10.0.0.0/24` or `fd00::/120`: at most a /16 of IPv4, and no more
-//! addresses of IPv6 than that.
+//! Address ranges such as `10.0.0.0/24` or `fd00::/120`, of at most 65,536 addresses (an IPv4 /16).
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_range::*;
+
 /// A block of addresses in CIDR notation (RFC 4632).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Range {
+pub struct AddressRange {
     base: IpAddr,
     prefix: u8,
 }
 
-/// Why a text is no range that is scanned.
+/// Why a text is not a range that can be scanned.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RangeError {
-    /// It is something else.
-    #[error("{0:?} is no range; ADDRESS/BITS is wanted, as in 10.0.0.0/24")]
+    /// It is not in CIDR notation.
+    #[error("{0:?} is not a range; expected ADDRESS/BITS, as in 10.0.0.0/24")]
     Malformed(String),
     /// It has too many addresses.
     #[error(
         "{0} has more than 65,536 addresses; no more than a /16 (IPv6: a /112) is scanned. Name \
          smaller ranges"
     )]
-    TooLarge(Range),
-    /// It names one address of a range.
-    #[error("{text} is not where a range begins; {wanted} is meant?")]
+    TooLarge(AddressRange),
+    /// The address has host bits set, so it is not the first of its range.
+    #[error("{text} is not the start of a range; did you mean {wanted}?")]
     NotFirst {
-        /// What was said.
+        /// The text as it was given.
         text: String,
         /// The range that the address is in.
-        wanted: Range,
+        wanted: AddressRange,
     },
 }
 
-impl Range {
-    /// The machines' addresses: without the network's own and the broadcast address of IPv4.
+impl AddressRange {
+    /// Iterates over the host addresses, leaving out IPv4's network and broadcast addresses.
     pub fn addresses(self) -> impl Iterator<Item = IpAddr> {
         let bits = self.host_bits();
         let count = 1_u32 << bits;
-        // RFC 3021: a /31 has two machines.
-        let edges = self.base.is_ipv4() && 2 <= bits;
-        let (first, end) = if edges { (1, count - 1) } else { (0, count) };
+
+        // A /31 has neither a network nor a broadcast address (RFC 3021).
+        let has_reserved_ends = self.base.is_ipv4() && 2 <= bits;
+        let (first, end) = if has_reserved_ends { (1, count - 1) } else { (0, count) };
         (first..end).map(move |offset| match self.base {
             IpAddr::V4(base) => Ipv4Addr::from(u32::from(base) | offset).into(),
             IpAddr::V6(base) => Ipv6Addr::from(u128::from(base) | u128::from(offset)).into(),
         })
     }
 
-    /// How many they are.
+    /// Returns how many addresses [`Self::addresses`] yields.
     #[must_use]
     pub fn count(self) -> u32 {
         let all = 1_u32 << self.host_bits();
@@ -56,11 +59,11 @@ impl Range {
     }
 
     fn host_bits(self) -> u8 {
-        width(self.base) - self.prefix
+        address_bits(self.base) - self.prefix
     }
 }
 
-impl FromStr for Range {
+impl FromStr for AddressRange {
     type Err = RangeError;
 
     fn from_str(text: &str) -> Result<Self, RangeError> {
@@ -70,17 +73,22 @@ impl FromStr for Range {
             None => (text, None),
         };
         let base: IpAddr = address.parse().map_err(|_| malformed())?;
+
+        // A bare address is a range of one.
         let prefix = match prefix {
             Some(bits) => bits.parse().map_err(|_| malformed())?,
-            None => width(base),
+            None => address_bits(base),
         };
-        if width(base) < prefix {
+        if address_bits(base) < prefix {
             return Err(malformed());
         }
+
         let wanted = Self { base: masked(base, prefix), prefix };
         if HOST_BITS_MAX < wanted.host_bits() {
             return Err(RangeError::TooLarge(wanted));
         }
+
+        // `10.0.0.7/24` could mean one machine or its whole network, so it is not guessed at.
         if wanted.base != base {
             return Err(RangeError::NotFirst { text: text.to_owned(), wanted });
         }
@@ -88,17 +96,18 @@ impl FromStr for Range {
     }
 }
 
-impl fmt::Display for Range {
+impl fmt::Display for AddressRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.base, self.prefix)
     }
 }
 
-fn width(address: IpAddr) -> u8 {
+fn address_bits(address: IpAddr) -> u8 {
     if address.is_ipv4() { 32 } else { 128 }
 }
 
 fn masked(address: IpAddr, prefix: u8) -> IpAddr {
+    // A prefix of 0 shifts by the full width, which a plain shift does not allow.
     match address {
         IpAddr::V4(address) => {
             let mask = u32::MAX.checked_shl(u32::from(32 - prefix)).unwrap_or(0);
@@ -128,7 +137,7 @@ mod tests {
             ("10.0.0.4", 1, "10.0.0.4", "10.0.0.4"),
             ("fd00::/120", 256, "fd00::", "fd00::ff"),
         ] {
-            let range: Range = text.parse().unwrap();
+            let range: AddressRange = text.parse().unwrap();
             let all: Vec<String> = range.addresses().map(|a| a.to_string()).collect();
             assert_eq!((range.count(), all.len()), (count, count as usize), "{text}");
             let ends = (all[0].as_str(), all[all.len() - 1].as_str());
@@ -138,22 +147,22 @@ mod tests {
 
     #[test]
     fn what_is_no_range_is_refused_with_what_is_wanted() {
-        let said = |text: &str| text.parse::<Range>().unwrap_err().to_string();
+        let said = |text: &str| text.parse::<AddressRange>().unwrap_err().to_string();
         assert!(said("10.0.0.0/15").starts_with("10.0.0.0/15 has more than 65,536 addresses"));
         assert!(said("0.0.0.0/0").contains("no more than a /16"));
         assert!(said("::/0").contains("a /112"));
-        assert!(said("10.0.0.7/24").contains("10.0.0.0/24 is meant?"));
+        assert!(said("10.0.0.7/24").contains("did you mean 10.0.0.0/24?"));
         for text in ["", "/", "10.0.0.0/33", "10.0.0.0/-1", "10.0.0/24", "x/8", "fd00::/129"] {
-            assert!(said(text).contains("is no range"), "{text}");
+            assert!(said(text).contains("is not a range"), "{text}");
         }
     }
 
     proptest! {
         #[test]
         fn any_text_is_a_range_or_refused(text in "[0-9a-f.:/]{0,24}") {
-            if let Ok(range) = text.parse::<Range>() {
+            if let Ok(range) = text.parse::<AddressRange>() {
                 prop_assert!(range.count() <= 65_536);
-                prop_assert_eq!(range.to_string().parse::<Range>(), Ok(range));
+                prop_assert_eq!(range.to_string().parse::<AddressRange>(), Ok(range));
             }
         }
     }

@@ -1,18 +1,21 @@
-//! Asks the machine's name servers for SRV records, which `getaddrinfo` does not know.
+//! Asks the system's name servers for SRV records, which `getaddrinfo` cannot look up.
 
-use crate::dns::{DnsError, Service, ask_srv, read_srv};
+use crate::dns::{DnsError, SrvRecord, ask_srv, read_srv};
 use std::io::{self, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_resolver::*;
+
 /// Name servers, in the order in which they are asked.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Resolver {
+pub struct SrvResolver {
     servers: Vec<SocketAddr>,
 }
 
-/// No server answered.
+/// Why an SRV lookup failed.
 #[derive(Debug, thiserror::Error)]
 #[error("{name} cannot be looked up: {why}")]
 pub struct ResolveError {
@@ -20,14 +23,14 @@ pub struct ResolveError {
     why: String,
 }
 
-impl Resolver {
-    /// Of these servers.
+impl SrvResolver {
+    /// Creates a resolver that asks these servers.
     #[must_use]
     pub fn new(servers: Vec<SocketAddr>) -> Self {
         Self { servers }
     }
 
-    /// As `/etc/resolv.conf` says (resolv.conf(5)); without it, a server on this machine.
+    /// Reads the servers from a resolv.conf(5) file. Without any, a server on this machine is used.
     #[must_use]
     pub fn of_file(path: &Path) -> Self {
         Self::of_text(&std::fs::read_to_string(path).unwrap_or_default())
@@ -40,6 +43,7 @@ impl Resolver {
             let address: IpAddr = words.next().filter(|_| named)?.parse().ok()?;
             Some(SocketAddr::new(address, PORT))
         };
+
         let mut servers: Vec<SocketAddr> =
             text.lines().filter_map(server).take(SERVERS_MAX).collect();
         if servers.is_empty() {
@@ -48,60 +52,72 @@ impl Resolver {
         Self { servers }
     }
 
-    /// Where the service `name` is. Takes 4 s a server at most.
+    /// Looks up the SRV records of `name`. A silent server delays this by 4 s at most.
     ///
     /// # Errors
-    /// No server could say it, or the first that could says no.
-    pub fn srv(&self, name: &str) -> Result<Vec<Service>, ResolveError> {
+    /// No server could answer, or the first that could gave a negative answer.
+    pub fn srv(&self, name: &str) -> Result<Vec<SrvRecord>, ResolveError> {
         let fail = |why: String| ResolveError { name: name.to_owned(), why };
-        let mut last = "there is no name server".to_owned();
+        let mut last_failure = "there is no name server".to_owned();
+
+        // Every server is asked once before any is asked again, so a dead first one costs a single timeout.
         for _ in 0..TRIES {
             for server in &self.servers {
                 match ask(*server, name) {
                     Ok(services) => return Ok(services),
-                    Err(Failed::Silent(why)) => last = format!("{server}: {why}"),
-                    Err(Failed::Said(why)) => return Err(fail(format!("{server} says: {why}"))),
+                    Err(LookupFailure::TryNext(why)) => last_failure = format!("{server}: {why}"),
+                    Err(LookupFailure::Final(why)) => {
+                        return Err(fail(format!("{server} says: {why}")));
+                    }
                 }
             }
         }
-        Err(fail(last))
+        Err(fail(last_failure))
     }
 }
 
-enum Failed {
-    /// Another one is asked.
-    Silent(io::Error),
-    /// That is the answer.
-    Said(DnsError),
+enum LookupFailure {
+    /// This server gave no usable answer: ask the next one.
+    TryNext(io::Error),
+    /// The failure is definite: no other server is asked.
+    Final(DnsError),
 }
 
-fn ask(server: SocketAddr, name: &str) -> Result<Vec<Service>, Failed> {
+fn ask(server: SocketAddr, name: &str) -> Result<Vec<SrvRecord>, LookupFailure> {
+    // A random id makes a response harder to forge.
     let mut id = [0; 2];
-    getrandom::fill(&mut id).map_err(|why| Failed::Silent(io::Error::other(why.to_string())))?;
+    getrandom::fill(&mut id)
+        .map_err(|why| LookupFailure::TryNext(io::Error::other(why.to_string())))?;
     let id = u16::from_le_bytes(id);
-    let question = ask_srv(id, name).map_err(Failed::Said)?;
-    let answer = by_udp(server, &question).map_err(Failed::Silent)?;
-    match read_srv(&answer, id, name) {
-        Err(DnsError::Truncated) => {
-            let answer = by_tcp(server, &question).map_err(Failed::Silent)?;
-            read_srv(&answer, id, name).map_err(Failed::Said)
-        }
-        // What anybody may have sent.
-        Err(DnsError::Malformed(why)) => Err(Failed::Silent(io::Error::other(why))),
-        Err(DnsError::Unable(why)) => Err(Failed::Silent(io::Error::other(why))),
-        said => said.map_err(Failed::Said),
+    let question = ask_srv(id, name).map_err(LookupFailure::Final)?;
+
+    let answer = exchange_udp(server, &question).map_err(LookupFailure::TryNext)?;
+    let mut result = read_srv(&answer, id, name);
+    if matches!(result, Err(DnsError::Truncated)) {
+        let answer = exchange_tcp(server, &question).map_err(LookupFailure::TryNext)?;
+        result = read_srv(&answer, id, name);
+    }
+
+    // An answer that is cut off, malformed or a failure of the server says nothing about the name.
+    match result {
+        Err(why @ DnsError::Truncated) => Err(LookupFailure::TryNext(io::Error::other(why))),
+        Err(DnsError::Malformed(why)) => Err(LookupFailure::TryNext(io::Error::other(why))),
+        Err(DnsError::Unable(why)) => Err(LookupFailure::TryNext(io::Error::other(why))),
+        result => result.map_err(LookupFailure::Final),
     }
 }
 
-fn by_udp(server: SocketAddr, question: &[u8]) -> io::Result<Vec<u8>> {
+fn exchange_udp(server: SocketAddr, question: &[u8]) -> io::Result<Vec<u8>> {
     let any: SocketAddr = match server {
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (std::net::Ipv6Addr::UNSPECIFIED, 0).into(),
     };
     let socket = UdpSocket::bind(any)?;
-    // A connected socket hears that server alone.
+
+    // A connected socket receives only from that server.
     socket.connect(server)?;
-    socket.set_read_timeout(Some(PATIENCE))?;
+    socket.set_read_timeout(Some(TIMEOUT))?;
+
     socket.send(question)?;
     let mut answer = vec![0; 4096];
     let length = socket.recv(&mut answer)?;
@@ -109,13 +125,15 @@ fn by_udp(server: SocketAddr, question: &[u8]) -> io::Result<Vec<u8>> {
     Ok(answer)
 }
 
-/// RFC 1035, 4.2.2: two bytes of length before each message.
-fn by_tcp(server: SocketAddr, question: &[u8]) -> io::Result<Vec<u8>> {
-    let mut stream = TcpStream::connect_timeout(&server, PATIENCE)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(PATIENCE))?;
+/// Over TCP, each message is preceded by two bytes of length (RFC 1035, 4.2.2).
+fn exchange_tcp(server: SocketAddr, question: &[u8]) -> io::Result<Vec<u8>> {
+    let mut stream = TcpStream::connect_timeout(&server, TIMEOUT)?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.set_write_timeout(Some(TIMEOUT))?;
+
     let length = u16::try_from(question.len()).map_err(io::Error::other)?;
     stream.write_all(&[&length.to_be_bytes(), question].concat())?;
+
     let mut length = [0; 2];
     stream.read_exact(&mut length)?;
     let mut answer = vec![0; usize::from(u16::from_be_bytes(length))];
@@ -124,10 +142,10 @@ fn by_tcp(server: SocketAddr, question: &[u8]) -> io::Result<Vec<u8>> {
 }
 
 const PORT: u16 = 53;
-/// As glibc's.
+/// The same limit as glibc's.
 const SERVERS_MAX: usize = 3;
 const TRIES: usize = 2;
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 #[cfg(test)]
 mod tests {
@@ -141,14 +159,18 @@ mod tests {
     fn servers_stand_in_resolv_conf() {
         let text =
             "# mine\nnameserver 10.0.0.2\nsearch x\nnameserver fd00::1\nnameserver nonsense\n";
-        let servers = Resolver::of_text(text).servers;
+        let servers = SrvResolver::of_text(text).servers;
         let at = |text: &str| text.parse::<SocketAddr>().unwrap();
         assert_eq!(servers, [at("10.0.0.2:53"), at("[fd00::1]:53")]);
-        assert_eq!(Resolver::of_text("").servers, [at("127.0.0.1:53")]);
+        assert_eq!(SrvResolver::of_text("").servers, [at("127.0.0.1:53")]);
     }
 
     /// A server that answers one question by UDP, cut off, and then whole by TCP.
     fn server(rcode: RCODE) -> (SocketAddr, JoinHandle<()>) {
+        server_with_tcp_code(rcode, RCODE::NoError)
+    }
+
+    fn server_with_tcp_code(rcode: RCODE, tcp_rcode: RCODE) -> (SocketAddr, JoinHandle<()>) {
         let (udp, tcp) = loop {
             let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
             if let Ok(tcp) = TcpListener::bind(udp.local_addr().unwrap()) {
@@ -169,6 +191,7 @@ mod tests {
             if rcode != RCODE::NoError {
                 return;
             }
+            *reply.rcode_mut() = tcp_rcode;
             reply.remove_flags(PacketFlag::TRUNCATION);
             let name = asked.questions[0].qname.clone();
             for host in ["b.example.com", "a.example.com"] {
@@ -190,7 +213,7 @@ mod tests {
         // Nobody is there: the kernel says so at once.
         let nobody = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let (address, running) = server(RCODE::NoError);
-        let services = Resolver::new(vec![nobody, address]).srv("_x._tcp.example.com").unwrap();
+        let services = SrvResolver::new(vec![nobody, address]).srv("_x._tcp.example.com").unwrap();
         let names: Vec<&str> = services.iter().map(|service| service.target.as_str()).collect();
         assert_eq!(names, ["a.example.com", "b.example.com"]);
         running.join().unwrap();
@@ -201,7 +224,7 @@ mod tests {
     fn a_server_that_cannot_say_is_passed_over() {
         for unable in [RCODE::ServerFailure, RCODE::Refused] {
             let ((first, broken), (second, running)) = (server(unable), server(RCODE::NoError));
-            let found = Resolver::new(vec![first, second]).srv("_x._tcp.example.com").unwrap();
+            let found = SrvResolver::new(vec![first, second]).srv("_x._tcp.example.com").unwrap();
             assert_eq!(found.len(), 2, "{unable:?}");
             broken.join().unwrap();
             running.join().unwrap();
@@ -211,10 +234,24 @@ mod tests {
     #[test]
     fn a_no_is_an_answer() {
         let (address, running) = server(RCODE::NameError);
-        let why = Resolver::new(vec![address]).srv("_x._tcp.example.com").unwrap_err().to_string();
+        let why =
+            SrvResolver::new(vec![address]).srv("_x._tcp.example.com").unwrap_err().to_string();
         assert!(why.contains("says: _x._tcp.example.com: no such name"), "{why}");
         running.join().unwrap();
-        let none = Resolver::new(Vec::new()).srv("x").unwrap_err().to_string();
+        let none = SrvResolver::new(Vec::new()).srv("x").unwrap_err().to_string();
         assert!(none.contains("there is no name server"), "{none}");
+    }
+
+    /// A failure on the retry over TCP used to end the lookup.
+    #[test]
+    fn a_server_that_cannot_say_by_tcp_is_passed_over() {
+        for unable in [RCODE::ServerFailure, RCODE::Refused] {
+            let (first, broken) = server_with_tcp_code(RCODE::NoError, unable);
+            let (second, running) = server(RCODE::NoError);
+            let found = SrvResolver::new(vec![first, second]).srv("_x._tcp.example.com").unwrap();
+            assert_eq!(found.len(), 2, "{unable:?}");
+            broken.join().unwrap();
+            running.join().unwrap();
+        }
     }
 }

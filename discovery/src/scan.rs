@@ -1,9 +1,9 @@
-//! Looks for machines in given ranges by opening TCP connections, so many a second and no more.
+//! Looks for machines in the given ranges by opening TCP connections at a limited rate.
 //!
-//! A connection that is accepted is closed at once, without a byte; one that is refused, or not
-//! answered, finds nothing. Nothing is scanned that was not named.
+//! An accepted connection is closed at once, without sending a byte. A refused or unanswered one finds
+//! nothing. Only the ranges and ports of the plan are scanned.
 
-use crate::range::Range;
+use crate::range::AddressRange;
 use mio::net::TcpStream;
 use mio::{Events, Interest, Poll, Token};
 use std::collections::BTreeMap;
@@ -13,22 +13,25 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_scan::*;
+
 /// What is scanned, and how fast.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Plan {
-    ranges: Vec<Range>,
+pub struct ScanPlan {
+    ranges: Vec<AddressRange>,
     ports: Vec<u16>,
     rate_per_s: u32,
-    patience: Duration,
+    timeout: Duration,
 }
 
-/// Why nothing is scanned.
+/// Why a scan plan is refused.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum PlanError {
     /// Together the ranges are too large.
     #[error("{addresses} addresses are more than the 65,536 that are scanned at once")]
     TooLarge {
-        /// How many they are.
+        /// The total number of addresses.
         addresses: u32,
     },
     /// A number is out of bounds.
@@ -36,26 +39,34 @@ pub enum PlanError {
     Bounds(&'static str),
 }
 
-/// What came of a scan.
+/// The counts of a finished scan.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct Scanned {
+pub struct ScanReport {
     /// Connections that were tried.
     pub tried: u64,
-    /// Of them: accepted.
+    /// Tried connections that were accepted.
     pub open: u64,
-    /// Of them: the machine itself said no.
+    /// Tried connections that the machine refused.
     pub refused: u64,
     /// Connections that this machine could not try.
     pub failed: u64,
 }
 
-impl Plan {
-    /// With at most 1,000 connections a second, and 8 ports.
+/// A connection attempt that has not been answered yet.
+struct PendingConnect {
+    stream: TcpStream,
+    to: SocketAddr,
+    deadline: Instant,
+}
+
+impl ScanPlan {
+    /// Creates a plan of at most 8 ports and 1,000 connections a second. `patience` is the timeout of each
+    /// connection.
     ///
     /// # Errors
-    /// It is more than that, or nothing.
+    /// The plan is empty or exceeds a limit.
     pub fn new(
-        ranges: Vec<Range>,
+        ranges: Vec<AddressRange>,
         ports: Vec<u16>,
         rate_per_s: u32,
         patience: Duration,
@@ -64,16 +75,20 @@ impl Plan {
         if ADDRESSES_MAX < addresses {
             return Err(PlanError::TooLarge { addresses });
         }
-        let say = |good: bool, why| if good { Ok(()) } else { Err(PlanError::Bounds(why)) };
-        say(0 < addresses, "no range is named")?;
-        say((1..=PORTS_MAX).contains(&ports.len()), "one to eight ports are scanned")?;
-        say(!ports.contains(&0), "0 is no port")?;
-        say((1..=RATE_MAX).contains(&rate_per_s), "1 to 1,000 connections a second are tried")?;
-        say((1..=PATIENCE_MAX_MS).contains(&patience.as_millis()), "1ms to 5s are waited")?;
-        Ok(Self { ranges, ports, rate_per_s, patience })
+
+        let require = |holds: bool, why| if holds { Ok(()) } else { Err(PlanError::Bounds(why)) };
+        require(0 < addresses, "no range is named")?;
+        require((1..=PORTS_MAX).contains(&ports.len()), "expected one to eight ports")?;
+        require(!ports.contains(&0), "0 is not a port")?;
+        require((1..=RATE_MAX).contains(&rate_per_s), "expected 1 to 1,000 connections a second")?;
+        require(
+            (1..=TIMEOUT_MAX_MS).contains(&patience.as_millis()),
+            "expected a timeout of 1ms to 5s",
+        )?;
+        Ok(Self { ranges, ports, rate_per_s, timeout: patience })
     }
 
-    /// How many connections that is.
+    /// Returns the number of connections that the scan will try.
     #[must_use]
     pub fn count(&self) -> u64 {
         let addresses: u64 = self.ranges.iter().map(|range| u64::from(range.count())).sum();
@@ -86,9 +101,9 @@ impl Plan {
     }
 }
 
-impl fmt::Display for Plan {
+impl fmt::Display for ScanPlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ranges: Vec<String> = self.ranges.iter().map(Range::to_string).collect();
+        let ranges: Vec<String> = self.ranges.iter().map(AddressRange::to_string).collect();
         let ports: Vec<String> = self.ports.iter().map(u16::to_string).collect();
         let (count, rate) = (self.count(), u64::from(self.rate_per_s));
         write!(
@@ -101,74 +116,87 @@ impl fmt::Display for Plan {
     }
 }
 
-/// Does what the plan says, and tells each connection that was accepted.
+/// Runs the scan, and calls `found` for each connection that is accepted.
 ///
 /// # Errors
-/// The kernel has no poll for us.
+/// The kernel's poller could not be created or polled.
 pub fn scan(
-    plan: &Plan,
+    plan: &ScanPlan,
     clock: fn() -> Instant,
     stopping: &AtomicBool,
     mut found: impl FnMut(IpAddr, u16),
-) -> io::Result<Scanned> {
+) -> io::Result<ScanReport> {
     let mut poll = Poll::new()?;
     let mut events = Events::with_capacity(256);
-    let mut scanned = Scanned::default();
-    let mut open: BTreeMap<usize, (TcpStream, SocketAddr, Instant)> = BTreeMap::new();
-    let mut left = plan.connections().enumerate().peekable();
+    let mut report = ScanReport::default();
+    let mut connecting: BTreeMap<usize, PendingConnect> = BTreeMap::new();
+    let mut targets = plan.connections().enumerate().peekable();
     let begun = clock();
-    while (left.peek().is_some() || !open.is_empty()) && !stopping.load(Ordering::Relaxed) {
+
+    while (targets.peek().is_some() || !connecting.is_empty()) && !stopping.load(Ordering::Relaxed)
+    {
+        // The budget counts from the start, so the average rate holds however long a poll takes.
         let now = clock();
         let allowed =
             now.saturating_duration_since(begun).as_millis() * u128::from(plan.rate_per_s) / 1000;
-        while u128::from(scanned.tried + scanned.failed) <= allowed
-            && let Some((token, to)) = left.next()
+        while u128::from(report.tried + report.failed) <= allowed
+            && let Some((token, to)) = targets.next()
         {
-            let begin = TcpStream::connect(to).and_then(|mut stream| {
+            let attempt = TcpStream::connect(to).and_then(|mut stream| {
                 poll.registry().register(&mut stream, Token(token), Interest::WRITABLE)?;
                 Ok(stream)
             });
-            match begin {
+            match attempt {
                 Ok(stream) => {
-                    scanned.tried += 1;
-                    open.insert(token, (stream, to, now + plan.patience));
+                    report.tried += 1;
+                    connecting
+                        .insert(token, PendingConnect { stream, to, deadline: now + plan.timeout });
                 }
                 Err(why) => {
-                    scanned.failed += 1;
+                    report.failed += 1;
                     log::debug!("{to} cannot be tried: {why}");
                 }
             }
         }
-        match poll.poll(&mut events, Some(LOOK_EVERY)) {
+
+        // The wait is short, because the budget grows and timeouts pass without any event.
+        match poll.poll(&mut events, Some(POLL_INTERVAL)) {
             Err(error) if error.kind() != io::ErrorKind::Interrupted => return Err(error),
             _ => {}
         }
+
+        // A socket also becomes ready when connecting has failed. Only a connected one has a peer address.
         for event in &events {
-            let Some((stream, to, _)) = open.remove(&event.token().0) else { continue };
+            let Some(PendingConnect { stream, to, .. }) = connecting.remove(&event.token().0)
+            else {
+                continue;
+            };
             match stream.take_error() {
                 Ok(None) if stream.peer_addr().is_ok() => {
-                    scanned.open += 1;
+                    report.open += 1;
                     found(to.ip(), to.port());
                 }
                 Ok(Some(why)) if why.kind() == io::ErrorKind::ConnectionRefused => {
-                    scanned.refused += 1;
+                    report.refused += 1;
                 }
                 _ => {}
             }
         }
+
+        // Dropping a stream abandons its connection attempt.
         let now = clock();
-        open.retain(|_, (.., until)| now < *until);
+        connecting.retain(|_, pending| now < pending.deadline);
     }
-    Ok(scanned)
+    Ok(report)
 }
 
 /// A /16 of IPv4.
 const ADDRESSES_MAX: u32 = 65_536;
 const PORTS_MAX: usize = 8;
-/// With the longest patience 5,000 connections are open at once.
+/// With the longest timeout, 5,000 connections are open at once.
 const RATE_MAX: u32 = 1_000;
-const PATIENCE_MAX_MS: u128 = 5_000;
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const TIMEOUT_MAX_MS: u128 = 5_000;
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 #[cfg(test)]
 mod tests {
@@ -180,9 +208,9 @@ mod tests {
         Instant::now()
     }
 
-    fn plan(ranges: &[&str], ports: &[u16], rate_per_s: u32) -> Result<Plan, PlanError> {
+    fn plan(ranges: &[&str], ports: &[u16], rate_per_s: u32) -> Result<ScanPlan, PlanError> {
         let ranges = ranges.iter().map(|range| range.parse().unwrap()).collect();
-        Plan::new(ranges, ports.to_vec(), rate_per_s, Duration::from_secs(1))
+        ScanPlan::new(ranges, ports.to_vec(), rate_per_s, Duration::from_secs(1))
     }
 
     #[test]
@@ -196,7 +224,7 @@ mod tests {
             scan(&plan, clock, &AtomicBool::new(false), |ip, port| found.push((ip, port)));
         let took = begun.elapsed();
         assert_eq!(found, [("127.0.0.3".parse().unwrap(), port)]);
-        let told = Scanned { tried: 14, open: 1, refused: 13, failed: 0 };
+        let told = ScanReport { tried: 14, open: 1, refused: 13, failed: 0 };
         assert_eq!(scanned.unwrap(), told);
         // The first goes at once, the fourteenth 650 ms later.
         assert!(Duration::from_millis(640) <= took, "{took:?}");
@@ -206,7 +234,7 @@ mod tests {
     fn a_scan_that_is_told_to_stop_stops() {
         let plan = plan(&["127.0.0.0/24"], &[1], 1).unwrap();
         let scanned = scan(&plan, clock, &AtomicBool::new(true), |_, _| {}).unwrap();
-        assert_eq!(scanned, Scanned::default());
+        assert_eq!(scanned, ScanReport::default());
     }
 
     #[test]

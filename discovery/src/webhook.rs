@@ -1,28 +1,43 @@
-//! Tells somebody something by HTTP, in the caller's thread, for a bounded time.
+//! Posts to a webhook over HTTP or HTTPS, blocking the calling thread for a bounded time.
 
-use crate::probe::status_of;
+use crate::http::request_status;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use std::fmt;
 use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use strobe_wire::lookup::addresses;
 use strobe_wire::secret_url::SecretUrl;
 
-/// Where a webhook is.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Url<'a> {
+#[doc(hidden)]
+pub use crate::deprecated::names::in_webhook::*;
+
+/// The parsed URL of a webhook.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct WebhookUrl<'a> {
     tls: bool,
     /// With its port, if it has one.
     host: &'a str,
     path: &'a str,
 }
 
-/// Posts a body to an `http://` or `https://` URL; 200 to 299 is wanted. Who answers https has to have a
-/// certificate that the system's authorities signed (`SSL_CERT_FILE` names others).
+// The path of a webhook is often its secret.
+impl fmt::Debug for WebhookUrl<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("WebhookUrl")
+            .field("tls", &self.tls)
+            .field("host", &self.host)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Posts `body`, of content type `kind`, to an `http://` or `https://` URL.
+///
+/// An HTTPS server needs a certificate from one of the system's authorities; `SSL_CERT_FILE` names others.
 ///
 /// # Errors
-/// What is wrong with the URL, or with the answer.
+/// The URL is invalid, the request failed, or the status is not 200 to 299.
 pub fn post(
     url: &str,
     kind: &str,
@@ -30,41 +45,46 @@ pub fn post(
     patience: Duration,
     clock: fn() -> Instant,
 ) -> Result<(), String> {
-    post_to(url, &format!("Content-Type: {kind}\r\n"), body, (patience, clock), roots)
+    post_to(url, &format!("Content-Type: {kind}\r\n"), body, patience, clock, system_roots)
 }
 
 fn post_to(
     url: &str,
     header: &str,
     body: &str,
-    (patience, clock): (Duration, fn() -> Instant),
+    patience: Duration,
+    clock: fn() -> Instant,
     roots: impl FnOnce() -> Result<RootCertStore, String>,
 ) -> Result<(), String> {
     let login = SecretUrl::new(url).authorization();
     let login = login.map_or_else(String::new, |login| format!("Authorization: {login}\r\n"));
-    let url = Url::of(url)?;
-    let Url { host, path, .. } = &url;
+    let url = WebhookUrl::of(url)?;
+    let WebhookUrl { host, path, .. } = &url;
+
     let until = clock() + patience;
-    let mut stream = connect(&url.place(), patience)?;
+    let mut stream = connect(&url.host_and_port(), patience)?;
     let length = body.len();
     let request = format!(
         "POST {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: strobe\r\n{header}{login}\
          Content-Length: {length}\r\nConnection: close\r\n\r\n{body}"
     );
+
+    // TLS takes the stream over, so timeouts are set through a second handle.
     let socket = stream.try_clone().map_err(|why| why.to_string())?;
     let status = if url.tls {
-        let mut tls = secure(url.name(), stream, roots()?)?;
-        status_of((&mut tls, &socket), &request, until, clock)
+        let mut tls = wrap_in_tls(url.server_name(), stream, roots()?)?;
+        request_status(&mut tls, &socket, &request, until, clock)
     } else {
-        status_of((&mut stream, &socket), &request, until, clock)
+        request_status(&mut stream, &socket, &request, until, clock)
     };
+
     match status? {
         200..=299 => Ok(()),
         status => Err(format!("the answer is {status}")),
     }
 }
 
-/// To the first address that takes a connection.
+/// Connects to the first address of `place` that accepts.
 fn connect(place: &str, patience: Duration) -> Result<TcpStream, String> {
     let mut failed = format!("{place} has no address");
     for address in addresses(place).map_err(|why| why.to_string())? {
@@ -76,33 +96,39 @@ fn connect(place: &str, patience: Duration) -> Result<TcpStream, String> {
     Err(failed)
 }
 
-impl<'a> Url<'a> {
+impl<'a> WebhookUrl<'a> {
+    /// Parses an `http://` or `https://` URL.
+    ///
     /// # Errors
-    /// What is wanted.
+    /// The URL is invalid. The message gives the expected form.
     pub fn of(url: &'a str) -> Result<Self, String> {
-        let wanted = "http://HOST:PORT/PATH or https://HOST:PORT/PATH is wanted";
+        let wanted = "expected http://HOST:PORT/PATH or https://HOST:PORT/PATH";
         let (scheme, rest) = url.split_once("://").ok_or(wanted)?;
         let tls = match scheme {
             "http" => false,
             "https" => true,
             _ => return Err(wanted.to_owned()),
         };
+
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        // User and password are told in a header, and are no part of a name.
+        // User and password are sent in a header, and are not part of the host name.
         let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
-        // What stands before a '/' of a password is no port, and nobody is to be asked for it.
+
+        // A '/' in a password ends the authority early. What is left must not be looked up as a host.
         let port = host.rsplit_once(':').map(|(_, port)| port);
-        let is_place = port.is_none_or(|port| port.ends_with(']') || port.parse::<u16>().is_ok());
-        // What ends a line would begin another header.
-        let is_line = !url.chars().any(|c| c.is_control() || c == ' ');
-        if host.is_empty() || authority.contains(['?', '#']) || !is_place || !is_line {
+        let has_valid_port =
+            port.is_none_or(|port| port.ends_with(']') || port.parse::<u16>().is_ok());
+
+        // A line break would inject another header.
+        let is_one_word = !url.chars().any(|c| c.is_control() || c == ' ');
+        if host.is_empty() || authority.contains(['?', '#']) || !has_valid_port || !is_one_word {
             return Err(wanted.to_owned());
         }
         Ok(Self { tls, host, path: if path.is_empty() { "/" } else { path } })
     }
 
-    /// Host and port.
-    fn place(&self) -> String {
+    /// Returns `HOST:PORT`, with the scheme's default port if the URL has none.
+    fn host_and_port(&self) -> String {
         let port = if self.tls { 443 } else { 80 };
         match self.host.rsplit_once(':') {
             // An IPv6 address without a port has colons too.
@@ -112,15 +138,15 @@ impl<'a> Url<'a> {
     }
 
     /// The host alone, as its certificate names it.
-    fn name(&self) -> &'a str {
+    fn server_name(&self) -> &'a str {
         let port = self.host.rsplit_once(':').filter(|(_, after)| !after.ends_with(']'));
         let name = port.map_or(self.host, |(name, _)| name);
         name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name)
     }
 }
 
-/// TLS to who is called `name`; the handshake is with the first byte that is written.
-fn secure(
+/// Wraps `stream` in TLS for the server `name`. The handshake runs with the first write.
+fn wrap_in_tls(
     name: &str,
     stream: TcpStream,
     roots: RootCertStore,
@@ -132,19 +158,24 @@ fn secure(
         .map_err(|why| why.to_string())?
         .with_root_certificates(roots)
         .with_no_client_auth();
+
     let name = ServerName::try_from(name.to_owned()).map_err(|why| format!("{name}: {why}"))?;
     let tls = ClientConnection::new(Arc::new(config), name).map_err(|why| why.to_string())?;
     Ok(StreamOwned::new(tls, stream))
 }
 
-/// Whom this machine trusts.
-fn roots() -> Result<RootCertStore, String> {
+/// Loads the certificate authorities that this machine trusts.
+fn system_roots() -> Result<RootCertStore, String> {
     let mut roots = RootCertStore::empty();
     let found = rustls_native_certs::load_native_certs();
     roots.add_parsable_certificates(found.certs);
+
+    // Unreadable certificates matter only if no usable one is left.
     if roots.is_empty() {
         let why = found.errors.first().map(|why| format!(": {why}")).unwrap_or_default();
-        return Err(format!("no authority is known on this machine (SSL_CERT_FILE){why}"));
+        return Err(format!(
+            "no certificate authority is known on this machine (SSL_CERT_FILE){why}"
+        ));
     }
     Ok(roots)
 }
@@ -199,7 +230,7 @@ mod tests {
 
     fn post(port: u16, roots: RootCertStore) -> Result<(), String> {
         let (url, within) = (format!("https://u:p@127.0.0.1:{port}/x"), Duration::from_secs(5));
-        post_to(&url, "A: b\r\n", "{1}", (within, clock), || Ok(roots))
+        post_to(&url, "A: b\r\n", "{1}", within, clock, || Ok(roots))
     }
 
     #[test]
@@ -222,8 +253,11 @@ mod tests {
     #[test]
     fn urls_are_read() {
         let check = |url: &str, place: &str, name: &str, path: &str| {
-            let read = Url::of(url).unwrap();
-            assert_eq!((read.place().as_str(), read.name(), read.path), (place, name, path));
+            let read = WebhookUrl::of(url).unwrap();
+            assert_eq!(
+                (read.host_and_port().as_str(), read.server_name(), read.path),
+                (place, name, path)
+            );
         };
         check("http://a", "a:80", "a", "/");
         check("https://a.b/c?d=e:f", "a.b:443", "a.b", "/c?d=e:f");
@@ -242,7 +276,13 @@ mod tests {
             "http://u:secr/et@a",
             "http://u:secr?et@a",
         ] {
-            assert!(Url::of(bad).unwrap_err().contains("https://HOST:PORT"), "{bad:?}");
+            assert!(WebhookUrl::of(bad).unwrap_err().contains("https://HOST:PORT"), "{bad:?}");
         }
+    }
+
+    #[test]
+    fn the_path_is_not_printed() {
+        let url = WebhookUrl::of("https://example.com/hunter2").unwrap();
+        assert!(!format!("{url:?}").contains("hunter2"), "{url:?}");
     }
 }

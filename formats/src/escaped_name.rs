@@ -1,9 +1,10 @@
-//! Names of any text where only letters, digits and underscores may stand, as in a URL of Prometheus' API.
+//! Prometheus's escaping of UTF-8 names for places that allow only letters, digits and `_`, such as API
+//! paths.
 
 use std::borrow::Cow;
 
-/// The name behind `U__…`: there `__` is an underscore, and `_2e_` the character of that code. Any other text, one with an
-/// escape that is none too, stands for itself.
+/// Decodes a name of the form `U__…`, in which `__` is an underscore and `_2e_` the character with that
+/// hexadecimal code. Any other text, including one with an invalid escape, is returned unchanged.
 #[must_use]
 pub fn decode_name(text: &str) -> Cow<'_, str> {
     let decoded = text.strip_prefix("U__").and_then(decode_escapes);
@@ -25,12 +26,14 @@ fn decode_character(code: &str) -> Option<char> {
     if code.is_empty() {
         return Some('_');
     }
+
+    // `from_str_radix` alone would also accept a sign.
     let is_code = code.len() <= CODE_DIGITS_MAX && code.bytes().all(|b| b.is_ascii_hexdigit());
     let number = u32::from_str_radix(code, 16).ok().filter(|_| is_code)?;
     char::from_u32(number)
 }
 
-/// Those of the last character there is.
+/// The digits of the highest code point, 10FFFF.
 const CODE_DIGITS_MAX: usize = 6;
 
 #[cfg(test)]

@@ -1,26 +1,27 @@
-//! Regular expressions as Go's `regexp` reads them, which is what people write for Prometheus, in the syntax of Rust's
-//! `regex`. Both are of RE2's family and match alike; they differ in what may be written.
+//! Translates Go's regular expressions, which people write for Prometheus, into the syntax of Rust's
+//! `regex`. Both belong to the RE2 family and match alike, but they differ in what may be written.
 //!
 //! | Go | Rust |
 //! |---|---|
-//! | `{id}` is text where it counts nothing | an error |
+//! | `{id}` is literal text unless it is a repetition | an error |
 //! | `\_`, `\<` are `_`, `<` | an error, the beginning of a word |
 //! | `\d`, `\w`, `\s`, `\b` are ASCII's | Unicode's |
 //! | `\Q…\E` is text, `\101` is `A` | errors |
 //! | `[a&&b]`, `[[]` are lists of characters | an intersection, an error |
 //!
-//! What Go refuses stays as it is, or is refused here. Read off Go's `regexp/syntax/parse.go`.
+//! What Go refuses is either refused here or passed on unchanged. The reference is Go's
+//! `regexp/syntax/parse.go`.
 
 use std::fmt::Write;
 use std::iter::Peekable;
 use std::str::Chars;
 
-/// The same pattern for Rust's `regex`.
+/// Returns the equivalent pattern for Rust's `regex`.
 ///
 /// # Errors
-/// What Go refuses too, in a few words.
+/// Returns a short reason if Go would refuse the pattern too.
 pub fn translate(pattern: &str) -> Result<String, &'static str> {
-    let mut translator = Translator { rest: pattern.chars().peekable(), out: String::new() };
+    let mut translator = RegexTranslator { rest: pattern.chars().peekable(), out: String::new() };
     while let Some(letter) = translator.rest.next() {
         match letter {
             '\\' => translator.escape()?,
@@ -28,6 +29,7 @@ pub fn translate(pattern: &str) -> Result<String, &'static str> {
             '(' => translator.group()?,
             '{' if !translator.begins_repetition() => translator.out.push_str("\\{"),
             '{' => translator.repetition(),
+            // A repetition consumes its own closing brace, so this one is literal.
             '}' => translator.out.push_str("\\}"),
             other => translator.out.push(other),
         }
@@ -35,16 +37,17 @@ pub fn translate(pattern: &str) -> Result<String, &'static str> {
     Ok(translator.out)
 }
 
-struct Translator<'p> {
+struct RegexTranslator<'p> {
     rest: Peekable<Chars<'p>>,
     out: String,
 }
 
-impl Translator<'_> {
-    /// Behind a backslash, outside of brackets.
+impl RegexTranslator<'_> {
+    /// Translates what follows a backslash outside brackets.
     fn escape(&mut self) -> Result<(), &'static str> {
         match self.rest.peek().copied() {
             Some('b' | 'B') => {
+                // Go's word boundaries are ASCII only.
                 let edge = self.rest.next().unwrap_or('b');
                 self.put(format_args!("(?-u:\\{edge})"));
             }
@@ -68,7 +71,7 @@ impl Translator<'_> {
         Ok(())
     }
 
-    /// `\Q…\E`, or to the end.
+    /// Translates the literal text after `\Q`, up to `\E` or the end of the pattern.
     fn quoted(&mut self) {
         while let Some(letter) = self.rest.next() {
             if letter == '\\' && self.rest.next_if_eq(&'E').is_some() {
@@ -78,9 +81,12 @@ impl Translator<'_> {
         }
     }
 
-    /// `\d` and its like, or `\p{Greek}`, as what stands between brackets; none if the escape is of one character.
+    /// Translates a class such as `\d` or `\p{Greek}` into what goes between brackets. Returns `None` if
+    /// the escape stands for a single character.
     fn character_set(&mut self) -> Result<Option<String>, &'static str> {
         let Some(letter) = self.rest.peek().copied() else { return Err("trailing backslash") };
+
+        // These are spelled out, because Rust's classes of the same names cover all of Unicode.
         let plain = match letter {
             'd' => "0-9",
             'D' => "^0-9",
@@ -91,16 +97,18 @@ impl Translator<'_> {
             'p' | 'P' => return self.unicode_set().map(Some),
             _ => return Ok(None),
         };
+
         self.rest.next();
         Ok(Some(plain.to_owned()))
     }
 
-    /// `pL`, `p{Greek}`, `p{^Greek}`.
+    /// Translates `pL`, `p{Greek}` or `p{^Greek}`.
     fn unicode_set(&mut self) -> Result<String, &'static str> {
         let mut is_negated = self.rest.next() == Some('P');
         let first = self.rest.next().ok_or("invalid character class range")?;
         let mut name = String::new();
         if first == '{' {
+            // Rust has no `^` here, so it is folded into `\p` or `\P`. Two negations cancel.
             is_negated ^= self.rest.next_if_eq(&'^').is_some();
             while let Some(letter) = self.rest.next_if(|letter| *letter != '}') {
                 name.push(letter);
@@ -109,6 +117,8 @@ impl Translator<'_> {
         } else {
             name.push(first);
         }
+
+        // Rust would also accept forms such as `sc=Greek`, which Go refuses.
         let plain = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
         if name.is_empty() || !name.chars().all(plain) {
             return Err("invalid character class range");
@@ -116,7 +126,7 @@ impl Translator<'_> {
         Ok(format!("\\{}{{{name}}}", if is_negated { 'P' } else { 'p' }))
     }
 
-    /// The one character that an escape stands for.
+    /// Decodes an escape that stands for a single character.
     fn escaped_character(&mut self) -> Result<char, &'static str> {
         let letter = self.rest.next().ok_or("trailing backslash")?;
         let code = match letter {
@@ -143,10 +153,11 @@ impl Translator<'_> {
             sign if sign.is_ascii_punctuation() || sign == ' ' => return Ok(sign),
             _ => return Err("invalid escape sequence"),
         };
+
         char::from_u32(code).ok_or("invalid escape sequence")
     }
 
-    /// `7F` or `{10FFFF}`.
+    /// Decodes `7F` or `{10FFFF}`.
     fn hexadecimal(&mut self) -> Result<u32, &'static str> {
         let mut digits = String::new();
         if self.rest.next_if_eq(&'{').is_some() {
@@ -162,15 +173,18 @@ impl Translator<'_> {
                 return Err("invalid escape sequence");
             }
         }
+
         u32::from_str_radix(&digits, 16).map_err(|_| "invalid escape sequence")
     }
 
-    /// Behind an opening bracket.
+    /// Translates a character class after its opening bracket.
     fn class(&mut self) -> Result<(), &'static str> {
         self.out.push('[');
         if self.rest.next_if_eq(&'^').is_some() {
             self.out.push('^');
         }
+
+        // A `]` in first position is a member of the class and does not close it.
         let mut is_first = true;
         loop {
             match self.rest.peek().copied() {
@@ -181,30 +195,33 @@ impl Translator<'_> {
             }
             is_first = false;
         }
+
         self.rest.next();
         self.out.push(']');
         Ok(())
     }
 
-    /// `[:alpha:]`; false if the bracket is a character like others.
+    /// Translates a class such as `[:alpha:]`. Returns false if the bracket is an ordinary character.
     fn named_class(&mut self) -> Result<bool, &'static str> {
         let mut ahead = self.rest.clone();
         ahead.next();
         if ahead.next() != Some(':') {
             return Ok(false);
         }
+
         let text: String = ahead.take_while(|letter| *letter != ']').collect();
         let Some(name) = text.strip_suffix(':') else { return Ok(false) };
         if !NAMED_CLASSES.contains(&name.trim_start_matches('^')) {
             return Err("invalid character class range");
         }
+
         self.put(format_args!("[:{name}:]"));
-        // `[:`, the text, and `]`.
+        // Skip `[:`, the text and `]`, which were only looked at so far.
         self.rest.nth(text.chars().count() + 2);
         Ok(true)
     }
 
-    /// A character, a range, or what a backslash begins.
+    /// Translates one item of a class: a character, a range or an escape.
     fn class_item(&mut self) -> Result<(), &'static str> {
         let mut ahead = self.rest.clone();
         if ahead.next() == Some('\\') && ahead.next().is_some_and(|next| "dDsSwWpP".contains(next))
@@ -217,7 +234,11 @@ impl Translator<'_> {
 
         let first = self.class_character()?;
         let mut ahead = self.rest.clone();
+
+        // A `-` just before the closing bracket is a member of the class.
         let is_range = ahead.next() == Some('-') && ahead.next().is_some_and(|next| next != ']');
+
+        // Written as a code, no character can be mistaken for one of Rust's operators, such as `&&`.
         self.put(format_args!("\\x{{{:x}}}", u32::from(first)));
         if is_range {
             self.rest.next();
@@ -237,19 +258,22 @@ impl Translator<'_> {
         }
     }
 
-    /// Behind an opening parenthesis: flags that Go does not have would mean something to Rust.
+    /// Translates the start of a group. Flags that Go lacks are refused, because Rust would obey them.
     fn group(&mut self) -> Result<(), &'static str> {
         self.out.push('(');
         if self.rest.next_if_eq(&'?').is_none() {
             return Ok(());
         }
         self.out.push('?');
+
+        // Named groups are written alike in both. `(?<=` and `(?<!` are look-behinds and are refused below.
         let mut ahead = self.rest.clone();
         match (ahead.next(), ahead.next()) {
             (Some('P'), Some('<')) => return Ok(()),
             (Some('<'), Some(next)) if next != '=' && next != '!' => return Ok(()),
             _ => {}
         }
+
         for flag in self.rest.by_ref() {
             self.out.push(flag);
             match flag {
@@ -266,6 +290,7 @@ impl Translator<'_> {
         let near: String = self.rest.clone().take(LONGEST_REPETITION).collect();
         let Some((inner, _)) = near.split_once('}') else { return false };
         let is_number = |text: &str| {
+            // Go reads a count with a leading zero as literal text.
             let is_plain = !text.starts_with('0') || text == "0";
             !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) && is_plain
         };
@@ -295,7 +320,7 @@ impl Translator<'_> {
     }
 }
 
-/// Characters of `1000,1000}`: Go counts no further.
+/// The length of `1000,1000}`. Go allows no higher count.
 const LONGEST_REPETITION: usize = 10;
 
 const NAMED_CLASSES: [&str; 14] = [

@@ -1,6 +1,8 @@
-//! What others define and Strobe reads: bytes in, samples out; no socket, no clock.
+//! Formats that others define and Strobe reads. Bytes go in and samples come out; there is no I/O and no
+//! clock.
 
 pub mod escaped_name;
 pub mod go_regex;
+pub mod prometheus_text;
 mod protobuf;
 pub mod remote_write;

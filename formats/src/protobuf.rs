@@ -1,7 +1,6 @@
-//! The fields of a protobuf message, one after another, as they lie in its bytes: no schema is
-//! compiled and nothing is copied. And the few that a message of ours is written with.
+//! A minimal protobuf reader and writer. Fields are read in place, without a compiled schema or a copy.
 //!
-//! What the wire format does not allow, and the groups that proto3 gave up, end the reading with
+//! Anything that the wire format does not allow, and the groups that proto3 dropped, end the iteration with
 //! [`MalformedProtobuf`].
 
 #![deny(clippy::indexing_slicing)]
@@ -12,9 +11,9 @@ pub(crate) struct MessageFields<'m> {
     rest: &'m [u8],
 }
 
-/// A field: its number in the schema, and what stands in it.
+/// A field's number and value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Field<'m> {
+pub(crate) struct ProtobufField<'m> {
     pub(crate) number: u64,
     value: FieldValue<'m>,
 }
@@ -27,7 +26,7 @@ enum FieldValue<'m> {
     Bytes(&'m [u8]),
 }
 
-/// The bytes are no message, or a field is of another type than the schema says.
+/// The bytes are not a protobuf message, or a field has another type than the schema says.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("its protobuf is malformed")]
 pub struct MalformedProtobuf;
@@ -37,8 +36,10 @@ impl<'m> MessageFields<'m> {
         Self { rest: message }
     }
 
-    fn read_field(&mut self) -> Option<Field<'m>> {
+    fn read_field(&mut self) -> Option<ProtobufField<'m>> {
         let tag = self.take_varint()?;
+
+        // The low three bits of a tag are the wire type, and the rest is the field's number.
         let value = match tag & 7 {
             0 => FieldValue::Varint(self.take_varint()?),
             1 => FieldValue::Fixed64(u64::from_le_bytes(self.take(8)?.try_into().ok()?)),
@@ -49,11 +50,13 @@ impl<'m> MessageFields<'m> {
             5 => self.take(4).map(|_| FieldValue::Fixed32)?,
             _ => return None,
         };
-        Some(Field { number: tag >> 3, value })
+        Some(ProtobufField { number: tag >> 3, value })
     }
 
     fn take_varint(&mut self) -> Option<u64> {
         let mut value = 0_u64;
+
+        // Each byte carries seven bits, lowest first, and a varint has at most ten bytes.
         for shift in (0..64).step_by(7) {
             let byte = *self.take(1)?.first()?;
             value |= u64::from(byte & 0x7f) << shift;
@@ -72,7 +75,7 @@ impl<'m> MessageFields<'m> {
 }
 
 impl<'m> Iterator for MessageFields<'m> {
-    type Item = Result<Field<'m>, MalformedProtobuf>;
+    type Item = Result<ProtobufField<'m>, MalformedProtobuf>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.rest.is_empty() {
@@ -80,15 +83,15 @@ impl<'m> Iterator for MessageFields<'m> {
         }
         let field = self.read_field();
         if field.is_none() {
-            // Nothing behind a broken field can be trusted to begin where it seems to.
+            // After a malformed field the start of the next one is unknown.
             self.rest = &[];
         }
         Some(field.ok_or(MalformedProtobuf))
     }
 }
 
-impl<'m> Field<'m> {
-    /// A string, bytes or an inner message.
+impl<'m> ProtobufField<'m> {
+    /// Returns the content of a string, bytes or nested message field.
     pub(crate) fn bytes(self) -> Result<&'m [u8], MalformedProtobuf> {
         match self.value {
             FieldValue::Bytes(bytes) => Ok(bytes),
@@ -143,7 +146,7 @@ fn put_varint(out: &mut Vec<u8>, mut value: u64) {
 mod tests {
     use super::*;
 
-    fn read(bytes: &[u8]) -> Result<Vec<Field<'_>>, MalformedProtobuf> {
+    fn read(bytes: &[u8]) -> Result<Vec<ProtobufField<'_>>, MalformedProtobuf> {
         MessageFields::new(bytes).collect()
     }
 

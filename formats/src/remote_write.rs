@@ -5,11 +5,10 @@
 //!                                4: Histogram… }… }
 //! ```
 //!
-//! The order of calls is [`check_media_type`], [`decompress`], [`read_series`]. What the data model
-//! does not allow costs itself alone: a series that cannot be stored, or a sample of it, is left out
-//! and counted in a [`WriteTally`], whose text the sender gets with a 400. Only a body that is no such
-//! message is refused whole. Metadata and exemplars, which the specification does not have, are read
-//! over.
+//! This is the only decoder; agent and broker both use it. Call [`check_media_type`], [`decompress`] and
+//! [`read_series`] in that order. A series or sample that cannot be stored is left out and counted in a
+//! [`WriteTally`], whose text the sender gets with status 400. Only a malformed body is refused as a whole.
+//! Metadata and exemplars, which are not in the specification, are skipped.
 
 mod tally;
 
@@ -32,7 +31,7 @@ pub struct WrittenSeries<'m> {
 }
 
 impl WrittenSeries<'_> {
-    /// It for a person, as a [`WriteTally`] shows it.
+    /// Formats the series for an error message, as a [`WriteTally`] shows it.
     #[must_use]
     pub fn describe(&self) -> String {
         let labels = self.labels.iter();
@@ -45,9 +44,9 @@ impl WrittenSeries<'_> {
 /// A label of a series.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct WrittenLabel<'m> {
-    /// Any UTF-8 but nothing.
+    /// Any non-empty UTF-8.
     pub name: &'m str,
-    /// The same.
+    /// Any non-empty UTF-8.
     pub value: &'m str,
 }
 
@@ -56,12 +55,12 @@ pub struct WrittenLabel<'m> {
 pub struct WrittenSample {
     /// Since the epoch.
     pub at_ms: i64,
-    /// As it came, a stale marker's bits too.
+    /// The value bit for bit, so that a stale marker survives.
     pub value: f64,
 }
 
-/// The headers tell of something that is not read here: 415 is the answer, and a sender of version
-/// 2.0 may then send 1.0.
+/// The headers name an unsupported format. The response is 415, after which a sender of version 2.0 may
+/// fall back to 1.0.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
     "remote-write 1.0 is taken here (Content-Type: application/x-protobuf, Content-Encoding: snappy), not {found:?}"
@@ -74,7 +73,7 @@ pub struct UnsupportedMedia {
 /// Why a body is refused whole.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteBodyError {
-    /// It decompresses to too much.
+    /// The decompressed body would be too large.
     #[error("the body has {found} bytes decompressed; at most {bytes_max} are allowed")]
     Large {
         /// What its header says.
@@ -85,19 +84,19 @@ pub enum WriteBodyError {
     /// Not snappy's block format.
     #[error("the body is not snappy: {0}")]
     Snappy(#[from] snap::Error),
-    /// Not the message.
+    /// Not a `WriteRequest`.
     #[error("the body is not a WriteRequest: {0}")]
     Protobuf(#[from] MalformedProtobuf),
-    /// The message of version 2.0, which is empty to who reads 1.0.
+    /// A message of version 2.0, which would look empty to a reader of 1.0.
     #[error("the body is a message of remote-write 2.0, and its Content-Type does not say so")]
     SecondVersion,
 }
 
-/// Whether a `Content-Type` and a `Content-Encoding` are remote-write 1.0's. One that is empty counts as
-/// right, as with Prometheus: early senders said neither.
+/// Checks that `Content-Type` and `Content-Encoding` are those of remote-write 1.0. As in Prometheus, an
+/// empty header is accepted, because early senders set neither.
 ///
 /// # Errors
-/// The header that is not.
+/// Returns the value of the header that does not match.
 pub fn check_media_type(
     content_type: &str,
     content_encoding: &str,
@@ -105,12 +104,15 @@ pub fn check_media_type(
     let mut parts = content_type.split(';').map(str::trim_ascii);
     let media_type = parts.next().unwrap_or_default();
     let is_protobuf = media_type.eq_ignore_ascii_case("application/x-protobuf");
+
+    // Version 2.0 has the same media type and differs only in the `proto` parameter.
     let is_first_version = parts.all(|parameter| match parameter.split_once('=') {
         Some((name, message)) if name.trim_ascii().eq_ignore_ascii_case("proto") => {
             message.trim_ascii().trim_matches('"') == "prometheus.WriteRequest"
         }
         _ => true,
     });
+
     let is_taken = content_type.is_empty() || (is_protobuf && is_first_version);
     if !is_taken {
         return Err(UnsupportedMedia { found: content_type.to_owned() });
@@ -121,10 +123,10 @@ pub fn check_media_type(
     Ok(())
 }
 
-/// The message behind the compression.
+/// Decompresses a request body.
 ///
 /// # Errors
-/// It is none, or larger than `bytes_max`; nothing is decompressed then.
+/// The body is not snappy, or would exceed `bytes_max`. The size is checked before decompressing.
 pub fn decompress(body: &[u8], bytes_max: usize) -> Result<Vec<u8>, WriteBodyError> {
     let found = snap::raw::decompress_len(body)?;
     if bytes_max < found {
@@ -136,7 +138,7 @@ pub fn decompress(body: &[u8], bytes_max: usize) -> Result<Vec<u8>, WriteBodyErr
 /// Hands each series that can be stored to `take`, and counts in `tally` what cannot.
 ///
 /// # Errors
-/// The message is none. What `take` was given before that is not to be stored either.
+/// The message is malformed. The series that `take` has received by then must not be stored.
 pub fn read_series<'m>(
     message: &'m [u8],
     tally: &mut WriteTally,
@@ -152,20 +154,24 @@ pub fn read_series<'m>(
                     take(series);
                 }
             }
-            // Symbols and series of version 2.0, which left these numbers free in 1.0 on purpose.
+            // These are the symbols and series of version 2.0, which deliberately uses numbers that 1.0
+            // does not.
             4 | 5 => has_second_version = true,
             _ => {}
         }
     }
+
+    // Accepting this as an empty request would lose all of its samples silently.
     if has_second_version && !has_series {
         return Err(WriteBodyError::SecondVersion);
     }
     Ok(())
 }
 
-/// A request's body as a sender makes it.
+/// Encodes and compresses a request body, as a sender does.
 #[must_use]
 pub fn encode_body(all: &[WrittenSeries<'_>]) -> Vec<u8> {
+    // A nested message is preceded by its length, so each level is built in a buffer of its own.
     let (mut message, mut series, mut part) = (Vec::new(), Vec::new(), Vec::new());
     for WrittenSeries { labels, samples } in all {
         series.clear();
@@ -183,12 +189,13 @@ pub fn encode_body(all: &[WrittenSeries<'_>]) -> Vec<u8> {
         }
         put_bytes(&mut message, 1, &series);
     }
+
     snap::raw::Encoder::new()
         .compress_vec(&message)
         .expect("only more than 4 GiB cannot be compressed")
 }
 
-/// `None` if nothing of it can be stored, or nothing is in it.
+/// Decodes one `TimeSeries`. Returns `None` if it has no sample that can be stored.
 fn read_one_series<'m>(
     message: &'m [u8],
     tally: &mut WriteTally,
@@ -202,7 +209,7 @@ fn read_one_series<'m>(
             1 => labels.push(LabelBytes::read(field.bytes()?)?),
             2 => {
                 let sample = read_sample(field.bytes()?)?;
-                // What is out of bounds is not even held: a few bytes may be a million of them.
+                // Samples out of bounds are only counted: a small compressed body can hold a million.
                 match tally.times().fault(sample.at_ms) {
                     None => samples.push(sample),
                     Some(RefusalReason::TooOld) => too_old += 1,
@@ -218,11 +225,13 @@ fn read_one_series<'m>(
     let checked = match check_labels(&labels) {
         Ok(checked) => checked,
         Err(reason) => {
+            // Invalid labels cost every sample of the series, and each is counted under one reason only.
             let all = taken + too_old + too_far_ahead + histograms;
             tally.refuse(reason, all, || describe(&labels));
             return Ok(None);
         }
     };
+
     for (reason, count) in [
         (RefusalReason::TooOld, too_old),
         (RefusalReason::TooFarAhead, too_far_ahead),
@@ -235,6 +244,7 @@ fn read_one_series<'m>(
 }
 
 fn read_sample(message: &[u8]) -> Result<WrittenSample, MalformedProtobuf> {
+    // proto3 omits fields that are zero.
     let mut sample = WrittenSample { at_ms: 0, value: 0.0 };
     for field in MessageFields::new(message) {
         let field = field?;
@@ -247,7 +257,7 @@ fn read_sample(message: &[u8]) -> Result<WrittenSample, MalformedProtobuf> {
     Ok(sample)
 }
 
-/// A label as it stands in the message, where it may be anything.
+/// A label as it is in the message, not validated yet.
 #[derive(Clone, Copy, Debug, Default)]
 struct LabelBytes<'m> {
     name: &'m [u8],
@@ -269,13 +279,14 @@ impl<'m> LabelBytes<'m> {
     }
 }
 
-/// The labels as the data model has them; an empty value is no label.
+/// Validates and sorts labels. A label with an empty value counts as absent.
 fn check_labels<'m>(labels: &[LabelBytes<'m>]) -> Result<Vec<WrittenLabel<'m>>, RefusalReason> {
     let labels = labels.iter().filter(|label| !label.value.is_empty());
     let count = labels.clone().count();
     if LABELS_MAX < count {
         return Err(RefusalReason::TooManyLabels);
     }
+
     let mut checked = Vec::with_capacity(count);
     for label in labels {
         if LABEL_NAME_BYTES_MAX < label.name.len() || LABEL_VALUE_BYTES_MAX < label.value.len() {
@@ -284,6 +295,8 @@ fn check_labels<'m>(labels: &[LabelBytes<'m>]) -> Result<Vec<WrittenLabel<'m>>, 
         let text = |bytes| std::str::from_utf8(bytes).map_err(|_| RefusalReason::NotUtf8);
         checked.push(WrittenLabel { name: text(label.name)?, value: text(label.value)? });
     }
+
+    // Sorting puts an empty name first and repeated names side by side.
     checked.sort_unstable();
     if checked.first().is_some_and(|label| label.name.is_empty()) {
         return Err(RefusalReason::UnnamedLabel);
@@ -297,16 +310,19 @@ fn check_labels<'m>(labels: &[LabelBytes<'m>]) -> Result<Vec<WrittenLabel<'m>>, 
     Ok(checked)
 }
 
-/// The series for a person, `name{label="value",…}`, without what would move their terminal's cursor.
+/// Formats `name{label="value",…}` for an error message, shortened and with control characters escaped.
 fn describe(labels: &[LabelBytes<'_>]) -> String {
     let text = |bytes: &[u8]| {
         let shown = String::from_utf8_lossy(bytes.get(..SHOWN_BYTES_MAX).unwrap_or(bytes));
         let rest = if SHOWN_BYTES_MAX < bytes.len() { "…" } else { "" };
         format!("{}{rest}", shown.escape_debug())
     };
+
     let is_metric = |label: &&LabelBytes<'_>| label.name == METRIC_NAME.as_bytes();
     let metric = labels.iter().find(is_metric).map(|label| text(label.value)).unwrap_or_default();
     let others = labels.iter().filter(|label| !is_metric(label));
+
+    // One label more than is shown reveals whether any were left out.
     let mut shown: Vec<String> = others
         .take(SHOWN_LABELS_MAX + 1)
         .map(|label| format!("{}=\"{}\"", text(label.name), text(label.value)))
@@ -318,7 +334,7 @@ fn describe(labels: &[LabelBytes<'_>]) -> String {
     format!("{metric}{{{}}}", shown.join(","))
 }
 
-/// Of a name or value in an answer.
+/// Names and values are cut to this length in an error message.
 const SHOWN_BYTES_MAX: usize = 64;
 const SHOWN_LABELS_MAX: usize = 6;
 

@@ -4,7 +4,9 @@
 
 use arbitrary::{Arbitrary, Unstructured};
 use libfuzzer_sys::fuzz_target;
-use strobe_wire::frame::{self, Event, FrameKind, Header, Loss, Payload, Row};
+use strobe_wire::frame::{
+    self, EventPayload, FrameHeader, FrameKind, FramePayload, LossPayload, RowPayload,
+};
 use strobe_wire::ids::{BootId, HostId, SchemaId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 
@@ -27,7 +29,8 @@ enum Change {
     Add { bytes: Vec<u8> },
 }
 
-const LOSS: Loss = Loss { reason: String::new(), first: 1, last: 2, from_ns: 3, to_ns: 4 };
+const LOSS: LossPayload =
+    LossPayload { reason: String::new(), first: 1, last: 2, from_ns: 3, to_ns: 4 };
 
 fuzz_target!(|data: &[u8]| {
     let Some((kind, rest)) = data.split_first() else { return };
@@ -45,7 +48,7 @@ fuzz_target!(|data: &[u8]| {
 fn look(bytes: &[u8]) {
     let Ok(frame) = frame::open(bytes) else { return };
     match frame.payload {
-        Payload::Row(row) => {
+        FramePayload::Row(row) => {
             let values: Vec<Option<u64>> = row.values().collect();
             assert_eq!(values.len(), row.len());
             for (index, value) in values.iter().enumerate() {
@@ -54,9 +57,9 @@ fn look(bytes: &[u8]) {
             assert!(row.scores().is_empty() || row.scores().len() == row.len());
             assert_eq!(row.valid().len(), row.len().div_ceil(8));
         }
-        Payload::Event(_) => assert_eq!(frame.header.kind, FrameKind::Event),
-        Payload::Loss(_) => assert_eq!(frame.header.kind, FrameKind::Loss),
-        Payload::Burst(burst) => {
+        FramePayload::Event(_) => assert_eq!(frame.header.kind, FrameKind::Event),
+        FramePayload::Loss(_) => assert_eq!(frame.header.kind, FrameKind::Loss),
+        FramePayload::Burst(burst) => {
             let mut samples = 0;
             burst.each(|_, values, _| {
                 assert_eq!(values.len(), burst.columns());
@@ -68,7 +71,7 @@ fn look(bytes: &[u8]) {
 }
 
 fn sealed(case: &Case) {
-    let header = Header {
+    let header = FrameHeader {
         kind: FrameKind::Row,
         host: HostId(case.host),
         boot: BootId(1),
@@ -78,26 +81,27 @@ fn sealed(case: &Case) {
         schema: SchemaId(case.schema),
     };
     let mut slot = [0; FRAME_BYTES_MAX];
-    let row = Row { values: &case.values, valid: &case.valid, scores: &case.scores };
+    let row = RowPayload { values: &case.values, valid: &case.valid, scores: &case.scores };
     let mut bytes = match case.seq % 3 {
         0 => {
             let Ok(length) = frame::seal_row(&mut slot, &header, &row) else { return };
             let opened = frame::open(&slot[..length]).expect("what was sealed opens");
-            let Payload::Row(view) = opened.payload else { panic!("a row") };
+            let FramePayload::Row(view) = opened.payload else { panic!("a row") };
             assert_eq!((opened.header, view.valid()), (header, &case.valid[..]));
             slot[..length].to_vec()
         }
         1 => {
-            let header = Header { kind: FrameKind::Event, ..header };
-            let Ok(bytes) =
-                frame::seal_event(&header, &Event { name: "start".into(), text: "x".into() })
-            else {
+            let header = FrameHeader { kind: FrameKind::Event, ..header };
+            let Ok(bytes) = frame::seal_event(
+                &header,
+                &EventPayload { name: "start".into(), text: "x".into() },
+            ) else {
                 return;
             };
             bytes
         }
         _ => {
-            let header = Header { kind: FrameKind::Loss, ..header };
+            let header = FrameHeader { kind: FrameKind::Loss, ..header };
             let Ok(bytes) = frame::seal_loss(&header, &LOSS) else { return };
             bytes
         }

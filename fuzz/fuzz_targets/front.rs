@@ -1,11 +1,14 @@
 //! viz's HTTP front door and the WebSocket behind it: bytes of any cut, time, answers and the end,
-//! in any order.
+//! in any order. The same bytes are also read as the headers of a proxy.
 #![no_main]
 
 use arbitrary::{Arbitrary, Unstructured};
 use libfuzzer_sys::fuzz_target;
-use strobe_viz::front::{Event, Front, FrontLimits, HostPolicy, Next};
-use strobe_viz::web_socket::{Socket, State, text_frame};
+use strobe_viz::http_connection::fuzz::proxy_headers;
+use strobe_viz::http_connection::{
+    AfterResponse, FrontLimits, HostPolicy, HttpConnection, HttpEvent,
+};
+use strobe_viz::web_socket::{BrowserSocket, WebSocketState, text_frame};
 
 #[derive(Arbitrary, Debug)]
 enum Op {
@@ -17,8 +20,8 @@ enum Op {
 
 /// One client.
 struct Client {
-    front: Front,
-    socket: Option<Socket>,
+    front: HttpConnection,
+    socket: Option<BrowserSocket>,
     now_ms: u64,
     busy: bool,
     over: bool,
@@ -27,8 +30,10 @@ struct Client {
 
 fuzz_target!(|data: &[u8]| {
     let Some((&kind, rest)) = data.split_first() else { return };
+    proxy_headers(data, &LIMITS);
+
     let mut client = Client {
-        front: Front::new(0, &LIMITS),
+        front: HttpConnection::new(0, &LIMITS),
         socket: None,
         now_ms: 0,
         busy: false,
@@ -88,26 +93,26 @@ impl Client {
         {
             assert!(!self.over, "an event behind the end: {event:?}");
             match event {
-                Event::Continue => assert!(!self.busy),
-                Event::Request(request) => {
+                HttpEvent::Continue => assert!(!self.busy),
+                HttpEvent::Request(request) => {
                     assert!(!self.busy, "two requests at a time");
                     assert!(request.target.starts_with('/'));
                     assert!(request.target.len() <= LIMITS.target_bytes_max);
                     assert!(request.body.len() <= LIMITS.body_bytes_max.min(self.sent));
                     self.busy = true;
                 }
-                Event::Upgrade { key, rest } => {
+                HttpEvent::Upgrade { key, rest } => {
                     assert!(!key.is_empty());
-                    let mut socket = Socket::new(rest);
+                    let mut socket = BrowserSocket::new(rest);
                     talk(&mut socket, &[]);
                     self.socket = Some(socket);
                     self.over = true;
                 }
-                Event::Refused(refusal) => {
+                HttpEvent::Refused(refusal) => {
                     assert!((400..600).contains(&refusal.status), "{refusal:?}");
                     self.over = true;
                 }
-                Event::Close => self.over = true,
+                HttpEvent::Close => self.over = true,
             }
         }
     }
@@ -116,7 +121,7 @@ impl Client {
         if !std::mem::take(&mut self.busy) {
             return false;
         }
-        if self.front.answered(self.now_ms, &LIMITS) == Next::Close {
+        if self.front.answered(self.now_ms, &LIMITS) == AfterResponse::Close {
             self.over = true;
             return false;
         }
@@ -125,10 +130,10 @@ impl Client {
     }
 }
 
-fn talk(socket: &mut Socket, bytes: &[u8]) {
+fn talk(socket: &mut BrowserSocket, bytes: &[u8]) {
     let mut texts = Vec::new();
     let mut out = Vec::new();
-    if socket.push(bytes, &mut texts) == State::Open {
+    if socket.push(bytes, &mut texts) == WebSocketState::Open {
         for text in texts {
             out.extend_from_slice(&text_frame(&text));
         }

@@ -8,7 +8,7 @@ use libfuzzer_sys::fuzz_target;
 use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use strobe_journal::Journal;
+use strobe_journal::{Journal, RecoveredJournal};
 
 #[derive(Arbitrary, Debug)]
 enum Op {
@@ -34,7 +34,8 @@ fuzz_target!(|data: &[u8]| {
     let (mut whole, mut broken) = (Vec::<Vec<u8>>::new(), false);
     let mut written = HashSet::<Vec<u8>>::new();
     let mut pending = Vec::new();
-    let (mut journal, _) = Journal::open(&dir, &mut |_, _| ()).expect("a new directory opens");
+    let RecoveredJournal { mut journal, .. } =
+        Journal::recover(&dir, &mut |_, _| ()).expect("a new directory opens");
     for _ in 0..64 {
         let Ok(op) = Op::arbitrary(&mut ops) else { break };
         match op {
@@ -88,8 +89,9 @@ fuzz_target!(|data: &[u8]| {
                 drop(journal);
                 let mut records = Vec::new();
                 fs::write(dir.join("0000000000000000.log"), &bytes).expect("there is room");
-                (journal, _) = Journal::open(&dir, &mut |_, record| records.push(record.to_vec()))
-                    .expect("it always opens");
+                RecoveredJournal { journal, .. } =
+                    Journal::recover(&dir, &mut |_, record| records.push(record.to_vec()))
+                        .expect("it always opens");
                 // Who writes a right checksum may write a record.
                 written.extend(records);
                 broken = true;
@@ -105,8 +107,9 @@ fuzz_target!(|data: &[u8]| {
 
 fn reopen(dir: &Path, whole: &[Vec<u8>], written: &HashSet<Vec<u8>>, broken: bool) -> Journal {
     let mut found = Vec::new();
-    let (journal, damage) =
-        Journal::open(dir, &mut |_, record| found.push(record.to_vec())).expect("it always opens");
+    let RecoveredJournal { journal, damage } =
+        Journal::recover(dir, &mut |_, record| found.push(record.to_vec()))
+            .expect("it always opens");
     assert!(found.iter().all(|record| written.contains(record)), "a record nobody wrote");
     if !broken {
         assert_eq!((found.as_slice(), damage.len()), (whole, 0));

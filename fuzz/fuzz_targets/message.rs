@@ -3,7 +3,7 @@
 
 use libfuzzer_sys::fuzz_target;
 use strobe_wire::frame;
-use strobe_wire::message::{Incoming, Reader, encode};
+use strobe_wire::message::{IncomingMessage, MessageReader, encode};
 
 fuzz_target!(|data: &[u8]| {
     let Some((&size, rest)) = data.split_first() else { return };
@@ -15,19 +15,19 @@ fuzz_target!(|data: &[u8]| {
     assert_eq!(whole, pieces);
     for incoming in whole {
         match incoming {
-            Incoming::Frame(bytes) => drop(frame::open(&bytes)),
-            Incoming::Control(message) => {
-                let mut reader = Reader::default();
+            IncomingMessage::Frame(bytes) => drop(frame::open(&bytes)),
+            IncomingMessage::Control(message) => {
+                let mut reader = MessageReader::default();
                 reader.push(&encode(&message));
-                assert_eq!(reader.pull(), Ok(Some(Incoming::Control(message))));
+                assert_eq!(reader.pull(), Ok(Some(IncomingMessage::Control(message))));
             }
         }
     }
 });
 
 /// Whether the stream broke.
-fn read(bytes: &[u8], size: usize, out: &mut Vec<Incoming>) -> bool {
-    let mut reader = Reader::default();
+fn read(bytes: &[u8], size: usize, out: &mut Vec<IncomingMessage>) -> bool {
+    let mut reader = MessageReader::default();
     for piece in bytes.chunks(size) {
         reader.push(piece);
         loop {

@@ -4,7 +4,7 @@
 
 use arbitrary::{Arbitrary, Unstructured};
 use libfuzzer_sys::fuzz_target;
-use strobe_broker::fuzz::{Recovered, WalOp};
+use strobe_broker::fuzz::{RecoveredLog, WalOp};
 
 fuzz_target!(|data: &[u8]| {
     let mut rest = Unstructured::new(data);
@@ -13,7 +13,7 @@ fuzz_target!(|data: &[u8]| {
         let Ok(op) = Op::arbitrary(&mut rest) else { break };
         ops.push(op.into());
     }
-    let Recovered { rows, found } = strobe_broker::fuzz::wal(&ops);
+    let RecoveredLog { rows, found } = strobe_broker::fuzz::wal(&ops);
     assert!(found <= rows, "{found} samples of {rows}");
 });
 

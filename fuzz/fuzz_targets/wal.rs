@@ -12,15 +12,16 @@ use libfuzzer_sys::fuzz_target;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use strobe_broker::ingest::{Ingest, Proof, SessionId, Verdict};
-use strobe_broker::store::{Limits, Scratch, Store, StoreConfig, TimeRange, Writer, check};
-use strobe_broker::window::Window;
-use strobe_journal::disk::{Fate, watch};
-use strobe_wire::frame::{FrameKind, Header, Payload, Row, open, seal_row};
+use strobe_broker::ingest::seq_window::SeqWindow;
+use strobe_broker::ingest::{FrameVerdict, Ingest, PeerCredentials, SessionId};
+use strobe_journal::disk::{CallOutcome, watch};
+use strobe_store::{OpenedStore, check};
+use strobe_store::{ScanBuffers, ScanLimits, Store, StoreConfig, StoreWriter, TimeRange};
+use strobe_wire::frame::{FrameHeader, FrameKind, FramePayload, RowPayload, open, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 use strobe_wire::message::Hello;
-use strobe_wire::schema::{Column, Kind, Labels, Schema};
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 #[derive(Debug)]
 enum Op {
@@ -54,7 +55,7 @@ enum Op {
 
 fuzz_target!(|data: &[u8]| {
     // Somebody at the door keeps the journal from trying out which commit is faster.
-    watch(|_| Fate::Pass);
+    watch(|_| CallOutcome::Pass);
     let mut data = Unstructured::new(data);
     let mut world = World::new();
     for _ in 0..64 {
@@ -92,14 +93,14 @@ type Id = (usize, u64);
 
 struct World {
     dir: PathBuf,
-    broker: Option<(Store, Writer)>,
+    broker: Option<(Store, StoreWriter)>,
     ingest: Ingest,
     sessions: u64,
     agents: [Agent; HOSTS],
     schema: Schema,
     now_ms: i64,
     /// As the registry has them.
-    kept: Vec<(HostId, BootId, Window)>,
+    kept: Vec<(HostId, BootId, SeqWindow)>,
     /// Handed to the store and not committed, in this order.
     pending: Vec<Id>,
     /// Durable, in this order, and whether it is sealed.
@@ -126,7 +127,8 @@ impl World {
         drop(fs::remove_dir_all(&dir));
         let column =
             |name: &str, kind| Column { name: name.to_owned(), labels: Labels::default(), kind };
-        let columns = vec![column("a", Kind::Counter { scale: 0 }), column("b", Kind::Float)];
+        let columns =
+            vec![column("a", ColumnKind::Counter { scale: 0 }), column("b", ColumnKind::Float)];
         let mut world = Self {
             dir,
             broker: None,
@@ -173,7 +175,7 @@ impl World {
         }
     }
 
-    fn writer(&mut self) -> &mut Writer {
+    fn writer(&mut self) -> &mut StoreWriter {
         &mut self.broker.as_mut().expect("it runs").1
     }
 
@@ -184,8 +186,8 @@ impl World {
             wal_file_bytes: 1 << 10,
             ..StoreConfig::at(self.dir.clone())
         };
-        let (store, mut writer, recovery) =
-            Store::open(config, self.now_ms).expect("it always opens");
+        let OpenedStore { store, mut writer, recovery } =
+            OpenedStore::open(config, self.now_ms).expect("it always opens");
         writer.schema(&self.schema).expect("a good schema");
         for host in 0..HOSTS {
             let instance = format!("host-{host}");
@@ -207,7 +209,7 @@ impl World {
     fn greet(&mut self, host: usize, back: u64) {
         self.sessions += 1;
         let session = SessionId(self.sessions);
-        let proof = Proof { host: id(host), certificate: [1; 32] };
+        let proof = PeerCredentials { host: id(host), certificate: [1; 32] };
         let hello = Hello {
             host: id(host).0,
             boot: BOOT.0,
@@ -252,26 +254,26 @@ impl World {
         self.give_up(host);
         let id = (host, seq);
         match verdict {
-            Verdict::Store => {
+            FrameVerdict::Store => {
                 let again = known(&self.stored) && !self.gone.contains(&id);
                 assert!(!again, "{id:?} is stored a second time");
                 assert!(!self.pending.contains(&id), "{id:?} is taken a second time");
                 self.pending.push(id);
                 self.writer().frame(&bytes).expect("there is room");
             }
-            Verdict::Duplicate => {
+            FrameVerdict::Duplicate => {
                 let there = known(&self.stored) || self.gone.contains(&id);
                 assert!(there || self.pending.contains(&id), "{id:?} was never stored");
             }
-            Verdict::StoreAt { .. } => panic!("{id:?} is of a host that told no clock"),
-            Verdict::Lost => panic!("{id:?} is within its bounds"),
+            FrameVerdict::StoreAt { .. } => panic!("{id:?} is of a host that told no clock"),
+            FrameVerdict::Lost => panic!("{id:?} is within its bounds"),
         }
     }
 
     /// What a session skips is told as lost, and need not be stored any more.
     fn give_up(&mut self, host: usize) {
         while let Some(bytes) = self.ingest.poll_loss() {
-            let Payload::Loss(loss) = open(&bytes).expect("it was sealed").payload else {
+            let FramePayload::Loss(loss) = open(&bytes).expect("it was sealed").payload else {
                 panic!("not a loss")
             };
             let numbers = loss.first.to_native()..=loss.last.to_native();
@@ -367,7 +369,7 @@ impl World {
 
 /// A row that holds its own number.
 fn row(host: usize, seq: u64, time_ms: i64, schema: &Schema) -> Bytes {
-    let header = Header {
+    let header = FrameHeader {
         kind: FrameKind::Row,
         host: id(host),
         boot: BOOT,
@@ -377,7 +379,7 @@ fn row(host: usize, seq: u64, time_ms: i64, schema: &Schema) -> Bytes {
         schema: schema.id(),
     };
     let mut slot = [0; FRAME_BYTES_MAX];
-    let row = Row { values: &[seq, (seq as f64).to_bits()], valid: &[0b11], scores: &[] };
+    let row = RowPayload { values: &[seq, (seq as f64).to_bits()], valid: &[0b11], scores: &[] };
     let length = seal_row(&mut slot, &header, &row).expect("a row of two columns fits");
     Bytes::copy_from_slice(&slot[..length])
 }
@@ -385,10 +387,10 @@ fn row(host: usize, seq: u64, time_ms: i64, schema: &Schema) -> Bytes {
 /// The number in the row of each host and time.
 fn visible(store: &Store) -> BTreeMap<(usize, i64), u64> {
     let range = TimeRange { start_ms: 0, end_ms: i64::MAX / 2 };
-    let limits = Limits { series_max: 1_000, samples_max: 1 << 30 };
+    let limits = ScanLimits { series_max: 1_000, samples_max: 1 << 30 };
     let (mut seen, mut again) = (BTreeMap::new(), BTreeMap::new());
     for part in store.select(&[], range, &limits).expect("there is no pattern") {
-        let mut scratch = Scratch::new(&limits);
+        let mut scratch = ScanBuffers::new(&limits);
         let scanned = store.scan(&part, range, &mut scratch, &mut |labels, times, values| {
             let host = labels.value("instance").and_then(|name| name.strip_prefix("host-"));
             let host: usize = host.expect("each has it").parse().expect("a number");

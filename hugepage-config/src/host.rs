@@ -1,26 +1,30 @@
-//! What the host says about its pages. Absent files and odd text are "none", never an error.
+//! Reads the host's page settings. A missing or malformed file counts as "none", never as an error.
 
 use std::fs;
 use std::path::Path;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_host::*;
+
 /// One pool of hugetlb pages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Pool {
+pub struct HugetlbPool {
     /// Bytes of a page.
     pub page_bytes: usize,
     /// Pages in the pool.
     pub total: usize,
     /// Pages nobody uses.
     pub free: usize,
-    /// Free pages that are promised to somebody.
+    /// Free pages that are already reserved for a mapping.
     pub reserved: usize,
 }
 
 /// The pools of /sys/kernel/mm/hugepages, smallest pages first.
 #[must_use]
-pub fn pools() -> Vec<Pool> {
+pub fn pools() -> Vec<HugetlbPool> {
     let Ok(entries) = fs::read_dir("/sys/kernel/mm/hugepages") else { return Vec::new() };
-    let mut pools: Vec<Pool> = entries.flatten().filter_map(|entry| pool(&entry.path())).collect();
+    let mut pools: Vec<HugetlbPool> =
+        entries.flatten().filter_map(|entry| read_pool(&entry.path())).collect();
     pools.sort_by_key(|pool| pool.page_bytes);
     pools
 }
@@ -35,15 +39,15 @@ pub fn hugetlb_page_bytes() -> Option<usize> {
 /// Bytes of a transparent huge page; 2 MiB where the kernel does not say.
 #[must_use]
 pub fn transparent_page_bytes() -> usize {
-    let said = number(Path::new("/sys/kernel/mm/transparent_hugepage/hpage_pmd_size"));
-    said.filter(|bytes| bytes.is_power_of_two()).unwrap_or(2 << 20)
+    let reported = read_number(Path::new("/sys/kernel/mm/transparent_hugepage/hpage_pmd_size"));
+    reported.filter(|bytes| bytes.is_power_of_two()).unwrap_or(2 << 20)
 }
 
-/// The chosen word of /sys/kernel/mm/transparent_hugepage/`name` (the one in brackets).
+/// Returns the selected value, the one in brackets, of /sys/kernel/mm/transparent_hugepage/`name`.
 #[must_use]
 pub fn transparent_setting(name: &str) -> Option<String> {
     let text = fs::read_to_string(format!("/sys/kernel/mm/transparent_hugepage/{name}")).ok()?;
-    chosen(&text).map(str::to_owned)
+    selected_value(&text).map(str::to_owned)
 }
 
 /// Whether a region that asks for transparent huge pages may have some.
@@ -55,7 +59,7 @@ pub fn transparent_allowed() -> bool {
 /// `AnonHugePages` of the mapping that holds `address`, in bytes.
 pub(crate) fn anon_huge_bytes(address: usize) -> Option<usize> {
     let smaps = fs::read_to_string("/proc/self/smaps").ok()?;
-    let mut lines = smaps.lines().skip_while(|line| !holds(line, address));
+    let mut lines = smaps.lines().skip_while(|line| !mapping_contains(line, address));
     lines.next()?;
     lines.find_map(|line| kib_field(line, "AnonHugePages:"))
 }
@@ -64,11 +68,11 @@ pub(crate) fn anon_huge_bytes(address: usize) -> Option<usize> {
 #[cfg(test)]
 pub(crate) fn is_mapped(address: usize) -> bool {
     let maps = fs::read_to_string("/proc/self/maps").unwrap();
-    maps.lines().any(|line| holds(line, address))
+    maps.lines().any(|line| mapping_contains(line, address))
 }
 
 /// Whether a line of maps or smaps (`from-to perms …`) is the head of a mapping over `address`.
-fn holds(line: &str, address: usize) -> bool {
+fn mapping_contains(line: &str, address: usize) -> bool {
     let range = line.split(' ').next().and_then(|range| range.split_once('-'));
     let Some((from, to)) = range else { return false };
     match (usize::from_str_radix(from, 16), usize::from_str_radix(to, 16)) {
@@ -77,22 +81,22 @@ fn holds(line: &str, address: usize) -> bool {
     }
 }
 
-fn pool(path: &Path) -> Option<Pool> {
+fn read_pool(path: &Path) -> Option<HugetlbPool> {
     let name = path.file_name()?.to_str()?;
     let kib: usize = name.strip_prefix("hugepages-")?.strip_suffix("kB")?.parse().ok()?;
-    Some(Pool {
+    Some(HugetlbPool {
         page_bytes: kib.checked_mul(1024)?,
-        total: number(&path.join("nr_hugepages"))?,
-        free: number(&path.join("free_hugepages"))?,
-        reserved: number(&path.join("resv_hugepages"))?,
+        total: read_number(&path.join("nr_hugepages"))?,
+        free: read_number(&path.join("free_hugepages"))?,
+        reserved: read_number(&path.join("resv_hugepages"))?,
     })
 }
 
-fn number(path: &Path) -> Option<usize> {
+fn read_number(path: &Path) -> Option<usize> {
     fs::read_to_string(path).ok()?.trim().parse().ok()
 }
 
-fn chosen(text: &str) -> Option<&str> {
+fn selected_value(text: &str) -> Option<&str> {
     let (_, rest) = text.split_once('[')?;
     rest.split_once(']').map(|(word, _)| word)
 }
@@ -108,8 +112,8 @@ mod tests {
 
     #[test]
     fn settings_and_fields_are_read_as_the_kernel_writes_them() {
-        assert_eq!(chosen("always [madvise] never\n"), Some("madvise"));
-        assert_eq!(chosen("always madvise never"), None);
+        assert_eq!(selected_value("always [madvise] never\n"), Some("madvise"));
+        assert_eq!(selected_value("always madvise never"), None);
         assert_eq!(
             kib_field("A: 1 kB\nHugepagesize:    2048 kB\n", "Hugepagesize:"),
             Some(2 << 20)
@@ -121,8 +125,8 @@ mod tests {
     #[test]
     fn a_mapping_holds_its_first_byte_and_not_its_end() {
         let line = "7f00-8000 rw-p 00000000 00:00 0";
-        assert!(holds(line, 0x7f00) && holds(line, 0x7fff));
-        assert!(!holds(line, 0x8000) && !holds(line, 0x7eff));
-        assert!(!holds("AnonHugePages:         0 kB", 0) && !holds("", 0));
+        assert!(mapping_contains(line, 0x7f00) && mapping_contains(line, 0x7fff));
+        assert!(!mapping_contains(line, 0x8000) && !mapping_contains(line, 0x7eff));
+        assert!(!mapping_contains("AnonHugePages:         0 kB", 0) && !mapping_contains("", 0));
     }
 }

@@ -1,9 +1,11 @@
-//! Memory regions on the largest pages the host will give, and what the host has to give.
+//! Memory regions on the largest pages that the host provides.
 //!
-//! [`Region::map`] tries what is wanted and falls through: hugetlb → transparent huge pages →
-//! plain pages. It always says which it got and why it got no better ([`Region::got`],
-//! [`Region::refusals`]). [`host`] reads the host's settings for people. [`resident::give_back`] is for
-//! programs whose start takes more memory than their life.
+//! [`MemoryRegion::map`] tries the wanted kind of page and falls back: hugetlb → transparent huge pages →
+//! plain pages. A region reports which kind it got ([`MemoryRegion::obtained_pages`]) and why not a better one
+//! ([`MemoryRegion::refusals`]).
+//!
+//! [`host`] reads the host's settings, [`measure`] finds out whether huge pages pay off, and [`plan`]
+//! configures them. [`resident::give_back`] releases memory that a program needed only to start.
 
 pub mod host;
 pub mod measure;
@@ -13,4 +15,9 @@ pub mod region;
 #[expect(unsafe_code, reason = "malloc_trim, and madvise on code")]
 pub mod resident;
 
-pub use region::{Got, Refusal, Region, RegionError, Want};
+mod deprecated;
+
+pub use region::{MemoryRegion, ObtainedPages, PageRefusal, RegionError, WantedPages};
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_root::*;

@@ -1,17 +1,17 @@
-//! One anonymous, private, zeroed mapping and its end.
+//! An anonymous, private, zeroed memory mapping that is unmapped on drop.
 //!
 //! ```text
-//! Want::Hugetlb      mmap(MAP_HUGETLB) + MADV_POPULATE_WRITE   ─ refused ─┐
-//! Want::Transparent  aligned mmap + madvise(MADV_HUGEPAGE)     ─ refused ─┤
-//! Want::Plain        mmap                                       the floor ┘
+//! Hugetlb      mmap(MAP_HUGETLB) + MADV_POPULATE_WRITE   ─ refused ─┐
+//! Transparent  aligned mmap + madvise(MADV_HUGEPAGE)     ─ refused ─┤
+//! Plain        mmap                                     last resort ┘
 //! ```
 //!
-//! Invariants: `address .. address + mapped` is one mapping which only this `Region` knows of,
+//! Invariants: `address .. address + mapped` is one mapping that only its [`MemoryRegion`] knows of,
 //! readable and writable, until `Drop` unmaps it; `bytes <= mapped`; the address is page-aligned.
 //!
 //! Hugetlb pages are populated at once, because a hugetlb fault that fails later (a cgroup's
 //! limit, a poisoned page) is a SIGBUS and not an error. `MADV_POPULATE_WRITE` is Linux 5.14;
-//! an older kernel says EINVAL and the reservation made by mmap has to do.
+//! an older kernel returns EINVAL, and the reservation made by mmap has to suffice.
 
 use crate::host;
 use nix::errno::Errno;
@@ -21,9 +21,12 @@ use std::fmt;
 use std::num::NonZeroUsize;
 use std::ptr::NonNull;
 
-/// The best pages to try for; what is refused falls through to the next.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_region::*;
+
+/// The best kind of page to try. If it is refused, the next smaller kind is tried.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Want {
+pub enum WantedPages {
     /// Pages of 4 KiB (or whatever the machine's size is).
     Plain,
     /// Transparent huge pages, where the kernel finds some.
@@ -32,34 +35,41 @@ pub enum Want {
     Hugetlb,
 }
 
-/// What the region lies on.
+/// The kind of page that backs a region.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Got {
+pub enum ObtainedPages {
     /// Ordinary pages.
     Plain,
     /// Ordinary pages which the kernel was asked, and is allowed, to make huge. How many it
-    /// did is known after the first touch: [`Region::huge_bytes`].
+    /// did is known after the first touch: [`MemoryRegion::huge_bytes`].
     Transparent,
     /// Pages of the hugetlb pool.
     Hugetlb,
 }
 
-/// Why a better kind of page was not had.
+/// Why a better kind of page was not available.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Refusal {
+pub struct PageRefusal {
     /// What was tried.
-    pub wanted: Want,
+    pub wanted: WantedPages,
     /// What the kernel said, and what to do about it.
     pub why: String,
 }
 
 /// A region of zeroed memory. `Drop` unmaps it.
-pub struct Region {
+pub struct MemoryRegion {
     address: NonNull<c_void>,
     bytes: usize,
     mapped: usize,
-    got: Got,
-    refusals: Vec<Refusal>,
+    got: ObtainedPages,
+    refusals: Vec<PageRefusal>,
+}
+
+/// A fresh mapping, before a [`MemoryRegion`] owns it.
+struct RawMapping {
+    address: NonNull<c_void>,
+    /// Its length in bytes, rounded up to whole pages.
+    mapped: usize,
 }
 
 /// A region that could not be mapped at all.
@@ -68,7 +78,7 @@ pub enum RegionError {
     /// Nothing, or more than the address space, was asked for.
     #[error("a region of {0} bytes cannot be mapped: ask for 1 byte to half the address space")]
     Size(usize),
-    /// Not even plain pages.
+    /// Even plain pages were refused.
     #[error("mapping {bytes} bytes failed: {why}; free memory or raise the address-space limit")]
     Map {
         /// Bytes asked for, rounded up.
@@ -78,42 +88,57 @@ pub enum RegionError {
     },
 }
 
-// SAFETY: a Region is an address and its length; the memory belongs to the process, not to a
+// SAFETY: a region is an address and its length; the memory belongs to the process, not to a
 // thread, and safe code reaches it only through `&mut self`.
-unsafe impl Send for Region {}
-// SAFETY: as above: `&Region` gives out a raw pointer at most.
-unsafe impl Sync for Region {}
+unsafe impl Send for MemoryRegion {}
+// SAFETY: as above: `&MemoryRegion` gives out a raw pointer at most.
+unsafe impl Sync for MemoryRegion {}
 
-impl Region {
+impl MemoryRegion {
     /// Maps at least `bytes` bytes of zeroes on the best pages up to `want`.
     ///
     /// # Errors
-    /// [`RegionError`] if plain pages are refused too, or the size is none.
-    pub fn map(bytes: usize, want: Want) -> Result<Self, RegionError> {
+    /// [`RegionError`] if plain pages are refused too, or the size is zero or absurd.
+    pub fn map(bytes: usize, want: WantedPages) -> Result<Self, RegionError> {
         if bytes == 0 || usize::MAX / 4 < bytes {
             return Err(RegionError::Size(bytes));
         }
+
         let mut refusals = Vec::new();
-        if want == Want::Hugetlb {
+        if want == WantedPages::Hugetlb {
             match map_hugetlb(bytes) {
-                Ok((address, mapped)) => {
-                    return Ok(Self { address, bytes, mapped, got: Got::Hugetlb, refusals });
+                Ok(RawMapping { address, mapped }) => {
+                    return Ok(Self {
+                        address,
+                        bytes,
+                        mapped,
+                        got: ObtainedPages::Hugetlb,
+                        refusals,
+                    });
                 }
-                Err(why) => refusals.push(Refusal { wanted: Want::Hugetlb, why }),
+                Err(why) => refusals.push(PageRefusal { wanted: WantedPages::Hugetlb, why }),
             }
         }
-        if Want::Transparent <= want {
+
+        if WantedPages::Transparent <= want {
             match map_transparent(bytes) {
-                Ok((address, mapped)) => {
-                    return Ok(Self { address, bytes, mapped, got: Got::Transparent, refusals });
+                Ok(RawMapping { address, mapped }) => {
+                    return Ok(Self {
+                        address,
+                        bytes,
+                        mapped,
+                        got: ObtainedPages::Transparent,
+                        refusals,
+                    });
                 }
-                Err(why) => refusals.push(Refusal { wanted: Want::Transparent, why }),
+                Err(why) => refusals.push(PageRefusal { wanted: WantedPages::Transparent, why }),
             }
         }
+
         let mapped = bytes.next_multiple_of(PAGE_BYTES_MAX);
-        let address =
-            anonymous(mapped, MapFlags::empty()).map_err(|why| RegionError::Map { bytes, why })?;
-        Ok(Self { address, bytes, mapped, got: Got::Plain, refusals })
+        let address = map_anonymous(mapped, MapFlags::empty())
+            .map_err(|why| RegionError::Map { bytes, why })?;
+        Ok(Self { address, bytes, mapped, got: ObtainedPages::Plain, refusals })
     }
 
     /// Touches every page now, so that no later access faults. Costs the memory at once.
@@ -122,6 +147,8 @@ impl Region {
         if unsafe { madvise(self.address, self.mapped, MmapAdvise::MADV_POPULATE_WRITE) }.is_ok() {
             return;
         }
+
+        // Kernels before 5.14 do not know that advice: touch each page instead.
         for byte in self.as_mut_slice().iter_mut().step_by(PAGE_BYTES_MIN) {
             // A volatile write of what is there already, so that the compiler keeps it.
             let at = std::ptr::from_mut(byte);
@@ -132,32 +159,32 @@ impl Region {
         }
     }
 
-    /// What the region lies on.
+    /// Returns the kind of page that backs the region.
     #[must_use]
-    pub fn got(&self) -> Got {
+    pub fn obtained_pages(&self) -> ObtainedPages {
         self.got
     }
 
-    /// Why it lies on nothing better; empty if it got what was wanted.
+    /// Returns why better pages were refused; empty if the region got what was wanted.
     #[must_use]
-    pub fn refusals(&self) -> &[Refusal] {
+    pub fn refusals(&self) -> &[PageRefusal] {
         &self.refusals
     }
 
-    /// Usable bytes: as asked for.
+    /// Returns the usable size, which is the one asked for.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Where it begins: page-aligned, valid for [`Region::bytes`] bytes while the region lives.
-    /// Who writes through it proves for himself that nobody else does.
+    /// Returns the start address: page-aligned, and valid for [`MemoryRegion::bytes`] bytes while the
+    /// region lives. A caller that writes through it must ensure exclusive access.
     #[must_use]
     pub fn address(&self) -> NonNull<u8> {
         self.address.cast()
     }
 
-    /// All of it, exclusively.
+    /// Borrows the whole region exclusively.
     #[must_use]
     pub fn as_mut_slice(&mut self) -> &mut [u8] {
         // SAFETY: mapped, readable, writable and zero-initialised (module invariants), and
@@ -170,15 +197,15 @@ impl Region {
     #[must_use]
     pub fn huge_bytes(&self) -> usize {
         match self.got {
-            Got::Hugetlb => self.mapped,
-            Got::Plain | Got::Transparent => {
+            ObtainedPages::Hugetlb => self.mapped,
+            ObtainedPages::Plain | ObtainedPages::Transparent => {
                 host::anon_huge_bytes(self.address.addr().get()).unwrap_or(0).min(self.mapped)
             }
         }
     }
 }
 
-impl Drop for Region {
+impl Drop for MemoryRegion {
     fn drop(&mut self) {
         // SAFETY: the mapping is ours alone, and nothing borrows from `self` any more.
         let unmapped = unsafe { munmap(self.address, self.mapped) };
@@ -186,7 +213,7 @@ impl Drop for Region {
     }
 }
 
-impl fmt::Debug for Region {
+impl fmt::Debug for MemoryRegion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Region")
             .field("bytes", &self.bytes)
@@ -197,7 +224,7 @@ impl fmt::Debug for Region {
     }
 }
 
-impl fmt::Display for Got {
+impl fmt::Display for ObtainedPages {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Plain => "plain pages",
@@ -207,33 +234,36 @@ impl fmt::Display for Got {
     }
 }
 
-fn map_hugetlb(bytes: usize) -> Result<(NonNull<c_void>, usize), String> {
+fn map_hugetlb(bytes: usize) -> Result<RawMapping, String> {
     let page = host::hugetlb_page_bytes().ok_or("this kernel has no hugetlb pages")?;
     let mapped = bytes.next_multiple_of(page);
-    let address = anonymous(mapped, MapFlags::MAP_HUGETLB).map_err(|why| {
+    let address = map_anonymous(mapped, MapFlags::MAP_HUGETLB).map_err(|why| {
         format!("{why}: {} pages of {page} bytes are not free in the pool", mapped / page)
     })?;
+
     // SAFETY: the range was mapped just now and nobody else knows it.
     match unsafe { madvise(address, mapped, MmapAdvise::MADV_POPULATE_WRITE) } {
-        Ok(()) | Err(Errno::EINVAL) => Ok((address, mapped)),
+        Ok(()) | Err(Errno::EINVAL) => Ok(RawMapping { address, mapped }),
         Err(why) => {
             unmap(address, mapped);
-            Err(format!("{why}: the pool's pages could not be had (a hugetlb cgroup limit?)"))
+            Err(format!("{why}: cannot allocate the pool's pages (a hugetlb cgroup limit?)"))
         }
     }
 }
 
-fn map_transparent(bytes: usize) -> Result<(NonNull<c_void>, usize), String> {
+fn map_transparent(bytes: usize) -> Result<RawMapping, String> {
     if !host::transparent_allowed() {
         return Err("/sys/kernel/mm/transparent_hugepage/enabled is `never` or absent".into());
     }
     let page = host::transparent_page_bytes();
     let mapped = bytes.next_multiple_of(page);
-    // One huge page more than needed, so that an aligned stretch lies within; the rest goes back.
-    let address = anonymous(mapped + page, MapFlags::empty()).map_err(|why| why.to_string())?;
+
+    // Map one huge page too many, so that an aligned range fits inside, and unmap the excess.
+    let address = map_anonymous(mapped + page, MapFlags::empty()).map_err(|why| why.to_string())?;
     let before = address.addr().get().next_multiple_of(page) - address.addr().get();
     // SAFETY: `before < page`, so the sum stays inside the mapping.
     let aligned = unsafe { address.byte_add(before) };
+
     if 0 < before {
         unmap(address, before);
     }
@@ -241,15 +271,16 @@ fn map_transparent(bytes: usize) -> Result<(NonNull<c_void>, usize), String> {
         // SAFETY: `before + mapped < mapped + page`: still inside.
         unmap(unsafe { aligned.byte_add(mapped) }, page - before);
     }
+
     // SAFETY: the range is ours; the advice changes no byte.
     if let Err(why) = unsafe { madvise(aligned, mapped, MmapAdvise::MADV_HUGEPAGE) } {
         unmap(aligned, mapped);
         return Err(format!("madvise: {why}"));
     }
-    Ok((aligned, mapped))
+    Ok(RawMapping { address: aligned, mapped })
 }
 
-fn anonymous(bytes: usize, flags: MapFlags) -> Result<NonNull<c_void>, Errno> {
+fn map_anonymous(bytes: usize, flags: MapFlags) -> Result<NonNull<c_void>, Errno> {
     let length = NonZeroUsize::new(bytes).ok_or(Errno::EINVAL)?;
     let access = ProtFlags::PROT_READ | ProtFlags::PROT_WRITE;
     // SAFETY: an anonymous mapping at an address of the kernel's choice replaces nothing.
@@ -275,18 +306,18 @@ mod tests {
 
     #[test]
     fn every_want_ends_in_zeroed_writable_memory_and_says_what_it_is() {
-        for want in [Want::Plain, Want::Transparent, Want::Hugetlb] {
-            let mut region = Region::map(3 << 20, want).unwrap();
+        for want in [WantedPages::Plain, WantedPages::Transparent, WantedPages::Hugetlb] {
+            let mut region = MemoryRegion::map(3 << 20, want).unwrap();
             assert_eq!(region.bytes(), 3 << 20);
             assert_eq!(region.address().addr().get() % PAGE_BYTES_MIN, 0);
             region.prefault();
             assert!(region.as_mut_slice().iter().all(|byte| *byte == 0), "{want:?}");
             region.as_mut_slice().fill(7);
             // What was refused is exactly what lies between the wish and the outcome.
-            let fell = match region.got() {
-                Got::Hugetlb => 2,
-                Got::Transparent => 1,
-                Got::Plain => 0,
+            let fell = match region.obtained_pages() {
+                ObtainedPages::Hugetlb => 2,
+                ObtainedPages::Transparent => 1,
+                ObtainedPages::Plain => 0,
             };
             let wished = want as usize;
             assert_eq!(region.refusals().len(), wished - fell, "{region:?}");
@@ -295,16 +326,19 @@ mod tests {
 
     #[test]
     fn no_size_is_refused_and_a_huge_one_is_an_error_not_a_crash() {
-        assert!(matches!(Region::map(0, Want::Plain), Err(RegionError::Size(0))));
-        assert!(matches!(Region::map(usize::MAX, Want::Hugetlb), Err(RegionError::Size(_))));
-        let failed = Region::map(1 << 60, Want::Hugetlb);
+        assert!(matches!(MemoryRegion::map(0, WantedPages::Plain), Err(RegionError::Size(0))));
+        assert!(matches!(
+            MemoryRegion::map(usize::MAX, WantedPages::Hugetlb),
+            Err(RegionError::Size(_))
+        ));
+        let failed = MemoryRegion::map(1 << 60, WantedPages::Hugetlb);
         assert!(matches!(failed, Err(RegionError::Map { .. })), "{failed:?}");
     }
 
     #[test]
     fn dropping_unmaps() {
         // Looked at in its middle: another test's small mapping may come to stand where its ends were.
-        let region = Region::map(1 << 30, Want::Plain).unwrap();
+        let region = MemoryRegion::map(1 << 30, WantedPages::Plain).unwrap();
         let address = region.address().addr().get() + (1 << 29);
         assert!(host::is_mapped(address));
         drop(region);
@@ -313,8 +347,8 @@ mod tests {
 
     #[test]
     fn transparent_regions_are_aligned_so_that_huge_pages_fit() {
-        let region = Region::map(1, Want::Transparent).unwrap();
-        if region.got() == Got::Transparent {
+        let region = MemoryRegion::map(1, WantedPages::Transparent).unwrap();
+        if region.obtained_pages() == ObtainedPages::Transparent {
             assert_eq!(region.address().addr().get() % host::transparent_page_bytes(), 0);
         }
     }

@@ -1,14 +1,22 @@
-//! What a program keeps in memory without using it.
+//! Releases resident memory that a program no longer uses.
 
 use std::fs;
 
-/// Gives back to the kernel what starting took and living does not: whole pages that the allocator
-/// holds and nobody uses (only glibc's keeps any), and pages of code and constants, which come back
-/// from the page cache when they are next touched, 64 KiB at a time.
+/// The addresses of one mapping.
+#[derive(PartialEq, Eq, Debug)]
+struct MappedRange {
+    start: usize,
+    bytes: usize,
+}
+
+/// Returns to the kernel the memory that was needed only during start-up.
+///
+/// That is the allocator's unused pages (only glibc's keeps any), and pages of code and constants. The
+/// latter come back from the page cache when they are next touched, 64 KiB at a time.
 pub fn give_back() {
     give_back_heap();
     let Ok(smaps) = fs::read_to_string("/proc/self/smaps") else { return };
-    for (start, bytes) in clean_files(&smaps) {
+    for MappedRange { start, bytes } in clean_file_mappings(&smaps) {
         // SAFETY: the mapping is of a file, cannot be written, and none of its pages differs from
         // the file (`Anonymous: 0 kB`): what is dropped reads the same when it is next touched.
         // An error leaves things as they were.
@@ -18,8 +26,7 @@ pub fn give_back() {
     }
 }
 
-/// Gives back to the kernel the whole pages that the allocator holds and nobody uses: for who has just let go
-/// of much memory.
+/// Returns the allocator's unused pages to the kernel. Call it after freeing much memory.
 pub fn give_back_heap() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     // SAFETY: it takes the allocator's own locks and moves nothing that is in use.
@@ -28,19 +35,21 @@ pub fn give_back_heap() {
     }
 }
 
-/// Address and length of each mapping of a file that cannot be written and of which no page has
-/// been changed in memory (relocations change some of the read-only ones), as smaps lists them.
-fn clean_files(smaps: &str) -> Vec<(usize, usize)> {
+/// Lists the read-only file mappings in `smaps` that have no modified page. Relocations modify some
+/// read-only mappings.
+fn clean_file_mappings(smaps: &str) -> Vec<MappedRange> {
     let mut found = Vec::new();
-    let mut file = None;
+    let mut candidate = None;
+
+    // A mapping's first line makes it a candidate, and its later `Anonymous:` line decides.
     for line in smaps.lines() {
         let mut words = line.split_ascii_whitespace();
         match (words.next(), words.next()) {
-            (Some("Anonymous:"), Some("0")) => found.extend(file.take()),
+            (Some("Anonymous:"), Some("0")) => found.extend(candidate.take()),
             (Some(range), Some(access)) if !range.ends_with(':') => {
                 let path = words.nth(3).is_some_and(|path| path.starts_with('/'));
-                let fixed = access.starts_with("r-") && access.ends_with('p');
-                file = span(range).filter(|_| path && fixed);
+                let is_read_only = access.starts_with("r-") && access.ends_with('p');
+                candidate = parse_range(range).filter(|_| path && is_read_only);
             }
             _ => {}
         }
@@ -48,11 +57,11 @@ fn clean_files(smaps: &str) -> Vec<(usize, usize)> {
     found
 }
 
-fn span(range: &str) -> Option<(usize, usize)> {
+fn parse_range(range: &str) -> Option<MappedRange> {
     let (start, end) = range.split_once('-')?;
     let address = |text| usize::from_str_radix(text, 16).ok();
     let (start, end) = (address(start)?, address(end)?);
-    Some((start, end.checked_sub(start)?))
+    Some(MappedRange { start, bytes: end.checked_sub(start)? })
 }
 
 #[cfg(test)]
@@ -83,9 +92,12 @@ Anonymous:             0 kB
 
     #[test]
     fn only_what_reads_the_same_from_its_file_is_dropped() {
-        let expected = vec![(0x5601_6dc1_2000, 0x14_e000), (0x5601_6dd6_0000, 0x21_7000)];
-        assert_eq!(clean_files(SMAPS), expected);
-        assert_eq!(clean_files("garbage\nx-y r-xp 0 0 0 /x\nAnonymous: 0 kB\n"), vec![]);
+        let expected = vec![
+            MappedRange { start: 0x5601_6dc1_2000, bytes: 0x14_e000 },
+            MappedRange { start: 0x5601_6dd6_0000, bytes: 0x21_7000 },
+        ];
+        assert_eq!(clean_file_mappings(SMAPS), expected);
+        assert_eq!(clean_file_mappings("garbage\nx-y r-xp 0 0 0 /x\nAnonymous: 0 kB\n"), vec![]);
     }
 
     #[test]
@@ -93,11 +105,12 @@ Anonymous:             0 kB
         let held = vec![b'x'; 1 << 20];
         give_back();
         assert!(held.iter().all(|byte| *byte == b'x'));
-        assert_eq!(clean_files(SMAPS).len(), 2);
+        assert_eq!(clean_file_mappings(SMAPS).len(), 2);
         // This program's own code is among what was dropped.
         let smaps = fs::read_to_string("/proc/self/smaps").expect("smaps");
         let here = give_back as *const () as usize;
-        let holds = |(start, bytes): &(usize, usize)| (*start..start + bytes).contains(&here);
-        assert!(clean_files(&smaps).iter().any(holds));
+        let holds =
+            |MappedRange { start, bytes }: &MappedRange| (*start..start + bytes).contains(&here);
+        assert!(clean_file_mappings(&smaps).iter().any(holds));
     }
 }

@@ -1,31 +1,35 @@
-//! The door to the disk: every call that a crash could undo, or a full disk refuse, is made here.
+//! Every file system call that a crash could undo, or a full disk refuse, goes through this module.
 //!
-//! What is written is safe after [`Output::sync_data`]; a name that is made, changed or removed is
-//! safe after [`sync_dir`]. A test may stand at the door of its own thread ([`watch`]): it sees
-//! each call before it is made and decides what becomes of it, so that a simulation knows what a
-//! crash at this moment would leave. Without a watcher a call costs one look at a thread's own
-//! memory.
+//! Written bytes are durable after [`OutputFile::sync_data`]. A file's creation, renaming or removal is
+//! durable after [`sync_dir`].
 //!
-//! Every write says where it goes: a file's own position is not where one expects it behind a write of
-//! io_uring that was cut short.
+//! A test can install a hook for its own thread ([`watch`]). The hook sees each call before it is made and
+//! decides its outcome, so a simulation knows what a crash at that moment would leave. Without a hook, a
+//! call costs one thread-local read.
+//!
+//! Every write gives its offset, because the file's own position is unreliable after a short io_uring
+//! write.
 
-use crate::uring::Commit;
+use crate::uring::CommitMethod;
 use std::cell::RefCell;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_disk::*;
+
 /// A call that is about to be made.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Call<'a> {
-    /// An empty file is made, or made empty.
+pub enum DiskCall<'a> {
+    /// A file is created or emptied.
     Create(&'a Path),
-    /// Bytes are written, some of them behind the file's end.
+    /// Bytes are written, some of them past the end of the file.
     Write(&'a Path, usize),
-    /// Bytes are written over others, for which a full disk has room.
+    /// Existing bytes are overwritten, which works even on a full disk.
     Overwrite(&'a Path, usize),
-    /// A file is cut to its first bytes.
+    /// A file is truncated to this length.
     Cut(&'a Path, u64),
     /// What was written becomes durable.
     Sync(&'a Path),
@@ -39,93 +43,99 @@ pub enum Call<'a> {
     Free(&'a Path),
 }
 
-/// What becomes of a [`Call`].
+/// The hook's decision about a [`DiskCall`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fate {
-    /// It is made.
+pub enum CallOutcome {
+    /// The call goes ahead.
     Pass,
     /// It fails and does nothing.
     Fail(ErrorKind),
-    /// A write takes only so many bytes; an answer about free space is this.
+    /// A write takes only this many bytes; a query for free space returns this number.
     Short(u64),
 }
 
 /// A file that is written from its start to its end.
 #[derive(Debug)]
-pub struct Output {
+pub struct OutputFile {
     file: File,
     path: PathBuf,
-    /// Where the next byte goes, if nothing else is said.
+    /// The offset of the next sequential write.
     end: u64,
 }
 
-/// Someone at the door.
-struct Watcher {
-    commits: Box<dyn Fn(&Path) -> Commit>,
-    call: Box<dyn FnMut(Call<'_>) -> Fate>,
+/// The callbacks that a test has installed for its thread.
+struct DiskHook {
+    commits: Box<dyn Fn(&Path) -> CommitMethod>,
+    call: Box<dyn FnMut(DiskCall<'_>) -> CallOutcome>,
 }
 
 thread_local! {
-    static WATCHER: RefCell<Option<Watcher>> = const { RefCell::new(None) };
+    static WATCHER: RefCell<Option<DiskHook>> = const { RefCell::new(None) };
 }
 
-/// Puts a watcher at the door of this thread, in place of another; for tests.
-pub fn watch(watcher: impl FnMut(Call<'_>) -> Fate + 'static) {
-    watch_commits(|_| Commit::Plain, watcher);
+/// Installs `watcher` as this thread's hook, replacing any other. For tests.
+pub fn watch(watcher: impl FnMut(DiskCall<'_>) -> CallOutcome + 'static) {
+    watch_commits(|_| CommitMethod::Plain, watcher);
 }
 
-/// As [`watch`], and says how a journal in a directory commits. The two linked operations of io_uring
-/// come to the door as two calls then, and the second only if the first was made whole.
+/// Like [`watch`], but also chooses the commit method of each journal by its directory.
+///
+/// The hook sees io_uring's linked write and sync as two calls, the sync only after a complete write.
 pub fn watch_commits(
-    commits: impl Fn(&Path) -> Commit + 'static,
-    watcher: impl FnMut(Call<'_>) -> Fate + 'static,
+    commits: impl Fn(&Path) -> CommitMethod + 'static,
+    watcher: impl FnMut(DiskCall<'_>) -> CallOutcome + 'static,
 ) {
-    WATCHER.set(Some(Watcher { commits: Box::new(commits), call: Box::new(watcher) }));
+    WATCHER.set(Some(DiskHook { commits: Box::new(commits), call: Box::new(watcher) }));
 }
 
-/// How a journal in `dir` commits, if someone at the door of this thread says so.
-pub(crate) fn watched_commits(dir: &Path) -> Option<Commit> {
+/// Returns the commit method that this thread's hook, if any, chooses for `dir`.
+pub(crate) fn watched_commits(dir: &Path) -> Option<CommitMethod> {
     WATCHER.with_borrow(|watcher| watcher.as_ref().map(|watcher| (watcher.commits)(dir)))
 }
 
-/// Whether someone stands at the door of this thread: then nothing may go around it.
+/// Returns whether this thread has a hook. If so, no disk call may bypass this module.
 #[must_use]
 pub fn is_watched() -> bool {
     WATCHER.with_borrow(Option::is_some)
 }
 
-impl Output {
-    /// Makes the file, or makes it empty.
+impl OutputFile {
+    /// Creates the file, or empties an existing one.
     ///
     /// # Errors
-    /// The operating system refused.
+    /// An I/O operation failed.
     pub fn create(path: &Path) -> io::Result<Self> {
-        pass(Call::Create(path))?;
+        check_hook(DiskCall::Create(path))?;
         Ok(Self { file: File::create(path)?, path: path.to_owned(), end: 0 })
     }
 
-    /// The file itself, for who does not write while someone stands at the door.
+    /// Returns the underlying file. Do not write to it while a hook is installed.
     pub(crate) fn file(&self) -> &File {
         &self.file
     }
 
-    /// Writes what there is room for; the number of bytes.
+    /// Writes once at offset `at`. Returns the number of bytes written, which may be short.
     pub(crate) fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<usize> {
-        let room = match ask(self.write_call(bytes.len(), at)) {
-            Fate::Pass => bytes.len(),
-            Fate::Fail(kind) => return Err(kind.into()),
-            Fate::Short(room) => usize::try_from(room).unwrap_or(usize::MAX),
+        let room = match ask_hook(self.write_call(bytes.len(), at)) {
+            CallOutcome::Pass => bytes.len(),
+            CallOutcome::Fail(kind) => return Err(kind.into()),
+            CallOutcome::Short(room) => usize::try_from(room).unwrap_or(usize::MAX),
         };
         self.file.write_at(bytes.get(..room).unwrap_or(bytes), at)
     }
 
-    fn write_call(&self, bytes: usize, at: u64) -> Call<'_> {
-        let is_over = is_watched()
-            && self.file.metadata().is_ok_and(|of| at.saturating_add(bytes as u64) <= of.len());
-        if is_over { Call::Overwrite(&self.path, bytes) } else { Call::Write(&self.path, bytes) }
+    fn write_call(&self, bytes: usize, at: u64) -> DiskCall<'_> {
+        // Only a hook cares about the difference, so without one the `fstat` is saved.
+        let is_overwrite = is_watched()
+            && self.file.metadata().is_ok_and(|stat| at.saturating_add(bytes as u64) <= stat.len());
+        if is_overwrite {
+            DiskCall::Overwrite(&self.path, bytes)
+        } else {
+            DiskCall::Write(&self.path, bytes)
+        }
     }
 
-    /// Writes all of it from there on.
+    /// Writes all of `bytes` at offset `at`.
     pub(crate) fn write_all_at(&mut self, bytes: &[u8], at: u64) -> io::Result<()> {
         self.end = at;
         self.write_all(bytes)
@@ -134,35 +144,35 @@ impl Output {
     /// Makes what was written durable.
     ///
     /// # Errors
-    /// The operating system refused.
+    /// An I/O operation failed.
     pub fn sync_data(&self) -> io::Result<()> {
-        pass(Call::Sync(&self.path))?;
+        check_hook(DiskCall::Sync(&self.path))?;
         self.file.sync_data()
     }
 
     /// Gives the file another name.
     ///
     /// # Errors
-    /// The operating system refused.
+    /// An I/O operation failed.
     pub(crate) fn rename(&mut self, to: &Path) -> io::Result<()> {
         rename(&self.path, to)?;
         to.clone_into(&mut self.path);
         Ok(())
     }
 
-    /// Cuts the file to its first bytes, behind which the next ones go.
+    /// Truncates the file to `bytes`. Writing continues there.
     ///
     /// # Errors
-    /// The operating system refused.
+    /// An I/O operation failed.
     pub fn cut(&mut self, bytes: u64) -> io::Result<()> {
-        pass(Call::Cut(&self.path, bytes))?;
+        check_hook(DiskCall::Cut(&self.path, bytes))?;
         self.file.set_len(bytes)?;
         self.end = bytes;
         Ok(())
     }
 }
 
-impl Write for Output {
+impl Write for OutputFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let written = self.write_at(bytes, self.end)?;
         self.end += written as u64;
@@ -177,53 +187,53 @@ impl Write for Output {
 /// Gives a file another name.
 ///
 /// # Errors
-/// The operating system refused.
+/// An I/O operation failed.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    pass(Call::Rename(from, to))?;
+    check_hook(DiskCall::Rename(from, to))?;
     fs::rename(from, to)
 }
 
 /// Removes a file.
 ///
 /// # Errors
-/// The operating system refused.
+/// An I/O operation failed.
 pub fn remove(path: &Path) -> io::Result<()> {
-    pass(Call::Remove(path))?;
+    check_hook(DiskCall::Remove(path))?;
     fs::remove_file(path)
 }
 
-/// Makes what was made, renamed or removed in `dir` durable.
+/// Makes the creation, renaming and removal of files in `dir` durable.
 ///
 /// # Errors
-/// The operating system refused.
+/// An I/O operation failed.
 pub fn sync_dir(dir: &Path) -> io::Result<()> {
-    pass(Call::SyncDir(dir))?;
+    check_hook(DiskCall::SyncDir(dir))?;
     File::open(dir).and_then(|file| file.sync_all())
 }
 
 /// Bytes that an unprivileged process may still write on the file system of `path`.
 ///
 /// # Errors
-/// The operating system refused.
+/// An I/O operation failed.
 pub fn free_bytes(path: &Path) -> io::Result<u64> {
-    match ask(Call::Free(path)) {
-        Fate::Pass => {}
-        Fate::Fail(kind) => return Err(kind.into()),
-        Fate::Short(bytes) => return Ok(bytes),
+    match ask_hook(DiskCall::Free(path)) {
+        CallOutcome::Pass => {}
+        CallOutcome::Fail(kind) => return Err(kind.into()),
+        CallOutcome::Short(bytes) => return Ok(bytes),
     }
     let stat = nix::sys::statvfs::statvfs(path)?;
     Ok(stat.blocks_available().saturating_mul(stat.fragment_size()))
 }
 
-fn pass(call: Call<'_>) -> io::Result<()> {
-    match ask(call) {
-        Fate::Pass | Fate::Short(_) => Ok(()),
-        Fate::Fail(kind) => Err(kind.into()),
+fn check_hook(call: DiskCall<'_>) -> io::Result<()> {
+    match ask_hook(call) {
+        CallOutcome::Pass | CallOutcome::Short(_) => Ok(()),
+        CallOutcome::Fail(kind) => Err(kind.into()),
     }
 }
 
-fn ask(call: Call<'_>) -> Fate {
+fn ask_hook(call: DiskCall<'_>) -> CallOutcome {
     WATCHER.with_borrow_mut(|watcher| {
-        watcher.as_mut().map_or(Fate::Pass, |watcher| (watcher.call)(call))
+        watcher.as_mut().map_or(CallOutcome::Pass, |watcher| (watcher.call)(call))
     })
 }

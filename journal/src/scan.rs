@@ -1,51 +1,55 @@
-//! Reading one file of records with a bounded buffer, past whatever is broken.
+//! Reads one file of records with a bounded buffer, skipping whatever is damaged.
 
-use crate::{Damage, JournalError, RECORD_BYTES_MAX};
+use crate::error::{JournalDamage, JournalError};
+use crate::record::{HEADER_BYTES, MAGIC, RECORD_BYTES_MAX, crc};
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 
-/// What reading may take in memory.
+/// Bounds on the memory used for reading.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Bounds {
-    /// Bytes of the largest record there can be; a length above it is a broken one.
+pub struct ScanBounds {
+    /// The size of the largest possible record. A larger length counts as damage.
     pub record_bytes_max: usize,
     /// Bytes read at once.
     pub read_bytes: usize,
 }
 
-impl Bounds {
-    /// For a journal of a process that has memory.
+impl ScanBounds {
+    /// Generous bounds, for a process that is not short of memory.
     pub const WIDE: Self = Self { record_bytes_max: RECORD_BYTES_MAX, read_bytes: 1 << 20 };
 }
 
 /// A window over a file: bytes `at..` are unread.
-struct Window<'a> {
+struct ReadWindow<'a> {
     file: &'a File,
     path: &'a Path,
-    bounds: Bounds,
+    bounds: ScanBounds,
     buffer: Vec<u8>,
     at: usize,
     /// File offset of `buffer[0]`.
     base: u64,
 }
 
-/// What stands at the window's start.
-enum Place {
+/// What was found at the read position.
+enum ScannedItem {
+    /// A valid record with a payload of this length.
     Record(usize),
     End,
     Broken(&'static str),
 }
 
-/// Calls `visit` with each record that checks, in order.
+/// Calls `visit` with each valid record, in order. Returns their number.
 pub(crate) fn scan(
     file: &File,
     path: &Path,
-    bounds: Bounds,
-    damage: &mut Vec<Damage>,
+    bounds: ScanBounds,
+    damage: &mut Vec<JournalDamage>,
     visit: &mut dyn FnMut(&[u8]),
 ) -> Result<u64, JournalError> {
-    let mut window = Window { file, path, bounds, buffer: Vec::new(), at: 0, base: 0 };
+    let mut window = ReadWindow { file, path, bounds, buffer: Vec::new(), at: 0, base: 0 };
+
+    // A bad magic is reported, but the records after it may still be valid.
     if window.fill(MAGIC.len())?.starts_with(&MAGIC) {
         window.at += MAGIC.len();
     } else if window.rest().is_empty() {
@@ -53,69 +57,74 @@ pub(crate) fn scan(
     } else {
         damage.push(window.damage("its first four bytes are not the journal's"));
     }
+
     let mut records = 0;
-    window.each(damage, &mut |_, record| {
+    window.visit_records(damage, &mut |_, record| {
         visit(record);
         records += 1;
-        Then::More
+        VisitFlow::More
     })?;
     Ok(records)
 }
 
-/// Calls `visit` with each record that checks from `offset` on, and the offset behind it, until it
-/// has had enough; gives the offset to go on from.
+/// Calls `visit` with each valid record from `offset` on, and the offset after that record, until it asks
+/// to stop. Returns the offset to continue from.
 pub(crate) fn scan_from(
     mut file: &File,
     path: &Path,
-    bounds: Bounds,
+    bounds: ScanBounds,
     offset: u64,
-    visit: &mut dyn FnMut(u64, &[u8]) -> Then,
+    visit: &mut dyn FnMut(u64, &[u8]) -> VisitFlow,
 ) -> Result<u64, JournalError> {
+    // Offset 0 stands for the first record, which follows the magic.
     let base = offset.max(MAGIC.len() as u64);
     file.seek(SeekFrom::Start(base)).map_err(|source| JournalError::Io {
         doing: "read",
         path: path.into(),
         source,
     })?;
-    let mut window = Window { file, path, bounds, buffer: Vec::new(), at: 0, base };
-    window.each(&mut Vec::new(), visit)?;
+
+    let mut window = ReadWindow { file, path, bounds, buffer: Vec::new(), at: 0, base };
+    window.visit_records(&mut Vec::new(), visit)?;
     Ok(window.offset())
 }
 
 /// Whether a visitor wants another record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Then {
-    /// It does.
+pub enum VisitFlow {
+    /// Continue with the next record.
     More,
-    /// It has enough.
+    /// Stop after this record.
     Stop,
 }
 
-impl Window<'_> {
-    fn each(
+impl ReadWindow<'_> {
+    fn visit_records(
         &mut self,
-        damage: &mut Vec<Damage>,
-        visit: &mut dyn FnMut(u64, &[u8]) -> Then,
+        damage: &mut Vec<JournalDamage>,
+        visit: &mut dyn FnMut(u64, &[u8]) -> VisitFlow,
     ) -> Result<(), JournalError> {
-        // Where a broken stretch began; one is named once, however long.
+        // A damaged stretch is reported once, at its start, however long it is.
         let mut broken = false;
         loop {
-            match self.place()? {
-                Place::Record(length) => {
-                    let behind = self.offset() + (HEADER + length) as u64;
-                    let then = visit(behind, self.payload(length));
-                    self.at += HEADER + length;
+            match self.peek_item()? {
+                ScannedItem::Record(length) => {
+                    let end = self.offset() + (HEADER_BYTES + length) as u64;
+                    let flow = visit(end, self.payload(length));
+                    self.at += HEADER_BYTES + length;
                     broken = false;
-                    if then == Then::Stop {
+                    if flow == VisitFlow::Stop {
                         return Ok(());
                     }
                 }
-                Place::End => return Ok(()),
-                Place::Broken(why) => {
+                ScannedItem::End => return Ok(()),
+                ScannedItem::Broken(why) => {
                     if !broken {
                         damage.push(self.damage(why));
                     }
                     broken = true;
+
+                    // The length cannot be trusted, so the next record may start at any byte.
                     self.at += 1;
                 }
             }
@@ -126,9 +135,11 @@ impl Window<'_> {
         self.base + self.at as u64
     }
 
-    /// At least `wanted` unread bytes, or all there are.
+    /// Buffers at least `wanted` unread bytes, or all that the file has left, and returns them.
     fn fill(&mut self, wanted: usize) -> Result<&[u8], JournalError> {
         if self.rest().len() < wanted {
+            // Dropping what was read keeps the buffer at one read or one record, whatever the size of the
+            // file.
             self.buffer.drain(..self.at);
             self.base += self.at as u64;
             self.at = 0;
@@ -145,45 +156,39 @@ impl Window<'_> {
     }
 
     fn payload(&self, length: usize) -> &[u8] {
-        self.rest().get(HEADER..HEADER + length).unwrap_or(&[])
+        self.rest().get(HEADER_BYTES..HEADER_BYTES + length).unwrap_or(&[])
     }
 
-    fn place(&mut self) -> Result<Place, JournalError> {
-        let rest = self.fill(HEADER)?;
+    fn peek_item(&mut self) -> Result<ScannedItem, JournalError> {
+        let rest = self.fill(HEADER_BYTES)?;
         if rest.is_empty() {
-            return Ok(Place::End);
+            return Ok(ScannedItem::End);
         }
+
         let Some((&length, tail)) = rest.split_first_chunk::<4>() else {
-            return Ok(Place::Broken("torn: a record's header is cut off"));
+            return Ok(ScannedItem::Broken("torn: a record's header is cut off"));
         };
         let Some(&wanted) = tail.first_chunk::<4>() else {
-            return Ok(Place::Broken("torn: a record's header is cut off"));
+            return Ok(ScannedItem::Broken("torn: a record's header is cut off"));
         };
+
+        // Check the length before reading, so that a corrupt one cannot inflate the buffer.
         let bytes = u32::from_le_bytes(length) as usize;
         if bytes == 0 || self.bounds.record_bytes_max < bytes {
-            return Ok(Place::Broken("corrupt: a record's length is impossible"));
+            return Ok(ScannedItem::Broken("corrupt: a record's length is impossible"));
         }
-        let rest = self.fill(HEADER + bytes)?;
-        let Some(payload) = rest.get(HEADER..HEADER + bytes) else {
-            return Ok(Place::Broken("torn: a record is cut off"));
+        let rest = self.fill(HEADER_BYTES + bytes)?;
+        let Some(payload) = rest.get(HEADER_BYTES..HEADER_BYTES + bytes) else {
+            return Ok(ScannedItem::Broken("torn: a record is cut off"));
         };
+
         if crc(length, payload) != u32::from_le_bytes(wanted) {
-            return Ok(Place::Broken("corrupt: a record's CRC32C differs"));
+            return Ok(ScannedItem::Broken("corrupt: a record's CRC32C differs"));
         }
-        Ok(Place::Record(bytes))
+        Ok(ScannedItem::Record(bytes))
     }
 
-    fn damage(&self, why: &str) -> Damage {
-        Damage { path: self.path.into(), offset: self.offset(), why: why.to_owned() }
+    fn damage(&self, why: &str) -> JournalDamage {
+        JournalDamage { path: self.path.into(), offset: self.offset(), why: why.to_owned() }
     }
 }
-
-/// The checksum of a record.
-pub(crate) fn crc(length: [u8; 4], payload: &[u8]) -> u32 {
-    crc32c::crc32c_append(crc32c::crc32c(&length), payload)
-}
-
-/// The first bytes of a file.
-pub(crate) const MAGIC: [u8; 4] = *b"SJL1";
-/// Length and CRC before a payload.
-pub(crate) const HEADER: usize = 8;

@@ -1,120 +1,143 @@
-//! Reading behind the writer: committed records from a position on, by another thread.
+//! Reads committed records from another thread while the journal is being written.
 
-use crate::file::{file_path, io, numbers};
-use crate::scan::{HEADER, MAGIC, Then, crc, scan_from};
-use crate::{Bounds, JournalError, RECORD_BYTES_MAX};
+use crate::directory::{file_numbers, file_path};
+use crate::error::{JournalError, io_error};
+use crate::record::{HEADER_BYTES, MAGIC, RECORD_BYTES_MAX, crc};
+use crate::scan::{ScanBounds, VisitFlow, scan_from};
 use std::fs::File;
 use std::io::{BufReader, ErrorKind, Read, Seek, SeekFrom};
 use std::path::Path;
 
-/// A place in a journal: everything before it lies in files that are lower or in this one.
+/// A position in a journal, ordered by file and then by offset.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-pub struct Position {
+pub struct JournalPosition {
     /// The file's number.
     pub file: u64,
     /// Bytes from its beginning.
     pub offset: u64,
 }
 
-/// Calls `visit` with the records of `dir` from one position up to another, which is committed,
-/// until about `bytes_max` were read; returns the position behind the last. Files that were removed
-/// are passed over, and so is what does not check.
+/// Calls `visit` with the records between `from` and `through`, which must be committed, until about
+/// `bytes_max` have been read. Returns the position after the last record. Removed files and damaged
+/// records are skipped.
 ///
 /// # Errors
-/// The operating system refused.
+/// An I/O operation failed.
 pub fn read_between(
     dir: &Path,
-    from: Position,
-    through: Position,
+    from: JournalPosition,
+    through: JournalPosition,
     bytes_max: usize,
     visit: &mut dyn FnMut(&[u8]),
-) -> Result<Position, JournalError> {
+) -> Result<JournalPosition, JournalError> {
     let mut at = from;
     let mut left = bytes_max;
-    // Numbers have no holes but at the beginning: the first file is not looked for one by one.
+
+    // File numbers have gaps only at the start. List the directory instead of trying each number.
     if at.file < through.file
-        && let Some(first) = numbers(dir)?.into_iter().find(|n| at.file <= *n)
+        && let Some(first) = file_numbers(dir)?.into_iter().find(|n| at.file <= *n)
         && at.file < first
     {
-        at = Position { file: first, offset: 0 };
+        at = JournalPosition { file: first, offset: 0 };
     }
+
     while at.file <= through.file && 0 < left {
         let end = if at.file == through.file { through.offset } else { u64::MAX };
-        let (offset, whole) = read_file(dir, at, end, &mut left, visit)?;
-        if !whole || at.file == through.file {
-            return Ok(Position { file: at.file, offset });
+        let FileProgress { offset, is_exhausted } = read_file(dir, at, end, &mut left, visit)?;
+
+        // The position stays in the last file even at its end, because later commits may extend it.
+        if !is_exhausted || at.file == through.file {
+            return Ok(JournalPosition { file: at.file, offset });
         }
-        at = Position { file: at.file + 1, offset: 0 };
+        at = JournalPosition { file: at.file + 1, offset: 0 };
     }
     Ok(at)
 }
 
-/// The number of the oldest file that is there.
+/// Returns the number of the oldest existing file.
 ///
 /// # Errors
 /// The directory cannot be listed.
 pub fn first(dir: &Path) -> Result<Option<u64>, JournalError> {
-    Ok(numbers(dir)?.into_iter().next())
+    Ok(file_numbers(dir)?.into_iter().next())
 }
 
-/// The offset behind the last record, and whether there is nothing more to read.
+/// How far [`read_file`] got.
+struct FileProgress {
+    /// The offset after the last record read.
+    offset: u64,
+    /// Whether the file has nothing more to read, as opposed to the budget being used up.
+    is_exhausted: bool,
+}
+
+/// Reads one file from `at` up to `end`, which is `u64::MAX` for a closed file, and deducts what it read
+/// from `left`.
 fn read_file(
     dir: &Path,
-    at: Position,
+    at: JournalPosition,
     end: u64,
     left: &mut usize,
     visit: &mut dyn FnMut(&[u8]),
-) -> Result<(u64, bool), JournalError> {
+) -> Result<FileProgress, JournalError> {
     let path = file_path(dir, at.file);
     let mut offset = at.offset.max(MAGIC.len() as u64);
     let mut file = match File::open(&path) {
         Ok(file) => file,
-        // All of it is passed over, also if it is the last: it may have been removed after a rotation that
-        // nothing was committed behind.
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok((end, true)),
-        Err(error) => return Err(io("open", &path)(error)),
+        // Skip the whole file, even if it is the last: it may have been removed after a rotation that no
+        // commit followed.
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            return Ok(FileProgress { offset: end, is_exhausted: true });
+        }
+        Err(error) => return Err(io_error("open", &path)(error)),
     };
+
     if end == u64::MAX {
-        // What recovery found in a closed file is stored, also behind a torn record.
-        let bounds = Bounds { read_bytes: READ_BYTES, ..Bounds::WIDE };
+        // Recovery keeps valid records that follow a torn one, so a follower has to find them too.
+        let bounds = ScanBounds { read_bytes: READ_BYTES, ..ScanBounds::WIDE };
         let offset = scan_from(&file, &path, bounds, offset, &mut |_, record| {
             visit(record);
-            *left = left.saturating_sub(HEADER + record.len());
-            if *left == 0 { Then::Stop } else { Then::More }
+            *left = left.saturating_sub(HEADER_BYTES + record.len());
+            if *left == 0 { VisitFlow::Stop } else { VisitFlow::More }
         })?;
-        return Ok((offset, 0 < *left));
+        return Ok(FileProgress { offset, is_exhausted: 0 < *left });
     }
-    file.seek(SeekFrom::Start(offset)).map_err(io("read", &path))?;
+
+    // The writer may be appending to this file, and what lies past `end` is not committed yet.
+    file.seek(SeekFrom::Start(offset)).map_err(io_error("read", &path))?;
     let mut reader = BufReader::with_capacity(READ_BYTES, file);
     let mut payload = Vec::new();
-    while offset + (HEADER as u64) < end {
+    while offset + (HEADER_BYTES as u64) < end {
         if *left == 0 {
-            return Ok((offset, false));
+            return Ok(FileProgress { offset, is_exhausted: false });
         }
-        let mut head = [0; HEADER];
+
+        let mut head = [0; HEADER_BYTES];
         match reader.read_exact(&mut head) {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => break,
-            Err(error) => return Err(io("read", &path)(error)),
+            Err(error) => return Err(io_error("read", &path)(error)),
         }
+
         let [a, b, c, d, sum @ ..] = head;
         let length = u32::from_le_bytes([a, b, c, d]);
         if length == 0 || RECORD_BYTES_MAX < length as usize {
             break;
         }
+
         payload.clear();
         let read = (&mut reader).take(u64::from(length)).read_to_end(&mut payload);
-        read.map_err(io("read", &path))?;
+        read.map_err(io_error("read", &path))?;
         if payload.len() < length as usize
             || crc(length.to_le_bytes(), &payload) != u32::from_le_bytes(sum)
         {
             break;
         }
+
         visit(&payload);
-        offset += HEADER as u64 + u64::from(length);
-        *left = left.saturating_sub(HEADER + payload.len());
+        offset += HEADER_BYTES as u64 + u64::from(length);
+        *left = left.saturating_sub(HEADER_BYTES + payload.len());
     }
-    Ok((offset, true))
+    Ok(FileProgress { offset, is_exhausted: true })
 }
 
 const READ_BYTES: usize = 1 << 18;
@@ -128,7 +151,7 @@ mod tests {
     fn a_reader_follows_the_writer_and_sees_nothing_uncommitted() {
         let dir = std::env::temp_dir().join(format!("journal-tail-{}", std::process::id()));
         drop(std::fs::remove_dir_all(&dir));
-        let (mut journal, _) = Journal::open(&dir, &mut |_, _| ()).unwrap();
+        let mut journal = Journal::recover(&dir, &mut |_, _| ()).unwrap().journal;
         let read = |from, through, bytes_max| {
             let mut found = Vec::new();
             let visit = &mut |record: &[u8]| found.push(record.to_vec());
@@ -136,9 +159,12 @@ mod tests {
             (at, found)
         };
         journal.append(&[b"a"]).unwrap();
-        assert_eq!(read(Position::default(), journal.synced(), 100).1, Vec::<Vec<u8>>::new());
+        assert_eq!(
+            read(JournalPosition::default(), journal.synced(), 100).1,
+            Vec::<Vec<u8>>::new()
+        );
         journal.commit().unwrap();
-        let (at, found) = read(Position::default(), journal.synced(), 100);
+        let (at, found) = read(JournalPosition::default(), journal.synced(), 100);
         assert_eq!((at, found), (journal.synced(), vec![b"a".to_vec()]));
         journal.append(&[b"b"]).unwrap();
         let first = journal.rotate().unwrap();
@@ -152,7 +178,7 @@ mod tests {
         assert_eq!((end, found), (journal.synced(), vec![b"d".to_vec()]));
         assert_eq!(read(end, journal.synced(), 100), (end, vec![]));
         journal.remove(first).unwrap();
-        let (_, found) = read(Position::default(), journal.synced(), 100);
+        let (_, found) = read(JournalPosition::default(), journal.synced(), 100);
         assert_eq!(found, [b"c".to_vec(), b"d".to_vec()], "what was removed is passed over");
         let last = journal.rotate().unwrap();
         journal.remove(last).unwrap();
@@ -168,13 +194,13 @@ mod tests {
     fn a_reader_finds_what_recovery_finds() {
         let dir = std::env::temp_dir().join(format!("journal-torn-{}", std::process::id()));
         drop(std::fs::remove_dir_all(&dir));
-        let (mut journal, _) = Journal::open(&dir, &mut |_, _| ()).unwrap();
+        let mut journal = Journal::recover(&dir, &mut |_, _| ()).unwrap().journal;
         for record in [b"a", b"b", b"c"] {
             journal.append(&[record]).unwrap();
         }
         let torn = file_path(&dir, journal.rotate().unwrap());
         let mut bytes = std::fs::read(&torn).unwrap();
-        let at = MAGIC.len() + HEADER + 1 + HEADER;
+        let at = MAGIC.len() + HEADER_BYTES + 1 + HEADER_BYTES;
         assert_eq!(bytes[at], b'b');
         bytes[at] = 0;
         std::fs::write(&torn, bytes).unwrap();
@@ -183,9 +209,9 @@ mod tests {
 
         let (mut found, mut recovered) = (Vec::new(), Vec::new());
         let visit = &mut |record: &[u8]| found.push(record.to_vec());
-        read_between(&dir, Position::default(), journal.synced(), 100, visit).unwrap();
+        read_between(&dir, JournalPosition::default(), journal.synced(), 100, visit).unwrap();
         drop(journal);
-        Journal::open(&dir, &mut |_, record| recovered.push(record.to_vec())).unwrap();
+        Journal::recover(&dir, &mut |_, record| recovered.push(record.to_vec())).unwrap();
         assert_eq!(found, [b"a", b"c", b"d"]);
         assert_eq!(found, recovered);
         std::fs::remove_dir_all(dir).unwrap();

@@ -7,12 +7,13 @@
 //! The kernel starts the sync when the whole write is done; a write that fails or is short breaks
 //! the link, and the sync ends with ECANCELED (`io_uring_enter(2)`, `IOSQE_IO_LINK`). Both
 //! completions are always reaped before the call returns, so the kernel never holds on to bytes
-//! that are no longer ours. The rest of a short write is written, or refused, by the plain twin.
-//! [`choose`] takes this twin only where it was faster than two calls on this very disk; where io_uring
-//! is missing or forbidden, there is only the plain one.
+//! that are no longer ours. The remainder of a short write goes through plain system calls.
+//!
+//! [`choose`] picks io_uring only if it beats two plain calls on the journal's own disk. Where io_uring is
+//! missing or forbidden, plain calls are used.
 
-use crate::disk::{self, Output};
-use crate::plant::{self, Plant};
+use crate::disk::{self, OutputFile};
+use crate::failpoint::{self, PlantedBug};
 use io_uring::{IoUring, Probe, opcode, squeue, types};
 use std::fs::File;
 use std::io::{self, ErrorKind};
@@ -21,18 +22,18 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// How a commit reaches the disk.
-pub(crate) enum Engine {
+pub(crate) enum CommitEngine {
     /// `write` and `fdatasync`.
     Plain,
     /// Both in one call.
-    Uring(Box<Uring>),
-    /// As io_uring does it, in calls that someone at the door sees.
+    Uring(Box<CommitRing>),
+    /// Imitates io_uring with plain calls that a test's disk hook can see.
     Watched,
 }
 
-/// How [`crate::Journal::commit_by`] is told to.
+/// The system calls with which a journal commits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Commit {
+pub enum CommitMethod {
     /// `write` and `fdatasync`.
     Plain,
     /// Both in one call of io_uring.
@@ -41,18 +42,18 @@ pub enum Commit {
 
 /// Which half of a commit failed.
 #[derive(Debug)]
-pub(crate) enum Fault {
-    /// The write: what lies in the file before it is as durable as it was.
+pub(crate) enum CommitFault {
+    /// The write failed. Earlier contents of the file are as durable as before.
     Write(io::Error),
-    /// The sync. The kernel says so once and then holds the pages for clean, whatever the disk has of
-    /// them (`fsync(2)`): the next sync of this file would succeed, and mean nothing.
+    /// The sync failed. The kernel reports this once and then treats the pages as clean, whether or not
+    /// they reached the disk (`fsync(2)`). The next sync would succeed and mean nothing.
     Sync(io::Error),
 }
 
 /// An io_uring of two entries.
-pub(crate) struct Uring(IoUring);
+pub(crate) struct CommitRing(IoUring);
 
-impl std::fmt::Debug for Engine {
+impl std::fmt::Debug for CommitEngine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Plain => "Plain",
@@ -62,58 +63,61 @@ impl std::fmt::Debug for Engine {
     }
 }
 
-/// The faster of the two in `dir`, by the median of a few commits of each. What cannot be tried is
-/// not taken.
-pub(crate) fn choose(dir: &Path) -> Engine {
+/// Picks the faster method for `dir`, by the median of a few commits with each. Falls back to plain calls
+/// if the trial fails.
+pub(crate) fn choose(dir: &Path) -> CommitEngine {
     match disk::watched_commits(dir) {
-        Some(Commit::Plain) => return Engine::Plain,
-        Some(Commit::Uring) => return Engine::Watched,
+        Some(CommitMethod::Plain) => return CommitEngine::Plain,
+        Some(CommitMethod::Uring) => return CommitEngine::Watched,
         None => {}
     }
-    // On a thread of its own: when a ring is dropped, the kernel interrupts a system call of each
-    // thread that used it (its exit work is queued as a signal), and the caller has other calls.
+
+    // The trial gets its own thread. When a ring is dropped, the kernel interrupts a system call of each
+    // thread that used it (its exit work is queued as a signal), which must not hit the caller.
     let chosen = std::thread::scope(|scope| scope.spawn(|| trial(dir)).join());
     match chosen {
-        Ok(Ok(Some(uring))) => Engine::Uring(Box::new(uring)),
-        Ok(Ok(None)) => Engine::Plain,
+        Ok(Ok(Some(uring))) => CommitEngine::Uring(Box::new(uring)),
+        Ok(Ok(None)) => CommitEngine::Plain,
         Ok(Err(error)) => {
             log::debug!("{}: io_uring is not used: {error}", dir.display());
-            Engine::Plain
+            CommitEngine::Plain
         }
-        Err(_) => Engine::Plain,
+        Err(_) => CommitEngine::Plain,
     }
 }
 
-/// Whether a ring that a journal would use can be had on this host.
+/// Checks whether this host provides the io_uring operations that a journal needs.
 ///
 /// # Errors
-/// The kernel's words: it is too old, or it is not permitted.
+/// The kernel is too old, or io_uring is not permitted.
 pub fn try_uring() -> io::Result<()> {
-    Uring::new().map(drop)
+    CommitRing::new().map(drop)
 }
 
-/// A ring, if it was faster.
-fn trial(dir: &Path) -> io::Result<Option<Uring>> {
+/// Times both methods on a scratch file. Returns the ring if it was faster.
+fn trial(dir: &Path) -> io::Result<Option<CommitRing>> {
     let path = dir.join(PROBE);
-    let chosen = Uring::new().and_then(|mut uring| {
-        let mut file = Output::create(&path)?;
+    let chosen = CommitRing::new().and_then(|mut uring| {
+        let mut file = OutputFile::create(&path)?;
         let (mut plain, mut linked) = ([Duration::ZERO; TRIES], [Duration::ZERO; TRIES]);
         let mut at = 0;
         for (plain, linked) in plain.iter_mut().zip(&mut linked) {
-            *plain = timed(|| write_sync(&mut file, &PAGE, at).map_err(Fault::into_error))?;
+            *plain = timed(|| write_sync(&mut file, &PAGE, at).map_err(CommitFault::into_error))?;
             at += PAGE.len() as u64;
             *linked = timed(|| {
-                uring.write_sync(file.file(), &PAGE, at).map(drop).map_err(Fault::into_error)
+                uring.write_sync(file.file(), &PAGE, at).map(drop).map_err(CommitFault::into_error)
             })?;
             at += PAGE.len() as u64;
         }
+
         plain.sort_unstable();
         linked.sort_unstable();
         let (plain, linked) = (plain[TRIES / 2], linked[TRIES / 2]);
         log::debug!("{}: a commit takes {plain:?}, by io_uring {linked:?}", dir.display());
         Ok((linked < plain).then_some(uring))
     });
-    // Whatever became of the trial, nothing of it stays; a file that does is overwritten next time.
+
+    // Clean up whatever the outcome. If that fails, the next trial overwrites the file.
     let _ = std::fs::remove_file(&path);
     chosen
 }
@@ -125,68 +129,73 @@ fn timed(act: impl FnOnce() -> io::Result<()>) -> io::Result<Duration> {
     Ok(start.elapsed())
 }
 
-impl Engine {
-    /// This one, whichever is faster.
-    pub(crate) fn of(how: Commit) -> io::Result<Self> {
+impl CommitEngine {
+    /// Creates the engine for `how`, without a trial.
+    pub(crate) fn of(how: CommitMethod) -> io::Result<Self> {
         Ok(match how {
-            Commit::Plain => Self::Plain,
-            Commit::Uring => Self::Uring(Box::new(Uring::new()?)),
+            CommitMethod::Plain => Self::Plain,
+            CommitMethod::Uring => Self::Uring(Box::new(CommitRing::new()?)),
         })
     }
 
     /// Writes `bytes` to `output` from `at` on and makes them durable.
     ///
     /// # Errors
-    /// The operating system refused; some of the bytes may lie in the file.
+    /// An I/O operation failed. Some of the bytes may be in the file.
     pub(crate) fn write_sync(
         &mut self,
-        output: &mut Output,
+        output: &mut OutputFile,
         bytes: &[u8],
         at: u64,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), CommitFault> {
+        // A real ring would bypass a disk hook that was installed after the journal was opened.
         let written = match self {
             Self::Plain => return write_sync(output, bytes, at),
             Self::Uring(uring) if !disk::is_watched() => {
                 uring.write_sync(output.file(), bytes, at)?
             }
-            Self::Uring(_) | Self::Watched => linked(output, bytes, at)?,
+            Self::Uring(_) | Self::Watched => imitate_ring(output, bytes, at)?,
         };
+
         if written == bytes.len() {
             return Ok(());
         }
 
-        // A short write: the rest, or the reason, comes from the plain twin.
+        // The write was short. A plain call either writes the rest or reports the reason.
         let rest = bytes.get(written..).unwrap_or_default();
-        let behind = if plant::has(Plant::RestAtStart) { 0 } else { written as u64 };
+        let behind =
+            if failpoint::is_planted(PlantedBug::RestAtStart) { 0 } else { written as u64 };
         write_sync(output, rest, at + behind)
     }
 }
 
-fn write_sync(output: &mut Output, bytes: &[u8], at: u64) -> Result<(), Fault> {
-    output.write_all_at(bytes, at).map_err(Fault::Write)?;
-    output.sync_data().map_err(Fault::Sync)
+fn write_sync(output: &mut OutputFile, bytes: &[u8], at: u64) -> Result<(), CommitFault> {
+    output.write_all_at(bytes, at).map_err(CommitFault::Write)?;
+    output.sync_data().map_err(CommitFault::Sync)
 }
 
-/// What [`Uring::write_sync`] does, for someone at the door.
-fn linked(output: &Output, bytes: &[u8], at: u64) -> Result<usize, Fault> {
-    let written = output.write_at(bytes, at).map_err(Fault::Write)?;
+/// Does the same as [`CommitRing::write_sync`], through calls that the disk hook sees.
+fn imitate_ring(output: &OutputFile, bytes: &[u8], at: u64) -> Result<usize, CommitFault> {
+    let written = output.write_at(bytes, at).map_err(CommitFault::Write)?;
     if written == bytes.len() {
-        output.sync_data().map_err(Fault::Sync)?;
+        output.sync_data().map_err(CommitFault::Sync)?;
     }
     Ok(written)
 }
 
-impl Fault {
-    /// The kernel's words.
+impl CommitFault {
+    /// Returns the underlying I/O error.
     pub(crate) fn into_error(self) -> io::Error {
         let (Self::Write(error) | Self::Sync(error)) = self;
         error
     }
 }
 
-impl Uring {
+impl CommitRing {
     pub(crate) fn new() -> io::Result<Self> {
         let ring = IoUring::new(ENTRIES)?;
+
+        // An old kernel may have io_uring but lack these operations.
         let mut probe = Probe::new();
         ring.submitter().register_probe(&mut probe)?;
         let known = [opcode::Write::CODE, opcode::Fsync::CODE];
@@ -198,16 +207,21 @@ impl Uring {
     }
 
     /// Returns the bytes written: all of them, which are durable then, or fewer, which are not.
-    fn write_sync(&mut self, file: &File, bytes: &[u8], at: u64) -> Result<usize, Fault> {
+    fn write_sync(&mut self, file: &File, bytes: &[u8], at: u64) -> Result<usize, CommitFault> {
         let fd = types::Fd(file.as_raw_fd());
+
+        // A length beyond 32 bits simply becomes a short write, which the caller completes.
         let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
         let write = opcode::Write::new(fd, bytes.as_ptr(), length).offset(at).build();
         let write = write.flags(squeue::Flags::IO_LINK).user_data(WRITE);
         let sync = opcode::Fsync::new(fd).flags(types::FsyncFlags::DATASYNC).build();
+
         // SAFETY: `bytes` and `file` outlive this call, and it does not return before both
         // completions are reaped or the kernel refused to take the operations at all.
         let pushed = unsafe { self.0.submission().push_multiple(&[write, sync.user_data(SYNC)]) };
-        pushed.map_err(|why| Fault::Write(io::Error::other(why)))?;
+        pushed.map_err(|why| CommitFault::Write(io::Error::other(why)))?;
+
+        // Once the kernel has taken the operations it points into `bytes`, so no error may end the wait.
         let (mut written, mut synced, mut taken) = (None, None, false);
         while written.is_none() || synced.is_none() {
             match self.0.submit_and_wait(if taken { 1 } else { 2 }) {
@@ -215,11 +229,12 @@ impl Uring {
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 // An error means that nothing was taken; the ring is left as it was found.
                 Err(error) if !taken => {
-                    *self = Self::new().map_err(Fault::Write)?;
-                    return Err(Fault::Write(error));
+                    *self = Self::new().map_err(CommitFault::Write)?;
+                    return Err(CommitFault::Write(error));
                 }
                 Err(_) => {}
             }
+
             for done in self.0.completion() {
                 taken = true;
                 match done.user_data() {
@@ -228,15 +243,18 @@ impl Uring {
                 }
             }
         }
-        let written = result(written.unwrap_or(0)).map_err(Fault::Write)?;
+
+        // A short write cancels the sync, whose result then means nothing.
+        let written = completion_result(written.unwrap_or(0)).map_err(CommitFault::Write)?;
         if written == bytes.len() {
-            result(synced.unwrap_or(0)).map_err(Fault::Sync)?;
+            completion_result(synced.unwrap_or(0)).map_err(CommitFault::Sync)?;
         }
         Ok(written)
     }
 }
 
-fn result(code: i32) -> io::Result<usize> {
+/// Converts the result of a completion, which is a count or a negated errno.
+fn completion_result(code: i32) -> io::Result<usize> {
     usize::try_from(code).map_err(|_| io::Error::from_raw_os_error(-code))
 }
 
@@ -252,14 +270,14 @@ mod tests {
     use super::*;
 
     /// Either it works here, or the kernel says why not; then the plain twin is chosen.
-    fn uring() -> Option<Uring> {
-        match Uring::new() {
+    fn uring() -> Option<CommitRing> {
+        match CommitRing::new() {
             Ok(uring) => Some(uring),
             Err(error) => {
                 let known = [libc::ENOSYS, libc::EPERM, libc::ENOMEM];
                 assert!(error.raw_os_error().is_none_or(|code| known.contains(&code)), "{error}");
                 let dir = std::env::temp_dir();
-                assert!(matches!(choose(&dir), Engine::Plain));
+                assert!(matches!(choose(&dir), CommitEngine::Plain));
                 None
             }
         }
@@ -269,11 +287,12 @@ mod tests {
     fn both_twins_leave_the_same_bytes_and_errors() {
         let dir = std::env::temp_dir().join(format!("journal-uring-{}", std::process::id()));
         std::fs::create_dir_all(&dir).unwrap();
-        let engines = [Some(Engine::Plain), uring().map(|uring| Engine::Uring(Box::new(uring)))];
+        let engines =
+            [Some(CommitEngine::Plain), uring().map(|uring| CommitEngine::Uring(Box::new(uring)))];
         let mut left = Vec::new();
         for (number, mut engine) in engines.into_iter().flatten().enumerate() {
             let path = dir.join(number.to_string());
-            let mut output = Output::create(&path).unwrap();
+            let mut output = OutputFile::create(&path).unwrap();
             let mut at = 0;
             for size in [1, 4096, 5_000_000, 3] {
                 let bytes = vec![u8::try_from(size % 251).unwrap(); size];
@@ -285,9 +304,9 @@ mod tests {
             engine.write_sync(&mut output, b"end", 4097).unwrap();
             left.push(std::fs::read(&path).unwrap());
             // A full disk, and after it a good one.
-            let mut full = Output::create(Path::new("/dev/full")).unwrap();
+            let mut full = OutputFile::create(Path::new("/dev/full")).unwrap();
             let fault = engine.write_sync(&mut full, &PAGE, 0).unwrap_err();
-            assert!(matches!(fault, Fault::Write(_)), "{fault:?}");
+            assert!(matches!(fault, CommitFault::Write(_)), "{fault:?}");
             assert_eq!(fault.into_error().kind(), ErrorKind::StorageFull, "{engine:?}");
             engine.write_sync(&mut output, b"!", 4100).unwrap();
             assert!(std::fs::read(&path).unwrap().ends_with(b"end!"));

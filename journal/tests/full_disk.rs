@@ -9,7 +9,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use strobe_journal::{Commit, Journal, JournalError, try_uring};
+use strobe_journal::{CommitMethod, Journal, JournalError, try_uring};
 
 /// Set inside the namespace: where the small file system is to be mounted.
 const INSIDE: &str = "STROBE_TEST_SMALL_DISK";
@@ -40,10 +40,10 @@ fn in_namespace(name: &str, test: fn(&Path)) {
 }
 
 /// Both ways to commit; one where the kernel has no io_uring for us.
-fn engines() -> Vec<Commit> {
+fn engines() -> Vec<CommitMethod> {
     match try_uring() {
-        Ok(()) => vec![Commit::Plain, Commit::Uring],
-        Err(_) => vec![Commit::Plain],
+        Ok(()) => vec![CommitMethod::Plain, CommitMethod::Uring],
+        Err(_) => vec![CommitMethod::Plain],
     }
 }
 
@@ -55,7 +55,8 @@ fn record(number: u32, bytes: usize) -> Vec<u8> {
 
 fn read(dir: &Path) -> Vec<Vec<u8>> {
     let mut records = Vec::new();
-    let (_, damage) = Journal::open(dir, &mut |_, record| records.push(record.to_vec())).unwrap();
+    let damage =
+        Journal::recover(dir, &mut |_, record| records.push(record.to_vec())).unwrap().damage;
     assert_eq!(damage, []);
     records
 }
@@ -67,7 +68,7 @@ fn what_a_full_disk_acknowledged_is_there() {
             // Pages of 4 KiB are left over by records of another length, each time another part of one.
             for bytes in [9_000, 20_001, 5_000, 70_000] {
                 let place = dir.join("journal");
-                let (mut journal, _) = Journal::open(&place, &mut |_, _| ()).unwrap();
+                let mut journal = Journal::recover(&place, &mut |_, _| ()).unwrap().journal;
                 journal.commit_by(engine).unwrap();
                 let (mut acknowledged, mut refusals) = (Vec::new(), 0);
                 for number in 1.. {

@@ -6,8 +6,8 @@ use std::cell::RefCell;
 use std::fs;
 use std::path::Path;
 use std::rc::Rc;
-use strobe_journal::disk::{Call, Fate, watch, watch_commits};
-use strobe_journal::{Commit, Journal, JournalError, Position, Then};
+use strobe_journal::disk::{CallOutcome, DiskCall, watch, watch_commits};
+use strobe_journal::{CommitMethod, Journal, JournalError, JournalPosition, VisitFlow};
 
 /// Takes a part of one write, and nothing more until there is room again.
 struct FillingDisk {
@@ -20,20 +20,20 @@ struct FillingDisk {
 }
 
 impl FillingDisk {
-    fn fate(&mut self, call: Call<'_>) -> Fate {
-        let no_room = Fate::Fail(std::io::ErrorKind::StorageFull);
+    fn fate(&mut self, call: DiskCall<'_>) -> CallOutcome {
+        let no_room = CallOutcome::Fail(std::io::ErrorKind::StorageFull);
         match call {
-            Call::Write(..) | Call::Create(_) if self.is_full => no_room,
-            Call::Write(_, bytes) => {
+            DiskCall::Write(..) | DiskCall::Create(_) if self.is_full => no_room,
+            DiskCall::Write(_, bytes) => {
                 self.writes += 1;
                 self.is_full = self.writes == self.full_at;
                 if self.is_full {
-                    Fate::Short(bytes.div_ceil(self.part) as u64)
+                    CallOutcome::Short(bytes.div_ceil(self.part) as u64)
                 } else {
-                    Fate::Pass
+                    CallOutcome::Pass
                 }
             }
-            _ => Fate::Pass,
+            _ => CallOutcome::Pass,
         }
     }
 }
@@ -58,7 +58,7 @@ impl Life<'_> {
     }
 
     fn run(&self) {
-        let mut journal = self.insist(|| Journal::open(self.dir, &mut |_, _| ())).0;
+        let mut journal = self.insist(|| Journal::recover(self.dir, &mut |_, _| ())).journal;
         let mut next = 0;
         for _ in 0..3 {
             for _ in 0..2 {
@@ -92,14 +92,14 @@ fn read(journal: &Journal) -> Vec<Vec<u8>> {
     let mut found = Vec::new();
     let visit = &mut |_, record: &[u8]| {
         found.push(record.to_vec());
-        Then::More
+        VisitFlow::More
     };
-    journal.read(Position::default(), visit).unwrap();
+    journal.read(JournalPosition::default(), visit).unwrap();
     found
 }
 
 /// Runs a life whose disk fills up at that write; whether there was one.
-fn fill_at(engine: Commit, full_at: u32, part: usize) -> bool {
+fn fill_at(engine: CommitMethod, full_at: u32, part: usize) -> bool {
     let dir = std::env::temp_dir().join(format!("journal-short-{}", std::process::id()));
     drop(fs::remove_dir_all(&dir));
     let disk = FillingDisk { writes: 0, full_at, part, is_full: false };
@@ -107,10 +107,11 @@ fn fill_at(engine: Commit, full_at: u32, part: usize) -> bool {
     let door = Rc::clone(&disk);
     watch_commits(move |_| engine, move |call| door.borrow_mut().fate(call));
     Life { dir: &dir, disk: &disk }.run();
-    watch(|_| Fate::Pass);
+    watch(|_| CallOutcome::Pass);
 
     let mut found = Vec::new();
-    let (_, damage) = Journal::open(&dir, &mut |_, record| found.push(record.to_vec())).unwrap();
+    let damage =
+        Journal::recover(&dir, &mut |_, record| found.push(record.to_vec())).unwrap().damage;
     let context = format!("{engine:?}, one byte in {part} of write {full_at}");
     assert_eq!((found, damage), (records(9), vec![]), "{context}");
     fs::remove_dir_all(&dir).unwrap();
@@ -119,7 +120,7 @@ fn fill_at(engine: Commit, full_at: u32, part: usize) -> bool {
 
 #[test]
 fn any_write_may_be_cut_short_and_its_rest_refused() {
-    for engine in [Commit::Plain, Commit::Uring] {
+    for engine in [CommitMethod::Plain, CommitMethod::Uring] {
         for part in [1, 2, 20] {
             let writes = (1..).take_while(|&full_at| fill_at(engine, full_at, part)).count();
             assert!(15 < writes, "{engine:?}: {writes}");

@@ -7,7 +7,7 @@
 #   docker compose --file packaging/compose/cluster.yml up
 #   docker compose --file packaging/compose/cluster.yml down --volumes     # and everything is gone
 #
-# All of it uses the host's network, on loopback: without a certificate a dashboard listens nowhere else.
+# All of it uses the host's network, on loopback, where the dashboard asks nobody to sign in.
 # The first start makes the cluster (`join`, which ends when it is done); later ones go on with what is in
 # the volume.
 name: strobe

@@ -1,20 +1,20 @@
-//! Strobe's agent beside node_exporter, collectd and sysstat's sadc: started together, measured over
-//! the same seconds, so that what the machine does besides weighs on all alike.
+//! Compares Strobe's agent with node_exporter, collectd and sysstat's sadc. They are measured over the same
+//! seconds, so that other work on the machine affects all alike.
 //!
-//! Each is asked for one sample a second: node_exporter by one scrape just as Prometheus 2.42 does it
-//! (a connection kept open, OpenMetrics, gzip), collectd and sadc by their interval (sadc with what
-//! Debian has it take, into a file), Strobe's agent by its own tick, and sends it to a broker of its
-//! own ([`crate::broker`]); then once more, alone, with its flight recorder. The floor is the same
-//! files, read and not looked at ([`crate::floor`]). CPU is all of the process's, from /proc; memory
-//! is PSS at the end.
+//! Each takes one sample a second. node_exporter is scraped as Prometheus 2.42 does it (a connection kept
+//! open, OpenMetrics, gzip). collectd and sadc run at that interval, sadc with Debian's selection and into
+//! a file. Strobe's agent sends to a broker of its own ([`crate::broker`]), and is then measured again,
+//! alone, with its flight recorder. The floor reads the same files without parsing them ([`crate::floor`]).
+//! CPU is that of the whole process, from /proc; memory is PSS at the end.
 
-use crate::broker::Broker;
+use crate::broker::BrokerProcess;
 use crate::floor;
-use crate::http::{Ask, Http};
+use crate::http::{HttpClient, HttpRequest};
 use crate::process;
-use crate::report::{Table, median};
+use crate::report::{MarkdownTable, median};
 use crate::run;
-use serde_json::{Value, json};
+use crate::suite::Measurement;
+use serde_json::json;
 use std::fs;
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
@@ -22,9 +22,15 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+#[expect(deprecated, reason = "it was released at this path")]
+pub use crate::deprecated::functions::compare;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_agents::*;
+
 /// What to compare.
 #[derive(Clone, Debug)]
-pub struct Comparison {
+pub struct AgentComparison {
     /// Strobe's agent, if it is there.
     pub strobe: Option<PathBuf>,
     /// More arguments for it (`--broker …`).
@@ -37,7 +43,7 @@ pub struct Comparison {
     pub collectd: Option<PathBuf>,
     /// sysstat's collector, if it is there.
     pub sadc: Option<PathBuf>,
-    /// Samples a run.
+    /// Samples in each run.
     pub ticks: u32,
     /// Runs; medians are over these.
     pub runs: u32,
@@ -47,63 +53,64 @@ pub struct Comparison {
 
 /// What one agent cost in one run.
 #[derive(Clone, Copy, Debug)]
-struct Cost {
+struct AgentCost {
+    name: &'static str,
     cpu_us_per_tick: f64,
     pss_kib: u64,
     threads: u64,
-    /// Of the flight recorder, a second: its thread's voluntary switches.
-    samples: Option<f64>,
+    /// The flight recorder's samples per second, counted as its thread's voluntary context switches.
+    samples_per_s: Option<f64>,
 }
 
-/// A started agent; it is ended by its id when this is dropped.
-struct Running {
+/// A started agent, which is killed when this is dropped.
+struct RunningAgent {
     name: &'static str,
     child: Child,
-    /// Where it wants to be asked once a second, if it does.
-    scrape: Option<u16>,
-    /// The connection it is asked on.
-    scraper: Option<Http>,
+    /// The port to scrape once a second, if it has to be scraped.
+    scrape_port: Option<u16>,
+    /// The connection that is kept open for that.
+    scraper: Option<HttpClient>,
 }
 
 /// Runs the comparison.
 ///
 /// # Errors
 /// An agent cannot be started, or it ended while it was measured.
-pub fn compare(comparison: &Comparison) -> io::Result<(Value, Table)> {
-    let mut costs: Vec<(&'static str, Vec<Cost>)> = Vec::new();
+pub fn measure(comparison: &AgentComparison) -> io::Result<Measurement> {
     let broker = match &comparison.broker {
-        Some(program) => Some(Broker::start(program, &comparison.dir).map_err(io::Error::other)?),
+        Some(program) => {
+            Some(BrokerProcess::start(program, &comparison.dir).map_err(io::Error::other)?)
+        }
         None => None,
     };
+
+    let mut costs = Vec::new();
     for turn in 0..comparison.runs {
-        let beside = once(comparison, broker.as_ref(), turn)?;
-        for (name, cost) in beside.into_iter().chain(recording(comparison, broker.as_ref(), turn)?)
-        {
-            match costs.iter_mut().find(|(known, _)| *known == name) {
-                Some((_, costs)) => costs.push(cost),
-                None => costs.push((name, vec![cost])),
-            }
-        }
+        costs.extend(measure_side_by_side(comparison, broker.as_ref(), turn)?);
+        costs.extend(measure_flight_recorder(comparison, broker.as_ref(), turn)?);
     }
     Ok(summary(&costs, comparison))
 }
 
-fn once(
-    comparison: &Comparison,
-    broker: Option<&Broker>,
+fn measure_side_by_side(
+    comparison: &AgentComparison,
+    broker: Option<&BrokerProcess>,
     turn: u32,
-) -> io::Result<Vec<(&'static str, Cost)>> {
+) -> io::Result<Vec<AgentCost>> {
     let dir = comparison.dir.join(format!("run-{turn}"));
     fs::create_dir_all(&dir)?;
+
     let mut running = Vec::new();
     if let Some(path) = &comparison.strobe {
-        let agent = strobe(comparison, path, broker, &dir.join("agent"), false)?;
-        // It has its files open after its first tick.
+        let agent = start_strobe(comparison, path, broker, &dir.join("agent"), false)?;
+        // The floor reads the files that the agent keeps open, and those are open only after its first
+        // tick.
         run::sleep_until(run::now() + WARM_UP);
         let mut command = Command::new(std::env::current_exe()?);
         command.arg("floor").args(floor::files_of(agent.child.id())?);
         running.extend([agent, spawn("pread floor", command, None)?]);
     }
+
     if let Some(path) = &comparison.node_exporter {
         let port = free_port()?;
         let mut command = Command::new(path);
@@ -121,19 +128,21 @@ fn once(
         command.args(["-F", "-S", "DISK", "1"]).arg(dir.join("sadc"));
         running.push(spawn("sadc", command, None)?);
     }
-    measure(&mut running, comparison.ticks)
+
+    measure_running(&mut running, comparison.ticks)
 }
 
-/// The flight recorder, after the others: a hundred wake-ups a second would keep the caches warm for
-/// them. Once where nothing else runs, and once where something always does, so that it has no rest.
-fn recording(
-    comparison: &Comparison,
-    broker: Option<&Broker>,
+/// Measures the flight recorder, once on a quiet host and once on one that is never quiet. It runs apart
+/// from the others, because its hundred wake-ups a second would keep the caches warm for them.
+fn measure_flight_recorder(
+    comparison: &AgentComparison,
+    broker: Option<&BrokerProcess>,
     turn: u32,
-) -> io::Result<Vec<(&'static str, Cost)>> {
+) -> io::Result<Vec<AgentCost>> {
     let Some(path) = &comparison.strobe else { return Ok(Vec::new()) };
+
     let mut costs = Vec::new();
-    for (name, busy) in [("strobe-agent, flight recorder", None), (BUSY_NAME, Some(BUSY))] {
+    for (name, busy) in [("strobe-agent, flight recorder", None), (BUSY_NAME, Some(BUSY_SCRIPT))] {
         let dir = comparison.dir.join(format!("recording-{turn}-{}", costs.len()));
         let shell = |text: &str| {
             let mut shell = Command::new("sh");
@@ -141,24 +150,26 @@ fn recording(
             spawn("sh", shell, None)
         };
         let _busy = busy.map(shell).transpose()?;
-        let agent = strobe(comparison, path, broker, &dir, true)?;
-        let measured = measure(&mut [agent], comparison.ticks)?;
-        costs.extend(measured.into_iter().map(|(_, cost)| (name, cost)));
+
+        let agent = start_strobe(comparison, path, broker, &dir, true)?;
+        let measured = measure_running(&mut [agent], comparison.ticks)?;
+        costs.extend(measured.into_iter().map(|cost| AgentCost { name, ..cost }));
     }
     Ok(costs)
 }
 
-/// Strobe's agent, with the flight recorder or without.
-fn strobe(
-    comparison: &Comparison,
+/// Starts Strobe's agent, with or without the flight recorder.
+fn start_strobe(
+    comparison: &AgentComparison,
     path: &Path,
-    broker: Option<&Broker>,
+    broker: Option<&BrokerProcess>,
     dir: &Path,
     records: bool,
-) -> io::Result<Running> {
+) -> io::Result<RunningAgent> {
     let mut command = Command::new(path);
     command.arg("--dir").arg(dir).args(records.then_some("--recorder"));
     command.args(&comparison.strobe_arguments);
+
     match broker {
         // A token is good for one enrolment, and each run is a fresh agent.
         Some(broker) => {
@@ -172,115 +183,132 @@ fn strobe(
     spawn("strobe-agent", command, None)
 }
 
-fn measure(running: &mut [Running], ticks: u32) -> io::Result<Vec<(&'static str, Cost)>> {
-    let warm = run::now() + WARM_UP;
+fn measure_running(running: &mut [RunningAgent], ticks: u32) -> io::Result<Vec<AgentCost>> {
+    let warm_at = run::now() + WARM_UP;
     for second in 1..=WARM_UP.as_secs() {
-        run::sleep_until(warm - WARM_UP + Duration::from_secs(second));
+        run::sleep_until(warm_at - WARM_UP + Duration::from_secs(second));
         scrape_all(running)?;
     }
+
     let before = cpu_of(running)?;
-    let samples = |running: &[Running]| -> Vec<_> {
-        running.iter().map(|one| process::switches(one.child.id(), RECORDER)).collect()
+    let samples = |running: &[RunningAgent]| -> Vec<_> {
+        running.iter().map(|agent| process::switches(agent.child.id(), RECORDER_THREAD)).collect()
     };
-    let slept = samples(running);
+    let switches = samples(running);
     for tick in 1..=ticks {
-        // Half a second off the scrapes, the end is away from everybody's work.
-        run::sleep_until(warm + Duration::from_millis(500) + Duration::from_secs(1) * (tick - 1));
+        // Scrapes are half a second off the two readings of CPU time, so that no reading falls into one.
+        run::sleep_until(
+            warm_at + Duration::from_millis(500) + Duration::from_secs(1) * (tick - 1),
+        );
         scrape_all(running)?;
     }
-    run::sleep_until(warm + Duration::from_secs(1) * ticks);
+    run::sleep_until(warm_at + Duration::from_secs(1) * ticks);
+
     let after = cpu_of(running)?;
-    let slept = samples(running).into_iter().zip(slept);
-    let costs = running.iter().zip(before.iter().zip(&after)).zip(slept);
+    let switches = samples(running).into_iter().zip(switches);
+    let costs = running.iter().zip(before.iter().zip(&after)).zip(switches);
     costs
-        .map(|((one, (before, after)), (slept, slept_before))| {
-            let pid = one.child.id();
+        .map(|((agent, (before, after)), (switches, switches_before))| {
+            let pid = agent.child.id();
             let us = Duration::from_nanos(after.saturating_sub(*before)).as_secs_f64() * 1e6;
-            let gone = || io::Error::other(format!("{} has ended", one.name));
-            let cost = Cost {
+            let gone = || io::Error::other(format!("{} has ended", agent.name));
+            Ok(AgentCost {
+                name: agent.name,
                 cpu_us_per_tick: us / f64::from(ticks),
                 pss_kib: process::pss_kib(pid).ok_or_else(gone)?,
                 threads: process::threads(pid).ok_or_else(gone)?,
-                samples: slept
-                    .zip(slept_before)
+                samples_per_s: switches
+                    .zip(switches_before)
                     .map(|(now, then)| now.saturating_sub(then) as f64 / f64::from(ticks)),
-            };
-            Ok((one.name, cost))
+            })
         })
         .collect()
 }
 
-fn cpu_of(running: &mut [Running]) -> io::Result<Vec<u64>> {
-    let ended = |one: &Running| io::Error::other(format!("{} ended by itself", one.name));
+fn cpu_of(running: &mut [RunningAgent]) -> io::Result<Vec<u64>> {
+    let ended = |agent: &RunningAgent| io::Error::other(format!("{} ended by itself", agent.name));
     running
         .iter_mut()
-        .map(|one| match one.child.try_wait()? {
-            Some(_) => Err(ended(one)),
-            None => process::cpu_ns(one.child.id()).ok_or_else(|| ended(one)),
+        .map(|agent| match agent.child.try_wait()? {
+            Some(_) => Err(ended(agent)),
+            None => process::cpu_ns(agent.child.id()).ok_or_else(|| ended(agent)),
         })
         .collect()
 }
 
-fn scrape_all(running: &mut [Running]) -> io::Result<()> {
-    for one in running {
-        let Some(port) = one.scrape else { continue };
-        let mut scraper = match one.scraper.take() {
+fn scrape_all(running: &mut [RunningAgent]) -> io::Result<()> {
+    for agent in running {
+        let Some(port) = agent.scrape_port else { continue };
+        let mut scraper = match agent.scraper.take() {
             Some(scraper) => scraper,
-            None => Http::connect(port)?,
+            None => HttpClient::connect(port)?,
         };
         scraper.must(&SCRAPE)?;
-        one.scraper = Some(scraper);
+        agent.scraper = Some(scraper);
     }
     Ok(())
 }
 
-fn summary(costs: &[(&'static str, Vec<Cost>)], comparison: &Comparison) -> (Value, Table) {
-    let middle = |costs: &[Cost], of: &dyn Fn(&Cost) -> f64| {
+/// Summarises the costs of all runs, with one row for each agent.
+fn summary(all: &[AgentCost], comparison: &AgentComparison) -> Measurement {
+    let mut costs: Vec<(&'static str, Vec<AgentCost>)> = Vec::new();
+    for &cost in all {
+        match costs.iter_mut().find(|(name, _)| *name == cost.name) {
+            Some((_, runs)) => runs.push(cost),
+            None => costs.push((cost.name, vec![cost])),
+        }
+    }
+
+    let median_of = |costs: &[AgentCost], of: &dyn Fn(&AgentCost) -> f64| {
         median(&costs.iter().map(of).collect::<Vec<_>>()).unwrap_or(f64::NAN)
     };
-    let of = |wanted: &str| {
-        costs.iter().find(|(name, _)| *name == wanted).map(|(_, costs)| costs.as_slice())
+    let runs_of = |agent: &str| {
+        costs.iter().find(|(name, _)| *name == agent).map(|(_, costs)| costs.as_slice())
     };
-    let (strobe, floor) = (of("strobe-agent"), of("pread floor"));
+    let (strobe, floor) = (runs_of("strobe-agent"), runs_of("pread floor"));
+
     let mut rows = Vec::new();
     let mut agents = Vec::new();
-    for (name, costs) in costs {
-        let cpu = middle(costs, &|cost| cost.cpu_us_per_tick);
-        let pss = middle(costs, &|cost| cost.pss_kib as f64);
-        let threads = middle(costs, &|cost| cost.threads as f64);
-        let samples: Vec<f64> = costs.iter().filter_map(|cost| cost.samples).collect();
+    for (name, costs) in &costs {
+        let cpu = median_of(costs, &|cost| cost.cpu_us_per_tick);
+        let pss = median_of(costs, &|cost| cost.pss_kib as f64);
+        let threads = median_of(costs, &|cost| cost.threads as f64);
+        let samples: Vec<f64> = costs.iter().filter_map(|cost| cost.samples_per_s).collect();
         let samples = median(&samples);
+
         // Each ratio is within one run, where both had the same seconds.
-        let over = |other: Option<&[Cost]>| {
+        let cpu_ratio_to = |other: Option<&[AgentCost]>| {
             let pairs = costs.iter().zip(other?);
             median(&pairs.map(|(a, b)| a.cpu_us_per_tick / b.cpu_us_per_tick).collect::<Vec<_>>())
         };
         let shown =
             |ratio: Option<f64>| ratio.map_or_else(|| "–".into(), |ratio| format!("{ratio:.2}"));
-        let (ratio, above) = (over(strobe), over(floor));
+        let (ratio, over_floor) = (cpu_ratio_to(strobe), cpu_ratio_to(floor));
+
         rows.push(vec![
             (*name).into(),
             format!("{cpu:.0}"),
             shown(ratio),
-            shown(above),
+            shown(over_floor),
             format!("{:.1}", pss / 1024.0),
             format!("{threads:.0}"),
             samples.map_or_else(|| "–".into(), |samples| format!("{samples:.0}")),
         ]);
         agents.push(json!({
             "name": name, "cpu_us_per_tick": cpu, "cpu_over_strobe": ratio,
-            "cpu_over_floor": above,
+            "cpu_over_floor": over_floor,
             "pss_kib": pss, "threads": threads, "samples_per_s": samples,
             "runs": costs.iter().map(|cost| cost.cpu_us_per_tick).collect::<Vec<_>>(),
         }));
     }
+
     let head = ["agent", "CPU µs a tick", "× strobe-agent", "× floor", "PSS MiB", "threads", "Hz"];
-    let table = Table { head: head.map(String::from).to_vec(), rows };
+    let table = MarkdownTable { head: head.map(String::from).to_vec(), rows };
     let value = json!({ "what": "agents", "ticks": comparison.ticks, "runs": comparison.runs, "agents": agents });
-    (value, table)
+    Measurement { name: "agents".into(), value, table, failed: None }
 }
 
-/// A configuration with the plugins nearest to what the others read, and no output.
+/// Writes a configuration with the plugins closest to what the others read, and no output.
 fn collectd_file(dir: &Path) -> io::Result<PathBuf> {
     let mut text = format!(
         "Interval 1\nBaseDir \"{0}\"\nPIDFile \"{0}/collectd.pid\"\nFQDNLookup false\n",
@@ -294,14 +322,18 @@ fn collectd_file(dir: &Path) -> io::Result<PathBuf> {
     Ok(file)
 }
 
-fn spawn(name: &'static str, mut command: Command, scrape: Option<u16>) -> io::Result<Running> {
+fn spawn(
+    name: &'static str,
+    mut command: Command,
+    scrape: Option<u16>,
+) -> io::Result<RunningAgent> {
     let child = command
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()
         .map_err(|why| io::Error::new(why.kind(), format!("starting {name}: {why}")))?;
-    Ok(Running { name, child, scrape, scraper: None })
+    Ok(RunningAgent { name, child, scrape_port: scrape, scraper: None })
 }
 
 /// A port that was free a moment ago.
@@ -309,7 +341,7 @@ fn free_port() -> io::Result<u16> {
     Ok(TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port())
 }
 
-impl Drop for Running {
+impl Drop for RunningAgent {
     fn drop(&mut self) {
         // It may have ended already; either way its exit is waited for.
         let _ = self.child.kill();
@@ -318,13 +350,14 @@ impl Drop for Running {
 }
 
 const WARM_UP: Duration = Duration::from_secs(3);
-const RECORDER: &str = "strobe-record";
+const RECORDER_THREAD: &str = "strobe-record";
 const BUSY_NAME: &str = "strobe-agent, flight recorder, host never quiet";
-/// About a tenth of a core, in pieces.
-const BUSY: &str = "while :; do i=0; while [ $i -lt 3000 ]; do i=$((i+1)); done; sleep 0.02; done";
+/// A shell loop that uses about a tenth of a core, in bursts.
+const BUSY_SCRIPT: &str =
+    "while :; do i=0; while [ $i -lt 3000 ]; do i=$((i+1)); done; sleep 0.02; done";
 
 /// What Prometheus 2.42 sends.
-const SCRAPE: Ask<'_> = Ask {
+const SCRAPE: HttpRequest<'_> = HttpRequest {
     method: "GET",
     path: "/metrics",
     head: "User-Agent: Prometheus/2.42.0+ds\r\n\
@@ -340,9 +373,16 @@ mod tests {
 
     #[test]
     fn ratios_are_within_a_run_and_medians_over_runs() {
-        let cost =
-            |cpu_us_per_tick| Cost { cpu_us_per_tick, pss_kib: 2048, threads: 2, samples: None };
-        let comparison = Comparison {
+        let runs = |name, cpu_us: [f64; 3]| {
+            cpu_us.map(|cpu_us_per_tick| AgentCost {
+                name,
+                cpu_us_per_tick,
+                pss_kib: 2048,
+                threads: 2,
+                samples_per_s: None,
+            })
+        };
+        let comparison = AgentComparison {
             strobe: None,
             strobe_arguments: Vec::new(),
             broker: None,
@@ -354,11 +394,11 @@ mod tests {
             dir: PathBuf::new(),
         };
         let costs = [
-            ("strobe-agent", vec![cost(100.0), cost(200.0), cost(100.0)]),
-            ("node_exporter", vec![cost(1000.0), cost(4000.0), cost(3000.0)]),
-            ("pread floor", vec![cost(50.0), cost(100.0), cost(200.0)]),
+            runs("strobe-agent", [100.0, 200.0, 100.0]),
+            runs("node_exporter", [1000.0, 4000.0, 3000.0]),
+            runs("pread floor", [50.0, 100.0, 200.0]),
         ];
-        let (value, table) = summary(&costs, &comparison);
+        let Measurement { value, table, .. } = summary(costs.as_flattened(), &comparison);
         assert_eq!(value["agents"][1]["cpu_us_per_tick"], 3000.0);
         assert_eq!(value["agents"][1]["cpu_over_strobe"], 20.0);
         assert_eq!(table.rows[0], ["strobe-agent", "100", "1.00", "2.00", "2.0", "2", "–"]);

@@ -1,5 +1,4 @@
-//! A real `strobe-broker` process of its own, on a state directory of its own, and what it leaves
-//! on the disk.
+//! Runs a real `strobe-broker` on a scratch directory, and counts what it leaves on the disk.
 
 use crate::run;
 use std::fs;
@@ -9,16 +8,20 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use strobe_broker::control;
-use strobe_broker::store::{
-    Limits, MatchOp, Matcher, Scratch, SegmentReport, Store, StoreConfig, StoreError, TimeRange,
-    check,
+use strobe_store::{
+    LabelMatcher, MatchOp, ScanBuffers, ScanLimits, SegmentReport, Store, StoreConfig, StoreError,
+    TimeRange,
 };
+use strobe_store::{OpenedStore, check};
 use strobe_wire::message::ApiRequest;
-use strobe_wire::pki::Authority;
+use strobe_wire::pki::CertificateAuthority;
 
-/// A broker that runs. Dropping it ends it, by its id, and removes its directory.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_broker::*;
+
+/// A running broker. Dropping it stops the process and removes its directory.
 #[derive(Debug)]
-pub struct Broker {
+pub struct BrokerProcess {
     child: Child,
     /// Its state directory.
     pub dir: PathBuf,
@@ -29,53 +32,53 @@ pub struct Broker {
     args: Vec<String>,
 }
 
-/// What lies on the disk after a run, when everything is sealed.
+/// What is on the disk after a run, once everything is sealed.
 #[derive(Clone, Debug, Default)]
-pub struct Stored {
-    /// Bytes of the write-ahead log before that.
+pub struct DiskUsage {
+    /// Bytes of the write-ahead log before sealing.
     pub wal_bytes: u64,
-    /// Samples of `up`, which the broker tells of each host by itself.
+    /// Samples that the broker itself adds: `up` of each host, its findings, and the series of alerts.
     pub up_samples: u64,
-    /// Of all raw segments together.
+    /// Totals of all raw segments.
     pub raw: SegmentReport,
-    /// The raw segment with the longest blocks: those of full windows cost the least a sample.
+    /// The raw segment with the longest blocks. Blocks of full windows cost the least per sample.
     pub best: SegmentReport,
-    /// Of all rollup segments together.
+    /// Totals of all rollup segments.
     pub rollups: SegmentReport,
-    /// Places that do not check.
+    /// The damage that the store's check found.
     pub damage: Vec<String>,
 }
 
 /// Why a broker could not be run.
 #[derive(Debug, thiserror::Error)]
 pub enum BrokerError {
-    /// The system refused.
+    /// An I/O operation failed.
     #[error("{doing} {path}: {why}")]
     Io {
         /// What was being done.
         doing: &'static str,
-        /// To what.
+        /// The file or directory.
         path: PathBuf,
-        /// Why not.
+        /// The system's error.
         why: io::Error,
     },
-    /// It ended, or said nothing.
+    /// It exited, or did not report its address in time.
     #[error("{path} does not start: {said}")]
     Start {
         /// The program.
         path: PathBuf,
-        /// What it said.
+        /// The content of its log.
         said: String,
     },
-    /// What it left cannot be read.
+    /// Its store cannot be read.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Its certificates.
+    /// Its certificate authority cannot be loaded.
     #[error("the broker's certificates: {0}")]
     Pki(String),
 }
 
-impl Broker {
+impl BrokerProcess {
     /// Starts `program` with a fresh directory below `scratch`.
     ///
     /// # Errors
@@ -84,45 +87,48 @@ impl Broker {
         Self::start_with(program, scratch, &[])
     }
 
-    /// The same, with more arguments.
+    /// Like [`Self::start`], with more command-line arguments.
     ///
     /// # Errors
     /// It does not say where it listens within 20 s.
     pub fn start_with(program: &Path, scratch: &Path, more: &[&str]) -> Result<Self, BrokerError> {
         let dir = scratch.join("broker");
         let log = scratch.join("broker.log");
-        // What an earlier run left that was killed; a fresh one has none.
+        // An earlier run that was killed may have left these behind.
         let _ = fs::remove_dir_all(&dir);
         let _ = fs::remove_file(&log);
         fs::create_dir_all(&dir).map_err(io("make", &dir))?;
+
         let mut args: Vec<String> = more.iter().map(|arg| (*arg).to_owned()).collect();
         args.extend(["--broker-listen".to_owned(), "127.0.0.1:0".to_owned()]);
         let mut child = spawn(program, &dir, &log, &args)?;
-        let until = run::now() + START;
+
+        let deadline = run::now() + START_TIMEOUT;
         loop {
-            let said = fs::read_to_string(&log).unwrap_or_default();
-            if let Some(address) = listening(&said) {
+            let output = fs::read_to_string(&log).unwrap_or_default();
+            if let Some(address) = listen_address(&output) {
+                // A restart has to use the same port, so the one that the system chose replaces port 0.
                 args.pop();
                 args.push(address.to_string());
                 return Ok(Self { child, dir, address, log, program: program.to_owned(), args });
             }
             let ended = child.try_wait().is_ok_and(|ended| ended.is_some());
-            if ended || until < run::now() {
+            if ended || deadline < run::now() {
                 let _ = child.kill();
                 let _ = child.wait();
-                return Err(BrokerError::Start { path: program.to_owned(), said });
+                return Err(BrokerError::Start { path: program.to_owned(), said: output });
             }
             run::sleep_until(run::now() + Duration::from_millis(20));
         }
     }
 
-    /// Ends it without a warning.
+    /// Kills it with SIGKILL.
     pub fn kill(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 
-    /// Another life on the same directory and port; it is not waited for.
+    /// Starts it again on the same directory and port, without waiting for it to listen.
     ///
     /// # Errors
     /// It cannot be started.
@@ -131,10 +137,10 @@ impl Broker {
         Ok(())
     }
 
-    /// Ends it as an operator does; its directory stays until the result is dropped.
+    /// Stops it with SIGTERM. Its directory stays until the result is dropped.
     #[must_use]
     pub fn end_and_keep(mut self) -> Self {
-        self.end();
+        self.terminate();
         self
     }
 
@@ -144,26 +150,26 @@ impl Broker {
         self.child.id()
     }
 
-    /// Its authority: with it the simulated agents' certificates are signed here, since an
-    /// enrolment token is good for one agent only.
+    /// Loads its certificate authority. The simulated agents' certificates are signed directly with it,
+    /// since an enrolment token is good for one agent only.
     ///
     /// # Errors
     /// It has none, or it cannot be read.
-    pub fn authority(&self) -> Result<Authority, BrokerError> {
-        Authority::load(&self.dir.join("ca"))
+    pub fn authority(&self) -> Result<CertificateAuthority, BrokerError> {
+        CertificateAuthority::load(&self.dir.join("ca"))
             .map_err(|why| BrokerError::Pki(why.to_string()))?
             .ok_or_else(|| BrokerError::Pki(format!("no authority in {}", self.dir.display())))
     }
 
-    /// The body of an answer of its API, asked for on the operator's socket.
+    /// Sends a GET request to its control socket, and returns the body of the answer.
     ///
     /// # Errors
-    /// It does not answer, or not 200.
+    /// It does not answer, or the status is not 200.
     pub fn ask(&self, path: &str, query: &str) -> Result<String, BrokerError> {
         self.request("GET", path, query)
     }
 
-    /// The same of what an operator asks for.
+    /// Like [`Self::ask`], but sends a POST request.
     ///
     /// # Errors
     /// As [`Self::ask`].
@@ -178,7 +184,9 @@ impl Broker {
             query: query.into(),
             ..ApiRequest::default()
         };
-        let answer = control::ask(&self.dir, request, ANSWER).map_err(io("ask", &self.dir))?;
+
+        let answer =
+            control::ask(&self.dir, request, ANSWER_TIMEOUT).map_err(io("ask", &self.dir))?;
         let body = String::from_utf8_lossy(&answer.body).into_owned();
         if answer.status == 200 {
             return Ok(body);
@@ -186,7 +194,7 @@ impl Broker {
         Err(io("ask", &self.dir)(io::Error::other(body)))
     }
 
-    /// One of its own counters.
+    /// Reads one counter from its `/metrics`.
     ///
     /// # Errors
     /// As [`Self::ask`].
@@ -205,16 +213,16 @@ impl Broker {
         Ok(body.trim().to_owned())
     }
 
-    /// Ends it as an operator does (SIGTERM), seals what is left, and counts what there is.
+    /// Stops it with SIGTERM, seals what is left, and counts what is stored.
     ///
     /// # Errors
-    /// What could not be read.
-    pub fn stored(mut self, from_ms: i64) -> Result<Stored, BrokerError> {
-        self.end();
+    /// Its store cannot be read.
+    pub fn stored(mut self, from_ms: i64) -> Result<DiskUsage, BrokerError> {
+        self.terminate();
         sealed(&self.dir.join("store"), from_ms)
     }
 
-    fn end(&mut self) {
+    fn terminate(&mut self) {
         if let Ok(pid) = i32::try_from(self.child.id()) {
             let pid = nix::unistd::Pid::from_raw(pid);
             // It may have ended already; either way its exit is waited for.
@@ -224,35 +232,37 @@ impl Broker {
     }
 }
 
-impl Drop for Broker {
+impl Drop for BrokerProcess {
     fn drop(&mut self) {
-        self.end();
+        self.terminate();
         // Nothing in it is worth keeping.
         let _ = fs::remove_dir_all(&self.dir);
     }
 }
 
-/// Seals everything in the store of a broker that has ended, one window after the other from the
-/// one that `from_ms` is in, as the broker would have, and counts what there is.
+/// Seals the store of a stopped broker, and counts what is in it. Windows are sealed one by one from that
+/// of `from_ms` on, as the broker would have done.
 ///
 /// # Errors
-/// What could not be read or written.
-pub fn sealed(store: &Path, from_ms: i64) -> Result<Stored, BrokerError> {
-    let mut stored = Stored { wal_bytes: bytes_of(&store.join("wal")), ..Stored::default() };
+/// The store cannot be read or written.
+pub fn sealed(store: &Path, from_ms: i64) -> Result<DiskUsage, BrokerError> {
+    let mut stored = DiskUsage { wal_bytes: bytes_of(&store.join("wal")), ..DiskUsage::default() };
     let config = StoreConfig {
         free_bytes_min: 0,
         head_bytes_max: usize::MAX,
         ..StoreConfig::at(store.to_owned())
     };
     let now_ms = i64::try_from(run::wall_ms()).unwrap_or(0);
-    let (readable, mut writer, _) = Store::open(config, from_ms)?;
+    let OpenedStore { store: readable, mut writer, .. } = OpenedStore::open(config, from_ms)?;
+
     let mut at_ms = from_ms.div_euclid(WINDOW_MS) * WINDOW_MS;
     while at_ms < now_ms {
         at_ms += WINDOW_MS;
         writer.settle(at_ms + SEALED_AFTER_MS)?;
     }
-    stored.up_samples = up_samples(&readable)?;
+    stored.up_samples = samples_by_broker(&readable)?;
     drop((readable, writer));
+
     let report = check(store)?;
     stored.damage = report.damage;
     for file in report.files {
@@ -269,13 +279,15 @@ pub fn sealed(store: &Path, from_ms: i64) -> Result<Stored, BrokerError> {
     Ok(stored)
 }
 
-fn up_samples(store: &Store) -> Result<u64, StoreError> {
-    let (name, value) = ("__name__".to_owned(), "up".to_owned());
+fn samples_by_broker(store: &Store) -> Result<u64, StoreError> {
+    // Made-up values set off some default rules, in those runs in which their group falls due.
+    let (name, value) = ("__name__".to_owned(), "up|strobe_finding|ALERTS.*".to_owned());
     let range = TimeRange { start_ms: i64::MIN, end_ms: i64::MAX };
-    let limits = Limits { series_max: usize::MAX, samples_max: u64::MAX };
+    let limits = ScanLimits { series_max: usize::MAX, samples_max: u64::MAX };
+
     let mut samples = 0;
-    for part in store.select(&[Matcher { name, op: MatchOp::Equal, value }], range, &limits)? {
-        store.scan(&part, range, &mut Scratch::new(&limits), &mut |_, times, _| {
+    for part in store.select(&[LabelMatcher { name, op: MatchOp::Regex, value }], range, &limits)? {
+        store.scan(&part, range, &mut ScanBuffers::new(&limits), &mut |_, times, _| {
             samples += times.len() as u64;
             Ok(())
         })?;
@@ -283,14 +295,15 @@ fn up_samples(store: &Store) -> Result<u64, StoreError> {
     Ok(samples)
 }
 
-impl Stored {
-    /// Bytes a sample of the best segment: full windows, where the run had one.
+impl DiskUsage {
+    /// Returns the bytes per sample of [`Self::best`], which has full windows if the run had any.
     #[must_use]
     pub fn bytes_per_sample(&self) -> Option<f64> {
         (self.best.samples != 0).then(|| self.best.bytes as f64 / self.best.samples as f64)
     }
 
-    /// The same of its blocks alone, without the file's lists of series and places.
+    /// Like [`Self::bytes_per_sample`], for the blocks alone, without the file's lists of series and
+    /// offsets.
     #[must_use]
     pub fn block_bytes_per_sample(&self) -> Option<f64> {
         (self.best.samples != 0).then(|| self.best.block_bytes as f64 / self.best.samples as f64)
@@ -318,8 +331,8 @@ fn spawn(program: &Path, dir: &Path, log: &Path, args: &[String]) -> Result<Chil
     command.spawn().map_err(io("start", program))
 }
 
-fn listening(said: &str) -> Option<SocketAddr> {
-    let (_, rest) = said.split_once("QUIC on ")?;
+fn listen_address(output: &str) -> Option<SocketAddr> {
+    let (_, rest) = output.split_once("QUIC on ")?;
     rest.split_once(',')?.0.parse().ok()
 }
 
@@ -327,9 +340,9 @@ fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> BrokerError
     move |why| BrokerError::Io { doing, path: path.to_owned(), why }
 }
 
-const START: Duration = Duration::from_secs(20);
-const ANSWER: Duration = Duration::from_secs(20);
-/// What a block covers.
+const START_TIMEOUT: Duration = Duration::from_secs(20);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
+/// The time that one block covers.
 pub const WINDOW_MS: i64 = 600_000;
-/// A window's delay for late rows, and a little.
+/// The time for which a window waits for late rows, plus a margin.
 const SEALED_AFTER_MS: i64 = 31_000;

@@ -1,5 +1,5 @@
-//! The least that reading a host once a second can cost: a process that preads files which stay
-//! open, as often as an agent does, looks at none of their bytes, and does nothing else.
+//! The lower bound on the cost of watching a host: a process that preads the same open files as an agent,
+//! equally often, and does nothing with their bytes.
 
 use crate::run;
 use std::fs::{self, File};
@@ -8,7 +8,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The files that process `pid` keeps open and an agent reads every second, every five or fifteen.
+/// Returns the open files of process `pid` that an agent reads every 1, 5 or 15 seconds.
 ///
 /// # Errors
 /// The process is gone, or another user's.
@@ -16,7 +16,7 @@ pub fn files_of(pid: u32) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(format!("/proc/{pid}/fd"))? {
         let Ok(target) = fs::read_link(entry?.path()) else { continue };
-        if seconds(&target).is_some() {
+        if interval_s(&target).is_some() {
             files.push(target);
         }
     }
@@ -24,21 +24,26 @@ pub fn files_of(pid: u32) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Reads `files` as often as an agent until it is killed: one call a file, which most are read whole by.
+/// Reads `files` as often as an agent does, until it is killed. Each gets one call, which reads most of
+/// them whole.
 ///
 /// # Errors
 /// A file cannot be read.
 pub fn read_for_ever(files: &[PathBuf]) -> io::Result<()> {
-    // Of a sysctl the kernel allocates and zeroes as much as is asked for.
-    let most =
+    // For a sysctl, the kernel allocates and zeroes as many bytes as the read asks for.
+    let bytes_max =
         |path: &PathBuf| if path.starts_with("/proc/sys") { SYSCTL_BYTES } else { usize::MAX };
-    let open = |path: &PathBuf| Ok((File::open(path)?, most(path), seconds(path).unwrap_or(1)));
+    let open =
+        |path: &PathBuf| Ok((File::open(path)?, bytes_max(path), interval_s(path).unwrap_or(1)));
     let files: Vec<_> = files.iter().map(open).collect::<io::Result<_>>()?;
+
     let mut buffer = vec![0; 64 << 10];
     let mut next = run::now();
     for second in 0_u64.. {
-        for (file, most, _) in files.iter().filter(|(_, _, every)| second.is_multiple_of(*every)) {
-            let end = buffer.len().min(*most);
+        for (file, bytes_max, _) in
+            files.iter().filter(|(_, _, every)| second.is_multiple_of(*every))
+        {
+            let end = buffer.len().min(*bytes_max);
             let _ = file.read_at(buffer.get_mut(..end).unwrap_or_default(), 0)?;
         }
         next += Duration::from_secs(1);
@@ -47,9 +52,9 @@ pub fn read_for_ever(files: &[PathBuf]) -> io::Result<()> {
     Ok(())
 }
 
-/// How often it is read (docs/collectors.md).
-fn seconds(path: &Path) -> Option<u64> {
-    // A disk's own file, if few have one.
+/// Returns how often an agent reads the file (docs/collectors.md).
+fn interval_s(path: &Path) -> Option<u64> {
+    // On a host with few disks, the agent reads each disk's own file.
     if path.starts_with("/sys/devices") && path.ends_with("stat") {
         return path.iter().any(|part| part == "block").then_some(1);
     }
@@ -89,7 +94,7 @@ mod tests {
         assert!(files.contains(&PathBuf::from("/proc/loadavg")), "{files:?}");
         drop(open);
         let disk = Path::new("/sys/devices/virtio5/block/vda/stat");
-        assert_eq!(seconds(disk), Some(1));
-        assert_eq!(seconds(Path::new("/sys/devices/virtual/net/lo/statistics/rx_bytes")), None);
+        assert_eq!(interval_s(disk), Some(1));
+        assert_eq!(interval_s(Path::new("/sys/devices/virtual/net/lo/statistics/rx_bytes")), None);
     }
 }

@@ -2,17 +2,20 @@
 
 use std::time::{Duration, Instant};
 
-/// Of one agent.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_gaps::*;
+
+/// The gaps between one agent's acknowledgements.
 #[derive(Clone, Debug, Default)]
-pub struct Gaps {
+pub struct AckGaps {
     /// The longest time between two acknowledgements.
     pub longest: Duration,
-    /// When each was over that was clearly longer than a tick, and how long it was; the first [`GAPS_MAX`].
+    /// The end and the length of the first [`GAPS_MAX`] gaps that were clearly longer than a tick.
     pub long: Vec<(Instant, Duration)>,
 }
 
-impl Gaps {
-    /// An acknowledgement came at `now`, so long after the one before.
+impl AckGaps {
+    /// Records an acknowledgement that arrived at `now`, `gap` after the one before.
     pub fn add(&mut self, now: Instant, gap: Duration, interval: Duration) {
         self.longest = self.longest.max(gap);
         if interval + interval / 5 < gap && self.long.len() < GAPS_MAX {

@@ -1,4 +1,4 @@
-//! How fast Strobe is, in the large, against what one would otherwise use.
+//! Measures Strobe at scale, and compares it with the systems that one would otherwise use.
 //!
 //! [`load`] is a fleet in one process: thousands of agents, each its own connection with its own
 //! certificate, sending real frames at their interval and holding every one until it is
@@ -20,3 +20,5 @@ pub mod report;
 pub mod rows;
 pub mod run;
 pub mod suite;
+
+mod deprecated;

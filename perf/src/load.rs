@@ -1,5 +1,4 @@
-//! One simulated agent: a state machine like the real uplink's, with a row maker in place of the
-//! sampler.
+//! One simulated agent: a state machine like the real uplink's, with generated rows in place of a sampler.
 //!
 //! ```text
 //! Waiting ──until──▶ Dialling ──Connected──▶ Greeting ──Welcome──▶ Open
@@ -7,14 +6,14 @@
 //!    └──────────────────┴────── Closed ─────────┴────────────────────┘
 //! ```
 //!
-//! A frame is kept until the broker acknowledges its (boot, seq); what is not acknowledged when
-//! a connection ends is sent again on the next. When [`UNACKED_MAX`] frames wait, the newest tick
-//! is not made, and counted ([`Tally::refused`]). A frame's latency counts from when it is given to
-//! its stream; how late that was against when its tick was *due* is kept beside it
-//! ([`Tally::late_us`]), so that a generator that falls behind is seen.
+//! A frame is kept until the broker acknowledges its (boot, seq), and is sent again on the next connection
+//! if this one ends first. When [`UNACKED_MAX`] frames wait, new ticks are skipped and counted
+//! ([`LoadStats::refused`]). A frame's latency counts from when it is given to its stream. The delay from
+//! when its tick was *due* is kept separately ([`LoadStats::late_us`]), to show a generator that falls
+//! behind.
 
-use crate::gaps::Gaps;
-use crate::rows::{self, Model, Values};
+use crate::gaps::AckGaps;
+use crate::rows::{self, HostModel, HostValues};
 use bytes::Bytes;
 use hdrhistogram::Histogram;
 use std::collections::VecDeque;
@@ -22,26 +21,29 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use strobe_wire::ids::{BootId, HostId, SchemaId};
-use strobe_wire::link::{Alpn, ConnId, Dial, Event, Link, Received, StreamId};
-use strobe_wire::message::{Hello, Incoming, Message, Reader, encode};
+use strobe_wire::link::{Alpn, ConnId, DialMode, LinkEvent, QuicLink, ReceiveProgress, StreamId};
+use strobe_wire::message::{ControlMessage, Hello, IncomingMessage, MessageReader, encode};
 use strobe_wire::schema::Schema;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_load::*;
 
 /// What all agents of a run share.
 #[derive(Debug)]
-pub struct Plan {
-    /// The brokers; with several, agents go where they are sent, and leave one that is silent.
+pub struct LoadPlan {
+    /// The brokers. With several, agents follow redirects, and leave a broker that is silent.
     pub brokers: Vec<SocketAddr>,
     /// What each host reports.
-    pub model: Arc<Model>,
+    pub model: Arc<HostModel>,
     /// Time between two ticks.
     pub interval: Duration,
-    /// The sections' schemas, by name and encoded.
+    /// The id and the encoded message of each section's schema.
     pub schemas: Vec<(SchemaId, Bytes)>,
 }
 
-/// What came of a run.
+/// The counts and latencies of a run.
 #[derive(Debug)]
-pub struct Tally {
+pub struct LoadStats {
     /// Frames made.
     pub made: u64,
     /// Samples in them.
@@ -52,7 +54,7 @@ pub struct Tally {
     pub refused: u64,
     /// Bytes given to streams the first time.
     pub bytes: u64,
-    /// Connections that ended before their time.
+    /// Connections that were lost or given up.
     pub closed: u64,
     /// Frames sent a second time.
     pub resent: u64,
@@ -60,7 +62,7 @@ pub struct Tally {
     pub welcomed: u64,
     /// Times that a broker sent an agent to another one.
     pub redirected: u64,
-    /// What the broker or the link said when it ended one; the first few.
+    /// The first few distinct reasons for which connections ended.
     pub reasons: Vec<String>,
     /// Sent for the first time → acknowledged, µs, of each frame.
     pub ack_us: Histogram<u64>,
@@ -70,44 +72,52 @@ pub struct Tally {
 
 /// One simulated agent with a connection of its own.
 #[derive(Debug)]
-pub struct Agent {
-    plan: Arc<Plan>,
+pub struct SimulatedAgent {
+    plan: Arc<LoadPlan>,
     host: HostId,
     boot: BootId,
     instance: String,
-    state: State,
-    reader: Reader,
+    state: AgentState,
+    reader: MessageReader,
     out: VecDeque<Bytes>,
-    unacked: VecDeque<Unacked>,
-    values: Values,
+    unacked: VecDeque<UnackedFrame>,
+    values: HostValues,
     seq: u64,
     due: Option<Instant>,
     welcomed: bool,
-    /// Whom it is with, or dials: an index into the plan's brokers.
-    turn: usize,
-    /// Where a broker sent it.
-    sent_to: Option<SocketAddr>,
-    /// Whom it left because nothing was heard from there.
-    silent: Option<SocketAddr>,
-    /// Datagrams of the connection, and since when something is out without one coming back.
+    /// Selects the current broker: an index into the plan's brokers, modulo their number.
+    broker_index: usize,
+    /// The broker that it was redirected to, which overrides the index.
+    redirected_to: Option<SocketAddr>,
+    /// The broker that it left because of silence.
+    silent_broker: Option<SocketAddr>,
+    /// Datagrams received on this connection.
     received: u64,
-    waiting: Option<Instant>,
-    /// Since when it waits for its welcome, and when it heard something last meanwhile.
-    greeting: Option<(Instant, Instant)>,
+    /// Since when something has been sent without any datagram coming back.
+    unanswered_since: Option<Instant>,
+    greeting: Option<PendingWelcome>,
     acked_seq: u64,
     acked_at: Option<Instant>,
-    gaps: Gaps,
+    gaps: AckGaps,
+}
+
+/// An agent's wait for the answer to its hello.
+#[derive(Clone, Copy, Debug)]
+struct PendingWelcome {
+    since: Instant,
+    /// When the last datagram arrived.
+    heard_at: Instant,
 }
 
 #[derive(Debug)]
-struct Unacked {
+struct UnackedFrame {
     seq: u64,
     made: Instant,
     message: Bytes,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum State {
+enum AgentState {
     Idle,
     Waiting(Instant),
     Dialling(Instant),
@@ -115,18 +125,19 @@ enum State {
     Open(ConnId, StreamId),
 }
 
-impl Plan {
-    /// For hosts of this model.
+impl LoadPlan {
+    /// Creates the plan for hosts of this model.
     #[must_use]
-    pub fn new(brokers: Vec<SocketAddr>, model: Model, interval: Duration) -> Self {
+    pub fn new(brokers: Vec<SocketAddr>, model: HostModel, interval: Duration) -> Self {
         assert!(!brokers.is_empty(), "a fleet needs a broker");
-        let encoded = |schema: &Schema| (schema.id(), encode(&Message::Schema(schema.clone())));
+        let encoded =
+            |schema: &Schema| (schema.id(), encode(&ControlMessage::Schema(schema.clone())));
         let schemas = model.schemas.iter().map(encoded).collect();
         Self { brokers, model: Arc::new(model), interval, schemas }
     }
 }
 
-impl Default for Tally {
+impl Default for LoadStats {
     fn default() -> Self {
         let empty = Histogram::new_with_bounds(1, ACK_US_MAX, 3).expect("fixed, valid bounds");
         Self {
@@ -146,61 +157,63 @@ impl Default for Tally {
     }
 }
 
-impl Agent {
+impl SimulatedAgent {
     /// An agent that waits for [`Self::dial`]; it makes no rows before [`Self::start`].
     #[must_use]
-    pub fn new(plan: Arc<Plan>, host: HostId, boot: BootId) -> Self {
+    pub fn new(plan: Arc<LoadPlan>, host: HostId, boot: BootId) -> Self {
         let [_, _, _, _, _, _, _, _, seed @ ..] = host.0.to_le_bytes();
-        let values = Values::new(Arc::clone(&plan.model), u64::from_le_bytes(seed));
+        let values = HostValues::new(Arc::clone(&plan.model), u64::from_le_bytes(seed));
+
         Self {
             plan,
             host,
             boot,
             instance: format!("load-{:08x}", host.0 >> 96),
-            state: State::Idle,
-            reader: Reader::default(),
+            state: AgentState::Idle,
+            reader: MessageReader::default(),
             out: VecDeque::new(),
             unacked: VecDeque::new(),
             values,
             seq: 0,
             due: None,
             welcomed: false,
-            turn: usize::try_from(host.0 % 1024).unwrap_or(0),
-            sent_to: None,
-            silent: None,
+            broker_index: usize::try_from(host.0 % 1024).unwrap_or(0),
+            redirected_to: None,
+            silent_broker: None,
             received: 0,
-            waiting: None,
+            unanswered_since: None,
             greeting: None,
             acked_seq: 0,
             acked_at: None,
-            gaps: Gaps::default(),
+            gaps: AckGaps::default(),
         }
     }
 
-    /// Frames that it made.
+    /// Returns how many frames it has made.
     #[must_use]
     pub fn made(&self) -> u64 {
         self.seq
     }
 
-    /// Its times without an acknowledgement.
+    /// Returns the gaps between its acknowledgements.
     #[must_use]
-    pub fn gaps(&self) -> &Gaps {
+    pub fn gaps(&self) -> &AckGaps {
         &self.gaps
     }
 
     fn target(&self) -> SocketAddr {
-        self.sent_to.unwrap_or_else(|| self.plan.brokers[self.turn % self.plan.brokers.len()])
+        self.redirected_to
+            .unwrap_or_else(|| self.plan.brokers[self.broker_index % self.plan.brokers.len()])
     }
 
-    /// Gives it another name than its own; before it dials.
+    /// Replaces its generated instance name. Call this before [`Self::dial`].
     pub fn name(&mut self, instance: String) {
         self.instance = instance;
     }
 
     /// Connects to the broker now.
     pub fn dial(&mut self, now: Instant) {
-        self.state = State::Waiting(now);
+        self.state = AgentState::Waiting(now);
     }
 
     /// Makes rows from `first` on.
@@ -208,7 +221,7 @@ impl Agent {
         self.due = Some(first);
     }
 
-    /// Makes no more rows; what is unacknowledged is still seen through.
+    /// Stops making rows. Unacknowledged frames are still delivered.
     pub fn stop(&mut self) {
         self.due = None;
     }
@@ -219,92 +232,104 @@ impl Agent {
         self.unacked.len()
     }
 
-    /// When [`Self::act`] has something to do at the latest, the link apart.
+    /// Returns when [`Self::act`] has to be called next. The link has a timeout of its own.
     #[must_use]
     pub fn timeout(&self) -> Option<Instant> {
         let until = match self.state {
-            State::Waiting(until) => Some(until),
-            State::Dialling(since) => Some(since + DIAL_MAX),
-            State::Greeting(..) if self.waiting.is_none() => {
-                self.greeting.map(|(_, at)| at + DOUBT)
+            AgentState::Waiting(until) => Some(until),
+            AgentState::Dialling(since) => Some(since + DIAL_MAX),
+            AgentState::Greeting(..) if self.unanswered_since.is_none() => {
+                self.greeting.map(|greeting| greeting.heard_at + PING_AFTER)
             }
-            State::Idle | State::Greeting(..) | State::Open(..) => None,
+            AgentState::Idle | AgentState::Greeting(..) | AgentState::Open(..) => None,
         };
-        let silence = self.waiting.map(|since| since + SILENCE);
+        let silence = self.unanswered_since.map(|since| since + SILENCE_MAX);
         [until, silence, self.due].into_iter().flatten().min()
     }
 
-    /// Does what `now` asks for: events, dialling, rows, and everything on to the stream.
-    pub fn act(&mut self, now: Instant, wall_ns: i64, link: &mut Link, tally: &mut Tally) {
+    /// Handles the link's events, dials, makes the rows that are due, and sends.
+    pub fn act(&mut self, now: Instant, wall_ns: i64, link: &mut QuicLink, stats: &mut LoadStats) {
         while let Some(event) = link.poll() {
-            self.on_event(now, link, &event, tally);
+            self.on_event(now, link, &event, stats);
         }
-        if let State::Waiting(until) = self.state
+
+        if let AgentState::Waiting(until) = self.state
             && until <= now
         {
-            match link.connect(now, self.target(), &Dial::With(Alpn::Agent)) {
-                Ok(_) => self.state = State::Dialling(now),
-                Err(why) => self.lost(now, &why.to_string(), tally),
+            match link.connect(now, self.target(), &DialMode::With(Alpn::Agent)) {
+                Ok(_) => self.state = AgentState::Dialling(now),
+                Err(why) => self.on_connection_lost(now, &why.to_string(), stats),
             }
         }
-        self.listen(now, link, tally);
+        self.check_liveness(now, link, stats);
+
         while let Some(due) = self.due
             && due <= now
         {
             self.due = Some(due + self.plan.interval);
-            // One that is late by whole intervals has that many ticks to make, each of its own time.
+            // An agent that is whole intervals late makes up for each tick, with that tick's own timestamp.
             let behind = (now - due).as_nanos() / self.plan.interval.as_nanos().max(1);
             let behind_ns = behind * self.plan.interval.as_nanos();
             let wall_ns = wall_ns.saturating_sub(i64::try_from(behind_ns).unwrap_or(0));
-            self.tick(now, wall_ns, tally);
-            tally.late_us.saturating_record(micros(now, due));
+            self.tick(now, wall_ns, stats);
+            stats.late_us.saturating_record(micros(now, due));
         }
         self.send(now, link);
     }
 
-    /// Leaves a broker from which nothing comes, where there is another one.
-    fn listen(&mut self, now: Instant, link: &mut Link, tally: &mut Tally) {
-        if let State::Dialling(since) = self.state
+    /// Gives up on a handshake or a welcome that takes too long, and leaves a silent broker if there is
+    /// another.
+    fn check_liveness(&mut self, now: Instant, link: &mut QuicLink, stats: &mut LoadStats) {
+        if let AgentState::Dialling(since) = self.state
             && since + DIAL_MAX <= now
         {
             link.close_all(now, "no answer");
-            self.silent = Some(self.target());
-            return self.lost(now, "no handshake", tally);
+            self.silent_broker = Some(self.target());
+            return self.on_connection_lost(now, "no handshake", stats);
         }
-        let (State::Greeting(conn, _) | State::Open(conn, _)) = self.state else { return };
+
+        let (AgentState::Greeting(conn, _) | AgentState::Open(conn, _)) = self.state else {
+            return;
+        };
         let received = link.traffic(conn).map_or(0, |traffic| traffic.received);
         if received != self.received {
-            (self.received, self.waiting) = (received, None);
-            self.greeting = self.greeting.map(|(since, _)| (since, now));
+            (self.received, self.unanswered_since) = (received, None);
+            self.greeting =
+                self.greeting.map(|greeting| PendingWelcome { heard_at: now, ..greeting });
         }
-        if let State::Greeting(..) = self.state
-            && let Some((since, heard)) = self.greeting
+
+        if let AgentState::Greeting(..) = self.state
+            && let Some(PendingWelcome { since, heard_at }) = self.greeting
         {
             if since + GREETING_MAX <= now {
                 link.close(now, conn, "no welcome");
-                return self.lost(now, "no welcome", tally);
+                return self.on_connection_lost(now, "no welcome", stats);
             }
-            // Its hello is confirmed, and nothing is out that a broker which dies now would leave unanswered.
-            if self.waiting.is_none() && heard + DOUBT <= now {
+            // Once the hello has arrived nothing is in flight, so only a ping would show that the broker
+            // died.
+            if self.unanswered_since.is_none() && heard_at + PING_AFTER <= now {
                 link.ping(conn);
-                self.waiting = Some(now);
+                self.unanswered_since = Some(now);
             }
         }
-        if 1 < self.plan.brokers.len() && self.waiting.is_some_and(|since| since + SILENCE <= now) {
+
+        if 1 < self.plan.brokers.len()
+            && self.unanswered_since.is_some_and(|since| since + SILENCE_MAX <= now)
+        {
             link.close(now, conn, "silence");
-            self.silent = Some(self.target());
-            self.lost(now, "silence", tally);
+            self.silent_broker = Some(self.target());
+            self.on_connection_lost(now, "silence", stats);
         }
     }
 
-    fn tick(&mut self, now: Instant, wall_ns: i64, tally: &mut Tally) {
+    fn tick(&mut self, now: Instant, wall_ns: i64, stats: &mut LoadStats) {
         if !self.has_room() {
-            tally.refused += 1;
+            stats.refused += 1;
             return;
         }
         self.values.tick(wall_ns);
         let values = std::mem::take(&mut self.values.values);
-        self.push(now, wall_ns, &values, tally);
+        self.push(now, wall_ns, &values, stats);
         self.values.values = values;
     }
 
@@ -315,74 +340,87 @@ impl Agent {
     }
 
     /// Sends the values of all sections as of `wall_ns`, which may be long ago.
-    pub fn push(&mut self, now: Instant, wall_ns: i64, values: &[u64], tally: &mut Tally) {
+    pub fn push(&mut self, now: Instant, wall_ns: i64, values: &[u64], stats: &mut LoadStats) {
         let plan = Arc::clone(&self.plan);
         for ((schema, _), values) in plan.schemas.iter().zip(plan.model.sections(values)) {
             self.seq += 1;
-            let row = (*schema, values);
-            let message = rows::message(self.host, self.boot, self.seq, wall_ns, row);
-            tally.made += 1;
-            tally.samples += values.len() as u64;
-            tally.bytes += message.len() as u64;
-            if matches!(self.state, State::Open(..)) {
+            let message =
+                rows::row_message(self.host, self.boot, self.seq, wall_ns, *schema, values);
+            stats.made += 1;
+            stats.samples += values.len() as u64;
+            stats.bytes += message.len() as u64;
+
+            if matches!(self.state, AgentState::Open(..)) {
                 self.out.push_back(message.clone());
             }
-            self.unacked.push_back(Unacked { seq: self.seq, made: now, message });
+            self.unacked.push_back(UnackedFrame { seq: self.seq, made: now, message });
         }
     }
 
-    fn on_event(&mut self, now: Instant, link: &mut Link, event: &Event, tally: &mut Tally) {
+    fn on_event(
+        &mut self,
+        now: Instant,
+        link: &mut QuicLink,
+        event: &LinkEvent,
+        stats: &mut LoadStats,
+    ) {
         match event {
-            Event::Connected { conn, .. } => {
+            LinkEvent::Connected { conn, .. } => {
                 let Some(stream) = link.open(*conn) else {
                     link.close(now, *conn, "no stream");
-                    return self.lost(now, "the broker allows no stream", tally);
+                    return self.on_connection_lost(now, "the broker allows no stream", stats);
                 };
-                self.state = State::Greeting(*conn, stream);
-                self.greeting = Some((now, now));
-                self.reader = Reader::default();
+                self.state = AgentState::Greeting(*conn, stream);
+                self.greeting = Some(PendingWelcome { since: now, heard_at: now });
+                self.reader = MessageReader::default();
                 self.out.clear();
+
                 if 1 < self.plan.brokers.len() {
-                    let silent = self.silent.map(|broker| broker.to_string()).unwrap_or_default();
+                    let silent =
+                        self.silent_broker.map(|broker| broker.to_string()).unwrap_or_default();
                     let acknowledged_seq = self.acked_seq;
-                    self.out.push_back(encode(&Message::Resume { acknowledged_seq, silent }));
+                    self.out
+                        .push_back(encode(&ControlMessage::Resume { acknowledged_seq, silent }));
                 }
-                self.out.push_back(encode(&Message::Hello(self.hello())));
+                self.out.push_back(encode(&ControlMessage::Hello(self.hello())));
             }
-            Event::Readable { .. } => self.read(now, link, tally),
-            Event::Closed { why, .. } => self.lost(now, &why.to_string(), tally),
-            Event::Opened { .. } | Event::Writable { .. } | Event::Room { .. } => {}
+            LinkEvent::Readable { .. } => self.read(now, link, stats),
+            LinkEvent::Closed { why, .. } => self.on_connection_lost(now, &why.to_string(), stats),
+            LinkEvent::Opened { .. } | LinkEvent::Writable { .. } | LinkEvent::Room { .. } => {}
         }
     }
 
-    fn read(&mut self, now: Instant, link: &mut Link, tally: &mut Tally) {
-        let (State::Greeting(conn, stream) | State::Open(conn, stream)) = self.state else {
+    fn read(&mut self, now: Instant, link: &mut QuicLink, stats: &mut LoadStats) {
+        let (AgentState::Greeting(conn, stream) | AgentState::Open(conn, stream)) = self.state
+        else {
             return;
         };
+
         loop {
             let received = link.recv(conn, stream, &mut self.reader);
             loop {
                 match self.reader.pull() {
-                    Ok(Some(Incoming::Control(message))) => {
-                        if let Message::Redirect { broker } = &*message {
-                            return self.sent_on(now, link, broker, tally);
+                    Ok(Some(IncomingMessage::Control(message))) => {
+                        if let ControlMessage::Redirect { broker } = &*message {
+                            return self.follow_redirect(now, link, broker, stats);
                         }
-                        self.on_message(now, &message, conn, stream, tally);
+                        self.on_message(now, &message, conn, stream, stats);
                     }
-                    Ok(Some(Incoming::Frame(_))) => {}
+                    Ok(Some(IncomingMessage::Frame(_))) => {}
                     Ok(None) => break,
                     Err(why) => {
                         link.close(now, conn, "malformed");
-                        return self.lost(now, &why.to_string(), tally);
+                        return self.on_connection_lost(now, &why.to_string(), stats);
                     }
                 }
             }
+
             match received {
-                Ok(Received::More) => {}
-                Ok(Received::Blocked) => return,
-                Ok(Received::Finished) | Err(_) => {
+                Ok(ReceiveProgress::More) => {}
+                Ok(ReceiveProgress::Blocked) => return,
+                Ok(ReceiveProgress::Finished) | Err(_) => {
                     link.close(now, conn, "the stream has ended");
-                    return self.lost(now, "the broker ended the stream", tally);
+                    return self.on_connection_lost(now, "the broker ended the stream", stats);
                 }
             }
         }
@@ -391,46 +429,55 @@ impl Agent {
     fn on_message(
         &mut self,
         now: Instant,
-        message: &Message,
+        message: &ControlMessage,
         conn: ConnId,
         stream: StreamId,
-        tally: &mut Tally,
+        stats: &mut LoadStats,
     ) {
         match message {
-            Message::Welcome { stored_seq, .. } => {
-                self.acked(now, *stored_seq, tally);
-                (self.state, self.greeting) = (State::Open(conn, stream), None);
-                self.silent = None;
+            ControlMessage::Welcome { stored_seq, .. } => {
+                self.on_ack(now, *stored_seq, stats);
+                (self.state, self.greeting) = (AgentState::Open(conn, stream), None);
+                self.silent_broker = None;
+
                 self.out.extend(self.plan.schemas.iter().map(|(_, bytes)| bytes.clone()));
                 if self.welcomed {
-                    tally.resent += self.unacked.len() as u64;
+                    stats.resent += self.unacked.len() as u64;
                 } else {
                     self.welcomed = true;
-                    tally.welcomed += 1;
+                    stats.welcomed += 1;
                 }
                 self.out.extend(self.unacked.iter().map(|waiting| waiting.message.clone()));
             }
-            Message::Ack { boot, seq } if *boot == self.boot.0 => self.acked(now, *seq, tally),
-            Message::Refused { why } => tally.reason(why),
+            ControlMessage::Ack { boot, seq } if *boot == self.boot.0 => {
+                self.on_ack(now, *seq, stats);
+            }
+            ControlMessage::Refused { why } => stats.note_reason(why),
             _ => {}
         }
     }
 
-    /// To the owner of its shard.
-    fn sent_on(&mut self, now: Instant, link: &mut Link, broker: &str, tally: &mut Tally) {
-        tally.redirected += 1;
+    /// Follows a redirect to the owner of the host's shard.
+    fn follow_redirect(
+        &mut self,
+        now: Instant,
+        link: &mut QuicLink,
+        broker: &str,
+        stats: &mut LoadStats,
+    ) {
+        stats.redirected += 1;
         link.close_all(now, "sent on");
-        self.sent_to = broker.parse().ok();
+        self.redirected_to = broker.parse().ok();
         self.out.clear();
-        (self.state, self.waiting) = (State::Waiting(now), None);
+        (self.state, self.unanswered_since) = (AgentState::Waiting(now), None);
     }
 
-    fn acked(&mut self, now: Instant, through: u64, tally: &mut Tally) {
+    fn on_ack(&mut self, now: Instant, through: u64, stats: &mut LoadStats) {
         while let Some(first) = self.unacked.front()
             && first.seq <= through
         {
-            tally.ack_us.saturating_record(micros(now, first.made));
-            tally.acked += 1;
+            stats.ack_us.saturating_record(micros(now, first.made));
+            stats.acked += 1;
             self.acked_seq = first.seq;
             self.unacked.pop_front();
             if let Some(before) = self.acked_at.filter(|_| self.due.is_some()) {
@@ -440,36 +487,40 @@ impl Agent {
         }
     }
 
-    fn send(&mut self, now: Instant, link: &mut Link) {
-        let (State::Greeting(conn, stream) | State::Open(conn, stream)) = self.state else {
+    fn send(&mut self, now: Instant, link: &mut QuicLink) {
+        let (AgentState::Greeting(conn, stream) | AgentState::Open(conn, stream)) = self.state
+        else {
             return;
         };
         if self.out.is_empty() {
             return;
         }
-        self.waiting.get_or_insert(now);
-        // An error is followed by `Closed`, which sees to it.
+
+        self.unanswered_since.get_or_insert(now);
+        // An error is followed by a `Closed` event, and is handled there.
         let _ = link.send(conn, stream, self.out.make_contiguous());
         while self.out.front().is_some_and(Bytes::is_empty) {
             self.out.pop_front();
         }
     }
 
-    fn lost(&mut self, now: Instant, why: &str, tally: &mut Tally) {
-        tally.closed += 1;
-        tally.reason(why);
+    fn on_connection_lost(&mut self, now: Instant, why: &str, stats: &mut LoadStats) {
+        stats.closed += 1;
+        stats.note_reason(why);
         self.out.clear();
-        self.waiting = None;
-        // Not all of a dead broker's agents in one moment.
+        self.unanswered_since = None;
+
+        // The agents of a dead broker must not all dial at the same moment.
         let spread = Duration::from_millis(u64::try_from(self.host.0 % 200).unwrap_or(0));
         let alone = self.plan.brokers.len() == 1;
-        // As strobe-agent's: one that it was sent to may also be the one whose turn it is. Whoever took
-        // another turn for each one lost came back to the dead one, and waited for its handshake.
+
+        // As in strobe-agent, the index advances only if it points at the broker that was lost. Advancing
+        // after every loss could lead back to the dead broker, and to a wait for its handshake.
         let left = self.target();
-        if self.sent_to.take().is_none() || self.target() == left {
-            self.turn = self.turn.wrapping_add(1);
+        if self.redirected_to.take().is_none() || self.target() == left {
+            self.broker_index = self.broker_index.wrapping_add(1);
         }
-        self.state = State::Waiting(now + if alone { REDIAL } else { spread });
+        self.state = AgentState::Waiting(now + if alone { REDIAL } else { spread });
     }
 
     fn hello(&self) -> Hello {
@@ -486,8 +537,8 @@ impl Agent {
     }
 }
 
-impl Tally {
-    fn reason(&mut self, why: &str) {
+impl LoadStats {
+    fn note_reason(&mut self, why: &str) {
         if self.reasons.len() < REASONS_MAX && !self.reasons.iter().any(|reason| reason == why) {
             self.reasons.push(why.to_owned());
         }
@@ -499,15 +550,16 @@ fn micros(now: Instant, then: Instant) -> u64 {
     u64::try_from(us).unwrap_or(u64::MAX).max(1)
 }
 
-/// Frames that wait for their acknowledgement at once, an agent: ten minutes of one section a second.
+/// Unacknowledged frames of one agent: ten minutes of one section a second.
 pub const UNACKED_MAX: usize = 600;
 /// Time until a lost agent dials again.
 const REDIAL: Duration = Duration::from_secs(1);
-/// Nothing comes back for so long: the broker is left. As strobe-agent's doubt and grace.
-const SILENCE: Duration = Duration::from_millis(700);
-/// Who waits for a welcome asks for a sign of life after so long without one.
-const DOUBT: Duration = Duration::from_millis(400);
-/// As strobe-agent.
+/// An agent leaves a broker that is silent for this long. It matches strobe-agent's doubt and grace
+/// periods.
+const SILENCE_MAX: Duration = Duration::from_millis(700);
+/// An agent that waits for its welcome pings the broker after this long without a datagram.
+const PING_AFTER: Duration = Duration::from_millis(400);
+/// The same as in strobe-agent.
 const GREETING_MAX: Duration = Duration::from_secs(10);
 const DIAL_MAX: Duration = Duration::from_secs(2);
 /// Different reasons kept.

@@ -1,7 +1,7 @@
-//! What one would otherwise use, on loopback: victoria-metrics and prometheus, fed by remote-write.
+//! Runs the systems that Strobe is compared with, victoria-metrics and prometheus, on loopback.
 
 use crate::broker::bytes_of;
-use crate::http::{Ask, Http};
+use crate::http::{HttpClient, HttpRequest};
 use crate::run;
 use std::fs;
 use std::io;
@@ -10,27 +10,30 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_peers::*;
+
 /// A program that Strobe is measured beside.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Kind {
+pub enum PeerKind {
     /// victoria-metrics, single node.
     VictoriaMetrics,
     /// prometheus with its remote-write receiver.
     Prometheus,
 }
 
-/// One that runs. Dropping it ends it, by its id, and removes its directory.
+/// A running peer. Dropping it stops the process and removes its directory.
 #[derive(Debug)]
-pub struct Peer {
-    kind: Kind,
+pub struct PeerProcess {
+    kind: PeerKind,
     child: Child,
-    /// Its data.
+    /// The directory of its data and its log.
     pub dir: PathBuf,
     /// Where it listens.
     pub port: u16,
 }
 
-impl Kind {
+impl PeerKind {
     /// Both of them, in the order in which they run.
     pub const ALL: [Self; 2] = [Self::VictoriaMetrics, Self::Prometheus];
 
@@ -43,7 +46,7 @@ impl Kind {
         }
     }
 
-    /// Where it is, if it is installed.
+    /// Returns the path of its program, if that is installed.
     #[must_use]
     pub fn program(self) -> Option<PathBuf> {
         let path = Path::new("/usr/bin").join(self.name());
@@ -74,12 +77,12 @@ impl Kind {
     }
 }
 
-impl Peer {
-    /// Starts one with its data below `scratch`.
+impl PeerProcess {
+    /// Starts a peer with its data below `scratch`.
     ///
     /// # Errors
     /// It does not listen within 20 s.
-    pub fn start(kind: Kind, scratch: &Path) -> io::Result<Self> {
+    pub fn start(kind: PeerKind, scratch: &Path) -> io::Result<Self> {
         let dir = scratch.join(kind.name());
         fs::create_dir_all(dir.join("data"))?;
         let port = free_port()?;
@@ -90,12 +93,13 @@ impl Peer {
             .stdout(log.try_clone()?)
             .stderr(log)
             .spawn()?;
+
         let mut peer = Self { kind, child, dir, port };
-        let until = run::now() + START;
+        let deadline = run::now() + START_TIMEOUT;
         while !peer.is_ready() {
-            if until < run::now() || peer.child.try_wait()?.is_some() {
-                let said = fs::read_to_string(peer.dir.join("log")).unwrap_or_default();
-                return Err(io::Error::other(format!("{} does not start: {said}", kind.name())));
+            if deadline < run::now() || peer.child.try_wait()?.is_some() {
+                let output = fs::read_to_string(peer.dir.join("log")).unwrap_or_default();
+                return Err(io::Error::other(format!("{} does not start: {output}", kind.name())));
             }
             run::sleep_until(run::now() + Duration::from_millis(50));
         }
@@ -108,58 +112,58 @@ impl Peer {
         self.child.id()
     }
 
-    /// What a remote-write request to it looks like.
+    /// Builds a remote-write request with this body.
     #[must_use]
-    pub fn write<'a>(body: &'a [u8]) -> Ask<'a> {
+    pub fn write<'a>(body: &'a [u8]) -> HttpRequest<'a> {
         let head = "Content-Encoding: snappy\r\nContent-Type: application/x-protobuf\r\n\
                     X-Prometheus-Remote-Write-Version: 0.1.0\r\n";
-        Ask { method: "POST", path: "/api/v1/write", head, body }
+        HttpRequest { method: "POST", path: "/api/v1/write", head, body }
     }
 
-    /// Bytes of its samples on the disk, everything flushed and merged as far as it goes. Its index
-    /// of series is not in it for victoria-metrics (a directory of its own) and is for prometheus
-    /// (part of each block).
+    /// Has the peer flush and merge its data, stops it, and returns its bytes on disk. The index of series
+    /// is included for prometheus, where it is part of each block, but not for victoria-metrics.
     ///
     /// # Errors
-    /// It does not do what it is asked.
+    /// It refuses one of the requests.
     pub fn stored_bytes(&mut self) -> io::Result<u64> {
-        let mut http = Http::connect(self.port)?;
-        let get = |path| Ask { method: "GET", path, head: "", body: &[] };
+        let mut http = HttpClient::connect(self.port)?;
+        let get = |path| HttpRequest { method: "GET", path, head: "", body: &[] };
+
         match self.kind {
-            Kind::VictoriaMetrics => {
+            PeerKind::VictoriaMetrics => {
                 http.must(&get("/internal/force_flush"))?;
                 http.must(&get("/internal/force_merge"))?;
-                run::sleep_until(run::now() + MERGE);
-                self.end();
+                run::sleep_until(run::now() + MERGE_WAIT);
+                self.terminate();
                 Ok(bytes_of(&self.dir.join("data/data")))
             }
-            Kind::Prometheus => {
-                http.must(&Ask { method: "POST", ..get("/api/v1/admin/tsdb/snapshot") })?;
-                self.end();
+            PeerKind::Prometheus => {
+                http.must(&HttpRequest { method: "POST", ..get("/api/v1/admin/tsdb/snapshot") })?;
+                self.terminate();
                 Ok(bytes_of(&self.dir.join("data/snapshots")))
             }
         }
     }
 
-    /// Bytes of its index of series where that is a directory of its own, after [`Peer::stored_bytes`].
+    /// Bytes of its index of series where that is a directory of its own, after [`PeerProcess::stored_bytes`].
     #[must_use]
     pub fn index_bytes(&self) -> u64 {
         match self.kind {
-            Kind::VictoriaMetrics => bytes_of(&self.dir.join("data/indexdb")),
-            Kind::Prometheus => 0,
+            PeerKind::VictoriaMetrics => bytes_of(&self.dir.join("data/indexdb")),
+            PeerKind::Prometheus => 0,
         }
     }
 
     fn is_ready(&self) -> bool {
         let path = match self.kind {
-            Kind::VictoriaMetrics => "/health",
-            Kind::Prometheus => "/-/ready",
+            PeerKind::VictoriaMetrics => "/health",
+            PeerKind::Prometheus => "/-/ready",
         };
-        let ask = Ask { method: "GET", path, head: "", body: &[] };
-        Http::connect(self.port).and_then(|mut http| http.must(&ask)).is_ok()
+        let ask = HttpRequest { method: "GET", path, head: "", body: &[] };
+        HttpClient::connect(self.port).and_then(|mut http| http.must(&ask)).is_ok()
     }
 
-    fn end(&mut self) {
+    fn terminate(&mut self) {
         if let Ok(pid) = i32::try_from(self.child.id()) {
             let pid = nix::unistd::Pid::from_raw(pid);
             // It may have ended already; either way its exit is waited for.
@@ -169,9 +173,9 @@ impl Peer {
     }
 }
 
-impl Drop for Peer {
+impl Drop for PeerProcess {
     fn drop(&mut self) {
-        self.end();
+        self.terminate();
         // Nothing in it is worth keeping.
         let _ = fs::remove_dir_all(&self.dir);
     }
@@ -185,6 +189,6 @@ pub fn free_port() -> io::Result<u16> {
     Ok(TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port())
 }
 
-const START: Duration = Duration::from_secs(20);
-/// A forced merge goes on behind its answer.
-const MERGE: Duration = Duration::from_secs(5);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
+/// A forced merge goes on after its request is answered.
+const MERGE_WAIT: Duration = Duration::from_secs(5);

@@ -1,25 +1,28 @@
-//! What a process costs, as /proc has it.
+//! Reads the CPU time and the memory of a process from /proc.
 
 use std::fs;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_process::*;
+
 /// A process that is measured over a while.
 #[derive(Clone, Copy, Debug)]
-pub struct Watch {
+pub struct ProcessMeter {
     pid: u32,
-    /// CPU time when it began.
+    /// Its CPU time when the measurement began.
     pub begun_ns: u64,
-    /// CPU time since.
+    /// The CPU time that it has used since then.
     pub cpu_ns: u64,
-    /// Proportional set size at the last look.
+    /// Its proportional set size at the last reading.
     pub pss_kib: u64,
-    /// The largest seen.
+    /// The largest proportional set size that was read.
     pub pss_kib_peak: u64,
     /// Resident set size, the largest ever (the kernel's own mark).
     pub rss_kib_peak: u64,
 }
 
-impl Watch {
-    /// Begins now; `None` if there is no such process.
+impl ProcessMeter {
+    /// Begins to measure a process. Returns `None` if it does not exist.
     #[must_use]
     pub fn begin(pid: u32) -> Option<Self> {
         let begun_ns = cpu_ns(pid)?;
@@ -27,7 +30,7 @@ impl Watch {
         Some(new)
     }
 
-    /// Brings all of it up to now; a process that has ended keeps its last numbers.
+    /// Takes a new reading. A process that has ended keeps its last numbers.
     pub fn look(&mut self) {
         if let Some(now_ns) = cpu_ns(self.pid) {
             self.cpu_ns = now_ns.saturating_sub(self.begun_ns);
@@ -42,11 +45,17 @@ impl Watch {
 /// clock ticks of `stat`.
 #[must_use]
 pub fn cpu_ns(pid: u32) -> Option<u64> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    let ticks = ticks_of(&stat)?.checked_mul(1_000_000_000 / CLOCK_TICKS)?;
-    // Never the one now and the other later: `stat` counts in steps of 10 ms. What threads that
-    // ended have used is in `stat` only; the processes measured here keep theirs.
+    let ticks = whole_cpu_ns(pid)?;
+
+    // Two readings must come from the same source, since `stat` counts in steps of 10 ms. Only `stat`
+    // includes threads that have ended, but the processes measured here keep their threads.
     Some(threads_ns(pid).unwrap_or(ticks))
+}
+
+/// CPU time in steps of 10 ms, including that of threads which have ended.
+pub(crate) fn whole_cpu_ns(pid: u32) -> Option<u64> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    ticks_of(&stat)?.checked_mul(1_000_000_000 / CLOCK_TICKS)
 }
 
 /// Proportional set size, KiB.
@@ -55,7 +64,7 @@ pub fn pss_kib(pid: u32) -> Option<u64> {
     field_kib(&fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok()?, "Pss:")
 }
 
-/// What of it is the process's own and no file's: heap, stacks, anonymous maps. KiB.
+/// Returns the KiB that no file backs: heap, stacks and anonymous maps.
 #[must_use]
 pub fn anonymous_kib(pid: u32) -> Option<u64> {
     field_kib(&fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok()?, "Anonymous:")
@@ -75,13 +84,14 @@ pub fn threads(pid: u32) -> Option<u64> {
     line.trim().parse().ok()
 }
 
-/// How often its threads of this name have gone to sleep by themselves; `None` if it has none.
+/// Returns the voluntary context switches of its threads of this name, or `None` if it has no such thread.
 #[must_use]
 pub fn switches(pid: u32, thread: &str) -> Option<u64> {
     let text = |dir: &fs::DirEntry, file| fs::read_to_string(dir.path().join(file)).ok();
     let tasks = fs::read_dir(format!("/proc/{pid}/task")).ok()?.flatten();
     let named =
         tasks.filter(|task| text(task, "comm").is_some_and(|name| name.starts_with(thread)));
+
     let slept = named.filter_map(|task| {
         let status = text(&task, "status")?;
         let line = status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"))?;

@@ -5,16 +5,19 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_report::*;
+
 /// A Markdown table.
 #[derive(Clone, Debug)]
-pub struct Table {
+pub struct MarkdownTable {
     /// Column heads.
     pub head: Vec<String>,
     /// Rows, as long as the head.
     pub rows: Vec<Vec<String>>,
 }
 
-impl Table {
+impl MarkdownTable {
     /// The table as text.
     #[must_use]
     pub fn markdown(&self) -> String {
@@ -32,13 +35,14 @@ impl Table {
 ///
 /// # Errors
 /// The files cannot be written.
-pub fn write(dir: &Path, name: &str, value: &Value, table: &Table) -> io::Result<()> {
+pub fn write(dir: &Path, name: &str, value: &Value, table: &MarkdownTable) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     fs::write(dir.join(format!("{name}.json")), format!("{value:#}\n"))?;
     fs::write(dir.join(format!("{name}.md")), table.markdown())
 }
 
-/// The middle of `values` (the mean of the middle two); `None` of nothing.
+/// Returns the median, or `None` if there are no values. Of an even number it is the mean of the middle
+/// two.
 #[must_use]
 pub fn median(values: &[f64]) -> Option<f64> {
     let mut sorted = values.to_vec();
@@ -59,7 +63,7 @@ mod tests {
         assert_eq!(median(&[]), None);
         assert_eq!(median(&[3.0, 1.0, 2.0]), Some(2.0));
         assert_eq!(median(&[4.0, 1.0, 2.0, 3.0]), Some(2.5));
-        let table = Table { head: vec!["a".into()], rows: vec![vec!["1".into()]] };
+        let table = MarkdownTable { head: vec!["a".into()], rows: vec![vec!["1".into()]] };
         assert_eq!(table.markdown(), "| a |\n| --- |\n| 1 |\n");
     }
 }

@@ -8,61 +8,69 @@
 
 use bytes::Bytes;
 use std::sync::Arc;
-use strobe_wire::frame::{FrameKind, Header, Row, seal_row};
+use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, SchemaId, Seq};
 use strobe_wire::limits::{FRAME_BYTES_MAX, SECTION_COLUMNS_MAX};
 use strobe_wire::message::frame_prefix;
-use strobe_wire::schema::{Column, Kind, Labels, Schema};
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
-/// How a host's series lie in sections.
+#[expect(deprecated, reason = "it was released at this path")]
+pub use crate::deprecated::functions::message;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_rows::*;
+
+/// How a host's series are divided into sections.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Shape {
+pub enum SectionLayout {
     /// As Strobe's agent sends them: `host`, `disk`, `net`, `cost`, and cores for the rest.
     Host,
-    /// All of them cores, in as few rows as they need.
+    /// Only series of CPU cores, in as few sections as possible.
     Row,
 }
 
 /// The columns of one kind of host, and how each moves.
 #[derive(Debug)]
-pub struct Model {
-    /// A section each.
+pub struct HostModel {
+    /// One schema for each section.
     pub schemas: Vec<Schema>,
-    moves: Vec<Moves>,
+    motions: Vec<ColumnMotion>,
 }
 
-/// How a column's number goes on from one second to the next.
+/// How a column's value changes from one second to the next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Moves {
-    /// Never.
+enum ColumnMotion {
+    /// It never changes.
     Still,
-    /// Up by about so much a second.
+    /// It rises by about this much a second.
     Rate(u64),
-    /// Up by one or a few, in one second of so many.
+    /// It rises by 1 to 3, in one second out of this many.
     Events(u64),
-    /// A core's hundredths in a mode: up by up to so many, in one second of so many.
+    /// A core's time in a mode: it rises by up to `.0` hundredths, in one second out of `.1`.
     Share(u64, u64),
-    /// Up and down by so many pages at most.
+    /// It rises or falls by up to this many pages.
     Pages(u64),
-    /// Up and down by a few, in one second of so many.
+    /// It rises or falls by up to 3, in one second out of this many.
     Level(u64),
-    /// Around so much, anew each second.
+    /// It is drawn anew each second, around this value.
     Noise(u64),
     /// The wall clock, ns.
     Clock,
 }
 
-impl Model {
-    /// A model of so many series.
+impl HostModel {
+    /// Creates a model with exactly this number of series.
     #[must_use]
-    pub fn new(shape: Shape, series: usize) -> Self {
-        let mut columns: Vec<(&str, Column, Moves)> = Vec::new();
-        if shape == Shape::Host {
+    pub fn new(shape: SectionLayout, series: usize) -> Self {
+        let mut columns: Vec<(&str, Column, ColumnMotion)> = Vec::new();
+        if shape == SectionLayout::Host {
             for (section, kind, moves, names) in FAMILIES {
                 let names = names.split_whitespace();
                 columns.extend(names.map(|name| (*section, column(name, *kind), *moves)));
             }
         }
+
+        // Series of CPU cores fill up whatever the fixed families leave of the requested number.
         columns.truncate(series);
         for index in 0..series - columns.len() {
             let (mode, moves) = MODES[index % MODES.len()];
@@ -70,7 +78,8 @@ impl Model {
             let name = format!("node_cpu_seconds_total cpu={cpu} mode={mode}");
             columns.push(("cpu", column_of(&name, HUNDREDTHS), moves));
         }
-        let mut model = Self { schemas: Vec::new(), moves: Vec::new() };
+
+        let mut model = Self { schemas: Vec::new(), motions: Vec::new() };
         for section in columns.chunk_by(|a, b| a.0 == b.0) {
             for (number, part) in section.chunks(SECTION_COLUMNS_MAX).enumerate() {
                 let name = part[0].0;
@@ -80,11 +89,11 @@ impl Model {
                 });
             }
         }
-        model.moves = columns.iter().map(|(_, _, moves)| *moves).collect();
+        model.motions = columns.iter().map(|(_, _, moves)| *moves).collect();
         model
     }
 
-    /// Each section's part of a host's values.
+    /// Splits a host's values into those of each section.
     pub fn sections<'a>(&'a self, values: &'a [u64]) -> impl Iterator<Item = &'a [u64]> {
         let mut rest = values;
         self.schemas.iter().map(move |schema| {
@@ -94,71 +103,77 @@ impl Model {
         })
     }
 
-    /// For hosts whose rows are made elsewhere.
+    /// Creates a model of schemas alone, for hosts whose rows are generated elsewhere.
     #[must_use]
     pub fn given(schemas: Vec<Schema>) -> Self {
-        Self { schemas, moves: Vec::new() }
+        Self { schemas, motions: Vec::new() }
     }
 }
 
-/// One host's numbers.
+/// The current values of one host.
 #[derive(Debug)]
-pub struct Values {
-    model: Arc<Model>,
-    /// Of all sections.
+pub struct HostValues {
+    model: Arc<HostModel>,
+    /// The values of all sections, one after the other.
     pub(crate) values: Vec<u64>,
     random: u64,
-    /// This host's pace, a hundred is the usual.
+    /// How fast this host's counters rise, in percent of the usual.
     pace: u64,
 }
 
-impl Values {
-    /// `seed` makes each host its own.
+impl HostValues {
+    /// Creates a host whose values and pace follow from `seed`.
     #[must_use]
-    pub fn new(model: Arc<Model>, seed: u64) -> Self {
-        let mut new = Self { values: vec![0; model.moves.len()], model, random: seed | 1, pace: 0 };
+    pub fn new(model: Arc<HostModel>, seed: u64) -> Self {
+        let mut new =
+            Self { values: vec![0; model.motions.len()], model, random: seed | 1, pace: 0 };
         new.pace = 20 + new.random() % 180;
+
         for index in 0..new.values.len() {
             let random = new.random();
-            new.values[index] = match new.model.moves[index] {
-                Moves::Still => [0, 0, 1, 4096 * (random % 1_000_000)][index % 4],
-                Moves::Rate(rate) => random % (rate * 1_000_000).max(1),
-                Moves::Events(_) | Moves::Share(..) => random % 1_000_000,
-                Moves::Pages(_) => 4096 * (random % 4_000_000),
-                Moves::Level(_) => random % 500,
-                Moves::Noise(around) => around,
-                Moves::Clock => 0,
+            new.values[index] = match new.model.motions[index] {
+                ColumnMotion::Still => [0, 0, 1, 4096 * (random % 1_000_000)][index % 4],
+                ColumnMotion::Rate(rate) => random % (rate * 1_000_000).max(1),
+                ColumnMotion::Events(_) | ColumnMotion::Share(..) => random % 1_000_000,
+                ColumnMotion::Pages(_) => 4096 * (random % 4_000_000),
+                ColumnMotion::Level(_) => random % 500,
+                ColumnMotion::Noise(around) => around,
+                ColumnMotion::Clock => 0,
             };
         }
         new
     }
 
-    /// One interval later, at `wall_ns`.
+    /// Advances all values by one interval, to the time `wall_ns`.
     pub fn tick(&mut self, wall_ns: i64) {
         for index in 0..self.values.len() {
             let random = self.random();
-            // Two draws of one number: whether it moves, and how far.
-            let (whether, far) = (random >> 40, random & 0xffff_ffff);
+            // One random number decides both whether the value moves, and how far.
+            let (chance, distance) = (random >> 40, random & 0xffff_ffff);
             let value = &mut self.values[index];
-            *value = match self.model.moves[index] {
-                Moves::Still => continue,
-                Moves::Rate(rate) => {
-                    value.wrapping_add(rate * self.pace / 100 * (far % 64 + 68) / 100)
+            *value = match self.model.motions[index] {
+                ColumnMotion::Still => continue,
+                ColumnMotion::Rate(rate) => {
+                    value.wrapping_add(rate * self.pace / 100 * (distance % 64 + 68) / 100)
                 }
-                Moves::Events(one_of) if whether % one_of == 0 => value.wrapping_add(1 + far % 3),
-                Moves::Share(most, one_of) if whether % one_of == 0 => {
-                    value.wrapping_add(1 + far % most * self.pace / 200)
+                ColumnMotion::Events(one_of) if chance % one_of == 0 => {
+                    value.wrapping_add(1 + distance % 3)
                 }
-                Moves::Pages(most) => {
-                    let step = 4096 * (far % (2 * most + 1));
+                ColumnMotion::Share(most, one_of) if chance % one_of == 0 => {
+                    value.wrapping_add(1 + distance % most * self.pace / 200)
+                }
+                ColumnMotion::Pages(most) => {
+                    let step = 4096 * (distance % (2 * most + 1));
                     value.wrapping_add(step).saturating_sub(4096 * most)
                 }
-                Moves::Level(one_of) if whether % one_of == 0 => {
-                    value.wrapping_add(far % 7).saturating_sub(3)
+                ColumnMotion::Level(one_of) if chance % one_of == 0 => {
+                    value.wrapping_add(distance % 7).saturating_sub(3)
                 }
-                Moves::Events(_) | Moves::Share(..) | Moves::Level(_) => continue,
-                Moves::Noise(around) => around / 2 + far % around,
-                Moves::Clock => wall_ns.cast_unsigned(),
+                ColumnMotion::Events(_) | ColumnMotion::Share(..) | ColumnMotion::Level(_) => {
+                    continue;
+                }
+                ColumnMotion::Noise(around) => around / 2 + distance % around,
+                ColumnMotion::Clock => wall_ns.cast_unsigned(),
             };
         }
     }
@@ -176,17 +191,17 @@ impl Values {
     }
 }
 
-/// A row of `values`, sealed and with its prefix: as it goes on the stream.
+/// Seals a row of `values` into a frame with its length prefix, ready for the stream.
 #[must_use]
-pub fn message(
+pub fn row_message(
     host: HostId,
     boot: BootId,
     seq: u64,
     wall_ns: i64,
-    row: (SchemaId, &[u64]),
+    schema: SchemaId,
+    values: &[u64],
 ) -> Bytes {
-    let (schema, values) = row;
-    let header = Header {
+    let header = FrameHeader {
         kind: FrameKind::Row,
         host,
         boot,
@@ -195,23 +210,25 @@ pub fn message(
         boottime_ns: wall_ns.cast_unsigned(),
         schema,
     };
+
     let valid = [0xff; SECTION_COLUMNS_MAX.div_ceil(8)];
     let valid = &valid[..values.len().div_ceil(8)];
     let mut slot = [0; FRAME_BYTES_MAX];
-    let length = seal_row(&mut slot, &header, &Row { values, valid, scores: &[] })
+    let length = seal_row(&mut slot, &header, &RowPayload { values, valid, scores: &[] })
         .expect("a section has at most SECTION_COLUMNS_MAX values, which fit");
+
     let mut out = Vec::with_capacity(8 + length);
     out.extend_from_slice(&frame_prefix(length));
     out.extend_from_slice(&slot[..length]);
     out.into()
 }
 
-/// `name label=value …`, joined by commas in [`FAMILIES`].
-fn column(text: &str, kind: Kind) -> Column {
+/// Parses `name,label=value,…`, as [`FAMILIES`] has it.
+fn column(text: &str, kind: ColumnKind) -> Column {
     column_of(&text.replace(',', " "), kind)
 }
 
-fn column_of(text: &str, kind: Kind) -> Column {
+fn column_of(text: &str, kind: ColumnKind) -> Column {
     let mut words = text.split(' ');
     let name = words.next().unwrap_or_default().to_owned();
     let labels = words.filter_map(|word| word.split_once('='));
@@ -219,30 +236,30 @@ fn column_of(text: &str, kind: Kind) -> Column {
     Column { name, labels: Labels::new(labels), kind }
 }
 
-const COUNTER: Kind = Kind::Counter { scale: 0 };
-const GAUGE: Kind = Kind::Gauge { scale: 0 };
-const HUNDREDTHS: Kind = Kind::Counter { scale: 2 };
-const MILLISECONDS: Kind = Kind::Counter { scale: 3 };
-const MICROSECONDS: Kind = Kind::Counter { scale: 6 };
-const NANOSECONDS: Kind = Kind::Gauge { scale: 9 };
+const COUNTER: ColumnKind = ColumnKind::Counter { scale: 0 };
+const GAUGE: ColumnKind = ColumnKind::Gauge { scale: 0 };
+const HUNDREDTHS: ColumnKind = ColumnKind::Counter { scale: 2 };
+const MILLISECONDS: ColumnKind = ColumnKind::Counter { scale: 3 };
+const MICROSECONDS: ColumnKind = ColumnKind::Counter { scale: 6 };
+const NANOSECONDS: ColumnKind = ColumnKind::Gauge { scale: 9 };
 
-const MODES: [(&str, Moves); 8] = [
-    ("user", Moves::Share(30, 2)),
-    ("nice", Moves::Still),
-    ("system", Moves::Share(12, 2)),
-    ("idle", Moves::Share(100, 1)),
-    ("iowait", Moves::Share(4, 12)),
-    ("irq", Moves::Still),
-    ("softirq", Moves::Share(2, 6)),
-    ("steal", Moves::Share(2, 20)),
+const MODES: [(&str, ColumnMotion); 8] = [
+    ("user", ColumnMotion::Share(30, 2)),
+    ("nice", ColumnMotion::Still),
+    ("system", ColumnMotion::Share(12, 2)),
+    ("idle", ColumnMotion::Share(100, 1)),
+    ("iowait", ColumnMotion::Share(4, 12)),
+    ("irq", ColumnMotion::Still),
+    ("softirq", ColumnMotion::Share(2, 6)),
+    ("steal", ColumnMotion::Share(2, 20)),
 ];
 
 /// Section, kind, how they move, and the names with their labels.
-const FAMILIES: &[(&str, Kind, Moves, &str)] = &[
+const FAMILIES: &[(&str, ColumnKind, ColumnMotion, &str)] = &[
     (
         "host",
         GAUGE,
-        Moves::Still,
+        ColumnMotion::Still,
         "node_boot_time_seconds node_memory_MemTotal_bytes
         node_memory_SwapTotal_bytes node_memory_SwapFree_bytes node_memory_SwapCached_bytes
         node_memory_HugePages_Total node_memory_HugePages_Free node_memory_HugePages_Rsvd
@@ -257,7 +274,7 @@ const FAMILIES: &[(&str, Kind, Moves, &str)] = &[
     (
         "host",
         COUNTER,
-        Moves::Still,
+        ColumnMotion::Still,
         "node_vmstat_oom_kill node_vmstat_pswpin node_vmstat_pswpout
         node_netstat_Icmp_InErrors node_netstat_Icmp6_InErrors node_netstat_Icmp6_InMsgs
         node_netstat_Ip6_InOctets node_netstat_Ip6_OutOctets node_netstat_TcpExt_ListenDrops
@@ -270,7 +287,7 @@ const FAMILIES: &[(&str, Kind, Moves, &str)] = &[
     (
         "host",
         GAUGE,
-        Moves::Pages(300),
+        ColumnMotion::Pages(300),
         "node_memory_MemFree_bytes node_memory_MemAvailable_bytes
         node_memory_Active_bytes node_memory_Active_anon_bytes node_memory_AnonPages_bytes
         node_memory_Cached_bytes node_memory_Committed_AS_bytes node_memory_Inactive_bytes",
@@ -278,38 +295,43 @@ const FAMILIES: &[(&str, Kind, Moves, &str)] = &[
     (
         "host",
         GAUGE,
-        Moves::Pages(8),
+        ColumnMotion::Pages(8),
         "node_memory_Dirty_bytes node_memory_Slab_bytes
         node_memory_PageTables_bytes node_memory_KernelStack_bytes node_memory_Mapped_bytes",
     ),
     (
         "host",
         GAUGE,
-        Moves::Level(3),
+        ColumnMotion::Level(3),
         "node_procs_running node_filefd_allocated
         node_sockstat_sockets_used node_sockstat_TCP_alloc node_sockstat_TCP_inuse
         node_sockstat_TCP_tw node_netstat_Tcp_CurrEstab node_procs_blocked",
     ),
-    ("host", Kind::Gauge { scale: 2 }, Moves::Level(5), "node_load1 node_load5 node_load15"),
-    ("host", COUNTER, Moves::Rate(4_000), "node_context_switches_total node_intr_total"),
+    (
+        "host",
+        ColumnKind::Gauge { scale: 2 },
+        ColumnMotion::Level(5),
+        "node_load1 node_load5 node_load15",
+    ),
+    ("host", COUNTER, ColumnMotion::Rate(4_000), "node_context_switches_total node_intr_total"),
     (
         "host",
         COUNTER,
-        Moves::Rate(900),
+        ColumnMotion::Rate(900),
         "node_vmstat_pgfault node_netstat_Tcp_InSegs
         node_netstat_Tcp_OutSegs",
     ),
     (
         "host",
         COUNTER,
-        Moves::Rate(400_000),
+        ColumnMotion::Rate(400_000),
         "node_netstat_IpExt_InOctets
         node_netstat_IpExt_OutOctets",
     ),
     (
         "host",
         COUNTER,
-        Moves::Events(4),
+        ColumnMotion::Events(4),
         "node_forks_total node_netstat_Tcp_ActiveOpens
         node_netstat_Tcp_PassiveOpens node_netstat_Udp_InDatagrams node_netstat_Udp_OutDatagrams
         node_vmstat_pgpgout",
@@ -317,45 +339,45 @@ const FAMILIES: &[(&str, Kind, Moves, &str)] = &[
     (
         "host",
         COUNTER,
-        Moves::Events(60),
+        ColumnMotion::Events(60),
         "node_netstat_Tcp_RetransSegs node_vmstat_pgmajfault
         node_netstat_TcpExt_TCPTimeouts node_netstat_Tcp_OutRsts node_vmstat_pgpgin",
     ),
-    ("host", MICROSECONDS, Moves::Rate(9_000), "node_pressure_cpu_waiting_seconds_total"),
+    ("host", MICROSECONDS, ColumnMotion::Rate(9_000), "node_pressure_cpu_waiting_seconds_total"),
     (
         "host",
         MICROSECONDS,
-        Moves::Events(6),
+        ColumnMotion::Events(6),
         "node_pressure_io_waiting_seconds_total
         node_pressure_io_stalled_seconds_total",
     ),
     (
         "host",
         MICROSECONDS,
-        Moves::Still,
+        ColumnMotion::Still,
         "node_pressure_memory_waiting_seconds_total
         node_pressure_memory_stalled_seconds_total",
     ),
-    ("host", NANOSECONDS, Moves::Clock, "node_time_seconds"),
+    ("host", NANOSECONDS, ColumnMotion::Clock, "node_time_seconds"),
     (
         "disk",
         COUNTER,
-        Moves::Events(3),
+        ColumnMotion::Events(3),
         "node_disk_writes_completed_total,device=sda
         node_disk_writes_merged_total,device=sda node_disk_flush_requests_total,device=sda",
     ),
     (
         "disk",
         COUNTER,
-        Moves::Events(40),
+        ColumnMotion::Events(40),
         "node_disk_reads_completed_total,device=sda
         node_disk_read_bytes_total,device=sda",
     ),
-    ("disk", COUNTER, Moves::Rate(60_000), "node_disk_written_bytes_total,device=sda"),
+    ("disk", COUNTER, ColumnMotion::Rate(60_000), "node_disk_written_bytes_total,device=sda"),
     (
         "disk",
         MILLISECONDS,
-        Moves::Events(3),
+        ColumnMotion::Events(3),
         "node_disk_io_time_seconds_total,device=sda
         node_disk_io_time_weighted_seconds_total,device=sda
         node_disk_write_time_seconds_total,device=sda
@@ -364,14 +386,14 @@ const FAMILIES: &[(&str, Kind, Moves, &str)] = &[
     (
         "disk",
         MILLISECONDS,
-        Moves::Still,
+        ColumnMotion::Still,
         "node_disk_read_time_seconds_total,device=sda
         node_disk_discard_time_seconds_total,device=sda",
     ),
     (
         "disk",
         COUNTER,
-        Moves::Still,
+        ColumnMotion::Still,
         "node_disk_discards_completed_total,device=sda
         node_disk_discards_merged_total,device=sda node_disk_discarded_sectors_total,device=sda
         node_disk_reads_merged_total,device=sda",
@@ -379,21 +401,21 @@ const FAMILIES: &[(&str, Kind, Moves, &str)] = &[
     (
         "net",
         COUNTER,
-        Moves::Rate(400_000),
+        ColumnMotion::Rate(400_000),
         "node_network_receive_bytes_total,device=eth0
         node_network_transmit_bytes_total,device=eth0",
     ),
     (
         "net",
         COUNTER,
-        Moves::Rate(700),
+        ColumnMotion::Rate(700),
         "node_network_receive_packets_total,device=eth0
         node_network_transmit_packets_total,device=eth0",
     ),
     (
         "net",
         COUNTER,
-        Moves::Still,
+        ColumnMotion::Still,
         "node_network_receive_errs_total,device=eth0
         node_network_receive_drop_total,device=eth0 node_network_receive_fifo_total,device=eth0
         node_network_receive_frame_total,device=eth0
@@ -407,7 +429,7 @@ const FAMILIES: &[(&str, Kind, Moves, &str)] = &[
     (
         "cost",
         NANOSECONDS,
-        Moves::Noise(35_000),
+        ColumnMotion::Noise(35_000),
         "node_scrape_collector_duration_seconds,collector=cpu
         node_scrape_collector_duration_seconds,collector=diskstats
         node_scrape_collector_duration_seconds,collector=filefd
@@ -422,7 +444,7 @@ const FAMILIES: &[(&str, Kind, Moves, &str)] = &[
     (
         "cost",
         GAUGE,
-        Moves::Still,
+        ColumnMotion::Still,
         "node_scrape_collector_success,collector=cpu
         node_scrape_collector_success,collector=diskstats
         node_scrape_collector_success,collector=filefd
@@ -442,9 +464,9 @@ mod tests {
 
     #[test]
     fn schemas_pass_the_brokers_check_and_no_series_is_there_twice() {
-        for shape in [Shape::Host, Shape::Row] {
+        for shape in [SectionLayout::Host, SectionLayout::Row] {
             for series in [1, 112, 175, 400, 401, 1000] {
-                let schemas = Model::new(shape, series).schemas;
+                let schemas = HostModel::new(shape, series).schemas;
                 assert!(schemas.iter().all(|schema| schema.check().is_ok()));
                 let mut names: Vec<_> = schemas
                     .iter()
@@ -457,19 +479,19 @@ mod tests {
                 assert_eq!(names.len(), series);
             }
         }
-        let sections = Model::new(Shape::Host, 175).schemas;
+        let sections = HostModel::new(SectionLayout::Host, 175).schemas;
         let names: Vec<&str> = sections.iter().map(|schema| schema.section.as_str()).collect();
         assert_eq!(names, ["host", "disk", "net", "cost", "cpu"], "five frames a tick");
-        assert_eq!(Model::new(Shape::Row, 112).schemas.len(), 1);
+        assert_eq!(HostModel::new(SectionLayout::Row, 112).schemas.len(), 1);
     }
 
     #[test]
     fn about_a_third_of_the_series_moves_in_a_second() {
-        let model = Arc::new(Model::new(Shape::Host, 175));
+        let model = Arc::new(HostModel::new(SectionLayout::Host, 175));
         let mut moved = 0;
         for seed in 1..=20 {
             let mut values =
-                Values::new(Arc::clone(&model), u64::wrapping_mul(seed, 0x9e37_79b9_7f4a_7c15));
+                HostValues::new(Arc::clone(&model), u64::wrapping_mul(seed, 0x9e37_79b9_7f4a_7c15));
             let before = values.values.clone();
             values.tick(1);
             moved += before.iter().zip(&values.values).filter(|(a, b)| a != b).count();
@@ -480,9 +502,9 @@ mod tests {
 
     #[test]
     fn messages_carry_frames_that_open() {
-        let values = Values::new(Arc::new(Model::new(Shape::Row, 400)), 7);
+        let values = HostValues::new(Arc::new(HostModel::new(SectionLayout::Row, 400)), 7);
         let section = values.sections().next().unwrap();
-        let bytes = message(HostId(1), BootId(2), 3, 4, (SchemaId(5), section));
+        let bytes = row_message(HostId(1), BootId(2), 3, 4, SchemaId(5), section);
         assert!(strobe_wire::frame::open(&bytes[5..]).is_ok());
     }
 }

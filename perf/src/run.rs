@@ -2,11 +2,11 @@
 
 #![expect(clippy::disallowed_methods, reason = "the load generator's loop: it reads the clock")]
 
-use crate::gaps::Gaps;
-use crate::load::{Agent, Plan, Tally};
+use crate::gaps::AckGaps;
+use crate::load::{LoadPlan, LoadStats, SimulatedAgent};
 use crate::process;
-use crate::process::Watch;
-use crate::rows::{Model, Shape};
+use crate::process::ProcessMeter;
+use crate::rows::{HostModel, SectionLayout};
 use mio::{Events, Interest, Poll, Token};
 use std::collections::BTreeSet;
 use std::io;
@@ -16,21 +16,30 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::link::{
-    Link, LinkConfig, LinkError, Offload, Progress, Side, Socket, SocketConfig,
+    LinkConfig, LinkError, LinkSide, LinkSocket, OffloadMode, QuicLink, SocketConfig,
+    SocketProgress,
 };
-use strobe_wire::pki::{Authority, Identity, PkiError, Role, Subject};
+use strobe_wire::pki::{
+    CertificateAuthority, CertificateRole, CertificateSubject, PkiError, TlsIdentity,
+};
 use strobe_wire::schema::Schema;
 
-/// What to run.
+#[expect(deprecated, reason = "it was released at this path")]
+pub use crate::deprecated::functions::replay;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_run::*;
+
+/// The size and the duration of a load run.
 #[derive(Clone, Debug)]
-pub struct Load {
-    /// The brokers.
+pub struct FleetLoad {
+    /// The addresses that agents dial.
     pub brokers: Vec<SocketAddr>,
     /// How many hosts.
     pub agents: usize,
-    /// How a host's series lie in sections.
-    pub shape: Shape,
-    /// Series a host.
+    /// How a host's series are divided into sections.
+    pub shape: SectionLayout,
+    /// Series per host.
     pub series: usize,
     /// How long rows are made, after all are connected.
     pub lasting: Duration,
@@ -44,9 +53,9 @@ pub struct Load {
 
 /// What a run found.
 #[derive(Debug)]
-pub struct Outcome {
+pub struct LoadOutcome {
     /// Counts and latencies.
-    pub tally: Tally,
+    pub tally: LoadStats,
     /// Frames that were never acknowledged.
     pub lost: u64,
     /// Seconds in which rows were made.
@@ -55,18 +64,18 @@ pub struct Outcome {
     pub connect_seconds: f64,
     /// CPU of this process in those seconds, ns.
     pub generator_cpu_ns: u64,
-    /// What the broker cost while all connected.
+    /// The broker's CPU time while the agents connected.
     pub connect_cpu_ns: Option<u64>,
-    /// What the broker cost in those seconds.
-    pub broker: Option<Watch>,
-    /// Of each host: frames made, and its times without an acknowledgement.
-    pub hosts: Vec<(u64, Gaps)>,
+    /// The broker's CPU and memory while rows were made.
+    pub broker: Option<ProcessMeter>,
+    /// For each host: the frames it made, and the gaps between its acknowledgements.
+    pub hosts: Vec<(u64, AckGaps)>,
 }
 
 /// Why a run could not be made.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// A socket or the poll.
+    /// A socket or the poll failed.
     #[error("{what}: {why}; is the limit of open files (ulimit -n) above the number of agents?")]
     Io {
         /// What was being done.
@@ -74,73 +83,82 @@ pub enum RunError {
         /// The system's reason.
         why: io::Error,
     },
-    /// Certificates.
+    /// A certificate could not be issued.
     #[error("making the agents' certificates: {0}")]
     Pki(#[from] PkiError),
-    /// A link.
+    /// An agent's QUIC link could not be created.
     #[error("making an agent's link: {0}")]
     Link(#[from] LinkError),
-    /// Random numbers.
+    /// The system gave no random numbers.
     #[error("the system gives no randomness: {0}")]
     Random(getrandom::Error),
     /// Not everything was acknowledged.
     #[error("{lost} frames were not acknowledged in {seconds} s: {reasons:?}")]
     Replay {
-        /// How many.
+        /// The number of unacknowledged frames.
         lost: u64,
-        /// How long it was waited.
+        /// How long the run waited.
         seconds: u64,
-        /// What was heard.
+        /// Why connections ended.
         reasons: Vec<String>,
     },
     /// Not all agents were welcomed.
     #[error("{welcomed} of {agents} agents were welcomed in {seconds} s: {reasons:?}")]
     Connect {
-        /// How many were.
+        /// The number of agents that were welcomed.
         welcomed: u64,
-        /// Of how many.
+        /// The number of all agents.
         agents: usize,
-        /// How long it was waited.
+        /// How long the run waited.
         seconds: u64,
-        /// What was heard.
+        /// Why connections ended.
         reasons: Vec<String>,
     },
 }
 
-struct Fleet {
+struct FleetDriver {
     poll: Poll,
     events: Events,
-    members: Vec<Member>,
-    /// When to look at which member; each at most once.
+    members: Vec<FleetMember>,
+    /// When to step which member. Each has at most one timer.
     timers: BTreeSet<(Instant, usize)>,
-    tally: Tally,
+    stats: LoadStats,
     epoch: (Instant, SystemTime),
 }
 
-struct Member {
-    agent: Agent,
-    link: Link,
-    socket: Socket,
+struct FleetMember {
+    agent: SimulatedAgent,
+    link: QuicLink,
+    socket: LinkSocket,
     wake: Option<Instant>,
 }
 
-/// What a host has to tell of a time that is over, as a spool would.
+/// A host's past rows, as its spool would hold them.
 #[derive(Clone, Debug)]
-pub struct Past {
-    /// Its name.
+pub struct HostHistory {
+    /// The host's instance name.
     pub instance: String,
     /// Times in ms, and the values of all sections at each.
     pub rows: Vec<(i64, Vec<u64>)>,
 }
 
+/// A host whose past rows are to be sent.
+#[derive(Debug)]
+pub struct ReplayedHost {
+    /// Who the host connects as.
+    pub identity: HostIdentity,
+    /// The rows that it sends.
+    pub history: HostHistory,
+}
+
 /// Who a simulated host is: its certificate and its ids.
 #[derive(Debug)]
-pub struct Host {
+pub struct HostIdentity {
     /// Signed by the broker's authority.
-    pub identity: Identity,
-    /// In the certificate.
+    pub identity: TlsIdentity,
+    /// The id that the certificate names.
     pub host: HostId,
-    /// This life.
+    /// The id of this run of the agent.
     pub boot: BootId,
 }
 
@@ -148,58 +166,66 @@ pub struct Host {
 ///
 /// # Errors
 /// No randomness, or the authority cannot sign.
-pub fn hosts(authority: &Authority, count: usize) -> Result<Vec<Host>, RunError> {
+pub fn hosts(
+    authority: &CertificateAuthority,
+    count: usize,
+) -> Result<Vec<HostIdentity>, RunError> {
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let mut hosts = Vec::with_capacity(count);
     for _ in 0..count {
         let (host, boot) = (HostId(random()?), BootId(random()?));
-        let subject = Subject { role: Role::Agent, host };
+        let subject = CertificateSubject { role: CertificateRole::Agent, host };
         let identity = authority.issue(&subject, now_s, CERTIFICATE_S)?;
-        hosts.push(Host { identity, host, boot });
+        hosts.push(HostIdentity { identity, host, boot });
     }
     Ok(hosts)
 }
 
-/// Connects all, makes rows, and waits until everything is acknowledged (or [`Load::drain`] is over).
+/// Connects all, makes rows, and waits until everything is acknowledged (or [`FleetLoad::drain`] is over).
 ///
 /// # Errors
-/// See [`RunError`]; frames that are not acknowledged are no error but [`Outcome::lost`].
-pub fn load(load: &Load, hosts: Vec<Host>) -> Result<Outcome, RunError> {
+/// See [`RunError`]; frames that are not acknowledged are no error but [`LoadOutcome::lost`].
+pub fn load(load: &FleetLoad, hosts: Vec<HostIdentity>) -> Result<LoadOutcome, RunError> {
     load_with(load, hosts, &mut || ControlFlow::Continue(()))
 }
 
-/// The same; `meanwhile` is asked again and again, from the first row on, whether to go on.
+/// Like [`load`], but calls `meanwhile` after every turn of the loop while rows are made; it may end the
+/// run.
 ///
 /// # Errors
 /// As [`load`].
 pub fn load_with(
-    load: &Load,
-    hosts: Vec<Host>,
+    load: &FleetLoad,
+    hosts: Vec<HostIdentity>,
     meanwhile: &mut dyn FnMut() -> ControlFlow<()>,
-) -> Result<Outcome, RunError> {
-    let model = Model::new(load.shape, load.series);
-    let mut fleet = Fleet::new(Plan::new(load.brokers.clone(), model, load.interval), hosts)?;
+) -> Result<LoadOutcome, RunError> {
+    let model = HostModel::new(load.shape, load.series);
+    let mut fleet =
+        FleetDriver::new(LoadPlan::new(load.brokers.clone(), model, load.interval), hosts)?;
     let before = load.broker_pid.and_then(process::cpu_ns);
     let connect_seconds = fleet.connect()?;
-    let mut broker = load.broker_pid.and_then(Watch::begin);
-    let own = || process::cpu_ns(std::process::id()).unwrap_or(0);
-    let own_before = own();
+
+    let mut broker = load.broker_pid.and_then(ProcessMeter::begin);
+    let own_cpu_ns = || process::cpu_ns(std::process::id()).unwrap_or(0);
+    let own_before = own_cpu_ns();
     let began = Instant::now();
     fleet.start(began, load.interval);
-    let mut look = began + LOOK_EVERY;
+    let mut next_reading = began + READING_INTERVAL;
     while began.elapsed() < load.lasting {
-        fleet.turn(look.min(began + load.lasting))?;
-        if look <= Instant::now() {
-            look += LOOK_EVERY;
-            broker.iter_mut().for_each(Watch::look);
+        fleet.turn(next_reading.min(began + load.lasting))?;
+        if next_reading <= Instant::now() {
+            next_reading += READING_INTERVAL;
+            broker.iter_mut().for_each(ProcessMeter::look);
         }
         if meanwhile().is_break() {
             break;
         }
     }
+
     let seconds = began.elapsed().as_secs_f64();
-    broker.iter_mut().for_each(Watch::look);
-    let generator_cpu_ns = own().saturating_sub(own_before);
+    broker.iter_mut().for_each(ProcessMeter::look);
+    let generator_cpu_ns = own_cpu_ns().saturating_sub(own_before);
+
     fleet.stop();
     let drained_by = Instant::now() + load.drain;
     while fleet.unacked() != 0 && Instant::now() < drained_by {
@@ -207,11 +233,15 @@ pub fn load_with(
     }
     let lost = fleet.unacked();
     fleet.close();
-    let connect_cpu_ns = broker.as_ref().zip(before).map(|(watch, before)| watch.begun_ns - before);
-    let hosts =
-        fleet.members.iter().map(|one| (one.agent.made(), one.agent.gaps().clone())).collect();
-    let tally = fleet.tally;
-    Ok(Outcome {
+
+    let connect_cpu_ns = broker.as_ref().zip(before).map(|(meter, before)| meter.begun_ns - before);
+    let hosts = fleet
+        .members
+        .iter()
+        .map(|member| (member.agent.made(), member.agent.gaps().clone()))
+        .collect();
+    let tally = fleet.stats;
+    Ok(LoadOutcome {
         tally,
         lost,
         seconds,
@@ -227,41 +257,44 @@ pub fn load_with(
 ///
 /// # Errors
 /// See [`RunError`].
-pub fn replay(
+pub fn replay_histories(
     broker: SocketAddr,
     schemas: Vec<Schema>,
-    hosts: Vec<(Host, Past)>,
+    hosts: Vec<ReplayedHost>,
 ) -> Result<(), RunError> {
-    let plan = Plan::new(vec![broker], Model::given(schemas), Duration::from_secs(15));
-    let (hosts, past): (Vec<Host>, Vec<Past>) = hosts.into_iter().unzip();
-    let mut fleet = Fleet::new(plan, hosts)?;
-    let mut rest = Vec::with_capacity(past.len());
+    let plan = LoadPlan::new(vec![broker], HostModel::given(schemas), Duration::from_secs(15));
+    let (hosts, past): (Vec<_>, Vec<_>) =
+        hosts.into_iter().map(|host| (host.identity, host.history)).unzip();
+    let mut fleet = FleetDriver::new(plan, hosts)?;
+    let mut unsent = Vec::with_capacity(past.len());
     for (member, past) in fleet.members.iter_mut().zip(past) {
         member.agent.name(past.instance);
-        rest.push(past.rows.into_iter());
+        unsent.push(past.rows.into_iter());
     }
     fleet.connect()?;
-    let patience = Instant::now() + REPLAY;
-    let mut done = false;
-    while !done || fleet.unacked() != 0 {
-        done = true;
-        for (index, rows) in rest.iter_mut().enumerate() {
+
+    let deadline = Instant::now() + REPLAY_TIMEOUT;
+    let mut all_sent = false;
+    while !all_sent || fleet.unacked() != 0 {
+        all_sent = true;
+        for (index, rows) in unsent.iter_mut().enumerate() {
             let now = Instant::now();
             let agent = &mut fleet.members[index].agent;
             let before = rows.len();
             while agent.has_room()
                 && let Some((at_ms, values)) = rows.next()
             {
-                agent.push(now, at_ms * 1_000_000, &values, &mut fleet.tally);
+                agent.push(now, at_ms * 1_000_000, &values, &mut fleet.stats);
             }
-            done &= rows.len() == 0;
+            all_sent &= rows.len() == 0;
             if rows.len() != before {
                 fleet.schedule(index, Some(now));
             }
         }
-        if patience < Instant::now() {
-            let (lost, reasons) = (fleet.unacked(), std::mem::take(&mut fleet.tally.reasons));
-            return Err(RunError::Replay { lost, seconds: REPLAY.as_secs(), reasons });
+
+        if deadline < Instant::now() {
+            let (lost, reasons) = (fleet.unacked(), std::mem::take(&mut fleet.stats.reasons));
+            return Err(RunError::Replay { lost, seconds: REPLAY_TIMEOUT.as_secs(), reasons });
         }
         fleet.turn(Instant::now() + Duration::from_millis(20))?;
     }
@@ -269,8 +302,41 @@ pub fn replay(
     Ok(())
 }
 
-impl Fleet {
-    fn new(plan: Plan, hosts: Vec<Host>) -> Result<Self, RunError> {
+/// Connects all hosts, and lets `push_due` give each its rows every few milliseconds, until it ends the run.
+pub(crate) fn feed(
+    plan: LoadPlan,
+    hosts: Vec<HostIdentity>,
+    instance: fn(usize) -> String,
+    mut push_due: impl FnMut(usize, &mut SimulatedAgent, &mut LoadStats) -> ControlFlow<()>,
+) -> Result<(), RunError> {
+    let mut fleet = FleetDriver::new(plan, hosts)?;
+    for (index, member) in fleet.members.iter_mut().enumerate() {
+        member.agent.name(instance(index));
+    }
+    fleet.connect()?;
+
+    loop {
+        let now = Instant::now();
+        for index in 0..fleet.members.len() {
+            let made_before = fleet.stats.made;
+            if push_due(index, &mut fleet.members[index].agent, &mut fleet.stats).is_break() {
+                fleet.close();
+                return Ok(());
+            }
+            if made_before < fleet.stats.made {
+                fleet.schedule(index, Some(now));
+            }
+        }
+
+        let until = Instant::now() + Duration::from_millis(5);
+        while Instant::now() < until {
+            fleet.turn(until)?;
+        }
+    }
+}
+
+impl FleetDriver {
+    fn new(plan: LoadPlan, hosts: Vec<HostIdentity>) -> Result<Self, RunError> {
         let epoch = (Instant::now(), SystemTime::now());
         let plan = Arc::new(plan);
         let mut fleet = Self {
@@ -278,14 +344,15 @@ impl Fleet {
             events: Events::with_capacity(1024),
             members: Vec::with_capacity(hosts.len()),
             timers: BTreeSet::new(),
-            tally: Tally::default(),
+            stats: LoadStats::default(),
             epoch,
         };
+
         let wall_s = epoch.1.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         for (index, host) in hosts.into_iter().enumerate() {
-            let mut socket = Socket::bind(&SocketConfig {
-                bind: any_of(plan.brokers[0]),
-                offload: Offload::Off,
+            let mut socket = LinkSocket::bind(&SocketConfig {
+                bind: wildcard_address(plan.brokers[0]),
+                offload: OffloadMode::Off,
                 batch: 1,
                 kernel_bytes: 0,
             })
@@ -295,44 +362,49 @@ impl Fleet {
             registry
                 .register(socket.source(), Token(index), interest)
                 .map_err(io("polling an agent's socket"))?;
-            let link = Link::new(&LinkConfig {
+
+            let link = QuicLink::new(&LinkConfig {
                 identity: Some(host.identity),
-                side: Side::Agent,
-                connections_max: 16, // those that were left linger for three round trips
+                side: LinkSide::Agent,
+                // A connection that was left lingers for three round trips.
+                connections_max: 16,
                 whole_datagrams: socket.keeps_datagrams_whole(),
                 wall_s,
                 seed: None,
                 accept: None,
             })?;
-            let agent = Agent::new(Arc::clone(&plan), host.host, host.boot);
-            fleet.members.push(Member { agent, link, socket, wake: None });
+            let agent = SimulatedAgent::new(Arc::clone(&plan), host.host, host.boot);
+            fleet.members.push(FleetMember { agent, link, socket, wake: None });
         }
         Ok(fleet)
     }
 
-    /// Until all were welcomed; the seconds it took.
+    /// Connects all agents, and returns the seconds until the last one was welcomed.
     fn connect(&mut self) -> Result<f64, RunError> {
         let began = Instant::now();
         let agents = self.members.len();
-        let patience = CONNECT + Duration::from_millis(5) * u32::try_from(agents).unwrap_or(0);
+        let timeout =
+            CONNECT_TIMEOUT + Duration::from_millis(5) * u32::try_from(agents).unwrap_or(0);
+
         let mut dialled = 0;
-        while self.tally.welcomed < agents as u64 {
-            let under_way = dialled - usize::try_from(self.tally.welcomed).unwrap_or(0);
+        while self.stats.welcomed < agents as u64 {
+            let under_way = dialled - usize::try_from(self.stats.welcomed).unwrap_or(0);
             let first = dialled;
-            dialled = agents.min(dialled + HANDSHAKES.saturating_sub(under_way));
+            dialled = agents.min(dialled + HANDSHAKES_MAX.saturating_sub(under_way));
             for index in first..dialled {
                 self.members[index].agent.dial(Instant::now());
                 self.schedule(index, Some(Instant::now()));
             }
-            if patience < began.elapsed() {
+
+            if timeout < began.elapsed() {
                 return Err(RunError::Connect {
-                    welcomed: self.tally.welcomed,
+                    welcomed: self.stats.welcomed,
                     agents,
-                    seconds: patience.as_secs(),
-                    reasons: std::mem::take(&mut self.tally.reasons),
+                    seconds: timeout.as_secs(),
+                    reasons: std::mem::take(&mut self.stats.reasons),
                 });
             }
-            self.turn(began + patience)?;
+            self.turn(began + timeout)?;
         }
         Ok(began.elapsed().as_secs_f64())
     }
@@ -348,11 +420,13 @@ impl Fleet {
             }
             _ => {}
         }
+
         let ready: Vec<usize> = self.events.iter().map(|event| event.token().0).collect();
         for index in ready {
             self.step(index)?;
         }
-        // Those that are due now, once each: a step may make another timer that is due already.
+
+        // The due members are collected first, since a step may set another timer that is due at once.
         let now = Instant::now();
         let due: Vec<usize> =
             self.timers.range(..=(now, usize::MAX)).map(|(_, index)| *index).collect();
@@ -365,16 +439,18 @@ impl Fleet {
     fn step(&mut self, index: usize) -> Result<(), RunError> {
         let now = Instant::now();
         let wall_ns = self.wall_ns(now);
-        let Some(Member { agent, link, socket, .. }) = self.members.get_mut(index) else {
+        let Some(FleetMember { agent, link, socket, .. }) = self.members.get_mut(index) else {
             return Ok(());
         };
+
         let received = socket.receive(now, link).map_err(io("receiving"))?;
         link.on_timeout(now);
-        agent.act(now, wall_ns, link, &mut self.tally);
+        agent.act(now, wall_ns, link, &mut self.stats);
         let sent = socket.transmit(now, link);
-        // What sending freed is told as an event, which is seen to next time at the latest.
-        let again = received == Progress::More || sent == Progress::More;
-        let next = if again {
+
+        // Room that sending has freed is reported as an event, which the next step handles.
+        let has_more = received == SocketProgress::More || sent == SocketProgress::More;
+        let next = if has_more {
             Some(now)
         } else {
             [agent.timeout(), link.timeout()].into_iter().flatten().min()
@@ -417,7 +493,7 @@ impl Fleet {
 
     fn close(&mut self) {
         let now = Instant::now();
-        for Member { link, socket, .. } in &mut self.members {
+        for FleetMember { link, socket, .. } in &mut self.members {
             link.close_all(now, "the run is over");
             socket.transmit(now, link);
         }
@@ -436,25 +512,25 @@ pub fn wall_ms() -> u128 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis())
 }
 
-/// Microseconds since the epoch, for what other clocks of this machine wrote down.
+/// Returns microseconds since the epoch, for comparing with timestamps of other processes on this machine.
 #[must_use]
 pub fn wall_us() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// The clock, for [`crate::agents`].
+/// Reads the monotonic clock for the rest of this crate.
 #[must_use]
 pub fn now() -> Instant {
     Instant::now()
 }
 
-/// Sleeps, for [`crate::agents`].
+/// Sleeps until the given moment.
 pub fn sleep_until(at: Instant) {
     std::thread::sleep(at.saturating_duration_since(Instant::now()));
 }
 
-fn any_of(broker: SocketAddr) -> SocketAddr {
+fn wildcard_address(broker: SocketAddr) -> SocketAddr {
     match broker {
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
@@ -471,13 +547,13 @@ fn io(what: &'static str) -> impl FnOnce(io::Error) -> RunError {
     move |why| RunError::Io { what, why }
 }
 
-/// Time for one [`replay`].
-const REPLAY: Duration = Duration::from_secs(180);
+/// The time allowed for [`replay_histories`].
+const REPLAY_TIMEOUT: Duration = Duration::from_secs(180);
 /// Handshakes at once: both ends' work for one is about a millisecond.
-const HANDSHAKES: usize = 64;
-/// Time for connecting, and 5 ms an agent more.
-const CONNECT: Duration = Duration::from_secs(15);
-/// How often memory is looked at: reading it walks the broker's pages, which is no small thing.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const HANDSHAKES_MAX: usize = 64;
+/// The time allowed for connecting, plus 5 ms for each agent.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+/// How often memory is read. A reading walks the broker's pages, which is costly.
+const READING_INTERVAL: Duration = Duration::from_secs(5);
 /// A simulated host's certificate lives a day.
 const CERTIFICATE_S: u64 = 24 * 3600;

@@ -10,14 +10,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant, SystemTime};
-use strobe_perf::run::{Load, hosts, load};
+use strobe_perf::run::{FleetLoad, hosts, load};
 use strobe_wire::frame;
 use strobe_wire::ids::HostId;
 use strobe_wire::link::{
-    ConnId, Event, Link, LinkConfig, Offload, Received, Side, Socket, SocketConfig, StreamId,
+    ConnId, LinkConfig, LinkEvent, LinkSide, LinkSocket, OffloadMode, QuicLink, ReceiveProgress,
+    SocketConfig, StreamId,
 };
-use strobe_wire::message::{Incoming, Message, Reader, encode};
-use strobe_wire::pki::{Authority, Role, Subject};
+use strobe_wire::message::{ControlMessage, IncomingMessage, MessageReader, encode};
+use strobe_wire::pki::{CertificateAuthority, CertificateRole, CertificateSubject};
 
 /// How the little broker behaves.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,10 +33,10 @@ enum Manner {
 }
 
 struct Little {
-    link: Link,
-    socket: Socket,
+    link: QuicLink,
+    socket: LinkSocket,
     manner: Manner,
-    readers: BTreeMap<(ConnId, StreamId), (Reader, u64)>,
+    readers: BTreeMap<(ConnId, StreamId), (MessageReader, u64)>,
     /// The last sequence number of each host, and whether its connection was closed once.
     seen: BTreeMap<HostId, (u64, bool)>,
     frames: u64,
@@ -51,16 +52,16 @@ fn now_s() -> u64 {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs()
 }
 
-fn start(authority: &Authority, manner: Manner) -> Started {
-    let subject = Subject { role: Role::Broker, host: HostId(1) };
+fn start(authority: &CertificateAuthority, manner: Manner) -> Started {
+    let subject = CertificateSubject { role: CertificateRole::Broker, host: HostId(1) };
     let identity = authority.issue(&subject, now_s(), 3600).unwrap();
     let bind = (Ipv4Addr::LOCALHOST, 0).into();
-    let config = SocketConfig { bind, offload: Offload::Auto, batch: 8, kernel_bytes: 1 << 20 };
-    let socket = Socket::bind(&config).unwrap();
+    let config = SocketConfig { bind, offload: OffloadMode::Auto, batch: 8, kernel_bytes: 1 << 20 };
+    let socket = LinkSocket::bind(&config).unwrap();
     let address = socket.local_addr().unwrap();
-    let link = Link::new(&LinkConfig {
+    let link = QuicLink::new(&LinkConfig {
         identity: Some(identity),
-        side: Side::Broker,
+        side: LinkSide::Broker,
         connections_max: 100,
         whole_datagrams: socket.keeps_datagrams_whole(),
         wall_s: now_s(),
@@ -78,7 +79,7 @@ fn start(authority: &Authority, manner: Manner) -> Started {
             little.socket.receive(now, &mut little.link).unwrap();
             little.link.on_timeout(now);
             while let Some(event) = little.link.poll() {
-                if let Event::Readable { conn, stream } = event {
+                if let LinkEvent::Readable { conn, stream } = event {
                     little.read(now, conn, stream);
                 }
             }
@@ -95,7 +96,7 @@ impl Little {
         let (reader, _) = self.readers.entry((conn, stream)).or_default();
         loop {
             match self.link.recv(conn, stream, reader) {
-                Ok(Received::More) => {}
+                Ok(ReceiveProgress::More) => {}
                 Ok(_) => break,
                 // An event from before the connection was closed here.
                 Err(_) => return,
@@ -106,16 +107,17 @@ impl Little {
             let (reader, count) = self.readers.get_mut(&(conn, stream)).unwrap();
             match reader.pull().unwrap() {
                 None => break,
-                Some(Incoming::Control(message)) => {
-                    if let Message::Hello(hello) = *message
+                Some(IncomingMessage::Control(message)) => {
+                    if let ControlMessage::Hello(hello) = *message
                         && self.manner != Manner::Deaf
                     {
                         let stored_seq = self.seen.entry(HostId(hello.host)).or_default().0;
-                        let welcome = Message::Welcome { stored_seq, version: "test".into() };
+                        let welcome =
+                            ControlMessage::Welcome { stored_seq, version: "test".into() };
                         let _ = self.link.send(conn, stream, &mut [encode(&welcome)]);
                     }
                 }
-                Some(Incoming::Frame(bytes)) => {
+                Some(IncomingMessage::Frame(bytes)) => {
                     *count += 1;
                     let header = frame::open(&bytes).unwrap().header;
                     let (last, closed) = self.seen.get_mut(&header.host).unwrap();
@@ -129,7 +131,7 @@ impl Little {
                     assert_eq!(header.seq.0, *last + 1, "a hole in the sequence");
                     *last += 1;
                     self.frames += 1;
-                    answer = Some(Message::Ack { boot: header.boot.0, seq: header.seq.0 });
+                    answer = Some(ControlMessage::Ack { boot: header.boot.0, seq: header.seq.0 });
                 }
             }
         }
@@ -142,11 +144,11 @@ impl Little {
 }
 
 /// What ten agents send.
-fn wanted(brokers: Vec<SocketAddr>, lasting: Duration) -> Load {
-    Load {
+fn wanted(brokers: Vec<SocketAddr>, lasting: Duration) -> FleetLoad {
+    FleetLoad {
         brokers,
         agents: 10,
-        shape: strobe_perf::rows::Shape::Row,
+        shape: strobe_perf::rows::SectionLayout::Row,
         series: 450,
         lasting,
         interval: Duration::from_millis(100),
@@ -155,11 +157,11 @@ fn wanted(brokers: Vec<SocketAddr>, lasting: Duration) -> Load {
     }
 }
 
-fn run(manner: Manner, lasting: Duration) -> (strobe_perf::run::Outcome, Little) {
-    let authority = Authority::create(now_s()).unwrap();
+fn run(manner: Manner, lasting: Duration) -> (strobe_perf::run::LoadOutcome, Little) {
+    let authority = CertificateAuthority::create(now_s()).unwrap();
     let Started { address, stop, thread } = start(&authority, manner);
     let drain = Duration::from_secs(if manner == Manner::Silent { 1 } else { 15 });
-    let wanted = Load { drain, ..wanted(vec![address], lasting) };
+    let wanted = FleetLoad { drain, ..wanted(vec![address], lasting) };
     let outcome = load(&wanted, hosts(&authority, 10).unwrap()).unwrap();
     stop.store(true, Ordering::Relaxed);
     (outcome, thread.join().unwrap())
@@ -197,7 +199,7 @@ fn a_broker_that_acknowledges_nothing_is_found_out() {
 /// and again at the next one: in a cluster whose brokers are killed one after the other, an agent was alone for 44 s.
 #[test]
 fn a_broker_that_dies_before_its_welcome_is_left() {
-    let authority = Authority::create(now_s()).unwrap();
+    let authority = CertificateAuthority::create(now_s()).unwrap();
     let [dying, well] = [Manner::Deaf, Manner::AcksAll].map(|manner| start(&authority, manner));
     let brokers = vec![dying.address, well.address];
     let killer = thread::spawn(move || {

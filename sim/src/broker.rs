@@ -1,334 +1,392 @@
-//! One life of a broker: the real network loop, the real writer and the real control plane, and between
-//! them the queues and the time that threads would be.
+//! One life of a broker: the real network loop, writer and control plane. Queues and simulated delays stand
+//! in for their threads.
 
-use super::dice::Die;
-use super::disk::Disk;
-use super::keys::Keys;
-use super::mirror::{Place, Sharing};
-use super::plant::Plant;
-use super::platter::{Platter, database};
-use super::tuning::Tuning;
+use super::disk::SimDisk;
+use super::keys::FleetKeys;
+use super::mirror::{RedisSetup, RedisWriters};
+use crate::failpoint::PlantedBug;
+use crate::live_settings::SimSettings;
+use crate::random::RandomStream;
+use crate::redb_disk::{RedbDisk, database};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
-use strobe_broker::certificates::Certificates;
-use strobe_broker::class::{Classes, Durability};
-use strobe_broker::cluster::{Answer, Order as Command};
-use strobe_broker::cluster::{Asked, MAIL_MAX, Mail, ORDERS_MAX, Plane, Post};
-use strobe_broker::hub::Hub;
+use strobe_broker::certificates::CertificateIssuer;
+use strobe_broker::cluster::{
+    ControlPlane, MAIL_MAX, ORDERS_MAX, PeerMessage, PlaneEvent, PlaneRequest,
+};
+use strobe_broker::cluster::{PlaneCommand, PlaneResponse};
+use strobe_broker::durability::{Durability, DurabilityClasses};
 use strobe_broker::ingest::Ingest;
-use strobe_broker::net::{Net, NetCounts, Parts, Seating, TURNS_MAX};
-use strobe_broker::registry::Registry;
-use strobe_broker::store::{Store, StoreConfig, StoreCounts};
-use strobe_broker::writer::{Handover, Item, Order, Report, Scribe};
-use strobe_cluster::{Config, NodeError, StoreError};
-use strobe_journal::Position;
+use strobe_broker::live_feed::LiveFeed;
+use strobe_broker::registry::{HostRegistry, LoadedRegistry, SavedWindow};
+use strobe_broker::sessions::{ClusterLinkParts, SessionParts, SessionServer, TURNS_MAX};
+use strobe_broker::writer::{HandoverCommand, WriteCommand, WriteEvent, WriteItem, WriteLoop};
+use strobe_cluster::{NodeConfig, NodeError, StoreError};
+use strobe_journal::JournalPosition;
+use strobe_store::{OpenedStore, Store, StoreConfig};
 use strobe_wire::ids::Seq;
-use strobe_wire::link::Link;
+use strobe_wire::link::QuicLink;
 
-/// A life.
-pub(crate) struct Broker {
-    pub(crate) net: Net,
+/// A broker from its start to its next crash.
+pub(crate) struct SimBroker {
+    pub(crate) net: SessionServer,
     pub(crate) store: Store,
-    scribe: Scribe,
-    orders: VecDeque<Order>,
-    reports: VecDeque<Report>,
-    /// The writer is at work until then; its reports are heard when it is done.
+    write_loop: WriteLoop,
+    write_commands: VecDeque<WriteCommand>,
+    write_events: VecDeque<WriteEvent>,
+    /// The writer is busy until then, and its events are delivered only afterwards.
     busy_until: Instant,
-    pub(crate) seat: Option<Seat>,
-    pub(crate) sharing: Option<Sharing>,
-    plant: Option<Plant>,
+    pub(crate) control: Option<SimControlPlane>,
+    pub(crate) redis_writers: Option<RedisWriters>,
+    planted_bug: Option<PlantedBug>,
 }
 
-/// What a broker of a cluster has besides.
-pub(crate) struct Seat {
-    /// Until it is over.
-    pub(crate) plane: Option<Plane>,
-    orders: Receiver<Command>,
-    to_plane: SyncSender<Command>,
-    mail: VecDeque<Mail>,
-    pub(crate) posts: VecDeque<Post>,
-    pub(crate) tuning: Tuning,
+/// The control plane of a broker that is in a cluster, with its queues.
+pub(crate) struct SimControlPlane {
+    /// `None` once it has failed.
+    pub(crate) plane: Option<ControlPlane>,
+    commands: Receiver<PlaneCommand>,
+    to_plane: SyncSender<PlaneCommand>,
+    peer_messages: VecDeque<PeerMessage>,
+    pub(crate) events: VecDeque<PlaneEvent>,
+    pub(crate) settings: SimSettings,
     busy_until: Instant,
-    mapped: bool,
-    versioned: bool,
-    /// Why the plane ended, once.
-    pub(crate) over: Option<NodeError>,
+    has_seen_map: bool,
+    has_seen_version: bool,
+    /// Why the control plane ended, until the world takes note.
+    pub(crate) failure: Option<NodeError>,
 }
 
-/// What a life is made of.
-pub(crate) struct Birth<'a> {
-    pub(crate) link: Link,
-    pub(crate) keys: &'a Keys,
+/// What a broker is started with.
+pub(crate) struct BrokerParts<'a> {
+    pub(crate) link: QuicLink,
+    pub(crate) keys: &'a FleetKeys,
     pub(crate) config: &'a StoreConfig,
     /// The disk of its control plane, if it is in a cluster.
-    pub(crate) platter: Option<&'a Platter>,
-    pub(crate) plane: Config,
-    pub(crate) shared: Option<Place>,
-    pub(crate) plant: Option<Plant>,
+    pub(crate) control_disk: Option<&'a RedbDisk>,
+    pub(crate) plane: NodeConfig,
+    pub(crate) redis_setup: Option<RedisSetup>,
+    pub(crate) planted_bug: Option<PlantedBug>,
 }
 
-/// The time of a turn, and what may take time.
-pub(crate) struct Turn<'a> {
+/// The clocks of one turn, and what determines how long its work takes.
+pub(crate) struct TurnContext<'a> {
     pub(crate) now: Instant,
     pub(crate) now_ms: i64,
-    pub(crate) disk: &'a Disk,
+    pub(crate) disk: &'a SimDisk,
     /// How long the disk takes, at most.
     pub(crate) work_ms: u64,
-    pub(crate) die: &'a mut Die,
+    pub(crate) rng: &'a mut RandomStream,
 }
 
-impl Broker {
-    /// As `Broker::start` does it.
-    pub(crate) fn new(birth: Birth<'_>, now: Instant, now_ms: i64) -> Result<Self, String> {
-        let Birth { link, keys, config, platter, plane, shared, plant } = birth;
-        let (registry, windows) = Registry::open(&config.dir).expect("redb survives");
-        let (store, mut writer, mut recovery) =
-            Store::open(config.clone(), now_ms).map_err(|why| why.to_string())?;
-        if let Some(place) = &shared {
-            place.restore(&mut writer, &mut recovery, now_ms)?;
+impl SimBroker {
+    /// Starts a broker by the same steps as `Broker::start`.
+    pub(crate) fn new(parts: BrokerParts<'_>, now: Instant, now_ms: i64) -> Result<Self, String> {
+        let BrokerParts {
+            link,
+            keys,
+            config,
+            control_disk,
+            plane,
+            redis_setup: shared,
+            planted_bug: plant,
+        } = parts;
+        let LoadedRegistry { registry, windows } =
+            HostRegistry::load(&config.dir).expect("redb survives");
+        let OpenedStore { store, mut writer, mut recovery } =
+            OpenedStore::open(config.clone(), now_ms).map_err(|why| why.to_string())?;
+        if let Some(setup) = &shared {
+            setup.restore(&mut writer, &mut recovery, now_ms)?;
         }
+
+        // Duplicates are recognised by the sequence numbers seen before. The registry has the saved windows
+        // of those, and the WAL has what came after.
         let mut ingest = Ingest::default();
-        if plant != Some(Plant::ForgetWindows) {
-            for (host, boot, window) in windows {
+        if plant != Some(PlantedBug::ForgetWindows) {
+            for SavedWindow { host, boot, window } in windows {
                 ingest.restore(host, boot, window);
             }
         }
-        for seen in recovery.seen.iter().filter(|_| plant != Some(Plant::ForgetLog)) {
+        for seen in recovery.seen.iter().filter(|_| plant != Some(PlantedBug::ForgetLog)) {
             for (first, last) in &seen.ranges {
                 ingest.replay(seen.host, seen.boot, Seq(*first), Seq(*last));
             }
         }
-        let hub = Hub::default();
-        let began = writer.synced();
-        let mut scribe = Scribe::new(writer, registry.clone(), COMMIT, HOSTS_AT_ONCE, now);
-        let sharing =
-            shared.map(|place| Sharing::new(&place, (&store, Some(&registry)), (now, now_ms)));
-        let confirmed = sharing.as_ref().and_then(Sharing::confirmed);
+
+        let hub = LiveFeed::default();
+        let synced_through = writer.synced();
+        let mut write_loop =
+            WriteLoop::new(writer, registry.clone(), COMMIT_INTERVAL, HOSTS_AT_ONCE, now);
+        let redis_writers =
+            shared.map(|setup| RedisWriters::new(&setup, &store, Some(&registry), now, now_ms));
+        let confirmed = redis_writers.as_ref().and_then(RedisWriters::confirmed);
         let is_copied = confirmed.is_some();
         if let Some(confirmed) = confirmed {
-            scribe = scribe.behind(confirmed, now);
+            write_loop = write_loop.behind(confirmed, now);
         }
-        let mut certificates = Certificates::new(keys.authority.clone(), CERTIFICATE_LIFE_S);
-        certificates.keep_own();
-        let mut net = Net::new(Parts { link, ingest, registry, hub, certificates }, now);
-        net.begin_at(began);
+
+        let mut certificates = CertificateIssuer::new(keys.authority.clone(), CERTIFICATE_LIFE_S);
+        certificates.stop_issuing_own();
+        let mut net =
+            SessionServer::new(SessionParts { link, ingest, registry, hub, certificates }, now);
+        net.begin_at(synced_through);
         let class = if is_copied { Durability::WalRedis } else { Durability::Wal };
-        net.set_classes(Arc::new(Classes::all(class)));
-        let seat = match platter {
-            Some(platter) => {
-                let mut seat = Seat::new(platter, plane, (keys, &mut net, &store), now)?;
-                seat.tuning.halves = plant == Some(Plant::HalfTune);
-                Some(seat)
+        net.set_classes(Arc::new(DurabilityClasses::all(class)));
+
+        let control = match control_disk {
+            Some(control_disk) => {
+                let mut control =
+                    SimControlPlane::new(control_disk, plane, keys, &mut net, &store, now)?;
+                control.settings.applies_partly = plant == Some(PlantedBug::HalfTune);
+                Some(control)
             }
             None => None,
         };
         let (orders, reports) = (VecDeque::new(), VecDeque::new());
-        Ok(Self { net, store, scribe, orders, reports, busy_until: now, seat, sharing, plant })
+        Ok(Self {
+            net,
+            store,
+            write_loop,
+            write_commands: orders,
+            write_events: reports,
+            busy_until: now,
+            control,
+            redis_writers,
+            planted_bug: plant,
+        })
     }
 
-    /// A turn of the network loop and, if it is their time, one of the writer's and the plane's.
-    pub(crate) fn turn(&mut self, turn: &mut Turn<'_>) {
+    /// Runs a turn of the network loop, then of each other part that is due.
+    pub(crate) fn turn(&mut self, turn: &mut TurnContext<'_>) {
         let (now, now_ms) = (turn.now, turn.now_ms);
+
+        // Writer and control plane do their work at once, but its results arrive only when the time that it
+        // would have taken has passed.
         if self.busy_until <= now {
-            for report in self.reports.drain(..) {
+            for report in self.write_events.drain(..) {
                 self.net.on_report(report, now);
             }
         }
-        if let Some(seat) = self.seat.as_mut().filter(|seat| seat.busy_until <= now) {
-            for post in seat.posts.drain(..) {
-                let a_map = matches!(post, Post::Map(_));
-                let deaf = self.plant == Some(Plant::DeafToMaps) && a_map && seat.mapped;
-                seat.mapped |= a_map && matches!(&post, Post::Map(map) if !map.peers.is_empty());
-                let versions = matches!(post, Post::Desired(_));
-                let deaf =
-                    deaf || self.plant == Some(Plant::DeafToVersions) && versions && seat.versioned;
-                seat.versioned |= versions;
-                if let (Post::Map(map), Some(sharing), false) = (&post, &self.sharing, deaf) {
-                    sharing.on_map(map);
+        if let Some(control) = self.control.as_mut().filter(|control| control.busy_until <= now) {
+            for event in control.events.drain(..) {
+                // The planted bugs let the first map and the first version through, and drop the later
+                // ones.
+                let is_map = matches!(event, PlaneEvent::Map(_));
+                let is_dropped = self.planted_bug == Some(PlantedBug::DeafToMaps)
+                    && is_map
+                    && control.has_seen_map;
+                control.has_seen_map |=
+                    is_map && matches!(&event, PlaneEvent::Map(map) if !map.peers.is_empty());
+                let is_version = matches!(event, PlaneEvent::Desired(_));
+                let is_dropped = is_dropped
+                    || self.planted_bug == Some(PlantedBug::DeafToVersions)
+                        && is_version
+                        && control.has_seen_version;
+                control.has_seen_version |= is_version;
+
+                if let (PlaneEvent::Map(map), Some(redis_writers), false) =
+                    (&event, &self.redis_writers, is_dropped)
+                {
+                    redis_writers.on_map(map);
                 }
-                if let (Post::Desired(desired), false) = (&post, deaf) {
-                    seat.tuning.on_desired(now, desired);
+                if let (PlaneEvent::Desired(desired), false) = (&event, is_dropped) {
+                    control.settings.on_desired(now, desired);
                 }
-                if !deaf {
-                    self.net.on_post(post, now, now_ms);
+                if !is_dropped {
+                    self.net.on_plane_event(event, now, now_ms);
                 }
             }
-            for mail in seat.mail.drain(..) {
-                self.net.on_mail(mail, now);
+            for mail in control.peer_messages.drain(..) {
+                self.net.send_peer_message(mail, now);
             }
-            seat.tuning.on_timeout(now, self.net.counts().storing);
+            control.settings.on_timeout(now, self.net.counts().storing);
         }
+
         self.net.advance(now, now_ms, &mut |ask| panic!("nobody asks here, but {ask:?}"));
-        let (net, orders) = (&mut self.net, &mut self.orders);
-        net.end_turn(now, now_ms, &mut |order| orders.push_back(order));
-        assert!(self.orders.len() <= 2 * TURNS_MAX, "{} orders wait", self.orders.len());
+        let (net, orders) = (&mut self.net, &mut self.write_commands);
+        net.finish_turn(now, now_ms, &mut |command| orders.push_back(command));
+        assert!(
+            self.write_commands.len() <= 2 * TURNS_MAX,
+            "{} orders wait",
+            self.write_commands.len()
+        );
+
         self.write(turn);
-        if let Some(sharing) = self.sharing.as_mut().filter(|_| !turn.disk.is_dead()) {
-            sharing.turn(turn);
+        if let Some(redis_writers) = self.redis_writers.as_mut().filter(|_| !turn.disk.is_dead()) {
+            redis_writers.turn(turn);
         }
-        if let Some(seat) = &mut self.seat {
-            seat.turn(turn);
+        if let Some(control) = &mut self.control {
+            control.turn(turn);
         }
     }
 
-    fn write(&mut self, turn: &mut Turn<'_>) {
+    fn write(&mut self, turn: &mut TurnContext<'_>) {
         let now = turn.now;
         if now < self.busy_until {
             return;
         }
-        while let Some(order) = self.orders.pop_front() {
-            self.take(order, now);
+        while let Some(command) = self.write_commands.pop_front() {
+            self.pass_to_writer(command, now);
         }
-        if self.scribe.timeout() <= now {
-            let (reports, disk) = (&mut self.reports, turn.disk);
-            self.scribe.on_timeout(now, turn.now_ms, &mut |report| {
-                // Nobody hears what a machine says that is dead.
+
+        if self.write_loop.timeout() <= now {
+            let (reports, disk) = (&mut self.write_events, turn.disk);
+            self.write_loop.on_timeout(now, turn.now_ms, &mut |report| {
+                // The machine died during this commit, so nothing that it reports afterwards gets out.
                 if !disk.is_dead() {
                     reports.push_back(report);
                 }
             });
-            self.busy_until = now + Duration::from_millis(turn.die.below(turn.work_ms));
-            if let Some(sharing) = &mut self.sharing {
-                sharing.wake(now);
+            self.busy_until = now + Duration::from_millis(turn.rng.below(turn.work_ms));
+            if let Some(redis_writers) = &mut self.redis_writers {
+                redis_writers.wake(now);
             }
         }
     }
 
-    /// The writer does its part of a hand-over; false: it is at work, or cannot.
-    pub(crate) fn hand_over(&mut self, part: Handover, turn: &mut Turn<'_>) -> bool {
+    /// Has the writer do one step of a handover. Returns false if it is busy or the step fails.
+    pub(crate) fn hand_over(&mut self, part: HandoverCommand, turn: &mut TurnContext<'_>) -> bool {
         if turn.now < self.busy_until {
             return false;
         }
         let (reply, answer) = sync_channel(1);
-        self.orders.push_back(Order::Handover(part, reply));
+        self.write_commands.push_back(WriteCommand::Handover(part, reply));
         self.write(turn);
         matches!(answer.try_recv(), Ok(Ok(())))
     }
 
-    /// The writer's last words are heard: it died right after them.
-    pub(crate) fn last_words(&mut self, now: Instant) {
-        for report in self.reports.drain(..) {
+    /// Delivers the writer's pending events, as if the machine had died just after them.
+    pub(crate) fn deliver_last_events(&mut self, now: Instant) {
+        for report in self.write_events.drain(..) {
             self.net.on_report(report, now);
         }
     }
 
     pub(crate) fn timeout(&self) -> Instant {
-        let writer = self.scribe.timeout().max(self.busy_until);
-        let seat = self.seat.as_ref().map_or(writer, Seat::timeout);
+        let writer = self.write_loop.timeout().max(self.busy_until);
+        let control = self.control.as_ref().map_or(writer, SimControlPlane::timeout);
         let busy = if self.net.is_busy() { self.busy_until } else { writer };
-        let sharing = self.sharing.as_ref().map_or(writer, Sharing::timeout);
-        self.net.timeout().min(writer).min(seat).min(busy).min(sharing)
+        let redis_writers = self.redis_writers.as_ref().map_or(writer, RedisWriters::timeout);
+        self.net.timeout().min(writer).min(control).min(busy).min(redis_writers)
     }
 
-    pub(crate) fn counts(&self) -> (NetCounts, StoreCounts) {
-        (self.net.counts(), self.store.counts())
-    }
-
-    fn take(&mut self, order: Order, now: Instant) {
-        let Order::Batch(mut batch) = order else { return self.scribe.take(order) };
-        match self.plant {
-            Some(Plant::AckEarly) => {
-                self.net
-                    .on_report(Report::Stored { turn: batch.turn, at: Position::default() }, now);
+    /// Passes a command to the writer, through the planted bug if there is one.
+    fn pass_to_writer(&mut self, command: WriteCommand, now: Instant) {
+        let WriteCommand::Batch(mut batch) = command else { return self.write_loop.take(command) };
+        match self.planted_bug {
+            Some(PlantedBug::AckEarly) => {
+                self.net.on_report(
+                    WriteEvent::Stored { turn: batch.turn, at: JournalPosition::default() },
+                    now,
+                );
             }
-            Some(Plant::StoreTwice) => {
-                let frames: Vec<_> = batch.items.iter().filter_map(frame).collect();
+            Some(PlantedBug::StoreTwice) => {
+                let frames: Vec<_> = batch.items.iter().filter_map(copy_frame).collect();
                 batch.items.extend(frames);
             }
-            Some(Plant::NoLedger) => batch.items.retain(|item| !is_loss(item)),
+            Some(PlantedBug::NoLedger) => batch.items.retain(|item| !is_loss(item)),
             _ => {}
         }
-        self.scribe.take(Order::Batch(batch));
+        self.write_loop.take(WriteCommand::Batch(batch));
     }
 }
 
-impl Seat {
+impl SimControlPlane {
     fn new(
-        platter: &Platter,
-        config: Config,
-        (keys, net, kept): (&Keys, &mut Net, &Store),
+        control_disk: &RedbDisk,
+        config: NodeConfig,
+        keys: &FleetKeys,
+        net: &mut SessionServer,
+        samples: &Store,
         now: Instant,
     ) -> Result<Self, String> {
-        let store = database(platter)
+        let store = database(control_disk)
             .map_err(|why| StoreError::Database { doing: "open", why })
-            .and_then(strobe_cluster::Store::open)
+            .and_then(strobe_cluster::RaftStore::open)
             .map_err(|why| why.to_string())?;
         let identity = store.identity();
-        let plane = Plane::new(store, config, now).map_err(|why| why.to_string())?;
+        let plane = ControlPlane::new(store, config, now).map_err(|why| why.to_string())?;
+
         let (to_plane, orders) = sync_channel(ORDERS_MAX);
-        let seating = Seating {
+        let link_parts = ClusterLinkParts {
             authority: Arc::clone(&keys.authority),
             cluster: identity.cluster,
             me: identity.broker,
             orders: to_plane.clone(),
         };
-        net.take_seat(seating, now);
-        let tuning = Tuning::new(kept, (identity.broker, to_plane.clone()));
+        net.enter_cluster(link_parts, now);
+        let tuning = SimSettings::new(samples, identity.broker, to_plane.clone());
         Ok(Self {
-            tuning,
+            settings: tuning,
             plane: Some(plane),
-            orders,
+            commands: orders,
             to_plane,
-            mail: VecDeque::new(),
-            posts: VecDeque::new(),
+            peer_messages: VecDeque::new(),
+            events: VecDeque::new(),
             busy_until: now,
-            mapped: false,
-            versioned: false,
-            over: None,
+            has_seen_map: false,
+            has_seen_version: false,
+            failure: None,
         })
     }
 
-    /// Somebody wants something; the answer comes in its time, or never.
-    pub(crate) fn ask(&self, asked: Asked) -> Option<Receiver<Answer>> {
+    /// Queues an operator's request, unless the queue is full. The response may never come.
+    pub(crate) fn ask(&self, request: PlaneRequest) -> Option<Receiver<PlaneResponse>> {
         let (reply, answer) = sync_channel(1);
-        self.to_plane.try_send(Command::Ask(asked, reply)).ok().map(|()| answer)
+        self.to_plane.try_send(PlaneCommand::Ask(request, reply)).ok().map(|()| answer)
     }
 
-    fn turn(&mut self, turn: &mut Turn<'_>) {
+    fn turn(&mut self, turn: &mut TurnContext<'_>) {
         let now = turn.now;
-        if now < self.busy_until || !(self.mail.is_empty() && self.posts.is_empty()) {
+
+        // The output of the last turn has to be delivered before the next one runs.
+        if now < self.busy_until || !(self.peer_messages.is_empty() && self.events.is_empty()) {
             return;
         }
         let Some(plane) = &mut self.plane else {
-            // Nobody listens any more, and nobody waits for that.
-            self.orders.try_iter().for_each(drop);
+            // The control plane has ended. Dropping the commands disconnects whoever waits for a reply.
+            self.commands.try_iter().for_each(drop);
             return;
         };
+
         let mut worked = plane.timeout() <= now;
-        let mut done = Ok(());
-        for order in self.orders.try_iter() {
+        let mut result = Ok(());
+        for command in self.commands.try_iter() {
             worked = true;
-            done = done.and_then(|()| plane.take(now, order));
+            result = result.and_then(|()| plane.take(now, command));
         }
         if !worked {
             return;
         }
-        done = done.and_then(|()| plane.on_timeout(now));
-        let (mail, posts) = (&mut self.mail, &mut self.posts);
-        let mut send = |letter| {
-            let room = mail.len() < MAIL_MAX;
-            if room {
-                mail.push_back(letter);
+        result = result.and_then(|()| plane.on_timeout(now));
+
+        // The queue to the network loop has the real one's bound, so messages are refused here too.
+        let (mail, events) = (&mut self.peer_messages, &mut self.events);
+        let mut send = |message| {
+            let has_room = mail.len() < MAIL_MAX;
+            if has_room {
+                mail.push_back(message);
             }
-            room
+            has_room
         };
-        while done.is_ok() {
+        while result.is_ok() {
             match plane.poll(now, &mut send) {
-                Ok(Some(post)) => posts.push_back(post),
+                Ok(Some(event)) => events.push_back(event),
                 Ok(None) => break,
-                Err(why) => done = Err(why),
+                Err(why) => result = Err(why),
             }
         }
-        self.busy_until = now + Duration::from_micros(100 * turn.die.below(turn.work_ms));
-        if let Err(why) = done {
-            (self.plane, self.over) = (None, Some(why));
+
+        self.busy_until = now + Duration::from_micros(100 * turn.rng.below(turn.work_ms));
+        if let Err(why) = result {
+            (self.plane, self.failure) = (None, Some(why));
         }
     }
 
     fn timeout(&self) -> Instant {
-        let waits = !(self.mail.is_empty() && self.posts.is_empty());
+        let waits = !(self.peer_messages.is_empty() && self.events.is_empty());
         match &self.plane {
             Some(plane) if !waits => plane.timeout().max(self.busy_until),
             Some(_) => self.busy_until,
@@ -338,21 +396,20 @@ impl Seat {
     }
 }
 
-fn frame(item: &Item) -> Option<Item> {
-    let Item::Frame(bytes, class) = item else { return None };
-    Some(Item::Frame(bytes.clone(), *class))
+fn copy_frame(item: &WriteItem) -> Option<WriteItem> {
+    item.frame_bytes().is_some().then(|| item.clone())
 }
 
-fn is_loss(item: &Item) -> bool {
-    let Item::Frame(bytes, _) = item else { return false };
+fn is_loss(item: &WriteItem) -> bool {
+    let Some(bytes) = item.frame_bytes() else { return false };
     let header = strobe_wire::frame::open(bytes).expect("ingest opened it").header;
     header.kind == strobe_wire::frame::FrameKind::Loss
 }
 
-/// Longer than until the end of the simulated certificates, which is in the year 4096.
+/// Reaches beyond the expiry of the simulated certificates, which is in the year 4096.
 const CERTIFICATE_LIFE_S: u64 = 3_000 * 365 * 86_400;
-/// As the broker's default.
-const COMMIT: Duration = Duration::from_millis(50);
-/// So that a crash finds some hosts kept and others not.
+/// The broker's default commit interval.
+const COMMIT_INTERVAL: Duration = Duration::from_millis(50);
+/// Hosts are saved one at a time, so that a crash finds some saved and others not.
 const HOSTS_AT_ONCE: usize = 1;
 const FOREVER: Duration = Duration::from_secs(3_600);

@@ -1,41 +1,42 @@
-//! A machine's clocks: one that only goes forward, at a speed of its own, and one that people set.
+//! A machine's clocks: a monotonic one with a speed of its own, and a wall clock that may be set wrong.
 
 use std::time::{Duration, Instant};
 
-/// Both. The world's time is microseconds since its beginning.
+/// Converts the world's time, in microseconds since the run began, to a machine's clocks.
 #[derive(Clone, Debug)]
-pub(crate) struct Clock {
+pub(crate) struct SimClock {
     start: Instant,
-    /// So many thousandths of the world's speed.
+    /// The monotonic clock's speed, in thousandths of the world's.
     rate: u64,
     ahead_us: u64,
     /// How wrong its wall clock is.
     pub(crate) skew_ns: i64,
 }
 
-impl Clock {
+impl SimClock {
     pub(crate) fn new(start: Instant, rate: u64, ahead_us: u64) -> Self {
         Self { start, rate, ahead_us, skew_ns: 0 }
     }
 
-    /// What it shows.
+    /// The monotonic clock's reading at world time `now_us`.
     pub(crate) fn at(&self, now_us: u64) -> Instant {
         self.start + Duration::from_micros(self.ahead_us + now_us * self.rate / 1_000)
     }
 
-    /// The first moment of the world at which it shows `at`.
+    /// The first world time at which the monotonic clock shows `at`.
     pub(crate) fn world_us(&self, at: Instant) -> u64 {
+        // Rounded up: a machine woken just before its deadline would find nothing due.
         let shown = at.saturating_duration_since(self.start + Duration::from_micros(self.ahead_us));
         let shown_us = u64::try_from(shown.as_nanos().div_ceil(1_000)).expect("a bounded run");
         (shown_us * 1_000).div_ceil(self.rate)
     }
 
-    /// Nanoseconds since it was started, and never back.
+    /// Monotonic nanoseconds since the machine booted.
     pub(crate) fn boottime_ns(&self, now_us: u64) -> u64 {
         1 + now_us * self.rate
     }
 
-    /// Somebody keeps it at the world's speed, but not always at its time.
+    /// The wall clock, which runs at the world's speed but may be skewed.
     pub(crate) fn wall_ns(&self, now_us: u64, base_ns: i64) -> i64 {
         base_ns + self.skew_ns + 1_000 * i64::try_from(now_us).expect("a bounded run")
     }

@@ -1,115 +1,123 @@
-//! A disk that forgets: what was not synced may be gone after a crash, in part or torn, and a name
-//! that was made, changed or removed may be undone.
+//! A disk that loses data in a crash: unsynced bytes may be gone or torn, and an unsynced creation, rename
+//! or removal may be undone.
 //!
-//! It stands at the door of this thread ([`strobe_journal::disk`]) and keeps, for every file, how
-//! much of it is durable. The registry's database does not go through that door: redb's own crash
-//! safety is taken as given.
+//! The files are real. The disk intercepts this thread's calls to them ([`strobe_journal::disk`]) and
+//! tracks how much of each is durable. The registry's database bypasses it: redb's own crash safety is
+//! taken as given.
 
-use super::dice::Die;
+use crate::random::RandomStream;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
-use strobe_journal::Commit;
-use strobe_journal::disk::{Call, Fate, watch_commits};
+use strobe_journal::CommitMethod;
+use strobe_journal::disk::{CallOutcome, DiskCall, watch_commits};
 
-/// The disk; clones share it.
+/// A handle to one machine's disk. Clones share the disk.
 #[derive(Clone)]
-pub(crate) struct Disk(Rc<RefCell<State>>);
+pub(crate) struct SimDisk(Rc<RefCell<DiskState>>);
 
-struct State {
+struct DiskState {
     root: PathBuf,
     /// Removed files are kept here as long as their removal may be undone.
-    limbo: PathBuf,
-    die: Die,
-    /// Bytes of each file that a crash leaves; files that are not here are whole.
+    undo_dir: PathBuf,
+    rng: RandomStream,
+    /// The durable length of each file. Files that are not listed are durable as a whole.
     synced: BTreeMap<PathBuf, u64>,
-    /// What was done to names and is not durable, oldest first.
-    names: Vec<Name>,
+    /// The directory changes that are not durable yet, oldest first.
+    directory_changes: Vec<DirectoryChange>,
     /// Every WAL file that was ever removed, as it was.
-    removed: BTreeMap<PathBuf, Vec<u8>>,
+    removed_logs: BTreeMap<PathBuf, Vec<u8>>,
     /// How journals on it commit.
-    engine: Commit,
-    limbo_next: u64,
-    /// The machine dies at this call from now.
+    commit_method: CommitMethod,
+    removals: u64,
+    /// The machine dies after this many more calls.
     dies_in: Option<u64>,
     dead: bool,
     full: bool,
-    /// It is full, and an answer about free space does not say so: a quota, or another program that is
-    /// faster.
-    surprising: bool,
-    /// Writes that took a part of their bytes.
-    cut_short: u64,
-    /// Little is free, though what is written still fits.
+    /// The disk is full although it reports free space, as with a quota or a faster program beside ours.
+    hides_fullness: bool,
+    /// How many writes took only part of their bytes.
+    short_writes: u64,
+    /// The disk reports no free space, though writes still succeed.
     low: bool,
     /// The next sync fails, once.
-    sick: bool,
+    fails_next_sync: bool,
     /// The next sync of a directory fails, once.
-    forgetful: bool,
-    /// Where segments go that are removed.
-    graves: PathBuf,
+    fails_next_dir_sync: bool,
+    /// Keeps removed segments, so that the final check can tell expired samples from lost ones.
+    removed_segments: PathBuf,
     /// A planted bug: syncs do nothing.
-    lies: bool,
+    ignores_syncs: bool,
     half_written: bool,
 }
 
-enum Name {
+enum DirectoryChange {
     Made(PathBuf),
     Renamed(PathBuf, PathBuf),
     Removed(PathBuf, PathBuf),
 }
 
-impl Disk {
-    /// The disk of all that is under `root`.
-    pub(crate) fn new(root: &Path, die: Die, engine: Commit, lies: bool) -> Self {
-        let (limbo, graves) = (root.join("limbo"), root.join("graves/segments"));
-        for dir in [&limbo, &graves, &root.join("state")] {
+impl SimDisk {
+    /// Creates the disk that holds everything under `root`.
+    pub(crate) fn new(
+        root: &Path,
+        rng: RandomStream,
+        commit_method: CommitMethod,
+        ignores_syncs: bool,
+    ) -> Self {
+        let (undo_dir, removed_segments) = (root.join("limbo"), root.join("graves/segments"));
+        for dir in [&undo_dir, &removed_segments, &root.join("state")] {
             fs::create_dir_all(dir).expect("a folder of the simulation");
         }
-        Self(Rc::new(RefCell::new(State {
+
+        Self(Rc::new(RefCell::new(DiskState {
             root: root.to_owned(),
-            limbo,
-            graves,
-            die,
+            undo_dir,
+            removed_segments,
+            rng,
             synced: BTreeMap::new(),
-            names: Vec::new(),
-            removed: BTreeMap::new(),
-            engine,
-            limbo_next: 0,
+            directory_changes: Vec::new(),
+            removed_logs: BTreeMap::new(),
+            commit_method,
+            removals: 0,
             dies_in: None,
             dead: false,
             full: false,
-            surprising: false,
-            cut_short: 0,
+            hides_fullness: false,
+            short_writes: 0,
             low: false,
-            sick: false,
-            forgetful: false,
-            lies,
+            fails_next_sync: false,
+            fails_next_dir_sync: false,
+            ignores_syncs,
             half_written: false,
         })))
     }
 
-    /// They take their place at the door of this thread.
-    pub(crate) fn take_the_door(disks: Vec<Self>) {
+    /// Routes this thread's file calls to whichever of the disks holds the path.
+    pub(crate) fn install(disks: Vec<Self>) {
         let disks = Rc::new(disks);
-        let of = |disks: &[Self], path: &Path| {
+        let disk_of = |disks: &[Self], path: &Path| {
             disks.iter().find(|disk| path.starts_with(&disk.0.borrow().root)).cloned()
         };
+
         let all = Rc::clone(&disks);
-        let engine =
-            move |dir: &Path| of(&all, dir).map_or(Commit::Plain, |disk| disk.0.borrow().engine);
-        watch_commits(engine, move |call| {
-            of(&disks, path(call)).map_or(Fate::Pass, |disk| disk.0.borrow_mut().call(call))
+        let commit_method = move |dir: &Path| {
+            disk_of(&all, dir).map_or(CommitMethod::Plain, |disk| disk.0.borrow().commit_method)
+        };
+        watch_commits(commit_method, move |call| {
+            disk_of(&disks, path(call))
+                .map_or(CallOutcome::Pass, |disk| disk.0.borrow_mut().call(call))
         });
     }
 
-    pub(crate) fn graves(&self) -> PathBuf {
+    pub(crate) fn removed_segments(&self) -> PathBuf {
         self.0.borrow().root.join("graves")
     }
 
-    /// The machine will die at the call after so many.
+    /// Makes the machine die after this many more calls.
     pub(crate) fn die_in(&self, calls: u64) {
         self.0.borrow_mut().dies_in = Some(calls);
     }
@@ -118,180 +126,202 @@ impl Disk {
         self.0.borrow().dead
     }
 
-    /// Full from now on; whether somebody who asks for free space is told.
-    pub(crate) fn fill(&self, is_told: bool) {
+    /// Makes the disk full. `is_reported` says whether a query for free space shows that.
+    pub(crate) fn fill(&self, is_reported: bool) {
         let state = &mut *self.0.borrow_mut();
-        (state.full, state.surprising) = (true, !is_told);
+        (state.full, state.hides_fullness) = (true, !is_reported);
     }
 
     pub(crate) fn make_room(&self) {
         self.0.borrow_mut().full = false;
     }
 
-    /// How its journals commit, and how many writes were cut short.
-    pub(crate) fn cut_short(&self) -> (Commit, u64) {
-        let state = self.0.borrow();
-        (state.engine, state.cut_short)
+    pub(crate) fn commit_method(&self) -> CommitMethod {
+        self.0.borrow().commit_method
+    }
+
+    /// How many writes took only part of their bytes.
+    pub(crate) fn short_writes(&self) -> u64 {
+        self.0.borrow().short_writes
     }
 
     pub(crate) fn set_low(&self, low: bool) {
         self.0.borrow_mut().low = low;
     }
 
-    pub(crate) fn fail_a_sync(&self) {
-        self.0.borrow_mut().sick = true;
+    pub(crate) fn fail_next_sync(&self) {
+        self.0.borrow_mut().fails_next_sync = true;
     }
 
-    pub(crate) fn fail_a_directory(&self) {
-        self.0.borrow_mut().forgetful = true;
+    pub(crate) fn fail_next_dir_sync(&self) {
+        self.0.borrow_mut().fails_next_dir_sync = true;
     }
 
-    /// Nothing more goes wrong.
+    /// Ends all faults.
     pub(crate) fn heal(&self) {
         let state = &mut *self.0.borrow_mut();
-        state.calm();
+        state.clear_faults();
     }
 
-    /// What a crash leaves; from here on the disk works again. Nobody may have a file open.
+    /// Reduces the files to what a power failure leaves, after which the disk works again. No file may be
+    /// open.
     pub(crate) fn crash(&self) {
         let state = &mut *self.0.borrow_mut();
-        // Names are journalled in order: what is lost is a tail.
-        let kept = state.die.index(state.names.len() + 1);
-        for name in state.names.drain(..).skip(kept).rev() {
+
+        // A file system journals directory changes in order, so those that are lost are the last ones. They
+        // are undone newest first.
+        let kept = state.rng.index(state.directory_changes.len() + 1);
+        for name in state.directory_changes.drain(..).skip(kept).rev() {
             match name {
-                Name::Made(path) => drop(fs::remove_file(path)),
-                Name::Renamed(from, to) => drop(fs::rename(to, from)),
-                Name::Removed(from, kept) => {
-                    state.removed.remove(&from);
-                    exhume(&state.graves, &kept);
+                DirectoryChange::Made(path) => drop(fs::remove_file(path)),
+                DirectoryChange::Renamed(from, to) => drop(fs::rename(to, from)),
+                DirectoryChange::Removed(from, kept) => {
+                    state.removed_logs.remove(&from);
+                    forget_removed_segment(&state.removed_segments, &kept);
                     drop(fs::rename(kept, from));
                 }
             }
         }
+
+        // Each file keeps its synced bytes and a random part of the rest.
         for (path, synced) in std::mem::take(&mut state.synced) {
             let Ok(mut bytes) = fs::read(&path) else { continue };
             let synced = usize::try_from(synced).expect("a small file").min(bytes.len());
             if synced == bytes.len() {
                 continue;
             }
-            bytes.truncate(synced + state.die.index(bytes.len() - synced + 1));
-            // Pages reach the disk in any order.
+
+            bytes.truncate(synced + state.rng.index(bytes.len() - synced + 1));
+            // Pages reach the disk in any order, so the part that is kept may have a hole or a wrong bit.
             if let Some(tail) = bytes.get_mut(synced..).filter(|tail| !tail.is_empty())
-                && state.die.chance(2)
+                && state.rng.chance(2)
             {
-                let from = state.die.index(tail.len());
-                let until = from + state.die.index(tail.len() - from);
-                if state.die.chance(2) {
+                let from = state.rng.index(tail.len());
+                let until = from + state.rng.index(tail.len() - from);
+                if state.rng.chance(2) {
                     tail[from..=until].fill(0);
                 } else {
-                    tail[from] ^= 1 << state.die.below(8);
+                    tail[from] ^= 1 << state.rng.below(8);
                 }
             }
             fs::write(&path, bytes).expect("a file of the simulation");
         }
+
         state.dead = false;
-        state.calm();
+        state.clear_faults();
     }
 
     /// WAL files that were removed, as they were.
-    pub(crate) fn removed(&self) -> Vec<Vec<u8>> {
-        self.0.borrow().removed.values().cloned().collect()
+    pub(crate) fn removed_logs(&self) -> Vec<Vec<u8>> {
+        self.0.borrow().removed_logs.values().cloned().collect()
     }
 }
 
-impl State {
-    fn calm(&mut self) {
+impl DiskState {
+    fn clear_faults(&mut self) {
         (self.dies_in, self.full, self.low) = (None, false, false);
-        (self.sick, self.forgetful) = (false, false);
+        (self.fails_next_sync, self.fails_next_dir_sync) = (false, false);
     }
 
-    fn call(&mut self, call: Call<'_>) -> Fate {
+    fn call(&mut self, call: DiskCall<'_>) -> CallOutcome {
         if self.dead {
-            return Fate::Fail(ErrorKind::NotConnected);
+            return CallOutcome::Fail(ErrorKind::NotConnected);
         }
         if let Some(calls) = &mut self.dies_in {
             if *calls == 0 {
                 self.dead = true;
+
+                // The write at which the power fails may have been done in part.
                 return match call {
-                    Call::Write(_, bytes) | Call::Overwrite(_, bytes) => {
-                        Fate::Short(self.die.below(bytes as u64 + 1))
+                    DiskCall::Write(_, bytes) | DiskCall::Overwrite(_, bytes) => {
+                        CallOutcome::Short(self.rng.below(bytes as u64 + 1))
                     }
-                    _ => Fate::Fail(ErrorKind::NotConnected),
+                    _ => CallOutcome::Fail(ErrorKind::NotConnected),
                 };
             }
             *calls -= 1;
         }
+
         match call {
-            Call::Free(_) if self.full && !self.surprising || self.low => return Fate::Short(0),
-            Call::Free(_) => return Fate::Short(u64::MAX / 2),
-            Call::Write(_, bytes) if self.full && !std::mem::take(&mut self.half_written) => {
+            DiskCall::Free(_) if self.full && !self.hides_fullness || self.low => {
+                return CallOutcome::Short(0);
+            }
+            DiskCall::Free(_) => return CallOutcome::Short(u64::MAX / 2),
+            DiskCall::Write(_, bytes) if self.full && !std::mem::take(&mut self.half_written) => {
                 self.half_written = true;
-                self.cut_short += 1;
-                // A disk takes something of it, or says that it is full.
-                return Fate::Short(1 + self.die.below(bytes as u64));
+                self.short_writes += 1;
+                // A full disk takes part of a write first, and fails the next one.
+                return CallOutcome::Short(1 + self.rng.below(bytes as u64));
             }
-            Call::Write(..) | Call::Create(_) if self.full => {
-                return Fate::Fail(ErrorKind::StorageFull);
+            DiskCall::Write(..) | DiskCall::Create(_) if self.full => {
+                return CallOutcome::Fail(ErrorKind::StorageFull);
             }
-            Call::Write(..) | Call::Overwrite(..) | Call::Cut(..) => {}
-            Call::Create(path) => {
+            DiskCall::Write(..) | DiskCall::Overwrite(..) | DiskCall::Cut(..) => {}
+            DiskCall::Create(path) => {
                 if !path.exists() {
-                    self.names.push(Name::Made(path.to_owned()));
+                    self.directory_changes.push(DirectoryChange::Made(path.to_owned()));
                 }
                 self.synced.insert(path.to_owned(), 0);
             }
-            Call::Sync(_) if std::mem::take(&mut self.sick) => {
-                return Fate::Fail(ErrorKind::Other);
+            DiskCall::Sync(_) if std::mem::take(&mut self.fails_next_sync) => {
+                return CallOutcome::Fail(ErrorKind::Other);
             }
-            Call::Sync(path) => {
-                if !self.lies {
+            DiskCall::Sync(path) => {
+                if !self.ignores_syncs {
                     self.synced.insert(path.to_owned(), length(path));
                 }
             }
-            Call::Rename(from, to) => {
+            DiskCall::Rename(from, to) => {
                 let synced = self.synced.remove(from).unwrap_or_else(|| length(from));
                 self.synced.insert(to.to_owned(), synced);
-                self.names.push(Name::Renamed(from.to_owned(), to.to_owned()));
+                self.directory_changes
+                    .push(DirectoryChange::Renamed(from.to_owned(), to.to_owned()));
             }
-            Call::Remove(path) => self.remove(path),
-            Call::SyncDir(_) if std::mem::take(&mut self.forgetful) => {
-                return Fate::Fail(ErrorKind::Other);
+            DiskCall::Remove(path) => self.remove(path),
+            DiskCall::SyncDir(_) if std::mem::take(&mut self.fails_next_dir_sync) => {
+                return CallOutcome::Fail(ErrorKind::Other);
             }
-            Call::SyncDir(dir) => {
-                self.names.retain(|name| match name {
-                    Name::Made(path) | Name::Renamed(_, path) | Name::Removed(path, _) => {
-                        path.parent() != Some(dir)
-                    }
+            DiskCall::SyncDir(dir) => {
+                // Syncing a directory makes its own changes durable, and no other's.
+                self.directory_changes.retain(|name| match name {
+                    DirectoryChange::Made(path)
+                    | DirectoryChange::Renamed(_, path)
+                    | DirectoryChange::Removed(path, _) => path.parent() != Some(dir),
                 });
             }
         }
-        Fate::Pass
+        CallOutcome::Pass
     }
 
     fn remove(&mut self, path: &Path) {
-        self.limbo_next += 1;
-        let kept = self.limbo.join(self.limbo_next.to_string());
+        // The caller is about to remove the file. A hard link keeps it, in case a crash undoes that.
+        self.removals += 1;
+        let kept = self.undo_dir.join(self.removals.to_string());
         fs::hard_link(path, &kept).expect("a file of the simulation");
+
+        // The final check reads every frame that was ever logged.
         if path.extension().is_some_and(|extension| extension == "log") {
-            self.removed.insert(path.to_owned(), fs::read(path).expect("it is there"));
+            self.removed_logs.insert(path.to_owned(), fs::read(path).expect("it is there"));
         }
         if path.extension().is_some_and(|extension| extension == "seg") {
-            // A number may be given again once its file is gone, so each grave has one of its own.
+            // A segment's number may be reused once its file is gone, so the kept copy gets a new one.
             let kind = path.file_name().and_then(|name| name.to_str()?.split('-').next());
-            let grave = format!("{}-{:016x}.seg", kind.expect("a segment"), self.limbo_next);
-            fs::hard_link(path, self.graves.join(grave)).expect("a file of the simulation");
+            let segment = format!("{}-{:016x}.seg", kind.expect("a segment"), self.removals);
+            fs::hard_link(path, self.removed_segments.join(segment))
+                .expect("a file of the simulation");
         }
-        self.names.push(Name::Removed(path.to_owned(), kept));
+
+        self.directory_changes.push(DirectoryChange::Removed(path.to_owned(), kept));
     }
 }
 
-/// The removal of what is `kept` was undone.
-fn exhume(graves: &Path, kept: &Path) {
+/// Forgets that the segment saved as `kept` was removed, since a crash has undone the removal.
+fn forget_removed_segment(removed_segments: &Path, kept: &Path) {
     let number = kept.file_name().and_then(|name| name.to_str()?.parse::<u64>().ok());
     let end = format!("-{:016x}.seg", number.expect("a number"));
-    for grave in fs::read_dir(graves).expect("a folder").flatten() {
-        if grave.file_name().to_string_lossy().ends_with(&end) {
-            fs::remove_file(grave.path()).expect("a file of the simulation");
+    for segment in fs::read_dir(removed_segments).expect("a folder").flatten() {
+        if segment.file_name().to_string_lossy().ends_with(&end) {
+            fs::remove_file(segment.path()).expect("a file of the simulation");
         }
     }
 }
@@ -300,16 +330,16 @@ fn length(path: &Path) -> u64 {
     path.metadata().map_or(0, |meta| meta.len())
 }
 
-fn path(call: Call<'_>) -> &Path {
+fn path(call: DiskCall<'_>) -> &Path {
     match call {
-        Call::Create(path)
-        | Call::Write(path, _)
-        | Call::Overwrite(path, _)
-        | Call::Cut(path, _)
-        | Call::Sync(path)
-        | Call::Rename(path, _)
-        | Call::Remove(path)
-        | Call::SyncDir(path)
-        | Call::Free(path) => path,
+        DiskCall::Create(path)
+        | DiskCall::Write(path, _)
+        | DiskCall::Overwrite(path, _)
+        | DiskCall::Cut(path, _)
+        | DiskCall::Sync(path)
+        | DiskCall::Rename(path, _)
+        | DiskCall::Remove(path)
+        | DiskCall::SyncDir(path)
+        | DiskCall::Free(path) => path,
     }
 }

@@ -1,139 +1,170 @@
-//! What was said, and whether what is on disk and what readers see is that.
+//! Records every frame that agents send, and checks the brokers' logs and query results against that.
+//!
+//! At the end of a run, call [`FrameLedger::check_store`] for each broker, then [`FrameLedger::check_acknowledged`] once.
 
 use super::agent::instance;
-use super::redis::Redis;
+use super::redis::SimRedis;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
-use strobe_broker::store::{Limits, MatchOp, Matcher, Scratch, Store, TimeRange};
-use strobe_wire::frame::{self, ArchivedLoss, Payload};
+use strobe_store::{LabelMatcher, MatchOp, ScanBuffers, ScanLimits, Store, TimeRange};
+use strobe_wire::frame::{self, ArchivedLossPayload, FramePayload};
 use strobe_wire::ids::{BootId, HostId};
-use strobe_wire::schema::{Kind, STALE, Schema};
+use strobe_wire::schema::{ColumnKind, STALE, Schema};
 
 /// Names a frame of the fleet.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Id {
+pub(crate) struct FrameId {
     pub(crate) host: HostId,
     pub(crate) boot: BootId,
     pub(crate) seq: u64,
 }
 
-/// What a number was given to.
+/// What a sequence number was used for.
 #[derive(Clone, Debug)]
-pub(crate) enum Sent {
-    /// A row; `stray` if its time is out of bounds, so that a loss is to stand in its place.
+pub(crate) enum SentFrame {
+    /// A row. If it is `stray`, its time is out of bounds and the broker must store a loss in its place.
     Row { bytes: Bytes, schema: Arc<Schema>, stray: bool },
     /// An event, or an entry of the loss ledger.
-    Words,
-    /// It found the ring full.
+    Report,
+    /// A frame that was dropped because the ring was full.
     Lost,
 }
 
 /// What retention removed.
-pub(crate) struct Buried {
-    /// Every sample of every raw segment that went.
-    pub(crate) samples: BTreeSet<Sample>,
-    /// They went for their age, which is greater than this; else for the room they took.
+pub(crate) struct ExpiredSamples {
+    /// Every sample of every raw segment that was removed.
+    pub(crate) samples: BTreeSet<SeriesSample>,
+    /// If they were removed for their age, all must be older than this. `None` if it was for space.
     pub(crate) before_ms: Option<i64>,
 }
 
-/// What all brokers have.
+/// One broker's store at the end of a run, and what is known about its past.
+pub(crate) struct StoreEvidence<'a> {
+    pub(crate) dir: &'a Path,
+    /// The contents of the WAL files that it has removed.
+    pub(crate) removed_logs: &'a [Vec<u8>],
+    /// These may be missing, and a rollup may stand for them.
+    pub(crate) expired: &'a ExpiredSamples,
+    /// These were handed over by brokers that left, and must be there.
+    pub(crate) adopted: &'a BTreeSet<SeriesSample>,
+}
+
+/// The frames found in the brokers' logs.
 #[derive(Default)]
-pub(crate) struct Found {
-    stored: BTreeSet<Id>,
-    /// What is told as lost, and by which entry.
-    told: BTreeMap<Id, Id>,
+pub(crate) struct StoredFrames {
+    stored: BTreeSet<FrameId>,
+    /// Each frame that is reported as lost, with the frame that reports it.
+    reported_lost: BTreeMap<FrameId, FrameId>,
 }
 
 /// Everything the agents did.
 #[derive(Default)]
-pub(crate) struct Ledger {
-    pub(crate) sent: BTreeMap<Id, Sent>,
-    /// Whether brokers take in what lost ones have left in Redis: one of them may have a frame from there
-    /// and from the agent too, and answers it once.
-    takes_in: bool,
+pub(crate) struct FrameLedger {
+    pub(crate) sent: BTreeMap<FrameId, SentFrame>,
+    /// Whether brokers recover what lost brokers have left in Redis. One may then log a frame twice, from
+    /// there and from the agent, but must still return it once.
+    recovers_from_redis: bool,
     /// The last number acknowledged of each boot.
     pub(crate) acknowledged: BTreeMap<(HostId, BootId), u64>,
-    /// What the logs of machines had that were drained and are gone.
-    gone: Found,
+    /// The frames in the logs of machines that were drained and removed.
+    gone: StoredFrames,
     value: u64,
 }
 
-/// Instance, metric, ms, and the bits of a value.
-pub(crate) type Sample = (String, String, i64, u64);
+/// One sample of one series.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct SeriesSample {
+    instance: String,
+    metric: String,
+    time_ms: i64,
+    /// The value's bits, so that NaNs compare too.
+    bits: u64,
+}
 
-impl Ledger {
-    pub(crate) fn new(takes_in: bool) -> Self {
-        Self { takes_in, ..Self::default() }
+impl FrameLedger {
+    pub(crate) fn new(recovers_from_redis: bool) -> Self {
+        Self { recovers_from_redis, ..Self::default() }
     }
 
-    /// Whether brokers take in what lost ones have left in Redis.
-    pub(crate) fn takes_in(&self) -> bool {
-        self.takes_in
+    /// Whether brokers recover what lost brokers have left in Redis.
+    pub(crate) fn recovers_from_redis(&self) -> bool {
+        self.recovers_from_redis
     }
 
-    /// Values of the next row; no two rows have the same.
-    pub(crate) fn values(&mut self, schema: &Schema, salt: usize) -> Vec<u64> {
+    /// Makes the values of the next row. No two rows have the same, so a misplaced one is noticed.
+    pub(crate) fn next_values(&mut self, schema: &Schema, salt: usize) -> Vec<u64> {
         let columns = schema.columns.iter().map(|column| {
             self.value += 1;
             match column.kind {
-                Kind::Counter { .. } => self.value,
-                Kind::Gauge { .. } => (-i64::try_from(self.value).expect("small")).cast_unsigned(),
-                // Now and then a NaN with a payload of its own.
-                Kind::Float if self.value.is_multiple_of(7) => 0x7ff8_0000_0000_0000 | self.value,
-                Kind::Float => (self.value as f64 / 3.0 + salt as f64).to_bits(),
+                ColumnKind::Counter { .. } => self.value,
+                ColumnKind::Gauge { .. } => {
+                    (-i64::try_from(self.value).expect("small")).cast_unsigned()
+                }
+                // Now and then a NaN with a payload, which has to survive bit for bit.
+                ColumnKind::Float if self.value.is_multiple_of(7) => {
+                    0x7ff8_0000_0000_0000 | self.value
+                }
+                ColumnKind::Float => (self.value as f64 / 3.0 + salt as f64).to_bits(),
             }
         });
         columns.collect()
     }
 
     pub(crate) fn lost(&self) -> u64 {
-        self.sent.values().filter(|sent| matches!(sent, Sent::Lost)).count() as u64
+        self.sent.values().filter(|sent| matches!(sent, SentFrame::Lost)).count() as u64
     }
 
-    /// One broker's store: compares with the readers' view and, frame by frame, with every WAL file
-    /// there ever was. What was `buried` by retention may be missing, and a rollup may stand for it; what
-    /// was `given` by brokers that left has to be there.
-    /// What it has is noted in `found`.
-    pub(crate) fn judge(
+    /// Checks every WAL file that a broker ever had against what was sent, and its query results against those
+    /// files. Adds its frames to `found`.
+    pub(crate) fn check_store(
         &self,
-        (store, dir): (&Store, &Path),
-        removed: &[Vec<u8>],
-        (buried, given): (&Buried, &BTreeSet<Sample>),
-        found: &mut Found,
+        store: &Store,
+        evidence: &StoreEvidence<'_>,
+        found: &mut StoredFrames,
     ) {
-        let mut samples = self.read_logs(dir, removed, found);
-        samples.extend(given.iter().cloned());
-        compare(store, &samples, buried);
+        let mut samples = self.read_logs(evidence.dir, evidence.removed_logs, found);
+        samples.extend(evidence.adopted.iter().cloned());
+        compare(store, &samples, evidence.expired);
     }
 
-    /// A machine is gone whose broker had left: others answer for what its log had.
-    pub(crate) fn note_gone(&mut self, dir: &Path, removed: &[Vec<u8>]) {
+    /// Checks and records the logs of a broker that has left, before its machine is removed.
+    pub(crate) fn record_removed_machine(&mut self, dir: &Path, removed: &[Vec<u8>]) {
         let mut gone = std::mem::take(&mut self.gone);
         self.read_logs(dir, removed, &mut gone);
         self.gone = gone;
     }
 
-    /// The samples of every frame in a broker's log.
-    fn read_logs(&self, dir: &Path, removed: &[Vec<u8>], found: &mut Found) -> BTreeSet<Sample> {
+    /// Checks each frame in a broker's logs and adds it to `found`. Returns the frames' samples.
+    fn read_logs(
+        &self,
+        dir: &Path,
+        removed: &[Vec<u8>],
+        found: &mut StoredFrames,
+    ) -> BTreeSet<SeriesSample> {
         let (mut stored, mut samples) = (BTreeSet::new(), BTreeSet::new());
         let logs = std::fs::read_dir(dir.join("wal")).expect("the WAL").flatten();
         let logs = logs.map(|entry| entry.path()).filter(|path| path.extension().is_some());
         let logs: Vec<_> = logs.map(|path| std::fs::read(path).expect("a WAL file")).collect();
+
         for frame in removed.iter().chain(&logs).flat_map(|log| frames(log)) {
             let opened = frame::open(&frame).expect("a stored frame opens");
             let header = opened.header;
-            let id = Id { host: header.host, boot: header.boot, seq: header.seq.0 };
-            assert!(stored.insert(id) || self.takes_in, "{id:?} is stored twice");
+            let id = FrameId { host: header.host, boot: header.boot, seq: header.seq.0 };
+
+            // This is checked per broker: an agent that missed its acknowledgement may resend a frame to
+            // another.
+            assert!(stored.insert(id) || self.recovers_from_redis, "{id:?} is stored twice");
+
             match (opened.payload, self.sent.get(&id)) {
-                (Payload::Row(_), Some(Sent::Row { bytes, schema, stray: false })) => {
+                (FramePayload::Row(_), Some(SentFrame::Row { bytes, schema, stray: false })) => {
                     assert_eq!(*bytes, frame, "{id:?} is not stored byte for byte");
-                    samples.extend(said(bytes, schema));
+                    samples.extend(row_samples(bytes, schema));
                 }
-                (Payload::Event(_), Some(Sent::Words)) => {}
-                (Payload::Loss(loss), sent) => self.tell(id, loss, sent, found),
+                (FramePayload::Event(_), Some(SentFrame::Report)) => {}
+                (FramePayload::Loss(loss), sent) => self.check_loss_report(id, loss, sent, found),
                 (_, sent) => panic!("{id:?} was {sent:?}, and is stored otherwise"),
             }
         }
@@ -141,53 +172,70 @@ impl Ledger {
         samples
     }
 
-    /// An entry of the loss ledger says what happened, once.
-    fn tell(&self, id: Id, loss: &ArchivedLoss, sent: Option<&Sent>, found: &mut Found) {
+    /// Checks that a loss report is true, and that no frame is reported lost twice.
+    fn check_loss_report(
+        &self,
+        id: FrameId,
+        loss: &ArchivedLossPayload,
+        sent: Option<&SentFrame>,
+        found: &mut StoredFrames,
+    ) {
         let (first, last) = (loss.first.to_native(), loss.last.to_native());
+
+        // The broker writes this kind itself, under the number of the row that it refused.
         if loss.reason.as_str() == "time" {
-            assert!(matches!(sent, Some(Sent::Row { stray: true, .. })), "{id:?}: {sent:?}");
+            assert!(matches!(sent, Some(SentFrame::Row { stray: true, .. })), "{id:?}: {sent:?}");
             assert_eq!((first, last), (id.seq, id.seq), "{id:?} stands for itself");
             return;
         }
-        assert!(matches!(sent, Some(Sent::Words)), "{id:?}: {sent:?} became a {}", loss.reason);
+
+        // Any other report comes from the agent, and names frames that its ring had no room for.
+        assert!(
+            matches!(sent, Some(SentFrame::Report)),
+            "{id:?}: {sent:?} became a {}",
+            loss.reason
+        );
         for seq in first..=last {
-            let lost = Id { seq, ..id };
+            let lost = FrameId { seq, ..id };
             let sent = self.sent.get(&lost);
-            assert!(matches!(sent, Some(Sent::Lost)), "{lost:?}: {sent:?} is told as lost");
-            let by = *found.told.entry(lost).or_insert(id);
+            assert!(matches!(sent, Some(SentFrame::Lost)), "{lost:?}: {sent:?} is told as lost");
+            let by = *found.reported_lost.entry(lost).or_insert(id);
             assert_eq!(by, id, "{lost:?} is told twice");
         }
     }
 
     /// The rows that were acknowledged, and their samples.
-    pub(crate) fn owed(&self) -> impl Iterator<Item = (Id, Vec<Sample>)> {
-        let known = |id: &Id| self.acknowledged.get(&(id.host, id.boot)).copied().unwrap_or(0);
+    pub(crate) fn acknowledged_rows(&self) -> impl Iterator<Item = (FrameId, Vec<SeriesSample>)> {
+        let known = |id: &FrameId| self.acknowledged.get(&(id.host, id.boot)).copied().unwrap_or(0);
         let owed = self.sent.iter().filter(move |(id, _)| id.seq <= known(id));
         owed.filter_map(|(id, sent)| match sent {
-            Sent::Row { bytes, schema, stray: false } => Some((*id, said(bytes, schema))),
+            SentFrame::Row { bytes, schema, stray: false } => {
+                Some((*id, row_samples(bytes, schema)))
+            }
             _ => None,
         })
     }
 
-    /// Every sample of every row that is one.
-    pub(crate) fn said(&self) -> BTreeSet<Sample> {
+    /// Every sample of every row that was sent with a valid time.
+    pub(crate) fn sent_samples(&self) -> BTreeSet<SeriesSample> {
         let rows = self.sent.values().filter_map(|sent| match sent {
-            Sent::Row { bytes, schema, stray: false } => Some(said(bytes, schema)),
+            SentFrame::Row { bytes, schema, stray: false } => Some(row_samples(bytes, schema)),
             _ => None,
         });
         rows.flatten().collect()
     }
 
-    /// What is newly acknowledged is in Redis by then, where nothing is acknowledged before.
-    pub(crate) fn look_at_log(
+    /// Checks that newly acknowledged rows are in Redis already, as `wal+redis` promises.
+    pub(crate) fn check_in_redis(
         &self,
-        (host, boot): (HostId, BootId),
+        host: HostId,
+        boot: BootId,
         new: RangeInclusive<u64>,
-        redis: &Redis,
+        redis: &SimRedis,
     ) {
         for seq in new {
-            let id = Id { host, boot, seq };
-            if let Some(Sent::Row { bytes, stray: false, .. }) = self.sent.get(&id) {
+            let id = FrameId { host, boot, seq };
+            if let Some(SentFrame::Row { bytes, stray: false, .. }) = self.sent.get(&id) {
                 let header = frame::open(bytes).expect("it was sealed here").header;
                 let there = redis.has_or_lost(host, bytes, header.wall_ns.div_euclid(1_000_000));
                 assert!(there, "{id:?} was acknowledged before Redis had it");
@@ -195,14 +243,14 @@ impl Ledger {
         }
     }
 
-    /// What was acknowledged is stored by somebody, or told as lost.
-    pub(crate) fn account(&self, found: &Found) {
+    /// Checks that every acknowledged frame is stored by some broker or reported as lost.
+    pub(crate) fn check_acknowledged(&self, found: &StoredFrames) {
         for (&(host, boot), &last) in &self.acknowledged {
             for seq in 1..=last {
-                let id = Id { host, boot, seq };
+                let id = FrameId { host, boot, seq };
                 let accounted = match self.sent.get(&id) {
-                    Some(Sent::Lost) => {
-                        [found, &self.gone].iter().any(|f| f.told.contains_key(&id))
+                    Some(SentFrame::Lost) => {
+                        [found, &self.gone].iter().any(|f| f.reported_lost.contains_key(&id))
                     }
                     _ => [found, &self.gone].iter().any(|f| f.stored.contains(&id)),
                 };
@@ -212,43 +260,52 @@ impl Ledger {
     }
 }
 
-/// The samples that one broker's log has are those that its readers see.
-fn compare(store: &Store, samples: &BTreeSet<Sample>, buried: &Buried) {
-    let seen = visible_with_ends(store);
-    let last_ms = buried.samples.iter().map(|sample| sample.2).max();
-    let rolled = |sample: &Sample| last_ms.is_some_and(|last| sample.2 <= last + STEP_MS);
-    let places: BTreeSet<_> = seen.iter().map(|(host, name, ms, _)| (host, name, *ms)).collect();
+/// Checks that queries return exactly the `samples` of a broker's logs, apart from retention and rollups.
+fn compare(store: &Store, samples: &BTreeSet<SeriesSample>, expired: &ExpiredSamples) {
+    let seen = visible_with_markers(store);
+    let last_ms = expired.samples.iter().map(|sample| sample.time_ms).max();
+    let rolled =
+        |sample: &SeriesSample| last_ms.is_some_and(|last| sample.time_ms <= last + STEP_MS);
+    let points: BTreeSet<_> = seen.iter().map(|s| (&s.instance, &s.metric, s.time_ms)).collect();
+
     for missing in samples.difference(&seen) {
-        let gone = buried.samples.contains(missing);
-        // What came late stands hidden in a segment until its hour is rolled up again.
+        // A sample that arrived late stays hidden in its segment until its hour is rolled up again.
+        let gone = expired.samples.contains(missing);
         assert!(gone || rolled(missing), "{missing:?} is stored, and no reader sees it");
-        if let Some(before_ms) = buried.before_ms.filter(|_| gone) {
-            assert!(missing.2 < before_ms, "{missing:?} went too early");
-            let (host, name, ms, _) = missing;
-            let step = (host, name, (ms + STEP_MS - 1).div_euclid(STEP_MS) * STEP_MS);
-            assert!(places.contains(&step), "{missing:?} went, and no minute has it");
+
+        // A sample that expired by age must live on in the rollup at the end of its minute.
+        if let Some(before_ms) = expired.before_ms.filter(|_| gone) {
+            assert!(missing.time_ms < before_ms, "{missing:?} went too early");
+            let minute_ms = (missing.time_ms + STEP_MS - 1).div_euclid(STEP_MS) * STEP_MS;
+            let point = (&missing.instance, &missing.metric, minute_ms);
+            assert!(points.contains(&point), "{missing:?} went, and no minute has it");
         }
     }
-    for extra in seen.difference(samples).filter(|sample| sample.3 != STALE) {
-        let a_rollup = rolled(extra) && extra.2 % STEP_MS == 0;
-        assert!(a_rollup, "{extra:?} is seen, and nobody said it");
+
+    // The store may add only staleness markers, and rollups where raw samples have expired.
+    for extra in seen.difference(samples).filter(|sample| sample.bits != STALE) {
+        let is_rollup = rolled(extra) && extra.time_ms % STEP_MS == 0;
+        assert!(is_rollup, "{extra:?} is seen, and nobody said it");
     }
 }
 
-/// The frames of a WAL file, up to what a crash tore. Written anew here, so that the journal's
-/// reader is not its own witness.
+/// Returns the intact frames of a WAL file. This is a second parser, so that the journal's reader is not
+/// checked against itself.
 fn frames(log: &[u8]) -> Vec<Bytes> {
     let mut frames = Vec::new();
+
+    // After the file's first four bytes come records: a length, a CRC of length and payload, the payload.
     let mut at = 4;
     while let Some(&[a, b, c, d, e, f, g, h]) = log.get(at..).and_then(|rest| rest.first_chunk()) {
         let length = u32::from_le_bytes([a, b, c, d]) as usize;
         let record = log.get(at + 8..at + 8 + length).filter(|record| !record.is_empty());
         let sum = |record| crc32c::crc32c_append(crc32c::crc32c(&[a, b, c, d]), record);
         let Some(record) = record.filter(|r| sum(r) == u32::from_le_bytes([e, f, g, h])) else {
-            // Behind a torn record another may be whole.
+            // An intact record may follow a torn one, so search on byte by byte.
             at += 1;
             continue;
         };
+
         if let [FRAME | COPIED, bytes @ ..] = record {
             frames.push(Bytes::copy_from_slice(bytes));
         }
@@ -258,41 +315,55 @@ fn frames(log: &[u8]) -> Vec<Bytes> {
 }
 
 /// The samples of a row.
-fn said(bytes: &[u8], schema: &Schema) -> Vec<Sample> {
+fn row_samples(bytes: &[u8], schema: &Schema) -> Vec<SeriesSample> {
     let frame = frame::open(bytes).expect("it was sealed here");
-    let Payload::Row(row) = frame.payload else { unreachable!("a row was sealed") };
+    let FramePayload::Row(row) = frame.payload else { unreachable!("a row was sealed") };
     let time_ms = frame.header.wall_ns.div_euclid(1_000_000);
+
+    // The scales are those of the simulated schemas: none for counters, two decimals for gauges.
     let columns = row.values().zip(&schema.columns).filter_map(|(raw, column)| {
         let value = match column.kind {
-            Kind::Counter { .. } => raw? as f64,
-            Kind::Gauge { .. } => raw?.cast_signed() as f64 / 100.0,
-            Kind::Float => f64::from_bits(raw?),
+            ColumnKind::Counter { .. } => raw? as f64,
+            ColumnKind::Gauge { .. } => raw?.cast_signed() as f64 / 100.0,
+            ColumnKind::Float => f64::from_bits(raw?),
         };
-        Some((instance(frame.header.host), column.name.clone(), time_ms, value.to_bits()))
+        Some(SeriesSample {
+            instance: instance(frame.header.host),
+            metric: column.name.clone(),
+            time_ms,
+            bits: value.to_bits(),
+        })
     });
     columns.collect()
 }
 
-/// Every sample that a query gives, without the markers behind what has ended, which the store makes by itself.
-pub(crate) fn visible(store: &Store) -> BTreeSet<Sample> {
-    let mut seen = visible_with_ends(store);
-    seen.retain(|sample| sample.3 != STALE);
+/// Every sample that a query returns, without the staleness markers that the store adds.
+pub(crate) fn visible_samples(store: &Store) -> BTreeSet<SeriesSample> {
+    let mut seen = visible_with_markers(store);
+    seen.retain(|sample| sample.bits != STALE);
     seen
 }
 
-/// Every sample that a query gives; none may stand twice.
-fn visible_with_ends(store: &Store) -> BTreeSet<Sample> {
+/// Every sample that a query returns. Panics if one is returned twice.
+fn visible_with_markers(store: &Store) -> BTreeSet<SeriesSample> {
     let mut seen = BTreeSet::new();
     let range = TimeRange { start_ms: 0, end_ms: i64::MAX / 2 };
-    let limits = Limits { series_max: 100, samples_max: 1_000_000 };
-    let every = Matcher { name: "job".to_owned(), op: MatchOp::Equal, value: "node".to_owned() };
-    let mut scratch = Scratch::new(&limits);
+    let limits = ScanLimits { series_max: 100, samples_max: 1_000_000 };
+    let every =
+        LabelMatcher { name: "job".to_owned(), op: MatchOp::Equal, value: "node".to_owned() };
+    let mut scratch = ScanBuffers::new(&limits);
+
     for part in store.select(&[every], range, &limits).expect("a selection") {
         let scanned = store.scan(&part, range, &mut scratch, &mut |labels, times, values| {
             let label = |name| labels.value(name).expect("every series has it").to_owned();
             let (instance, metric) = (label("instance"), label("__name__"));
             for (&time_ms, &value) in times.iter().zip(values) {
-                let sample = (instance.clone(), metric.clone(), time_ms, value.to_bits());
+                let sample = SeriesSample {
+                    instance: instance.clone(),
+                    metric: metric.clone(),
+                    time_ms,
+                    bits: value.to_bits(),
+                };
                 assert!(!seen.contains(&sample), "{sample:?} is answered twice");
                 seen.insert(sample);
             }
@@ -303,9 +374,9 @@ fn visible_with_ends(store: &Store) -> BTreeSet<Sample> {
     seen
 }
 
-/// Between two rows of the finer rollup.
+/// The step of the finer rollup.
 const STEP_MS: i64 = 60_000;
 /// A WAL record that holds a frame.
 const FRAME: u8 = 3;
-/// The same of class `wal+redis`.
+/// A WAL record that holds a frame of class `wal+redis`.
 const COPIED: u8 = 0x83;

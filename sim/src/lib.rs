@@ -1,113 +1,134 @@
 //! A whole cluster in one process and one thread, on virtual clocks, with faults from a seed.
 //!
-//! Real: agents' `Sealer`, `Ring` and `Uplink`; every `Link` (QUIC and TLS); the brokers' `Net`, `Ingest`,
-//! `Scribe`, registry, store with WAL, sealing, rollups and recovery; `Plane` with its node, controller
-//! and redb. Simulated: time, and each machine's clocks; the threads' interleaving; the network (loses,
-//! doubles, delays, reorders, damages, parts one way and both, flaps, clogs); the disks (die at any call,
-//! tear, flip and forget what was not synced, are full, with and without notice, nearly full or slow, fail
-//! a sync of a file, of a directory's names, of the control plane; journals commit by plain calls on one and
-//! as with io_uring on the next); the agents' lives (half of them spool in memory what their ring cannot hold); operators who move shards, add
-//! and drain brokers, hand the lead over, write the configuration. A fourth of the seeds is one
-//! broker by itself. Some keep raw samples for minutes, some in little room.
-//! Five of sixteen have a Redis, at whose door bytes go in and out (`redis`): the brokers' mirror and log
-//! write to it, and in the end strangers read from it.
+//! **Real:** the agents' sealer, ring and uplink; every link (QUIC and TLS); the brokers' sessions, ingest, write
+//! loop, registry and store, with WAL, sealing, rollups and recovery; the control plane with its node, controller
+//! and redb.
+//!
+//! **Simulated:**
+//! - Time, each machine's clocks, and the interleaving of threads.
+//! - The network. It loses, duplicates, delays, reorders and damages datagrams. Links are cut one way or both,
+//!   flap and congest.
+//! - The disks. They die at any call, and tear, flip or forget what was not synced. They are full (with or without
+//!   notice), nearly full or slow, and fail a sync of a file, a directory or the control plane. Journals commit by
+//!   plain calls on one disk and as with io_uring on the next.
+//! - The agents' lives, each from a start to a restart. Half of them spool in memory what their ring cannot hold.
+//! - Operators, who move shards, add and drain brokers, transfer the leadership and write the configuration.
+//! - Redis, at the level of its protocol, in five seeds of sixteen. The brokers' mirror and log write to it, and
+//!   at the end a store with an empty disk reads from it.
+//!
+//! A quarter of the seeds has a single broker. Some brokers keep raw samples for minutes only, some have little space.
 //!
 //! ```text
-//!  Plan::of(seed) --troubles--> World: grow | suffer | heal | settle | judge --> Tally, or a panic
-//!       ^                          |   looked at after every turn: Agreed (raft, owners, state)
-//!       +--- shrink: fewer --------+   looked at in the end: Ledger (rows, losses, once)
+//!  RunPlan::of(seed) --faults--> World: form | inject faults | heal | settle | check --> RunStats, or a panic
+//!       ^                          |   after every turn: AgreementChecker (raft, owners, state)
+//!       +--- shrink: fewer --------+   at the end: FrameLedger (rows, losses, duplicates)
 //! ```
 //!
-//! Every decision comes from the plan, its seed and the virtual clocks. Keys are made of numbers,
-//! signatures have one length, connection ids and all that moves a datagram's length come from
-//! seeds; what is still random (TLS nonces) nobody decides by. So a plan is a run, to the last datagram.
+//! Every decision comes from the plan, its seed and the virtual clocks. Keys are derived from numbers, signatures
+//! have a fixed length, and connection ids and whatever else affects a datagram's length come from seeds. What is
+//! still random (TLS nonces) decides nothing. So a plan determines its run, down to the last datagram.
 //!
-//! What does not hold shows as a panic that says so. Agents and brokers do not link this; `strobe` does,
-//! for `strobe sim`.
+//! A violated invariant panics with a message that names it. Agents and brokers do not link this crate; `strobe`
+//! does, for `strobe sim`.
 
 mod agent;
-mod agreed;
+mod agreement;
 mod broker;
 mod clock;
-mod dice;
 mod disk;
+mod failpoint;
 mod keys;
 mod ledger;
-pub mod linear;
+pub mod linearizability;
+mod live_settings;
 mod machine;
 mod mirror;
 mod network;
 mod plan;
-mod plant;
-mod platter;
+mod random;
+mod redb_disk;
 mod redis;
+mod run_stats;
 mod shrink;
-mod tally;
 mod trace;
-mod tuning;
 mod world;
 
-pub use keys::Keys;
-pub use plan::{Plan, Shared, Trouble, What};
-pub use plant::Plant;
+mod deprecated;
+
+#[expect(deprecated, reason = "released at this path")]
+pub use deprecated::functions::cut;
+pub use failpoint::PlantedBug;
+pub use keys::FleetKeys;
+pub use plan::{FaultKind, PlannedFault, RedisMode, RunPlan};
+pub use run_stats::{RunStats, TROUBLES};
 pub use shrink::shrink;
-pub use tally::{TROUBLES, Tally};
-pub use trace::Trace;
+pub use trace::TraceSink;
+pub use world::OutageRecovery;
 
 use world::World;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_root::*;
+
 /// Everyone's keys, the same for every run.
 #[must_use]
-pub fn keys() -> Keys {
-    Keys::new(&world::HOSTS)
+pub fn keys() -> FleetKeys {
+    FleetKeys::new(&world::HOSTS)
 }
 
 /// Runs a plan.
 ///
 /// # Panics
-/// Something that must hold does not.
+/// An invariant is violated.
 #[must_use]
-pub fn run(plan: Plan, keys: &Keys, trace: Trace) -> Tally {
+pub fn run(plan: RunPlan, keys: &FleetKeys, trace: TraceSink) -> RunStats {
     World::new(plan, keys, None, trace).run()
 }
 
-/// Runs the hosts of a plan, without its troubles, through so many milliseconds without their one
-/// broker, with spools on disk: how long live rows waited at most while the spools were sent, and
-/// how long that took, in milliseconds.
+/// Cuts the hosts of a plan off from a single broker for `outage_ms`, and measures how they catch up from
+/// their spools on disk. The plan's faults are left out.
 ///
 /// # Panics
-/// Something that must hold does not.
+/// An invariant is violated.
 #[must_use]
-pub fn cut(plan: &Plan, keys: &Keys, cut_ms: u64) -> (u64, u64) {
-    let plan = Plan { brokers: 1, troubles: Vec::new(), ..plan.clone() };
-    World::new(plan, keys, None, Trace::default()).cut(cut_ms)
+pub fn run_outage(plan: &RunPlan, keys: &FleetKeys, outage_ms: u64) -> OutageRecovery {
+    let plan = RunPlan { brokers: 1, troubles: Vec::new(), ..plan.clone() };
+    World::new(plan, keys, None, TraceSink::default()).run_outage(outage_ms)
 }
 
-/// Runs the hosts of a plan, without its troubles, with three brokers of which one after the other is killed, so
-/// many times: how long an agent was without an acknowledgement at most, after each, in milliseconds.
+/// Kills or freezes one of three brokers `count` times. Returns, for each time, the longest that an agent
+/// went without an acknowledgement, in milliseconds. The plan's faults are left out.
 ///
 /// # Panics
-/// Something that must hold does not.
+/// An invariant is violated.
 #[must_use]
-pub fn kills(plan: &Plan, keys: &Keys, count: u64, trace: Trace) -> Vec<u64> {
-    let plan = Plan { brokers: 3, shared: Shared::Nothing, troubles: Vec::new(), ..plan.clone() };
-    World::new(plan, keys, None, trace).kills(count)
+pub fn kills(plan: &RunPlan, keys: &FleetKeys, count: u64, trace: TraceSink) -> Vec<u64> {
+    let plan =
+        RunPlan { brokers: 3, shared: RedisMode::Nothing, troubles: Vec::new(), ..plan.clone() };
+    World::new(plan, keys, None, trace).run_kills(count)
 }
 
-/// Runs a plan with a bug put in.
+/// Runs a plan with a planted bug.
 ///
 /// # Panics
-/// Something that must hold does not.
+/// An invariant is violated, which means that the bug was found.
 #[cfg(feature = "plant")]
 #[must_use]
-pub fn run_planted(plan: Plan, keys: &Keys, plant: Plant, trace: Trace) -> Tally {
-    use strobe_broker::store::redis;
-    redis::plant(if let Plant::Redis(bug) = plant { Some(bug) } else { None });
-    strobe_journal::plant(if let Plant::Journal(bug) = plant { Some(bug) } else { None });
-    let tally = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+pub fn run_planted(
+    plan: RunPlan,
+    keys: &FleetKeys,
+    plant: PlantedBug,
+    trace: TraceSink,
+) -> RunStats {
+    use strobe_store::redis;
+    redis::plant(if let PlantedBug::Redis(bug) = plant { Some(bug) } else { None });
+    strobe_journal::plant(if let PlantedBug::Journal(bug) = plant { Some(bug) } else { None });
+
+    // These two bugs are switched on outside the world, so they must be switched off after a panic too.
+    let stats = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
         World::new(plan, keys, Some(plant), trace).run()
     }));
     redis::plant(None);
     strobe_journal::plant(None);
-    tally.unwrap_or_else(|why| std::panic::resume_unwind(why))
+    stats.unwrap_or_else(|why| std::panic::resume_unwind(why))
 }

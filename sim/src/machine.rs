@@ -1,27 +1,27 @@
-//! What stays when a process ends: a broker's machine with its disks and clock, and a host's.
+//! What outlives a process: a broker's machine with its disks and clock, and a monitored host.
 
-use super::agent::Agent;
-use super::broker::Broker;
-use super::clock::Clock;
-use super::disk::Disk;
-use super::ledger::Sample;
-use super::platter::Platter;
+use super::agent::SimAgent;
+use super::broker::SimBroker;
+use super::clock::SimClock;
+use super::disk::SimDisk;
+use super::ledger::SeriesSample;
+use crate::redb_disk::RedbDisk;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::mpsc::Receiver;
-use strobe_broker::cluster::Answer;
-use strobe_broker::store::StoreConfig;
+use strobe_broker::cluster::PlaneResponse;
+use strobe_store::StoreConfig;
 
-/// A broker's.
-pub(crate) struct Machine {
-    pub(crate) clock: Clock,
-    pub(crate) disk: Disk,
-    pub(crate) platter: Platter,
+/// The machine of a broker. All times are the world's, in microseconds.
+pub(crate) struct BrokerMachine {
+    pub(crate) clock: SimClock,
+    pub(crate) disk: SimDisk,
+    pub(crate) control_disk: RedbDisk,
     pub(crate) config: StoreConfig,
     /// It belongs to the cluster.
     pub(crate) joined: bool,
-    pub(crate) broker: Option<Broker>,
+    pub(crate) broker: Option<SimBroker>,
     pub(crate) lives: u64,
-    /// Times of the world, in microseconds.
+    /// When a crashed broker starts again. `u64::MAX` is never.
     pub(crate) back_at: u64,
     pub(crate) stopped_until: u64,
     pub(crate) wake_at: u64,
@@ -30,36 +30,36 @@ pub(crate) struct Machine {
     pub(crate) full_until: u64,
     pub(crate) low_until: u64,
     pub(crate) skewed_until: u64,
-    /// Somebody starts it again, for its control plane ended.
+    /// When an operator restarts the broker, because its control plane has ended.
     pub(crate) restart_at: Option<u64>,
-    /// What brokers that left gave to this one.
-    pub(crate) given: BTreeSet<Sample>,
-    /// Who took what is here, because this one leaves.
-    pub(crate) given_to: Option<u64>,
-    /// Who asked what here.
-    pub(crate) asked: VecDeque<(Receiver<Answer>, Wish)>,
+    /// The samples that departing brokers handed over to this one.
+    pub(crate) adopted: BTreeSet<SeriesSample>,
+    /// The broker that took this one's samples when it was drained.
+    pub(crate) adopted_by: Option<u64>,
+    /// The operators' requests that wait for a response.
+    pub(crate) pending_requests: VecDeque<(Receiver<PlaneResponse>, OperatorRequest)>,
 }
 
 /// What an operator waits for.
-pub(crate) enum Wish {
-    /// A broker with a disk of this number.
+pub(crate) enum OperatorRequest {
+    /// The admission of the broker on this machine.
     Join(u64),
-    /// A version of the configuration, made of the one before.
+    /// A new version of the configuration: the number of its base, and its text.
     Version(u64, String),
-    /// A host.
+    /// The registration of this host.
     Register(u128),
     /// The write of this number in the history.
-    Put(usize),
-    /// The read of this number, and where it is seen.
-    Seen(usize, Receiver<u64>),
+    Write(usize),
+    /// The read of this number in the history, and where its value arrives.
+    Read(usize, Receiver<u64>),
     /// Anything else.
     Other,
 }
 
-/// A host's.
-pub(crate) struct Host {
-    pub(crate) agent: Agent,
-    pub(crate) clock: Clock,
+/// A monitored host with its agent.
+pub(crate) struct HostMachine {
+    pub(crate) agent: SimAgent,
+    pub(crate) clock: SimClock,
     pub(crate) wake_at: u64,
     pub(crate) skewed_until: u64,
 }

@@ -1,50 +1,60 @@
-//! A broker's two threads that write to Redis, and the time that they would take.
+//! A broker's two writers to Redis, the mirror and the log, with simulated delays in place of their
+//! threads.
 
-use super::broker::Turn;
-use super::redis::Redis;
+use super::broker::TurnContext;
+use super::redis::SimRedis;
 use std::cell::Cell;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use strobe_broker::cluster::Map;
-use strobe_broker::registry::Registry;
-use strobe_broker::store::redis::{self, Confirmed, Epochs, Log, Mirror, MirrorCounts};
-use strobe_broker::store::{Recovery, Store, StoreConfig, Writer};
+use strobe_broker::cluster::ShardMap;
+use strobe_broker::registry::HostRegistry;
+use strobe_store::redis::{
+    self, AckLog, ConfirmedPosition, MirrorCounts, RedisMirror, ShardEpochs,
+};
+use strobe_store::{OpenedStore, RecoveryReport, Store, StoreConfig, StoreWriter};
 
-/// What a broker has besides that shares a Redis.
-pub(crate) struct Sharing {
-    redis: Redis,
-    mirror: Mirror,
+/// The writers of a broker that uses a Redis.
+pub(crate) struct RedisWriters {
+    redis: SimRedis,
+    mirror: RedisMirror,
     mirror_at: Instant,
-    /// Passes after each other that had more to do.
-    restless: u32,
+    /// Consecutive passes of the mirror that left more to do.
+    busy_passes: u32,
     /// With `durability = "wal+redis"`.
-    log: Option<Log>,
+    log: Option<AckLog>,
     log_at: Instant,
-    /// What is committed wakes it, but it may wait for Redis.
+    /// The log waits for Redis until then, so a commit cannot wake it earlier.
     log_busy_until: Instant,
-    epochs: Arc<Epochs>,
+    epochs: Arc<ShardEpochs>,
     counts: Arc<Mutex<MirrorCounts>>,
 }
 
 /// Which Redis, and what it is for.
 #[derive(Clone)]
-pub(crate) struct Place {
-    pub(crate) redis: Redis,
-    /// Rows are acknowledged when they are there.
+pub(crate) struct RedisSetup {
+    pub(crate) redis: SimRedis,
+    /// Whether rows are acknowledged only once Redis has them.
     pub(crate) log: bool,
+}
+
+/// A store on an empty disk, which has only what it finds in Redis.
+pub(crate) struct FreshStore {
+    pub(crate) store: Store,
+    _writer: StoreWriter,
+    _redis_writers: RedisWriters,
 }
 
 thread_local! {
     static NOW: Cell<Option<Instant>> = const { Cell::new(None) };
 }
 
-impl Place {
-    /// What was acknowledged before a directory was lost.
+impl RedisSetup {
+    /// Restores from the log in Redis what was acknowledged before a state directory was lost.
     pub(crate) fn restore(
         &self,
-        writer: &mut Writer,
-        recovery: &mut Recovery,
+        writer: &mut StoreWriter,
+        recovery: &mut RecoveryReport,
         now_ms: i64,
     ) -> Result<u64, String> {
         if !self.log {
@@ -55,69 +65,79 @@ impl Place {
     }
 }
 
-impl Sharing {
-    /// As `Broker::start` does it.
+impl RedisWriters {
+    /// Starts the writers by the same steps as `Broker::start`.
     pub(crate) fn new(
-        place: &Place,
-        (store, registry): (&Store, Option<&Registry>),
-        (now, now_ms): (Instant, i64),
+        setup: &RedisSetup,
+        store: &Store,
+        registry: Option<&HostRegistry>,
+        now: Instant,
+        now_ms: i64,
     ) -> Self {
+        // The mirror's clock is a plain function, so the virtual time reaches it through a thread-local.
         NOW.set(Some(now));
-        let parts = redis::Parts {
+        let parts = redis::MirrorParts {
             store,
-            registry: registry.cloned(),
+            registry: registry.map(|registry| Arc::new(registry.clone()) as _),
             stopping: Arc::default(),
             now_ms,
             clock: || NOW.get().expect("a broker has begun"),
         };
-        let mirror = Mirror::new(place.redis.config(), parts).expect("a good URL, and a disk");
-        let log = place.log.then(|| {
-            let confirmed = Confirmed::default();
+        let mirror = RedisMirror::new(setup.redis.config(), parts).expect("a good URL, and a disk");
+        let log = setup.log.then(|| {
+            let confirmed = ConfirmedPosition::default();
             confirmed.want(true);
             mirror.log(confirmed)
         });
+
         let (epochs, counts) = (mirror.epochs(), mirror.counts());
-        let redis = place.redis.clone();
-        let (mirror_at, log_at, log_busy_until, restless) = (now, now, now, 0);
-        Self { redis, mirror, mirror_at, restless, log, log_at, log_busy_until, epochs, counts }
+        let redis = setup.redis.clone();
+        let (mirror_at, log_at, log_busy_until, busy_passes) = (now, now, now, 0);
+        Self { redis, mirror, mirror_at, busy_passes, log, log_at, log_busy_until, epochs, counts }
     }
 
-    /// What acknowledgements wait for.
-    pub(crate) fn confirmed(&self) -> Option<Confirmed> {
-        self.log.as_ref().map(Log::confirmed)
+    /// The position confirmed by Redis, which acknowledgements wait for.
+    pub(crate) fn confirmed(&self) -> Option<ConfirmedPosition> {
+        self.log.as_ref().map(AckLog::confirmed)
     }
 
-    /// Whatever is agreed on, its writes carry from now on.
-    pub(crate) fn on_map(&self, map: &Map) {
+    /// Makes later writes carry the epochs of this map.
+    pub(crate) fn on_map(&self, map: &ShardMap) {
         self.epochs.follow(map);
     }
 
-    /// Something was committed.
+    /// Wakes the log after a commit.
     pub(crate) fn wake(&mut self, now: Instant) {
         self.log_at = self.log_at.min(now.max(self.log_busy_until));
     }
 
-    /// What is due.
-    pub(crate) fn turn(&mut self, turn: &Turn<'_>) {
+    /// Runs a pass of each writer that is due.
+    pub(crate) fn turn(&mut self, turn: &TurnContext<'_>) {
         NOW.set(Some(turn.now));
         if let Some(log) = self.log.as_mut().filter(|_| self.log_at <= turn.now) {
             let wait = log.pass(turn.now_ms);
-            self.log_busy_until = turn.now + self.redis.waited();
+
+            // A call to a hung Redis fails at once here. The time that it would have blocked is added
+            // afterwards.
+            self.log_busy_until = turn.now + self.redis.take_blocked_time();
             self.log_at = self.log_busy_until + wait;
         }
+
         if self.mirror_at <= turn.now {
             self.pass(turn.now, turn.now_ms);
         }
     }
 
-    /// One of the mirror's.
+    /// Runs one pass of the mirror and schedules the next.
     pub(crate) fn pass(&mut self, now: Instant, now_ms: i64) {
         let wait = self.mirror.pass(now_ms);
-        self.restless = if wait.is_zero() { self.restless + 1 } else { 0 };
-        assert!(self.restless < RESTLESS_MAX, "the mirror never waits");
-        // Redis that was away is tried again as soon as a broker does it.
-        let patience = if self.counts().connected { PATIENCE } else { 1 };
-        self.mirror_at = now + self.redis.waited() + (wait * patience).max(LEAST);
+        self.busy_passes = if wait.is_zero() { self.busy_passes + 1 } else { 0 };
+        assert!(self.busy_passes < BUSY_PASSES_MAX, "the mirror never waits");
+
+        // Only idle waits are stretched. An unreachable Redis is retried as soon as a real broker would.
+        let patience = if self.counts().connected { IDLE_WAIT_FACTOR } else { 1 };
+        self.mirror_at =
+            now + self.redis.take_blocked_time() + (wait * patience).max(PASS_TIME_MIN);
     }
 
     pub(crate) fn timeout(&self) -> Instant {
@@ -130,26 +150,27 @@ impl Sharing {
     }
 }
 
-/// Somebody whose disk is new, and what they find in Redis: they restore what was acknowledged, if it is
-/// for that, and read what is there.
-pub(crate) fn stranger(
-    place: &Place,
+/// Opens an empty store on Redis. If the setup has a log, the acknowledged rows are restored from it.
+pub(crate) fn open_fresh_store(
+    setup: &RedisSetup,
     dir: &Path,
     now: Instant,
     now_ms: i64,
-) -> (Store, Writer, Sharing) {
-    let (store, mut writer, mut recovery) =
-        Store::open(StoreConfig::at(dir.to_owned()), now_ms).expect("a new disk");
-    place.restore(&mut writer, &mut recovery, now_ms).expect("Redis is well");
-    let mut sharing = Sharing::new(place, (&store, None), (now, now_ms));
-    sharing.pass(now, now_ms);
-    assert!(sharing.counts().connected, "Redis is well");
-    (store, writer, sharing)
+) -> FreshStore {
+    let OpenedStore { store, mut writer, mut recovery } =
+        OpenedStore::open(StoreConfig::at(dir.to_owned()), now_ms).expect("a new disk");
+    setup.restore(&mut writer, &mut recovery, now_ms).expect("Redis is well");
+
+    let mut redis_writers = RedisWriters::new(setup, &store, None, now, now_ms);
+    redis_writers.pass(now, now_ms);
+    assert!(redis_writers.counts().connected, "Redis is well");
+    FreshStore { store, _writer: writer, _redis_writers: redis_writers }
 }
 
-/// A busy machine lets what is idle wait. Most of a run's cost was to look at marks that were as before.
-const PATIENCE: u32 = 3;
-/// A pass takes some time.
-const LEAST: Duration = Duration::from_millis(5);
-/// No run has as many segments, nor as much of a log.
-const RESTLESS_MAX: u32 = 300;
+/// Stretches the mirror's idle waits, as a busy machine might. Without it, most of a run's time goes into
+/// reading marks that have not changed.
+const IDLE_WAIT_FACTOR: u32 = 3;
+/// The least time from one pass to the next.
+const PASS_TIME_MIN: Duration = Duration::from_millis(5);
+/// No run has enough segments or log for this many busy passes in a row.
+const BUSY_PASSES_MAX: u32 = 300;

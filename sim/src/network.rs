@@ -1,54 +1,55 @@
-//! A network that loses, doubles, delays, reorders and damages datagrams, parts one way or both, flaps,
-//! and clogs. Times are microseconds of the world's clock.
+//! A network that loses, duplicates, delays, reorders and damages datagrams, and whose links can be cut,
+//! flap or congest. Times are the world's, in microseconds.
 
-use super::dice::Die;
+use crate::random::RandomStream;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-/// What is under way.
-pub(crate) struct Network {
-    flying: BTreeMap<(u64, u64), Flying>,
+/// The datagrams in flight, and the faults of the links.
+pub(crate) struct SimNetwork {
+    /// Keyed by arrival time and a serial number.
+    in_flight: BTreeMap<(u64, u64), InFlightDatagram>,
     seed: u64,
-    /// One for each sender, so that one more datagram here does not move what happens there.
-    dice: BTreeMap<u64, Die>,
+    /// One stream per sender, so that an extra datagram of one does not change the fate of another's.
+    rngs: BTreeMap<u64, RandomStream>,
     pub(crate) loss_percent: u64,
     pub(crate) delay_ms: u64,
     pub(crate) damage_percent: u64,
-    cuts: BTreeMap<(u64, u64), Cut>,
-    clogs: BTreeMap<(u64, u64), Clog>,
+    cuts: BTreeMap<(u64, u64), NetworkCut>,
+    clogs: BTreeMap<(u64, u64), Congestion>,
     pub(crate) datagrams: u64,
     pub(crate) lost: u64,
-    /// Of the time, the place and the length of each.
+    /// A hash of the time, the ends and the length of every datagram.
     pub(crate) digest: u64,
 }
 
-/// A datagram.
+/// A datagram on its way.
 #[derive(Clone)]
-pub(crate) struct Flying {
+pub(crate) struct InFlightDatagram {
     pub(crate) from: SocketAddr,
     pub(crate) to: SocketAddr,
     pub(crate) ecn: u8,
     pub(crate) bytes: Vec<u8>,
 }
 
-struct Cut {
+struct NetworkCut {
     until_us: u64,
     flapping: bool,
 }
 
-/// So many milliseconds a datagram, one after the other, and some that wait.
-struct Clog {
+/// A link that carries one datagram every `each_us`, and whose queue is empty again at `free_us`.
+struct Congestion {
     until_us: u64,
     each_us: u64,
     free_us: u64,
 }
 
-impl Network {
+impl SimNetwork {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
-            flying: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             seed,
-            dice: BTreeMap::new(),
+            rngs: BTreeMap::new(),
             loss_percent: 0,
             delay_ms: 5,
             damage_percent: 0,
@@ -60,13 +61,13 @@ impl Network {
         }
     }
 
-    /// Nothing goes from one to the other until then; if it flaps, every other 100 ms something does.
-    pub(crate) fn cut(&mut self, (from, to): (u64, u64), until_us: u64, flapping: bool) {
-        self.cuts.insert((from, to), Cut { until_us, flapping });
+    /// Cuts one direction of a link until `until_us`. A flapping link works every other 100 ms.
+    pub(crate) fn cut(&mut self, from: u64, to: u64, until_us: u64, flapping: bool) {
+        self.cuts.insert((from, to), NetworkCut { until_us, flapping });
     }
 
-    pub(crate) fn clog(&mut self, (from, to): (u64, u64), until_us: u64, each_us: u64) {
-        self.clogs.insert((from, to), Clog { until_us, each_us, free_us: 0 });
+    pub(crate) fn clog(&mut self, from: u64, to: u64, until_us: u64, each_us: u64) {
+        self.clogs.insert((from, to), Congestion { until_us, each_us, free_us: 0 });
     }
 
     pub(crate) fn heal(&mut self) {
@@ -75,63 +76,70 @@ impl Network {
         (self.loss_percent, self.delay_ms, self.damage_percent) = (0, 5, 0);
     }
 
-    pub(crate) fn send(&mut self, now_us: u64, datagram: &Flying) {
+    pub(crate) fn send(&mut self, now_us: u64, datagram: &InFlightDatagram) {
         self.datagrams += 1;
-        self.note(now_us, datagram);
+        self.add_to_digest(now_us, datagram);
         let ends = (machine(datagram.from), machine(datagram.to));
         let seed = self.seed;
-        let die = self.dice.entry(ends.0).or_insert_with(|| Die::new(seed, 64 + ends.0));
+        let rng = self.rngs.entry(ends.0).or_insert_with(|| RandomStream::new(seed, 64 + ends.0));
+
+        // Half as many datagrams are duplicated as are lost. The number is drawn on a cut link too.
         let loss = self.loss_percent;
         let cut = self.cuts.get(&ends).is_some_and(|cut| {
             now_us < cut.until_us && (!cut.flapping || (now_us / 100_000).is_multiple_of(2))
         });
-        let mut copies = match die.below(100) {
+        let mut copies = match rng.below(100) {
             _ if cut => 0,
             n if n < loss => 0,
             n if n < loss * 3 / 2 => 2,
             _ => 1,
         };
+
         let mut at = now_us + 500;
         if let Some(clog) = self.clogs.get_mut(&ends).filter(|clog| now_us < clog.until_us) {
             clog.free_us = clog.free_us.max(now_us) + clog.each_us;
             at = clog.free_us;
             if now_us + CLOGGED_US_MAX < at {
+                // The queue is full. A dropped datagram takes up none of the link's time.
                 (clog.free_us, copies) = (at - clog.each_us, 0);
             }
         }
+
         self.lost += u64::from(copies == 0);
         for copy in 0..copies {
-            let mut flying = datagram.clone();
-            let mut at = at + die.below(1_000 * self.delay_ms);
-            if 0 < loss && die.chance(60) {
-                // One that went another way, and comes when nobody thinks of it any more.
-                at += die.below(5_000_000);
+            // Each copy has its own delay, which is what reorders datagrams.
+            let mut in_flight = datagram.clone();
+            let mut at = at + rng.below(1_000 * self.delay_ms);
+            if 0 < loss && rng.chance(60) {
+                // A straggler that took another route, and arrives seconds late.
+                at += rng.below(5_000_000);
             }
-            if die.below(100) < self.damage_percent {
-                let byte = die.index(flying.bytes.len());
-                flying.bytes[byte] ^= 1 << die.below(8);
+            if rng.below(100) < self.damage_percent {
+                let byte = rng.index(in_flight.bytes.len());
+                in_flight.bytes[byte] ^= 1 << rng.below(8);
             }
-            self.flying.insert((at, 2 * self.datagrams + copy), flying);
+            self.in_flight.insert((at, 2 * self.datagrams + copy), in_flight);
         }
     }
 
-    /// It waits in the buffer of a machine that stands still.
-    pub(crate) fn keep(&mut self, until_us: u64, datagram: Flying) {
+    /// Holds a datagram until `until_us`, as the socket buffer of a frozen process does.
+    pub(crate) fn hold_until(&mut self, until_us: u64, datagram: InFlightDatagram) {
         self.datagrams += 1;
-        self.flying.insert((until_us, 2 * self.datagrams), datagram);
+        self.in_flight.insert((until_us, 2 * self.datagrams), datagram);
     }
 
-    pub(crate) fn due(&mut self, now_us: u64) -> Option<Flying> {
-        let first = self.flying.first_entry().filter(|first| first.key().0 <= now_us)?;
+    pub(crate) fn pop_due(&mut self, now_us: u64) -> Option<InFlightDatagram> {
+        let first = self.in_flight.first_entry().filter(|first| first.key().0 <= now_us)?;
         Some(first.remove())
     }
 
     pub(crate) fn timeout(&self) -> Option<u64> {
-        self.flying.first_key_value().map(|((at, _), _)| *at)
+        self.in_flight.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// FNV-1a.
-    fn note(&mut self, now_us: u64, datagram: &Flying) {
+    /// Adds a datagram to the digest, by FNV-1a.
+    fn add_to_digest(&mut self, now_us: u64, datagram: &InFlightDatagram) {
+        // The content is left out: it is encrypted with keys that differ in every run.
         let ports = machine(datagram.from) << 32 | machine(datagram.to);
         for word in [now_us, ports, datagram.bytes.len() as u64] {
             self.digest = (self.digest ^ word).wrapping_mul(0x0100_0000_01b3);
@@ -139,18 +147,18 @@ impl Network {
     }
 }
 
-/// Where broker `id` is.
+/// The address of broker `id`.
 pub(crate) fn broker_address(id: u64) -> SocketAddr {
     SocketAddr::from(([10, 0, 0, u8::try_from(id).expect("few brokers")], 7801))
 }
 
-/// Where the agent of host `number` is in its life of that number.
+/// The address of the agent of host `number`. Each life has another port.
 pub(crate) fn agent_address(number: u64, life: u64) -> SocketAddr {
     let port = u16::try_from(10_000 + life % 50_000).expect("a port");
     SocketAddr::from(([10, 0, 1, u8::try_from(number).expect("few hosts")], port))
 }
 
-/// Brokers are themselves, the agent of host 1 is 257.
+/// The number of the machine at an address: a broker's id, or [`AGENTS`] plus a host's number.
 pub(crate) fn machine(address: SocketAddr) -> u64 {
     match address.ip() {
         IpAddr::V4(ip) => u64::from(ip.to_bits() & 0xffff),
@@ -158,7 +166,7 @@ pub(crate) fn machine(address: SocketAddr) -> u64 {
     }
 }
 
-/// Of the machine of host `number`.
+/// Added to a host's number to give its machine's.
 pub(crate) const AGENTS: u64 = 256;
-/// What waits longer in a clogged link is dropped by it.
+/// A congested link drops a datagram that would have to wait longer than this.
 const CLOGGED_US_MAX: u64 = 2_000_000;

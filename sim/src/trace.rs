@@ -1,11 +1,11 @@
-//! What a person reads of a run, as it happens.
+//! The trace of a run: a line for each event, for a person to read.
 
-/// Where it goes, if anywhere.
+/// Where the trace goes. The default discards it.
 #[derive(Clone, Copy, Default)]
-pub struct Trace(Option<fn(&str)>);
+pub struct TraceSink(Option<fn(&str)>);
 
-impl Trace {
-    /// Each line goes there.
+impl TraceSink {
+    /// Passes each line to `sink`.
     #[must_use]
     pub fn to(sink: fn(&str)) -> Self {
         Self(Some(sink))
@@ -15,7 +15,7 @@ impl Trace {
         self.0.is_some()
     }
 
-    pub(crate) fn say(self, now_us: u64, line: impl FnOnce() -> String) {
+    pub(crate) fn log(self, now_us: u64, line: impl FnOnce() -> String) {
         if let Some(sink) = self.0 {
             let (s, ms) = (now_us / 1_000_000, now_us / 1_000 % 1_000);
             sink(&format!("{s:>6}.{ms:03} s  {}", line()));
@@ -23,7 +23,7 @@ impl Trace {
     }
 }
 
-impl std::fmt::Debug for Trace {
+impl std::fmt::Debug for TraceSink {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("Trace").field(&self.is_on()).finish()
     }

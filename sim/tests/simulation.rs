@@ -4,10 +4,10 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
-use strobe_broker::store::redis::Plant as Redis;
-use strobe_cluster::Plant as Control;
-use strobe_journal::Plant as Journal;
-use strobe_sim::{Keys, Plan, Plant, TROUBLES, Tally, Trace, keys};
+use strobe_cluster::PlantedBug as Control;
+use strobe_journal::PlantedBug as Journal;
+use strobe_sim::{FleetKeys, PlantedBug, RunPlan, RunStats, TROUBLES, TraceSink, keys};
+use strobe_store::redis::PlantedBug as Redis;
 
 fn number(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
@@ -15,11 +15,11 @@ fn number(name: &str) -> Option<u64> {
 }
 
 /// Runs a plan; why it failed, if it did.
-fn tried(keys: &Keys, seed: u64, plant: Option<Plant>) -> Result<Tally, String> {
-    let plan = Plan::of(seed, None);
+fn tried(keys: &FleetKeys, seed: u64, plant: Option<PlantedBug>) -> Result<RunStats, String> {
+    let plan = RunPlan::of(seed, None);
     let run = || match plant {
-        Some(plant) => strobe_sim::run_planted(plan, keys, plant, Trace::default()),
-        None => strobe_sim::run(plan, keys, Trace::default()),
+        Some(plant) => strobe_sim::run_planted(plan, keys, plant, TraceSink::default()),
+        None => strobe_sim::run(plan, keys, TraceSink::default()),
     };
     catch_unwind(AssertUnwindSafe(run)).map_err(|why| {
         let text = why.downcast_ref::<String>().cloned();
@@ -28,10 +28,10 @@ fn tried(keys: &Keys, seed: u64, plant: Option<Plant>) -> Result<Tally, String> 
 }
 
 /// All seeds up to there, on two threads; and those that failed, with what they say.
-fn all(keys: &Keys, seeds: u64) -> (Tally, Vec<String>) {
+fn all(keys: &FleetKeys, seeds: u64) -> (RunStats, Vec<String>) {
     let next = AtomicU64::new(1);
     let work = || {
-        let (mut sum, mut failed) = (Tally::default(), Vec::new());
+        let (mut sum, mut failed) = (RunStats::default(), Vec::new());
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seeds < seed {
@@ -60,8 +60,8 @@ fn all(keys: &Keys, seeds: u64) -> (Tally, Vec<String>) {
 fn what_is_acknowledged_is_stored_once_whatever_fails() {
     let keys = keys();
     if let Some(seed) = number("STROBE_SIM_SEED") {
-        let trace = Trace::to(|line| println!("{line}"));
-        println!("seed {seed}: {:?}", strobe_sim::run(Plan::of(seed, None), &keys, trace));
+        let trace = TraceSink::to(|line| println!("{line}"));
+        println!("seed {seed}: {:?}", strobe_sim::run(RunPlan::of(seed, None), &keys, trace));
         return;
     }
     let seeds = number("STROBE_SIM_SEEDS").unwrap_or(200);
@@ -80,7 +80,8 @@ fn what_is_acknowledged_is_stored_once_whatever_fails() {
 fn an_hour_without_a_broker_costs_nothing_and_delays_nothing() {
     let keys = keys();
     for seed in 1..=2 {
-        let (late_ms, took_ms) = strobe_sim::cut(&Plan::of(seed, None), &keys, 3_600_000);
+        let recovery = strobe_sim::run_outage(&RunPlan::of(seed, None), &keys, 3_600_000);
+        let (late_ms, took_ms) = (recovery.live_delay_ms_max, recovery.replay_ms);
         println!("seed {seed}: live rows waited {late_ms} ms at most, the spool took {took_ms} ms");
         assert!(late_ms < 1_000, "{late_ms} ms");
     }
@@ -93,7 +94,7 @@ fn no_kill_leaves_an_agent_alone() {
     let (first, seeds) = (number("STROBE_SIM_SEED"), number("STROBE_ROUNDS").unwrap_or(20));
     let mut all = Vec::new();
     for seed in first.unwrap_or(1)..first.unwrap_or(1) + seeds {
-        let gaps = strobe_sim::kills(&Plan::of(seed, None), &keys, 10, Trace::default());
+        let gaps = strobe_sim::kills(&RunPlan::of(seed, None), &keys, 10, TraceSink::default());
         let worst = gaps.iter().max().copied().unwrap_or_default();
         if GAP_MS_MAX < worst {
             println!("seed {seed}: gaps {gaps:?} ms");
@@ -140,34 +141,34 @@ fn planted_bugs_are_found() {
 const GAP_MS_MAX: u64 = 4_000;
 
 /// Each with a seed that finds it: what runs otherwise after a change is looked for anew.
-const PLANTS: &[(Plant, u64)] = &[
-    (Plant::AckEarly, 1),
-    (Plant::NoSync, 1),
-    (Plant::ForgetLog, 4),
-    (Plant::ForgetWindows, 32),
-    (Plant::StoreTwice, 1),
-    (Plant::NoLedger, 1),
-    (Plant::DeafToMaps, 1),
-    (Plant::DeafToVersions, 1),
-    (Plant::HalfApply, 1),
-    (Plant::HalfTune, 6),
-    (Plant::Journal(Journal::RestAtStart), 13),
-    (Plant::LeaveEarly, 27),
-    (Plant::Redis(Redis::MarkEarly), 11),
-    (Plant::Redis(Redis::NoRefill), 9),
-    (Plant::Redis(Redis::NoIndex), 6),
-    (Plant::Redis(Redis::NoFence), 6),
-    (Plant::Redis(Redis::LogEarly), 8),
-    (Plant::Redis(Redis::LogOwnClock), 8),
-    (Plant::Control(Control::SendBeforePersist), 10),
-    (Plant::Control(Control::AckEarly), 1),
-    (Plant::Control(Control::NoSync), 2),
-    (Plant::Control(Control::ApplyApart), 1),
-    (Plant::Control(Control::KeepEpoch), 1),
-    (Plant::Control(Control::SnapshotWithoutState), 1),
-    (Plant::Control(Control::ForgetConf), 1),
-    (Plant::Control(Control::ReadStale), 1),
-    (Plant::Control(Control::GuessOutcome), 62),
+const PLANTS: &[(PlantedBug, u64)] = &[
+    (PlantedBug::AckEarly, 1),
+    (PlantedBug::NoSync, 1),
+    (PlantedBug::ForgetLog, 4),
+    (PlantedBug::ForgetWindows, 32),
+    (PlantedBug::StoreTwice, 1),
+    (PlantedBug::NoLedger, 1),
+    (PlantedBug::DeafToMaps, 1),
+    (PlantedBug::DeafToVersions, 1),
+    (PlantedBug::HalfApply, 1),
+    (PlantedBug::HalfTune, 6),
+    (PlantedBug::Journal(Journal::RestAtStart), 13),
+    (PlantedBug::LeaveEarly, 27),
+    (PlantedBug::Redis(Redis::MarkEarly), 11),
+    (PlantedBug::Redis(Redis::NoRefill), 9),
+    (PlantedBug::Redis(Redis::NoIndex), 6),
+    (PlantedBug::Redis(Redis::NoFence), 6),
+    (PlantedBug::Redis(Redis::LogEarly), 8),
+    (PlantedBug::Redis(Redis::LogOwnClock), 8),
+    (PlantedBug::Control(Control::SendBeforePersist), 10),
+    (PlantedBug::Control(Control::AckEarly), 1),
+    (PlantedBug::Control(Control::NoSync), 2),
+    (PlantedBug::Control(Control::ApplyApart), 1),
+    (PlantedBug::Control(Control::KeepEpoch), 1),
+    (PlantedBug::Control(Control::SnapshotWithoutState), 1),
+    (PlantedBug::Control(Control::ForgetConf), 1),
+    (PlantedBug::Control(Control::ReadStale), 1),
+    (PlantedBug::Control(Control::GuessOutcome), 62),
 ];
 const SEEDS_A_PLANT: u64 = 300;
 

@@ -15,7 +15,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use strobe_broker::remote_write::encode;
-use strobe_broker::store::RemoteSeries;
+use strobe_store::RemoteSeries;
 use strobe_wire::schema::Labels;
 
 /// One sender and its ledger.

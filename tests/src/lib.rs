@@ -14,6 +14,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 /// A child process that does not outlive its test.
@@ -56,6 +57,22 @@ impl Process {
             });
         let stdout = child.stdout.take().map(BufReader::new);
         Self { child, stdout }
+    }
+
+    /// Starts any command, and appends all that it prints to the file `log`.
+    ///
+    /// # Panics
+    /// If the program is missing, or the file cannot be written.
+    #[must_use]
+    pub fn start_logged(command: &mut Command, log: &Path) -> Self {
+        let open = || std::fs::File::options().create(true).append(true).open(log).expect("a log");
+        let child = command.stdin(Stdio::null()).stdout(open()).stderr(open()).spawn();
+        Self { child: child.unwrap_or_else(|why| panic!("{command:?}: {why}")), stdout: None }
+    }
+
+    /// Whether it has not ended yet.
+    pub fn is_running(&mut self) -> bool {
+        matches!(self.child.try_wait(), Ok(None))
     }
 
     /// The next line it prints.
@@ -101,6 +118,18 @@ impl Process {
     /// If it cannot be signalled.
     pub fn signal(&self, signal: Signal) {
         kill(self.pid(), signal).expect("our own child can be signalled");
+    }
+
+    /// Returns its resident memory in KiB, without mapped files.
+    ///
+    /// # Panics
+    /// If it has ended.
+    #[must_use]
+    pub fn heap_kib(&self) -> usize {
+        let status =
+            std::fs::read_to_string(format!("/proc/{}/status", self.pid())).expect("it runs");
+        let mut words = status.split_whitespace().skip_while(|word| *word != "RssAnon:");
+        words.nth(1).and_then(|kib| kib.parse().ok()).expect("Linux reports it")
     }
 
     fn pid(&self) -> Pid {
@@ -190,6 +219,25 @@ pub fn free_address() -> String {
     }
 }
 
+/// Returns a free address on loopback. Its port is below those that Linux gives to outgoing connections, so it
+/// stays free while a program starts or restarts.
+#[must_use]
+pub fn reserve_address() -> String {
+    // Relaxed: the counter only has to give each caller another number.
+    static TAKEN: AtomicU32 = AtomicU32::new(0);
+
+    // A trial bind could outlive this function, in a child that another test is just starting.
+    let table = |name| std::fs::read_to_string(format!("/proc/net/{name}")).unwrap_or_default();
+    let sockets = ["tcp", "tcp6", "udp", "udp6"].map(table).concat();
+    loop {
+        let port = 12_000
+            + (std::process::id() % 100 * 200 + TAKEN.fetch_add(1, Ordering::Relaxed)) % 20_000;
+        if !sockets.contains(&format!(":{port:04X} ")) {
+            return format!("127.0.0.1:{port}");
+        }
+    }
+}
+
 /// GET `path` from `address`: (status, body).
 ///
 /// # Errors
@@ -210,7 +258,11 @@ pub fn http_post(address: &str, path: &str, form: &str) -> std::io::Result<(u16,
     http(address, &format!("{head}\r\n{about}\r\n\r\n{form}"))
 }
 
-fn http(address: &str, request: &str) -> std::io::Result<(u16, String)> {
+/// Sends `request` as it is to `address`: (status, body).
+///
+/// # Errors
+/// What the socket says.
+pub fn http(address: &str, request: &str) -> std::io::Result<(u16, String)> {
     let mut stream = TcpStream::connect(address)?;
     stream.set_read_timeout(Some(Duration::from_secs(10)))?;
     stream.write_all(request.as_bytes())?;

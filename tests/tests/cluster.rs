@@ -12,7 +12,7 @@ mod support;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
-use strobe_broker::{Subscription, Update};
+use strobe_broker::{FeedUpdate, Subscription};
 use strobe_tests::{Folder, pause, run, wait};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::ApiRequest;
@@ -174,7 +174,7 @@ fn watch(dashboard: &Subscription, hosts: &[HostId], seconds: u64) -> BTreeMap<H
     let begun = now();
     while rows.values().any(|count| *count < 5) {
         assert!(begun.elapsed() < Duration::from_secs(seconds), "hosts are not seen: {rows:?}");
-        if let Some(Update::Frame(bytes)) = dashboard.recv_timeout(Duration::from_millis(100)) {
+        if let Some(FeedUpdate::Frame(bytes)) = dashboard.recv_timeout(Duration::from_millis(100)) {
             let frame = strobe_wire::frame::open(&bytes).expect("a frame");
             if let Some(count) = rows.get_mut(&frame.header.host)
                 && frame.payload.columns().is_some()
@@ -215,7 +215,7 @@ fn a_shard_moves_when_told() {
     assert!(at < 3, "there was room for the first move");
     println!("agents' gaps: {:?}", watch.join().expect("the watch ends"));
     let why = run("strobe", &["cluster", "move", "300", "1", "--dir", &cluster.dir(0)]).2;
-    assert!(why.contains("no shard's number (0 to 255)"), "{why}");
+    assert!(why.contains("neither a shard's number (0 to 255)"), "{why}");
     let why = run("strobe", &["cluster", "move", "3", "9", "--dir", &cluster.dir(0)]).2;
     assert!(why.contains("no broker 9"), "{why}");
     let all = assert_all_is_stored_once(cluster, agents);
@@ -310,7 +310,7 @@ fn operators_are_told() {
     let (ok, agents_token, why) = run("strobe", &["token", "create", "--dir", &dir(1)]);
     assert!(ok, "{why}");
     let why = said(joined(agents_token.trim()));
-    assert!(why.contains("not good for joining"), "an agent's token: {why}");
+    assert!(why.contains("not valid for joining"), "an agent's token: {why}");
     let why = said(run("strobe", &["cluster", "status", "--dir", &other.dir()]));
     assert!(why.contains("strobe cluster init"), "{why}");
     let why = said(run("strobe", &["cluster", "remove", "3", "--dir", &dir(0)]));

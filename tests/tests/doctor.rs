@@ -42,8 +42,8 @@ fn the_doctor_finds_what_is_wrong_and_disturbs_nobody() {
     let (code, report) = doctor(&base);
     assert_eq!(code, 0, "{report}");
     let (state, found, _) = of(&report, "broker", &listen);
-    assert!(state == "ok" && found.contains("took the handshake in"), "{found}");
-    assert!(of(&report, "state", "identity").1.contains("enrolled, good for"), "{report}");
+    assert!(state == "ok" && found.contains("completed the handshake in"), "{found}");
+    assert!(of(&report, "state", "identity").1.contains("enrolled, valid for"), "{report}");
     assert!(of(&report, "state", "agent").1.contains("an agent runs on it"), "{report}");
     assert!(of(&report, "spool", "spool").1.contains("empty, up to 64 MiB"), "{report}");
     let (state, found, _) = of(&report, "files", "/proc/stat");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use strobe_broker::cluster::findings::CODES;
-use strobe_wire::settings::Key;
+use strobe_wire::settings::SettingKey;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -23,6 +23,19 @@ fn every_finding_has_a_runbook() {
             sections.iter().filter(|section| section.lines().next() == Some(code)).collect();
         assert_eq!(of.len(), 1, "docs/runbooks.md: `### {code}` stands {} times", of.len());
         assert!(of[0].contains("*Do:*"), "{code}: nothing to do");
+    }
+}
+
+/// A newcomer follows these paths first, and a move leaves them behind.
+#[test]
+fn the_architecture_names_files_that_exist() {
+    let text = read(&root().join("ARCHITECTURE.md"));
+    let quoted = text.split('`').skip(1).step_by(2);
+    let paths: Vec<&str> = quoted.filter(|word| word.trim_end_matches('/').contains('/')).collect();
+
+    assert!(20 < paths.len(), "the paths were found");
+    for path in paths {
+        assert!(root().join(path).exists(), "ARCHITECTURE.md: there is no {path}");
     }
 }
 
@@ -54,7 +67,7 @@ fn table() -> String {
     let programs =
         [strobe_agent::config::KEYS, strobe_broker::config::KEYS, strobe_viz::config::KEYS];
     let mut text = String::from("\n| key | flag | default | |\n|---|---|---|---|\n");
-    for Key { name, flag, default, help, .. } in programs.into_iter().flatten() {
+    for SettingKey { name, flag, default, help, .. } in programs.into_iter().flatten() {
         let help = help.replace('|', "\\|").replace('*', "\\*");
         let default = if default.is_empty() { String::new() } else { format!("`{default}`") };
         text.push_str(&format!("| `{name}` | `--{flag}` | {default} | {help} |\n"));

@@ -38,16 +38,23 @@ macro_rules! targets {
 
 targets! {
     block "../../fuzz/fuzz_targets/block.rs",
+    credentials "../../fuzz/fuzz_targets/credentials.rs",
     frame "../../fuzz/fuzz_targets/frame.rs",
     front "../../fuzz/fuzz_targets/front.rs",
     inputs "../../fuzz/fuzz_targets/inputs.rs",
     journal "../../fuzz/fuzz_targets/journal.rs",
     kernel "../../fuzz/fuzz_targets/kernel.rs",
+    link_token "../../fuzz/fuzz_targets/link_token.rs",
     message "../../fuzz/fuzz_targets/message.rs",
+    message_template "../../fuzz/fuzz_targets/message_template.rs",
     proc "../../fuzz/fuzz_targets/proc.rs",
     promql "../../fuzz/fuzz_targets/promql.rs",
     remote_write "../../fuzz/fuzz_targets/remote_write.rs",
     replay "../../fuzz/fuzz_targets/replay.rs",
+    routing "../../fuzz/fuzz_targets/routing.rs",
+    rule_file "../../fuzz/fuzz_targets/rule_file.rs",
+    encryption "../../fuzz/fuzz_targets/encryption.rs",
+    rule_test "../../fuzz/fuzz_targets/rule_test.rs",
     wal "../../fuzz/fuzz_targets/wal.rs",
 }
 

@@ -7,23 +7,25 @@
 use bytes::Bytes;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use strobe_agent::machine::{Fact, Machine, Part};
-use strobe_agent::managed::Pushed;
-use strobe_agent::schemas::Table;
-use strobe_agent::spool::{Spool, SpoolConfig, Spooled};
-use strobe_agent::state::State;
-use strobe_broker::store::{
-    Depth, Elsewhere, Limits, MatchOp, Matcher, Scratch, Store, StoreConfig, TimeRange, Wanted,
+use strobe_agent::machine::{HardwareFact, HardwarePart, MachineIdentity};
+use strobe_agent::remote_config::PushedVersion;
+use strobe_agent::schemas::SchemaTableState;
+use strobe_agent::spool::{Spool, SpoolConfig, SpooledItem};
+use strobe_agent::state::StateDirectory;
+use strobe_store::{
+    LabelMatcher, MatchOp, OpenedStore, PageDepth, PageRequest, PeerParts, ScanBuffers, ScanLimits,
+    Store, StoreConfig, TimeRange,
 };
 use strobe_tests::Folder;
-use strobe_wire::frame::{self, FrameKind, Header, Payload, Row, seal_row};
+use strobe_wire::frame::{self, FrameHeader, FrameKind, FramePayload, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 use strobe_wire::message::{
-    ApiRequest, ApiResponse, Hello, HostInfo, Incoming, Message, Question, Reader, encode,
+    ApiRequest, ApiResponse, ControlMessage, Hello, HostInfo, HostQuestionKind, IncomingMessage,
+    MessageReader, encode,
 };
-use strobe_wire::pki::{Authority, Identity, Role, Subject};
-use strobe_wire::schema::{Column, Kind, Labels, Schema};
+use strobe_wire::pki::{CertificateAuthority, CertificateRole, CertificateSubject, TlsIdentity};
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 /// Rows go over the wire, into the log and to Redis as they are.
 #[test]
@@ -33,7 +35,7 @@ fn frames_are_what_they_were() {
     let old = golden("v1/frame-row.bin");
     let frame = frame::open(&old).expect("it is read");
     assert_eq!((frame.header.host, frame.header.seq), (HostId(0xfeed), Seq(7)));
-    assert!(matches!(frame.payload, Payload::Row(row) if row.len() == 3));
+    assert!(matches!(frame.payload, FramePayload::Row(row) if row.len() == 3));
 }
 
 /// Every message, in the order of their tags: a new one is added behind the last, none is changed.
@@ -42,10 +44,10 @@ fn messages_are_what_they_were() {
     for (number, message) in messages().iter().enumerate() {
         let name = format!("v1/message-{number:02}.bin");
         same(&name, &encode(message));
-        let mut reader = Reader::default();
+        let mut reader = MessageReader::default();
         reader.push(&golden(&name));
         match reader.pull().expect("it is read") {
-            Some(Incoming::Control(read)) => assert_eq!(*read, *message, "{name}"),
+            Some(IncomingMessage::Control(read)) => assert_eq!(*read, *message, "{name}"),
             other => panic!("{name} is {other:?}"),
         }
     }
@@ -75,8 +77,9 @@ fn stores_are_what_they_were() {
             std::fs::copy(file.path(), to.join(file.file_name())).expect("writable");
         }
     }
-    assert_eq!(strobe_broker::store::check(old.path()).expect("it is read").damage, [""; 0]);
-    let (store, _writer, recovery) = Store::open(config(old.path()), T0).expect("it opens");
+    assert_eq!(strobe_store::check(old.path()).expect("it is read").damage, [""; 0]);
+    let OpenedStore { store, writer: _writer, recovery } =
+        OpenedStore::open(config(old.path()), T0).expect("it opens");
     assert_eq!(recovery.damage, [""; 0]);
     let found = read(&store);
     let wanted: Vec<(i64, f64)> = (0..ROWS).map(|n| (T0 + n * 1000, load(n))).collect();
@@ -88,13 +91,14 @@ fn stores_are_what_they_were() {
 fn pages_are_what_they_were() {
     let folder = Folder::new("golden-pages");
     write_store(folder.path());
-    let (store, _writer, _) = Store::open(config(folder.path()), T0).expect("it opens");
+    let OpenedStore { store, writer: _writer, .. } =
+        OpenedStore::open(config(folder.path()), T0).expect("it opens");
     let (other, _dir) = empty();
     for version in 1..=3 {
-        let wanted = Wanted {
+        let wanted = PageRequest {
             matchers: vec![matcher()],
             range: ALL,
-            depth: Depth::Samples(None),
+            depth: PageDepth::Samples(None),
             limits: LIMITS,
             next: None,
             version,
@@ -102,7 +106,7 @@ fn pages_are_what_they_were() {
         };
         let name = format!("v1/page-{version}.bin");
         same(&name, &store.page(&wanted, &|| false).expect("it is made"));
-        let elsewhere = Elsewhere::new(ALL, false);
+        let elsewhere = PeerParts::new(ALL, false);
         let said = elsewhere.take(&golden(&name)).expect("it is read");
         assert_eq!((said.next, said.coarser_ms, said.notes), (None, None, vec![]));
         let wanted: Vec<(i64, f64)> = (0..ROWS).map(|n| (T0 + n * 1000, load(n))).collect();
@@ -114,12 +118,12 @@ fn pages_are_what_they_were() {
 #[test]
 fn spools_are_what_they_were() {
     let folder = Folder::new("golden-spool");
-    let table = Table::new();
+    let table = SchemaTableState::new();
     table.publish(&Arc::new(schema()));
     let of = |dir: &Path| {
         let dir = dir.to_owned();
         let config = SpoolConfig { dir, disk_bytes_max: 1 << 20, memory_bytes_max: 1 << 16 };
-        Spool::open(config, (HostId(0xfeed), BootId(0xb007)), Arc::default())
+        Spool::open_for_boot(config, HostId(0xfeed), BootId(0xb007), Arc::default())
     };
     let made = folder.path().join("new");
     let mut spool = of(&made);
@@ -134,8 +138,8 @@ fn spools_are_what_they_were() {
     let mut found = Vec::new();
     while let Some(next) = spool.next() {
         found.push(match next {
-            Spooled::Schema(id, _) => format!("schema {}", id == schema().id()),
-            Spooled::Frame { bytes, mark, .. } => {
+            SpooledItem::Schema(id, _) => format!("schema {}", id == schema().id()),
+            SpooledItem::Frame { bytes, mark, .. } => {
                 assert_eq!(bytes[..], row(mark.seq)[..], "as it was");
                 format!("frame {}", mark.seq)
             }
@@ -150,9 +154,12 @@ fn spools_are_what_they_were() {
 /// Who an agent is, where its brokers are, and what the fleet configured.
 #[test]
 fn an_agents_state_is_what_it_was() {
-    let fact = |part, text: &str| Fact { part, text: text.to_owned() };
-    let hardware = vec![fact(Part::Board, "board-4711"), fact(Part::Link, "02:00:00:00:00:01")];
-    let machine = Machine { id: Some("m1".to_owned()), hardware };
+    let fact = |part, text: &str| HardwareFact { part, text: text.to_owned() };
+    let hardware = vec![
+        fact(HardwarePart::Board, "board-4711"),
+        fact(HardwarePart::Link, "02:00:00:00:00:01"),
+    ];
+    let machine = MachineIdentity { id: Some("m1".to_owned()), hardware };
     let folder = Folder::new("golden-state");
     let id = HostId(0xfeed);
     // Nothing of the machine is known yet: what is to be known is written by who opens it.
@@ -160,8 +167,8 @@ fn an_agents_state_is_what_it_was() {
     std::fs::write(folder.path().join("host.toml"), new).expect("writable");
     let brokers = ["10.0.0.1:7801", "10.0.0.2:7801"].map(str::to_owned);
     let values = vec![("agent.interval".to_owned(), "2s".to_owned())];
-    let pushed = Pushed { version: 7, values };
-    let state = State::open(folder.path(), &machine).expect("it opens");
+    let pushed = PushedVersion { version: 7, values };
+    let state = StateDirectory::open(folder.path(), &machine).expect("it opens");
     state.keep_brokers(&brokers).expect("writable");
     state.keep_configuration(&pushed).expect("writable");
     drop(state);
@@ -169,27 +176,27 @@ fn an_agents_state_is_what_it_was() {
     same_files("v1/agent", folder.path());
     let old = Folder::new("golden-state-old");
     copy_golden("v1/agent", old.path());
-    let state = State::open(old.path(), &machine).expect("it opens");
+    let state = StateDirectory::open(old.path(), &machine).expect("it opens");
     assert_eq!((state.host, state.cloned_from), (id, None));
     assert_eq!((state.brokers(), state.configuration()), (brokers.to_vec(), pushed));
     let kept = std::fs::read(old.path().join("host.toml")).expect("readable");
     assert_eq!(kept, golden("v1/agent/host.toml"), "the same machine");
     drop(state);
-    let copied = Machine { id: Some("m2".to_owned()), ..machine };
-    let state = State::open(old.path(), &copied).expect("it opens");
+    let copied = MachineIdentity { id: Some("m2".to_owned()), ..machine };
+    let state = StateDirectory::open(old.path(), &copied).expect("it opens");
     assert_eq!(state.cloned_from, Some(id), "what is kept of the machine is understood");
 }
 
 /// A fleet's authority and what it signed for a broker and an agent; of nobody's fleet, made up for this.
 #[test]
 fn identities_are_what_they_were() {
-    let subjects = [(Role::Broker, HostId(3)), (Role::Agent, HostId(0xfeed))];
+    let subjects = [(CertificateRole::Broker, HostId(3)), (CertificateRole::Agent, HostId(0xfeed))];
     if !root().join("v1/identities").exists() {
         let folder = Folder::new("golden-identities");
-        let authority = Authority::create(1_700_000_000).expect("it is made");
+        let authority = CertificateAuthority::create(1_700_000_000).expect("it is made");
         authority.save(folder.path()).expect("writable");
         for (role, host) in subjects {
-            let subject = Subject { role, host };
+            let subject = CertificateSubject { role, host };
             let identity = authority.issue(&subject, 1_700_000_000, 86_400).expect("it is signed");
             identity.save(&folder.path().join(role.word())).expect("writable");
         }
@@ -197,11 +204,15 @@ fn identities_are_what_they_were() {
     }
     let folder = Folder::new("golden-identities-old");
     copy_golden("v1/identities", folder.path());
-    let authority = Authority::load(folder.path()).expect("it is read").expect("it is there");
+    let authority =
+        CertificateAuthority::load(folder.path()).expect("it is read").expect("it is there");
     for (role, host) in subjects {
         let dir = folder.path().join(role.word());
-        let identity = Identity::load(&dir, role).expect("it is read").expect("it is there");
-        assert_eq!(identity.subject().expect("it names somebody"), Subject { role, host });
+        let identity = TlsIdentity::load(&dir, role).expect("it is read").expect("it is there");
+        assert_eq!(
+            identity.subject().expect("it names somebody"),
+            CertificateSubject { role, host }
+        );
         assert_eq!(identity.ca_der, authority.certificate_der(), "of this fleet");
         identity.save(&dir).expect("writable");
     }
@@ -211,7 +222,7 @@ fn identities_are_what_they_were() {
 
 /// What a store answers to who asks for the golden series.
 fn read(store: &Store) -> Vec<(i64, f64)> {
-    let (mut scratch, mut found) = (Scratch::new(&LIMITS), Vec::new());
+    let (mut scratch, mut found) = (ScanBuffers::new(&LIMITS), Vec::new());
     for part in store.select(&[matcher()], ALL, &LIMITS).expect("it is read") {
         let visit = &mut |_: &Labels, times: &[i64], values: &[f64]| {
             found.extend(times.iter().copied().zip(values.iter().copied()));
@@ -222,14 +233,15 @@ fn read(store: &Store) -> Vec<(i64, f64)> {
     found
 }
 
-fn matcher() -> Matcher {
+fn matcher() -> LabelMatcher {
     let (name, value) = ("__name__".to_owned(), "node_load1".to_owned());
-    Matcher { name, op: MatchOp::Equal, value }
+    LabelMatcher { name, op: MatchOp::Equal, value }
 }
 
 fn empty() -> (Store, Folder) {
     let folder = Folder::new("golden-empty");
-    let (store, _writer, _) = Store::open(config(folder.path()), T0).expect("it opens");
+    let OpenedStore { store, writer: _writer, .. } =
+        OpenedStore::open(config(folder.path()), T0).expect("it opens");
     (store, folder)
 }
 
@@ -269,7 +281,8 @@ fn load(n: i64) -> f64 {
 }
 
 fn write_store(dir: &Path) {
-    let (_store, mut writer, _) = Store::open(config(dir), T0).expect("it opens");
+    let OpenedStore { store: _store, mut writer, .. } =
+        OpenedStore::open(config(dir), T0).expect("it opens");
     writer.schema(&schema()).expect("a good one");
     let labels = Labels::of(&[("rack", "r1")]);
     writer.host(HostId(0xfeed), "node", "golden", &labels).expect("it is written");
@@ -294,16 +307,16 @@ fn schema() -> Schema {
     let column =
         |name: &str, kind| Column { name: name.to_owned(), labels: Labels::default(), kind };
     let columns = vec![
-        column("node_load1", Kind::Gauge { scale: 2 }),
-        column("node_context_switches_total", Kind::Counter { scale: 0 }),
-        column("strobe_golden_ratio", Kind::Float),
+        column("node_load1", ColumnKind::Gauge { scale: 2 }),
+        column("node_context_switches_total", ColumnKind::Counter { scale: 0 }),
+        column("strobe_golden_ratio", ColumnKind::Float),
     ];
     Schema { section: "golden".to_owned(), columns }
 }
 
 fn row(seq: u64) -> Vec<u8> {
     let n = i64::try_from(seq).expect("small");
-    let header = Header {
+    let header = FrameHeader {
         kind: FrameKind::Row,
         host: HostId(0xfeed),
         boot: BootId(0xb007),
@@ -315,12 +328,12 @@ fn row(seq: u64) -> Vec<u8> {
     let ratio = 1.618_f64 * f64::from(i32::try_from(n).expect("small"));
     let values = [seq * 3 % 400, 1000 + seq * 17, ratio.to_bits()];
     let mut slot = [0; FRAME_BYTES_MAX];
-    let row = Row { values: &values, valid: &[0b111], scores: &[] };
+    let row = RowPayload { values: &values, valid: &[0b111], scores: &[] };
     let length = seal_row(&mut slot, &header, &row).expect("it fits");
     slot[..length].to_vec()
 }
 
-fn messages() -> Vec<Message> {
+fn messages() -> Vec<ControlMessage> {
     let text = str::to_owned;
     let hello = Hello {
         host: 0xfeed,
@@ -339,29 +352,37 @@ fn messages() -> Vec<Message> {
         ApiRequest { method, path, query: text("a=b"), body: vec![1, 2], ..ApiRequest::default() };
     let content_type = text("text/plain");
     vec![
-        Message::Hello(hello),
-        Message::Welcome { stored_seq: 41, version: text("0.1.0") },
-        Message::Schema(schema()),
-        Message::Ack { boot: 0xb007, seq: 77 },
-        Message::Redirect { broker: text("10.0.0.2:7801") },
-        Message::Enrol { secret: vec![1; 8], host: 0xfeed, role: text("agent"), csr: vec![2; 9] },
-        Message::Enrolled { certificate: vec![3; 7], ca: vec![4; 6] },
-        Message::ApiRequest(request),
-        Message::ApiResponse(ApiResponse { status: 200, content_type, body: vec![5; 5] }),
-        Message::Subscribe,
-        Message::Host(info),
-        Message::Refused { why: text("because") },
-        Message::RenewDue,
-        Message::Renew { csr: vec![6; 4] },
-        Message::Resume { acknowledged_seq: 76, silent: text("10.0.0.1:7801") },
-        Message::Brokers(vec![text("10.0.0.1:7801"), text("10.0.0.2:7801")]),
-        Message::Join { secret: vec![7; 3], address: text("10.0.0.3:7801"), disk: 8 },
-        Message::Joined { cluster: 9, broker: 3, key: vec![8; 2], ca: vec![9] },
-        Message::Burst,
-        Message::Spooled { first_seq: 10, last_seq: 20 },
-        Message::Replay,
-        Message::Configure { version: 4, values: vec![(text("agent.interval"), text("2s"))] },
-        Message::Configured {
+        ControlMessage::Hello(hello),
+        ControlMessage::Welcome { stored_seq: 41, version: text("0.1.0") },
+        ControlMessage::Schema(schema()),
+        ControlMessage::Ack { boot: 0xb007, seq: 77 },
+        ControlMessage::Redirect { broker: text("10.0.0.2:7801") },
+        ControlMessage::Enrol {
+            secret: vec![1; 8],
+            host: 0xfeed,
+            role: text("agent"),
+            csr: vec![2; 9],
+        },
+        ControlMessage::Enrolled { certificate: vec![3; 7], ca: vec![4; 6] },
+        ControlMessage::ApiRequest(request),
+        ControlMessage::ApiResponse(ApiResponse { status: 200, content_type, body: vec![5; 5] }),
+        ControlMessage::Subscribe,
+        ControlMessage::Host(info),
+        ControlMessage::Refused { why: text("because") },
+        ControlMessage::RenewDue,
+        ControlMessage::Renew { csr: vec![6; 4] },
+        ControlMessage::Resume { acknowledged_seq: 76, silent: text("10.0.0.1:7801") },
+        ControlMessage::Brokers(vec![text("10.0.0.1:7801"), text("10.0.0.2:7801")]),
+        ControlMessage::Join { secret: vec![7; 3], address: text("10.0.0.3:7801"), disk: 8 },
+        ControlMessage::Joined { cluster: 9, broker: 3, key: vec![8; 2], ca: vec![9] },
+        ControlMessage::Burst,
+        ControlMessage::Spooled { first_seq: 10, last_seq: 20 },
+        ControlMessage::Replay,
+        ControlMessage::Configure {
+            version: 4,
+            values: vec![(text("agent.interval"), text("2s"))],
+        },
+        ControlMessage::Configured {
             running: 4,
             proven: true,
             refused: 3,
@@ -369,8 +390,8 @@ fn messages() -> Vec<Message> {
             locked: text("agent.spool"),
             digest: 5,
         },
-        Message::Ask { id: 6, what: Question::Top },
-        Message::Answer { id: 6, good: true, text: text("an answer") },
+        ControlMessage::Ask { id: 6, what: HostQuestionKind::Top },
+        ControlMessage::Answer { id: 6, good: true, text: text("an answer") },
     ]
 }
 
@@ -402,6 +423,6 @@ fn root() -> PathBuf {
 /// A whole window begins here: 2023-11-14T22:20:00Z.
 const T0: i64 = 1_700_000_400_000;
 const ALL: TimeRange = TimeRange { start_ms: 0, end_ms: i64::MAX };
-const LIMITS: Limits = Limits { series_max: 100, samples_max: 100_000 };
+const LIMITS: ScanLimits = ScanLimits { series_max: 100, samples_max: 100_000 };
 const SEALED: i64 = 600;
 const ROWS: i64 = 630;

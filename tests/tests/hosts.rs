@@ -97,12 +97,12 @@ fn what_an_operator_says_of_a_machine_is_kept() {
     site.hosts(&[&add[..], &["--check", "tcp:1"]].concat()).unwrap();
     site.hosts(&["add", "web1", "--tag", "eu"]).unwrap();
     for (args, wanted) in [
-        (&["add", "a b"][..], "is no name"),
-        (&["add", "x", "--check", "ping"], "is no check"),
-        (&["add", "x", "--tag", "a b"], "is no tag"),
+        (&["add", "a b"][..], "the name does not resolve"),
+        (&["add", "x", "--check", "ping"], "is not a check"),
+        (&["add", "x", "--tag", "a b"], "is not a valid tag"),
         (&["retire", "nobody"], "no machine \"nobody\" is known"),
         (&["remove", "nobody"], "no machine \"nobody\" is known"),
-        (&["find"], "told of no way to find machines"),
+        (&["find"], "no method of discovery"),
     ] {
         let why = site.hosts(args).unwrap_err();
         assert!(why.contains(wanted), "{args:?}: {why}");

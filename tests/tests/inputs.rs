@@ -7,7 +7,7 @@ use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::process::{Child, Command, Stdio};
 use std::time::{SystemTime, UNIX_EPOCH};
 use strobe_broker::remote_write::encode;
-use strobe_broker::store::RemoteSeries;
+use strobe_store::RemoteSeries;
 use strobe_tests::{Folder, Process, free_address, query, run, wait};
 use strobe_wire::schema::Labels;
 

@@ -9,7 +9,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use strobe_broker::control;
-use strobe_sim::linear::{Operation, What, check};
+use strobe_sim::linearizability::{OperationKind, RegisterOperation, check};
 use strobe_tests::pause;
 use strobe_wire::message::{ApiRequest, ApiResponse};
 use support::{Cluster, now};
@@ -39,13 +39,13 @@ fn the_configuration_is_one_register_whoever_is_killed() {
         done.store(true, Ordering::Release);
     });
     cluster.stop();
-    let history: Vec<Operation> = history.into_inner().expect("no operator panicked");
-    let answered = |of: fn(&What) -> bool| {
+    let history: Vec<RegisterOperation> = history.into_inner().expect("no operator panicked");
+    let answered = |of: fn(&OperationKind) -> bool| {
         history.iter().filter(|op| op.answered.is_some() && of(&op.what)).count()
     };
-    let reads = answered(|what| matches!(what, What::Read(_)));
-    let writes = answered(|what| matches!(what, What::Swap(..)));
-    let refused = answered(|what| matches!(what, What::Refused(_)));
+    let reads = answered(|what| matches!(what, OperationKind::Read(_)));
+    let writes = answered(|what| matches!(what, OperationKind::Swap(..)));
+    let refused = answered(|what| matches!(what, OperationKind::Refused(_)));
     let unknown = history.iter().filter(|operation| operation.answered.is_none()).count();
     println!("{reads} reads, {writes} writes, {refused} refused, {unknown} without an answer");
     assert!(20 < reads && 20 < writes, "too little was asked");
@@ -57,7 +57,7 @@ struct Operator<'a> {
     who: usize,
     dirs: &'a [String],
     begun: Instant,
-    history: &'a Mutex<Vec<Operation>>,
+    history: &'a Mutex<Vec<RegisterOperation>>,
 }
 
 impl Operator<'_> {
@@ -77,29 +77,33 @@ impl Operator<'_> {
             };
             let answered = answered.then(|| self.clock());
             match what {
-                What::Read(number) | What::Swap(_, number) if answered.is_some() => seen = number,
+                OperationKind::Read(number) | OperationKind::Swap(_, number)
+                    if answered.is_some() =>
+                {
+                    seen = number;
+                }
                 _ => {}
             }
-            let operation = Operation { key: 0, called, answered, what };
+            let operation = RegisterOperation { key: 0, called, answered, what };
             self.history.lock().expect("no operator panicked").push(operation);
             pause(5);
         }
     }
 
     /// A version made from number `seen`, and whether it is known what became of it.
-    fn put(&self, dir: &str, seen: u64, (query, text): (String, String)) -> (What, bool) {
+    fn put(&self, dir: &str, seen: u64, (query, text): (String, String)) -> (OperationKind, bool) {
         match ask(dir, "config/apply", query, text) {
             Some(answer) if answer.status == 200 => {
                 let json: serde_json::Value = serde_json::from_slice(&answer.body).expect("JSON");
-                (What::Swap(seen, json["number"].as_u64().expect("a number")), true)
+                (OperationKind::Swap(seen, json["number"].as_u64().expect("a number")), true)
             }
             Some(answer) if answer.status == 422 => {
                 let why = String::from_utf8_lossy(&answer.body);
                 assert!(!why.contains("in force\""), "operator {} repeats itself: {why}", self.who);
-                (What::Refused(seen), true)
+                (OperationKind::Refused(seen), true)
             }
             // It may have been done: then it is the next version.
-            _ => (What::Swap(seen, seen + 1), false),
+            _ => (OperationKind::Swap(seen, seen + 1), false),
         }
     }
 
@@ -109,14 +113,14 @@ impl Operator<'_> {
 }
 
 /// The newest version, as all agree on it now.
-fn read(dir: &str) -> (What, bool) {
+fn read(dir: &str) -> (OperationKind, bool) {
     let answer = ask(dir, "config/history", "agreed=true".to_owned(), String::new());
     let Some(answer) = answer.filter(|answer| answer.status == 200) else {
-        return (What::Read(0), false);
+        return (OperationKind::Read(0), false);
     };
     let all: serde_json::Value = serde_json::from_slice(&answer.body).expect("JSON");
     let last = all.as_array().expect("a list").last();
-    (What::Read(last.map_or(0, |last| last["number"].as_u64().expect("a number"))), true)
+    (OperationKind::Read(last.map_or(0, |last| last["number"].as_u64().expect("a number"))), true)
 }
 
 fn ask(dir: &str, what: &str, query: String, body: String) -> Option<ApiResponse> {

@@ -33,10 +33,10 @@ fn a_broker_that_is_meant_has_to_be_there() {
     let gone = (cluster.leader() + 1) % 3;
     let (leader, id) = (cluster.leader(), (gone + 1).to_string());
     cluster.kill(gone);
-    wait("it is missed", 20, || ask(&cluster, leader, &["doctor"]).1.contains("not heard of"));
+    wait("it is missed", 20, || ask(&cluster, leader, &["doctor"]).1.contains("unreachable"));
     for args in [&["transfer-leader", &id][..], &["move", "7", &id], &["drain", &id]] {
         let (ok, said) = ask(&cluster, leader, args);
-        assert!(!ok && said.contains("is not heard of"), "{said}");
+        assert!(!ok && said.contains("is unreachable"), "{said}");
         assert!(said.contains(cluster.address(gone)) && said.contains("start it first"), "{said}");
     }
     let (ok, said) = ask(&cluster, leader, &["remove", &id]);
@@ -49,9 +49,9 @@ fn a_broker_that_is_meant_has_to_be_there() {
     };
     wait("it knows that it is no member", 20, left);
     let (ok, said) = ask(&cluster, gone, &["status"]);
-    assert!(ok && said.contains("no member any more"), "{said}");
+    assert!(ok && said.contains("no longer a member"), "{said}");
     let (ok, said) = ask(&cluster, gone, &["move", "7", "1"]);
-    assert!(!ok && said.contains("no member of the cluster any more"), "{said}");
+    assert!(!ok && said.contains("no longer a member of the cluster"), "{said}");
 
     let (ok, said) = ask(&cluster, leader, &["move", "300", "1"]);
     assert!(!ok && said.contains("0 to 255") && said.contains("`strobe hosts`"), "{said}");
@@ -73,7 +73,7 @@ fn brokers_miss_each_other_as_soon_as_they_are_told_to() {
     let leader = cluster.leader();
     let killed = now();
     cluster.kill((leader + 1) % 3);
-    let missed = || ask(&cluster, leader, &["doctor"]).1.contains("not heard of");
+    let missed = || ask(&cluster, leader, &["doctor"]).1.contains("unreachable");
     while killed.elapsed() < Duration::from_secs(3) {
         assert!(!missed(), "after {:?}", killed.elapsed());
         pause(200);

@@ -42,7 +42,13 @@ fn a_wrong_configuration_is_named_and_nothing_starts() {
     refused("strobe-viz", &[], &["--config", &torn], 1, &["torn.toml", "line 2"]);
     refused("strobe", &[("STROBE_INTERVAL", "5")], &["up"], 1, &["STROBE_INTERVAL", "\"5\""]);
     refused("strobe", &[], &["up", "--set", "viz.lisen=x"], 1, &["did you mean `viz.listen`?"]);
-    refused("strobe", &[], &["up", "--listen", "0.0.0.0:0"], 1, &["reached from other machines"]);
+    refused(
+        "strobe",
+        &[],
+        &["up", "--listen", "0.0.0.0:0", "--sign-in", "never"],
+        1,
+        &["reached from other machines"],
+    );
     refused("strobe", &[("STROBE_NO_AGENT", "maybe")], &["up"], 2, &["--no-agent"]);
     refused("strobe", &[], &["up", "--lisen", "x"], 2, &["--listen"]);
     refused("strobe", &[], &["config", "explain", "viz.lisen"], 1, &["viz.listen"]);

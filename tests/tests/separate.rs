@@ -2,7 +2,7 @@
 
 use strobe_tests::ledger::LedgerWriter;
 use strobe_tests::{
-    Folder, Process, escape, free_address, http_get, http_post, pause, query, run, wait,
+    Folder, Process, escape, free_address, http, http_get, http_post, pause, query, run, wait,
 };
 
 struct Fleet {
@@ -103,6 +103,35 @@ fn long_requests_are_answered_together_and_apart() {
     }
 }
 
+#[test]
+fn the_broker_learns_who_asks_together_and_apart() {
+    let fleet = Fleet::new("who");
+    let mut viz = fleet.start("strobe-viz", "viz", &["--listen", "127.0.0.1:0"]);
+    let line = viz.line();
+    let apart = line.trim().split("http://").nth(1).expect("it says where it is").to_owned();
+
+    let (folder, together) = (Folder::new("who-together"), free_address());
+    let args = ["up", "--no-agent", "--listen", &together, "--broker-listen", "127.0.0.1:0"];
+    let _up = Process::start("strobe", &[&args[..], &["--dir", folder.text()]].concat());
+
+    for address in [together, apart] {
+        wait("it is ready", 30, || matches!(http_get(&address, "/-/ready"), Ok((200, _))));
+
+        // One after the other, so that a header of the request before would show.
+        for header in ["Authorization", "Cookie", "X-Forwarded-For"] {
+            let head = format!("GET /api/strobe/v1/whoami HTTP/1.1\r\nHost: {address}");
+            let request = format!("{head}\r\n{header}: secret\r\nConnection: close\r\n\r\n");
+            let (_, body) = http(&address, &request).expect("an answer");
+
+            let seen: serde_json::Value = serde_json::from_str(&body).expect("JSON");
+            assert_eq!(seen["has_authorization"], header == "Authorization", "{body}");
+            assert_eq!(seen["has_cookie"], header == "Cookie", "{body}");
+            assert!(body.contains("\"address\":\"127.0.0.1:"), "{body}");
+            assert!(!body.contains("secret"), "{body}");
+        }
+    }
+}
+
 /// A broker that comes back is found again, by the certificate alone.
 #[test]
 fn a_dashboard_outlives_its_broker() {
@@ -133,8 +162,11 @@ fn a_dashboard_outlives_its_broker() {
 fn a_dashboard_of_another_fleet_says_so() {
     let (ours, theirs) = (Fleet::new("ours"), Fleet::new("theirs"));
     let any = ["--listen", "127.0.0.1:0"];
-    let wanted =
-        ["the token is not of the broker at this address", "--token", "strobe token create"];
+    let wanted = [
+        "the token belongs to a broker other than the one at this address",
+        "--token",
+        "strobe token create",
+    ];
     let said = theirs.refused(&ours.token(), "viz", &any);
     assert!(wanted.iter().all(|part| said.contains(part)), "{said}");
     assert!(said.lines().count() == 1, "once: {said}");
@@ -255,7 +287,7 @@ fn what_cannot_work_is_said_and_ends() {
     assert!(said.contains("the token has expired"), "{said}");
     let said = fleet.refused("strobe1.short", "malformed", &any);
     assert!(said.contains("--token") && said.contains("strobe token"), "{said}");
-    let said = fleet.refused(&token, "open", &["--listen", "0.0.0.0:0"]);
+    let said = fleet.refused(&token, "open", &["--listen", "0.0.0.0:0", "--sign-in", "never"]);
     assert!(said.contains("can be reached from other machines"), "{said}");
     let file = fleet.folder("file");
     std::fs::write(&file, "").expect("writable");

@@ -23,7 +23,7 @@ fn a_soak_says_in_the_end_what_it_survived() {
         // A seed takes a second or two.
         pause(8_000);
         soak.signal(signal);
-        assert!(soak.line().starts_with("no further seed"));
+        assert!(soak.line().starts_with("starting no more seeds"));
         // It tells how far it is every ten seconds as well.
         let lines = std::iter::from_fn(|| Some(soak.line()).filter(|line| line != "faults:\n"));
         let summary = lines.last().expect("it says what it did");

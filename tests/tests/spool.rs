@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 use strobe_broker::control;
-use strobe_broker::store::{Store, StoreConfig};
+use strobe_store::{OpenedStore, StoreConfig};
 use strobe_tests::{Folder, Process, free_address, pause, run, wait};
 use strobe_wire::message::ApiRequest;
 
@@ -57,7 +57,7 @@ fn a_broker_that_is_away_costs_no_frame_and_neither_does_a_restart_meanwhile() {
     assert_eq!(sum(&said, "strobe_broker_frames_lost_total"), 0, "{said}");
     assert!(agent.terminate() && broker.terminate(), "SIGTERM ends both well");
     let config = StoreConfig::at(folder.path().join("broker/store"));
-    let (_, _, recovery) = Store::open(config, 0).expect("it opens");
+    let OpenedStore { recovery, .. } = OpenedStore::open(config, 0).expect("it opens");
     assert_eq!(recovery.damage, Vec::<String>::new());
     assert_eq!(recovery.seen.len(), 2, "two lives");
     for seen in &recovery.seen {

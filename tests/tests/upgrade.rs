@@ -76,6 +76,8 @@ fn a_cluster_is_upgraded_under_load() {
     assert_eq!(configured(&cluster, 0), Vec::<String>::new());
     let mut gaps = Vec::new();
     for at in 0..3 {
+        // An older broker would stop at the first command about alerting, so none may have been agreed.
+        assert_eq!(cluster.metric(0, "strobe_broker_alerting_epoch"), Some(0));
         let watch = agents.watch(std::time::Duration::from_secs(8));
         cluster.keep_logs();
         cluster.upgrade(at);
@@ -88,6 +90,9 @@ fn a_cluster_is_upgraded_under_load() {
     }
     let worst = gaps.iter().max().expect("agents were watched");
     assert!(*worst < std::time::Duration::from_secs(3), "an agent was not taken: {gaps:?}");
+    wait("alerting begins", 60, || {
+        (0..3).any(|at| cluster.metric(at, "strobe_broker_alerting_active") == Some(1))
+    });
     // Brokers and the agents in this process are of this version now, the others not yet.
     let newer: Vec<String> = (0..HOSTS).map(|number| format!("host{number}")).collect();
     wait("agents of this version say what they run", 60, || configured(&cluster, 0) == newer);

@@ -3,19 +3,19 @@
 /// One file of the dashboard.
 #[derive(Debug)]
 pub struct Asset {
-    /// `/app.js`.
+    /// The URL path, such as `/app.js`.
     pub path: &'static str,
     /// A hash of the body, in hexadecimal.
     pub etag: &'static str,
-    /// The bytes.
+    /// The uncompressed content.
     pub body: &'static [u8],
-    /// The same, compressed, where the build made it.
+    /// The gzipped content, if the build produced it.
     pub gzip: Option<&'static [u8]>,
 }
 
 include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 
-/// The file of `path`; a folder's is its `index.html`.
+/// Looks up the file served at `path`. `/` and the dashboard's views get `index.html`.
 #[must_use]
 pub fn find(path: &str) -> Option<&'static Asset> {
     let path = if path == "/" { "/index.html" } else { path };
@@ -43,7 +43,8 @@ pub fn content_type(path: &str) -> &'static str {
     }
 }
 
-/// How long a browser may keep `path`: a name with its content's hash for ever, else ask again.
+/// The `Cache-Control` of `path`. A name that contains its content's hash is cached for good; any other
+/// file is revalidated.
 #[must_use]
 pub fn cache_control(path: &str) -> &'static str {
     let stem = path.rsplit_once('.').map_or(path, |(stem, _)| stem);

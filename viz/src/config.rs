@@ -2,17 +2,22 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use strobe_wire::settings::{Key, Settings, SettingsError};
+use strobe_wire::settings::{SettingKey, Settings, SettingsError};
 
-use crate::front::{FrontLimits, HEADERS_MAX};
+use crate::access::config::{AccessConfig, parse_listen};
+use crate::http_connection::{FrontLimits, HEADERS_MAX};
 use crate::live::LiveLimits;
+use crate::tls::machine_name;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_config::*;
 
 /// Everything viz needs to know.
 #[derive(Clone, Debug)]
-pub struct Config {
+pub struct VizConfig {
     /// Where browsers connect.
     pub listen: SocketAddr,
-    /// Certificate and key; without them plain HTTP is spoken, on loopback only.
+    /// One's own certificate and key. Without them, [`AccessConfig`] decides whether HTTPS is spoken.
     pub tls: Option<TlsFiles>,
     /// Host names that requests may carry besides localhost and IP addresses, lower case.
     pub names: Vec<String>,
@@ -24,7 +29,7 @@ pub struct Config {
     pub web_sockets_max: usize,
     /// Requests answered at once; more wait.
     pub workers: usize,
-    /// Bytes of unsent answers and unfinished bodies of all connections together.
+    /// Bytes of unsent answers and of the bodies of unanswered requests, of all connections together.
     pub memory_bytes_max: usize,
     /// Bounds of one connection.
     pub front: FrontLimits,
@@ -47,10 +52,10 @@ pub enum ConfigError {
     /// A setting's text is wrong.
     #[error(transparent)]
     Settings(#[from] SettingsError),
-    /// Others could read along.
+    /// Plain HTTP was asked for on an address that other machines can reach.
     #[error(
-        "{0} can be reached from other machines: set viz.tls_cert and viz.tls_key, or listen on \
-         127.0.0.1 and put a TLS proxy before it"
+        "{0} can be reached from other machines: set viz.https to always, or viz.tls_cert and \
+         viz.tls_key, or listen on 127.0.0.1 and put a TLS proxy before it"
     )]
     PlainText(SocketAddr),
     /// A certificate without a key or a key without a certificate.
@@ -59,78 +64,113 @@ pub enum ConfigError {
 }
 
 /// Every key of viz.
-pub const KEYS: &[Key] = &[
-    Key {
+pub const KEYS: &[SettingKey] = &[
+    SettingKey {
         name: "viz.listen",
         flag: "listen",
         env: "STROBE_VIZ_LISTEN",
         default: "127.0.0.1:7800",
         help: "Address and port for browsers and the HTTP API.",
     },
-    Key {
+    SettingKey {
+        name: "viz.sign_in",
+        flag: "sign-in",
+        env: "STROBE_SIGN_IN",
+        default: "auto",
+        help: "Whether people and programs must sign in: always, never, or auto (beyond loopback, and with viz.trusted_proxies or viz.client_ca).",
+    },
+    SettingKey {
+        name: "viz.https",
+        flag: "https",
+        env: "STROBE_VIZ_HTTPS",
+        default: "auto",
+        help: "When the fleet's authority provides a certificate, if viz.tls_cert is unset: always, or auto (beyond loopback with sign-in, and with viz.client_ca).",
+    },
+    SettingKey {
+        name: "viz.client_ca",
+        flag: "client-ca",
+        env: "STROBE_VIZ_CLIENT_CA",
+        default: "",
+        help: "Whose client certificates sign people in: fleet, or a PEM file of authorities.",
+    },
+    SettingKey {
+        name: "viz.trusted_proxies",
+        flag: "trusted-proxies",
+        env: "STROBE_VIZ_TRUSTED_PROXIES",
+        default: "",
+        help: "Addresses or networks of proxies whose X-Forwarded-For, -Proto and -Host are believed, separated by commas.",
+    },
+    SettingKey {
+        name: "viz.proxy_user_header",
+        flag: "proxy-user-header",
+        env: "STROBE_VIZ_PROXY_USER_HEADER",
+        default: "",
+        help: "The header in which a trusted proxy names the user whom it has signed in.",
+    },
+    SettingKey {
         name: "viz.tls_cert",
         flag: "tls-cert",
         env: "STROBE_VIZ_TLS_CERT",
         default: "",
-        help: "PEM file of the certificate chain; needed to listen beyond loopback.",
+        help: "PEM file of the certificate chain, in place of the fleet's; read again when it changes.",
     },
-    Key {
+    SettingKey {
         name: "viz.tls_key",
         flag: "tls-key",
         env: "STROBE_VIZ_TLS_KEY",
         default: "",
         help: "PEM file of the certificate's private key.",
     },
-    Key {
+    SettingKey {
         name: "viz.names",
         flag: "names",
         env: "STROBE_VIZ_NAMES",
         default: "",
         help: "Host names browsers may use, separated by commas; localhost and IPs always work.",
     },
-    Key {
+    SettingKey {
         name: "viz.broker",
         flag: "broker",
         env: "STROBE_VIZ_BROKER",
         default: "127.0.0.1:7801",
         help: "host:port of the broker; of several of one cluster, by commas.",
     },
-    Key {
+    SettingKey {
         name: "viz.token",
         flag: "token",
         env: "STROBE_VIZ_TOKEN",
         default: "",
         help: "Enrolment token (`strobe token create`), needed once.",
     },
-    Key {
+    SettingKey {
         name: "viz.dir",
         flag: "dir",
         env: "STROBE_DIR",
         default: "auto",
         help: "State directory. auto: /var/lib/strobe/viz for root, else ~/.local/share/strobe/viz.",
     },
-    Key {
+    SettingKey {
         name: "viz.connections_max",
         flag: "connections-max",
         env: "STROBE_VIZ_CONNECTIONS_MAX",
         default: "512",
         help: "Connections at once, 1 to 65536; more are answered with 503.",
     },
-    Key {
+    SettingKey {
         name: "viz.web_sockets_max",
         flag: "web-sockets-max",
         env: "STROBE_VIZ_WEB_SOCKETS_MAX",
         default: "256",
         help: "Live dashboards at once, 0 to 65536; more are answered with 503.",
     },
-    Key {
+    SettingKey {
         name: "viz.workers",
         flag: "workers",
         env: "STROBE_VIZ_WORKERS",
         default: "8",
         help: "Requests answered at once, 1 to 64; more wait.",
     },
-    Key {
+    SettingKey {
         name: "viz.hosts_max",
         flag: "hosts-max",
         env: "STROBE_VIZ_HOSTS_MAX",
@@ -139,16 +179,13 @@ pub const KEYS: &[Key] = &[
     },
 ];
 
-impl Config {
-    /// From texts to values; `dir` is the state directory that was chosen.
+impl VizConfig {
+    /// Parses and checks the settings. `dir` is the state directory that the caller has chosen.
     ///
     /// # Errors
     /// The first value that is wrong, or a combination that is not safe.
     pub fn from_settings(settings: &Settings, dir: PathBuf) -> Result<Self, ConfigError> {
-        let listen = settings.parse("viz.listen", |text| {
-            text.parse::<SocketAddr>()
-                .map_err(|_| "an address and a port are wanted, as in 127.0.0.1:7800".to_owned())
-        })?;
+        let listen = parse_listen(settings)?;
         let tls = match (settings.text("viz.tls_cert"), settings.text("viz.tls_key")) {
             ("", "") => None,
             ("", _) | (_, "") => return Err(ConfigError::HalfTls),
@@ -158,23 +195,47 @@ impl Config {
         };
         let names = settings.text("viz.names").split(',').map(str::trim);
         let names = names.filter(|name| !name.is_empty()).map(str::to_ascii_lowercase).collect();
+
         let config = Self {
             tls,
             names,
-            connections_max: settings.parse("viz.connections_max", |t| count(t, 1, 65_536))?,
-            web_sockets_max: settings.parse("viz.web_sockets_max", |t| count(t, 0, 65_536))?,
-            workers: settings.parse("viz.workers", |t| count(t, 1, 64))?,
+            connections_max: settings
+                .parse("viz.connections_max", |t| parse_count(t, 1, 65_536))?,
+            web_sockets_max: settings
+                .parse("viz.web_sockets_max", |t| parse_count(t, 0, 65_536))?,
+            workers: settings.parse("viz.workers", |t| parse_count(t, 1, 64))?,
             live: LiveLimits {
-                hosts_max: settings.parse("viz.hosts_max", |t| count(t, 1, 1_000_000))?,
+                hosts_max: settings.parse("viz.hosts_max", |t| parse_count(t, 1, 1_000_000))?,
                 ..LIVE
             },
             ..Self::plain(listen, dir)
         };
-        config.check()?;
+        if !AccessConfig::from_settings(settings)?.uses_fleet_certificate {
+            config.check()?;
+        }
         Ok(config)
     }
 
-    /// Every default, for `listen` and `dir`.
+    /// Returns the URL by which people most likely reach this dashboard once it is bound to `bound`.
+    #[must_use]
+    pub fn url(&self, access: &AccessConfig, bound: SocketAddr) -> String {
+        let is_https = self.tls.is_some() || access.uses_fleet_certificate;
+        let scheme = if is_https { "https" } else { "http" };
+
+        // The names of a loopback listener are those of a proxy, which has another port.
+        let is_exposed = !bound.ip().to_canonical().is_loopback();
+        let name = match self.names.first() {
+            Some(address) if is_exposed && address.contains(':') => format!("[{address}]"),
+            Some(name) if is_exposed => name.clone(),
+            _ if bound.ip().is_unspecified() => {
+                machine_name().unwrap_or_else(|| "localhost".to_owned())
+            }
+            _ => return format!("{scheme}://{bound}"),
+        };
+        format!("{scheme}://{name}:{}", bound.port())
+    }
+
+    /// The default configuration: plain HTTP on `listen`, with the state in `dir`.
     #[must_use]
     pub fn plain(listen: SocketAddr, dir: PathBuf) -> Self {
         Self {
@@ -196,6 +257,7 @@ impl Config {
     /// # Errors
     /// [`ConfigError::PlainText`].
     pub fn check(&self) -> Result<(), ConfigError> {
+        // `to_canonical` lets the IPv4-mapped `::ffff:127.0.0.1` count as loopback.
         if self.tls.is_none() && !self.listen.ip().to_canonical().is_loopback() {
             return Err(ConfigError::PlainText(self.listen));
         }
@@ -203,10 +265,10 @@ impl Config {
     }
 }
 
-fn count(text: &str, least: usize, most: usize) -> Result<usize, String> {
+fn parse_count(text: &str, least: usize, most: usize) -> Result<usize, String> {
     match text.parse::<usize>() {
         Ok(number) if least <= number && number <= most => Ok(number),
-        _ => Err(format!("a number from {least} to {most} is wanted")),
+        _ => Err(format!("expected a number from {least} to {most}")),
     }
 }
 
@@ -227,10 +289,10 @@ const LIVE: LiveLimits = LiveLimits { hosts_max: 20_000, schemas_max: 200_000, s
 mod tests {
     use super::*;
 
-    fn load(args: &[&str]) -> Result<Config, ConfigError> {
+    fn load(args: &[&str]) -> Result<VizConfig, ConfigError> {
         let args: Vec<String> = args.iter().map(|arg| (*arg).to_owned()).collect();
-        let settings = Settings::load(KEYS, None, &|_| None, &args)?;
-        Config::from_settings(&settings, PathBuf::from("/nowhere"))
+        let settings = Settings::from_sources(KEYS, None, &|_| None, &args)?;
+        VizConfig::from_settings(&settings, PathBuf::from("/nowhere"))
     }
 
     #[test]
@@ -242,12 +304,49 @@ mod tests {
     }
 
     #[test]
+    fn auto_guards_whatever_other_machines_can_reach() {
+        for (args, asks_sign_in, url) in [
+            ("--names a.example", false, "http://127.0.0.1:7800"),
+            ("--sign-in always", true, "http://127.0.0.1:7800"),
+            ("--trusted-proxies ::1", true, "http://127.0.0.1:7800"),
+            ("--client-ca fleet", true, "https://127.0.0.1:7800"),
+            ("--listen 192.0.2.1:1", true, "https://192.0.2.1:1"),
+            (
+                "--listen [::]:1 --names a.example --tls-cert a --tls-key b",
+                true,
+                "https://a.example:1",
+            ),
+            ("--listen 192.0.2.1:1 --sign-in never --https always", false, "https://192.0.2.1:1"),
+        ] {
+            let args: Vec<String> = args.split(' ').map(str::to_owned).collect();
+            let settings = Settings::from_sources(KEYS, None, &|_| None, &args).unwrap();
+            let config = VizConfig::from_settings(&settings, PathBuf::new()).unwrap();
+            let access = AccessConfig::from_settings(&settings).unwrap();
+            assert_eq!(
+                (access.asks_sign_in, &*config.url(&access, config.listen)),
+                (asks_sign_in, url)
+            );
+        }
+    }
+
+    #[test]
     fn what_is_not_safe_or_wrong_is_refused_with_the_reason() {
         let table = [
-            (&["--listen", "0.0.0.0:7800"][..], "can be reached from other machines"),
-            (&["--listen", "[::ffff:10.0.0.1]:1"], "can be reached from other machines"),
-            (&["--listen", "7800"], "an address and a port are wanted"),
+            (
+                &["--listen", "0.0.0.0:7800", "--sign-in", "never"][..],
+                "can be reached from other machines",
+            ),
+            (
+                &["--listen", "[::ffff:10.0.0.1]:1", "--sign-in", "never"],
+                "can be reached from other machines",
+            ),
+            (&["--listen", "7800"], "expected an address and a port"),
             (&["--tls-cert", "x"], "belong together"),
+            (&["--sign-in", "yes"], "expected auto, always or never"),
+            (&["--sign-in", "never", "--client-ca", "fleet"], "need auto or always"),
+            (&["--proxy-user-header", "X-User"], "name the proxy in viz.trusted_proxies"),
+            (&["--trusted-proxies", "nginx"], "is not an IP address or a network"),
+            (&["--https", "always", "--names", "a.example:443"], "without scheme, port"),
             (&["--workers", "0"], "a number from 1 to 64"),
             (&["--lisen", "x"], "did you mean `listen`"),
         ];

@@ -7,9 +7,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::live::LiveCounts;
 
-/// The counts; shared between the loop and the workers.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_counters::*;
+
+/// Viz's own metrics, shared between the event loop and the workers.
 #[derive(Debug, Default)]
-pub struct Counters {
+pub struct VizCounters {
     /// Connections accepted.
     pub accepted: AtomicU64,
     /// Connections open now.
@@ -22,7 +25,7 @@ pub struct Counters {
     pub accept_failed: AtomicU64,
     /// Whole requests.
     pub requests: AtomicU64,
-    /// Requests refused by the front door.
+    /// Requests that the event loop refused.
     pub refused: AtomicU64,
     /// Connections given up because the client did not read.
     pub stalled: AtomicU64,
@@ -30,8 +33,11 @@ pub struct Counters {
     pub abandoned: AtomicU64,
     /// Histories asked of the broker for browsers.
     pub snapshots: AtomicU64,
-    /// Updates of the backend.
+    /// Updates received from the backend.
     pub updates: AtomicU64,
+    pub(crate) plain_http: AtomicU64,
+    pub(crate) strangers_closed: AtomicU64,
+    pub(crate) streams_ended: AtomicU64,
     rows: AtomicU64,
     rows_sent: AtomicU64,
     rows_skipped: AtomicU64,
@@ -39,19 +45,19 @@ pub struct Counters {
     lagged: AtomicU64,
 }
 
-impl Counters {
-    /// One more.
-    pub(crate) fn add(counter: &AtomicU64) {
+impl VizCounters {
+    /// Increments a counter.
+    pub(crate) fn increment(counter: &AtomicU64) {
         counter.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// As many as there are.
+    /// Sets a gauge.
     pub(crate) fn set(counter: &AtomicU64, count: usize) {
         counter.store(u64::try_from(count).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
-    /// What the live view counted so far.
-    pub(crate) fn live(&self, counts: LiveCounts) {
+    /// Publishes the live view's counts.
+    pub(crate) fn set_live(&self, counts: LiveCounts) {
         self.rows.store(counts.rows, Ordering::Relaxed);
         self.rows_sent.store(counts.sent, Ordering::Relaxed);
         self.rows_skipped.store(counts.skipped, Ordering::Relaxed);
@@ -60,7 +66,7 @@ impl Counters {
         self.lagged.store(counts.lagged, Ordering::Relaxed);
     }
 
-    /// As Prometheus text.
+    /// Renders all metrics in the Prometheus text format.
     #[must_use]
     pub fn exposition(&self) -> String {
         let mut text = String::new();
@@ -74,6 +80,9 @@ impl Counters {
             ("requests_refused_total", "counter", &self.refused, "Refused by the front door."),
             ("connections_stalled_total", "counter", &self.stalled, "Clients that did not read."),
             ("requests_abandoned_total", "counter", &self.abandoned, "The client hung up first."),
+            ("requests_plain_total", "counter", &self.plain_http, "Plain HTTP to an HTTPS port."),
+            ("strangers_closed_total", "counter", &self.strangers_closed, "Closed to make room."),
+            ("streams_ended_total", "counter", &self.streams_ended, "Closed for lack of rights."),
             ("snapshots_total", "counter", &self.snapshots, "Histories asked for browsers."),
             ("updates_total", "counter", &self.updates, "Updates of the broker."),
             ("rows_total", "counter", &self.rows, "Rows seen."),

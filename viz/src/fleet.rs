@@ -1,26 +1,47 @@
-//! A host's row of the fleet table, worked out of its sections' rows.
+//! Computes a host's row of the fleet table from the rows of its sections.
 //!
-//! A [`Plan`] says once a schema which columns matter and how; [`Plan::reduce`] turns a row and the
-//! row before it into [`Parts`], which add up over a host's sections (`cpu`, `cpu.1`, …).
+//! [`SummaryPlan::of`] finds the relevant columns, once per schema. [`SummaryPlan::summarize`] turns a row
+//! and its predecessor into [`SummaryTotals`], which add up over a host's sections (`cpu`, `cpu.1`, …).
 
 #![deny(clippy::indexing_slicing)]
 
 use strobe_wire::frame::RowView;
 use strobe_wire::schema::{Column, Schema};
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_fleet::*;
+
 /// The columns of one schema that the fleet table needs.
 #[derive(Debug, Default)]
-pub struct Plan {
-    uses: Vec<(usize, Use)>,
+pub struct SummaryPlan {
+    columns: Vec<(usize, ColumnRole)>,
 }
 
-/// The planned columns' values of the row before, in the plan's order.
+/// The values of the planned columns in one row, in the plan's order, kept to compute rates.
 #[derive(Debug, Default, Clone)]
-pub struct Previous(Vec<Option<f64>>);
+pub struct PreviousValues(Vec<Option<f64>>);
 
-/// What one section (or, added up, one host) says.
+/// The predecessor of a row, against which rates are computed.
+#[derive(Debug, Clone, Copy)]
+pub struct PreviousRow<'a> {
+    /// Its values, from [`RowSummary::values`].
+    pub values: &'a PreviousValues,
+    /// The time between the two rows.
+    pub elapsed_ns: u64,
+}
+
+/// What the fleet table takes from one row.
+#[derive(Debug, Clone)]
+pub struct RowSummary {
+    /// The values to keep for the next row's rates.
+    pub values: PreviousValues,
+    /// The row's figures.
+    pub totals: SummaryTotals,
+}
+
+/// The figures of one section or, added up, of one host.
 #[derive(Debug, Default, Clone, Copy, PartialEq)]
-pub struct Parts {
+pub struct SummaryTotals {
     /// Seconds per second, over all cores, in which the CPU was idle or waited for a disk.
     pub cpu_idle: Option<f64>,
     /// Seconds per second of all modes.
@@ -35,28 +56,28 @@ pub struct Parts {
     pub tx: Option<f64>,
     /// Share of time in which something waited for a CPU.
     pub pressure_cpu: Option<f64>,
-    /// … for memory.
+    /// Share of time in which something waited for memory.
     pub pressure_memory: Option<f64>,
-    /// … for a disk.
+    /// Share of time in which something waited for a disk.
     pub pressure_io: Option<f64>,
-    /// Load of one minute.
+    /// The one-minute load average.
     pub load1: Option<f64>,
-    /// Bytes.
+    /// Total memory in bytes.
     pub memory_total: Option<f64>,
-    /// Bytes.
+    /// Available memory in bytes.
     pub memory_available: Option<f64>,
-    /// Bytes.
+    /// Total swap space in bytes.
     pub swap_total: Option<f64>,
-    /// Bytes.
+    /// Free swap space in bytes.
     pub swap_free: Option<f64>,
     /// Share used of the fullest filesystem.
     pub filesystem: Option<f64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Use {
+enum ColumnRole {
     CpuIdle,
-    /// `iowait`: idle too, but not a core's count.
+    /// `iowait`: idle time too, but not used to count the cores.
     CpuWait,
     CpuBusy,
     DiskBusy,
@@ -70,14 +91,15 @@ enum Use {
     MemoryAvailable,
     SwapTotal,
     SwapFree,
-    /// With the places of the same file system's free bytes and of those an ordinary user may have.
+    /// Holds the column indices of the same file system's free bytes and of those available to ordinary
+    /// users.
     FilesystemSize {
         free: usize,
         avail: usize,
     },
 }
 
-impl Plan {
+impl SummaryPlan {
     /// Finds the columns that matter.
     #[must_use]
     pub fn of(schema: &Schema) -> Self {
@@ -85,84 +107,104 @@ impl Plan {
             .columns
             .iter()
             .enumerate()
-            .filter_map(|(place, column)| Some((place, role(column, schema)?)))
+            .filter_map(|(column_index, column)| Some((column_index, column_role(column, schema)?)))
             .collect();
-        Self { uses }
+        Self { columns: uses }
     }
 
-    /// What `row` says, given the row before it and the time between them.
+    /// Returns the columns from which the figures are computed.
+    pub(crate) fn inputs<'a>(&'a self, schema: &'a Schema) -> impl Iterator<Item = &'a Column> {
+        let indices = self.columns.iter().flat_map(|(column_index, role)| match role {
+            ColumnRole::FilesystemSize { free, avail } => [column_index, free, avail].map(Some),
+            _ => [Some(column_index), None, None],
+        });
+        indices.flatten().filter_map(|column_index| schema.columns.get(*column_index))
+    }
+
+    /// Computes the figures of `row`. Without the row `before` it there are no rates.
     #[must_use]
-    pub fn reduce(
+    pub fn summarize(
         &self,
         row: RowView<'_>,
         schema: &Schema,
-        before: Option<(&Previous, u64)>,
-    ) -> (Previous, Parts) {
-        let value = |place: usize| {
-            let raw = row.value(place)?;
-            let value = schema.columns.get(place)?.kind.value(raw);
+        before: Option<PreviousRow<'_>>,
+    ) -> RowSummary {
+        let value = |column_index: usize| {
+            let raw = row.value(column_index)?;
+            let value = schema.columns.get(column_index)?.kind.value(raw);
             value.is_finite().then_some(value)
         };
-        let mut parts = Parts::default();
-        let mut now = Vec::with_capacity(self.uses.len());
-        for (index, (place, role)) in self.uses.iter().enumerate() {
-            let current = value(*place);
-            now.push(current);
-            let rate = before.and_then(|(previous, elapsed_ns)| {
+
+        let mut totals = SummaryTotals::default();
+        let mut values = Vec::with_capacity(self.columns.len());
+        for (index, (column_index, role)) in self.columns.iter().enumerate() {
+            let current = value(*column_index);
+            values.push(current);
+
+            let rate = before.and_then(|PreviousRow { values: previous, elapsed_ns }| {
                 let last = previous.0.get(index).copied().flatten()?;
-                // A counter that steps back was reset (or is idle, which may): no rate this once.
+                // A counter that went down was reset (or is the idle time, which may step back): it has no
+                // rate for this row.
                 rate(current? - last, elapsed_ns)
             });
-            if let Use::FilesystemSize { free, avail } = role {
-                most(&mut parts.filesystem, full(current, value(*free), value(*avail)));
+
+            if let ColumnRole::FilesystemSize { free, avail } = role {
+                keep_max(
+                    &mut totals.filesystem,
+                    filesystem_usage(current, value(*free), value(*avail)),
+                );
             }
-            parts.take(*role, current, rate);
+            totals.record(*role, current, rate);
         }
-        (Previous(now), parts)
+        RowSummary { values: PreviousValues(values), totals }
     }
 }
 
-impl Parts {
-    fn take(&mut self, role: Use, value: Option<f64>, rate: Option<f64>) {
+impl SummaryTotals {
+    fn record(&mut self, role: ColumnRole, value: Option<f64>, rate: Option<f64>) {
         match role {
-            Use::CpuIdle => {
+            ColumnRole::CpuIdle => {
                 self.cpus += u32::from(value.is_some());
                 sum(&mut self.cpu_idle, rate);
                 sum(&mut self.cpu_all, rate);
             }
-            Use::CpuWait => {
+            ColumnRole::CpuWait => {
                 sum(&mut self.cpu_idle, rate);
                 sum(&mut self.cpu_all, rate);
             }
-            Use::CpuBusy => sum(&mut self.cpu_all, rate),
-            Use::DiskBusy => most(&mut self.disk_busy, rate.map(share)),
-            Use::Rx => sum(&mut self.rx, rate),
-            Use::Tx => sum(&mut self.tx, rate),
-            Use::PressureCpu => self.pressure_cpu = rate.map(share),
-            Use::PressureMemory => self.pressure_memory = rate.map(share),
-            Use::PressureIo => self.pressure_io = rate.map(share),
-            Use::Load1 => self.load1 = value,
-            Use::MemoryTotal => self.memory_total = value,
-            Use::MemoryAvailable => self.memory_available = value,
-            Use::SwapTotal => self.swap_total = value,
-            Use::SwapFree => self.swap_free = value,
-            Use::FilesystemSize { .. } => {}
+            ColumnRole::CpuBusy => sum(&mut self.cpu_all, rate),
+            ColumnRole::DiskBusy => keep_max(&mut self.disk_busy, rate.map(clamp_share)),
+            ColumnRole::Rx => sum(&mut self.rx, rate),
+            ColumnRole::Tx => sum(&mut self.tx, rate),
+            ColumnRole::PressureCpu => self.pressure_cpu = rate.map(clamp_share),
+            ColumnRole::PressureMemory => self.pressure_memory = rate.map(clamp_share),
+            ColumnRole::PressureIo => self.pressure_io = rate.map(clamp_share),
+            ColumnRole::Load1 => self.load1 = value,
+            ColumnRole::MemoryTotal => self.memory_total = value,
+            ColumnRole::MemoryAvailable => self.memory_available = value,
+            ColumnRole::SwapTotal => self.swap_total = value,
+            ColumnRole::SwapFree => self.swap_free = value,
+
+            // This needs three columns, so `summarize` handles it.
+            ColumnRole::FilesystemSize { .. } => {}
         }
     }
 
-    /// Adds another section's.
+    /// Adds the figures of another section of the same host.
     pub fn add(&mut self, other: &Self) {
         self.cpus = self.cpus.saturating_add(other.cpus);
         sum(&mut self.cpu_idle, other.cpu_idle);
         sum(&mut self.cpu_all, other.cpu_all);
         sum(&mut self.rx, other.rx);
         sum(&mut self.tx, other.tx);
-        most(&mut self.disk_busy, other.disk_busy);
-        most(&mut self.filesystem, other.filesystem);
-        self.fill(other);
+
+        // Shares do not add up: the table shows the worst disk and the worst file system.
+        keep_max(&mut self.disk_busy, other.disk_busy);
+        keep_max(&mut self.filesystem, other.filesystem);
+        self.fill_missing(other);
     }
 
-    /// These, with `before`'s where something is missing.
+    /// Fills in missing figures from `before`.
     #[must_use]
     pub fn or(mut self, before: &Self) -> Self {
         self.cpu_idle = self.cpu_idle.or(before.cpu_idle);
@@ -171,11 +213,12 @@ impl Parts {
         self.tx = self.tx.or(before.tx);
         self.disk_busy = self.disk_busy.or(before.disk_busy);
         self.filesystem = self.filesystem.or(before.filesystem);
-        self.fill(before);
+        self.fill_missing(before);
         self
     }
 
-    fn fill(&mut self, other: &Self) {
+    /// Takes from `other` the missing figures of which a host has only one.
+    fn fill_missing(&mut self, other: &Self) {
         self.pressure_cpu = self.pressure_cpu.or(other.pressure_cpu);
         self.pressure_memory = self.pressure_memory.or(other.pressure_memory);
         self.pressure_io = self.pressure_io.or(other.pressure_io);
@@ -190,7 +233,7 @@ impl Parts {
     #[must_use]
     pub fn cpu(&self) -> Option<f64> {
         let (idle, all) = (self.cpu_idle?, self.cpu_all?);
-        (0.0 < all).then(|| share(1.0 - idle / all))
+        (0.0 < all).then(|| clamp_share(1.0 - idle / all))
     }
 
     /// CPUs, if any was counted.
@@ -199,59 +242,64 @@ impl Parts {
         (0 < self.cpus).then_some(self.cpus)
     }
 
-    /// The share of `total` that is not `free`; nothing of nothing is no share.
+    /// The share of `total` that is not `free`. `None` if the total is zero.
     #[must_use]
     pub fn used(total: Option<f64>, free: Option<f64>) -> Option<f64> {
         let (total, free) = (total?, free?);
-        (0.0 < total).then(|| share(1.0 - free / total))
+        (0.0 < total).then(|| clamp_share(1.0 - free / total))
     }
 }
 
-fn role(column: &Column, schema: &Schema) -> Option<Use> {
+fn column_role(column: &Column, schema: &Schema) -> Option<ColumnRole> {
     let device = column.labels.value("device");
     Some(match column.name.as_str() {
         "node_cpu_seconds_total" => match column.labels.value("mode")? {
-            "idle" => Use::CpuIdle,
-            "iowait" => Use::CpuWait,
-            _ => Use::CpuBusy,
+            "idle" => ColumnRole::CpuIdle,
+            "iowait" => ColumnRole::CpuWait,
+            _ => ColumnRole::CpuBusy,
         },
-        "node_disk_io_time_seconds_total" => Use::DiskBusy,
-        "node_network_receive_bytes_total" if device != Some("lo") => Use::Rx,
-        "node_network_transmit_bytes_total" if device != Some("lo") => Use::Tx,
-        "node_pressure_cpu_waiting_seconds_total" => Use::PressureCpu,
-        "node_pressure_memory_waiting_seconds_total" => Use::PressureMemory,
-        "node_pressure_io_waiting_seconds_total" => Use::PressureIo,
-        "node_load1" => Use::Load1,
-        "node_memory_MemTotal_bytes" => Use::MemoryTotal,
-        "node_memory_MemAvailable_bytes" => Use::MemoryAvailable,
-        "node_memory_SwapTotal_bytes" => Use::SwapTotal,
-        "node_memory_SwapFree_bytes" => Use::SwapFree,
+        "node_disk_io_time_seconds_total" => ColumnRole::DiskBusy,
+        "node_network_receive_bytes_total" if device != Some("lo") => ColumnRole::Rx,
+        "node_network_transmit_bytes_total" if device != Some("lo") => ColumnRole::Tx,
+        "node_pressure_cpu_waiting_seconds_total" => ColumnRole::PressureCpu,
+        "node_pressure_memory_waiting_seconds_total" => ColumnRole::PressureMemory,
+        "node_pressure_io_waiting_seconds_total" => ColumnRole::PressureIo,
+        "node_load1" => ColumnRole::Load1,
+        "node_memory_MemTotal_bytes" => ColumnRole::MemoryTotal,
+        "node_memory_MemAvailable_bytes" => ColumnRole::MemoryAvailable,
+        "node_memory_SwapTotal_bytes" => ColumnRole::SwapTotal,
+        "node_memory_SwapFree_bytes" => ColumnRole::SwapFree,
         "node_filesystem_size_bytes" => {
             let same = |name: &str| {
                 let is = |other: &Column| other.name == name && other.labels == column.labels;
                 schema.columns.iter().position(is)
             };
+
+            // Without a column of free bytes, the blocks reserved for root count as used.
             let avail = same("node_filesystem_avail_bytes")?;
-            Use::FilesystemSize { free: same("node_filesystem_free_bytes").unwrap_or(avail), avail }
+            ColumnRole::FilesystemSize {
+                free: same("node_filesystem_free_bytes").unwrap_or(avail),
+                avail,
+            }
         }
         _ => return None,
     })
 }
 
-/// Per second; none where time or the counter does not go forward.
+/// The change per second. `None` if no time has passed or the counter went down.
 fn rate(difference: f64, elapsed_ns: u64) -> Option<f64> {
     let elapsed_s = std::time::Duration::from_nanos(elapsed_ns).as_secs_f64();
     (0.0 < elapsed_s && 0.0 <= difference).then(|| difference / elapsed_s)
 }
 
-/// How full an ordinary user finds a file system, as df tells it: of what is used and what may
-/// still be used. What is kept back for root is neither.
-fn full(size: Option<f64>, free: Option<f64>, avail: Option<f64>) -> Option<f64> {
+/// How full a file system is, as df computes it: used / (used + available). The blocks reserved for root
+/// count as neither.
+fn filesystem_usage(size: Option<f64>, free: Option<f64>, avail: Option<f64>) -> Option<f64> {
     let (used, avail) = (size? - free?, avail?);
-    (0.0 < used + avail).then(|| share(used / (used + avail)))
+    (0.0 < used + avail).then(|| clamp_share(used / (used + avail)))
 }
 
-fn share(value: f64) -> f64 {
+fn clamp_share(value: f64) -> f64 {
     value.clamp(0.0, 1.0)
 }
 
@@ -261,7 +309,7 @@ fn sum(total: &mut Option<f64>, more: Option<f64>) {
     }
 }
 
-fn most(largest: &mut Option<f64>, other: Option<f64>) {
+fn keep_max(largest: &mut Option<f64>, other: Option<f64>) {
     if let Some(other) = other {
         *largest = Some(largest.map_or(other, |largest| largest.max(other)));
     }
@@ -269,18 +317,18 @@ fn most(largest: &mut Option<f64>, other: Option<f64>) {
 
 #[cfg(test)]
 mod tests {
-    use super::full;
+    use super::filesystem_usage;
 
     /// Blocks as statfs told them of an ext4 of which df said 61 % (it rounds up).
     #[test]
     fn a_file_system_is_as_full_as_df_says() {
-        let of = |free| full(Some(66_053_021.0), free, Some(9_501_914.0));
+        let of = |free| filesystem_usage(Some(66_053_021.0), free, Some(9_501_914.0));
         let share = of(Some(51_733_463.0)).unwrap();
         assert!((share - 0.6011).abs() < 1e-4, "{share}");
         // Without free bytes: what may not be used is used.
         let share = of(Some(9_501_914.0)).unwrap();
         assert!((share - 0.8561).abs() < 1e-4, "{share}");
         assert_eq!(of(None), None);
-        assert_eq!(full(Some(0.0), Some(0.0), Some(0.0)), None);
+        assert_eq!(filesystem_usage(Some(0.0), Some(0.0), Some(0.0)), None);
     }
 }

@@ -1,8 +1,8 @@
-//! The loop that keeps the link to a broker: enrols once, connects, subscribes, carries calls.
+//! The thread that keeps the link to a broker: it enrols once, connects, subscribes and carries calls.
 //!
-//! One bidirectional stream a call and one for the subscription. When the connection ends, waiting
-//! calls are answered with 502 and it connects again, after a pause that doubles up to 5 s, half of
-//! it random.
+//! Each call has a bidirectional stream, and so has the subscription. When the connection ends, pending
+//! calls are answered with 502 and the thread reconnects, after a pause that doubles up to 5 s and of which
+//! half is random.
 
 use mio::{Events, Interest, Poll, Token, Waker};
 use std::hash::{BuildHasher, RandomState};
@@ -13,28 +13,33 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 use strobe_wire::back_off::BackOff;
-use strobe_wire::enrol::{Enrol, EnrolError};
+use strobe_wire::enrol::{EnrolError, EnrolmentClient};
 use strobe_wire::ids::HostId;
 use strobe_wire::link::{
-    Distrust, Link, LinkConfig, LinkError, Offload, Progress, Side, Socket, SocketConfig, Why,
+    CloseReason, DistrustReason, LinkConfig, LinkError, LinkSide, LinkSocket, OffloadMode,
+    QuicLink, SocketConfig, SocketProgress,
 };
 use strobe_wire::lookup::AddressTurns;
-use strobe_wire::pki::{self, Identity, PkiError, Role, Subject};
+use strobe_wire::pki::{self, CertificateRole, CertificateSubject, PkiError, TlsIdentity};
 
-use crate::brokers::Brokers;
-use crate::knock::{Knock, REFUSED};
-use crate::remote::{Remote, RemoteEnd, pair};
-use crate::session::{Parts, Session};
+use crate::brokers::BrokerRotation;
+use crate::clock::{clock, wall_s};
+use crate::port_probe::{PortProbe, REFUSED};
+use crate::remote::{RemoteBroker, RemoteEnd, pair};
+use crate::session::{BrokerSession, SessionParts};
 
-/// What the link needs.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_link_run::*;
+
+/// The settings of the link to a broker.
 #[derive(Clone, Debug)]
 pub struct LinkSettings {
-    /// `host:port` of the broker; of several of one cluster, by commas.
+    /// `host:port` of the broker, or of several brokers of one cluster, separated by commas.
     pub broker: String,
     /// Enrolment token; needed while there is no identity in `dir`, or one that is refused.
-    pub token: Option<pki::Token>,
+    pub token: Option<pki::EnrolmentToken>,
     /// Where the identity is kept.
     pub dir: PathBuf,
 }
@@ -44,73 +49,86 @@ pub struct LinkSettings {
 pub struct BrokerLink {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
-    /// How enrolling ended; nothing comes if there was an identity already.
-    enrolment: Option<Receiver<Enrolment>>,
+    /// Delivers the outcome of the enrolment. `None` if there was an identity already.
+    enrolment: Option<Receiver<EnrolmentState>>,
 }
 
-/// How far this dashboard is known to the broker.
+/// The state of this dashboard's enrolment with the broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Enrolment {
+pub enum EnrolmentState {
     /// It has its certificate.
     Done,
     /// The broker has not answered yet.
     Pending,
-    /// The broker said no, for a reason that is logged: it will not be asked again.
+    /// The broker refused, for a reason that is logged. It is not asked again.
     Refused,
 }
 
 /// Why there can be no link.
 #[derive(Debug, thiserror::Error)]
 pub enum BrokerLinkError {
-    /// No identity and no way to one.
+    /// There is no identity, and no token to get one with.
     #[error(
         "this dashboard has not enrolled yet: give --token, as printed by `strobe token create`"
     )]
     NoToken,
-    /// Keys.
+    /// A key or certificate cannot be loaded, used or saved.
     #[error(transparent)]
     Pki(#[from] PkiError),
-    /// The link.
+    /// The QUIC link failed.
     #[error(transparent)]
     Link(#[from] LinkError),
-    /// The system.
+    /// A system call failed.
     #[error("the link to the broker: {0}")]
     Io(#[from] io::Error),
-    /// No identity was given.
+    /// The enrolment failed.
     #[error(transparent)]
     Enrol(#[from] EnrolError),
 }
 
 impl BrokerLink {
-    /// Starts the loop; the other end is the backend. Connecting goes on in the background.
+    /// Starts the link's thread, which connects in the background. Returns the link and the backend it
+    /// serves.
     ///
     /// # Errors
-    /// It could never work this way.
-    pub fn start(settings: LinkSettings) -> Result<(Self, Remote), BrokerLinkError> {
-        let identity = Identity::load(&settings.dir, Role::Viz)?;
+    /// There is neither a usable identity nor a token, or the thread cannot be set up.
+    pub fn start(settings: LinkSettings) -> Result<(Self, RemoteBroker), BrokerLinkError> {
+        let identity = TlsIdentity::load(&settings.dir, CertificateRole::Viz)?;
         if identity.is_none() && settings.token.is_none() {
             return Err(BrokerLinkError::NoToken);
         }
+
         let (remote, end) = pair();
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
         let poll = Poll::new()?;
         end.wake_by(Waker::new(poll.registry(), WAKER)?);
-        let (told, enrolment) = sync_channel(1);
+        let (enrolment_sender, enrolment) = sync_channel(1);
         let enrolment = identity.is_none().then_some(enrolment);
-        let brokers = Brokers::new(&settings.broker, &settings.dir);
+
+        let brokers = BrokerRotation::new(&settings.broker, &settings.dir);
         let addresses = AddressTurns::default();
-        let line = Line { settings, brokers, addresses, identity, poll, end, told, stop: stopped };
-        let thread =
-            std::thread::Builder::new().name("viz-link".to_owned()).spawn(move || line.run())?;
+        let link_loop = LinkLoop {
+            settings,
+            brokers,
+            addresses,
+            identity,
+            poll,
+            end,
+            enrolment_sender,
+            stop: stopped,
+        };
+        let thread = std::thread::Builder::new()
+            .name("viz-link".to_owned())
+            .spawn(move || link_loop.run())?;
         Ok((Self { stop, thread: Some(thread), enrolment }, remote))
     }
 
-    /// How enrolling stands, now or within `wait`.
+    /// Waits at most `wait` for the outcome of the enrolment.
     #[must_use]
-    pub fn enrolment(&self, wait: Duration) -> Enrolment {
-        let Some(enrolment) = &self.enrolment else { return Enrolment::Done };
-        enrolment.recv_timeout(wait).unwrap_or(Enrolment::Pending)
+    pub fn enrolment(&self, wait: Duration) -> EnrolmentState {
+        let Some(enrolment) = &self.enrolment else { return EnrolmentState::Done };
+        enrolment.recv_timeout(wait).unwrap_or(EnrolmentState::Pending)
     }
 }
 
@@ -118,6 +136,7 @@ impl Drop for BrokerLink {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Release);
         if let Some(thread) = self.thread.take() {
+            // The thread may be parked in its pause between two connections.
             thread.thread().unpark();
             if thread.join().is_err() {
                 log::error!("the link's thread panicked");
@@ -126,34 +145,37 @@ impl Drop for BrokerLink {
     }
 }
 
-/// What outlives a connection.
-struct Line {
+/// The state of the link's thread that outlives a connection.
+struct LinkLoop {
     settings: LinkSettings,
-    brokers: Brokers,
+    brokers: BrokerRotation,
     addresses: AddressTurns,
-    identity: Option<Identity>,
+    identity: Option<TlsIdentity>,
     poll: Poll,
     end: RemoteEnd,
-    told: SyncSender<Enrolment>,
+    enrolment_sender: SyncSender<EnrolmentState>,
     stop: Arc<AtomicBool>,
 }
 
-impl Line {
+impl LinkLoop {
     fn run(mut self) {
-        // The standard library's hash keys are random: enough for a pause.
+        // The standard library's hash keys are random enough for jitter.
         let seed = RandomState::new().hash_one(std::process::id());
         let mut back_off = BackOff::new(PAUSE_MIN, PAUSE_MAX, seed);
         while !self.is_stopping() {
             let began = clock();
-            let ended = self.session();
+            let ended = self.run_session();
             self.end.connected(false);
-            let broker = self.brokers.failed();
+            let broker = self.brokers.advance();
+
             match ended {
                 Ok(_) if self.is_stopping() => return,
-                // The token pins its broker: to try it at another one gives nothing away.
+                // Enrol again. The token pins its broker, so trying it at another one reveals nothing.
                 Ok(
-                    why @ Why::Distrust(
-                        Distrust::Expired | Distrust::Foreign | Distrust::BrokerForeign,
+                    why @ CloseReason::Distrust(
+                        DistrustReason::Expired
+                        | DistrustReason::Foreign
+                        | DistrustReason::BrokerForeign,
                     ),
                 ) if self.settings.token.is_some() => {
                     log::warn!("the link to {broker} ended: {why}; trying the token");
@@ -166,14 +188,15 @@ impl Line {
                 Err(BrokerLinkError::Enrol(
                     error @ (EnrolError::Refused(_) | EnrolError::Foreign(_)),
                 )) => {
-                    // A certificate on disk may be good again one day; a token is good once, and
-                    // another broker's never.
+                    // The token is of no more use: it is valid once, and only at its own broker. A
+                    // certificate on disk may be accepted again one day, so go on with that.
                     log::error!("{error}");
                     self.end.trouble(&error.to_string());
                     self.settings.token = None;
-                    self.identity = Identity::load(&self.settings.dir, Role::Viz).ok().flatten();
+                    self.identity =
+                        TlsIdentity::load(&self.settings.dir, CertificateRole::Viz).ok().flatten();
                     if self.identity.is_none() {
-                        self.tell(Enrolment::Refused);
+                        self.report_enrolment(EnrolmentState::Refused);
                         return;
                     }
                 }
@@ -182,123 +205,149 @@ impl Line {
                     self.end.trouble(&format!("the broker at {broker}: {error}"));
                 }
             }
+
+            // Only a session that lasted resets the back-off, so that a broker that accepts and closes at
+            // once is not redialled at full speed.
             if began.elapsed() > PAUSE_MAX {
                 back_off.succeeded();
             }
+
+            // Parked instead of asleep, so that dropping the link ends the pause.
             std::thread::park_timeout(back_off.failed());
         }
     }
 
-    /// Nobody may wait for it any more, and more than the first is no news.
-    fn tell(&self, enrolment: Enrolment) {
-        let _ = self.told.try_send(enrolment);
+    /// Reports the outcome of the enrolment. It is dropped if nobody listens or an earlier one is unread.
+    fn report_enrolment(&self, enrolment: EnrolmentState) {
+        let _ = self.enrolment_sender.try_send(enrolment);
     }
 
     fn is_stopping(&self) -> bool {
         self.stop.load(Ordering::Acquire)
     }
 
-    /// From the first datagram to the last; enrols first if it must.
-    fn session(&mut self) -> Result<Why, BrokerLinkError> {
+    /// Runs one session with the next broker until it ends, enrolling first if there is no identity.
+    fn run_session(&mut self) -> Result<CloseReason, BrokerLinkError> {
         let broker = self.addresses.next(self.brokers.target())?;
+
+        // Each session binds its own socket, since the next broker may be of the other address family.
         let any: SocketAddr = match broker {
             SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
             SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
         };
         let config =
-            SocketConfig { bind: any, offload: Offload::Auto, batch: 8, kernel_bytes: 1 << 20 };
-        let mut socket = Socket::bind(&config)?;
+            SocketConfig { bind: any, offload: OffloadMode::Auto, batch: 8, kernel_bytes: 1 << 20 };
+        let mut socket = LinkSocket::bind(&config)?;
         let both = Interest::READABLE | Interest::WRITABLE;
         self.poll.registry().register(socket.source(), SOCKET, both)?;
-        let mut link = Link::new(&LinkConfig {
+
+        let mut link = QuicLink::new(&LinkConfig {
             identity: self.identity.clone(),
-            side: Side::Viz,
+            side: LinkSide::Viz,
             connections_max: 4,
             whole_datagrams: socket.keeps_datagrams_whole(),
             wall_s: wall_s(),
             seed: None,
             accept: None,
         })?;
+
         if self.identity.is_none() {
             let identity = self.enrol(&mut socket, &mut link, broker)?;
+
+            // Save it before anything else can fail: the token is spent.
             identity.save(&self.settings.dir)?;
             log::info!("enrolled at {broker}");
             link.set_identity(identity.clone())?;
             self.identity = Some(identity);
             self.settings.token = None;
             self.addresses.worked();
-            self.tell(Enrolment::Done);
+            self.report_enrolment(EnrolmentState::Done);
         }
+
         let identity = self.identity.clone().ok_or(BrokerLinkError::NoToken)?;
         let (dir, end, brokers) = (&self.settings.dir, &self.end, &mut self.brokers);
-        let parts = Parts { link, broker, identity, dir, end, brokers };
-        let mut session = Session::dial(clock(), parts)?;
-        let ended = carry(&mut self.poll, &self.stop, &mut socket, &mut session);
+        let parts = SessionParts { link, broker, identity, dir, end, brokers };
+        let mut session = BrokerSession::dial(clock(), parts)?;
+        let ended = drive_session(&mut self.poll, &self.stop, &mut socket, &mut session);
         if session.was_connected() {
             self.addresses.worked();
         }
-        self.identity = Some(session.leave());
+
+        // The session may have renewed the certificate.
+        self.identity = Some(session.finish());
         Ok(ended?)
     }
 
     fn enrol(
         &mut self,
-        socket: &mut Socket,
-        link: &mut Link,
+        socket: &mut LinkSocket,
+        link: &mut QuicLink,
         broker: SocketAddr,
-    ) -> Result<Identity, BrokerLinkError> {
+    ) -> Result<TlsIdentity, BrokerLinkError> {
         let token = self.settings.token.ok_or(BrokerLinkError::NoToken)?;
-        let subject = Subject { role: Role::Viz, host: HostId(0) };
-        let mut enrol = Enrol::begin(clock(), link, broker, token, subject)?;
-        let knock = Knock::at(broker);
+        let subject = CertificateSubject { role: CertificateRole::Viz, host: HostId(0) };
+        let mut enrol = EnrolmentClient::begin(clock(), link, broker, token, subject)?;
+        let port_probe = PortProbe::send(broker);
         let mut events = Events::with_capacity(16);
+
         loop {
             let now = clock();
             let received = receive(socket, link, now)?;
             while let Some(event) = link.poll() {
-                if let Some(identity) = enrol.told(now, &event, link)? {
+                if let Some(identity) = enrol.on_event(now, &event, link)? {
                     socket.transmit(now, link);
                     return Ok(identity);
                 }
             }
+
             enrol.on_timeout(now)?;
-            if knock.is_refused() {
+            if port_probe.is_refused() {
                 return Err(io::Error::new(io::ErrorKind::ConnectionRefused, REFUSED).into());
             }
             if self.is_stopping() {
                 return Err(EnrolError::Lost("stopped".to_owned()).into());
             }
+
             let sent = socket.transmit(now, link);
             wait(&mut self.poll, &mut events, link, now, [received, sent])?;
         }
     }
 }
 
-/// Wait, read, act, write, until it is over.
-fn carry(
+/// Moves a session's datagrams until it ends or viz stops.
+fn drive_session(
     poll: &mut Poll,
     stop: &AtomicBool,
-    socket: &mut Socket,
-    session: &mut Session<'_>,
-) -> io::Result<Why> {
+    socket: &mut LinkSocket,
+    session: &mut BrokerSession<'_>,
+) -> io::Result<CloseReason> {
     let mut events = Events::with_capacity(16);
     loop {
         let now = clock();
         let received = receive(socket, &mut session.link, now)?;
         session.turn(now);
+
         let stopping = stop.load(Ordering::Acquire);
-        let over = session.over().or_else(|| stopping.then(|| Why::Failed("stopped".to_owned())));
+        let over = session
+            .close_reason()
+            .or_else(|| stopping.then(|| CloseReason::Failed("stopped".to_owned())));
         if let Some(why) = over {
+            // Tell the broker, so that it need not wait for a timeout.
             session.link.close_all(now, "this dashboard stops");
             socket.transmit(now, &mut session.link);
             return Ok(why);
         }
+
         let sent = socket.transmit(now, &mut session.link);
         wait(poll, &mut events, &session.link, now, [received, sent])?;
     }
 }
 
-fn receive(socket: &mut Socket, link: &mut Link, now: Instant) -> io::Result<Progress> {
+fn receive(
+    socket: &mut LinkSocket,
+    link: &mut QuicLink,
+    now: Instant,
+) -> io::Result<SocketProgress> {
     link.set_wall_s(wall_s());
     let received = socket.receive(now, link)?;
     link.on_timeout(now);
@@ -308,33 +357,26 @@ fn receive(socket: &mut Socket, link: &mut Link, now: Instant) -> io::Result<Pro
 fn wait(
     poll: &mut Poll,
     events: &mut Events,
-    link: &Link,
+    link: &QuicLink,
     now: Instant,
-    progress: [Progress; 2],
+    progress: [SocketProgress; 2],
 ) -> io::Result<()> {
+    // Readiness is edge-triggered: with work left on the socket, no event would end the wait. The cap lets
+    // the stop flag and the session's timers be checked.
     let until = link.timeout().map(|at| at.saturating_duration_since(now));
-    let wait = match progress.contains(&Progress::More) {
+    let wait = match progress.contains(&SocketProgress::More) {
         true => Duration::ZERO,
-        false => until.unwrap_or(WAIT).min(WAIT),
+        false => until.unwrap_or(WAIT_MAX).min(WAIT_MAX),
     };
+
     match poll.poll(events, Some(wait)) {
         Err(error) if error.kind() != io::ErrorKind::Interrupted => Err(error),
         _ => Ok(()),
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "the loop is where time comes from")]
-fn clock() -> Instant {
-    Instant::now()
-}
-
-#[expect(clippy::disallowed_methods, reason = "the loop is where time comes from")]
-fn wall_s() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
-}
-
 const SOCKET: Token = Token(0);
 const WAKER: Token = Token(1);
-const WAIT: Duration = Duration::from_millis(250);
+const WAIT_MAX: Duration = Duration::from_millis(250);
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);

@@ -1,82 +1,95 @@
-//! Between the loop and a worker: the request as tiny_http gets it, and the worker's answer made
-//! into the client's. Sans-IO.
+//! The HTTP messages that viz writes: requests to its workers, and responses to its clients. No I/O.
 //!
 //! tiny_http only ever sees a head that we wrote ourselves: a method, a target, the few headers a
 //! worker needs and a plain Content-Length. Nothing of the client's head reaches it unchecked.
 
 #![deny(clippy::indexing_slicing)]
 
-use crate::front::{Method, Refusal, Request};
+use crate::http_connection::{HttpMethod, HttpRefusal, HttpRequest};
+use crate::write_buffer::WriteBuffer;
 
-/// An answer being relayed.
-#[derive(Debug)]
-pub struct Relay {
-    /// The worker's head as far as it came.
-    head: Vec<u8>,
-    method: Method,
-    keep_alive: bool,
-    state: State,
-    /// Bytes of the client's head.
-    head_bytes: usize,
+#[expect(deprecated, reason = "released at this path")]
+pub use crate::deprecated::response_relay::{RelayError, ResponseRelay};
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_relay::*;
+
+/// A worker's whole response.
+pub(crate) struct HttpResponse {
+    status: u16,
+    /// Header lines, each with its CR LF, besides those that every response has.
+    headers: String,
+    pub(crate) body: Vec<u8>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
-    Head,
-    Body { left: usize },
-    Done,
+impl HttpResponse {
+    pub(crate) fn new(status: u16, body: Vec<u8>) -> Self {
+        Self { status, headers: String::new(), body }
+    }
+
+    pub(crate) fn header(mut self, name: &str, value: &str) -> Self {
+        push_header(&mut self.headers, name, value);
+        self
+    }
+
+    pub(crate) fn header_if(self, condition: bool, name: &str, value: &str) -> Self {
+        if condition { self.header(name, value) } else { self }
+    }
+
+    /// Queues the response for a client that asked with `method`.
+    pub(crate) fn write_to(self, out: &mut WriteBuffer, method: HttpMethod, keep_alive: bool) {
+        // These statuses have neither body nor length. A response to HEAD has the length alone.
+        let has_body = !matches!(self.status, 100..=199 | 204 | 304);
+        let head = head(self.status, has_body.then_some(self.body.len()), keep_alive);
+        out.append((head + &self.headers + "\r\n").into_bytes());
+
+        if has_body && method != HttpMethod::Head {
+            out.append(self.body);
+        }
+    }
 }
 
-/// The worker broke the protocol.
-#[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[error("a worker's answer is malformed: {0}")]
-pub struct RelayError(&'static str);
-
-/// The bytes that carry `request` to the worker behind `lane`, its body behind them.
+/// Encodes `request` and its body for tiny_http. The worker recognises it by `number`.
 #[must_use]
-pub fn request_bytes(request: &Request, lane: usize) -> Vec<u8> {
-    let mut out = format!(
-        "{} {} HTTP/1.1\r\nHost: viz\r\n{LANE}: {lane}\r\nContent-Length: {}\r\n",
+pub fn request_bytes(request: &HttpRequest, number: usize) -> Vec<u8> {
+    let mut head = format!(
+        "{} {} HTTP/1.1\r\nHost: viz\r\n{REQUEST_NUMBER}: {number}\r\nContent-Length: {}\r\n",
         request.method.text(),
         request.target,
         request.body.len()
-    )
-    .into_bytes();
+    );
+
     for (name, value) in [
         ("Content-Type", &request.content_type),
         ("Content-Encoding", &request.content_encoding),
         ("Accept-Encoding", &request.accept_encoding),
         ("If-None-Match", &request.if_none_match),
     ] {
-        if !value.is_empty() && value.bytes().all(|b| (b' '..=b'~').contains(&b)) {
-            out.extend_from_slice(format!("{name}: {value}\r\n").as_bytes());
+        if !value.is_empty() {
+            push_header(&mut head, name, value);
         }
     }
-    out.extend_from_slice(b"\r\n");
-    out.extend_from_slice(&request.body);
-    out
+    [head.as_bytes(), b"\r\n", &request.body].concat()
 }
 
-/// A whole answer of the front door's own.
+/// Encodes the response to a refused request, after which the connection is closed.
 #[must_use]
-pub fn refusal_bytes(refusal: &Refusal) -> Vec<u8> {
+pub fn refusal_bytes(refusal: &HttpRefusal) -> Vec<u8> {
     let body = format!("{}\n", refusal.why);
     let mut out = head(refusal.status, Some(body.len()), false);
-    for (status, line) in [
-        (405, "Allow: GET, HEAD, POST, OPTIONS\r\n"),
-        (426, "Sec-WebSocket-Version: 13\r\nUpgrade: websocket\r\n"),
-        (503, "Retry-After: 1\r\n"),
-    ] {
-        if refusal.status == status {
-            out.push_str(line);
-        }
-    }
+
+    out.push_str(match refusal.status {
+        405 => "Allow: GET, HEAD, POST, DELETE, OPTIONS\r\n",
+        426 => "Sec-WebSocket-Version: 13\r\nUpgrade: websocket\r\n",
+        503 => "Retry-After: 1\r\n",
+        _ => "",
+    });
     out.push_str("Content-Type: text/plain; charset=utf-8\r\nCache-Control: no-store\r\n\r\n");
     out.push_str(&body);
     out.into_bytes()
 }
 
-/// The answer to a WebSocket handshake with this key.
+/// Encodes the response to a WebSocket handshake with this key.
 #[must_use]
 pub fn upgrade_bytes(key: &str) -> Vec<u8> {
     let accept = tungstenite::handshake::derive_accept_key(key.as_bytes());
@@ -87,102 +100,15 @@ pub fn upgrade_bytes(key: &str) -> Vec<u8> {
     .into_bytes()
 }
 
-impl Relay {
-    /// For the answer to a request of `method`.
-    #[must_use]
-    pub fn new(method: Method, keep_alive: bool) -> Self {
-        Self { head: Vec::new(), method, keep_alive, state: State::Head, head_bytes: 0 }
-    }
-
-    /// Whether the answer is whole.
-    #[must_use]
-    pub fn is_done(&self) -> bool {
-        self.state == State::Done
-    }
-
-    /// Whether the client has got nothing of the answer yet.
-    #[must_use]
-    pub fn is_untouched(&self) -> bool {
-        self.state == State::Head
-    }
-
-    /// Bytes of the head that the client got before the body.
-    #[must_use]
-    pub fn head_bytes(&self) -> usize {
-        self.head_bytes
-    }
-
-    /// More bytes of the worker; what the client gets is put behind `out`.
-    ///
-    /// # Errors
-    /// The worker's bytes are no answer; its connection is of no more use.
-    pub fn push(&mut self, bytes: &[u8], out: &mut Vec<u8>) -> Result<(), RelayError> {
-        let mut rest = bytes;
-        let buffered;
-        if self.state == State::Head {
-            self.head.extend_from_slice(bytes);
-            let Some(end) = self.head.windows(4).position(|four| four == b"\r\n\r\n") else {
-                if HEAD_BYTES_MAX < self.head.len() {
-                    return Err(RelayError("its head does not end"));
-                }
-                return Ok(());
-            };
-            buffered = self.head.split_off(end + 4);
-            self.begin(out)?;
-            rest = &buffered;
-        }
-        if let State::Body { left } = &mut self.state {
-            let Some(body) = rest.get(..rest.len().min(*left)) else { return Ok(()) };
-            out.extend_from_slice(body);
-            *left -= body.len();
-            rest = rest.get(body.len()..).unwrap_or_default();
-            if *left == 0 {
-                self.state = State::Done;
-            }
-        }
-        if rest.is_empty() { Ok(()) } else { Err(RelayError("bytes behind its end")) }
-    }
-
-    fn begin(&mut self, out: &mut Vec<u8>) -> Result<(), RelayError> {
-        let mut room = [httparse::EMPTY_HEADER; 32];
-        let mut answer = httparse::Response::new(&mut room);
-        match answer.parse(&self.head) {
-            Ok(httparse::Status::Complete(length)) if length == self.head.len() => {}
-            _ => return Err(RelayError("its head does not parse")),
-        }
-        let status = answer.code.ok_or(RelayError("it has no status"))?;
-        let value = |name: &str| {
-            let header = answer.headers.iter().find(|h| h.name.eq_ignore_ascii_case(name))?;
-            std::str::from_utf8(header.value).ok()
-        };
-        let bare = matches!(status, 100..=199 | 204 | 304);
-        let length = value("content-length").and_then(|text| text.trim().parse::<usize>().ok());
-        let length = match length {
-            _ if bare => None,
-            Some(length) => Some(length),
-            None => return Err(RelayError("it has no Content-Length")),
-        };
-        let mut text = head(status, length, self.keep_alive);
-        for name in PASSED {
-            if let Some(value) = value(name) {
-                text.push_str(name);
-                text.push_str(": ");
-                text.push_str(value);
-                text.push_str("\r\n");
-            }
-        }
-        text.push_str("\r\n");
-        out.extend_from_slice(text.as_bytes());
-        self.head_bytes = text.len();
-        self.state = match length {
-            Some(left) if 0 < left && self.method != Method::Head => State::Body { left },
-            _ => State::Done,
-        };
-        Ok(())
+fn push_header(head: &mut String, name: &str, value: &str) {
+    // Values come from clients and brokers. One with a line break could add headers of its own.
+    if value.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
+        head.extend([name, ": ", value, "\r\n"]);
     }
 }
 
-fn head(status: u16, length: Option<usize>, keep_alive: bool) -> String {
+/// The status line and the headers that every response has.
+pub(crate) fn head(status: u16, length: Option<usize>, keep_alive: bool) -> String {
     let length = length.map_or_else(String::new, |length| format!("Content-Length: {length}\r\n"));
     let connection = if keep_alive { "keep-alive" } else { "close" };
     format!(
@@ -195,8 +121,11 @@ fn reason(status: u16) -> &'static str {
     match status {
         200 => "OK",
         204 => "No Content",
+        303 => "See Other",
         304 => "Not Modified",
+        307 => "Temporary Redirect",
         400 => "Bad Request",
+        401 => "Unauthorized",
         403 => "Forbidden",
         404 => "Not Found",
         405 => "Method Not Allowed",
@@ -209,6 +138,7 @@ fn reason(status: u16) -> &'static str {
         421 => "Misdirected Request",
         422 => "Unprocessable Content",
         426 => "Upgrade Required",
+        429 => "Too Many Requests",
         431 => "Request Header Fields Too Large",
         500 => "Internal Server Error",
         501 => "Not Implemented",
@@ -220,68 +150,12 @@ fn reason(status: u16) -> &'static str {
     }
 }
 
-/// Tells a worker which lane a request came by, and so who waits for its answer.
-pub(crate) const LANE: &str = "X-Strobe-Lane";
+/// The header with a request's number, by which the worker finds its ticket.
+pub(crate) const REQUEST_NUMBER: &str = "X-Strobe-Lane";
 
-/// On every answer: nothing but our own files runs, nobody frames us, no type is guessed.
+/// Sent with every response: only our own scripts run, no other page frames ours, no type is sniffed.
 const SECURITY: &str = "Content-Security-Policy: default-src 'none'; script-src 'self'; \
 style-src 'self'; connect-src 'self'; img-src 'self' data:; frame-ancestors 'none'; \
 base-uri 'none'; form-action 'none'\r\nX-Content-Type-Options: nosniff\r\n\
 X-Frame-Options: DENY\r\nReferrer-Policy: no-referrer\r\n\
 Cross-Origin-Opener-Policy: same-origin\r\nCross-Origin-Resource-Policy: same-origin\r\n";
-
-/// Headers of a worker's answer that the client gets.
-const PASSED: [&str; 8] = [
-    "Content-Type",
-    "Content-Encoding",
-    "Cache-Control",
-    "ETag",
-    "Vary",
-    "Retry-After",
-    "Allow",
-    "Set-Cookie",
-];
-
-const HEAD_BYTES_MAX: usize = 16 << 10;
-
-#[cfg(test)]
-#[expect(clippy::indexing_slicing, reason = "tests may panic")]
-mod tests {
-    use super::*;
-
-    fn relay(method: Method, bytes: &[u8], cut: usize) -> Result<(String, bool), RelayError> {
-        let mut relay = Relay::new(method, true);
-        let mut out = Vec::new();
-        relay.push(&bytes[..cut], &mut out)?;
-        relay.push(&bytes[cut..], &mut out)?;
-        Ok((String::from_utf8(out).unwrap(), relay.is_done()))
-    }
-
-    #[test]
-    fn answers_survive_any_cut_and_lose_what_is_not_ours() {
-        let bytes = b"HTTP/1.1 200 OK\r\nServer: tiny-http\r\nETag: \"1\"\r\nContent-Length: 5\r\n\r\nhello";
-        for cut in 0..=bytes.len() {
-            let (text, done) = relay(Method::Get, bytes, cut).unwrap();
-            assert!(done && text.ends_with("\r\nETag: \"1\"\r\n\r\nhello"), "{cut}: {text}");
-            assert!(text.starts_with("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n"));
-            assert!(!text.contains("tiny-http") && text.contains("default-src 'none'"));
-        }
-        let head = &bytes[..bytes.len() - 5];
-        assert!(relay(Method::Head, head, 0).unwrap().1);
-        assert!(!relay(Method::Get, head, 0).unwrap().1);
-        let (text, done) = relay(Method::Get, b"HTTP/1.1 304 X\r\n\r\n", 0).unwrap();
-        assert!(done && !text.contains("Content-Length"));
-    }
-
-    #[test]
-    fn a_worker_that_breaks_the_protocol_is_named() {
-        for bytes in [
-            &b"HTTP/1.1 200 OK\r\n\r\nhello"[..],
-            b"HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nhello",
-            b"nonsense\r\n\r\n",
-            &vec![b'x'; HEAD_BYTES_MAX + 1],
-        ] {
-            assert!(relay(Method::Get, bytes, 0).is_err());
-        }
-    }
-}

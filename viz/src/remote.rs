@@ -1,102 +1,140 @@
-//! A broker over QUIC, as the workers see it: calls go into a bounded queue that the link's thread
-//! takes from, updates come out of another. Full calls are refused (503), full updates are dropped
-//! and counted ([`Update::Lagged`]).
+//! The two bounded queues between viz and the thread of its link to a remote broker.
+//!
+//! Calls go to the link; when their queue is full they are refused with 503. Updates come from the link;
+//! when their queue is full they are dropped and counted ([`FeedUpdate::Lagged`]).
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use strobe_wire::message::{ApiRequest, ApiResponse};
+use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer};
 
-use crate::backend::{Caller, Update, unavailable};
+use crate::backend::{CallerHandle, FeedUpdate, unavailable};
+use strobe_wire::message::RequestOrigin;
 
-/// The workers' end.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_remote::*;
+
+/// A remote broker as the workers see it: their end of the queues.
 #[derive(Clone, Debug)]
-pub struct Remote {
-    calls: SyncSender<Call>,
-    shared: Arc<Shared>,
+pub struct RemoteBroker {
+    calls: SyncSender<BrokerCall>,
+    shared: Arc<RemoteState>,
 }
 
-/// The link's end.
+/// The link thread's end of the queues.
 #[derive(Debug)]
 pub struct RemoteEnd {
-    calls: Receiver<Call>,
-    updates: SyncSender<Update>,
-    shared: Arc<Shared>,
+    calls: Receiver<BrokerCall>,
+    updates: SyncSender<FeedUpdate>,
+    shared: Arc<RemoteState>,
 }
 
 /// A request on its way, and where its answer goes.
 #[derive(Debug)]
-pub struct Call {
-    /// What is asked.
+pub struct BrokerCall {
+    /// The request to send to the broker.
     pub request: ApiRequest,
-    caller: Caller,
-    answer: SyncSender<ApiResponse>,
+    origin: RequestOrigin,
+    caller: CallerHandle,
+    answer: SyncSender<HttpAnswer>,
+    /// Of a caller that does not block on the answer.
+    waker: Option<Arc<mio::Waker>>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct RemoteState {
     /// Relaxed: a hint for /-/ready and an early 503; the queues carry the data.
     connected: AtomicBool,
-    /// Relaxed: a count.
+    /// Updates dropped and not yet reported. Relaxed: it is only a count.
     lagged: AtomicU64,
-    updates: Mutex<Option<Receiver<Update>>>,
+    updates: Mutex<Option<Receiver<FeedUpdate>>>,
     /// Why the link is down, in words.
     trouble: Mutex<String>,
     waker: Mutex<Option<mio::Waker>>,
 }
 
-/// Both ends. The link's thread owns the second; `waker` of its loop is set by [`RemoteEnd::wake_by`].
+/// Creates both ends of the queues. The link's thread owns the second, and calls [`RemoteEnd::wake_by`] on
+/// it.
 #[must_use]
-pub fn pair() -> (Remote, RemoteEnd) {
-    let (calls, taken) = sync_channel(CALLS_MAX);
-    let (updates, kept) = sync_channel(UPDATES_MAX);
-    let shared = Arc::new(Shared {
+pub fn pair() -> (RemoteBroker, RemoteEnd) {
+    let (calls, call_receiver) = sync_channel(CALLS_MAX);
+    let (updates, update_receiver) = sync_channel(UPDATES_MAX);
+    let shared = Arc::new(RemoteState {
         connected: AtomicBool::new(false),
         lagged: AtomicU64::new(0),
-        updates: Mutex::new(Some(kept)),
+        updates: Mutex::new(Some(update_receiver)),
         trouble: Mutex::new("it was not reached yet".to_owned()),
         waker: Mutex::new(None),
     });
-    let end = RemoteEnd { calls: taken, updates, shared: Arc::clone(&shared) };
-    (Remote { calls, shared }, end)
+
+    let end = RemoteEnd { calls: call_receiver, updates, shared: Arc::clone(&shared) };
+    (RemoteBroker { calls, shared }, end)
 }
 
-impl Remote {
-    /// Asks and waits, while the caller does.
+impl RemoteBroker {
+    /// Like [`Self::api_from`], for a request without a known sender.
     #[must_use]
-    pub fn api(&self, request: ApiRequest, caller: &Caller) -> ApiResponse {
-        if let Some(why) = self.trouble() {
-            return unavailable(503, &why);
-        }
-        let (answer, answered) = sync_channel(1);
-        match self.calls.try_send(Call { request, caller: caller.clone(), answer }) {
-            Ok(()) => {}
-            Err(TrySendError::Full(_)) => {
-                return unavailable(503, "too many requests wait for the broker");
-            }
-            Err(TrySendError::Disconnected(_)) => {
-                return unavailable(503, "the link to the broker has ended");
-            }
-        }
-        self.wake();
+    pub fn api(&self, request: ApiRequest, caller: &CallerHandle) -> ApiResponse {
+        self.api_from(request, &RequestOrigin::default(), caller).response
+    }
+
+    /// Passes a request of `origin` to the broker. Blocks until the broker answers or the caller has left.
+    #[must_use]
+    pub fn api_from(
+        &self,
+        request: ApiRequest,
+        origin: &RequestOrigin,
+        caller: &CallerHandle,
+    ) -> HttpAnswer {
+        let answered = match self.begin(request, origin.clone(), caller, None) {
+            Ok(answered) => answered,
+            Err(refusal) => return refusal.into(),
+        };
+
+        // A caller that leaves does not wake this thread, so wait in short slices and look.
         for _ in 0..CALL_WAITS {
             match answered.recv_timeout(CALL_WAIT) {
                 Ok(answer) => return answer,
-                // The link lets go of a call whose caller has left, maybe before this looks.
+                // The link drops a call whose caller has left, perhaps before we look. So a disconnected
+                // channel need not mean that the link has ended.
                 Err(_) if caller.has_left() => {
                     self.wake();
-                    return unavailable(503, "the caller hung up");
+                    return unavailable(503, "the caller hung up").into();
                 }
                 Err(RecvTimeoutError::Disconnected) => {
-                    return unavailable(503, "the link to the broker has ended");
+                    return unavailable(503, "the link to the broker has ended").into();
                 }
                 Err(RecvTimeoutError::Timeout) => {}
             }
         }
-        // The link gives up on the call as well.
+
+        // This makes the link give up on the call as well.
         caller.leave();
-        unavailable(504, "the broker did not answer in time")
+        unavailable(504, "the broker did not answer in time").into()
+    }
+
+    /// Queues a call without waiting, and returns where its answer will arrive.
+    pub(crate) fn begin(
+        &self,
+        request: ApiRequest,
+        origin: RequestOrigin,
+        caller: &CallerHandle,
+        waker: Option<Arc<mio::Waker>>,
+    ) -> Result<Receiver<HttpAnswer>, ApiResponse> {
+        // While the link is down nobody takes calls from the queue, so do not tie up a worker.
+        if let Some(why) = self.trouble() {
+            return Err(unavailable(503, &why));
+        }
+
+        let (answer, answered) = sync_channel(1);
+        let call = BrokerCall { request, origin, caller: caller.clone(), answer, waker };
+        self.calls.try_send(call).map_err(|error| match error {
+            TrySendError::Full(_) => unavailable(503, "too many requests wait for the broker"),
+            TrySendError::Disconnected(_) => unavailable(503, "the link to the broker has ended"),
+        })?;
+        self.wake();
+        Ok(answered)
     }
 
     fn wake(&self) {
@@ -107,9 +145,9 @@ impl Remote {
         }
     }
 
-    /// The updates, once.
+    /// Takes the receiver of the updates. Later calls return `None`.
     #[must_use]
-    pub fn updates(&self) -> Option<Receiver<Update>> {
+    pub fn updates(&self) -> Option<Receiver<FeedUpdate>> {
         self.shared.updates.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
@@ -128,31 +166,32 @@ impl Remote {
 }
 
 impl RemoteEnd {
-    /// What wakes the link's loop when a call waits.
+    /// Sets the waker that tells the link's loop of a new call.
     pub fn wake_by(&self, waker: mio::Waker) {
         *self.shared.waker.lock().unwrap_or_else(PoisonError::into_inner) = Some(waker);
     }
 
-    /// Whether calls are taken: the link is up.
+    /// Sets whether the link is up. While it is down, calls are refused at once.
     pub fn connected(&self, connected: bool) {
         self.shared.connected.store(connected, Ordering::Relaxed);
     }
 
-    /// Why the link is down.
+    /// Sets the reason that is given while the link is down.
     pub fn trouble(&self, why: &str) {
         why.clone_into(&mut self.shared.trouble.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
     /// The next call, if one waits.
     #[must_use]
-    pub fn call(&self) -> Option<Call> {
+    pub fn call(&self) -> Option<BrokerCall> {
         self.calls.try_recv().ok()
     }
 
-    /// Hands an update on; drops and counts it when the viewer is too slow.
-    pub fn update(&self, update: Update) {
+    /// Queues an update, or drops and counts it if the queue is full.
+    pub fn update(&self, update: FeedUpdate) {
+        // Report earlier losses first, so that the live view sees the gap where it is.
         let lagged = self.shared.lagged.load(Ordering::Relaxed);
-        if 0 < lagged && self.updates.try_send(Update::Lagged(lagged)).is_ok() {
+        if 0 < lagged && self.updates.try_send(FeedUpdate::Lagged(lagged)).is_ok() {
             self.shared.lagged.fetch_sub(lagged, Ordering::Relaxed);
         }
         if self.updates.try_send(update).is_err() {
@@ -161,11 +200,18 @@ impl RemoteEnd {
     }
 }
 
-impl Call {
-    /// One of the link itself, and where its answer comes.
-    pub(crate) fn own(request: ApiRequest) -> (Self, Receiver<ApiResponse>) {
+impl BrokerCall {
+    /// Creates a call that the link makes for itself, and the receiver of its response.
+    pub(crate) fn internal(request: ApiRequest) -> (Self, Receiver<HttpAnswer>) {
         let (answer, answered) = sync_channel(1);
-        (Self { request, caller: Caller::default(), answer }, answered)
+        let origin = RequestOrigin::default();
+        (Self { request, origin, caller: CallerHandle::default(), answer, waker: None }, answered)
+    }
+
+    /// Who made the request. All fields are empty for a call that viz makes for itself.
+    #[must_use]
+    pub fn origin(&self) -> &RequestOrigin {
+        &self.origin
     }
 
     /// Whether nobody waits for its answer any more.
@@ -174,19 +220,25 @@ impl Call {
         self.caller.has_left()
     }
 
-    /// Answers it; the asker may have given up.
+    /// Delivers the response, unless the caller has given up.
     pub fn answer(self, response: ApiResponse) {
-        if self.answer.try_send(response).is_err() {
+        self.answer_http(response.into());
+    }
+
+    pub(crate) fn answer_http(self, answer: HttpAnswer) {
+        if self.answer.try_send(answer).is_err() {
             log::debug!("an answer of the broker came too late");
+        } else if let Some(Err(error)) = self.waker.map(|waker| waker.wake()) {
+            log::error!("waking the dashboard's loop: {error}");
         }
     }
 }
 
-/// Calls that wait for the link.
+/// The most calls that wait for the link.
 pub const CALLS_MAX: usize = 64;
-/// Updates that wait for the viewer.
+/// The most updates that wait for the live view.
 pub const UPDATES_MAX: usize = 8192;
-/// A minute, and how often it is looked whether somebody still waits.
+/// A call waits this many times [`CALL_WAIT`]: one minute.
 const CALL_WAITS: u32 = 240;
 const CALL_WAIT: Duration = Duration::from_millis(250);
 
@@ -197,14 +249,14 @@ mod tests {
     #[test]
     fn full_queues_refuse_and_count() {
         let (remote, end) = pair();
-        assert_eq!(remote.api(ApiRequest::default(), &Caller::default()).status, 503);
+        assert_eq!(remote.api(ApiRequest::default(), &CallerHandle::default()).status, 503);
         let feed = remote.updates().unwrap();
         assert!(remote.updates().is_none());
         for _ in 0..UPDATES_MAX + 7 {
-            end.update(Update::Lagged(0));
+            end.update(FeedUpdate::Lagged(0));
         }
         assert_eq!(feed.try_iter().count(), UPDATES_MAX);
-        end.update(Update::Lagged(0));
-        assert!(matches!(feed.try_recv(), Ok(Update::Lagged(7))));
+        end.update(FeedUpdate::Lagged(0));
+        assert!(matches!(feed.try_recv(), Ok(FeedUpdate::Lagged(7))));
     }
 }

@@ -1,11 +1,13 @@
-//! One conversation with a broker: the subscription, the calls, the renewal of the certificate.
+//! One session with a broker: the subscription, the calls, and the renewal of the certificate.
 //!
-//! When the broker says on the subscription that the certificate nears its end, another is asked
-//! for there, and with it a second connection is made. Calls go to the second from then on; the
-//! first is left `OVERLAP` after the second subscribed and when its calls are answered, so that
-//! no update and no answer is missed. What comes twice in between the viewer knows by its number.
+//! When the broker says on the subscription that the certificate will expire soon, a new one is requested
+//! on the same stream, and a second connection is made with it. Calls use the second from then on. The
+//! first is closed once its calls are answered and `OVERLAP` has passed since the second subscribed, so
+//! that no update and no response is missed. The live view ignores rows that arrive twice in between.
 //!
-//! A state machine: the loop in `link_run.rs` moves the link's datagrams and reads the clock.
+//! This is a state machine: `link_run.rs` moves the datagrams and reads the clock. It calls
+//! [`BrokerSession::dial`], then [`BrokerSession::turn`] until there is a [`BrokerSession::close_reason`],
+//! then [`BrokerSession::finish`].
 
 use bytes::Bytes;
 use std::collections::HashMap;
@@ -14,77 +16,89 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use strobe_wire::limits::{API_ANSWER_BYTES_MAX, MESSAGE_BYTES_MAX};
-use strobe_wire::link::{Alpn, ConnId, Dial, Event, Link, LinkError, Received, StreamId, Why};
-use strobe_wire::message::{Incoming, Message, Reader, encode};
-use strobe_wire::pki::{self, Identity};
+use strobe_wire::link::{
+    Alpn, CloseReason, ConnId, DialMode, LinkError, LinkEvent, QuicLink, ReceiveProgress, StreamId,
+};
+use strobe_wire::message::{
+    ControlMessage, HttpAnswer, IncomingMessage, MessageReader, ResponseHeader, encode,
+};
+use strobe_wire::pki::{self, TlsIdentity};
 
-use crate::backend::{Update, unavailable};
-use crate::brokers::{Brokers, Census};
-use crate::knock::{Knock, REFUSED};
-use crate::remote::{Call, RemoteEnd};
+use crate::backend::{FeedUpdate, unavailable};
+use crate::brokers::{BrokerRotation, MembersPoll};
+use crate::port_probe::{PortProbe, REFUSED};
+use crate::remote::{BrokerCall, RemoteEnd};
 
-/// A connection, and for a while two.
-pub(crate) struct Session<'a> {
-    pub(crate) link: Link,
+/// The connection to a broker, and a second one while the certificate is being replaced.
+pub(crate) struct BrokerSession<'a> {
+    pub(crate) link: QuicLink,
     broker: SocketAddr,
-    identity: Identity,
+    identity: TlsIdentity,
     dir: &'a Path,
     end: &'a RemoteEnd,
-    brokers: &'a mut Brokers,
-    /// From the first subscription on.
-    census: Option<Census>,
-    knock: Knock,
-    /// Where calls go.
+    brokers: &'a mut BrokerRotation,
+    /// `None` until the first connection is established.
+    members_poll: Option<MembersPoll>,
+    port_probe: PortProbe,
+    /// The connection that new calls use.
     conn: ConnId,
     /// When it was dialled.
-    begun: Instant,
-    heard: Heard,
-    /// Made with a new certificate, not there yet.
+    dialled_at: Instant,
+    silence: SilenceDetector,
+    /// A connection with a new certificate, still in its handshake.
     next: Option<ConnId>,
-    /// The one before, and until when its updates are wanted.
+    /// The replaced connection, and until when its updates are needed.
     old: Option<(ConnId, Instant)>,
-    streams: HashMap<Place, Stream>,
-    /// The private key (PKCS#8) of the request that is with the broker.
+    streams: HashMap<StreamKey, CallStream>,
+    /// The private key (PKCS#8) of the pending certificate request.
     renewing: Option<Vec<u8>>,
-    over: Option<Why>,
+    close_reason: Option<CloseReason>,
 }
 
-/// What a [`Session`] is made of.
-pub(crate) struct Parts<'a> {
-    /// With the identity, and no connection.
-    pub(crate) link: Link,
+/// What a [`BrokerSession`] is made of.
+pub(crate) struct SessionParts<'a> {
+    /// A link that has the identity set and no connection yet.
+    pub(crate) link: QuicLink,
     pub(crate) broker: SocketAddr,
-    pub(crate) identity: Identity,
+    pub(crate) identity: TlsIdentity,
     /// Where the identity is kept.
     pub(crate) dir: &'a Path,
     pub(crate) end: &'a RemoteEnd,
-    /// Told of those that the broker knows.
-    pub(crate) brokers: &'a mut Brokers,
+    /// Updated with the members that the broker reports.
+    pub(crate) brokers: &'a mut BrokerRotation,
 }
 
-/// Whether the broker is still there: its transport answers within a round trip, whatever else it does.
-struct Heard {
-    /// Datagrams of the connection.
+/// Detects a dead broker. A live one's transport answers a ping within a round trip, however busy it is.
+struct SilenceDetector {
+    /// Datagrams received on the connection so far.
     received: u64,
+    /// When that count last changed.
     at: Instant,
-    /// Asked for a sign of life since.
+    /// Pings sent since then.
     pings: u32,
 }
 
-type Place = (ConnId, StreamId);
-
-struct Stream {
-    out: Bytes,
-    reader: Reader,
-    /// `None` is a subscription.
-    call: Option<Call>,
+/// Identifies a stream across the session's connections.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct StreamKey {
+    conn: ConnId,
+    stream: StreamId,
 }
 
-impl<'a> Session<'a> {
+struct CallStream {
+    out: Bytes,
+    reader: MessageReader,
+    /// `None` for the stream of a subscription.
+    call: Option<BrokerCall>,
+    /// They arrive before the response that they belong to.
+    headers: Vec<ResponseHeader>,
+}
+
+impl<'a> BrokerSession<'a> {
     /// Begins to connect.
-    pub(crate) fn dial(now: Instant, parts: Parts<'a>) -> Result<Self, LinkError> {
-        let Parts { mut link, broker, identity, dir, end, brokers } = parts;
-        let conn = link.connect(now, broker, &Dial::With(Alpn::Viz))?;
+    pub(crate) fn dial(now: Instant, parts: SessionParts<'a>) -> Result<Self, LinkError> {
+        let SessionParts { mut link, broker, identity, dir, end, brokers } = parts;
+        let conn = link.connect(now, broker, &DialMode::With(Alpn::Viz))?;
         Ok(Self {
             link,
             broker,
@@ -92,293 +106,353 @@ impl<'a> Session<'a> {
             dir,
             end,
             brokers,
-            census: None,
-            knock: Knock::at(broker),
+            members_poll: None,
+            port_probe: PortProbe::send(broker),
             conn,
-            begun: now,
-            heard: Heard { received: 0, at: now, pings: 0 },
+            dialled_at: now,
+            silence: SilenceDetector { received: 0, at: now, pings: 0 },
             next: None,
             old: None,
             streams: HashMap::new(),
             renewing: None,
-            over: None,
+            close_reason: None,
         })
     }
 
-    /// Events, calls, and what time has brought.
+    /// Handles the link's events, new and cancelled calls, and the timers.
     pub(crate) fn turn(&mut self, now: Instant) {
         while let Some(event) = self.link.poll() {
-            self.told(now, &event);
+            self.on_event(now, &event);
         }
         self.take_calls();
-        self.drop_calls();
-        self.leave_old(now);
-        self.learn(now);
-        self.listen(now);
+        self.cancel_abandoned_calls();
+        self.close_old_connection(now);
+        self.check_handshake(now);
+        self.refresh_members(now);
+        self.check_silence(now);
     }
 
-    /// People wait before a dashboard: a broker that is silent is left long before the transport gives it up.
-    fn listen(&mut self, now: Instant) {
+    /// Pings a silent broker, and leaves it long before the transport would time out: people are waiting.
+    fn check_silence(&mut self, now: Instant) {
         let received = self.link.traffic(self.conn).map_or(0, |traffic| traffic.received);
-        if received != self.heard.received {
-            self.heard = Heard { received, at: now, pings: 0 };
-        } else if self.census.is_none() {
-            // Its handshake has a time of its own.
-        } else if self.heard.at + SILENCE_MAX <= now {
-            self.over.get_or_insert_with(|| Why::Failed("nothing is heard from it".to_owned()));
-        } else if self.heard.at + PING_EVERY * (self.heard.pings + 1) <= now {
-            self.heard.pings += 1;
+        if received != self.silence.received {
+            self.silence = SilenceDetector { received, at: now, pings: 0 };
+        } else if self.members_poll.is_none() {
+            // Not connected yet. The handshake has its own timeout.
+        } else if self.silence.at + SILENCE_MAX <= now {
+            self.close_reason
+                .get_or_insert_with(|| CloseReason::Failed("nothing is heard from it".to_owned()));
+        } else if self.silence.at + PING_EVERY * (self.silence.pings + 1) <= now {
+            self.silence.pings += 1;
             self.link.ping(self.conn);
         }
     }
 
-    /// Which brokers there are, and whether this one is still one of them; who does not even take the connection is
-    /// not waited for, where there is another.
-    fn learn(&mut self, now: Instant) {
-        let Some(census) = &mut self.census else {
-            if self.knock.is_refused() {
-                self.over.get_or_insert_with(|| Why::Failed(REFUSED.to_owned()));
-            }
-            if self.brokers.has_choice() && self.begun + CONNECT_TIMEOUT <= now {
-                self.over.get_or_insert_with(|| Why::Failed("it does not answer".to_owned()));
-            }
+    /// Gives up on the first handshake early if the port is closed, or if it is slow and there is another broker.
+    fn check_handshake(&mut self, now: Instant) {
+        if self.was_connected() {
             return;
-        };
-        if let Some(members) = census.answer() {
-            self.brokers.told(members.addresses);
-            if members.has_left && self.brokers.has_choice() {
-                let why = "this broker has left its cluster".to_owned();
-                self.over.get_or_insert(Why::Failed(why));
-            }
-        } else if let Some(request) = census.question(now)
-            && let Some(stream) = self.link.open(self.conn)
-        {
-            let (call, answer) = Call::own(request);
-            census.asked(answer);
-            let message = Message::ApiRequest(call.request.clone());
-            self.begin((self.conn, stream), &message, Some(call));
+        }
+
+        if self.port_probe.is_refused() {
+            self.close_reason.get_or_insert_with(|| CloseReason::Failed(REFUSED.to_owned()));
+        }
+        if self.brokers.has_choice() && self.dialled_at + CONNECT_TIMEOUT <= now {
+            self.close_reason
+                .get_or_insert_with(|| CloseReason::Failed("it does not answer".to_owned()));
         }
     }
 
-    /// Why it is over, if it is.
-    pub(crate) fn over(&self) -> Option<Why> {
-        self.over.clone()
+    /// Keeps the list of brokers up to date, and ends the session if this broker has left its cluster.
+    fn refresh_members(&mut self, now: Instant) {
+        let Some(members_poll) = &mut self.members_poll else { return };
+
+        if let Some(members) = members_poll.poll_members() {
+            self.brokers.set_members(members.addresses);
+            if members.has_left && self.brokers.has_choice() {
+                let why = "this broker has left its cluster".to_owned();
+                self.close_reason.get_or_insert(CloseReason::Failed(why));
+            }
+        } else if let Some(request) = members_poll.poll_request(now)
+            && let Some(stream) = self.link.open(self.conn)
+        {
+            let (call, answer) = BrokerCall::internal(request);
+            members_poll.await_response(answer);
+            self.send_call(stream, call);
+        }
     }
 
-    /// Whether the broker took the connection at all.
+    /// Why the session has ended, if it has.
+    pub(crate) fn close_reason(&self) -> Option<CloseReason> {
+        self.close_reason.clone()
+    }
+
+    /// Whether a connection was ever established.
     pub(crate) fn was_connected(&self) -> bool {
-        self.census.is_some()
+        self.members_poll.is_some()
     }
 
-    /// Answers what is left with the loss; the identity it ended with.
-    pub(crate) fn leave(mut self) -> Identity {
-        self.abandon(None);
+    /// Fails the remaining calls with 502. Returns the identity, which may have been renewed.
+    pub(crate) fn finish(mut self) -> TlsIdentity {
+        self.drop_streams(None);
         self.identity
     }
 
-    fn told(&mut self, now: Instant, event: &Event) {
+    fn on_event(&mut self, now: Instant, event: &LinkEvent) {
         match event {
-            Event::Connected { conn, .. } => self.subscribe(now, *conn),
-            Event::Closed { conn, why } if *conn == self.conn => self.over = Some(why.clone()),
-            Event::Closed { conn, why } if Some(*conn) == self.next => {
-                // The one there is goes on, and the broker asks again.
+            LinkEvent::Connected { conn, .. } => self.subscribe(now, *conn),
+            LinkEvent::Closed { conn, why } if *conn == self.conn => {
+                self.close_reason = Some(why.clone());
+            }
+            LinkEvent::Closed { conn, why } if Some(*conn) == self.next => {
+                // The current connection stays in use, and the broker will ask for a renewal again.
                 log::warn!("no connection with the new certificate: {why}");
                 self.next = None;
             }
-            Event::Closed { conn, .. } => self.abandon(Some(*conn)),
-            Event::Readable { conn, stream } => self.read(now, (*conn, *stream)),
-            Event::Writable { conn, stream } => self.write((*conn, *stream)),
-            Event::Opened { .. } | Event::Room { .. } => {}
+            LinkEvent::Closed { conn, .. } => self.drop_streams(Some(*conn)),
+            &LinkEvent::Readable { conn, stream } => self.read(now, StreamKey { conn, stream }),
+            &LinkEvent::Writable { conn, stream } => self.write(StreamKey { conn, stream }),
+            LinkEvent::Opened { .. } | LinkEvent::Room { .. } => {}
         }
     }
 
     fn subscribe(&mut self, now: Instant, conn: ConnId) {
+        // A connection with the renewed certificate takes over as soon as it is established.
         if Some(conn) == self.next {
             self.next = None;
             self.old = Some((self.conn, now + OVERLAP));
             self.conn = conn;
         }
+
         match self.link.open(conn) {
-            Some(stream) => self.begin((conn, stream), &Message::Subscribe, None),
-            None => self.over = Some(Why::Failed("the broker allows no stream".to_owned())),
+            Some(stream) => {
+                self.start_stream(
+                    StreamKey { conn, stream },
+                    encode(&ControlMessage::Subscribe),
+                    None,
+                );
+            }
+            None => {
+                self.close_reason =
+                    Some(CloseReason::Failed("the broker allows no stream".to_owned()));
+            }
         }
-        self.census.get_or_insert_with(|| Census::new(now));
+
+        self.members_poll.get_or_insert_with(|| MembersPoll::new(now));
         self.end.connected(true);
     }
 
-    /// Lets the connection before go, when nobody misses it.
-    fn leave_old(&mut self, now: Instant) {
+    /// Closes the replaced connection once the overlap has passed and its calls are answered.
+    fn close_old_connection(&mut self, now: Instant) {
         let Some((old, until)) = self.old else { return };
-        let called =
-            self.streams.iter().any(|((conn, _), stream)| *conn == old && stream.call.is_some());
-        if until <= now && !called {
+        let has_calls =
+            self.streams.iter().any(|(key, stream)| key.conn == old && stream.call.is_some());
+        if until <= now && !has_calls {
             self.link.close(now, old, "renewed");
-            self.abandon(Some(old));
+            self.drop_streams(Some(old));
         }
     }
 
-    /// Sends a new stream's first message.
-    fn begin(&mut self, place: Place, message: &Message, mut call: Option<Call>) {
-        let (out, reader) = (encode(message), Reader::up_to(API_ANSWER_BYTES_MAX));
-        // The broker would end the connection, and with it what others asked.
+    /// Sends a call on a new stream of the current connection.
+    fn send_call(&mut self, stream: StreamId, call: BrokerCall) {
+        let mut out = encode(&ControlMessage::ApiRequest(call.request.clone()));
+
+        // An older broker would close the connection on a message that it does not know.
+        if self.link.knows_origin(self.conn) {
+            out = [encode(&ControlMessage::Origin(Box::new(call.origin().clone()))), out]
+                .concat()
+                .into();
+        } else if call.origin().asks_sign_in {
+            // It would also answer anybody.
+            self.link.reset(self.conn, stream);
+            return call.answer(unavailable(503, BROKER_TOO_OLD));
+        }
+        self.start_stream(StreamKey { conn: self.conn, stream }, out, Some(call));
+    }
+
+    /// Sends a new stream's first messages, which `out` holds encoded.
+    fn start_stream(&mut self, key: StreamKey, out: Bytes, mut call: Option<BrokerCall>) {
+        let reader = MessageReader::up_to(API_ANSWER_BYTES_MAX);
+
+        // On an oversized message the broker would close the connection, and everybody else's calls with
+        // it.
         if let Some(call) = call.take_if(|_| MESSAGE_BYTES_MAX < out.len()) {
-            self.link.release(place.0, place.1);
+            self.link.release(key.conn, key.stream);
             let why =
                 format!("the request is over {} MiB; send it in parts", MESSAGE_BYTES_MAX >> 20);
             return call.answer(unavailable(413, &why));
         }
-        let stream = Stream { out, reader, call };
-        self.streams.insert(place, stream);
-        self.write(place);
+
+        let stream = CallStream { out, reader, call, headers: Vec::new() };
+        self.streams.insert(key, stream);
+        self.write(key);
     }
 
     fn take_calls(&mut self) {
         while let Some(call) = self.end.call() {
             match self.link.open(self.conn) {
-                Some(stream) => {
-                    let message = Message::ApiRequest(call.request.clone());
-                    self.begin((self.conn, stream), &message, Some(call));
+                Some(stream) => self.send_call(stream, call),
+                None => {
+                    call.answer(unavailable(503, "too many requests are waiting at the broker"));
                 }
-                None => call.answer(unavailable(503, "too many requests are with the broker")),
             }
         }
     }
 
-    /// Calls whose caller hung up: the broker is told to stop working on them.
-    fn drop_calls(&mut self) {
-        let over = |stream: &mut Stream| stream.call.as_ref().is_some_and(Call::is_over);
-        for (place, _) in self.streams.extract_if(|_, stream| over(stream)) {
-            self.link.reset(place.0, place.1);
+    /// Resets the streams of calls whose caller has hung up, which makes the broker stop working on them.
+    fn cancel_abandoned_calls(&mut self) {
+        let over = |stream: &mut CallStream| stream.call.as_ref().is_some_and(BrokerCall::is_over);
+        for (key, _) in self.streams.extract_if(|_, stream| over(stream)) {
+            self.link.reset(key.conn, key.stream);
         }
     }
 
-    fn write(&mut self, place: Place) {
-        let Some(stream) = self.streams.get_mut(&place) else { return };
+    fn write(&mut self, key: StreamKey) {
+        let Some(stream) = self.streams.get_mut(&key) else { return };
         if stream.out.is_empty() {
             return;
         }
+
         let mut chunks = [std::mem::take(&mut stream.out)];
-        let sent = self.link.send(place.0, place.1, &mut chunks);
+        let sent = self.link.send(key.conn, key.stream, &mut chunks);
         let [left] = chunks;
         match sent {
+            // A call is a single message. The subscription's stream stays open for renewal requests.
             Ok(_) if left.is_empty() && stream.call.is_some() => {
-                self.link.finish(place.0, place.1);
+                self.link.finish(key.conn, key.stream);
             }
             Ok(_) => stream.out = left,
-            Err(error) => self.end_stream(place, &error.to_string()),
+            Err(error) => self.end_stream(key, &error.to_string()),
         }
     }
 
-    fn read(&mut self, now: Instant, place: Place) {
+    fn read(&mut self, now: Instant, key: StreamKey) {
         loop {
-            let Some(stream) = self.streams.get_mut(&place) else { return };
-            let received = match self.link.recv(place.0, place.1, &mut stream.reader) {
+            let Some(stream) = self.streams.get_mut(&key) else { return };
+            let received = match self.link.recv(key.conn, key.stream, &mut stream.reader) {
                 Ok(received) => received,
-                Err(error) => return self.end_stream(place, &error.to_string()),
+                Err(error) => return self.end_stream(key, &error.to_string()),
             };
+
             loop {
-                let Some(stream) = self.streams.get_mut(&place) else { return };
+                // Look the stream up each time: handling a message may have removed it.
+                let Some(stream) = self.streams.get_mut(&key) else { return };
                 match stream.reader.pull() {
-                    Ok(Some(incoming)) => self.said(now, place, incoming),
+                    Ok(Some(incoming)) => self.on_message(now, key, incoming),
                     Ok(None) => break,
-                    Err(error) => return self.end_stream(place, &error.to_string()),
+                    Err(error) => return self.end_stream(key, &error.to_string()),
                 }
             }
+
             match received {
-                Received::More => {}
-                Received::Blocked => return,
-                Received::Finished => {
-                    return self.end_stream(place, "the broker ended the stream");
+                ReceiveProgress::More => {}
+                ReceiveProgress::Blocked => return,
+                ReceiveProgress::Finished => {
+                    return self.end_stream(key, "the broker ended the stream");
                 }
             }
         }
     }
 
-    fn said(&mut self, now: Instant, place: Place, incoming: Incoming) {
+    fn on_message(&mut self, now: Instant, key: StreamKey, incoming: IncomingMessage) {
         let end = self.end;
         let message = match incoming {
-            Incoming::Frame(bytes) => return end.update(Update::Frame(bytes)),
-            Incoming::Control(message) => *message,
+            IncomingMessage::Frame(bytes) => return end.update(FeedUpdate::Frame(bytes)),
+            IncomingMessage::Control(message) => *message,
         };
+
         match message {
-            Message::Host(info) => end.update(Update::Host(info)),
-            Message::Schema(schema) => end.update(Update::Schema(Arc::new(schema))),
-            Message::ApiResponse(response) => {
-                self.link.release(place.0, place.1);
-                if let Some(call) = self.streams.remove(&place).and_then(|stream| stream.call) {
-                    call.answer(response);
+            ControlMessage::Host(info) => end.update(FeedUpdate::Host(info)),
+            ControlMessage::Schema(schema) => end.update(FeedUpdate::Schema(Arc::new(schema))),
+            ControlMessage::Headers(headers) => {
+                if let Some(stream) = self.streams.get_mut(&key) {
+                    stream.headers = headers;
                 }
             }
-            Message::RenewDue if place.0 == self.conn => self.ask(place),
-            // Of the connection before, which has its successor.
-            Message::RenewDue => {}
-            Message::Enrolled { certificate, ca } => self.renewed(now, certificate, &ca),
-            Message::Refused { why } => self.end_stream(place, &why),
+            ControlMessage::ApiResponse(response) => {
+                self.link.release(key.conn, key.stream);
+                if let Some(CallStream { call: Some(call), headers, .. }) =
+                    self.streams.remove(&key)
+                {
+                    call.answer_http(HttpAnswer { response, headers });
+                }
+            }
+            ControlMessage::RenewDue if key.conn == self.conn => self.request_renewal(key),
+            // From the replaced connection, whose certificate has been renewed already.
+            ControlMessage::RenewDue => {}
+            ControlMessage::Enrolled { certificate, ca } => self.on_renewed(now, certificate, &ca),
+            ControlMessage::Refused { why } => self.end_stream(key, &why),
             _ => {
-                let why = "the broker said what only an agent hears".to_owned();
-                self.over = Some(Why::Failed(why));
+                let why = "the broker sent a message that is meant for agents".to_owned();
+                self.close_reason = Some(CloseReason::Failed(why));
             }
         }
     }
 
-    fn ask(&mut self, place: Place) {
+    fn request_renewal(&mut self, key: StreamKey) {
+        // The broker repeats its reminder, but only one renewal runs at a time.
         if self.renewing.is_some() || self.next.is_some() {
             return;
         }
-        let Some(stream) = self.streams.get_mut(&place) else { return };
-        match pki::request() {
-            Ok((key_der, csr)) if stream.out.is_empty() => {
+
+        let Some(stream) = self.streams.get_mut(&key) else { return };
+        match pki::CertificateRequest::generate() {
+            Ok(pki::CertificateRequest { key_der, csr_der: csr }) if stream.out.is_empty() => {
                 self.renewing = Some(key_der);
-                stream.out = encode(&Message::Renew { csr });
-                self.write(place);
+                stream.out = encode(&ControlMessage::Renew { csr });
+                self.write(key);
             }
-            // The broker asks again.
+            // The stream is still busy. The broker will ask again.
             Ok(_) => {}
-            Err(why) => log::warn!("the certificate is not renewed: {why}"),
+            Err(why) => log::warn!("cannot renew the certificate: {why}"),
         }
     }
 
-    fn renewed(&mut self, now: Instant, certificate: Vec<u8>, ca: &[u8]) {
+    /// Dials a second connection with the renewed certificate.
+    fn on_renewed(&mut self, now: Instant, certificate: Vec<u8>, ca: &[u8]) {
         let Some(key) = self.renewing.take() else { return };
         let dialled =
             self.identity.renewed(key, certificate, ca).map_err(LinkError::from).and_then(
                 |identity| {
                     self.link.set_identity(identity.clone())?;
-                    Ok((identity, self.link.connect(now, self.broker, &Dial::With(Alpn::Viz))?))
+                    Ok((identity, self.link.connect(now, self.broker, &DialMode::With(Alpn::Viz))?))
                 },
             );
+
         match dialled {
             Ok((identity, conn)) => {
+                // The new certificate works even if it cannot be saved. Only the next start lacks it.
                 if let Err(why) = identity.save(self.dir) {
-                    log::warn!("the renewed certificate is used but not kept: {why}");
+                    log::warn!("the renewed certificate is in use, but cannot be saved: {why}");
                 }
                 log::info!("the certificate is renewed");
                 self.identity = identity;
                 self.next = Some(conn);
             }
-            Err(why) => log::warn!("the certificate is not renewed: {why}"),
+            Err(why) => log::warn!("cannot renew the certificate: {why}"),
         }
     }
 
-    fn end_stream(&mut self, place: Place, why: &str) {
-        self.link.release(place.0, place.1);
-        match self.streams.remove(&place).map(|stream| stream.call) {
+    fn end_stream(&mut self, key: StreamKey, why: &str) {
+        self.link.release(key.conn, key.stream);
+        match self.streams.remove(&key).map(|stream| stream.call) {
             Some(Some(call)) => call.answer(unavailable(502, why)),
-            // The subscription: without it there is nothing to show.
-            Some(None) if self.over.is_none() && place.0 == self.conn => {
-                self.over = Some(Why::Failed(why.to_owned()));
+            // Without the subscription there is nothing to show, so the session ends.
+            Some(None) if self.close_reason.is_none() && key.conn == self.conn => {
+                self.close_reason = Some(CloseReason::Failed(why.to_owned()));
             }
             Some(None) | None => {}
         }
     }
 
-    /// Ends the streams of a connection that is over, or of all.
-    fn abandon(&mut self, conn: Option<ConnId>) {
+    /// Drops the streams of one connection, or of all, and fails their calls with 502.
+    fn drop_streams(&mut self, conn: Option<ConnId>) {
         if conn.is_some() && conn == self.old.map(|(old, _)| old) {
             self.old = None;
         }
-        let gone = |place: &Place| conn.is_none_or(|conn| conn == place.0);
-        for (_, stream) in self.streams.extract_if(|place, _| gone(place)) {
+
+        let gone = |key: &StreamKey| conn.is_none_or(|conn| conn == key.conn);
+        for (_, stream) in self.streams.extract_if(|key, _| gone(key)) {
             if let Some(call) = stream.call {
                 call.answer(unavailable(502, "the link to the broker was lost; try again"));
             }
@@ -386,10 +460,12 @@ impl<'a> Session<'a> {
     }
 }
 
-/// What a broker published before the second subscription has come by the first by then.
+const BROKER_TOO_OLD: &str =
+    "this dashboard asks for sign-in, and its broker is too old for that: upgrade the broker";
+/// Long enough for what was published before the second subscription to arrive by the first.
 const OVERLAP: Duration = Duration::from_secs(1);
 const PING_EVERY: Duration = Duration::from_secs(1);
 /// Two of three pings may be lost.
 const SILENCE_MAX: Duration = Duration::from_secs(4);
-/// A handshake is two round trips; a lost datagram of it is sent again after half a second, and a second.
+/// A handshake takes two round trips. A lost datagram is resent after half a second, then after a second.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,91 +1,88 @@
-//! A client's bytes: plain TCP, or TLS over it. Both non-blocking.
+//! A client's non-blocking byte stream: plain TCP, or TLS over it.
 
 use mio::net::TcpStream;
 use rustls::ServerConnection;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::io::{self, ErrorKind, Read as _};
 use std::sync::Arc;
 
-use crate::config::TlsFiles;
-
-/// One of the two.
+/// A client's socket, with its TLS session if it has one.
 #[derive(Debug)]
-pub(crate) enum Transport {
-    /// Loopback.
-    Plain(TcpStream),
-    /// TLS 1.2 or 1.3.
-    Tls(TcpStream, Box<ServerConnection>),
+pub(crate) struct ClientTransport {
+    stream: TcpStream,
+    /// The listener's TLS, until the client's first byte shows whether it speaks TLS.
+    offer: Option<Arc<rustls::ServerConfig>>,
+    session: Option<Box<ServerConnection>>,
 }
 
-impl Transport {
-    pub(crate) fn new(
-        stream: TcpStream,
-        tls: Option<&Arc<rustls::ServerConfig>>,
-    ) -> io::Result<Self> {
-        let Some(tls) = tls else { return Ok(Self::Plain(stream)) };
-        let mut session = ServerConnection::new(Arc::clone(tls)).map_err(io::Error::other)?;
-        session.set_buffer_limit(Some(TLS_BUFFER_BYTES_MAX));
-        Ok(Self::Tls(stream, Box::new(session)))
+impl ClientTransport {
+    pub(crate) fn new(stream: TcpStream, offer: Option<Arc<rustls::ServerConfig>>) -> Self {
+        Self { stream, offer, session: None }
+    }
+
+    pub(crate) fn is_tls(&self) -> bool {
+        self.session.is_some()
+    }
+
+    /// The client's certificate (DER), once the handshake has proved that it holds the key.
+    pub(crate) fn peer_certificate(&self) -> Option<&[u8]> {
+        let session = self.session.as_ref().filter(|session| !session.is_handshaking())?;
+        Some(session.peer_certificates()?.first()?)
     }
 
     pub(crate) fn socket(&mut self) -> &mut TcpStream {
-        match self {
-            Self::Plain(stream) | Self::Tls(stream, _) => stream,
-        }
+        &mut self.stream
     }
 
-    /// As `Read::read` on a non-blocking socket: 0 is the end.
+    /// Like `Read::read` on a non-blocking socket: 0 means the end of the stream.
     pub(crate) fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let (stream, session) = match self {
-            Self::Plain(stream) => return stream.read(buffer),
-            Self::Tls(stream, session) => (stream, session),
-        };
+        self.detect_tls()?;
+        let stream = &mut self.stream;
+        let Some(session) = &mut self.session else { return stream.read(buffer) };
+
+        // Return plaintext if there is any. Otherwise decrypt more records, until the socket would block.
         loop {
             match session.reader().read(buffer) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                // The client closed without close_notify, which is taken as an ordinary end.
                 Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Ok(0),
                 other => return other,
             }
+
             if session.read_tls(stream)? == 0 {
                 return Ok(0);
             }
             let processed = session.process_new_packets().map_err(io::Error::other);
             // Alerts and handshake messages go out now or with the next write.
-            push(stream, session)?;
+            flush_tls(stream, session)?;
             processed?;
         }
     }
 
-    /// As `Write::write` on a non-blocking socket; may take fewer.
+    /// Like `Write::write` on a non-blocking socket: it may take only some of the bytes.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self {
-            Self::Plain(stream) => some(stream, bytes),
-            Self::Tls(stream, session) => {
-                push(stream, session)?;
-                let taken = some(&mut session.writer(), bytes)?;
-                push(stream, session)?;
-                if taken == 0 { Err(ErrorKind::WouldBlock.into()) } else { Ok(taken) }
-            }
-        }
+        let stream = &mut self.stream;
+        let Some(session) = &mut self.session else { return write_some(stream, bytes) };
+
+        // Drain the session's bounded buffer first, to make room. If it still takes nothing, the
+        // socket is full.
+        flush_tls(stream, session)?;
+        let taken = write_some(&mut session.writer(), bytes)?;
+        flush_tls(stream, session)?;
+        if taken == 0 { Err(ErrorKind::WouldBlock.into()) } else { Ok(taken) }
     }
 
-    /// Sends what TLS still holds; whether nothing is left.
+    /// Sends the records that TLS still holds. Returns whether none is left.
     pub(crate) fn is_flushed(&mut self) -> io::Result<bool> {
-        match self {
-            Self::Plain(_) => Ok(true),
-            Self::Tls(stream, session) => {
-                push(stream, session)?;
-                Ok(!session.wants_write())
-            }
-        }
+        let Some(session) = &mut self.session else { return Ok(true) };
+        flush_tls(&mut self.stream, session)?;
+        Ok(!session.wants_write())
     }
 
-    /// Says goodbye: TLS's close_notify, then the end of our half.
+    /// Sends TLS's close_notify, then closes our half of the connection.
     pub(crate) fn shutdown(&mut self) {
-        if let Self::Tls(stream, session) = self {
+        if let Some(session) = &mut self.session {
             session.send_close_notify();
-            if let Err(error) = push(stream, session) {
+            if let Err(error) = flush_tls(&mut self.stream, session) {
                 log::debug!("closing TLS: {error}");
             }
         }
@@ -93,32 +90,24 @@ impl Transport {
             log::trace!("closing: {error}");
         }
     }
-}
 
-/// A server's TLS configuration from PEM files.
-pub(crate) fn tls_config(files: &TlsFiles) -> Result<Arc<rustls::ServerConfig>, String> {
-    let told = |path: &std::path::Path, why: String| format!("{}: {why}", path.display());
-    let chain = CertificateDer::pem_file_iter(&files.certificate)
-        .and_then(Iterator::collect::<Result<Vec<_>, _>>)
-        .map_err(|error| told(&files.certificate, error.to_string()))?;
-    if chain.is_empty() {
-        return Err(told(&files.certificate, "no certificate in it".to_owned()));
+    fn detect_tls(&mut self) -> io::Result<()> {
+        let Some(offer) = &self.offer else { return Ok(()) };
+        let mut first = [0];
+        self.stream.peek(&mut first)?;
+
+        // A client of plain HTTP could not read a TLS alert, so it is parsed, to be told of HTTPS.
+        if first == [TLS_HANDSHAKE] {
+            let mut session = ServerConnection::new(Arc::clone(offer)).map_err(io::Error::other)?;
+            session.set_buffer_limit(Some(TLS_BUFFER_BYTES_MAX));
+            self.session = Some(Box::new(session));
+        }
+        self.offer = None;
+        Ok(())
     }
-    let key = PrivateKeyDer::from_pem_file(&files.key)
-        .map_err(|error| told(&files.key, error.to_string()))?;
-    #[expect(deprecated, reason = "the other provider, aws-lc-rs, needs CMake to build")]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let mut config = rustls::ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| error.to_string())?
-        .with_no_client_auth()
-        .with_single_cert(chain, key)
-        .map_err(|error| told(&files.certificate, error.to_string()))?;
-    config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok(Arc::new(config))
 }
 
-fn push(stream: &mut TcpStream, session: &mut ServerConnection) -> io::Result<()> {
+fn flush_tls(stream: &mut TcpStream, session: &mut ServerConnection) -> io::Result<()> {
     while session.wants_write() {
         match session.write_tls(stream) {
             Ok(_) => {}
@@ -130,8 +119,10 @@ fn push(stream: &mut TcpStream, session: &mut ServerConnection) -> io::Result<()
 }
 
 #[expect(clippy::disallowed_methods, reason = "short writes are what a non-blocking socket does")]
-pub(crate) fn some(to: &mut impl io::Write, bytes: &[u8]) -> io::Result<usize> {
+pub(crate) fn write_some(to: &mut impl io::Write, bytes: &[u8]) -> io::Result<usize> {
     to.write(bytes)
 }
 
+/// The content type of the record with which every TLS connection begins (RFC 8446, 5.1).
+const TLS_HANDSHAKE: u8 = 22;
 const TLS_BUFFER_BYTES_MAX: usize = 64 << 10;

@@ -7,51 +7,65 @@ use tungstenite::{Bytes, Error, Message, Utf8Bytes, WebSocket};
 
 use crate::live::REQUEST_BYTES_MAX;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_web_socket::*;
+
 /// The server's end of one browser's WebSocket.
 #[derive(Debug)]
-pub struct Socket {
-    inner: WebSocket<Pipe>,
-    state: State,
+pub struct BrowserSocket {
+    inner: WebSocket<MemoryPipe>,
+    state: WebSocketState,
 }
 
-/// Whether the two still talk.
+/// Whether a WebSocket is still in use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum State {
-    /// They do.
+pub enum WebSocketState {
+    /// Messages go both ways.
     Open,
     /// Send what is left, then close.
     Closing,
 }
 
+/// Why a stream may not go on.
+#[derive(Clone, Copy)]
+pub(crate) enum StreamEnding {
+    SignedOut,
+    Forbidden,
+    Unconfirmed,
+}
+
 #[derive(Debug, Default)]
-struct Pipe {
+struct MemoryPipe {
     inbox: Vec<u8>,
     outbox: Vec<u8>,
 }
 
-impl Socket {
-    /// After the 101; `rest` came behind the handshake.
+impl BrowserSocket {
+    /// Creates the socket after the 101 response. `rest` are the bytes that followed the handshake.
     #[must_use]
     pub fn new(rest: Vec<u8>) -> Self {
+        // tungstenite needs no write buffer: the pipe is one already.
         let config = WebSocketConfig::default()
             .read_buffer_size(READ_BUFFER_BYTES)
             .write_buffer_size(0)
             .max_message_size(Some(REQUEST_BYTES_MAX))
             .max_frame_size(Some(REQUEST_BYTES_MAX));
-        let pipe = Pipe::default();
+        let pipe = MemoryPipe::default();
         let inner = WebSocket::from_partially_read(pipe, rest, Role::Server, Some(config));
-        Self { inner, state: State::Open }
+        Self { inner, state: WebSocketState::Open }
     }
 
-    /// Bytes of the client; its texts are put behind `texts`.
-    pub fn push(&mut self, bytes: &[u8], texts: &mut Vec<Utf8Bytes>) -> State {
+    /// Takes the client's bytes, and appends its complete text messages to `texts`.
+    pub fn push(&mut self, bytes: &[u8], texts: &mut Vec<Utf8Bytes>) -> WebSocketState {
         self.inner.get_mut().inbox.extend_from_slice(bytes);
-        while self.state == State::Open {
+
+        while self.state == WebSocketState::Open {
             match self.inner.read() {
                 Ok(Message::Text(text)) => texts.push(text),
                 Ok(Message::Binary(_)) => {
-                    self.close_for(CloseCode::Unsupported, "texts are spoken here");
+                    self.close_for(CloseCode::Unsupported, "only text messages are accepted");
                 }
+                // tungstenite replies to ping and close frames by itself.
                 Ok(_) => {}
                 Err(Error::Io(error)) if error.kind() == ErrorKind::WouldBlock => break,
                 Err(error) => {
@@ -65,28 +79,41 @@ impl Socket {
                 }
             }
         }
+
         self.flush();
         self.state
     }
 
-    /// Whether a text may be sent: [`text_frame`]'s bytes, behind what [`Self::take`] gave.
+    /// Whether messages may be sent. Queue what [`Self::take`] gives before the bytes of a [`text_frame`].
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.state == State::Open
+        self.state == WebSocketState::Open
     }
 
-    /// Asks whether the client is still there.
+    /// Queues a ping, to see whether the client is still there.
     pub fn ping(&mut self) {
         self.send(Message::Ping(Bytes::new()));
     }
 
-    /// Closes the socket of a browser that was not heard any more.
+    /// Closes the socket of a browser that has been silent for too long.
     pub fn close(&mut self) {
         self.close_for(CloseCode::Away, "nothing was heard");
     }
 
+    /// Closes the socket of a client whose right to it has ended.
+    pub(crate) fn end(&mut self, ending: StreamEnding) {
+        // Codes from 4000 on are the application's (RFC 6455, 7.4.2). These end in the matching HTTP status.
+        match ending {
+            StreamEnding::SignedOut => self.close_for(4401.into(), "sign in again"),
+            StreamEnding::Forbidden => self.close_for(4403.into(), "the right to read has ended"),
+            StreamEnding::Unconfirmed => {
+                self.close_for(CloseCode::Again, "the broker does not answer");
+            }
+        }
+    }
+
     fn close_for(&mut self, code: CloseCode, why: &str) {
-        self.state = State::Closing;
+        self.state = WebSocketState::Closing;
         // A control frame holds 125 bytes, two of them the code (RFC 6455, 5.5).
         let why = why.chars().take(60).filter(char::is_ascii).collect::<String>().into();
         if let Err(error) = self.inner.close(Some(CloseFrame { code, reason: why })) {
@@ -95,30 +122,32 @@ impl Socket {
         self.flush();
     }
 
-    /// Moves what is to be sent behind `out`.
+    /// Appends the pending control frames to `out`.
     pub fn take(&mut self, out: &mut Vec<u8>) {
         out.append(&mut self.inner.get_mut().outbox);
     }
 
     fn send(&mut self, message: Message) {
-        if self.state == State::Open && self.inner.send(message).is_err() {
-            self.state = State::Closing;
+        if self.state == WebSocketState::Open && self.inner.send(message).is_err() {
+            self.state = WebSocketState::Closing;
         }
     }
 
     fn flush(&mut self) {
         if self.inner.flush().is_err() {
-            self.state = State::Closing;
+            self.state = WebSocketState::Closing;
         }
     }
 }
 
-/// A server's text as it goes over the wire: one for all who get it, for it is not masked
-/// (RFC 6455, 5.1).
+/// Frames a text message. A server's frames are not masked (RFC 6455, 5.1), so all recipients can share
+/// one.
 #[must_use]
 pub fn text_frame(text: &str) -> Bytes {
     let mut frame = Vec::with_capacity(text.len() + 10);
-    frame.push(0x81); // The last fragment (and the first) of a text.
+    frame.push(0x81); // FIN, and the opcode of a text.
+
+    // The length takes 7 bits; 126 announces 16 bits and 127 announces 64 (RFC 6455, 5.2).
     match (u16::try_from(text.len()), u64::try_from(text.len())) {
         (Ok(length @ 0..126), _) => frame.push(length.to_le_bytes()[0]),
         (Ok(length), _) => {
@@ -130,12 +159,14 @@ pub fn text_frame(text: &str) -> Bytes {
             frame.extend_from_slice(&length.unwrap_or(u64::MAX).to_be_bytes());
         }
     }
+
     frame.extend_from_slice(text.as_bytes());
     frame.into()
 }
 
-impl Read for Pipe {
+impl Read for MemoryPipe {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        // `Ok(0)` would tell tungstenite that the connection has ended.
         if self.inbox.is_empty() {
             return Err(ErrorKind::WouldBlock.into());
         }
@@ -146,11 +177,12 @@ impl Read for Pipe {
     }
 }
 
-impl Write for Pipe {
+impl Write for MemoryPipe {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.outbox.extend_from_slice(bytes);
         Ok(bytes.len())
     }
+
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
@@ -170,8 +202,8 @@ mod tests {
         frame
     }
 
-    fn fate(bytes: &[u8]) -> (State, usize, Vec<u8>) {
-        let mut socket = Socket::new(Vec::new());
+    fn fate(bytes: &[u8]) -> (WebSocketState, usize, Vec<u8>) {
+        let mut socket = BrowserSocket::new(Vec::new());
         let mut texts = Vec::new();
         let state = socket.push(bytes, &mut texts);
         let mut out = Vec::new();
@@ -181,8 +213,8 @@ mod tests {
 
     #[test]
     fn good_frames_are_read_and_bad_ones_end_it() {
-        assert_eq!(fate(&masked(1, b"hello")), (State::Open, 1, vec![]));
-        assert_eq!(fate(&masked(9, b"p")), (State::Open, 0, vec![0x8a, 1, b'p']));
+        assert_eq!(fate(&masked(1, b"hello")), (WebSocketState::Open, 1, vec![]));
+        assert_eq!(fate(&masked(9, b"p")), (WebSocketState::Open, 0, vec![0x8a, 1, b'p']));
         // With the code of the goodbye (RFC 6455, 7.4.1).
         let bad: &[(&[u8], u16)] = &[
             (&masked(2, b"binary"), 1003),
@@ -195,10 +227,10 @@ mod tests {
         ];
         for (bytes, code) in bad {
             let (state, texts, out) = fate(bytes);
-            assert_eq!((state, texts), (State::Closing, 0), "{bytes:?}");
+            assert_eq!((state, texts), (WebSocketState::Closing, 0), "{bytes:?}");
             assert_eq!((out[0], &out[2..4]), (0x88, &code.to_be_bytes()[..]), "{bytes:?}");
         }
-        assert_eq!(fate(&masked(8, b"")), (State::Closing, 0, vec![0x88, 0]));
+        assert_eq!(fate(&masked(8, b"")), (WebSocketState::Closing, 0, vec![0x88, 0]));
     }
 
     /// tungstenite's client reads what we frame ourselves, at each form of the length.
@@ -206,7 +238,7 @@ mod tests {
     fn our_frames_are_read_by_the_other_side() {
         for length in [0, 1, 125, 126, 65_535, 65_536, 200_000] {
             let text = "x".repeat(length);
-            let mut pipe = Pipe::default();
+            let mut pipe = MemoryPipe::default();
             pipe.inbox.extend_from_slice(&text_frame(&text));
             pipe.inbox.extend_from_slice(&text_frame("next"));
             let mut client = WebSocket::from_raw_socket(pipe, Role::Client, None);
@@ -218,7 +250,7 @@ mod tests {
     proptest! {
         #[test]
         fn any_bytes_are_survived(parts in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..80), 0..9)) {
-            let mut socket = Socket::new(Vec::new());
+            let mut socket = BrowserSocket::new(Vec::new());
             for part in &parts {
                 socket.push(part, &mut Vec::new());
                 socket.ping();

@@ -8,12 +8,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use strobe_broker::Broker;
-use strobe_viz::backend::{Backend, Caller};
-use strobe_viz::link_run::{BrokerLink, Enrolment, LinkSettings};
-use strobe_viz::remote::Remote;
-use strobe_viz::{Config, Viz};
+use strobe_viz::backend::{BrokerBackend, CallerHandle};
+use strobe_viz::link_run::{BrokerLink, EnrolmentState, LinkSettings};
+use strobe_viz::remote::RemoteBroker;
+use strobe_viz::{VizConfig, VizServer};
 use strobe_wire::message::ApiRequest;
-use strobe_wire::pki::{Identity, Role};
+use strobe_wire::pki::{CertificateRole, TlsIdentity};
 use strobe_wire::settings::Settings;
 
 struct Folder(PathBuf);
@@ -39,13 +39,14 @@ fn broker(folder: &Folder, more: &[&str]) -> Broker {
     let dir = folder.join("broker").display().to_string();
     let args = [&["--dir", &dir, "--broker-listen", "127.0.0.1:0"], more].concat();
     let args: Vec<String> = args.into_iter().map(str::to_owned).collect();
-    let settings = Settings::load(strobe_broker::config::KEYS, None, &|_| None, &args).unwrap();
-    Broker::start(strobe_broker::Config::of(&settings, None, false).unwrap()).unwrap()
+    let settings =
+        Settings::from_sources(strobe_broker::config::KEYS, None, &|_| None, &args).unwrap();
+    Broker::start(strobe_broker::BrokerConfig::of(&settings, None, false).unwrap()).unwrap()
 }
 
-fn viz(folder: &Folder, backend: Backend) -> Viz {
-    let config = Config::plain("127.0.0.1:0".parse().unwrap(), folder.join("viz"));
-    Viz::start(config, backend).unwrap()
+fn viz(folder: &Folder, backend: BrokerBackend) -> VizServer {
+    let config = VizConfig::plain("127.0.0.1:0".parse().unwrap(), folder.join("viz"));
+    VizServer::start(config, backend).unwrap()
 }
 
 fn get(addr: SocketAddr, path: &str) -> String {
@@ -61,7 +62,7 @@ fn get(addr: SocketAddr, path: &str) -> String {
 fn a_broker_in_the_same_process_answers() {
     let folder = Folder::new("local");
     let broker = broker(&folder, &[]);
-    let viz = viz(&folder, Backend::Local(broker.clone()));
+    let viz = viz(&folder, BrokerBackend::Local(broker.clone()));
     let hosts = get(viz.addr(), "/api/strobe/v1/hosts");
     assert!(hosts.starts_with("HTTP/1.1 200 OK\r\n") && hosts.ends_with("[]"), "{hosts}");
     assert!(get(viz.addr(), "/-/ready").starts_with("HTTP/1.1 200 "));
@@ -79,7 +80,7 @@ fn a_dashboard_enrols_asks_over_quic_and_says_when_the_broker_is_gone() {
     let address = broker.quic_addr().to_string();
     let settings = LinkSettings { broker: address, token: Some(token), dir };
     let (link, remote) = BrokerLink::start(settings.clone()).unwrap();
-    let viz = viz(&folder, Backend::Remote(remote));
+    let viz = viz(&folder, BrokerBackend::Remote(remote));
     let ready = (0..2000).any(|_| get(viz.addr(), "/-/ready").starts_with("HTTP/1.1 200 "));
     assert!(ready, "it enrols and connects");
     let hosts = get(viz.addr(), "/api/strobe/v1/hosts");
@@ -100,16 +101,19 @@ fn a_token_of_another_broker_is_no_secret_and_no_loop() {
     let folder = Folder::new("foreign");
     let broker = broker(&folder, &[]);
     let token = broker.enrolment_token(Duration::from_secs(60)).unwrap();
-    let foreign = strobe_wire::pki::Token { fingerprint: [7; 32], ..token };
+    let foreign = strobe_wire::pki::EnrolmentToken { fingerprint: [7; 32], ..token };
     let dir = folder.join("link");
     std::fs::create_dir_all(&dir).unwrap();
     let address = broker.quic_addr().to_string();
     let settings = LinkSettings { broker: address, token: Some(foreign), dir };
     let (link, remote) = BrokerLink::start(settings).unwrap();
-    assert_eq!(link.enrolment(Duration::from_secs(20)), Enrolment::Refused);
-    let viz = viz(&folder, Backend::Remote(remote));
+    assert_eq!(link.enrolment(Duration::from_secs(20)), EnrolmentState::Refused);
+    let viz = viz(&folder, BrokerBackend::Remote(remote));
     let ready = get(viz.addr(), "/-/ready");
-    assert!(ready.contains("the token is not of the broker at this address"), "{ready}");
+    assert!(
+        ready.contains("the token belongs to a broker other than the one at this address"),
+        "{ready}"
+    );
     viz.stop();
     drop(link);
     broker.stop();
@@ -134,19 +138,23 @@ fn certificates_of_both_sides_change_every_second_and_no_call_is_lost() {
     let settings = LinkSettings { broker: address, token: Some(token), dir: dir.clone() };
     let (link, remote) = BrokerLink::start(settings).unwrap();
     wait("it enrols and connects", &|| remote.is_connected());
-    let first = Identity::load(&dir, Role::Viz).unwrap().unwrap();
+    let first = TlsIdentity::load(&dir, CertificateRole::Viz).unwrap().unwrap();
     let ask = || ApiRequest { path: "/api/strobe/v1/hosts".to_owned(), ..ApiRequest::default() };
     let mut calls = 0;
     while metric(&broker, "strobe_broker_certificates_renewed_total") < 4 {
         calls += 1;
         assert!(calls < 10_000, "renewals go on");
-        let answer = remote.api(ask(), &Caller::default());
+        let answer = remote.api(ask(), &CallerHandle::default());
         assert_eq!(answer.status, 200, "call {calls}: {}", String::from_utf8_lossy(&answer.body));
         pause(5);
     }
     assert_eq!(metric(&broker, "strobe_broker_certificates_expired_total"), 0);
     wait("the connection before is left", &|| metric(&broker, "strobe_broker_subscribers") == 1);
-    assert_ne!(Identity::load(&dir, Role::Viz).unwrap().unwrap(), first, "the newest is kept");
+    assert_ne!(
+        TlsIdentity::load(&dir, CertificateRole::Viz).unwrap().unwrap(),
+        first,
+        "the newest is kept"
+    );
     drop(link);
     broker.stop();
 }
@@ -162,7 +170,7 @@ fn the_broker_stops_working_for_a_caller_that_hung_up() {
     let settings = LinkSettings { broker: address, token: Some(token), dir };
     let (link, remote) = BrokerLink::start(settings).unwrap();
     wait("it enrols and connects", &|| remote.is_connected());
-    let caller = Caller::default();
+    let caller = CallerHandle::default();
     let call = std::thread::spawn({
         let caller = caller.clone();
         // A billion additions, on an empty store: seconds.
@@ -196,7 +204,7 @@ fn a_request_of_any_length_is_answered_over_quic() {
             body: format!("query=1{}", "+".repeat(length)).into_bytes(),
             ..ApiRequest::default()
         };
-        let answer = remote.api(request, &Caller::default());
+        let answer = remote.api(request, &CallerHandle::default());
         let said = String::from_utf8_lossy(&answer.body);
         assert!(answer.status == 200 && said.contains(r#""success""#), "{length}: {said}");
     }
@@ -211,18 +219,18 @@ fn callers_who_hang_up_leave_room_for_others() {
     let broker = broker(&folder, &[]);
     let (link, remote) = linked(&folder, &broker);
     let hosts = || ApiRequest { path: "/api/strobe/v1/hosts".to_owned(), ..ApiRequest::default() };
-    let gone = Caller::default();
+    let gone = CallerHandle::default();
     gone.leave();
     for _ in 0..300 {
         assert_eq!(remote.api(hosts(), &gone).status, 503);
     }
-    wait("there is room", &|| remote.api(hosts(), &Caller::default()).status == 200);
+    wait("there is room", &|| remote.api(hosts(), &CallerHandle::default()).status == 200);
     drop(link);
     broker.stop();
 }
 
 /// A dashboard's link to this broker, once it is up.
-fn linked(folder: &Folder, broker: &Broker) -> (BrokerLink, Remote) {
+fn linked(folder: &Folder, broker: &Broker) -> (BrokerLink, RemoteBroker) {
     let token = broker.enrolment_token(Duration::from_secs(60)).unwrap();
     let dir = folder.join("link");
     std::fs::create_dir_all(&dir).unwrap();

@@ -6,9 +6,9 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use strobe_viz::backend::Backend;
+use strobe_viz::backend::BrokerBackend;
 use strobe_viz::remote::pair;
-use strobe_viz::{Config, Viz};
+use strobe_viz::{VizConfig, VizServer};
 
 fn metrics(addr: SocketAddr) -> std::io::Result<String> {
     let mut stream = TcpStream::connect(addr)?;
@@ -23,8 +23,8 @@ fn metrics(addr: SocketAddr) -> std::io::Result<String> {
 fn running_out_of_descriptors_is_survived() {
     let (remote, _end) = pair();
     let dir = std::env::temp_dir().join(format!("viz-emfile-{}", std::process::id()));
-    let config = Config::plain("127.0.0.1:0".parse().unwrap(), dir.clone());
-    let viz = Viz::start(config, Backend::Remote(remote)).unwrap();
+    let config = VizConfig::plain("127.0.0.1:0".parse().unwrap(), dir.clone());
+    let viz = VizServer::start(config, BrokerBackend::Remote(remote)).unwrap();
     let addr = viz.addr();
     assert!(metrics(addr).unwrap().contains("strobe_viz_accept_failed_total 0\n"));
     let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();

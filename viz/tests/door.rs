@@ -10,14 +10,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use strobe_viz::backend::{Backend, Update, unavailable};
-use strobe_viz::remote::{Call, RemoteEnd, pair};
-use strobe_viz::{Config, Viz};
+use strobe_viz::backend::{BrokerBackend, FeedUpdate, unavailable};
+use strobe_viz::remote::{BrokerCall, RemoteEnd, pair};
+use strobe_viz::{VizConfig, VizServer};
 use strobe_wire::message::{ApiResponse, Hello, HostInfo};
 use tungstenite::Message;
+use tungstenite::client::IntoClientRequest as _;
 
 struct Door {
-    viz: Option<Viz>,
+    viz: Option<VizServer>,
     end: Option<std::thread::JoinHandle<RemoteEnd>>,
     stop: Arc<AtomicBool>,
     dir: PathBuf,
@@ -25,15 +26,15 @@ struct Door {
 
 impl Door {
     /// A viz whose broker answers every request with its method, path, query and body's length.
-    fn open(change: impl FnOnce(&mut Config)) -> Self {
+    fn open(change: impl FnOnce(&mut VizConfig)) -> Self {
         let (remote, end) = pair();
         end.connected(true);
         static NEXT: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let dir = std::env::temp_dir().join(format!("viz-test-{}-{number}", std::process::id()));
-        let mut config = Config::plain("127.0.0.1:0".parse().unwrap(), dir.clone());
+        let mut config = VizConfig::plain("127.0.0.1:0".parse().unwrap(), dir.clone());
         change(&mut config);
-        let viz = Viz::start(config, Backend::Remote(remote)).unwrap();
+        let viz = VizServer::start(config, BrokerBackend::Remote(remote)).unwrap();
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
         let end = std::thread::spawn(move || {
@@ -47,6 +48,14 @@ impl Door {
                         continue;
                     }
                     let body = format!("{} {} {} {}", r.method, r.path, r.query, r.body.len());
+                    let origin = call.origin();
+                    let body = if r.path.ends_with("/who") || r.path.ends_with("/history") {
+                        format!("<{}|{}|{}>", origin.address, origin.authorization, origin.cookie)
+                    } else if r.path.ends_with("/debug") {
+                        format!("{call:?}")
+                    } else {
+                        body
+                    };
                     let body = if r.path.ends_with("/large") {
                         vec![b'x'; 8 << 20]
                     } else {
@@ -56,11 +65,11 @@ impl Door {
                     call.answer(ApiResponse { status: 200, content_type, body });
                 }
                 // Answered when nobody waits any more.
-                let over = slow.extract_if(.., |call: &mut Call| call.is_over());
+                let over = slow.extract_if(.., |call: &mut BrokerCall| call.is_over());
                 over.for_each(|call| call.answer(unavailable(503, "canceled")));
                 if !told {
                     let hello = Hello { host: 7, instance: "web-1".into(), ..Hello::default() };
-                    end.update(Update::Host(HostInfo { hello, ..HostInfo::default() }));
+                    end.update(FeedUpdate::Host(HostInfo { hello, ..HostInfo::default() }));
                     told = true;
                 }
                 std::thread::park_timeout(Duration::from_millis(1));
@@ -254,4 +263,91 @@ fn a_client_that_hangs_up_ends_its_query() {
     let answer = (0..100).map(|_| door.ask(next)).find(|text| text.starts_with("HTTP/1.1 200"));
     let answer = answer.expect("the worker is free");
     assert!(answer.contains("strobe_viz_requests_abandoned_total 1\n"), "{answer}");
+}
+
+#[test]
+fn the_broker_is_told_who_makes_each_request() {
+    let door = Door::open(|_| {});
+    let table = [
+        (
+            "Authorization: Bearer secret\r\nCookie: a=1\r\ncookie: b=2\r\n",
+            "Bearer secret|a=1; b=2",
+        ),
+        // A proxy sends the requests of many people on one connection: nothing may carry over.
+        ("", "|"),
+        ("Authorization: one\r\nAuthorization: two\r\n", "|"),
+        ("X-Forwarded-For: 192.0.2.1\r\nForwarded: for=192.0.2.1\r\nX-Strobe-Lane: 1\r\n", "|"),
+    ];
+    let mut stream = door.connect();
+    for (headers, _) in table {
+        write!(stream, "GET /api/new/who HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n").unwrap();
+    }
+    write!(stream, "GET /api/debug HTTP/1.0\r\n{}\r\n", table[0].0).unwrap();
+
+    let address = stream.local_addr().unwrap().to_string();
+    let answers = std::io::read_to_string(stream).unwrap();
+    let mut answers = answers.split("HTTP/1.1 200 OK").skip(1);
+    for (_, credentials) in table {
+        let answer = answers.next().unwrap();
+        assert!(answer.ends_with(&format!("<{address}|{credentials}>")), "{answer}");
+    }
+    let debug = answers.next().unwrap();
+    assert!(
+        debug.contains(&address) && !debug.contains("secret") && !debug.contains("a=1"),
+        "{debug}"
+    );
+}
+
+#[test]
+fn history_is_requested_with_the_credentials_of_the_handshake() {
+    let door = Door::open(|_| {});
+    let stream = door.connect();
+    let address = stream.local_addr().unwrap();
+    let mut handshake = "ws://localhost/live".into_client_request().unwrap();
+    handshake.headers_mut().insert("Authorization", "Basic eDp5".parse().unwrap());
+    handshake.headers_mut().insert("Cookie", "session=7".parse().unwrap());
+    let (mut socket, _) = tungstenite::client(handshake, stream).unwrap();
+
+    for _ in 0..2 {
+        socket.send(Message::text(r#"{"watch":{"fleet":true,"history":{}}}"#)).unwrap();
+        let mut texts = (0..20).map(|_| socket.read().unwrap().into_text().unwrap());
+        let snapshot = texts.find(|text| text.contains("snapshot")).unwrap();
+        assert!(snapshot.contains(&format!("<{address}|Basic eDp5|session=7>")), "{snapshot}");
+    }
+}
+
+/// All requests share one connection to tiny_http, which reads past a large body only when a worker has.
+#[test]
+fn a_slow_request_or_an_unused_body_holds_up_nobody() {
+    let door = Door::open(|config| config.workers = 2);
+    let post = |path: &str| {
+        format!("POST {path} HTTP/1.0\r\nContent-Length: 5000\r\n\r\n{}", "x".repeat(5000))
+    };
+    let mut slow = door.connect();
+    slow.write_all(post("/api/slow").as_bytes()).unwrap();
+
+    for _ in 0..10 {
+        assert!(door.ask(post("/-/healthy").as_bytes()).starts_with("HTTP/1.1 200 "));
+    }
+}
+
+#[test]
+fn over_the_memory_budget_responses_wait_until_clients_have_read() {
+    let door = Door::open(|config| config.memory_bytes_max = 64 << 10);
+    let mut greedy = door.connect();
+    greedy.write_all(&b"GET /api/large HTTP/1.1\r\nHost: localhost\r\n\r\n".repeat(8)).unwrap();
+    greedy.read_exact(&mut [0]).unwrap();
+
+    // Others are served only until the kernel's buffers for the greedy client are full.
+    let held = (0..1000).find_map(|_| {
+        let mut other = door.connect();
+        other.set_read_timeout(Some(Duration::from_millis(500))).unwrap();
+        other.write_all(b"GET /-/healthy HTTP/1.0\r\n\r\n").unwrap();
+        other.peek(&mut [0]).is_err().then_some(other)
+    });
+    let held = held.expect("the budget holds a response back");
+
+    drop(greedy);
+    held.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
+    assert!(std::io::read_to_string(held).unwrap().starts_with("HTTP/1.1 200 "));
 }

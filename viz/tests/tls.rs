@@ -10,12 +10,12 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use strobe_viz::backend::Backend;
+use strobe_viz::backend::BrokerBackend;
 use strobe_viz::config::TlsFiles;
 use strobe_viz::remote::pair;
-use strobe_viz::{Config, Viz};
+use strobe_viz::{VizConfig, VizServer};
 use strobe_wire::ids::HostId;
-use strobe_wire::pki::{Authority, Role, Subject};
+use strobe_wire::pki::{CertificateAuthority, CertificateRole, CertificateSubject};
 
 fn pem(name: &str, der: &[u8]) -> String {
     let mut text = format!("-----BEGIN {name}-----\n");
@@ -30,8 +30,8 @@ fn pem(name: &str, der: &[u8]) -> String {
 fn pages_are_served_over_tls_and_plain_text_is_not() {
     #[expect(clippy::disallowed_methods, reason = "certificates are judged by the real clock")]
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
-    let authority = Authority::create(now_s).unwrap();
-    let subject = Subject { role: Role::Broker, host: HostId(5) };
+    let authority = CertificateAuthority::create(now_s).unwrap();
+    let subject = CertificateSubject { role: CertificateRole::Broker, host: HostId(5) };
     let identity = authority.issue(&subject, now_s, 3600).unwrap();
     let dir = std::env::temp_dir().join(format!("viz-tls-{}", std::process::id()));
     std::fs::create_dir_all(&dir).unwrap();
@@ -39,9 +39,9 @@ fn pages_are_served_over_tls_and_plain_text_is_not() {
     std::fs::write(&files.certificate, pem("CERTIFICATE", &identity.certificate_der)).unwrap();
     std::fs::write(&files.key, pem("PRIVATE KEY", &identity.key_der)).unwrap();
     let (remote, _end) = pair();
-    let mut config = Config::plain("127.0.0.1:0".parse().unwrap(), dir.clone());
+    let mut config = VizConfig::plain("127.0.0.1:0".parse().unwrap(), dir.clone());
     config.tls = Some(files);
-    let viz = Viz::start(config, Backend::Remote(remote)).unwrap();
+    let viz = VizServer::start(config, BrokerBackend::Remote(remote)).unwrap();
 
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from(identity.ca_der.clone())).unwrap();
@@ -68,7 +68,9 @@ fn pages_are_served_over_tls_and_plain_text_is_not() {
     plain.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
     let mut answer = Vec::new();
     drop(plain.read_to_end(&mut answer));
-    assert!(!answer.starts_with(b"HTTP"), "{answer:?}");
+    let answer = String::from_utf8(answer).unwrap();
+    assert!(answer.starts_with("HTTP/1.1 307 ") && !answer.contains("<html"), "{answer}");
+    assert!(answer.contains("\r\nLocation: https://localhost/\r\n"), "{answer}");
     viz.stop();
     std::fs::remove_dir_all(&dir).unwrap();
 }

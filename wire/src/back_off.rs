@@ -1,5 +1,5 @@
-//! How long to wait before the next attempt: doubling up to a bound, half of it random, so that a
-//! fleet that lost its broker in one moment does not come back in one.
+//! Exponential back-off with jitter. The wait doubles up to a bound and half of it is random, so that a
+//! fleet that lost its broker does not reconnect all at once.
 
 use std::time::Duration;
 
@@ -13,26 +13,27 @@ pub struct BackOff {
 }
 
 impl BackOff {
-    /// From `min` up to `max`; `seed` should differ from host to host.
+    /// Creates a back-off that grows from `min` to `max`. `seed` should differ between hosts.
     #[must_use]
     pub fn new(min: Duration, max: Duration, seed: u64) -> Self {
-        // xorshift stays at 0 for ever.
+        // The state must not be 0, which xorshift never leaves.
         Self { min, max, failures: 0, random: seed | 1 }
     }
 
-    /// An attempt failed: the wait before the next, half of it random.
+    /// Records a failed attempt and returns the wait before the next.
     pub fn failed(&mut self) -> Duration {
+        // The exponent is capped so that the shift cannot overflow in a long outage.
         let whole = self.min.saturating_mul(1 << self.failures.min(16)).min(self.max);
         self.failures = self.failures.saturating_add(1);
         whole / 2 + (whole / 2).mul_f64(self.fraction())
     }
 
-    /// A wait below `most`, so that a fleet that is sent elsewhere does not arrive in one moment.
+    /// Returns a random wait of up to `most`, so that a redirected fleet does not arrive all at once.
     pub fn spread(&mut self, most: Duration) -> Duration {
         most.mul_f64(self.fraction())
     }
 
-    /// An attempt succeeded: the next wait is a short one.
+    /// Records a successful attempt, which resets the wait to its minimum.
     pub fn succeeded(&mut self) {
         self.failures = 0;
     }
@@ -43,7 +44,7 @@ impl BackOff {
         self.failures
     }
 
-    /// 0.0 to 1.0 (xorshift64).
+    /// Draws a number from 0.0 to 1.0 (xorshift64).
     fn fraction(&mut self) -> f64 {
         self.random ^= self.random << 13;
         self.random ^= self.random >> 7;

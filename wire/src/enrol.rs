@@ -1,164 +1,203 @@
-//! How an agent or a dashboard gets its identity: one conversation with a broker, as a state machine.
+//! The client side of enrolment, by which an agent or a viz trades a token for its certificate.
 //!
-//! `Dial::Enrol` (the broker's CA must have the token's fingerprint) → one stream → `Enrol` with
-//! the token's secret and a certificate request → `Enrolled` → an [`Identity`] that is checked
-//! here: right key, right host, right role, right CA. The private key never leaves
-//! this host.
+//! The client dials with [`DialMode::Enrol`], so the broker's CA must have the token's fingerprint. It
+//! sends `Enrol` with the token's secret and a certificate request, and receives `Enrolled`. Host, role and
+//! CA of the resulting [`TlsIdentity`] are checked here. The private key never leaves this host.
+//!
+//! Call [`EnrolmentClient::begin`], then pass every link event to [`EnrolmentClient::on_event`] until it
+//! returns the identity. Call [`EnrolmentClient::on_timeout`] after each wait.
 
-use crate::link::{ConnId, Dial, Distrust, Event, Link, LinkError, Received, StreamId, Why};
-use crate::message::{Incoming, Message, Reader, encode};
-use crate::pki::{self, Identity, PkiError, Subject, Token};
+use crate::link::{
+    CloseReason, ConnId, DialMode, DistrustReason, LinkError, LinkEvent, QuicLink, ReceiveProgress,
+    StreamId,
+};
+use crate::message::{ControlMessage, IncomingMessage, MessageReader, encode};
+use crate::pki::{
+    self, CertificateRequest, CertificateSubject, EnrolmentToken, PkiError, TlsIdentity,
+};
+use std::fmt;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// The conversation by which a token becomes a certificate.
-#[derive(Debug)]
-pub struct Enrol {
-    token: Token,
-    subject: Subject,
+#[doc(hidden)]
+pub use crate::deprecated::names::in_enrol::*;
+
+/// The state of one enrolment attempt.
+pub struct EnrolmentClient {
+    token: EnrolmentToken,
+    subject: CertificateSubject,
     key_der: Vec<u8>,
     csr_der: Vec<u8>,
     conn: ConnId,
     stream: Option<StreamId>,
-    reader: Reader,
-    until: Instant,
+    reader: MessageReader,
+    deadline: Instant,
 }
 
-/// Why there is no identity.
+// The private key stays out of logs.
+impl fmt::Debug for EnrolmentClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EnrolmentClient")
+            .field("subject", &self.subject)
+            .field("conn", &self.conn)
+            .field("deadline", &self.deadline)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Why an enrolment failed.
 #[derive(Debug, thiserror::Error)]
 pub enum EnrolError {
-    /// The broker said no.
+    /// The broker refused, for this reason.
     #[error("the broker refused to enrol it: {0}")]
     Refused(String),
-    /// The token is another broker's, or the address is.
+    /// The broker at this address does not have the token's CA.
     #[error(
-        "the token is not of the broker at this address: {0}; give --token, as printed by \
-         `strobe token create` on that broker's machine"
+        "the token belongs to a broker other than the one at this address: {0}; give --token, as \
+         printed by `strobe token create` on that broker's machine"
     )]
-    Foreign(Distrust),
+    Foreign(DistrustReason),
     /// The connection ended before an answer.
     #[error("enrolling: the connection failed: {0}")]
     Lost(String),
-    /// No answer.
+    /// No answer came within [`ENROL_TIMEOUT`].
     #[error("enrolling: no answer within {} s; is the broker running and its UDP port open?", ENROL_TIMEOUT.as_secs())]
     Timeout,
-    /// The answer makes no sense.
+    /// The answer is malformed, or not the certificate that was asked for.
     #[error("enrolling: the broker's answer is wrong: {0}")]
     Answer(String),
-    /// Keys.
+    /// Generating the key or reading the certificate failed.
     #[error(transparent)]
     Pki(#[from] PkiError),
-    /// The link.
+    /// The connection could not be started.
     #[error(transparent)]
     Link(#[from] LinkError),
 }
 
-impl Enrol {
-    /// Begins: makes a key and dials.
+impl EnrolmentClient {
+    /// Generates a key and dials the broker.
     ///
     /// # Errors
-    /// It cannot even begin.
+    /// The key could not be generated, or the connection not started.
     pub fn begin(
         now: Instant,
-        link: &mut Link,
+        link: &mut QuicLink,
         broker: SocketAddr,
-        token: Token,
-        subject: Subject,
+        token: EnrolmentToken,
+        subject: CertificateSubject,
     ) -> Result<Self, EnrolError> {
-        let (key_der, csr_der) = pki::request()?;
-        let conn = link.connect(now, broker, &Dial::Enrol { fingerprint: token.fingerprint })?;
+        let CertificateRequest { key_der, csr_der } = CertificateRequest::generate()?;
+        let conn =
+            link.connect(now, broker, &DialMode::Enrol { fingerprint: token.fingerprint })?;
+
         let until = now + ENROL_TIMEOUT;
-        let reader = Reader::default();
-        Ok(Self { token, subject, key_der, csr_der, conn, stream: None, reader, until })
+        let reader = MessageReader::default();
+        Ok(Self { token, subject, key_der, csr_der, conn, stream: None, reader, deadline: until })
     }
 
-    /// When it gives up.
+    /// Returns the time at which the attempt is given up.
     #[must_use]
     pub fn timeout(&self) -> Instant {
-        self.until
+        self.deadline
     }
 
-    /// Whether it has to give up.
+    /// Checks whether the attempt has run out of time.
     ///
     /// # Errors
     /// [`EnrolError::Timeout`].
     pub fn on_timeout(&self, now: Instant) -> Result<(), EnrolError> {
-        if self.until <= now { Err(EnrolError::Timeout) } else { Ok(()) }
+        if self.deadline <= now { Err(EnrolError::Timeout) } else { Ok(()) }
     }
 
-    /// The link says what happened; the identity when it is there.
+    /// Handles an event of the link. Returns the identity once it has arrived.
     ///
     /// # Errors
-    /// It failed for good; begin anew.
-    pub fn told(
+    /// This attempt has failed; start a new one.
+    pub fn on_event(
         &mut self,
         now: Instant,
-        event: &Event,
-        link: &mut Link,
-    ) -> Result<Option<Identity>, EnrolError> {
+        event: &LinkEvent,
+        link: &mut QuicLink,
+    ) -> Result<Option<TlsIdentity>, EnrolError> {
+        // The link may still deliver events of an earlier attempt, so each arm checks the connection.
         match event {
-            Event::Connected { conn, .. } if *conn == self.conn => {
+            LinkEvent::Connected { conn, .. } if *conn == self.conn => {
+                // The handshake has proved that the broker has the token's CA, so the secret is safe to
+                // send.
                 let stream = link
                     .open(self.conn)
                     .ok_or_else(|| EnrolError::Lost("the broker allows no stream".to_owned()))?;
                 self.stream = Some(stream);
-                let ask = Message::Enrol {
+
+                let request = ControlMessage::Enrol {
                     secret: self.token.secret.to_vec(),
                     host: self.subject.host.0,
                     role: self.subject.role.word().to_owned(),
                     csr: self.csr_der.clone(),
                 };
-                link.send(self.conn, stream, &mut [encode(&ask)])
+                link.send(self.conn, stream, &mut [encode(&request)])
                     .map_err(|error| EnrolError::Lost(error.to_string()))?;
                 Ok(None)
             }
-            Event::Closed { conn, why } if *conn == self.conn => Err(match why {
-                Why::Distrust(why @ Distrust::BrokerForeign) => EnrolError::Foreign(*why),
+            LinkEvent::Closed { conn, why } if *conn == self.conn => Err(match why {
+                // The link's own message for this case does not name the token as the cause.
+                CloseReason::Distrust(why @ DistrustReason::BrokerForeign) => {
+                    EnrolError::Foreign(*why)
+                }
                 why => EnrolError::Lost(why.to_string()),
             }),
-            Event::Readable { conn, stream }
+            LinkEvent::Readable { conn, stream }
                 if *conn == self.conn && Some(*stream) == self.stream =>
             {
-                self.read(now, link, *stream)
+                self.read_answer(now, link, *stream)
             }
             _ => Ok(None),
         }
     }
 
-    fn read(
+    fn read_answer(
         &mut self,
         now: Instant,
-        link: &mut Link,
+        link: &mut QuicLink,
         stream: StreamId,
-    ) -> Result<Option<Identity>, EnrolError> {
+    ) -> Result<Option<TlsIdentity>, EnrolError> {
         let received = link
             .recv(self.conn, stream, &mut self.reader)
             .map_err(|error| EnrolError::Lost(error.to_string()))?;
-        let said = self.reader.pull().map_err(|error| EnrolError::Answer(error.to_string()))?;
-        let message = match said {
-            Some(Incoming::Control(message)) => message,
-            None if received == Received::Finished => {
+
+        // The answer may arrive together with the end of the stream, so look for it first.
+        let incoming = self.reader.pull().map_err(|error| EnrolError::Answer(error.to_string()))?;
+        let message = match incoming {
+            Some(IncomingMessage::Control(message)) => message,
+            None if received == ReceiveProgress::Finished => {
                 return Err(EnrolError::Lost("the broker ended the stream".to_owned()));
             }
             _ => return Ok(None),
         };
+
         match *message {
-            Message::Enrolled { certificate, ca } => {
-                let identity = self.check(certificate, ca)?;
+            ControlMessage::Enrolled { certificate, ca } => {
+                let identity = self.check_identity(certificate, ca)?;
                 link.close(now, self.conn, "enrolled");
                 Ok(Some(identity))
             }
-            Message::Refused { why } => Err(EnrolError::Refused(why)),
+            ControlMessage::Refused { why } => Err(EnrolError::Refused(why)),
             _ => Err(EnrolError::Answer("neither Enrolled nor Refused".to_owned())),
         }
     }
 
-    /// A broker that mixes up its answers must not leave an identity that never works.
-    fn check(&self, certificate_der: Vec<u8>, ca_der: Vec<u8>) -> Result<Identity, EnrolError> {
+    /// Checks the issued certificate, so that a mixed-up answer does not leave an unusable identity.
+    fn check_identity(
+        &self,
+        certificate_der: Vec<u8>,
+        ca_der: Vec<u8>,
+    ) -> Result<TlsIdentity, EnrolError> {
+        // Every later connection will trust this CA, so it must be the one that the token names.
         if pki::fingerprint(&ca_der) != self.token.fingerprint {
             return Err(EnrolError::Answer("another CA than the token's".to_owned()));
         }
-        let identity = Identity { key_der: self.key_der.clone(), certificate_der, ca_der };
+
+        let identity = TlsIdentity { key_der: self.key_der.clone(), certificate_der, ca_der };
         let subject = identity.subject()?;
         if subject != self.subject {
             return Err(EnrolError::Answer(format!("a certificate for {subject}")));
@@ -167,5 +206,5 @@ impl Enrol {
     }
 }
 
-/// A broker signs at once; the rest is two round trips.
+/// The time allowed for an enrolment. It takes two round trips, and the broker signs at once.
 pub const ENROL_TIMEOUT: Duration = Duration::from_secs(20);

@@ -1,38 +1,43 @@
-//! Texts that somebody else chose, as names of hosts and mounts, on their way to a person's terminal.
+//! Escapes untrusted text, such as names of hosts and mounts, before it reaches a terminal.
 //!
-//! A letter that moves a cursor, colours, ends a line or turns the direction of reading is told as `\u001b`: so JSON
-//! stays the same JSON, and people see what was there. Whatever Strobe prints goes through [`lines`]
-//! (`program::say`); what stands within a line that Strobe made itself goes through `line` before.
+//! Characters that move the cursor, set colours, end a line or change the reading direction are written
+//! like `\u001b`. JSON thus stays the same JSON, and people see what was there.
+//!
+//! Everything Strobe prints goes through [`lines`], by way of [`crate::program::say`]. Untrusted text
+//! within one of Strobe's own lines goes through [`line()`] first.
 
 use std::borrow::Cow;
 
-/// Within one line.
+/// Escapes text for use within one line, line breaks and tabs included.
 #[must_use]
 pub fn line(text: &str) -> Cow<'_, str> {
     escaped(text, |c, _| is_hostile(c))
 }
 
-/// With its lines and tabs as they are.
+/// Escapes text but keeps its line breaks and tabs.
 #[must_use]
 pub fn lines(text: &str) -> Cow<'_, str> {
     escaped(text, |c, rest| {
+        // A lone carriage return would let the text overwrite its line.
         let ends_line = c == '\n' || c == '\r' && rest.starts_with('\n');
         is_hostile(c) && c != '\t' && !ends_line
     })
 }
 
-/// What `is_told` says of a letter and of what stands behind it.
-fn escaped(text: &str, is_told: impl Fn(char, &str) -> bool) -> Cow<'_, str> {
+/// Escapes each character for which `must_escape`, given it and the text after it, returns true.
+fn escaped(text: &str, must_escape: impl Fn(char, &str) -> bool) -> Cow<'_, str> {
     let mut out = String::new();
     let mut copied = 0;
     for (at, c) in text.char_indices() {
         let next = at + c.len_utf8();
-        if is_told(c, text.get(next..).unwrap_or_default()) {
+        if must_escape(c, text.get(next..).unwrap_or_default()) {
             out += text.get(copied..at).unwrap_or_default();
             out += &format!("\\u{:04x}", u32::from(c));
             copied = next;
         }
     }
+
+    // Most texts need no escaping, and then nothing is allocated.
     if copied == 0 {
         return Cow::Borrowed(text);
     }

@@ -1,4 +1,4 @@
-//! Newtypes for what must not be mixed.
+//! Identifiers and times, as newtypes so that they cannot be mixed up.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,8 +7,10 @@ use std::str::FromStr;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct HostId(pub u128);
 
-/// One life of an agent process: when it began, and random. (boot, seq) names a frame of a host; of
-/// two lives the later one is greater, as far as the host's wall clock can be believed.
+/// Identifies one run of an agent process, by its start time and random bits.
+///
+/// Boot id and sequence number together identify a frame of a host. A later run has a greater id, as far as
+/// the host's wall clock can be trusted.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct BootId(pub u128);
 
@@ -25,7 +27,7 @@ pub struct SchemaId(pub u64);
 pub struct Millis(pub i64);
 
 impl BootId {
-    /// A life that began at `wall_ms` since 1970: 48 bits of that, then 80 of `random`.
+    /// Creates the id of a run that began at `wall_ms` since 1970: 48 bits of that, then 80 of `random`.
     #[must_use]
     pub fn begun(wall_ms: u64, random: u128) -> Self {
         Self(u128::from(wall_ms) << 80 | random >> 48)
@@ -33,7 +35,7 @@ impl BootId {
 }
 
 impl Seq {
-    /// The one after this.
+    /// Returns the following sequence number.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0.wrapping_add(1))
@@ -81,6 +83,7 @@ impl FromStr for HostId {
 
     /// Exactly 32 hexadecimal digits.
     fn from_str(text: &str) -> Result<Self, IdError> {
+        // `from_str_radix` alone would accept a leading `+` and fewer digits.
         if text.len() != 32 || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return Err(IdError { text: text.chars().take(64).collect() });
         }
@@ -90,9 +93,9 @@ impl FromStr for HostId {
     }
 }
 
-/// A text that is no host id.
+/// The error for a text that is not a host id.
 #[derive(Debug, thiserror::Error)]
-#[error("{text:?} is not a host id: 32 hexadecimal digits are wanted")]
+#[error("{text:?} is not a host id: expected 32 hexadecimal digits")]
 pub struct IdError {
     text: String,
 }

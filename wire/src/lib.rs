@@ -1,13 +1,23 @@
-//! What the parts say to each other: identities, bounds, the schema and the frame, messages,
-//! settings, certificates, and the QUIC link that carries them.
+//! What agents, brokers and viz say to each other, and what else all of Strobe's programs share.
 //!
-//! Time is an argument, but for the lines of a log. A socket is only in [`link`], and unsafe only in
-//! `program::spawn`.
+//! - Data: [`ids`], [`limits`], [`schema`], [`frame`], [`burst`], [`score`], [`health`], [`shard`].
+//! - Transport: [`message`], the QUIC [`link`], [`lookup`], [`back_off`].
+//! - Identity: [`pki`], [`enrol`].
+//! - Configuration: [`settings`], [`fleet_config`], [`text_file`], [`secret_source`], [`secret_url`].
+//! - Start-up and output: [`program`], [`foreign`], [`utc`].
+//!
+//! Time is always an argument, except for the timestamps of log lines. Only [`link`] has a socket, and only
+//! [`program::spawn`] uses `unsafe`.
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_root::*;
+
+#[doc(hidden)]
+pub mod at_rest;
 pub mod back_off;
 pub mod burst;
 pub mod enrol;
-pub mod fleet;
+pub mod fleet_config;
 pub mod foreign;
 pub mod frame;
 pub mod health;
@@ -16,12 +26,16 @@ pub mod limits;
 pub mod link;
 pub mod lookup;
 pub mod message;
+pub mod networks;
 pub mod pki;
 pub mod program;
 pub mod schema;
 pub mod score;
+pub mod secret_source;
 pub mod secret_url;
 pub mod settings;
 pub mod shard;
 pub mod text_file;
 pub mod utc;
+
+mod deprecated;

@@ -10,9 +10,9 @@ pub const FRAME_BYTES_MAX: usize = 4096;
 pub const SECTION_COLUMNS_MAX: usize = 400;
 /// Bytes of one message on a stream (a schema, an API body, a frame).
 pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
-/// Bytes of an answer of the HTTP API on its way to a dashboard in a process of its own.
+/// Bytes of an HTTP API response that is sent to a separate viz process.
 pub const API_ANSWER_BYTES_MAX: usize = 256 << 20;
-/// Labels of one series, and bytes of a label's name and value.
+/// Labels of one series.
 pub const LABELS_MAX: usize = 64;
 /// Bytes of one label name or metric name.
 pub const LABEL_NAME_BYTES_MAX: usize = 256;

@@ -1,15 +1,15 @@
-//! Where a name leads: to all of its addresses, each in its turn.
+//! Resolves a name to all of its addresses, and tries them in turn.
 //!
-//! A name may have an address that nobody listens at: `localhost` is `::1` as well, and a machine with IPv6 may run
-//! a program that knows IPv4 alone.
+//! Nobody may be listening on some of them: `localhost` is also `::1`, and a machine with IPv6 may run a
+//! program that supports only IPv4.
 
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 
-/// Every address of `place`, `HOST:PORT`, at least one. Asks the system's resolver, which may take its time.
+/// Resolves `HOST:PORT` to at least one address. Blocks on the system's resolver, which may be slow.
 ///
 /// # Errors
-/// The resolver's, with the name.
+/// The resolver's error, prefixed with the name.
 pub fn addresses(place: &str) -> io::Result<Vec<SocketAddr>> {
     let named = |why: io::Error| io::Error::new(why.kind(), format!("{place}: {why}"));
     let mut found: Vec<SocketAddr> = Vec::new();
@@ -22,37 +22,41 @@ pub fn addresses(place: &str) -> io::Result<Vec<SocketAddr>> {
         return Err(named(io::Error::other("it has no address")));
     }
 
-    // Strobe's own programs listen on 127.0.0.1 unless they are told otherwise.
+    // `::1` goes last, because Strobe's own programs listen on 127.0.0.1 by default.
     found.sort_by_key(|address| address.is_ipv6() && address.ip().is_loopback());
     Ok(found)
 }
 
-/// Whose turn it is, for who tries again and again.
+/// Rotates through the addresses of a name over repeated connection attempts.
+///
+/// Call [`Self::next`] for each attempt, and [`Self::worked`] when one succeeds.
 #[derive(Clone, Debug, Default)]
 pub struct AddressTurns {
     place: String,
     /// Tries since one of them worked.
     tries: usize,
-    /// The one that worked last.
+    /// The index of the address that worked last.
     worked: usize,
 }
 
 impl AddressTurns {
-    /// The address to try now: the one that worked last, and after a failure the next one.
+    /// Returns the address to try now: the one that worked last, and after each failure the next.
     ///
     /// # Errors
-    /// As of [`addresses`].
+    /// As for [`addresses`].
     pub fn next(&mut self, place: &str) -> io::Result<SocketAddr> {
+        // The name is resolved on every attempt, since its addresses may have changed.
         let all = addresses(place)?;
         if self.place != place {
             *self = Self { place: place.to_owned(), ..Self::default() };
         }
+
         let at = (self.worked + self.tries) % all.len();
         self.tries += 1;
         all.get(at).copied().ok_or_else(|| io::Error::other("it has no address"))
     }
 
-    /// The address that [`Self::next`] gave last is a good one.
+    /// Records that the address last returned by [`Self::next`] worked.
     pub fn worked(&mut self) {
         self.worked += self.tries.saturating_sub(1);
         self.tries = 0;

@@ -2,56 +2,76 @@
 //!
 //! ```text
 //! length of what follows, u32 LE | tag u8 | body
-//!                                  1: frame, raw ([`crate::frame`]); 2: control, rkyv [`Message`]
+//!                                  1: frame, raw ([`crate::frame`]); 2: control, rkyv [`ControlMessage`]
 //! ```
 //!
-//! An agent opens one bidirectional stream: `Hello`, then schemas and frames; the broker answers
-//! `Welcome` and then cumulative `Ack`s. A second one, `Replay`, is for what waited in its spool.
-//! A viz opens one bidirectional stream a request (`ApiRequest` → `ApiResponse`) and one for
-//! `Subscribe` (→ `Hosts`, schemas and frames).
-//! An enrolling agent opens one stream: `Enrol` → `Enrolled`; a joining broker too: `Join` → `Joined`.
-//! Between brokers the frames are the control plane's, opaque here.
+//! The conversations, each on one bidirectional stream:
 //!
-//! An agent and a broker that both speak [`ALPN_AGENT`] say `Configure` and `Configured`, `Ask` and
-//! `Answer` on the agent's stream; where one of them knows only [`ALPN_AGENT_FIRST`], neither does. `Clock`
-//! is said where both know [`ALPN_AGENT`].
+//! - An agent sends `Hello`, then schemas and frames; the broker `Welcome`, then cumulative `Ack`s.
+//! - An agent sends `Replay` on a second stream, then what waited in its spool.
+//! - A viz opens one stream per request: `Origin`, `ApiRequest` → `Headers`, `ApiResponse`.
+//! - A viz subscribes on another: `Subscribe` → `Host` messages, schemas and frames.
+//! - An enrolling client sends `Enrol` → `Enrolled`; a joining broker `Join` → `Joined`.
+//! - Between brokers, the frames belong to the control plane and are opaque here.
 //!
-//! On an agent's stream and a viz's subscription the broker says `RenewDue` when the certificate
-//! nears its end; the answer is `Renew`, and the answer to that is `Enrolled`.
+//! When a client's certificate nears expiry, the broker sends `RenewDue` on the agent's stream or the viz's
+//! subscription. The client replies with `Renew`, and the broker with `Enrolled`.
+//!
+//! An unknown message breaks a stream, so newer ones are sent only if the negotiated ALPN includes them:
+//!
+//! | messages | since |
+//! |---|---|
+//! | `Configure`, `Configured`, `Ask`, `Answer` | [`ALPN_AGENT_SECOND`] |
+//! | `Clock` | [`ALPN_AGENT`] |
+//! | `Origin`, `Headers` | [`ALPN_VIZ`] |
+
+mod http;
+
+pub use http::{ClientCertificate, HttpAnswer, RequestOrigin, ResponseHeader};
 
 use crate::limits::MESSAGE_BYTES_MAX;
 use crate::schema::Schema;
 use bytes::{Buf, Bytes, BytesMut};
 use rkyv::rancor::Failure;
 use rkyv::{Archive, Deserialize, Serialize};
+use std::fmt;
 use std::time::Duration;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_message::*;
 
 /// ALPN of an agent's connection (client certificate required).
 pub const ALPN_AGENT: &[u8] = b"strobe-agent/3";
-/// The same of programs that say nothing of the host's clocks.
+/// The second version of the agent's protocol, which lacks `Clock`.
 pub const ALPN_AGENT_SECOND: &[u8] = b"strobe-agent/2";
-/// The same of programs that know no configuration from the fleet and no questions.
+/// The first version of the agent's protocol, which also lacks fleet configuration and questions.
 pub const ALPN_AGENT_FIRST: &[u8] = b"strobe-agent/1";
-/// Whether this program is to speak as the version before it did, so that a test can upgrade brokers and agents
-/// one by one: only one that was built for tests can.
+
+/// Returns whether this program should speak the protocols of the previous release, so that a test can
+/// upgrade brokers and agents one by one. Always false in release builds.
 #[must_use]
 pub fn is_previous() -> bool {
     cfg!(debug_assertions) && std::env::var_os("STROBE_TEST_PREVIOUS").is_some()
 }
 
 /// ALPN of a viz connection (client certificate required).
-pub const ALPN_VIZ: &[u8] = b"strobe-viz/1";
+pub const ALPN_VIZ: &[u8] = b"strobe-viz/2";
+/// The first version of the viz protocol, which lacks `Origin` and `Headers`, and so all of signing in.
+pub const ALPN_VIZ_FIRST: &[u8] = b"strobe-viz/1";
 /// ALPN of another broker's connection (client certificate required).
 pub const ALPN_PEER: &[u8] = b"strobe-peer/1";
 /// ALPN of an enrolment (no client certificate yet; the token is the proof).
 pub const ALPN_ENROL: &[u8] = b"strobe-enrol/1";
 
-/// A control message.
-#[derive(Archive, Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
-pub enum Message {
+/// Any message that is not a frame.
+///
+/// The layout is the wire format. A new variant goes last, and must not be larger than `Host`: rkyv pads
+/// every message to the size of the largest variant.
+#[derive(Archive, Serialize, Deserialize, Clone, PartialEq, Eq)]
+pub enum ControlMessage {
     /// Agent → broker, first on its stream.
     Hello(Hello),
-    /// Broker → agent: go on behind `seq` of this boot (everything up to it is stored).
+    /// Broker → agent: continue after `stored_seq`, up to which this boot is stored.
     Welcome {
         /// Last sequence number stored of this boot, 0 if none.
         stored_seq: u64,
@@ -64,7 +84,7 @@ pub enum Message {
     Ack {
         /// Boot id.
         boot: u128,
-        /// Cumulative.
+        /// The highest sequence number acknowledged; it covers all earlier ones.
         seq: u64,
     },
     /// Broker → agent: this host belongs to another broker.
@@ -103,7 +123,7 @@ pub enum Message {
         /// A sentence: what, why, what to do.
         why: String,
     },
-    /// Broker → client: its certificate nears its end, or is past it: ask for another.
+    /// Broker → client: the certificate expires soon or has expired, and should be renewed.
     RenewDue,
     /// Client → broker, after `RenewDue`: a certificate for a new key and the same subject.
     Renew {
@@ -114,79 +134,79 @@ pub enum Message {
     Resume {
         /// Frames of its boot up to this one were acknowledged, by whichever broker.
         acknowledged_seq: u64,
-        /// The `host:port` that it left because nothing was heard from there, or empty.
+        /// The `host:port` of the broker that it left because that fell silent, or empty.
         silent: String,
     },
     /// Broker → agent: where the brokers of its cluster are, `host:port` each.
     Brokers(Vec<String>),
-    /// A broker without a cluster → a broker of one, with no certificate yet.
+    /// Joining broker → cluster member, on a connection without a certificate.
     Join {
         /// The token's secret part.
         secret: Vec<u8>,
         /// `host:port` where peers and agents will reach it.
         address: String,
-        /// The number of its disk.
+        /// The id of its disk.
         disk: u64,
     },
     /// Broker → joining broker: it is a learner now.
     Joined {
-        /// Which cluster.
+        /// The id of the cluster.
         cluster: u128,
-        /// Which broker it is.
+        /// The id assigned to the new broker.
         broker: u64,
-        /// The authority's private key, PKCS#8: any broker enrols hosts.
+        /// The authority's private key (PKCS#8), which every broker needs to enrol hosts.
         key: Vec<u8>,
         /// The authority's certificate, DER.
         ca: Vec<u8>,
     },
-    /// Broker → agent: send what the flight recorder has, and what comes.
+    /// Broker → agent: send the samples that the flight recorder holds, and those that follow.
     Burst,
-    /// Agent → broker, before its `Hello`: these frames of its boot wait in its spool, and come on a
-    /// stream of their own beside the newer ones; both are 0 if all that waits is of earlier boots.
+    /// Agent → broker, before its `Hello`: these frames of its boot are in its spool, and will come on a
+    /// separate stream alongside newer ones. Both numbers are 0 if the spool holds only earlier boots.
     Spooled {
         /// The first of them.
         first_seq: u64,
         /// The last of them.
         last_seq: u64,
     },
-    /// Agent → broker, first on a second stream, behind the `Welcome` on the first: schemas and
-    /// frames of its spool follow, of this boot and of earlier ones, those of each in order. They are
-    /// acknowledged here, each boot's by itself.
+    /// Agent → broker, first on a second stream, after the `Welcome` on the first. Schemas and spooled
+    /// frames of this and earlier boots follow, in order within each boot. They are acknowledged on this
+    /// stream, per boot.
     Replay,
     /// Broker → agent: run this version of the fleet's configuration.
     Configure {
-        /// Its number; 0 is none, which is the host's own configuration.
+        /// The version number; 0 means the host's own configuration.
         version: u64,
-        /// What it says of this host, by key.
+        /// The keys and values that apply to this host.
         values: Vec<(String, String)>,
     },
-    /// Agent → broker, behind each `Welcome` and whenever something of it changes.
+    /// Agent → broker: the state of its configuration, after each `Welcome` and on every change.
     Configured {
         /// The version that it runs.
         running: u64,
-        /// It has run so for long enough, and well.
+        /// Whether that version has run long enough without trouble.
         proven: bool,
-        /// A version that it does not run, or does not run any more, and does not want again; 0: none.
+        /// A version that it rejected or rolled back and does not want again, or 0.
         refused: u64,
-        /// Why.
+        /// Why that version was refused.
         why: String,
-        /// Keys of the version that its own file has locked, with commas between.
+        /// The version's keys that the agent's own file locks, comma-separated.
         locked: String,
-        /// [`digest`] of the values of what it runs.
+        /// The [`digest`] of the values that it runs.
         digest: u32,
     },
-    /// Broker → agent: what a person wants to see of the host, as far as the agent's own file allows it.
+    /// Broker → agent: an operator's question about the host, answered if the agent's own file allows it.
     Ask {
-        /// What the answer is known by.
+        /// Matches the answer to this question.
         id: u64,
-        /// What.
-        what: Question,
+        /// What is asked for.
+        what: HostQuestionKind,
     },
     /// Agent → broker.
     Answer {
-        /// Of the question.
+        /// The id of the question.
         id: u64,
-        /// The answer; otherwise why there is none.
+        /// Whether `text` is the answer, rather than the reason why there is none.
         good: bool,
         /// At most [`ANSWER_BYTES_MAX`].
         text: String,
@@ -198,38 +218,103 @@ pub enum Message {
         /// CLOCK_BOOTTIME in ns.
         boottime_ns: u64,
     },
+    /// Viz → broker, on a request's stream before its `ApiRequest`: who is asking. It may be sent only if
+    /// [`crate::link::QuicLink::knows_origin`], and a broker must expect requests without it.
+    Origin(Box<RequestOrigin>),
+    /// Broker → viz, before an `ApiResponse` that has further headers. The same condition holds as for `Origin`.
+    Headers(Vec<ResponseHeader>),
 }
 
-/// Of what a version says of a host: equal for equal values.
+// The secrets of tokens and the authority's key stay out of logs.
+impl fmt::Debug for ControlMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Hello(inner) => write!(f, "Hello({inner:?})"),
+            Self::Welcome { stored_seq, version } => {
+                write!(f, "Welcome {{ stored_seq: {stored_seq:?}, version: {version:?} }}")
+            }
+            Self::Schema(inner) => write!(f, "Schema({inner:?})"),
+            Self::Ack { boot, seq } => write!(f, "Ack {{ boot: {boot:?}, seq: {seq:?} }}"),
+            Self::Redirect { broker } => write!(f, "Redirect {{ broker: {broker:?} }}"),
+            Self::Enrol { host, role, csr, .. } => {
+                write!(f, "Enrol {{ host: {host:?}, role: {role:?}, csr: {csr:?}, .. }}")
+            }
+            Self::Enrolled { certificate, ca } => {
+                write!(f, "Enrolled {{ certificate: {certificate:?}, ca: {ca:?} }}")
+            }
+            Self::ApiRequest(inner) => write!(f, "ApiRequest({inner:?})"),
+            Self::ApiResponse(inner) => write!(f, "ApiResponse({inner:?})"),
+            Self::Subscribe => f.write_str("Subscribe"),
+            Self::Host(inner) => write!(f, "Host({inner:?})"),
+            Self::Refused { why } => write!(f, "Refused {{ why: {why:?} }}"),
+            Self::RenewDue => f.write_str("RenewDue"),
+            Self::Renew { csr } => write!(f, "Renew {{ csr: {csr:?} }}"),
+            Self::Resume { acknowledged_seq, silent } => {
+                write!(f, "Resume {{ acknowledged_seq: {acknowledged_seq:?}, silent: {silent:?} }}")
+            }
+            Self::Brokers(inner) => write!(f, "Brokers({inner:?})"),
+            Self::Join { address, disk, .. } => {
+                write!(f, "Join {{ address: {address:?}, disk: {disk:?}, .. }}")
+            }
+            Self::Joined { cluster, broker, ca, .. } => {
+                write!(f, "Joined {{ cluster: {cluster:?}, broker: {broker:?}, ca: {ca:?}, .. }}")
+            }
+            Self::Burst => f.write_str("Burst"),
+            Self::Spooled { first_seq, last_seq } => {
+                write!(f, "Spooled {{ first_seq: {first_seq:?}, last_seq: {last_seq:?} }}")
+            }
+            Self::Replay => f.write_str("Replay"),
+            Self::Configure { version, values } => {
+                write!(f, "Configure {{ version: {version:?}, values: {values:?} }}")
+            }
+            Self::Configured { running, proven, refused, why, locked, digest } => write!(
+                f,
+                "Configured {{ running: {running:?}, proven: {proven:?}, refused: {refused:?}, \
+                 why: {why:?}, locked: {locked:?}, digest: {digest:?} }}"
+            ),
+            Self::Ask { id, what } => write!(f, "Ask {{ id: {id:?}, what: {what:?} }}"),
+            Self::Answer { id, good, text } => {
+                write!(f, "Answer {{ id: {id:?}, good: {good:?}, text: {text:?} }}")
+            }
+            Self::Clock { wall_ns, boottime_ns } => {
+                write!(f, "Clock {{ wall_ns: {wall_ns:?}, boottime_ns: {boottime_ns:?} }}")
+            }
+            Self::Origin(inner) => write!(f, "Origin({inner:?})"),
+            Self::Headers(_) => f.write_str("Headers(..)"),
+        }
+    }
+}
+
+/// Hashes a host's configuration values, so that agent and broker can compare them.
 #[must_use]
 pub fn digest(values: &[(String, String)]) -> u32 {
     let text: String = values.iter().map(|(key, text)| format!("{key}={text}\n")).collect();
     crc32fast::hash(text.as_bytes())
 }
 
-/// With these words an agent that is stopped closes its connection.
+/// The close reason that an agent gives when it is shut down.
 pub const AGENT_STOPS: &str = "the agent stops";
 
-/// What may be asked of a host: it reads and tells, and changes nothing.
+/// The questions that a host can be asked. All of them are read-only.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Question {
+pub enum HostQuestionKind {
     /// The processes that use most of CPU and memory.
     Top,
-    /// Sockets, as far as /proc/net tells them.
+    /// The sockets listed in /proc/net.
     Sockets,
     /// Mounts, with their space.
     Mounts,
     /// What `strobe-agent doctor` finds.
     Doctor,
-    /// What the flight recorder has, which comes as frames.
+    /// The flight recorder's samples, which arrive as frames.
     Burst,
 }
 
-impl Question {
-    /// All of them.
+impl HostQuestionKind {
+    /// Every kind of question.
     pub const ALL: [Self; 5] = [Self::Top, Self::Sockets, Self::Mounts, Self::Doctor, Self::Burst];
 
-    /// As people and `agent.commands` say it.
+    /// Returns the name used on the command line and in `agent.commands`.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -241,19 +326,19 @@ impl Question {
         }
     }
 
-    /// The one with this word.
+    /// Parses a name returned by [`Self::word`].
     #[must_use]
     pub fn of(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|question| question.word() == word)
     }
 }
 
-/// Who an agent is.
+/// How an agent introduces itself to a broker.
 #[derive(Archive, Serialize, Deserialize, Clone, PartialEq, Eq, Debug, Default)]
 pub struct Hello {
     /// Host id; must match the client certificate.
     pub host: u128,
-    /// Boot id of this agent's life.
+    /// The id of this run of the agent.
     pub boot: u128,
     /// What the series' `instance` label will be.
     pub instance: String,
@@ -263,7 +348,7 @@ pub struct Hello {
     pub version: String,
     /// Kernel release.
     pub kernel: String,
-    /// Host labels of the user's, sorted.
+    /// User-defined host labels, sorted.
     pub labels: Vec<(String, String)>,
     /// Sampling interval.
     pub interval_ms: u64,
@@ -272,7 +357,7 @@ pub struct Hello {
 /// A host as the registry knows it.
 #[derive(Archive, Serialize, Deserialize, Clone, PartialEq, Eq, Debug, Default)]
 pub struct HostInfo {
-    /// As it said last.
+    /// The host's most recent `Hello`.
     pub hello: Hello,
     /// Wall time, ms, of its first frame ever.
     pub first_seen_ms: i64,
@@ -282,7 +367,7 @@ pub struct HostInfo {
     pub connected: bool,
 }
 
-/// An HTTP API request as viz hands it on.
+/// An HTTP API request, as a viz forwards it to a broker.
 #[derive(Archive, Serialize, Deserialize, Clone, PartialEq, Eq, Debug, Default)]
 pub struct ApiRequest {
     /// `GET` or `POST`.
@@ -310,37 +395,48 @@ pub struct ApiResponse {
     pub body: Vec<u8>,
 }
 
-/// What comes off a stream.
+/// A complete message read from a stream.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Incoming {
+pub enum IncomingMessage {
     /// A frame's bytes, not opened yet.
     Frame(Bytes),
     /// A control message.
-    Control(Box<Message>),
+    Control(Box<ControlMessage>),
 }
 
 /// Why a stream cannot go on.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum MessageError {
     /// A length of 0 or over the bound.
-    #[error("a message of {0} bytes, which is none or more than is taken here")]
+    #[error("a message of {0} bytes is empty or too large")]
     Length(usize),
     /// A tag that this version does not know.
     #[error("message tag {0} is not known to this version")]
     Tag(u8),
-    /// A body that is no [`Message`].
+    /// The body is not a valid [`ControlMessage`].
     #[error("a control message is malformed")]
     Body,
 }
 
-/// Takes a stream's bytes in any pieces and gives whole messages back. Holds at most one message.
-#[derive(Debug)]
-pub struct Reader {
+/// Reassembles messages from a stream's bytes, however they are split.
+///
+/// After each [`Self::push`], call [`Self::pull`] until it returns `None`. At most one incomplete message
+/// then stays buffered.
+pub struct MessageReader {
     buffer: BytesMut,
     message_bytes_max: usize,
 }
 
-impl Default for Reader {
+// The buffered bytes may hold a key or the secret of a token.
+impl fmt::Debug for MessageReader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MessageReader")
+            .field("message_bytes_max", &self.message_bytes_max)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Default for MessageReader {
     fn default() -> Self {
         Self::up_to(MESSAGE_BYTES_MAX)
     }
@@ -352,9 +448,9 @@ pub fn frame_prefix(length: usize) -> [u8; PREFIX_BYTES] {
     prefix(length, TAG_FRAME)
 }
 
-/// A control message, ready for the stream.
+/// Encodes a control message, with its length and tag.
 #[must_use]
-pub fn encode(message: &Message) -> Bytes {
+pub fn encode(message: &ControlMessage) -> Bytes {
     let body = rkyv::to_bytes::<Failure>(message).expect("rkyv into memory does not fail");
     let mut out = BytesMut::with_capacity(PREFIX_BYTES + body.len());
     out.extend_from_slice(&prefix(body.len(), TAG_CONTROL));
@@ -363,52 +459,60 @@ pub fn encode(message: &Message) -> Bytes {
 }
 
 impl Hello {
-    /// How long this agent may take to acknowledge what it hears: one that ticks often does it
-    /// with the rows of its next tick but one, half an interval late at worst. `None` is at once.
+    /// Returns how long this agent may delay its QUIC acknowledgements, or `None` if it does not.
     #[must_use]
-    pub fn patience(&self) -> Option<Duration> {
-        let often = (1..=PATIENT_INTERVAL_MAX_MS).contains(&self.interval_ms);
-        often.then(|| Duration::from_millis(self.interval_ms * 5 / 2))
+    pub fn ack_delay_max(&self) -> Option<Duration> {
+        // An agent with a short interval acknowledges with the tick after next, which may itself be half an
+        // interval late.
+        let ticks_often = (1..=PATIENT_INTERVAL_MAX_MS).contains(&self.interval_ms);
+        ticks_often.then(|| Duration::from_millis(self.interval_ms * 5 / 2))
     }
 }
 
-impl Reader {
-    /// For messages of so many bytes at most; usual are [`MESSAGE_BYTES_MAX`].
+impl MessageReader {
+    /// Creates a reader with its own limit on message size, instead of [`MESSAGE_BYTES_MAX`].
     #[must_use]
     pub fn up_to(message_bytes_max: usize) -> Self {
         Self { buffer: BytesMut::new(), message_bytes_max }
     }
 
-    /// More bytes of the stream.
+    /// Appends bytes received from the stream.
     pub fn push(&mut self, bytes: &[u8]) {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The next whole message, or `None` until more bytes come.
+    /// Returns the next complete message, or `None` until more bytes arrive.
     ///
     /// # Errors
-    /// The stream is broken for good.
-    pub fn pull(&mut self) -> Result<Option<Incoming>, MessageError> {
+    /// The stream is malformed and cannot be read any further.
+    pub fn pull(&mut self) -> Result<Option<IncomingMessage>, MessageError> {
         let Some(head) = self.buffer.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
         let length = u32::from_le_bytes([head[0], head[1], head[2], head[3]]) as usize;
         let tag = head[4];
+
+        // Refuse a bad length before waiting for the body, or a peer could have 4 GiB buffered here.
         if !(2..=self.message_bytes_max).contains(&length) {
             return Err(MessageError::Length(length));
         }
+
+        // Nothing is consumed until the message is complete, so the next call parses the prefix again.
         if self.buffer.len() < 4 + length {
             return Ok(None);
         }
+
+        // The length includes the tag. Splitting hands the body on without a copy.
         self.buffer.advance(PREFIX_BYTES);
         let body = self.buffer.split_to(length - 1).freeze();
         if self.buffer.is_empty() {
-            // Else each stream would keep room for the largest it ever had, its schemas: 9 KB of the
-            // 37 that a connection took (heap profile of 300 agents of 112 series).
+            // Otherwise each stream keeps the capacity of its largest message, a schema. That was 9 KB of a
+            // connection's 37 (heap profile of 300 agents with 112 series).
             self.buffer = BytesMut::new();
         }
+
         match tag {
-            TAG_FRAME => Ok(Some(Incoming::Frame(body))),
-            TAG_CONTROL => rkyv::from_bytes::<Message, Failure>(&body)
-                .map(|message| Some(Incoming::Control(Box::new(message))))
+            TAG_FRAME => Ok(Some(IncomingMessage::Frame(body))),
+            TAG_CONTROL => rkyv::from_bytes::<ControlMessage, Failure>(&body)
+                .map(|message| Some(IncomingMessage::Control(Box::new(message))))
                 .map_err(|_| MessageError::Body),
             other => Err(MessageError::Tag(other)),
         }
@@ -421,10 +525,10 @@ fn prefix(body: usize, tag: u8) -> [u8; PREFIX_BYTES] {
     [a, b, c, d, tag]
 }
 
-/// A row that is lost is missed with the next tick, so a tick must not be far.
+/// With delayed acknowledgements a lost row is noticed only at the next tick, which must come soon.
 const PATIENT_INTERVAL_MAX_MS: u64 = 2000;
 const PREFIX_BYTES: usize = 5;
-/// Bytes of an answer to a question.
+/// The maximum size of the text of an `Answer`.
 pub const ANSWER_BYTES_MAX: usize = 64 << 10;
 const TAG_FRAME: u8 = 1;
 const TAG_CONTROL: u8 = 2;
@@ -432,15 +536,16 @@ const TAG_CONTROL: u8 = 2;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::secret_url::HIDDEN;
 
     #[test]
     fn messages_survive_any_cut() {
-        let message = Message::Ack { boot: 5, seq: 77 };
+        let message = ControlMessage::Ack { boot: 5, seq: 77 };
         let mut bytes = encode(&message).to_vec();
         bytes.extend_from_slice(&frame_prefix(3));
         bytes.extend_from_slice(b"abc");
         for cut in 0..bytes.len() {
-            let mut reader = Reader::default();
+            let mut reader = MessageReader::default();
             let mut seen = Vec::new();
             for part in [&bytes[..cut], &bytes[cut..]] {
                 reader.push(part);
@@ -449,17 +554,50 @@ mod tests {
                 }
             }
             let wanted = [
-                Incoming::Control(Box::new(message.clone())),
-                Incoming::Frame(Bytes::from_static(b"abc")),
+                IncomingMessage::Control(Box::new(message.clone())),
+                IncomingMessage::Frame(Bytes::from_static(b"abc")),
             ];
             assert_eq!(seen, wanted, "cut at {cut}");
         }
     }
 
+    /// A variant that is not the last would shift the tags, and one that is too large the padding.
+    #[test]
+    fn released_messages_keep_their_bytes() {
+        let check = |message: ControlMessage, variant: u8, fields: &[u8]| {
+            let mut wanted = [&[99, 0, 0, 0, TAG_CONTROL, variant], fields].concat();
+            wanted.resize(4 + 99, 0);
+            assert_eq!(encode(&message), wanted, "{message:?}");
+        };
+        check(ControlMessage::Subscribe, 9, &[]);
+        check(
+            ControlMessage::Clock { wall_ns: 1, boottime_ns: 2 },
+            25,
+            &[1, 0, 0, 0, 0, 0, 0, 0, 2],
+        );
+    }
+
+    #[test]
+    fn an_origin_travels_whole_and_is_printed_without_its_secrets() {
+        let message = ControlMessage::Origin(Box::new(RequestOrigin {
+            address: "192.0.2.7:4711".to_owned(),
+            authorization: "Bearer hunter2".to_owned(),
+            cookie: "session=hunter3".to_owned(),
+            ..RequestOrigin::default()
+        }));
+        let printed = r#"Origin(RequestOrigin { address: "192.0.2.7:4711", authorization: "***", cookie: "***", .. })"#;
+        assert_eq!(format!("{message:?}"), printed);
+        assert!(!format!("{:?}", RequestOrigin::default()).contains(HIDDEN));
+
+        let mut reader = MessageReader::default();
+        reader.push(&encode(&message));
+        assert_eq!(reader.pull(), Ok(Some(IncomingMessage::Control(Box::new(message)))));
+    }
+
     #[test]
     fn broken_streams_are_named() {
         let check = |bytes: &[u8], wanted: MessageError| {
-            let mut reader = Reader::default();
+            let mut reader = MessageReader::default();
             reader.push(bytes);
             assert_eq!(reader.pull(), Err(wanted));
         };
@@ -467,5 +605,11 @@ mod tests {
         check(&[255, 255, 255, 255, 1], MessageError::Length(u32::MAX as usize));
         check(&[2, 0, 0, 0, 9, 0], MessageError::Tag(9));
         check(&[2, 0, 0, 0, 2, 0], MessageError::Body);
+    }
+
+    #[test]
+    fn a_reader_is_printed_without_its_bytes() {
+        let reader = MessageReader { buffer: BytesMut::from("hunter2"), message_bytes_max: 9 };
+        assert!(!format!("{reader:?}").contains("hunter2"), "{reader:?}");
     }
 }

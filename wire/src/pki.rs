@@ -1,27 +1,39 @@
-//! Who may speak: the fleet's certificate authority, identities signed by it, enrolment tokens.
+//! The fleet's certificate authority, the identities that it signs, and enrolment tokens.
 //!
 //! ```text
-//! Authority (first broker, authority.pem)  --fingerprint + secret-->  Token (operator's hands)
-//!     |  sign(csr, Subject)                                              |
+//! CertificateAuthority (authority.pem)  --fingerprint + secret-->  EnrolmentToken (operator)
+//!     |  sign(csr, subject)                                              |
 //!     v                                                                  v
-//! Identity { key, certificate, ca }  <------- enrolment (wire::link) ---- key + CSR
+//! TlsIdentity { key, certificate, ca }  <------- enrolment -------  key + CSR
 //! ```
 //!
-//! A certificate's only name is the DNS name `<32 hex digits>.<role>.strobe`: its [`Subject`].
-//! What a CSR asks for beside its public key is ignored; the broker decides the subject.
-//! Certificates are valid from 1970 on, so that a host whose clock was never set can connect;
-//! the end of their life is enforced. Files are PEM, mode 0600, replaced atomically: a crash
-//! leaves the old or the new one, never a key of one with the certificate of another.
+//! This file is about the certificates of links; `https.rs` has those of dashboards and people.
+//!
+//! A certificate's only name is the DNS name `<32 hex digits>.<role>.strobe`: its [`CertificateSubject`].
+//! Everything in a CSR except its public key is ignored; the broker decides the subject.
+//!
+//! Certificates are valid from 1970 on, so that a host whose clock was never set can connect. Their expiry
+//! is enforced.
+//!
+//! Files are PEM, have mode 0600 and are replaced atomically. A crash leaves the old file or the new one,
+//! never the key of one with the certificate of the other.
 
+mod error;
 mod file;
+mod https;
 mod subject;
 mod token;
 
-pub use file::write_private;
-pub use subject::{Role, Subject};
-pub use token::Token;
+#[expect(deprecated, reason = "the released path of the function")]
+pub use crate::deprecated::functions::request;
+pub use error::PkiError;
+pub use file::{pem, write_private};
+pub use https::{PersonSubject, is_dashboard_name};
+pub use subject::{CertificateRole, CertificateSubject};
+pub use token::EnrolmentToken;
 
-use file::{pem, read_pem};
+use error::crypto_error;
+use file::read_pem;
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateSigningRequestParams, DistinguishedName,
     DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
@@ -30,11 +42,14 @@ use rcgen::{
 use rustls_pki_types::{CertificateDer, CertificateSigningRequestDer, PrivateKeyDer};
 use sha2::{Digest, Sha256};
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_pki::*;
+
 /// The fleet's certificate authority.
-pub struct Authority {
+pub struct CertificateAuthority {
     issuer: Issuer<'static, KeyPair>,
     key_der: Vec<u8>,
     certificate_der: Vec<u8>,
@@ -42,74 +57,43 @@ pub struct Authority {
 
 /// A private key with the certificate for it and the CA that signed it.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Identity {
-    /// PKCS#8.
+pub struct TlsIdentity {
+    /// The private key, PKCS#8.
     pub key_der: Vec<u8>,
-    /// Signed by the CA.
+    /// The certificate for that key.
     pub certificate_der: Vec<u8>,
-    /// The CA's.
+    /// The certificate of the CA.
     pub ca_der: Vec<u8>,
 }
 
-/// What went wrong with keys and certificates.
-#[derive(Debug, thiserror::Error)]
-pub enum PkiError {
-    /// Making a key, signing or parsing.
-    #[error("cannot {what}: {why}")]
-    Crypto {
-        /// What was being done.
-        what: &'static str,
-        /// The library's words.
-        why: String,
-    },
-    /// A file.
-    #[error("cannot {what} {}: {source}", path.display())]
-    File {
-        /// What was being done.
-        what: &'static str,
-        /// To which file.
-        path: PathBuf,
-        /// Why it failed.
-        source: std::io::Error,
-    },
-    /// A file that does not hold what it should.
-    #[error("{} holds no {wanted}; restore it from a copy, or remove it to start anew", path.display())]
-    Content {
-        /// The file.
-        path: PathBuf,
-        /// What is missing.
-        wanted: &'static str,
-    },
-    /// A text that is no token.
-    #[error(
-        "not an enrolment token: `strobe1.` and 86 characters are wanted, as printed by `strobe token \
-         create`, or `strobe cluster token` for a broker"
-    )]
-    Token,
-    /// A renewal that changes more than key and dates.
-    #[error("the renewed certificate is another subject's or another authority's: not used")]
-    Renewal,
-    /// A certificate without a Strobe name.
-    #[error("the certificate names no Strobe subject (<32 hex digits>.<agent|viz|broker>.strobe)")]
-    Subject,
+/// A new private key, and the request for a certificate for it.
+pub struct CertificateRequest {
+    /// The private key, PKCS#8. It stays on this host.
+    pub key_der: Vec<u8>,
+    /// The signing request to send to a broker.
+    pub csr_der: Vec<u8>,
 }
 
-impl Authority {
-    /// A new one, valid for twenty years.
+impl CertificateAuthority {
+    /// Creates a new authority, valid for twenty years.
     ///
     /// # Errors
-    /// The system gives no randomness.
+    /// The system provides no random numbers.
     pub fn create(now_s: u64) -> Result<Self, PkiError> {
-        let key = new_key().map_err(crypto("make the authority's key"))?;
-        let mut params = params(now_s, AUTHORITY_LIFETIME_S);
+        let key = new_key().map_err(crypto_error("make the authority's key"))?;
+        let mut params = params_with_lifetime(now_s, AUTHORITY_LIFETIME_S);
+
+        // A path length of 0: the authority signs hosts directly, and no intermediate CA is valid.
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
-        // Two authorities differ in name, so that a foreign one is told from a forged one.
+
+        // Each authority has its own name, so that a foreign certificate can be told from a forged one.
         let mark = fingerprint(key.public_key_raw());
         let mark = u32::from_be_bytes([mark[0], mark[1], mark[2], mark[3]]);
-        params.distinguished_name = name(&format!("Strobe fleet authority {mark:08x}"));
+        params.distinguished_name = common_name(&format!("Strobe fleet authority {mark:08x}"));
+
         let certificate =
-            params.self_signed(&key).map_err(crypto("sign the authority's certificate"))?;
+            params.self_signed(&key).map_err(crypto_error("sign the authority's certificate"))?;
         let key_der = key.serialize_der();
         let certificate_der = certificate.der().to_vec();
         Ok(Self { issuer: Issuer::new(params, key), key_der, certificate_der })
@@ -133,79 +117,87 @@ impl Authority {
         Self::of_parts(file.key()?, file.certificate(0)?).map(Some)
     }
 
-    /// From what [`Self::to_parts`] gave.
+    /// Rebuilds an authority from its [`Self::key_der`] and [`Self::certificate_der`].
     ///
     /// # Errors
-    /// It is no authority.
+    /// The key or the certificate cannot be parsed.
     pub fn of_parts(key_der: Vec<u8>, certificate_der: Vec<u8>) -> Result<Self, PkiError> {
         let private =
-            PrivateKeyDer::try_from(key_der.as_slice()).map_err(crypto("read the key"))?;
-        let key = KeyPair::try_from(&private).map_err(crypto("read the authority's key"))?;
+            PrivateKeyDer::try_from(key_der.as_slice()).map_err(crypto_error("read the key"))?;
+        let key = KeyPair::try_from(&private).map_err(crypto_error("read the authority's key"))?;
         let issuer =
             Issuer::from_ca_cert_der(&CertificateDer::from(certificate_der.as_slice()), key)
-                .map_err(crypto("read the authority's certificate"))?;
+                .map_err(crypto_error("read the authority's certificate"))?;
         Ok(Self { issuer, key_der, certificate_der })
     }
 
-    /// Private key (PKCS#8) and certificate (DER), for another broker of the same fleet.
+    /// Returns the private key (PKCS#8), for another broker of the same fleet.
     #[must_use]
-    pub fn to_parts(&self) -> (Vec<u8>, Vec<u8>) {
-        (self.key_der.clone(), self.certificate_der.clone())
+    pub fn key_der(&self) -> &[u8] {
+        &self.key_der
     }
 
-    /// A certificate (DER) for the public key of `csr_der`, if its signature proves that the
-    /// asker has the private key.
+    /// Issues a certificate (DER) for the public key in `csr_der`. The request's signature must prove
+    /// possession of the private key.
     ///
     /// # Errors
     /// The request is malformed or not signed by its own key.
     pub fn sign(
         &self,
         csr_der: &[u8],
-        subject: &Subject,
+        subject: &CertificateSubject,
         now_s: u64,
         lifetime_s: u64,
     ) -> Result<Vec<u8>, PkiError> {
         let mut request =
             CertificateSigningRequestParams::from_der(&CertificateSigningRequestDer::from(csr_der))
-                .map_err(crypto("read the certificate request"))?;
-        let mut params = params(now_s, lifetime_s);
-        let dns = subject.to_string().try_into().map_err(crypto("name the certificate"))?;
+                .map_err(crypto_error("read the certificate request"))?;
+
+        // The request's own parameters are discarded, so it cannot choose its name or become a CA.
+        let mut params = params_with_lifetime(now_s, lifetime_s);
+        let dns = subject.to_string().try_into().map_err(crypto_error("name the certificate"))?;
         params.subject_alt_names = vec![SanType::DnsName(dns)];
-        params.distinguished_name = name(subject.role.word());
+        params.distinguished_name = common_name(subject.role.word());
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+
+        // Only brokers may act as servers. They also dial each other, so they are clients too.
         params.extended_key_usages = match subject.role {
-            Role::Agent | Role::Viz => vec![ExtendedKeyUsagePurpose::ClientAuth],
-            Role::Broker => {
+            CertificateRole::Agent | CertificateRole::Viz => {
+                vec![ExtendedKeyUsagePurpose::ClientAuth]
+            }
+            CertificateRole::Broker => {
                 vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth]
             }
         };
+
         request.params = params;
-        let signed = request.signed_by(&self.issuer).map_err(crypto("sign the certificate"))?;
+        let signed =
+            request.signed_by(&self.issuer).map_err(crypto_error("sign the certificate"))?;
         Ok(signed.der().to_vec())
     }
 
-    /// Key, request and certificate in one go, for a part that runs beside the authority.
+    /// Generates a key and signs it in one step, for a component in the authority's own process.
     ///
     /// # Errors
-    /// As [`request`] and [`Self::sign`].
+    /// As [`CertificateRequest::generate`] and [`Self::sign`].
     pub fn issue(
         &self,
-        subject: &Subject,
+        subject: &CertificateSubject,
         now_s: u64,
         lifetime_s: u64,
-    ) -> Result<Identity, PkiError> {
-        let (key_der, csr_der) = request()?;
+    ) -> Result<TlsIdentity, PkiError> {
+        let CertificateRequest { key_der, csr_der } = CertificateRequest::generate()?;
         let certificate_der = self.sign(&csr_der, subject, now_s, lifetime_s)?;
-        Ok(Identity { key_der, certificate_der, ca_der: self.certificate_der.clone() })
+        Ok(TlsIdentity { key_der, certificate_der, ca_der: self.certificate_der.clone() })
     }
 
-    /// Signs what no request may ask for.
+    /// Signs arbitrary parameters, to produce certificates that [`Self::sign`] never would.
     #[cfg(test)]
     pub(crate) fn sign_as_is(&self, params: &CertificateParams, key: &KeyPair) -> Vec<u8> {
         params.signed_by(key, &self.issuer).unwrap().der().to_vec()
     }
 
-    /// A secret of this authority for the use `what`, the same in every life of the broker.
+    /// Derives a secret for the purpose `what`. It is the same after every restart.
     #[must_use]
     pub fn derive(&self, what: &str) -> [u8; 32] {
         derive(&self.key_der, what)
@@ -224,26 +216,31 @@ impl Authority {
     }
 }
 
-/// A new private key (PKCS#8 DER) and a certificate request for it (DER).
-///
-/// # Errors
-/// The system gives no randomness.
-pub fn request() -> Result<(Vec<u8>, Vec<u8>), PkiError> {
-    let key = new_key().map_err(crypto("make a key"))?;
-    let mut params = CertificateParams::default();
-    params.distinguished_name = name("strobe");
-    let csr = params.serialize_request(&key).map_err(crypto("make a certificate request"))?;
-    Ok((key.serialize_der(), csr.der().to_vec()))
+impl CertificateRequest {
+    /// Generates a key and a request signed with it.
+    ///
+    /// # Errors
+    /// The system provides no random numbers.
+    pub fn generate() -> Result<Self, PkiError> {
+        let key = new_key().map_err(crypto_error("make a key"))?;
+        let mut params = CertificateParams::default();
+
+        // The name is a placeholder: the authority takes only the public key from a request.
+        params.distinguished_name = common_name("strobe");
+        let csr =
+            params.serialize_request(&key).map_err(crypto_error("make a certificate request"))?;
+        Ok(Self { key_der: key.serialize_der(), csr_der: csr.der().to_vec() })
+    }
 }
 
-/// When a certificate (DER) ends, in seconds since 1970; it is good in that second still.
+/// Returns the last second, since 1970, in which a certificate (DER) is valid.
 ///
 /// # Errors
-/// It is no certificate.
+/// The certificate cannot be parsed.
 pub fn expires_s(certificate_der: &[u8]) -> Result<u64, PkiError> {
     let (_, certificate) = x509_parser::parse_x509_certificate(certificate_der)
-        .map_err(crypto("read a certificate's end"))?;
-    // One that ended before 1970 has ended at any time.
+        .map_err(crypto_error("read a certificate's end"))?;
+    // An expiry before 1970 becomes 0, which is in the past just the same.
     Ok(u64::try_from(certificate.validity().not_after.timestamp()).unwrap_or(0))
 }
 
@@ -253,41 +250,42 @@ pub fn fingerprint(certificate_der: &[u8]) -> [u8; 32] {
     Sha256::digest(certificate_der).into()
 }
 
-impl Identity {
-    /// Writes it into its role's file in `dir`, which is made if it is missing: an agent and a
-    /// dashboard may have one directory.
+impl TlsIdentity {
+    /// Writes the identity to `dir`, creating that if needed. The file is named by role, so an agent and a
+    /// viz can share a directory.
     ///
     /// # Errors
     /// The file cannot be written.
     pub fn save(&self, dir: &Path) -> Result<(), PkiError> {
+        // Key and certificates share one file, so that a single rename replaces them together.
         let text = pem("PRIVATE KEY", &self.key_der)
             + &pem("CERTIFICATE", &self.certificate_der)
             + &pem("CERTIFICATE", &self.ca_der);
         write_private(dir, identity_file(self.subject()?.role), text.as_bytes())
     }
 
-    /// Reads a role's; `None` if there is none.
+    /// Reads the identity of `role` from `dir`. Returns `None` if there is none.
     ///
     /// # Errors
     /// The file cannot be read, or is not an identity.
-    pub fn load(dir: &Path, role: Role) -> Result<Option<Self>, PkiError> {
+    pub fn load(dir: &Path, role: CertificateRole) -> Result<Option<Self>, PkiError> {
         let Some(file) = read_pem(dir, identity_file(role))? else { return Ok(None) };
         let (key_der, certificate_der) = (file.key()?, file.certificate(0)?);
         Ok(Some(Self { key_der, certificate_der, ca_der: file.certificate(1)? }))
     }
 
-    /// What its certificate says.
+    /// Returns the subject of the certificate.
     ///
     /// # Errors
     /// [`PkiError::Subject`].
-    pub fn subject(&self) -> Result<Subject, PkiError> {
-        Subject::of_certificate(&self.certificate_der)
+    pub fn subject(&self) -> Result<CertificateSubject, PkiError> {
+        CertificateSubject::of_certificate(&self.certificate_der)
     }
 
-    /// The identity of a renewal: the new key with what the broker signed for it.
+    /// Builds the renewed identity from a new key and the certificate that the broker issued for it.
     ///
     /// # Errors
-    /// Another subject or another authority than this one's: it would not work.
+    /// The subject or the authority differs from this identity's, so the result would not work.
     pub fn renewed(
         &self,
         key_der: Vec<u8>,
@@ -304,19 +302,25 @@ impl Identity {
 
 // Secrets stay out of logs.
 
-impl fmt::Debug for Authority {
+impl fmt::Debug for CertificateAuthority {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Authority").finish_non_exhaustive()
     }
 }
 
-impl fmt::Debug for Identity {
+impl fmt::Debug for TlsIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Identity").field("subject", &self.subject().ok()).finish_non_exhaustive()
     }
 }
 
-/// A secret for the use `what`, made of a private key.
+impl fmt::Debug for CertificateRequest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CertificateRequest").finish_non_exhaustive()
+    }
+}
+
+/// Derives a secret for the purpose `what` from a private key.
 pub(crate) fn derive(key_der: &[u8], what: &str) -> [u8; 32] {
     let mut hash = Sha256::new();
     hash.update(what.as_bytes());
@@ -324,38 +328,36 @@ pub(crate) fn derive(key_der: &[u8], what: &str) -> [u8; 32] {
     hash.finalize().into()
 }
 
-/// A key of the one kind that links accept, whatever `rcgen` makes by default.
+/// Generates a P-256 key, the only kind that links accept, whatever `rcgen`'s default is.
 fn new_key() -> Result<KeyPair, rcgen::Error> {
     KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
 }
 
-fn params(now_s: u64, lifetime_s: u64) -> CertificateParams {
+fn params_with_lifetime(now_s: u64, lifetime_s: u64) -> CertificateParams {
     let mut params = CertificateParams::default();
     let epoch = rcgen::date_time_ymd(1970, 1, 1);
+
+    // The cap keeps an absurd lifetime from overflowing the date.
     let end_s = now_s.saturating_add(lifetime_s).min(YEAR_4000_S);
     params.not_before = epoch;
     params.not_after = epoch + Duration::from_secs(end_s);
     params
 }
 
-fn name(common: &str) -> DistinguishedName {
+fn common_name(common: &str) -> DistinguishedName {
     let mut name = DistinguishedName::new();
     name.push(DnType::CommonName, common);
     name
 }
 
-fn crypto<E: fmt::Display>(what: &'static str) -> impl FnOnce(E) -> PkiError {
-    move |why| PkiError::Crypto { what, why: why.to_string() }
-}
-
-const AUTHORITY_FILE: &str = "authority.pem";
-fn identity_file(role: Role) -> &'static str {
+fn identity_file(role: CertificateRole) -> &'static str {
     match role {
-        Role::Viz => "viz.pem",
-        Role::Agent | Role::Broker => "identity.pem",
+        CertificateRole::Viz => "viz.pem",
+        CertificateRole::Agent | CertificateRole::Broker => "identity.pem",
     }
 }
 
+const AUTHORITY_FILE: &str = "authority.pem";
 const AUTHORITY_LIFETIME_S: u64 = 20 * 365 * 86_400;
 const YEAR_4000_S: u64 = 64_060_588_800;
 
@@ -364,9 +366,11 @@ mod tests {
     use super::*;
     use crate::ids::HostId;
     use std::fs;
+    use std::path::PathBuf;
 
     const NOW_S: u64 = 1_790_000_000;
-    const SUBJECT: Subject = Subject { role: Role::Agent, host: HostId(0xabc) };
+    const SUBJECT: CertificateSubject =
+        CertificateSubject { role: CertificateRole::Agent, host: HostId(0xabc) };
 
     fn fresh_dir(name: &str) -> PathBuf {
         let dir = std::env::temp_dir().join(format!("strobe-pki-{}-{name}", std::process::id()));
@@ -379,32 +383,32 @@ mod tests {
         use std::os::unix::fs::PermissionsExt;
         let dir = fresh_dir("files");
         assert!(
-            Authority::load(&dir).unwrap().is_none()
-                && Identity::load(&dir, Role::Agent).unwrap().is_none()
+            CertificateAuthority::load(&dir).unwrap().is_none()
+                && TlsIdentity::load(&dir, CertificateRole::Agent).unwrap().is_none()
         );
-        let authority = Authority::create(NOW_S).unwrap();
+        let authority = CertificateAuthority::create(NOW_S).unwrap();
         authority.save(&dir).unwrap();
-        let back = Authority::load(&dir).unwrap().unwrap();
+        let back = CertificateAuthority::load(&dir).unwrap().unwrap();
         assert_eq!(back.fingerprint(), authority.fingerprint());
         let identity = back.issue(&SUBJECT, NOW_S, 3600).unwrap();
         identity.save(&dir).unwrap();
         identity.save(&dir).unwrap();
-        assert_eq!(Identity::load(&dir, Role::Agent).unwrap().unwrap(), identity);
+        assert_eq!(TlsIdentity::load(&dir, CertificateRole::Agent).unwrap().unwrap(), identity);
         assert_eq!(identity.subject().unwrap(), SUBJECT);
-        for file in [AUTHORITY_FILE, identity_file(Role::Agent)] {
+        for file in [AUTHORITY_FILE, identity_file(CertificateRole::Agent)] {
             let mode = fs::metadata(dir.join(file)).unwrap().permissions().mode();
             assert_eq!(mode & 0o777, 0o600, "{file}");
         }
-        fs::write(dir.join(identity_file(Role::Agent)), "garbage").unwrap();
-        let error = Identity::load(&dir, Role::Agent).unwrap_err().to_string();
+        fs::write(dir.join(identity_file(CertificateRole::Agent)), "garbage").unwrap();
+        let error = TlsIdentity::load(&dir, CertificateRole::Agent).unwrap_err().to_string();
         assert!(error.contains("identity.pem holds no private key"), "{error}");
         fs::remove_dir_all(&dir).unwrap();
     }
 
     #[test]
     fn every_key_is_of_the_kind_that_links_accept() {
-        let (of_a_request, _) = request().unwrap();
-        let of_an_authority = Authority::create(NOW_S).unwrap().key_der;
+        let of_a_request = CertificateRequest::generate().unwrap().key_der;
+        let of_an_authority = CertificateAuthority::create(NOW_S).unwrap().key_der;
         for key_der in [of_a_request, of_an_authority] {
             let key = KeyPair::try_from(key_der.as_slice()).unwrap();
             assert!(key.is_compatible(&PKCS_ECDSA_P256_SHA256), "{:?}", key.algorithm());
@@ -413,13 +417,13 @@ mod tests {
 
     #[test]
     fn a_request_decides_nothing_but_its_key() {
-        let authority = Authority::create(NOW_S).unwrap();
+        let authority = CertificateAuthority::create(NOW_S).unwrap();
         let key = new_key().unwrap();
         let mut params = CertificateParams::new(["evil.broker.strobe".to_owned()]).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let csr = params.serialize_request(&key).unwrap();
         let der = authority.sign(csr.der(), &SUBJECT, NOW_S, 3600).unwrap();
-        assert_eq!(Subject::of_certificate(&der).unwrap(), SUBJECT);
+        assert_eq!(CertificateSubject::of_certificate(&der).unwrap(), SUBJECT);
         let der = CertificateDer::from(der);
         let certificate = webpki::EndEntityCert::try_from(&der).unwrap();
         assert_eq!(certificate.valid_dns_names().collect::<Vec<_>>(), [SUBJECT.to_string()]);
@@ -428,8 +432,8 @@ mod tests {
     #[test]
     fn a_changed_request_is_refused_or_changes_nothing() {
         // Some bits carry nothing (an encoding's unused bits); none may smuggle in another key.
-        let authority = Authority::create(NOW_S).unwrap();
-        let (_, csr) = request().unwrap();
+        let authority = CertificateAuthority::create(NOW_S).unwrap();
+        let csr = CertificateRequest::generate().unwrap().csr_der;
         let key_of = |csr: &[u8]| {
             let der = authority.sign(csr, &SUBJECT, NOW_S, 3600).ok()?;
             let der = CertificateDer::from(der);
@@ -450,37 +454,40 @@ mod tests {
 
     #[test]
     fn a_renewal_changes_key_and_dates_and_nothing_else() {
-        let (authority, foreign) =
-            (Authority::create(NOW_S).unwrap(), Authority::create(NOW_S).unwrap());
+        let (authority, foreign) = (
+            CertificateAuthority::create(NOW_S).unwrap(),
+            CertificateAuthority::create(NOW_S).unwrap(),
+        );
         let old = authority.issue(&SUBJECT, NOW_S, 3600).unwrap();
         assert_eq!(expires_s(&old.certificate_der).unwrap(), NOW_S + 3600);
         assert!(expires_s(b"garbage").is_err());
-        let renew = |authority: &Authority, subject: &Subject| {
-            let (key_der, csr) = request().unwrap();
+        let renew = |authority: &CertificateAuthority, subject: &CertificateSubject| {
+            let CertificateRequest { key_der, csr_der: csr } =
+                CertificateRequest::generate().unwrap();
             let certificate = authority.sign(&csr, subject, NOW_S, 7200).unwrap();
             old.renewed(key_der, certificate, authority.certificate_der())
         };
         let new = renew(&authority, &SUBJECT).unwrap();
         assert_ne!(new.key_der, old.key_der);
         assert_eq!(expires_s(&new.certificate_der).unwrap(), NOW_S + 7200);
-        let other = Subject { host: HostId(0xdef), ..SUBJECT };
+        let other = CertificateSubject { host: HostId(0xdef), ..SUBJECT };
         assert!(matches!(renew(&authority, &other), Err(PkiError::Renewal)));
         assert!(matches!(renew(&foreign, &SUBJECT), Err(PkiError::Renewal)));
     }
 
     #[test]
     fn tokens_are_text() {
-        let token = Token::create([7; 32]).unwrap();
-        assert_eq!(token.to_string().parse::<Token>().unwrap(), token);
+        let token = EnrolmentToken::create([7; 32]).unwrap();
+        assert_eq!(token.to_string().parse::<EnrolmentToken>().unwrap(), token);
         assert!(!format!("{token:?}").contains(&token.to_string()));
         for bad in ["", "strobe1.", "strobe2.AAAA", "strobe1.AAAA", "strobe1.!"] {
-            assert!(bad.parse::<Token>().is_err(), "{bad}");
+            assert!(bad.parse::<EnrolmentToken>().is_err(), "{bad}");
         }
     }
 
     #[test]
     fn subjects_are_names_and_nothing_else_is() {
-        assert_eq!(SUBJECT.to_string().parse::<Subject>().unwrap(), SUBJECT);
+        assert_eq!(SUBJECT.to_string().parse::<CertificateSubject>().unwrap(), SUBJECT);
         let hex = "0".repeat(32);
         for bad in [
             "x.agent.strobe".to_owned(),
@@ -488,7 +495,7 @@ mod tests {
             format!("{hex}.agent.strobe.com"),
             format!("{hex}.agent"),
         ] {
-            assert!(bad.parse::<Subject>().is_err(), "{bad}");
+            assert!(bad.parse::<CertificateSubject>().is_err(), "{bad}");
         }
     }
 }

@@ -1,5 +1,4 @@
-//! What every program of Strobe does in the same way when it starts: finding its settings, and
-//! saying on standard error what goes wrong while it runs.
+//! What all of Strobe's programs do alike: loading settings, logging, printing and starting children.
 
 use log::{LevelFilter, Log, Metadata, Record};
 use nix::sys::signal::{SigSet, Signal};
@@ -11,16 +10,18 @@ use std::process::{Child, Command};
 use std::sync::OnceLock;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::settings::{Key, Settings, SettingsError};
+use crate::settings::{SettingKey, Settings, SettingsError, SettingsFile};
 use crate::{foreign, text_file, utc};
 
-/// The settings of a program: the file that `--config` or `STROBE_CONFIG` names, the environment,
-/// and `args` (without the program's name).
+/// Loads a program's settings from the file that `--config` or `STROBE_CONFIG` names, the environment, and
+/// `args` (without the program's name).
 ///
 /// # Errors
 /// The file cannot be read, or the first key that is unknown or has no value.
-pub fn settings(keys: &[Key], args: &[String]) -> Result<Settings, SettingsError> {
+pub fn settings(keys: &[SettingKey], args: &[String]) -> Result<Settings, SettingsError> {
     let env = |name: &str| std::env::var(name).ok();
+
+    // `--config` is in no table of keys, so it is taken out before the other flags are parsed.
     let mut args = args.to_vec();
     let path = take_config(&mut args)?.or_else(|| env("STROBE_CONFIG"));
     let text = match &path {
@@ -30,23 +31,28 @@ pub fn settings(keys: &[Key], args: &[String]) -> Result<Settings, SettingsError
                 .map_err(|why| SettingsError::File { path: path.clone(), why })?,
         ),
     };
-    Settings::load(keys, path.as_deref().zip(text.as_deref()), &env, &args)
+
+    let file = path.as_deref().zip(text.as_deref()).map(|(path, text)| SettingsFile { path, text });
+    Settings::from_sources(keys, file, &env, &args)
 }
 
-/// From now on log records down to `level` are lines on standard error, `name` before each. Where that is a file,
-/// each begins with the time, which a terminal's reader knows and a journal writes itself.
+/// Sends log records down to `level` to standard error, each prefixed with `name`.
 pub fn log_to_stderr(name: &'static str, level: LevelFilter) {
+    // Only lines in a file get a timestamp. A terminal is read live, and journald adds its own.
     let stderr = std::io::stderr().as_fd().try_clone_to_owned().map(File::from);
     let is_file = stderr.and_then(|file| file.metadata()).is_ok_and(|of| of.is_file());
-    // Only the first name counts: a process is one program.
-    if log::set_logger(STDERR.get_or_init(|| Stderr { name, is_file })).is_ok() {
+
+    // Only the first call takes effect: a process has one logger.
+    if log::set_logger(STDERR.get_or_init(|| StderrLogger { name, is_file })).is_ok() {
         log::set_max_level(level);
     }
 }
 
-/// Starts somebody else's program. Strobe's own threads block SIGTERM and SIGINT and read them from a descriptor,
-/// a child inherits that, and then `kill` in a script ends nothing. So the child lets them through. This program
-/// never does: one that came just then would end it in the midst of its work.
+/// Starts an external program with SIGTERM and SIGINT unblocked.
+///
+/// Strobe's threads block both signals and read them from a descriptor. A child would inherit that mask,
+/// and `kill` in a script would have no effect. The mask is changed only in the child: if the parent
+/// unblocked them even briefly, a signal could kill it in the middle of its work.
 ///
 /// # Errors
 /// The program cannot be started.
@@ -55,19 +61,19 @@ pub fn log_to_stderr(name: &'static str, level: LevelFilter) {
     reason = "only between fork and exec a child's mask can be another than ours"
 )]
 pub fn spawn(command: &mut Command) -> std::io::Result<Child> {
-    let ends: SigSet = [Signal::SIGTERM, Signal::SIGINT].into_iter().collect();
-    let unblock = move || ends.thread_unblock().map_err(std::io::Error::from);
+    let signals: SigSet = [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP].into_iter().collect();
+    let unblock = move || signals.thread_unblock().map_err(std::io::Error::from);
     // SAFETY: `unblock` calls pthread_sigmask(3) alone, which is async-signal-safe, and allocates nothing.
     unsafe { command.pre_exec(unblock) };
     command.spawn()
 }
 
-/// A line on standard output. Who reads it may have heard enough (`--help | head -1`), and a disk it
-/// goes to may be full: neither is a reason to end, and only the second one to say so. Names that others chose may be
-/// in it.
+/// Prints a line to standard output, escaping control characters that untrusted names may hold. Never
+/// fails.
 pub fn say(line: &str) {
     let mut out = std::io::stdout().lock();
     match writeln!(out, "{}", foreign::lines(line)).and_then(|()| out.flush()) {
+        // A closed pipe is normal (`--help | head -1`). Anything else, like a full disk, is reported.
         Err(why) if why.kind() != ErrorKind::BrokenPipe => {
             complain(&format!("standard output: {why}"));
         }
@@ -75,18 +81,19 @@ pub fn say(line: &str) {
     }
 }
 
-/// A line on standard error, likewise.
+/// Prints a line to standard error, escaped as by [`say`].
 pub fn complain(line: &str) {
     let _ = writeln!(std::io::stderr(), "{}", foreign::lines(line));
 }
 
-/// What `--help` says of `keys`, and of the flags every program has.
+/// Returns the `--help` text for `keys` and for the flags that every program has.
 #[must_use]
-pub fn help(keys: &[Key]) -> String {
+pub fn help(keys: &[SettingKey]) -> String {
     let mut out = "A flag wins over its environment variable, which wins over the file.\n\n\
          \u{20} --config FILE\n      TOML file (STROBE_CONFIG).\n"
         .to_owned();
-    for Key { name, flag, env, default, help } in keys {
+    for SettingKey { name, flag, env, default, help } in keys {
+        // A key that defaults to `false` is a switch, whose flag takes no value.
         let form = if *default == "false" { "" } else { " VALUE" };
         let default = if default.is_empty() { "unset" } else { default };
         out += &format!("  --{flag}{form}\n      {help}\n");
@@ -101,6 +108,7 @@ fn take_config(args: &mut Vec<String>) -> Result<Option<String>, SettingsError> 
     else {
         return Ok(None);
     };
+
     let flag = args.remove(at);
     if let Some(path) = flag.strip_prefix("--config=") {
         return Ok(Some(path.to_owned()));
@@ -112,12 +120,12 @@ fn take_config(args: &mut Vec<String>) -> Result<Option<String>, SettingsError> 
     }
 }
 
-struct Stderr {
+struct StderrLogger {
     name: &'static str,
     is_file: bool,
 }
 
-impl Stderr {
+impl StderrLogger {
     #[expect(
         clippy::disallowed_methods,
         reason = "a record is of the moment at which it is written"
@@ -131,7 +139,7 @@ impl Stderr {
     }
 }
 
-impl Log for Stderr {
+impl Log for StderrLogger {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         metadata.level() <= log::max_level()
     }
@@ -139,16 +147,16 @@ impl Log for Stderr {
     fn log(&self, record: &Record<'_>) {
         if self.enabled(record.metadata()) {
             let level = record.level().as_str().to_lowercase();
-            // What follows a line's end shall not look like a record of its own.
-            let said = record.args().to_string().replace('\n', "\n  ");
-            complain(&format!("{}{}: {level}: {said}", self.time(), self.name));
+            // Indent continuation lines, so that they cannot pass for records of their own.
+            let message = record.args().to_string().replace('\n', "\n  ");
+            complain(&format!("{}{}: {level}: {message}", self.time(), self.name));
         }
     }
 
     fn flush(&self) {}
 }
 
-static STDERR: OnceLock<Stderr> = OnceLock::new();
+static STDERR: OnceLock<StderrLogger> = OnceLock::new();
 
 #[cfg(test)]
 mod tests {

@@ -1,13 +1,16 @@
 //! What the columns of a section are.
 //!
-//! A [`Schema`] is the ordered list of one section's columns. It is named by its content
-//! ([`SchemaId`]), sent once a connection before the first row that uses it, and never changes:
-//! another set of columns is another schema.
+//! A [`Schema`] is the ordered list of one section's columns. It is identified by a hash of its content
+//! ([`SchemaId`]) and sent once per connection, before the first row that uses it. It never changes: a
+//! different set of columns is a different schema.
 
 use crate::ids::SchemaId;
 use crate::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX, SECTION_COLUMNS_MAX};
 use rkyv::{Archive, Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_schema::*;
 
 /// Label pairs, sorted by name, no name twice, no empty value.
 #[derive(
@@ -17,31 +20,31 @@ pub struct Labels(pub Vec<(String, String)>);
 
 /// How a column's 64 bits are read.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Kind {
+pub enum ColumnKind {
     /// u64 that only grows; the value is `raw × 10^-scale`.
     Counter {
-        /// Decimal digits behind the point, 0 to 9.
+        /// Digits after the decimal point, 0 to 9.
         scale: u8,
     },
     /// i64; the value is `raw × 10^-scale`.
     Gauge {
-        /// Decimal digits behind the point, 0 to 9.
+        /// Digits after the decimal point, 0 to 9.
         scale: u8,
     },
     /// The bits of an f64, kept exactly.
     Float,
 }
 
-/// One series of a section. The broker adds the host's `job` and `instance` where it has none of its own,
-/// as what an agent scraped elsewhere has.
+/// One series of a section. The broker adds the host's `job` and `instance` labels unless the column has
+/// its own, as scraped series do.
 #[derive(Archive, Serialize, Deserialize, Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Column {
-    /// Metric name, as node_exporter has it where it has it.
+    /// The metric name; node_exporter's, if that has the same metric.
     pub name: String,
     /// Its labels.
     pub labels: Labels,
     /// How its bits are read.
-    pub kind: Kind,
+    pub kind: ColumnKind,
 }
 
 /// The ordered columns of one section.
@@ -71,7 +74,7 @@ pub enum SchemaError {
     /// A column that breaks the data model.
     #[error("column {index}: {why}")]
     Column {
-        /// Its place.
+        /// Its index in the schema.
         index: usize,
         /// What is wrong.
         why: &'static str,
@@ -79,7 +82,7 @@ pub enum SchemaError {
 }
 
 impl Labels {
-    /// Sorted label pairs; an empty value is the same as no label (Prometheus data model).
+    /// Sorts and deduplicates label pairs. Empty values are dropped: Prometheus treats them as no label.
     #[must_use]
     pub fn new(mut pairs: Vec<(String, String)>) -> Self {
         pairs.retain(|(_, value)| !value.is_empty());
@@ -88,7 +91,7 @@ impl Labels {
         Self(pairs)
     }
 
-    /// Labels of names and values that stand in the code.
+    /// Like [`Self::new`], from borrowed names and values.
     #[must_use]
     pub fn of(pairs: &[(&str, &str)]) -> Self {
         Self::new(pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect())
@@ -101,7 +104,7 @@ impl Labels {
     }
 }
 
-impl Kind {
+impl ColumnKind {
     /// The number that `raw` stands for, or a stale marker.
     #[must_use]
     pub fn value(self, raw: u64) -> f64 {
@@ -118,30 +121,37 @@ impl Kind {
 }
 
 impl Schema {
-    /// Its name: a hash of its content that does not depend on rkyv's layout.
+    /// Returns the schema's id: a hash of its content that does not depend on rkyv's layout.
     #[must_use]
     pub fn id(&self) -> SchemaId {
         let mut hash = Sha256::new();
-        let mut text = |part: &str| {
+
+        // Each part is prefixed with its length, so that "ab", "c" and "a", "bc" hash differently.
+        let mut hash_part = |part: &str| {
             hash.update(u32::try_from(part.len()).unwrap_or(u32::MAX).to_le_bytes());
             hash.update(part.as_bytes());
         };
-        text(&self.section);
+
+        // Stored frames refer to their schema by this id, so what is hashed must never change.
+        hash_part(&self.section);
         for column in &self.columns {
-            text(&column.name);
+            hash_part(&column.name);
             for (name, value) in &column.labels.0 {
-                text(name);
-                text(value);
+                hash_part(name);
+                hash_part(value);
             }
-            text(match column.kind {
-                Kind::Counter { .. } => "|c",
-                Kind::Gauge { .. } => "|g",
-                Kind::Float => "|f",
+            hash_part(match column.kind {
+                ColumnKind::Counter { .. } => "|c",
+                ColumnKind::Gauge { .. } => "|g",
+                ColumnKind::Float => "|f",
             });
-            if let Kind::Counter { scale } | Kind::Gauge { scale } = column.kind {
-                text(["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"][usize::from(scale.min(9))]);
+            if let ColumnKind::Counter { scale } | ColumnKind::Gauge { scale } = column.kind {
+                hash_part(
+                    ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"][usize::from(scale.min(9))],
+                );
             }
         }
+
         let digest = hash.finalize();
         let mut first = [0; 8];
         first.copy_from_slice(&digest[..8]);
@@ -156,10 +166,17 @@ impl Schema {
         if self.columns.is_empty() || SECTION_COLUMNS_MAX < self.columns.len() {
             return Err(SchemaError::Columns { found: self.columns.len() });
         }
-        let plain = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_' || b == b'.';
-        if self.section.is_empty() || 64 < self.section.len() || !self.section.bytes().all(plain) {
+
+        let is_allowed =
+            |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_' || b == b'.';
+        if self.section.is_empty()
+            || 64 < self.section.len()
+            || !self.section.bytes().all(is_allowed)
+        {
+            // The name comes from a peer and may be huge, so the error quotes only its start.
             return Err(SchemaError::Section { section: self.section.chars().take(80).collect() });
         }
+
         for (index, column) in self.columns.iter().enumerate() {
             column.check().map_err(|why| SchemaError::Column { index, why })?;
         }
@@ -168,7 +185,7 @@ impl Schema {
 }
 
 impl Column {
-    /// Whether the data model allows it. Names are any text, as in Prometheus since version 3.
+    /// Checks the column against the data model. Names may be any text, as in Prometheus 3.
     ///
     /// # Errors
     /// What is wrong with it.
@@ -177,6 +194,7 @@ impl Column {
         if !is_name(&self.name) {
             return Err("its name is empty or longer than 256 bytes");
         }
+
         if LABELS_MAX < self.labels.0.len() {
             return Err("it has more than 64 labels");
         }
@@ -186,10 +204,13 @@ impl Column {
         if self.labels.0.iter().any(|(_, v)| v.is_empty() || LABEL_VALUE_BYTES_MAX < v.len()) {
             return Err("a label's value is empty or longer than 4096 bytes");
         }
+
+        // A strict order also rules out duplicate names.
         if !self.labels.0.is_sorted_by(|a, b| a.0 < b.0) {
-            return Err("its labels are not sorted or one stands twice");
+            return Err("its labels are not sorted or one appears twice");
         }
-        if let Kind::Counter { scale } | Kind::Gauge { scale } = self.kind
+
+        if let ColumnKind::Counter { scale } | ColumnKind::Gauge { scale } = self.kind
             && 9 < scale
         {
             return Err("its scale is more than 9");
@@ -198,7 +219,7 @@ impl Column {
     }
 }
 
-/// `[a-zA-Z_:][a-zA-Z0-9_:]*`, at most 256 bytes.
+/// Returns whether `name` matches `[a-zA-Z_:][a-zA-Z0-9_:]*` and has at most 256 bytes.
 #[must_use]
 pub fn is_metric_name(name: &str) -> bool {
     let inner = |b: u8| b.is_ascii_alphanumeric() || b == b'_' || b == b':';
@@ -207,7 +228,7 @@ pub fn is_metric_name(name: &str) -> bool {
         && name.bytes().next().is_some_and(|first| !first.is_ascii_digit())
 }
 
-/// `[a-zA-Z_][a-zA-Z0-9_]*`, at most 256 bytes.
+/// Returns whether `name` matches `[a-zA-Z_][a-zA-Z0-9_]*` and has at most 256 bytes.
 #[must_use]
 pub fn is_label_name(name: &str) -> bool {
     is_metric_name(name) && !name.contains(':')
@@ -223,7 +244,7 @@ fn signed_f64(raw: i64) -> f64 {
     raw as f64
 }
 
-/// Prometheus' stale marker, the bits of one NaN: the series has ended. In a column of any kind it is one.
+/// Prometheus' stale marker, a particular NaN that ends a series. It applies to columns of every kind.
 pub const STALE: u64 = 0x7ff0_0000_0000_0002;
 const POWERS: [f64; 10] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
 
@@ -237,7 +258,7 @@ mod tests {
             columns: vec![Column {
                 name: "node_cpu_seconds_total".into(),
                 labels: Labels::of(&[("mode", "idle"), ("cpu", "0")]),
-                kind: Kind::Counter { scale: 2 },
+                kind: ColumnKind::Counter { scale: 2 },
             }],
         }
     }
@@ -246,7 +267,7 @@ mod tests {
     fn the_id_depends_on_every_part() {
         let base = schema().id();
         let mut other = schema();
-        other.columns[0].kind = Kind::Counter { scale: 3 };
+        other.columns[0].kind = ColumnKind::Counter { scale: 3 };
         assert_ne!(base, other.id());
         let mut other = schema();
         other.columns[0].labels = Labels::of(&[("mode", "user"), ("cpu", "0")]);
@@ -256,9 +277,9 @@ mod tests {
 
     #[test]
     fn values_are_scaled_to_the_nearest_f64() {
-        assert_eq!(Kind::Counter { scale: 2 }.value(1234).to_bits(), 12.34_f64.to_bits());
+        assert_eq!(ColumnKind::Counter { scale: 2 }.value(1234).to_bits(), 12.34_f64.to_bits());
         assert_eq!(
-            Kind::Gauge { scale: 0 }.value((-5_i64).cast_unsigned()).to_bits(),
+            ColumnKind::Gauge { scale: 0 }.value((-5_i64).cast_unsigned()).to_bits(),
             (-5.0_f64).to_bits()
         );
     }

@@ -1,55 +1,59 @@
-//! Anomaly scores as they travel: a byte a column in the row that they are about.
+//! Anomaly scores on the wire: one byte per column, in the row that they describe.
 //!
 //! ```text
 //! agent   row of section `host`: values | valid | scores (a byte a column, or none at all)
 //! broker  the same time in section `score.host`: strobe_anomaly_score{metric="node_load1"} 0.447
 //! ```
 //!
-//! A byte is `255 × −log10(p) / 9`, rounded: 85 is one in a thousand, 113 one in ten thousand. What
-//! one sample in ten does is 0, so that a quiet host's scores are nothing but zeros and cost next to
-//! nothing where they are stored.
+//! A score is `255 × −log10(p) / 9`, rounded: 85 is one in a thousand, 113 one in ten thousand. Anything as
+//! common as one sample in ten scores 0, so a quiet host's scores are all zeros and cost almost nothing to
+//! store.
 //!
-//! This is no new version of anything. A row without scores (of an agent that has them switched off,
-//! or of before there were any) is a row as it always was, and a reader that does not care for
-//! scores reads the values of one that has them. Which columns have a series of their scores follows
-//! from the schema alone ([`Scores::of`]), so whoever reads the row, from the wire or from a log of years
-//! ago, makes the same series of it; no schema of scores is ever sent.
+//! Scores need no new protocol version. A row without them, from an older agent or one that has them
+//! switched off, is an ordinary row, and a reader may ignore them. No schema of scores is ever sent: which
+//! columns get a score series follows from the row's schema alone ([`ScoreSection::of`]). Every reader
+//! therefore derives the same series, from the wire or from an old log.
 //!
-//! The columns that have one are those named in [`HOT`], [`COLUMNS_MAX`] a section at most. The
-//! agent scores these with all its evidence, and the others in brief: their scores travel too, and
-//! count in `strobe_agent_anomaly_rate`, but have no series.
+//! The metrics in [`HOT`] get a series, up to [`COLUMNS_MAX`] per section. The agent scores these with all
+//! its evidence and the others more cheaply. The others' scores are sent too and count towards
+//! `strobe_agent_anomaly_rate`, but have no series.
 
 use crate::ids::SchemaId;
-use crate::schema::{Column, Kind, Labels, Schema};
+use crate::schema::{Column, ColumnKind, Labels, Schema};
 use std::sync::Arc;
 
-/// The section of a schema's scores, and which of its columns they are about.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_score::*;
+
+/// The derived section that holds the score series of a schema.
 #[derive(Debug)]
-pub struct Scores {
-    /// Its columns.
+pub struct ScoreSection {
+    /// The columns of the score series.
     pub schema: Arc<Schema>,
-    /// Their name.
+    /// The id of that schema.
     pub id: SchemaId,
-    /// The place of each column in the schema that it is about.
+    /// For each score column, the index of the scored column in the original schema.
     pub places: Vec<usize>,
 }
 
-impl Scores {
-    /// Of the rows of `schema`; `None` if none of its columns has a series of scores.
+impl ScoreSection {
+    /// Derives the score section of `schema`. Returns `None` if no column gets a score series.
     #[must_use]
     pub fn of(schema: &Schema) -> Option<Self> {
         let hot = schema.columns.iter().enumerate().filter(|(_, column)| is_hot(column));
         let (places, columns): (Vec<_>, Vec<_>) = hot
             .take(COLUMNS_MAX)
             .map(|(place, column)| {
+                // All scores share one metric name, so the scored metric's name becomes a label.
                 let mut labels = column.labels.0.clone();
                 labels.push(("metric".to_owned(), column.name.clone()));
-                let kind = Kind::Gauge { scale: 3 };
+                let kind = ColumnKind::Gauge { scale: 3 };
                 (place, Column { name: NAME.to_owned(), labels: Labels::new(labels), kind })
             })
             .unzip();
+
         let schema = Arc::new(Schema { section: format!("score.{}", schema.section), columns });
-        // A section of the longest name has none, rather than one that no peer would take.
+        // This fails without columns, or if the prefix made the name too long for any peer to accept.
         schema.check().ok()?;
         Some(Self { id: schema.id(), schema, places })
     }
@@ -61,7 +65,7 @@ pub fn is_hot(column: &Column) -> bool {
     HOT.contains(&column.name.as_str())
 }
 
-/// A byte as the series has it: thousandths.
+/// Converts a score byte to the series' value, in thousandths, rounded to the nearest.
 #[must_use]
 pub fn thousandths(bits: u8) -> u64 {
     (u64::from(bits) * 1000 + 127) / 255
@@ -69,11 +73,11 @@ pub fn thousandths(bits: u8) -> u64 {
 
 /// The name of the scores' series.
 pub const NAME: &str = "strobe_anomaly_score";
-/// From this byte on a column counts as anomalous: one in ten thousand.
+/// The score from which a column counts as anomalous: one in ten thousand.
 pub const ODD: u8 = 113;
-/// Series of scores that one section may have.
+/// The maximum number of score series per section.
 pub const COLUMNS_MAX: usize = 64;
-/// Metrics that have one. What there is one of for each CPU is not among them.
+/// The metrics that get a score series. Per-CPU metrics are left out.
 pub const HOT: [&str; 31] = [
     "node_load1",
     "node_procs_running",
@@ -113,7 +117,7 @@ mod tests {
     use super::*;
 
     fn column(name: &str, labels: &[(&str, &str)]) -> Column {
-        Column { name: name.to_owned(), labels: Labels::of(labels), kind: Kind::Float }
+        Column { name: name.to_owned(), labels: Labels::of(labels), kind: ColumnKind::Float }
     }
 
     #[test]
@@ -124,13 +128,13 @@ mod tests {
             column("node_disk_read_bytes_total", &[("device", "vda")]),
         ];
         let schema = Schema { section: "host".to_owned(), columns };
-        let scores = Scores::of(&schema).unwrap();
+        let scores = ScoreSection::of(&schema).unwrap();
         assert_eq!((&*scores.schema.section, &*scores.places), ("score.host", &[1, 2][..]));
         assert_eq!(scores.schema.check(), Ok(()));
         let wanted = [("device", "vda"), ("metric", "node_disk_read_bytes_total")];
         assert_eq!(scores.schema.columns[1].labels, Labels::of(&wanted));
         let cold = Schema { columns: schema.columns[..1].to_vec(), ..schema };
-        assert!(Scores::of(&cold).is_none());
+        assert!(ScoreSection::of(&cold).is_none());
     }
 
     #[test]

@@ -1,13 +1,13 @@
-//! A URL that may hold a password: whoever connects has all of it, whoever reads does not.
+//! URLs that may hold a password, which is available for connecting but never printed.
 //!
 //! ```text
 //! scheme://USER:PASSWORD@HOST:PORT/PATH?password=…
 //!          └──── *** ───┘                        └── ***
 //! ```
 //!
-//! There is no way to print a [`SecretUrl`] but without its secrets. Texts that may have URLs in them, as a list of
-//! targets or somebody else's error, go through [`without_secrets`]. Both hide too much rather than too little:
-//! everything up to the last `@`.
+//! `Display` and `Debug` of a [`SecretUrl`] hide its secrets. Texts that may contain URLs, such as a list
+//! of targets or a library's error, go through [`without_secrets`]. Both err on the side of hiding too
+//! much: everything up to the last `@`.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -19,8 +19,8 @@ pub struct SecretUrl {
     text: String,
 }
 
-/// Where the parts of a URL are, as RFC 3986 has them.
-struct Parts<'a> {
+/// The parts of a URL, split according to RFC 3986.
+struct UrlParts<'a> {
     scheme: &'a str,
     /// User and password as they are written, if there are any.
     login: Option<&'a str>,
@@ -30,77 +30,83 @@ struct Parts<'a> {
 }
 
 impl SecretUrl {
-    /// Of any text: what connects says whether it is one.
+    /// Wraps any text. Validating it as a URL is left to the code that connects.
     #[must_use]
     pub fn new(text: impl Into<String>) -> Self {
         Self { text: text.into() }
     }
 
-    /// All of it, for who connects or keeps it in a file that is its owner's alone.
+    /// Returns the full URL with its secrets, for connecting or for a file that only its owner can read.
     #[must_use]
     pub fn reveal(&self) -> &str {
         &self.text
     }
 
-    /// Scheme and host alone: of a webhook the path is a secret too.
+    /// Returns only scheme and host, for webhooks, whose path is a secret too.
     #[must_use]
     pub fn place(&self) -> String {
         match self.parts() {
-            // With a second '@' nobody knows where the host begins.
-            Some(Parts { scheme, hosts, rest, .. }) if !rest.contains('@') => {
+            // With an '@' further on, what looks like the host may be part of the password.
+            Some(UrlParts { scheme, hosts, rest, .. }) if !rest.contains('@') => {
                 format!("{scheme}://{hosts}/…")
             }
             _ => HIDDEN.to_owned(),
         }
     }
 
-    /// What stands behind `Authorization:`, if it has a user or a password (RFC 7617).
+    /// Returns the value of the `Authorization` header, if the URL has a user or a password (RFC 7617).
     #[must_use]
     pub fn authorization(&self) -> Option<String> {
         let login = self.parts()?.login?;
+
+        // Split before decoding, since an escaped ':' is not the separator.
         let (user, password) = login.split_once(':').unwrap_or((login, ""));
-        let both = [decoded(user), decoded(password)].join(&b':');
+        let both = [percent_decode(user), percent_decode(password)].join(&b':');
         Some(format!("Basic {}", STANDARD.encode(both)))
     }
 
-    /// Whether a `/`, `?` or `#` of a Redis' password has ended it: the host is then a part of a password, and
-    /// must not be asked for. Sentinels' passwords, which are parameters, may have an `@`.
+    /// Returns whether an unescaped `/`, `?` or `#` in a Redis password has ended the authority early. The
+    /// apparent host is then part of the credentials, and must not be looked up.
     #[must_use]
     pub fn is_cut(&self) -> bool {
-        let Some(Parts { login: None, rest, .. }) = self.remote() else { return false };
+        let Some(UrlParts { login: None, rest, .. }) = self.network_parts() else { return false };
+
+        // A sentinel's password is a query parameter, where an '@' is legitimate.
         rest.split("?sentinel_").next().is_some_and(|path| path.contains('@'))
     }
 
+    /// Checks that it is clear where the password ends and the host begins.
+    ///
     /// # Errors
-    /// It can be read in two ways; how it is written so that it cannot.
+    /// The URL is ambiguous. The message says how to escape it.
     pub fn check(&self) -> Result<(), String> {
-        let Some(parts) = self.remote() else { return Ok(()) };
+        let Some(parts) = self.network_parts() else { return Ok(()) };
         let is_clear =
             !parts.rest.contains('@') && !parts.login.is_some_and(|login| login.contains('@'));
         is_clear.then_some(()).ok_or_else(|| AMBIGUOUS.to_owned())
     }
 
-    /// None: a socket's path, which may have any letter.
-    fn remote(&self) -> Option<Parts<'_>> {
+    /// Like [`Self::parts`], but `None` for a Unix socket, whose path may hold any character.
+    fn network_parts(&self) -> Option<UrlParts<'_>> {
         self.parts().filter(|parts| parts.scheme != "unix")
     }
 
-    fn parts(&self) -> Option<Parts<'_>> {
+    fn parts(&self) -> Option<UrlParts<'_>> {
         let (scheme, rest) = self.text.split_once("://")?;
         let (authority, rest) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
         let (login, hosts) = match authority.rsplit_once('@') {
             Some((login, hosts)) => (Some(login), hosts),
             None => (None, authority),
         };
-        Some(Parts { scheme, login, hosts, rest })
+        Some(UrlParts { scheme, login, hosts, rest })
     }
 }
 
 impl fmt::Display for SecretUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.text.split_once("://") {
-            Some((scheme, rest)) => write!(f, "{scheme}://{}", hidden(rest)),
-            None => f.write_str(&hidden(&self.text)),
+            Some((scheme, rest)) => write!(f, "{scheme}://{}", hide_secrets(rest)),
+            None => f.write_str(&hide_secrets(&self.text)),
         }
     }
 }
@@ -111,25 +117,27 @@ impl fmt::Debug for SecretUrl {
     }
 }
 
-/// The same text, with what is secret of each URL in it hidden. A URL ends at a blank or a quotation mark.
+/// Hides the secrets of every URL in `text`. A URL ends at whitespace or a quotation mark.
 #[must_use]
 pub fn without_secrets(text: &str) -> String {
     let (mut out, mut rest) = (String::with_capacity(text.len()), text);
     while let Some((before, after)) = rest.split_once("://") {
         let is_end = |c: char| c.is_whitespace() || matches!(c, '"' | '\'');
         let (url, behind) = after.split_at(after.find(is_end).unwrap_or(after.len()));
-        out += &format!("{before}://{}", hidden(url));
+        out += &format!("{before}://{}", hide_secrets(url));
         rest = behind;
     }
     out + rest
 }
 
-/// What stands behind a scheme, without a login and without the values of parameters that sound like secrets.
-fn hidden(rest: &str) -> String {
+/// Hides the login, and parameters whose names suggest a secret, in the part of a URL after its scheme.
+fn hide_secrets(rest: &str) -> String {
+    // Cut at the very last '@', so that a password with an unescaped '/' or '@' is hidden too.
     let (login, rest) = match rest.rsplit_once('@') {
         Some((_, rest)) => (format!("{HIDDEN}@"), rest),
         None => (String::new(), rest),
     };
+
     let Some((before, query)) = rest.split_once('?') else { return login + rest };
     let pair = |pair: &str| match pair.split_once('=') {
         Some((name, _)) if is_secret(name) => format!("{name}={HIDDEN}"),
@@ -146,8 +154,8 @@ fn is_secret(name: &str) -> bool {
         .any(|word| name.contains(word))
 }
 
-/// `%40` is `@`; what is no escape stays.
-fn decoded(text: &str) -> Vec<u8> {
+/// Decodes percent escapes, such as `%40` to `@`. Invalid escapes are kept as they are.
+fn percent_decode(text: &str) -> Vec<u8> {
     let (mut out, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
     while let Some((&first, behind)) = rest.split_first() {
         let digits = behind.get(..2).and_then(|two| std::str::from_utf8(two).ok());
@@ -214,7 +222,7 @@ mod tests {
         // The example of RFC 7617.
         assert_eq!(url.authorization().unwrap(), "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");
         assert_eq!(SecretUrl::new("http://h/").authorization(), None);
-        assert_eq!(decoded("a%4"), b"a%4");
+        assert_eq!(percent_decode("a%4"), b"a%4");
         assert_eq!(url.place(), "http://h:1/…");
         assert_eq!(SecretUrl::new("https://u:a/b@h/x").place(), "***");
     }

@@ -1,8 +1,8 @@
-//! Where a setting comes from: the file, then the environment, then the command line; one table
-//! of keys says all three names, the default and what the key is for.
+//! Merges settings from a file, the environment and the command line; later sources win.
 //!
-//! This module turns text into text: it knows which keys exist, who set each and refuses what it
-//! does not know. Each part's `config.rs` parses the texts into typed values, once.
+//! Each program has one table of [`SettingKey`]s, which gives a key's three names, its default and its
+//! help. This module handles values as text: it records the source of each and refuses unknown keys. Each
+//! program's `config.rs` then parses the texts into typed values, once.
 
 pub(crate) mod file;
 mod units;
@@ -12,15 +12,20 @@ pub use units::{duration_ms, duration_within, size_bytes, size_within};
 use crate::schema::{Labels, is_label_name};
 use crate::secret_url::{HIDDEN, SecretUrl, without_secrets};
 use std::collections::BTreeMap;
+use std::fmt;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_settings::*;
 
 /// One key of the configuration.
 #[derive(Clone, Copy, Debug)]
-pub struct Key {
-    /// Name in the file, with its table: `agent.interval`. `agent.intervals.*` is a table of names
-    /// that the program knows: its text is `name=value,…`.
+pub struct SettingKey {
+    /// The name in the file, with its table: `agent.interval`. A name like `agent.intervals.*` stands for a
+    /// whole table, whose text is `name=value,…`.
     pub name: &'static str,
-    /// Flag without the dashes: `interval`. A flag whose default is `false` takes no value. Nor
-    /// does `collector.*` of a plain key: what stands for the star is added to the key's list.
+    /// The flag without its dashes: `interval`. It takes no value if the default is `false`. Nor does a
+    /// flag like `collector.*` whose key has no star: the part that matches the star is added to the key's
+    /// list.
     pub flag: &'static str,
     /// Environment variable: `STROBE_INTERVAL`.
     pub env: &'static str,
@@ -30,12 +35,12 @@ pub struct Key {
     pub help: &'static str,
 }
 
-/// Who set a value.
+/// Where a value came from.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Source {
-    /// Nobody.
+pub enum SettingSource {
+    /// The key's default.
     Default,
-    /// The file with this path, at this line.
+    /// A file, given as path and line.
     File(String),
     /// This environment variable.
     Env(&'static str),
@@ -45,10 +50,36 @@ pub enum Source {
     Fleet(u64),
 }
 
-/// Every key with its text and who set it.
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// Every key of a program, with its text and its source.
+#[derive(Clone, PartialEq, Eq)]
 pub struct Settings {
-    values: BTreeMap<&'static str, (String, Source)>,
+    values: BTreeMap<&'static str, (String, SettingSource)>,
+}
+
+// Tokens and passwords stay out of logs.
+impl fmt::Debug for Settings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let entry = |name| (name, (self.shown(name), self.source(name)));
+        f.debug_map().entries(self.names().map(entry)).finish()
+    }
+}
+
+/// A configuration file that has been read.
+#[derive(Clone, Copy, Debug)]
+pub struct SettingsFile<'a> {
+    /// Its path, for messages.
+    pub path: &'a str,
+    /// Its content, in TOML.
+    pub text: &'a str,
+}
+
+/// The result of [`Settings::overlay_fleet`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FleetOverlay {
+    /// The settings with the fleet's values applied.
+    pub settings: Settings,
+    /// The fleet's keys that were not applied, because they are locked or unknown.
+    pub ignored: Vec<String>,
 }
 
 /// What is wrong with the configuration, where, and what to do.
@@ -59,7 +90,7 @@ pub enum SettingsError {
     File {
         /// The file.
         path: String,
-        /// The system's words.
+        /// The underlying error.
         why: String,
     },
     /// The file is not TOML.
@@ -67,10 +98,10 @@ pub enum SettingsError {
     Toml {
         /// The file.
         path: String,
-        /// The parser's words, with line and column.
+        /// The parser's message.
         why: String,
     },
-    /// A key nobody knows.
+    /// A key or flag that the program does not have.
     #[error("{place}: unknown key `{key}`{}", hint(.nearest))]
     Unknown {
         /// File or command line.
@@ -86,47 +117,54 @@ pub enum SettingsError {
     /// A value of the wrong form.
     #[error("{place}: `{key}` is {value:?}: {why}")]
     Value {
-        /// Who set it.
+        /// Where the value came from.
         place: String,
         /// The key.
         key: &'static str,
         /// What was set, without passwords.
         value: String,
-        /// What is wanted.
+        /// What was expected.
         why: String,
     },
 }
 
 impl Settings {
-    /// Defaults, then `file` (path and text), then `env` (a look-up), then `args` (without the
-    /// program's name).
+    /// Starts from the defaults and applies `file`, then the variables that `env` looks up, then `args`
+    /// (without the program's name).
     ///
     /// # Errors
     /// The first key that is unknown or has no value.
-    pub fn load(
-        keys: &[Key],
-        file: Option<(&str, &str)>,
+    pub fn from_sources(
+        keys: &[SettingKey],
+        file: Option<SettingsFile<'_>>,
         env: &dyn Fn(&str) -> Option<String>,
         args: &[String],
     ) -> Result<Self, SettingsError> {
+        // Every key gets an entry here, which is why later look-ups cannot miss.
         let mut values: BTreeMap<_, _> =
-            keys.iter().map(|k| (k.name, (k.default.to_owned(), Source::Default))).collect();
-        if let Some((path, text)) = file {
+            keys.iter().map(|k| (k.name, (k.default.to_owned(), SettingSource::Default))).collect();
+
+        if let Some(SettingsFile { path, text }) = file {
             let is_key = |name: &str| keys.iter().any(|key| key.name == name);
             let mut entries = file::read_entries(path, text, &is_key)?;
+
+            // Agent, broker and viz may share one file, so the others' tables are not unknown keys.
             entries.retain(|entry| !is_of_another_program(keys, &entry.name));
             for file::FileEntry { name, value, line } in entries {
-                let place = file::place(path, line);
-                let key = known(keys, &place, &name, |k| k.name)?;
-                let value = joined(&values, key, rest_of(key.name, &name), value);
-                values.insert(key.name, (value, Source::File(place)));
+                let place = file::location(path, line);
+                let key = find_key(keys, &place, &name, |k| k.name)?;
+                let value = extend_list(&values, key, match_star(key.name, &name), value);
+                values.insert(key.name, (value, SettingSource::File(place)));
             }
         }
+
+        // A variable replaces a whole list, whereas file entries and flags with a star add to it.
         for key in keys {
             if let Some(value) = env(key.env) {
-                values.insert(key.name, (value, Source::Env(key.env)));
+                values.insert(key.name, (value, SettingSource::Env(key.env)));
             }
         }
+
         let mut rest = args.iter();
         while let Some(arg) = rest.next() {
             let (name, inline) = match arg.strip_prefix("--").map(|a| a.split_once('=')) {
@@ -134,38 +172,60 @@ impl Settings {
                 Some(None) => (arg.trim_start_matches('-'), None),
                 None => (arg.as_str(), None),
             };
-            let key = known(keys, "command line", name, |k| k.flag)?;
-            let rest_of_flag = rest_of(key.flag, name);
-            let listed = rest_of_flag.is_some() && !key.name.ends_with(".*");
+            let mut key = find_key(keys, "command line", name, |k| k.flag)?;
+
+            // In a flag like `--collector.xfs` the name carries the value, so the next argument is left
+            // alone.
+            let suffix = match_star(key.flag, name);
+            let is_list_item = suffix.is_some() && !key.name.ends_with(".*");
             let value = match inline {
-                _ if listed => rest_of_flag.unwrap_or_default().to_owned(),
+                // `--collector.xfs=false` is `--no-collector.xfs`, and the other way round.
+                Some(value) if is_list_item && boolean(&value) == Ok(false) => {
+                    let opposite = name
+                        .strip_prefix("no-")
+                        .map_or_else(|| format!("no-{name}"), str::to_owned);
+                    key = find_key(keys, "command line", &opposite, |k| k.flag)?;
+                    suffix.unwrap_or_default().to_owned()
+                }
+                Some(value) if is_list_item && boolean(&value).is_err() => {
+                    return Err(SettingsError::Value {
+                        place: "command line".to_owned(),
+                        key: key.name,
+                        value: without_secrets(&value),
+                        why: format!("--{name} takes true or false"),
+                    });
+                }
+                _ if is_list_item => suffix.unwrap_or_default().to_owned(),
                 Some(value) => value,
                 None if key.default == "false" => "true".to_owned(),
                 None => {
                     rest.next().cloned().ok_or_else(|| SettingsError::NoValue(name.to_owned()))?
                 }
             };
-            let value = joined(&values, key, rest_of_flag, value);
-            values.insert(key.name, (value, Source::Flag(key.flag)));
+
+            let value = extend_list(&values, key, suffix, value);
+            values.insert(key.name, (value, SettingSource::Flag(key.flag)));
         }
         Ok(Self { values })
     }
 
-    /// The text of `name`, which must be in the table.
+    /// Returns the text of `name`. Panics if that is not in the table of keys.
     #[must_use]
     pub fn text(&self, name: &str) -> &str {
         &self.values.get(name).expect("config.rs asks only for keys of its table").0
     }
 
-    /// The text of `name` for people: without tokens and the passwords of URLs.
+    /// Returns the text of `name` for display, with tokens and the passwords of URLs hidden.
     #[must_use]
     pub fn shown(&self, name: &str) -> String {
         let text = self.text(name);
         if name.ends_with(".token") && !text.is_empty() {
             return HIDDEN.to_owned();
         }
+
         match text.split_once("://") {
-            // A list of them has names before each.
+            // An '=' before the scheme marks a list of `name=URL`. A single URL is hidden as a whole, since
+            // its password may contain spaces.
             Some((scheme, _)) if !scheme.contains('=') => match name.ends_with("_webhook") {
                 true => SecretUrl::new(text).place(),
                 false => SecretUrl::new(text).to_string(),
@@ -174,72 +234,77 @@ impl Settings {
         }
     }
 
-    /// With another default of one key, which stays where somebody has set it.
+    /// Changes the default of one key. A value that was set explicitly is kept.
     #[must_use]
     pub fn with_default(mut self, name: &str, text: &str) -> Self {
-        if let Some(value) = self.values.get_mut(name).filter(|(_, from)| *from == Source::Default)
+        if let Some(value) =
+            self.values.get_mut(name).filter(|(_, from)| *from == SettingSource::Default)
         {
             text.clone_into(&mut value.0);
         }
         self
     }
 
-    /// Every key, by name.
+    /// Iterates over the names of all keys, in sorted order.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         self.values.keys().copied()
     }
 
-    /// Who set `name`, in words for people.
+    /// Describes where the value of `name` came from, for messages.
     #[must_use]
     pub fn origin(&self, name: &str) -> String {
         match self.source(name) {
-            Source::Default => "default".to_owned(),
-            Source::File(place) => place.clone(),
-            Source::Env(variable) => (*variable).to_owned(),
-            // `strobe up` has keys' names for flags, of which a few are shorter for people.
-            Source::Flag(flag) if flag.contains('.') => "command line".to_owned(),
-            Source::Flag(flag) => format!("--{flag}"),
-            Source::Fleet(version) => format!("version {version} of the fleet"),
+            SettingSource::Default => "default".to_owned(),
+            SettingSource::File(place) => place.clone(),
+            SettingSource::Env(variable) => (*variable).to_owned(),
+            // `strobe up` uses key names as flags, and the user may have typed a shorter alias.
+            SettingSource::Flag(flag) if flag.contains('.') => "command line".to_owned(),
+            SettingSource::Flag(flag) => format!("--{flag}"),
+            SettingSource::Fleet(version) => format!("version {version} of the fleet"),
         }
     }
 
-    /// Who set `name`.
+    /// Returns where the value of `name` came from.
     #[must_use]
-    pub fn source(&self, name: &str) -> &Source {
+    pub fn source(&self, name: &str) -> &SettingSource {
         &self.values.get(name).expect("config.rs asks only for keys of its table").1
     }
 
-    /// With what a version of the fleet's configuration says of keys that this program has; those in
-    /// `locked` (`*` is all) stay as they are, and come back.
+    /// Returns a copy with the `values` of a fleet configuration applied. Keys that this program lacks, and
+    /// those in `locked` (`*` locks all), are left alone and reported.
     #[must_use]
-    pub fn with_fleet(
+    pub fn overlay_fleet(
         &self,
         version: u64,
         values: &[(String, String)],
         locked: &[String],
-    ) -> (Self, Vec<String>) {
-        let (mut with, mut stayed) = (self.clone(), Vec::new());
+    ) -> FleetOverlay {
+        let (mut settings, mut ignored) = (self.clone(), Vec::new());
         for (name, text) in values {
-            let Some((key, value)) = with.values.iter_mut().find(|(key, _)| *key == name) else {
-                stayed.push(name.clone());
+            // The version may come from a newer broker, with keys that this program does not have yet.
+            let Some((key, value)) = settings.values.iter_mut().find(|(key, _)| *key == name)
+            else {
+                ignored.push(name.clone());
                 continue;
             };
+
+            // A table can be locked by its name, without the star.
             let is_locked = |lock: &String| {
                 lock == "*" || lock == key || key.strip_suffix(".*") == Some(lock.as_str())
             };
             if locked.iter().any(is_locked) {
-                stayed.push(name.clone());
+                ignored.push(name.clone());
             } else {
-                *value = (text.clone(), Source::Fleet(version));
+                *value = (text.clone(), SettingSource::Fleet(version));
             }
         }
-        (with, stayed)
+        FleetOverlay { settings, ignored }
     }
 
     /// Parses the text of `name`.
     ///
     /// # Errors
-    /// [`SettingsError::Value`] with who set it and `parse`'s reason.
+    /// [`SettingsError::Value`], with the value's source and the reason that `parse` gave.
     pub fn parse<T>(
         &self,
         name: &'static str,
@@ -255,46 +320,47 @@ impl Settings {
     }
 }
 
-/// The names and texts of a key that ends in `.*`: `name=text,…`, a comma of a text's own behind a
-/// backslash.
+/// Parses the `name=text,…` value of a key that ends in `.*`. A backslash escapes a comma within a text.
 ///
 /// # Errors
-/// A sentence that says the form.
+/// A sentence that describes the expected form.
 pub fn pairs(text: &str) -> Result<Vec<(String, String)>, String> {
-    let (mut all, mut one, mut characters) = (Vec::new(), String::new(), text.chars());
-    let mut end = |one: &mut String| {
-        let pair = std::mem::take(one);
+    let (mut all, mut current, mut characters) = (Vec::new(), String::new(), text.chars());
+    let mut finish_pair = |current: &mut String| {
+        let pair = std::mem::take(current);
         if pair.trim().is_empty() {
             return Ok(());
         }
-        let (name, text) = pair.split_once('=').ok_or("name=value is wanted")?;
+        let (name, text) = pair.split_once('=').ok_or("expected name=value")?;
         all.push((name.trim().to_owned(), text.trim().to_owned()));
         Ok::<(), String>(())
     };
+
     while let Some(character) = characters.next() {
         match character {
-            ',' => end(&mut one)?,
-            '\\' => one.extend(characters.next()),
-            other => one.push(other),
+            ',' => finish_pair(&mut current)?,
+            '\\' => current.extend(characters.next()),
+            other => current.push(other),
         }
     }
-    end(&mut one)?;
+
+    finish_pair(&mut current)?;
     Ok(all)
 }
 
-/// `true` or `false`.
+/// Parses `true` or `1`, and `false`, `0` or the empty text.
 ///
 /// # Errors
-/// A sentence that says the form.
+/// A sentence that describes the expected form.
 pub fn boolean(text: &str) -> Result<bool, String> {
     match text {
         "true" | "1" => Ok(true),
         "false" | "0" | "" => Ok(false),
-        _ => Err("true or false is wanted".to_owned()),
+        _ => Err("expected true or false".to_owned()),
     }
 }
 
-/// `site=berlin,rack=7`: labels for every series of a host.
+/// Parses labels for every series of a host, such as `site=berlin,rack=7`.
 ///
 /// # Errors
 /// The pair that is wrong, and what is wanted.
@@ -304,77 +370,88 @@ pub fn labels(text: &str) -> Result<Labels, String> {
         let (name, value) = pair
             .split_once('=')
             .ok_or_else(|| format!("{pair:?} is not name=value; a value cannot hold a comma"))?;
+
+        // The broker adds `job` and `instance`, and Prometheus reserves names that begin with `__`.
         let reserved = matches!(name, "job" | "instance") || name.starts_with("__");
         if !is_label_name(name) || reserved || value.is_empty() || 1024 < value.len() {
             return Err(format!(
-                "{pair:?}: a name of letters, digits and _ (not job, instance or __…) and a value of up to \
-                 1024 letters are wanted"
+                "{pair:?}: expected a name of letters, digits and _ (not job, instance or __…) \
+                 and a value of up to 1024 bytes"
             ));
         }
+
         if pairs.iter().any(|(known, _)| known == name) {
             return Err(format!("{name:?} stands twice"));
         }
         pairs.push((name.to_owned(), value.to_owned()));
     }
+
     if 32 < pairs.len() {
         return Err(format!("{} labels; at most 32 are allowed", pairs.len()));
     }
     Ok(Labels::new(pairs))
 }
 
-/// The one of `known` that was probably meant by `name`, if any is near.
+/// Returns the entry of `known` that `name` was probably meant to be, if any is similar.
 pub fn nearest<'k>(known: impl Iterator<Item = &'k str>, name: &str) -> Option<&'k str> {
     let known: Vec<&str> = known.collect();
     let (distance, nearest) =
         known.iter().map(|known| (strsim::levenshtein(known, name), *known)).min()?;
+
     // `--listen` of one program is `--broker-listen` of another.
     let longer = || known.iter().copied().find(|known| known.ends_with(&format!("-{name}")));
+
+    // A longer name may have more typos. Beyond that, a suggestion would only mislead.
     (distance <= 1 + name.len() / 3).then_some(nearest).or_else(longer)
 }
 
-/// Programs that may share one file, by their tables.
+/// The top-level tables of the programs that may share one file.
 const PROGRAMS: [&str; 3] = ["agent", "broker", "viz"];
 
 /// Whether `name` is in the table of a program that shares the file with the one that has `keys`.
-fn is_of_another_program(keys: &[Key], name: &str) -> bool {
+fn is_of_another_program(keys: &[SettingKey], name: &str) -> bool {
     let table = name.split('.').next().unwrap_or_default();
-    let has_table = |key: &Key| key.name.split('.').next() == Some(table);
+    let has_table = |key: &SettingKey| key.name.split('.').next() == Some(table);
     PROGRAMS.contains(&table) && !keys.iter().any(has_table)
 }
 
-/// What stands for the star of `pattern` in `name`.
-fn rest_of<'n>(pattern: &str, name: &'n str) -> Option<&'n str> {
+/// Returns the part of `name` that matches the trailing star of `pattern`.
+fn match_star<'n>(pattern: &str, name: &'n str) -> Option<&'n str> {
     let rest = name.strip_prefix(pattern.strip_suffix('*')?)?;
     (!rest.is_empty()).then_some(rest)
 }
 
-/// `value`, behind what the key's list has already if it is one of a list.
-fn joined(
-    values: &BTreeMap<&'static str, (String, Source)>,
-    key: &Key,
+/// Returns the key's new text: `value` itself or, if `rest` matched a star, the key's list extended by it.
+fn extend_list(
+    values: &BTreeMap<&'static str, (String, SettingSource)>,
+    key: &SettingKey,
     rest: Option<&str>,
     value: String,
 ) -> String {
     let Some(rest) = rest else { return value };
+
+    // Escape the separators, so that `pairs` gives the value back unchanged.
     let value = if key.name.ends_with(".*") {
         format!("{rest}={}", value.replace('\\', "\\\\").replace(',', "\\,"))
     } else {
         value
     };
+
     match values.get(key.name) {
         Some((before, _)) if !before.is_empty() => format!("{before},{value}"),
         _ => value,
     }
 }
 
-fn known<'a>(
-    keys: &'a [Key],
+/// Finds the key whose `field` matches `name`, or fails with a suggestion.
+fn find_key<'a>(
+    keys: &'a [SettingKey],
     place: &str,
     name: &str,
-    field: impl Fn(&Key) -> &'static str,
-) -> Result<&'a Key, SettingsError> {
-    let is = |key: &&Key| field(key) == name || rest_of(field(key), name).is_some();
-    keys.iter().find(is).ok_or_else(|| SettingsError::Unknown {
+    field: impl Fn(&SettingKey) -> &'static str,
+) -> Result<&'a SettingKey, SettingsError> {
+    let matches = |key: &&SettingKey| field(key) == name || match_star(field(key), name).is_some();
+    keys.iter().find(matches).ok_or_else(|| SettingsError::Unknown {
         place: place.to_owned(),
         key: name.to_owned(),
         nearest: nearest(keys.iter().map(&field), name).map(str::to_owned),
@@ -389,29 +466,44 @@ fn hint(nearest: &Option<String>) -> String {
 mod tests {
     use super::*;
 
-    const KEYS: &[Key] = &[
-        Key { name: "agent.interval", flag: "interval", env: "S_I", default: "1s", help: "" },
-        Key { name: "agent.quiet", flag: "quiet", env: "S_Q", default: "false", help: "" },
+    const KEYS: &[SettingKey] = &[
+        SettingKey {
+            name: "agent.interval",
+            flag: "interval",
+            env: "S_I",
+            default: "1s",
+            help: "",
+        },
+        SettingKey { name: "agent.quiet", flag: "quiet", env: "S_Q", default: "false", help: "" },
     ];
 
     #[test]
     fn a_star_stands_for_names_that_gather() {
         let keys = [
-            Key { name: "a.on", flag: "with.*", env: "S_ON", default: "", help: "" },
-            Key { name: "a.every.*", flag: "every.*", env: "S_EVERY", default: "", help: "" },
+            SettingKey { name: "a.on", flag: "with.*", env: "S_ON", default: "", help: "" },
+            SettingKey {
+                name: "a.every.*",
+                flag: "every.*",
+                env: "S_EVERY",
+                default: "",
+                help: "",
+            },
         ];
-        let file = Some(("f.toml", "[a]\non = [\"x\"]\n[a.every]\nx = \"1s\"\ny = \"2s\""));
+        let file = Some(SettingsFile {
+            path: "f.toml",
+            text: "[a]\non = [\"x\"]\n[a.every]\nx = \"1s\"\ny = \"2s\"",
+        });
         let args = ["--with.z", "--every.x", "3s", "--every.z=4s"].map(str::to_owned);
-        let all = Settings::load(&keys, file, &|_| None, &args).unwrap();
+        let all = Settings::from_sources(&keys, file, &|_| None, &args).unwrap();
         assert_eq!(all.text("a.on"), "x,z");
         assert_eq!(all.text("a.every.*"), "x=1s,y=2s,x=3s,z=4s");
-        assert!(Settings::load(&keys, None, &|_| None, &["--with.".to_owned()]).is_err());
+        assert!(Settings::from_sources(&keys, None, &|_| None, &["--with.".to_owned()]).is_err());
     }
 
     fn load(file: &str, env: Option<&str>, args: &[&str]) -> Result<Settings, SettingsError> {
         let args: Vec<String> = args.iter().map(|a| (*a).to_owned()).collect();
         let env = |name: &str| env.filter(|_| name == "S_I").map(str::to_owned);
-        Settings::load(KEYS, Some(("f.toml", file)), &env, &args)
+        Settings::from_sources(KEYS, Some(SettingsFile { path: "f.toml", text: file }), &env, &args)
     }
 
     #[test]
@@ -422,7 +514,7 @@ mod tests {
         assert_eq!(load(file, Some("3s"), &[]).unwrap().text("agent.interval"), "3s");
         let all = load(file, Some("3s"), &["--interval", "4s", "--quiet"]).unwrap();
         assert_eq!((all.text("agent.interval"), all.text("agent.quiet")), ("4s", "true"));
-        assert_eq!(*all.source("agent.interval"), Source::Flag("interval"));
+        assert_eq!(*all.source("agent.interval"), SettingSource::Flag("interval"));
     }
 
     #[test]
@@ -439,9 +531,10 @@ mod tests {
 
     #[test]
     fn texts_of_a_table_keep_their_commas() {
-        let keys = [Key { name: "a.run.*", flag: "run.*", env: "S_RUN", default: "", help: "" }];
+        let keys =
+            [SettingKey { name: "a.run.*", flag: "run.*", env: "S_RUN", default: "", help: "" }];
         let args = ["--run.x", "ls -w a,b\\", "--run.y=c=d"].map(str::to_owned);
-        let settings = Settings::load(&keys, None, &|_| None, &args).unwrap();
+        let settings = Settings::from_sources(&keys, None, &|_| None, &args).unwrap();
         let found = settings.parse("a.run.*", pairs).unwrap();
         let wanted = [("x", "ls -w a,b\\"), ("y", "c=d")];
         assert_eq!(found, wanted.map(|(name, text)| (name.to_owned(), text.to_owned())));
@@ -465,10 +558,10 @@ mod tests {
     #[test]
     fn passwords_are_not_shown() {
         let keys = [
-            Key { name: "a.store", flag: "store", env: "S_S", default: "", help: "" },
-            Key { name: "a.token", flag: "token", env: "S_T", default: "", help: "" },
-            Key { name: "a.some_webhook", flag: "hook", env: "S_W", default: "", help: "" },
-            Key { name: "a.scrape.*", flag: "scrape.*", env: "S_G", default: "", help: "" },
+            SettingKey { name: "a.store", flag: "store", env: "S_S", default: "", help: "" },
+            SettingKey { name: "a.token", flag: "token", env: "S_T", default: "", help: "" },
+            SettingKey { name: "a.some_webhook", flag: "hook", env: "S_W", default: "", help: "" },
+            SettingKey { name: "a.scrape.*", flag: "scrape.*", env: "S_G", default: "", help: "" },
         ];
         let args = [
             "--store=redis://u:hunter 2@h/0",
@@ -476,7 +569,8 @@ mod tests {
             "--token=hunter2",
             "--scrape.x=http://u:hunter2@h/",
         ];
-        let settings = Settings::load(&keys, None, &|_| None, &args.map(str::to_owned)).unwrap();
+        let settings =
+            Settings::from_sources(&keys, None, &|_| None, &args.map(str::to_owned)).unwrap();
         assert_eq!(settings.shown("a.store"), "redis://***@h/0");
         assert_eq!(settings.shown("a.token"), "***");
         assert_eq!(settings.shown("a.some_webhook"), "https://h/…");
@@ -487,13 +581,20 @@ mod tests {
 
     #[test]
     fn a_table_may_stand_where_a_text_does() {
-        let keys = [Key { name: "a.labels", flag: "labels", env: "S_L", default: "", help: "" }];
+        let keys =
+            [SettingKey { name: "a.labels", flag: "labels", env: "S_L", default: "", help: "" }];
         for file in [
             "[a]\nlabels = 'rack=7,site=berlin'",
             "[a.labels]\nsite = 'berlin'\nrack = 7",
             "a.labels = { site = 'berlin', rack = 0x7 }\r\n",
         ] {
-            let settings = Settings::load(&keys, Some(("f", file)), &|_| None, &[]).unwrap();
+            let settings = Settings::from_sources(
+                &keys,
+                Some(SettingsFile { path: "f", text: file }),
+                &|_| None,
+                &[],
+            )
+            .unwrap();
             assert_eq!(settings.text("a.labels"), "rack=7,site=berlin", "{file}");
         }
     }

@@ -5,37 +5,39 @@
 //!   shard   --its point on the ring, clockwise, first broker with room--> broker
 //! ```
 //!
-//! The ring holds [`VIRTUAL_NODES`] points a broker: CRC32 of (broker, number), mixed. CRC32 is
-//! linear, so without the mixing the points of one broker are those of another under one XOR, and the
-//! longest stretch of the circle that a broker has is 1.44 times the mean instead of 1.20; XXH3, one
-//! dependency more, gives 1.18 (means of 2 to 100 brokers, `cargo bench --bench shards`).
+//! The ring has [`VIRTUAL_NODES`] points per broker: the CRC32 of broker id and point number, mixed. CRC32
+//! is linear, so without mixing, one broker's points are another's XORed with a constant. The largest share
+//! of the circle is then 1.44 times the mean instead of 1.20. XXH3 would give 1.18 for one more dependency
+//! (means over 2 to 100 brokers, `cargo bench --bench shards`).
 //!
-//! A broker has room below [`capacity`]. [`Owners::assign`] leaves a shard where it is unless its
-//! owner is gone or above that, so the fewest shards move; who has to give up some gives those that
-//! the ring would rather see elsewhere. It depends on nothing but its arguments: whoever knows
-//! the same brokers and the same owners computes the same.
+//! A broker owns at most [`capacity`] shards. [`ShardOwners::assign`] moves a shard only if its owner is
+//! gone or over capacity, so as few as possible move. The result depends only on the arguments: every
+//! broker computes the same owners from the same state.
 
 use crate::ids::HostId;
 use crate::limits::{SHARDS, VIRTUAL_NODES};
 use std::collections::BTreeMap;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_shard::*;
+
 /// A logical shard, `0..SHARDS`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Shard(pub u16);
 
-/// A broker of a cluster; never 0, never given out twice.
+/// The id of a broker in a cluster; never 0 and never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct BrokerId(pub u64);
 
-/// The points of brokers on the circle of 2^32.
+/// A consistent-hash ring: the points of brokers on a circle of 2^32 positions.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Ring {
+pub struct HashRing {
     points: Vec<(u32, BrokerId)>,
 }
 
-/// Who owns which shard; `None` has no owner yet.
+/// The owner of each shard, if it has one yet.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Owners {
+pub struct ShardOwners {
     owners: Vec<Option<BrokerId>>,
 }
 
@@ -52,34 +54,35 @@ impl Shard {
         (0..SHARDS).map(Self)
     }
 
-    /// Where it stands on the ring.
+    /// Returns the shard's position on the ring.
     #[must_use]
     pub fn point(self) -> u32 {
         mix(crc32fast::hash(&self.0.to_le_bytes()))
     }
 }
 
-impl Ring {
+impl HashRing {
     /// The ring of these brokers; their order does not matter.
     #[must_use]
     pub fn new(brokers: &[BrokerId]) -> Self {
         Self::of(brokers, point)
     }
 
-    /// A ring with points of another making, to compare.
+    /// Builds a ring with another hash function, for comparing them in benchmarks.
     #[must_use]
     pub fn of(brokers: &[BrokerId], point: impl Fn(BrokerId, u32) -> u32) -> Self {
         let numbers = 0..VIRTUAL_NODES;
-        let of = |&broker| numbers.clone().map(move |number| (broker, number));
+        let nodes_of = |&broker| numbers.clone().map(move |number| (broker, number));
         let mut points: Vec<(u32, BrokerId)> =
-            brokers.iter().flat_map(of).map(|(b, number)| (point(b, number), b)).collect();
+            brokers.iter().flat_map(nodes_of).map(|(b, number)| (point(b, number), b)).collect();
+
+        // Colliding points are ordered by broker id, so the order of `brokers` has no effect.
         points.sort_unstable();
         points.dedup();
         Self { points }
     }
 
-    /// The brokers in the order in which they come clockwise from `at`, each as often as it has
-    /// points.
+    /// Iterates once around the ring, clockwise from `at`, yielding the broker of each point.
     pub fn from(&self, at: u32) -> impl Iterator<Item = BrokerId> {
         let first = self.points.partition_point(|&(point, _)| point < at);
         let (before, behind) = self.points.split_at(first);
@@ -87,8 +90,8 @@ impl Ring {
     }
 }
 
-impl Owners {
-    /// Nobody owns anything.
+impl ShardOwners {
+    /// Creates a table in which no shard has an owner.
     #[must_use]
     pub fn none() -> Self {
         Self { owners: vec![None; usize::from(SHARDS)] }
@@ -110,6 +113,7 @@ impl Owners {
     /// How many shards each of `brokers` has.
     #[must_use]
     pub fn loads(&self, brokers: &[BrokerId]) -> BTreeMap<BrokerId, usize> {
+        // Brokers without shards are listed with 0, and owners that are not in `brokers` are left out.
         let mut loads: BTreeMap<_, _> = brokers.iter().map(|&broker| (broker, 0)).collect();
         for owner in self.owners.iter().flatten() {
             loads.entry(*owner).and_modify(|load| *load += 1);
@@ -117,29 +121,33 @@ impl Owners {
         loads
     }
 
-    /// The owners when `brokers` share the shards; with no brokers nobody owns anything.
+    /// Returns the new owners when `brokers` share the shards. Without brokers, no shard has an owner.
     #[must_use]
     pub fn assign(&self, brokers: &[BrokerId]) -> Self {
-        self.assign_on(&Ring::new(brokers), brokers)
+        self.assign_on(&HashRing::new(brokers), brokers)
     }
 
-    /// The same on a given ring of `brokers`.
+    /// Like [`Self::assign`], on a given ring of `brokers`.
     #[must_use]
-    pub fn assign_on(&self, ring: &Ring, brokers: &[BrokerId]) -> Self {
+    pub fn assign_on(&self, ring: &HashRing, brokers: &[BrokerId]) -> Self {
         let mut loads = self.loads(brokers);
         let room = capacity(loads.len());
-        let mut then = self.clone();
-        for owner in &mut then.owners {
+
+        // Only the shards of departed or overloaded brokers are freed, which keeps the moves to a minimum.
+        let mut next = self.clone();
+        for owner in &mut next.owners {
             *owner = owner.filter(|broker| loads.contains_key(broker));
         }
-        for shard in then.surplus(ring, &loads, room) {
-            if let Some(load) = then.owner(shard).and_then(|owner| loads.get_mut(&owner)) {
+        for shard in next.surplus(ring, &loads, room) {
+            if let Some(load) = next.owner(shard).and_then(|owner| loads.get_mut(&owner)) {
                 *load -= 1;
             }
-            then.set(shard, None);
+            next.set(shard, None);
         }
+
+        // The capacities add up to at least all shards, so each freed one finds a broker, if there is any.
         for shard in Shard::all() {
-            if then.owner(shard).is_some() {
+            if next.owner(shard).is_some() {
                 continue;
             }
             let has_room = |broker: &BrokerId| loads.get(broker).is_some_and(|&load| load < room);
@@ -147,12 +155,12 @@ impl Owners {
             if let Some(load) = found.and_then(|broker| loads.get_mut(&broker)) {
                 *load += 1;
             }
-            then.set(shard, found);
+            next.set(shard, found);
         }
-        then
+        next
     }
 
-    /// Shards whose owner is another than in `before`.
+    /// Iterates over the shards whose owner differs from that in `before`.
     pub fn moved<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = Shard> + 'a {
         Shard::all().filter(|&shard| self.owner(shard) != before.owner(shard))
     }
@@ -164,27 +172,34 @@ impl Owners {
         if loads.is_empty() {
             return self.owners.iter().flatten().count();
         }
+
+        // At best, every broker keeps as many of its shards as fit. All others have to move.
         let kept = loads.values().map(|&load| load.min(capacity(loads.len()))).sum::<usize>();
         usize::from(SHARDS) - kept
     }
 
-    /// What those above `room` give up: first what the ring wants elsewhere most.
-    fn surplus(&self, ring: &Ring, loads: &BTreeMap<BrokerId, usize>, room: usize) -> Vec<Shard> {
+    /// Returns the shards that brokers with more than `room` must give up.
+    fn surplus(
+        &self,
+        ring: &HashRing,
+        loads: &BTreeMap<BrokerId, usize>,
+        room: usize,
+    ) -> Vec<Shard> {
         let mut surplus = Vec::new();
         for (&broker, &load) in loads.iter().filter(|&(_, &load)| room < load) {
-            let away = |shard: &Shard| ring.from(shard.point()).position(|b| b == broker);
-            let mut own: Vec<Shard> =
+            // A broker first gives up the shards that lie farthest from its own points on the ring.
+            let distance = |shard: &Shard| ring.from(shard.point()).position(|b| b == broker);
+            let mut owned: Vec<Shard> =
                 Shard::all().filter(|&shard| self.owner(shard) == Some(broker)).collect();
-            own.sort_by_key(|shard| std::cmp::Reverse(away(shard)));
-            surplus.extend(own.into_iter().take(load - room));
+            owned.sort_by_key(|shard| std::cmp::Reverse(distance(shard)));
+            surplus.extend(owned.into_iter().take(load - room));
         }
         surplus
     }
 }
 
-/// Shards that one of `brokers` brokers owns at most: 1.05 times the mean, rounded down. Where that is
-/// below the mean rounded up, nobody can do better than the latter: of 100 brokers with 2.56
-/// shards each, some have 3 (1.17 times the mean).
+/// Returns the maximum number of shards per broker: 1.05 times the mean, rounded down, but at least the
+/// mean rounded up. With 100 brokers the mean is 2.56, so some must own 3 (1.17 times the mean).
 #[must_use]
 pub fn capacity(brokers: usize) -> usize {
     let shards = usize::from(SHARDS);
@@ -202,7 +217,7 @@ fn point(broker: BrokerId, number: u32) -> u32 {
     mix(crc32fast::hash(&bytes))
 }
 
-/// `MurmurHash3`'s finalizer: a bijection in which each bit of the input turns half of the output's.
+/// `MurmurHash3`'s finalizer: a bijection in which each input bit flips about half of the output bits.
 fn mix(mut x: u32) -> u32 {
     x = (x ^ (x >> 16)).wrapping_mul(0x85eb_ca6b);
     x = (x ^ (x >> 13)).wrapping_mul(0xc2b2_ae35);
@@ -218,7 +233,7 @@ mod tests {
     }
 
     /// Everybody owned, nobody beyond the capacity, and no move more than needed.
-    fn check(before: &Owners, brokers: &[BrokerId]) -> Owners {
+    fn check(before: &ShardOwners, brokers: &[BrokerId]) -> ShardOwners {
         let after = before.assign(brokers);
         let loads = after.loads(brokers);
         assert_eq!(loads.values().sum::<usize>(), 256, "{} brokers", brokers.len());
@@ -239,14 +254,14 @@ mod tests {
     fn known_points_and_owners() {
         assert_eq!(point(BrokerId(1), 0), 0x4983_948d);
         assert_eq!(Shard(17).point(), 0xf5e0_65e5);
-        let owners = Owners::none().assign(&brokers(1..=5));
+        let owners = ShardOwners::none().assign(&brokers(1..=5));
         let last: Vec<u64> = Shard::all().skip(244).map(|s| owners.owner(s).unwrap().0).collect();
         assert_eq!(last, [5, 2, 2, 2, 2, 5, 5, 5, 5, 5, 5, 2]);
     }
 
     #[test]
     fn the_load_is_bounded_and_the_fewest_shards_move() {
-        let mut owners = Owners::none();
+        let mut owners = ShardOwners::none();
         for count in 1..=100 {
             owners = check(&owners, &brokers(1..=count));
         }
@@ -265,7 +280,7 @@ mod tests {
             random ^= random << 17;
             (random >> 16) % below
         };
-        let (mut owners, mut live, mut next) = (Owners::none(), brokers([1]), 2);
+        let (mut owners, mut live, mut next) = (ShardOwners::none(), brokers([1]), 2);
         for _ in 0..600 {
             for _ in 0..=die(3) {
                 if live.len() < 2 || die(2) == 0 {
@@ -284,8 +299,8 @@ mod tests {
 
     #[test]
     fn no_brokers_own_nothing() {
-        let owners = Owners::none().assign(&brokers(1..=3));
-        assert_eq!(owners.assign(&[]), Owners::none());
+        let owners = ShardOwners::none().assign(&brokers(1..=3));
+        assert_eq!(owners.assign(&[]), ShardOwners::none());
     }
 
     /// The bound of the whole, for every number of brokers that 256 shards allow it.

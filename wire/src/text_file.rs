@@ -1,30 +1,32 @@
-//! Texts as people save them: in UTF-8, with or without a byte order mark, in UTF-16 as Windows' Notepad and
-//! spreadsheets write it, or in Windows-1252, which is what "ANSI" means there.
+//! Decodes text files in the encodings that people save them in: UTF-8 with or without a byte order mark,
+//! UTF-16 as written by Notepad and spreadsheets, and Windows-1252 ("ANSI" on Windows).
 
 use std::path::Path;
 
-/// The text in a file, whatever it was saved as.
+/// Reads a text file, detecting its encoding.
 ///
 /// # Errors
-/// The system's words, or the line that is in no encoding.
+/// The file cannot be read, or a line cannot be decoded.
 pub fn read(path: &Path) -> Result<String, String> {
     decode(std::fs::read(path).map_err(|why| why.to_string())?)
 }
 
-/// The text in `bytes`, without a byte order mark.
+/// Decodes `bytes`, detecting the encoding and dropping a byte order mark.
 ///
 /// # Errors
-/// The first line that is in no encoding.
+/// Names the first line that cannot be decoded.
 pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     match bytes.as_slice() {
         [0xef, 0xbb, 0xbf, text @ ..] => return decode(text.to_vec()),
         [0xff, 0xfe, units @ ..] => return utf16(units, u16::from_le_bytes),
         [0xfe, 0xff, units @ ..] => return utf16(units, u16::from_be_bytes),
-        // No text begins with a zero byte, and no text of one byte a letter has one second.
+        // Without a mark, a zero among the first two bytes gives UTF-16 away: 8-bit text has none.
         [0, second, ..] if *second != 0 => return utf16(&bytes, u16::from_be_bytes),
         [first, 0, ..] if *first != 0 => return utf16(&bytes, u16::from_le_bytes),
         _ => {}
     }
+
+    // Almost any bytes are valid Windows-1252, so it is tried last.
     String::from_utf8(bytes).or_else(|error| windows_1252(error.as_bytes()))
 }
 
@@ -34,19 +36,24 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
     for read in char::decode_utf16(pairs.iter().map(|pair| unit(*pair))) {
         text.push(read.map_err(|_| unreadable(text.as_bytes(), "UTF-16"))?);
     }
+
+    // An odd byte at the end means that the file was cut off.
     if rest.is_empty() { Ok(text) } else { Err(unreadable(text.as_bytes(), "UTF-16")) }
 }
 
-/// Of a text that is not UTF-8. One that is for the most part, and broken somewhere, is not guessed at.
+/// Decodes bytes that are not valid UTF-8 as Windows-1252.
 fn windows_1252(bytes: &[u8]) -> Result<String, String> {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
+        // A valid multi-byte sequence suggests damaged UTF-8, which guessing would garble.
         if !chunk.valid().is_ascii() {
             let valid = bytes.utf8_chunks().next().map_or("", |first| first.valid());
             return Err(unreadable(valid.as_bytes(), "UTF-8"));
         }
+
         text.push_str(chunk.valid());
         for byte in chunk.invalid() {
+            // Outside 0x80 to 0x9f, each byte is the code point of the same number.
             let letter = match byte {
                 0x80..=0x9f => WINDOWS_1252.get(usize::from(byte - 0x80)).copied(),
                 other => Some(char::from(*other)),
@@ -63,7 +70,8 @@ fn unreadable(before: &[u8], encoding: &str) -> String {
     format!("line {line} is not {encoding}: save the file as UTF-8")
 }
 
-/// From 0x80 on, by <https://encoding.spec.whatwg.org/index-windows-1252.txt>; 0 is none.
+/// The characters from 0x80 on, with 0 for unassigned bytes
+/// (<https://encoding.spec.whatwg.org/index-windows-1252.txt>).
 const WINDOWS_1252: [char; 32] = [
     '€', '\0', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\0', 'Ž', '\0', '\0', '‘',
     '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\0', 'ž', 'Ÿ',

@@ -1,8 +1,9 @@
-//! Moments for people, in UTC.
+//! Formats timestamps in UTC.
 
-/// `2024-02-29 12:34:56` of milliseconds since the epoch.
+/// Formats milliseconds since the epoch as `2024-02-29 12:34:56`.
 #[must_use]
 pub fn moment(at_ms: i64) -> String {
+    // Euclidean division keeps the time of day positive before 1970.
     let (days, second) = (at_ms.div_euclid(86_400_000), at_ms.div_euclid(1_000).rem_euclid(86_400));
 
     // Civil from days: the algorithm of Howard Hinnant's date library, whose years begin in March.
@@ -19,6 +20,12 @@ pub fn moment(at_ms: i64) -> String {
 
     let (hour, minute, second) = (second / 3_600, second / 60 % 60, second % 60);
     format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}")
+}
+
+/// Formats milliseconds since the epoch as `2024-02-29T12:34:56Z`.
+#[must_use]
+pub fn rfc3339(at_ms: i64) -> String {
+    moment(at_ms).replace(' ', "T") + "Z"
 }
 
 #[cfg(test)]

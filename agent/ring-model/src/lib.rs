@@ -1,9 +1,9 @@
 //! The agent ring's lock-free part, run by loom through every interleaving of small scenarios.
 //!
-//! `ledger.rs` is the agent's own file, included by path; only its `sync` is another: loom's
-//! atomics, and orderings that a test can weaken one at a time. A crate of its own, so that loom
-//! is no dependency of the agent and no `--cfg loom` touches anybody else's build:
-//! `cargo test -p strobe-ring-model` is all it takes.
+//! `ledger.rs` is the agent's own file, included by path. Only its `sync` module is replaced, by loom's
+//! atomics and by orderings that a test can weaken one at a time. This is a separate crate so that the
+//! agent does not depend on loom and no build needs `--cfg loom`. Run it with `cargo test -p
+//! strobe-ring-model`.
 
 #[cfg(test)]
 #[expect(dead_code, reason = "included from the agent, which uses more of it")]

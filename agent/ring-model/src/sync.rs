@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 
 /// One of the six named orderings of the ring.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Named {
+pub(crate) enum NamedOrdering {
     Publish,
     Read,
     LetGo,
@@ -22,29 +22,30 @@ pub(crate) enum Named {
 
 /// An ordering as the ledger passes it: one of the named ones, or plain.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Order {
+pub(crate) enum ModelOrdering {
     Plain(Ordering),
-    Named(Named, Ordering),
+    Named(NamedOrdering, Ordering),
 }
 
-pub(crate) const PUBLISH: Order = Order::Named(Named::Publish, agent::PUBLISH);
-pub(crate) const READ: Order = Order::Named(Named::Read, agent::READ);
-pub(crate) const LET_GO: Order = Order::Named(Named::LetGo, agent::LET_GO);
-pub(crate) const HELD: Order = Order::Named(Named::Held, agent::HELD);
-pub(crate) const FREE: Order = Order::Named(Named::Free, agent::FREE);
-pub(crate) const REUSE: Order = Order::Named(Named::Reuse, agent::REUSE);
+pub(crate) const PUBLISH: ModelOrdering =
+    ModelOrdering::Named(NamedOrdering::Publish, agent::PUBLISH);
+pub(crate) const READ: ModelOrdering = ModelOrdering::Named(NamedOrdering::Read, agent::READ);
+pub(crate) const LET_GO: ModelOrdering = ModelOrdering::Named(NamedOrdering::LetGo, agent::LET_GO);
+pub(crate) const HELD: ModelOrdering = ModelOrdering::Named(NamedOrdering::Held, agent::HELD);
+pub(crate) const FREE: ModelOrdering = ModelOrdering::Named(NamedOrdering::Free, agent::FREE);
+pub(crate) const REUSE: ModelOrdering = ModelOrdering::Named(NamedOrdering::Reuse, agent::REUSE);
 
 thread_local! {
     /// Loom runs a model's threads on the test's own thread, so this is per test.
-    static WEAKENED: Cell<Option<Named>> = const { Cell::new(None) };
+    static WEAKENED: Cell<Option<NamedOrdering>> = const { Cell::new(None) };
 }
 
 /// From here on, `which` is `Relaxed` on this test's thread.
-pub(crate) fn weaken(which: Named) {
+pub(crate) fn weaken(which: NamedOrdering) {
     WEAKENED.set(Some(which));
 }
 
-impl Order {
+impl ModelOrdering {
     fn now(self) -> Ordering {
         match self {
             Self::Named(name, _) if WEAKENED.get() == Some(name) => Ordering::Relaxed,
@@ -53,7 +54,7 @@ impl Order {
     }
 }
 
-impl From<Ordering> for Order {
+impl From<Ordering> for ModelOrdering {
     fn from(order: Ordering) -> Self {
         Self::Plain(order)
     }
@@ -68,11 +69,11 @@ impl AtomicU64 {
         Self(loomed::AtomicU64::new(value))
     }
 
-    pub(crate) fn load(&self, order: impl Into<Order>) -> u64 {
+    pub(crate) fn load(&self, order: impl Into<ModelOrdering>) -> u64 {
         self.0.load(order.into().now())
     }
 
-    pub(crate) fn store(&self, value: u64, order: impl Into<Order>) {
+    pub(crate) fn store(&self, value: u64, order: impl Into<ModelOrdering>) {
         self.0.store(value, order.into().now());
     }
 
@@ -80,8 +81,8 @@ impl AtomicU64 {
         &self,
         current: u64,
         new: u64,
-        success: impl Into<Order>,
-        failure: impl Into<Order>,
+        success: impl Into<ModelOrdering>,
+        failure: impl Into<ModelOrdering>,
     ) -> Result<u64, u64> {
         self.0.compare_exchange_weak(current, new, success.into().now(), failure.into().now())
     }
@@ -96,15 +97,15 @@ impl AtomicU32 {
         Self(loomed::AtomicU32::new(value))
     }
 
-    pub(crate) fn load(&self, order: impl Into<Order>) -> u32 {
+    pub(crate) fn load(&self, order: impl Into<ModelOrdering>) -> u32 {
         self.0.load(order.into().now())
     }
 
-    pub(crate) fn fetch_add(&self, value: u32, order: impl Into<Order>) -> u32 {
+    pub(crate) fn fetch_add(&self, value: u32, order: impl Into<ModelOrdering>) -> u32 {
         self.0.fetch_add(value, order.into().now())
     }
 
-    pub(crate) fn fetch_sub(&self, value: u32, order: impl Into<Order>) -> u32 {
+    pub(crate) fn fetch_sub(&self, value: u32, order: impl Into<ModelOrdering>) -> u32 {
         self.0.fetch_sub(value, order.into().now())
     }
 }

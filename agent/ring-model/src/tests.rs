@@ -1,7 +1,7 @@
 //! Two scenarios that together use every edge of the ring, and the proof that each ordering counts.
 
-use crate::ledger::{Cursor, Ledger};
-use crate::sync::{Named, weaken};
+use crate::ledger::{PublishedTicket, ReadCursor, SlotLedger};
+use crate::sync::{NamedOrdering, weaken};
 use loom::cell::UnsafeCell;
 use loom::sync::Arc;
 use loom::thread;
@@ -9,13 +9,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// A ring whose slots are loom cells: an access that nothing orders is a failure.
 struct Model {
-    ledger: Ledger,
+    ledger: SlotLedger,
     slots: Vec<UnsafeCell<u64>>,
 }
 
 impl Model {
     fn new(slots: usize) -> Arc<Self> {
-        let ledger = Ledger::new(slots);
+        let ledger = SlotLedger::new(slots);
         Arc::new(Self { ledger, slots: (0..slots).map(|_| UnsafeCell::new(0)).collect() })
     }
 
@@ -49,10 +49,10 @@ fn two_writers() {
             thread::spawn(move || model.put(&mut 0, value, value))
         })
         .collect();
-    let mut cursor = Cursor::default();
+    let mut cursor = ReadCursor::default();
     let mut seen = Vec::new();
     let mut take = |seen: &mut Vec<u64>| {
-        while let Some((ticket, length)) = cursor.next(&model.ledger) {
+        while let Some(PublishedTicket { ticket, length }) = cursor.next(&model.ledger) {
             assert_eq!(model.value(ticket), length);
             seen.push(length);
         }
@@ -72,8 +72,8 @@ fn one_slot_reused_under_a_hold() {
     let model = Model::new(1);
     let mut head_seen = 0;
     model.put(&mut head_seen, 1, 1).unwrap();
-    let mut cursor = Cursor::default();
-    let (first, _) = cursor.next(&model.ledger).unwrap();
+    let mut cursor = ReadCursor::default();
+    let first = cursor.next(&model.ledger).unwrap().ticket;
     model.ledger.hold(first);
     let holder = {
         let model = Arc::clone(&model);
@@ -89,13 +89,13 @@ fn one_slot_reused_under_a_hold() {
     assert_eq!(model.value(first), 1);
     cursor.release(&model.ledger, first);
     let read = cursor.next(&model.ledger);
-    if let Some((ticket, length)) = read {
+    if let Some(PublishedTicket { ticket, length }) = read {
         assert_eq!((model.value(ticket), length), (2, 2));
     }
     holder.join().unwrap();
     let written = writer.join().unwrap();
     if written && read.is_none() {
-        assert_eq!(cursor.next(&model.ledger), Some((1, 2)));
+        assert_eq!(cursor.next(&model.ledger), Some(PublishedTicket { ticket: 1, length: 2 }));
         assert_eq!(model.value(1), 2);
     }
 }
@@ -111,14 +111,14 @@ fn an_abandoned_slot_between_two() {
             [0, 7].map(|length| model.put(&mut head_seen, length, length).is_some())
         })
     };
-    let mut cursor = Cursor::default();
+    let mut cursor = ReadCursor::default();
     let mut seen = Vec::new();
-    while let Some((ticket, length)) = cursor.next(&model.ledger) {
+    while let Some(PublishedTicket { ticket, length }) = cursor.next(&model.ledger) {
         seen.push(length);
         cursor.release(&model.ledger, ticket);
     }
     assert_eq!(writer.join().unwrap(), [true, true]);
-    while let Some((ticket, length)) = cursor.next(&model.ledger) {
+    while let Some(PublishedTicket { ticket, length }) = cursor.next(&model.ledger) {
         seen.push(length);
         cursor.release(&model.ledger, ticket);
     }
@@ -145,7 +145,7 @@ fn an_abandoned_slot_holds_nobody_back_under_any_interleaving() {
 }
 
 /// Weakens one ordering to `Relaxed`; some scenario must fail, or the model proves nothing of it.
-fn is_caught(which: Named) {
+fn is_caught(which: NamedOrdering) {
     weaken(which);
     let caught = SCENARIOS
         .iter()
@@ -155,30 +155,30 @@ fn is_caught(which: Named) {
 
 #[test]
 fn publish_relaxed_is_caught() {
-    is_caught(Named::Publish);
+    is_caught(NamedOrdering::Publish);
 }
 
 #[test]
 fn read_relaxed_is_caught() {
-    is_caught(Named::Read);
+    is_caught(NamedOrdering::Read);
 }
 
 #[test]
 fn let_go_relaxed_is_caught() {
-    is_caught(Named::LetGo);
+    is_caught(NamedOrdering::LetGo);
 }
 
 #[test]
 fn held_relaxed_is_caught() {
-    is_caught(Named::Held);
+    is_caught(NamedOrdering::Held);
 }
 
 #[test]
 fn free_relaxed_is_caught() {
-    is_caught(Named::Free);
+    is_caught(NamedOrdering::Free);
 }
 
 #[test]
 fn reuse_relaxed_is_caught() {
-    is_caught(Named::Reuse);
+    is_caught(NamedOrdering::Reuse);
 }

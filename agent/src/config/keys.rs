@@ -1,115 +1,114 @@
-//! The keys of what is read on the host itself: one flat table.
+//! The table of the agent's keys. Those of the inputs are in the inputs' folders.
 
-use super::SMALL;
-use strobe_wire::settings::Key;
+use strobe_wire::settings::SettingKey;
 
-pub(super) const HOST_KEYS: &[Key] = &[
-    Key {
+pub(super) const HOST_KEYS: &[SettingKey] = &[
+    SettingKey {
         name: "agent.interval",
         flag: "interval",
         env: "STROBE_INTERVAL",
         default: "1s",
         help: "Time between two samples, 100ms to 5m.",
     },
-    Key {
+    SettingKey {
         name: "agent.filesystem_interval",
         flag: "filesystem-interval",
         env: "STROBE_FILESYSTEM_INTERVAL",
         default: "5s",
         help: "Time between two readings of the file systems' space, 100ms to 1h.",
     },
-    Key {
+    SettingKey {
         name: "agent.dir",
         flag: "dir",
         env: "STROBE_DIR",
         default: "",
         help: "State directory; by default /var/lib/strobe for root, ~/.local/share/strobe otherwise.",
     },
-    Key {
+    SettingKey {
         name: "agent.broker",
         flag: "broker",
         env: "STROBE_BROKER",
         default: "",
         help: "host:port of a broker to send to.",
     },
-    Key {
+    SettingKey {
         name: "agent.token",
         flag: "token",
         env: "STROBE_TOKEN",
         default: "",
         help: "Enrolment token (`strobe token create`), wanted at the first start only.",
     },
-    Key {
+    SettingKey {
         name: "agent.listen",
         flag: "listen",
         env: "STROBE_AGENT_LISTEN",
         default: "",
         help: "Address to serve /metrics on, as in 127.0.0.1:7802; off by default.",
     },
-    Key {
+    SettingKey {
         name: "agent.announce",
         flag: "announce",
         env: "STROBE_ANNOUNCE",
         default: "",
         help: "Address of the interface on which this host answers multicast DNS as _strobe-agent._tcp.local; 0.0.0.0: the one with the default route; empty: nowhere.",
     },
-    Key {
+    SettingKey {
         name: "agent.procfs",
         flag: "procfs",
         env: "STROBE_PROCFS",
         default: "/proc",
         help: "The tree to read instead of /proc.",
     },
-    Key {
+    SettingKey {
         name: "agent.sysfs",
         flag: "sysfs",
         env: "STROBE_SYSFS",
         default: "/sys",
         help: "The tree to read instead of /sys.",
     },
-    Key {
+    SettingKey {
         name: "agent.rootfs",
         flag: "rootfs",
         env: "STROBE_ROOTFS",
         default: "/",
         help: "Where the host's / is, to ask its file systems for their space.",
     },
-    Key {
+    SettingKey {
         name: "agent.collectors.enable",
         flag: "collector.*",
         env: "STROBE_COLLECTORS_ENABLE",
         default: "",
         help: "Collectors to read besides those that are on by default (docs/collectors.md).",
     },
-    Key {
+    SettingKey {
         name: "agent.collectors.disable",
         flag: "no-collector.*",
         env: "STROBE_COLLECTORS_DISABLE",
         default: "",
         help: "Collectors not to read.",
     },
-    Key {
+    SettingKey {
         name: "agent.intervals.*",
         flag: "interval.*",
         env: "STROBE_INTERVALS",
         default: "",
         help: "Time between two readings of a collector, 100ms to 24h: --interval.netclass 1m.",
     },
-    Key {
+    SettingKey {
         name: "agent.textfiles",
         flag: "textfiles",
         env: "STROBE_TEXTFILES",
         default: "",
         help: "Directory of *.prom files that others leave, in the Prometheus text format.",
     },
-    Key {
+    SettingKey {
         name: "agent.scores",
         flag: "scores",
         env: "STROBE_SCORES",
-        default: if SMALL { "false" } else { "true" },
+        default: defaults::SCORES,
         help: "Score how unusual each column is, and tell the host's anomaly rate.",
     },
-    Key {
+    SettingKey {
         name: "agent.recorder.on",
         flag: "recorder",
         env: "STROBE_RECORDER",
@@ -117,64 +116,64 @@ pub(super) const HOST_KEYS: &[Key] = &[
         help: "Keep the last minute at 100 Hz in memory, send it when something happens, and tell what \
                happens inside each second.",
     },
-    Key {
+    SettingKey {
         name: "agent.recorder.interval",
         flag: "recorder-interval",
         env: "STROBE_RECORDER_INTERVAL",
         default: "10ms",
         help: "Time between two samples of the recorder, 10ms to 1s.",
     },
-    Key {
+    SettingKey {
         name: "agent.recorder.window",
         flag: "recorder-window",
         env: "STROBE_RECORDER_WINDOW",
-        default: if SMALL { "10s" } else { "60s" },
+        default: defaults::RECORDER_WINDOW,
         help: "How much of the past the recorder keeps, 1s to 60s: 6 KiB of memory a second.",
     },
-    Key {
+    SettingKey {
         name: "agent.instance",
         flag: "instance",
         env: "STROBE_INSTANCE",
         default: "",
         help: "The `instance` label of this host's series; by default the host's name.",
     },
-    Key {
+    SettingKey {
         name: "agent.job",
         flag: "job",
         env: "STROBE_JOB",
         default: "node",
         help: "The `job` label of this host's series.",
     },
-    Key {
+    SettingKey {
         name: "agent.labels",
         flag: "labels",
         env: "STROBE_LABELS",
         default: "",
         help: "Labels for every series of this host, as in site=berlin,rack=7; at most 32.",
     },
-    Key {
+    SettingKey {
         name: "agent.ring_slots",
         flag: "ring-slots",
         env: "STROBE_RING_SLOTS",
-        default: if SMALL { "128" } else { "256" },
+        default: defaults::RING_SLOTS,
         help: "4 KiB slots for frames the broker has not stored yet, a power of two, 16 to 65536.",
     },
-    Key {
+    SettingKey {
         name: "agent.spool.size",
         flag: "spool-size",
         env: "STROBE_SPOOL_SIZE",
-        default: if SMALL { "8MiB" } else { "64MiB" },
+        default: defaults::SPOOL_SIZE,
         help: "Disk in the state directory for frames that no broker takes and the ring cannot hold, 1MiB \
                to 64GiB; 0 is no spool.",
     },
-    Key {
+    SettingKey {
         name: "agent.spool.memory",
         flag: "spool-memory",
         env: "STROBE_SPOOL_MEMORY",
-        default: if SMALL { "1MiB" } else { "4MiB" },
+        default: defaults::SPOOL_MEMORY,
         help: "Memory for them while that disk is full, read-only or gone, 64KiB to 1GiB.",
     },
-    Key {
+    SettingKey {
         name: "agent.commands",
         flag: "commands",
         env: "STROBE_COMMANDS",
@@ -182,7 +181,7 @@ pub(super) const HOST_KEYS: &[Key] = &[
         help: "What the broker's operators may ask of this host: top, ss, mounts, doctor, burst; empty is \
                nothing. burst has something to send only where the flight recorder is on.",
     },
-    Key {
+    SettingKey {
         name: "agent.locked",
         flag: "locked",
         env: "STROBE_LOCKED",
@@ -190,7 +189,7 @@ pub(super) const HOST_KEYS: &[Key] = &[
         help: "Keys that the fleet's configuration (`strobe config apply`) does not change here, as in \
                agent.interval,agent.labels; * is all.",
     },
-    Key {
+    SettingKey {
         name: "agent.cost_max",
         flag: "cost-max",
         env: "STROBE_COST_MAX",
@@ -198,14 +197,14 @@ pub(super) const HOST_KEYS: &[Key] = &[
         help: "Percent of a core that sampling may take with a new version of the fleet's configuration; \
                one that takes more is taken back, 0.01 to 100.",
     },
-    Key {
+    SettingKey {
         name: "agent.once",
         flag: "once",
         env: "STROBE_AGENT_ONCE",
         default: "false",
         help: "Print one sample as Prometheus text and end.",
     },
-    Key {
+    SettingKey {
         name: "agent.costs",
         flag: "costs",
         env: "STROBE_AGENT_COSTS",
@@ -213,3 +212,23 @@ pub(super) const HOST_KEYS: &[Key] = &[
         help: "Measure what each collector costs on this host, print it and end.",
     },
 ];
+
+/// The defaults that differ between the builds.
+#[cfg(not(feature = "small"))]
+mod defaults {
+    pub(super) const SCORES: &str = "true";
+    pub(super) const RECORDER_WINDOW: &str = "60s";
+    pub(super) const RING_SLOTS: &str = "256";
+    pub(super) const SPOOL_SIZE: &str = "64MiB";
+    pub(super) const SPOOL_MEMORY: &str = "4MiB";
+}
+
+/// The same for small machines.
+#[cfg(feature = "small")]
+mod defaults {
+    pub(super) const SCORES: &str = "false";
+    pub(super) const RECORDER_WINDOW: &str = "10s";
+    pub(super) const RING_SLOTS: &str = "128";
+    pub(super) const SPOOL_SIZE: &str = "8MiB";
+    pub(super) const SPOOL_MEMORY: &str = "1MiB";
+}

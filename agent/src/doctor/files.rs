@@ -1,42 +1,47 @@
-//! Which files are read, how, and whether they can be.
+//! Checks that the collectors' files can be read, and says how each is read.
 
-use super::Finding;
-use crate::config::Config;
-use crate::sampler::kept_files;
+use super::DoctorFinding;
+use crate::collectors::in_read_order;
+use crate::config::AgentConfig;
+use crate::sampler::{FileDescription, describe_files};
 use std::fs::File;
 use std::io::{ErrorKind, Read};
 
-/// Each file of every tick or every few, and those that only root may read.
-pub(super) fn look(config: &Config) -> Vec<Finding> {
-    let mut found: Vec<Finding> = kept_files()
-        .map(|(path, method, needed)| {
+/// Checks each listed file, and those that only root may read.
+pub(super) fn look(config: &AgentConfig) -> Vec<DoctorFinding> {
+    let mut found: Vec<DoctorFinding> = describe_files()
+        .into_iter()
+        .map(|FileDescription { path, method, is_needed }| {
             let path = config.procfs.join(path);
-            let finding = |found: String| Finding::new("files", path.display().to_string(), found);
-            match read(&path) {
+            let finding =
+                |found: String| DoctorFinding::new("files", path.display().to_string(), found);
+            match readable_bytes(&path) {
                 Ok(bytes) => finding(format!("{bytes} bytes, kept open, {method}")),
-                Err(kind) if needed => finding(said(kind)).less(advice(kind)),
-                Err(kind) => finding(format!("{}; not needed", said(kind))),
+                Err(kind) if is_needed => finding(describe_error(kind)).less(advice(kind)),
+                Err(kind) => finding(format!("{}; not needed", describe_error(kind))),
             }
         })
         .collect();
-    for (path, what) in ROOTS_ONLY {
-        let path = config.sysfs.join(path);
-        if let Err(ErrorKind::PermissionDenied) = read(&path) {
+
+    // These are missing on hosts without the hardware, so only a denial is worth a finding.
+    for file in in_read_order().into_iter().flat_map(|collector| collector.root_only) {
+        let path = config.sysfs.join(file.path);
+        if let Err(ErrorKind::PermissionDenied) = readable_bytes(&path) {
             let name = path.display().to_string();
-            let denied = Finding::new("files", name, format!("denied: {what}"));
+            let denied = DoctorFinding::new("files", name, format!("denied: {}", file.consequence));
             found.push(denied.less(advice(ErrorKind::PermissionDenied)));
         }
     }
     found
 }
 
-fn read(path: &std::path::Path) -> Result<usize, ErrorKind> {
+fn readable_bytes(path: &std::path::Path) -> Result<usize, ErrorKind> {
     let mut bytes = Vec::new();
     let opened = File::open(path).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes));
     opened.map_err(|error| error.kind())
 }
 
-fn said(kind: ErrorKind) -> String {
+fn describe_error(kind: ErrorKind) -> String {
     match kind {
         ErrorKind::NotFound => "is not there".to_owned(),
         ErrorKind::PermissionDenied => "denied".to_owned(),
@@ -54,10 +59,4 @@ fn advice(kind: ErrorKind) -> &'static str {
     }
 }
 
-/// What is readable for root alone on most kernels, and what is missing without it.
-const ROOTS_ONLY: [(&str, &str); 3] = [
-    ("class/powercap/intel-rapl:0/energy_uj", "no energy of the processors (rapl)"),
-    ("class/dmi/id/product_serial", "no serial numbers (dmi)"),
-    ("class/dmi/id/product_uuid", "no machine's uuid (dmi)"),
-];
 const BYTES_MAX: u64 = 16 << 20;

@@ -1,35 +1,36 @@
 //! Quirks of this kernel that decide how the agent works here.
 
-use super::Finding;
-use crate::config::Config;
-use crate::sampler::kept_files;
+use super::DoctorFinding;
+use crate::config::AgentConfig;
+use crate::sampler::describe_files;
 use nix::errno::Errno;
 use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 
-/// All of them.
-pub(super) fn look(config: &Config) -> Vec<Finding> {
+/// Runs every probe of the kernel.
+pub(super) fn check(config: &AgentConfig) -> Vec<DoctorFinding> {
     vec![offsets(config), uring(), sockets(), taskstats(), tickless(config)]
 }
 
-/// Whether the files of /proc can be read where they begin without being opened anew: the sampler keeps
-/// them open and reads them so (`pread`), and a file that cannot be has no values.
-fn offsets(config: &Config) -> Finding {
+/// Checks that the files of /proc allow `pread`. The sampler keeps them open and reads them that way, so a
+/// file that refuses it yields no values.
+fn offsets(config: &AgentConfig) -> DoctorFinding {
     let mut refused = Vec::new();
     let mut read = 0;
-    for (path, _, _) in kept_files() {
-        // Whoever left a pipe there: it is opened, and nobody waits for its other end.
+    for path in describe_files().iter().map(|file| file.path) {
+        // If the file is a named pipe, opening it must not wait for a writer.
         let flags = libc::O_NONBLOCK;
         let file = OpenOptions::new().read(true).custom_flags(flags).open(config.procfs.join(path));
         match file.map(|file| file.read_at(&mut [0], 0)) {
             Ok(Ok(_)) => read += 1,
             Ok(Err(why)) if why.raw_os_error() == Some(Errno::ESPIPE as i32) => refused.push(path),
-            // What is missing or denied is told of the file itself.
+            // A missing or denied file has a finding of its own.
             Ok(Err(_)) | Err(_) => {}
         }
     }
-    let finding = |found: String| Finding::new("kernel", "reading at an offset", found);
+
+    let finding = |found: String| DoctorFinding::new("kernel", "reading at an offset", found);
     if refused.is_empty() {
         return finding(format!("{read} files, each kept open"));
     }
@@ -37,18 +38,18 @@ fn offsets(config: &Config) -> Finding {
         .less("these have no values: --procfs names a tree of plain files, or /proc itself")
 }
 
-fn uring() -> Finding {
-    let finding = |found: String| Finding::new("kernel", "io_uring", found);
+fn uring() -> DoctorFinding {
+    let finding = |found: String| DoctorFinding::new("kernel", "io_uring", found);
     match strobe_journal::try_uring() {
-        Ok(()) => finding("there; the spool takes it where a trial at start finds it faster".to_owned()),
-        Err(why) => finding(format!("not to be had ({why}): the spool writes by plain calls")).less(
+        Ok(()) => finding("available; the spool uses it if a trial at start finds it faster".to_owned()),
+        Err(why) => finding(format!("not available ({why}): the spool writes by plain calls")).less(
             "Linux 5.6, sysctl kernel.io_uring_disabled=0, and a seccomp profile that allows it; nothing is \
              lost without",
         ),
     }
 }
 
-fn sockets() -> Finding {
+fn sockets() -> DoctorFinding {
     netlink(
         SockProtocol::NetlinkSockDiag,
         "netlink sock_diag",
@@ -56,8 +57,8 @@ fn sockets() -> Finding {
     )
 }
 
-/// The door is open to everybody; what is behind it is for CAP_NET_ADMIN, which is told of by itself.
-fn taskstats() -> Finding {
+/// Anybody may open the socket. Using taskstats needs CAP_NET_ADMIN, which is checked separately.
+fn taskstats() -> DoctorFinding {
     netlink(
         SockProtocol::NetlinkGeneric,
         "netlink generic",
@@ -65,20 +66,24 @@ fn taskstats() -> Finding {
     )
 }
 
-fn netlink(protocol: SockProtocol, name: &str, without: &str) -> Finding {
+fn netlink(protocol: SockProtocol, name: &str, without: &str) -> DoctorFinding {
     match socket(AddressFamily::Netlink, SockType::Raw, SockFlag::SOCK_CLOEXEC, protocol) {
-        Ok(_) => Finding::new("kernel", name, "a socket is given"),
-        Err(why) => Finding::new("kernel", name, format!("refused ({}): {without}", why.desc()))
-            .less("RestrictAddressFamilies=AF_NETLINK in the unit, or the container's seccomp profile"),
+        Ok(_) => DoctorFinding::new("kernel", name, "a socket is given"),
+        Err(why) => DoctorFinding::new(
+            "kernel",
+            name,
+            format!("refused ({}): {without}", why.desc()),
+        )
+        .less("RestrictAddressFamilies=AF_NETLINK in the unit, or the container's seccomp profile"),
     }
 }
 
-/// CPUs that stop their tick while one task runs: their times in /proc/stat move when they come to rest,
-/// not every tick.
-fn tickless(config: &Config) -> Finding {
+/// Lists the CPUs that stop their tick while a single task runs. Their times in /proc/stat advance only
+/// when they become idle.
+fn tickless(config: &AgentConfig) -> DoctorFinding {
     let list = fs::read_to_string(config.sysfs.join("devices/system/cpu/nohz_full"));
     let list = list.unwrap_or_default();
-    let finding = |found: String| Finding::new("kernel", "tickless CPUs", found);
+    let finding = |found: String| DoctorFinding::new("kernel", "tickless CPUs", found);
     match list.trim() {
         "" | "(null)" => finding("none".to_owned()),
         cpus => finding(format!(
@@ -89,7 +94,7 @@ fn tickless(config: &Config) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Health;
+    use super::super::FindingSeverity;
     use super::*;
     use crate::config::KEYS;
     use nix::sys::stat::Mode;
@@ -103,17 +108,20 @@ mod tests {
         fs::write(dir.join("stat"), "cpu 1\n").unwrap();
         let at = dir.display();
         let args = ["--procfs", "--sysfs"].map(|flag| format!("{flag}={at}"));
-        let settings = Settings::load(KEYS, None, &|_| None, &args).unwrap();
-        let config = Config::new(&settings, &|_| Some("/".to_owned())).unwrap();
+        let settings = Settings::from_sources(KEYS, None, &|_| None, &args).unwrap();
+        let config = AgentConfig::new(&settings, &|_| Some("/".to_owned())).unwrap();
         assert_eq!(offsets(&config).found, "1 files, each kept open");
         // Nobody is at its other end: opening it would wait for somebody.
         nix::unistd::mkfifo(&dir.join("loadavg"), Mode::S_IRWXU).unwrap();
         let found = offsets(&config);
-        assert_eq!((found.state, &*found.found), (Health::Less, "refused (ESPIPE) by loadavg"));
+        assert_eq!(
+            (found.state, &*found.found),
+            (FindingSeverity::Less, "refused (ESPIPE) by loadavg")
+        );
         let found = tickless(&config);
-        assert!(found.found.starts_with("2-7: ") && found.state == Health::Good);
+        assert!(found.found.starts_with("2-7: ") && found.state == FindingSeverity::Good);
         fs::remove_dir_all(&dir).unwrap();
         assert_eq!(tickless(&config).found, "none");
-        assert_eq!(look(&config).len(), 5);
+        assert_eq!(check(&config).len(), 5);
     }
 }

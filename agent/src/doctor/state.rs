@@ -1,26 +1,28 @@
-//! The state directory, and the spool in it.
+//! Checks the state directory, the identity and the spool.
 
-use super::Finding;
-use crate::config::Config;
-use crate::sampler::Tick;
+use super::DoctorFinding;
+use crate::config::AgentConfig;
+use crate::sampler::TickTime;
 use nix::fcntl::{Flock, FlockArg};
 use std::fs::{self, File};
 use std::path::Path;
-use strobe_journal::Journal;
-use strobe_wire::pki::{Identity, Role, expires_s};
+use strobe_journal::{Journal, JournalReport};
+use strobe_wire::pki::{CertificateRole, TlsIdentity, expires_s};
 
-pub(super) fn look(config: &Config, now: Tick) -> Vec<Finding> {
+pub(super) fn check(config: &AgentConfig, now: TickTime) -> Vec<DoctorFinding> {
     let dir = &config.dir;
     let mut found = vec![directory(dir), identity(config, now)];
     found.extend(spool(config));
     found
 }
 
-fn directory(dir: &Path) -> Finding {
-    let finding = |found: &str| Finding::new("state", dir.display().to_string(), found);
+fn directory(dir: &Path) -> DoctorFinding {
+    let finding = |found: &str| DoctorFinding::new("state", dir.display().to_string(), found);
     if !dir.is_dir() {
-        return finding("is not there").less("the first start makes it");
+        return finding("is not there").less("it is created at the first start");
     }
+
+    // A running agent holds the lock exclusively, so a shared lock fails exactly then.
     let lock = File::open(dir.join("agent.lock"));
     let is_free =
         lock.ok().is_none_or(|file| Flock::lock(file, FlockArg::LockSharedNonblock).is_ok());
@@ -33,10 +35,11 @@ fn directory(dir: &Path) -> Finding {
     }
 }
 
-fn identity(config: &Config, now: Tick) -> Finding {
-    let finding = |found: &str| Finding::new("state", "identity", found);
-    match Identity::load(&config.dir, Role::Agent) {
-        Ok(None) if config.broker.is_none() => finding("none, and no broker that it would be for"),
+fn identity(config: &AgentConfig, now: TickTime) -> DoctorFinding {
+    let finding = |found: &str| DoctorFinding::new("state", "identity", found);
+    match TlsIdentity::load(&config.dir, CertificateRole::Agent) {
+        // An agent that only serves `/metrics` never needs an identity.
+        Ok(None) if config.broker.is_none() => finding("none, and none is needed without a broker"),
         Ok(None) => finding("this host has not enrolled").bad("start it with --token once"),
         Err(why) => {
             finding(&why.to_string()).bad("remove it and start the agent with --token once")
@@ -45,7 +48,7 @@ fn identity(config: &Config, now: Tick) -> Finding {
             Ok(end_s) => {
                 let now_s = u64::try_from(now.wall_ns / 1_000_000_000).unwrap_or(0);
                 let days = end_s.saturating_sub(now_s) / 86_400;
-                let finding = finding(&format!("enrolled, good for {days} more days"));
+                let finding = finding(&format!("enrolled, valid for {days} more days"));
                 if now_s < end_s { finding } else { finding.bad("start it with --token once") }
             }
             Err(why) => finding(&why.to_string()).bad("start the agent with --token once"),
@@ -53,13 +56,14 @@ fn identity(config: &Config, now: Tick) -> Finding {
     }
 }
 
-fn spool(config: &Config) -> Vec<Finding> {
+fn spool(config: &AgentConfig) -> Vec<DoctorFinding> {
     let Some(spool) = config.spool() else {
         return vec![
-            Finding::new("spool", "none", "what the ring cannot hold is lost")
+            DoctorFinding::new("spool", "none", "what the ring cannot hold is lost")
                 .less("--spool-size says how much may wait on the disk"),
         ];
     };
+
     let mut found = Vec::new();
     let size = format!("up to {} MiB on the disk", spool.disk_bytes_max >> 20);
     let aside = spool.dir.with_extension("aside");
@@ -67,15 +71,19 @@ fn spool(config: &Config) -> Vec<Finding> {
         let files = fs::read_dir(path).into_iter().flatten().flatten();
         files.filter_map(|file| Some(file.metadata().ok()?.len())).sum()
     };
+
+    // An empty spool has no directory. If even that cannot be determined, the check reports why.
     if spool.dir.try_exists().unwrap_or(true) {
         let name = spool.dir.display().to_string();
-        found.push(match Journal::check(&spool.dir) {
-            Err(why) => Finding::new("spool", name, why.to_string())
+
+        // Unlike opening the journal, checking it only reads, so it is safe beside a running agent.
+        found.push(match Journal::verify(&spool.dir) {
+            Err(why) => DoctorFinding::new("spool", name, why.to_string())
                 .less("the agent puts it aside when it starts, or keeps frames in memory"),
-            Ok((records, damage)) => {
+            Ok(JournalReport { records, damage }) => {
                 let held = bytes(&spool.dir) >> 10;
-                let said = format!("{records} records wait, {held} KiB, {size}");
-                let finding = Finding::new("spool", name, said);
+                let description = format!("{records} records wait, {held} KiB, {size}");
+                let finding = DoctorFinding::new("spool", name, description);
                 match damage.first() {
                     None => finding,
                     Some(first) => finding.less(format!(
@@ -89,16 +97,21 @@ fn spool(config: &Config) -> Vec<Finding> {
             }
         });
     } else {
-        found.push(Finding::new(
+        found.push(DoctorFinding::new(
             "spool",
             spool.dir.display().to_string(),
             format!("empty, {size}"),
         ));
     }
+
+    // The agent never deletes what it has moved aside, so somebody has to be told.
     if aside.exists() {
         let name = aside.display().to_string();
-        let said = "what could not be read at a start, or is another version's";
-        found.push(Finding::new("spool", name, said).less("nothing reads it: look, and delete it"));
+        let description = "files that were unreadable at a start, or written by another version";
+        found.push(
+            DoctorFinding::new("spool", name, description)
+                .less("nothing reads it: look, and delete it"),
+        );
     }
     found
 }

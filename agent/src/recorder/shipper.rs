@@ -1,71 +1,86 @@
-//! The sampler's side of the recorder: each tick a row of statistics, and of a burst at most
-//! [`BLOCKS_A_TICK`] blocks, so that live rows always have room.
+//! The sampler's side of the recorder. Each tick it seals one row of statistics and at most
+//! [`BLOCKS_A_TICK`] blocks of a burst, so that the ring always has room for live rows.
 
-use super::shelf::{BEGUN_MAX, Begun, Shelf, seconds};
-use super::top::{Places, Top, Use};
-use super::{AFTER_NS, Bell, Reason, lock};
-use crate::sampler::{SectionRow, Tick};
-use crate::schemas::Table;
-use crate::sealer::Sealer;
+use super::block_window::{AFTER_NS, BEGUN_MAX, BlockWindow, BurstStart, lock};
+use super::top::{CpuConsumer, TopConsumers, TopSources};
+use super::trigger::{BurstReason, BurstTrigger};
+use crate::sampler::{SectionRow, TickTime};
+use crate::schemas::SchemaTableState;
+use crate::sealer::FrameSealer;
 use std::sync::{Arc, Mutex, TryLockError};
-use strobe_wire::frame::Burst;
+use strobe_wire::frame::BurstPayload;
 use strobe_wire::ids::SchemaId;
-use strobe_wire::schema::{Column, Kind, Schema};
+use strobe_wire::schema::{Column, ColumnKind, Schema};
 
-/// See the module.
+/// Moves the recorder's data into the ring. In each tick, call [`Self::watch`] for every row and then
+/// [`Self::tick`].
 #[derive(Debug)]
-pub struct Shipper {
-    shelf: Arc<Mutex<Shelf>>,
-    table: Arc<Table>,
-    top: Top,
-    /// Who used the CPUs at the moment of this burst is still being found out.
-    asked: Vec<Tick>,
-    bell: Bell,
-    /// Where the rows of a schema have the kernel's count of OOM kills.
+pub struct BurstShipper {
+    window: Arc<Mutex<BlockWindow>>,
+    table: Arc<SchemaTableState>,
+    top: TopConsumers,
+    /// The start times of the bursts whose top CPU consumers are still being measured.
+    awaiting_top: Vec<TickTime>,
+    trigger: BurstTrigger,
+    /// The schema and column that hold the kernel's count of OOM kills.
     kills_at: Option<(SchemaId, usize)>,
     kills: Option<u64>,
-    /// The anomaly rate was high, and was not low since.
-    odd: bool,
+    /// Whether the anomaly rate has passed its threshold and not fallen below half of it since.
+    is_anomalous: bool,
 }
 
-impl Shipper {
+impl BurstShipper {
     pub(super) fn new(
-        shelf: Arc<Mutex<Shelf>>,
-        table: Arc<Table>,
-        places: Places,
-        bell: Bell,
+        window: Arc<Mutex<BlockWindow>>,
+        table: Arc<SchemaTableState>,
+        sources: TopSources,
+        trigger: BurstTrigger,
     ) -> Self {
-        let top = Top::new(places);
-        Self { shelf, table, top, asked: Vec::new(), bell, kills_at: None, kills: None, odd: false }
+        let top = TopConsumers::new(sources);
+        Self {
+            window,
+            table,
+            top,
+            awaiting_top: Vec::new(),
+            trigger,
+            kills_at: None,
+            kills: None,
+            is_anomalous: false,
+        }
     }
 
-    /// Whether everything of the bursts so far has been handed over.
+    /// Returns whether all bursts so far have been handed to the ring.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.asked.is_empty() && lock(&self.shelf).is_idle()
+        self.awaiting_top.is_empty() && lock(&self.window).is_idle()
     }
 
-    /// A row of this tick: it may say that something is wrong.
+    /// Triggers a burst if `row` shows a high anomaly rate or a new OOM kill.
     pub fn watch(&mut self, row: &SectionRow<'_>) {
         if row.schema.section == "edge" {
+            // The first column of this section is the host's anomaly rate.
             let rate = row.values.first().copied().unwrap_or(0);
-            if !self.odd && ODD_E4 <= rate {
-                self.bell.ring(Reason::Anomaly);
+            if !self.is_anomalous && ANOMALY_RATE_E4 <= rate {
+                self.trigger.fire(BurstReason::Anomaly);
             }
-            self.odd = ODD_E4 <= rate || (self.odd && ODD_E4 / 2 <= rate);
+            self.is_anomalous =
+                ANOMALY_RATE_E4 <= rate || (self.is_anomalous && ANOMALY_RATE_E4 / 2 <= rate);
         }
-        let Some(at) = self.kills_place(row) else { return };
+
+        let Some(at) = self.oom_kills_column(row) else { return };
         let valid = row.valid.get(at / 8).is_some_and(|byte| byte >> (at % 8) & 1 == 1);
         let Some(kills) = row.values.get(at).copied().filter(|_| valid) else { return };
+
+        // The first value is only the baseline: it counts kills from before the agent started.
         if self.kills.replace(kills).is_some_and(|before| before < kills) {
-            self.bell.ring(Reason::OutOfMemory);
+            self.trigger.fire(BurstReason::OutOfMemory);
         }
     }
 
-    fn kills_place(&mut self, row: &SectionRow<'_>) -> Option<usize> {
+    fn oom_kills_column(&mut self, row: &SectionRow<'_>) -> Option<usize> {
         match self.kills_at {
             Some((id, at)) if id == row.id => Some(at),
-            // Only these have it: with the others of its interval, or on one of its own.
+            // vmstat's columns are in the shared section, or in their own if they have their own interval.
             _ if ["kernel", "vmstat"].iter().any(|of| row.schema.section.starts_with(of)) => {
                 let named = |column: &Column| column.name == "node_vmstat_oom_kill";
                 let at = row.schema.columns.iter().position(named)?;
@@ -76,78 +91,84 @@ impl Shipper {
         }
     }
 
-    /// A tick's part of it.
-    pub fn tick(&mut self, now: Tick, sealer: &mut Sealer) {
-        let begun = match self.shelf.try_lock() {
-            Ok(mut shelf) => {
-                if let Some(row) = shelf.second() {
+    /// Seals the statistics row and this tick's share of a burst.
+    pub fn tick(&mut self, now: TickTime, sealer: &mut FrameSealer) {
+        let starts = match self.window.try_lock() {
+            Ok(mut window) => {
+                if let Some(row) = window.take_stats() {
                     let (schema, values, valid) = (&row.schema, &row.values[..], &row.valid[..]);
                     let scores = &[];
                     sealer.row(now, &SectionRow { schema, id: row.id, values, valid, scores });
                 }
+
                 for _ in 0..BLOCKS_A_TICK {
-                    let Some(block) = shelf.ship() else { break };
+                    let Some(block) = window.next_to_send() else { break };
+
+                    // The table may have evicted the schema since the block was recorded.
                     if let Some(schema) = &block.schema {
                         self.table.put(block.tag.schema, schema);
                     }
                     let (columns, samples) = (block.columns, block.samples);
-                    let burst = Burst { columns, samples, packed: block.packed() };
+                    let burst = BurstPayload { columns, samples, packed: block.packed() };
                     sealer.burst(now, block.tag.first, block.tag.schema, &burst);
                 }
-                shelf.begun()
+                window.take_starts()
             }
-            // The recorder is at it; the next tick is as good.
+            // The recorder holds the lock. The sampler never waits, and tries again with the next tick.
             Err(TryLockError::WouldBlock) => Vec::new(),
-            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner().begun(),
+            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner().take_starts(),
         };
-        for begun in begun {
-            self.tell(begun, sealer);
-            self.top.ask();
-            if self.asked.len() < BEGUN_MAX {
-                self.asked.push(begun.at);
+
+        for start in starts {
+            self.report_start(start, sealer);
+            self.top.start();
+            if self.awaiting_top.len() < BEGUN_MAX {
+                self.awaiting_top.push(start.at);
             }
         }
-        if !self.asked.is_empty()
-            && let Some(found) = self.top.found()
+
+        // Measuring takes half a second, so the result comes in a later tick than the burst's start.
+        if !self.awaiting_top.is_empty()
+            && let Some(found) = self.top.poll()
         {
-            for at in std::mem::take(&mut self.asked) {
-                self.tell_top(at, &found, sealer);
+            for at in std::mem::take(&mut self.awaiting_top) {
+                self.report_top(at, &found, sealer);
             }
         }
     }
 
-    /// A row at the moment the burst began: why, and what is sent.
-    fn tell(&self, begun: Begun, sealer: &mut Sealer) {
-        let text = format!("the flight recorder sends a burst: {}", begun.reason.word());
-        sealer.event(begun.at, "burst", &text);
+    /// Seals an event and a row that say why a burst began and how much time it covers.
+    fn report_start(&self, start: BurstStart, sealer: &mut FrameSealer) {
+        let text = format!("the flight recorder sends a burst: {}", start.reason.word());
+        sealer.event(start.at, "burst", &text);
         let columns = vec![
-            seconds("strobe_burst_before_seconds", begun.reason),
-            seconds("strobe_burst_after_seconds", begun.reason),
+            seconds_column("strobe_burst_before_seconds", start.reason),
+            seconds_column("strobe_burst_after_seconds", start.reason),
         ];
-        let values = [begun.before_ns / 1_000_000, AFTER_NS / 1_000_000];
-        self.row(begun.at, "bursts", columns, &values, sealer);
+        let values = [start.before_ns / 1_000_000, AFTER_NS / 1_000_000];
+        self.seal_row(start.at, "bursts", columns, &values, sealer);
     }
 
-    /// Who used the CPUs then.
-    fn tell_top(&self, at: Tick, found: &[Use], sealer: &mut Sealer) {
-        let column = |one: &Use| {
+    /// Seals a row with the top CPU consumers, dated at the start of the burst.
+    fn report_top(&self, at: TickTime, found: &[CpuConsumer], sealer: &mut FrameSealer) {
+        let column = |one: &CpuConsumer| {
             let labels: Vec<_> = one.labels.iter().map(|(name, value)| (*name, &**value)).collect();
-            crate::readers::column(one.metric, &labels, Kind::Gauge { scale: 4 })
+            crate::collectors::column(one.metric, &labels, ColumnKind::Gauge { scale: 4 })
         };
         let columns: Vec<Column> = found.iter().map(column).collect();
         let values: Vec<u64> = found.iter().map(|one| one.ratio_e4).collect();
         if !columns.is_empty() {
-            self.row(at, "burst_top", columns, &values, sealer);
+            self.seal_row(at, "burst_top", columns, &values, sealer);
         }
     }
 
-    fn row(
+    fn seal_row(
         &self,
-        at: Tick,
+        at: TickTime,
         section: &str,
         columns: Vec<Column>,
         values: &[u64],
-        sealer: &mut Sealer,
+        sealer: &mut FrameSealer,
     ) {
         let schema = Arc::new(Schema { section: section.to_owned(), columns });
         let id = self.table.publish(&schema);
@@ -156,7 +177,12 @@ impl Shipper {
     }
 }
 
-/// A tenth of all columns at once.
-const ODD_E4: u64 = 1000;
+/// Returns a column of seconds for the row that reports a burst.
+fn seconds_column(name: &str, reason: BurstReason) -> Column {
+    crate::collectors::column(name, &[("reason", reason.word())], ColumnKind::Gauge { scale: 3 })
+}
+
+/// The anomaly rate that triggers a burst, in ten-thousandths: a tenth of all columns.
+const ANOMALY_RATE_E4: u64 = 1000;
 /// 32 KiB of a ring of 2 MiB: a minute goes out in ten seconds.
 const BLOCKS_A_TICK: usize = 8;

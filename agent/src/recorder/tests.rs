@@ -1,28 +1,28 @@
 //! The recorder on /proc trees that change, and what it hands to the ring.
 
-use super::shelf::BEGUN_MAX;
-use super::throttle::Throttle;
+use super::block_window::BEGUN_MAX;
+use super::throttle::RecorderThrottle;
 use super::*;
 use crate::clock;
-use crate::ring::{Reader, Ring};
-use crate::sampler::{Choice, Sampler};
-use crate::sealer::Sealer;
-use hugepage_config::{Region, Want};
+use crate::ring::{FrameRing, RingReader};
+use crate::sampler::{CollectorChoice, Sampler};
+use crate::sealer::FrameSealer;
+use hugepage_config::{MemoryRegion, WantedPages};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use strobe_wire::frame::{self, Payload};
+use strobe_wire::frame::{self, FramePayload};
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 
 /// A recorder with all that stands around it, on a tree of /proc.
 struct World {
-    recorder: Recorder,
-    shipper: Shipper,
-    sealer: Sealer,
-    ring: Reader,
-    table: Arc<Table>,
-    bell: Bell,
+    recorder: FlightRecorder,
+    shipper: BurstShipper,
+    sealer: FrameSealer,
+    ring: RingReader,
+    table: Arc<SchemaTableState>,
+    trigger: BurstTrigger,
     /// Samples that came over the ring: time in ms and values by name and first label.
     bursts: Vec<(i64, BTreeMap<String, u64>)>,
     /// Values of rows, by the same names.
@@ -31,25 +31,30 @@ struct World {
 
 impl World {
     fn new(procfs: &Path) -> Self {
-        let trees = Trees {
+        let sampler_config = SamplerConfig {
             procfs: procfs.to_owned(),
             sysfs: "/no-sys".into(),
             rootfs: "/".into(),
             filesystem_interval_ms: 1000,
-            choice: Choice::default(),
+            choice: CollectorChoice::default(),
         };
-        let (table, bell) = (Arc::new(Table::new()), Bell::default());
-        let made =
-            Recorder::new(&trees, 60_000, clock::monotonic_ns, Arc::clone(&table), bell.clone());
-        let region = Region::map(512 * FRAME_BYTES_MAX, Want::Plain).unwrap();
-        let ring = Ring::new(512, region).unwrap();
+        let (table, trigger) = (Arc::new(SchemaTableState::new()), BurstTrigger::default());
+        let made = FlightRecorder::new(
+            &sampler_config,
+            60_000,
+            clock::monotonic_ns,
+            Arc::clone(&table),
+            trigger.clone(),
+        );
+        let region = MemoryRegion::map(512 * FRAME_BYTES_MAX, WantedPages::Plain).unwrap();
+        let ring = FrameRing::new(512, region).unwrap();
         Self {
             recorder: made.0,
             shipper: made.1,
-            sealer: Sealer::new(HostId(1), BootId(1), ring.writer),
+            sealer: FrameSealer::new(HostId(1), BootId(1), ring.writer),
             ring: ring.reader,
             table,
-            bell,
+            trigger,
             bursts: Vec::new(),
             rows: BTreeMap::new(),
         }
@@ -73,13 +78,13 @@ impl World {
                 format!("{}{{{}}}", column.name, labels.join(","))
             };
             match opened.payload {
-                Payload::Burst(burst) => burst.each(|wall_ns, values, valid| {
+                FramePayload::Burst(burst) => burst.each(|wall_ns, values, valid| {
                     let is_valid = |n: &usize| valid[n / 8] >> (n % 8) & 1 == 1;
                     let known = (0..values.len()).filter(is_valid);
                     let known = known.map(|n| (name(n), values[n])).collect();
                     self.bursts.push((wall_ns / 1_000_000, known));
                 }),
-                Payload::Row(row) => {
+                FramePayload::Row(row) => {
                     let schema = schema.as_ref().unwrap();
                     if schema.section == "bursts" {
                         begun = Some(opened.header.wall_ns / 1_000_000);
@@ -89,7 +94,7 @@ impl World {
                         self.rows.insert(name(n), value);
                     }
                 }
-                Payload::Event(_) | Payload::Loss(_) => {}
+                FramePayload::Event(_) | FramePayload::Loss(_) => {}
             }
             let ticket = slot.ticket();
             self.ring.release(ticket);
@@ -98,9 +103,9 @@ impl World {
     }
 }
 
-fn at(ms: u64) -> Tick {
+fn at(ms: u64) -> TickTime {
     let ns = ms * 1_000_000;
-    Tick { wall_ns: ns.cast_signed(), boottime_ns: ns }
+    TickTime { wall_ns: ns.cast_signed(), boottime_ns: ns }
 }
 
 /// A tree of /proc that a test writes.
@@ -170,7 +175,7 @@ fn a_second_has_its_statistics_and_a_burst_has_the_past_and_what_comes() {
     assert_eq!(row("strobe_run_queue_length{p99}"), Some(3.0));
     assert_eq!(row("strobe_disk_written_bytes_per_second{vda,mean}"), Some(102_400.0));
     assert_eq!(row("strobe_recorder_samples{}"), Some(100.0));
-    world.bell.ring(Reason::Request);
+    world.trigger.fire(BurstReason::Request);
     for n in 101..=1_400_u64 {
         world.sample(1_000 + n * 10);
         if n % 100 == 0 {
@@ -188,7 +193,7 @@ fn a_second_has_its_statistics_and_a_burst_has_the_past_and_what_comes() {
         (of(1_000), of(1_290), of(1_400), of(1_990)),
         (Some(0), Some(0), Some(10), Some(20))
     );
-    assert!(lock(&world.recorder.shelf).is_idle());
+    assert!(lock(&world.recorder.window).is_idle());
 }
 
 #[test]
@@ -223,58 +228,61 @@ fn what_falls_or_vanishes_is_absent_and_never_negative() {
 
 #[test]
 fn by_itself_a_burst_begins_seldom_and_on_request_always() {
-    let mut policy = Policy::default();
+    let mut policy = TriggerPolicy::default();
     let second = 1_000_000_000;
-    assert!(policy.hears(Reason::Anomaly, second));
-    assert!(!policy.hears(Reason::Anomaly, 200 * second));
-    assert!(policy.hears(Reason::IoPressure, 200 * second));
-    assert!(policy.hears(Reason::Anomaly, 301 * second));
-    for reason in [Reason::Request, Reason::Signal] {
-        assert!(policy.hears(reason, second) && policy.hears(reason, second + 1));
+    assert!(policy.admit(BurstReason::Anomaly, second));
+    assert!(!policy.admit(BurstReason::Anomaly, 200 * second));
+    assert!(policy.admit(BurstReason::IoPressure, 200 * second));
+    assert!(policy.admit(BurstReason::Anomaly, 301 * second));
+    for reason in [BurstReason::Request, BurstReason::Signal] {
+        assert!(policy.admit(reason, second) && policy.admit(reason, second + 1));
     }
 }
 
 #[test]
 fn the_window_is_bounded_and_what_could_not_be_sent_is_counted() {
-    let mut shelf = Shelf::new(10_000);
-    let mut packer = Packer::new(1);
+    let mut window = BlockWindow::new(10_000);
+    let mut packer = BurstPacker::new(1);
     packer.push(0, &[Some(1)]).unwrap();
-    let put = |shelf: &mut Shelf, second: u64| {
-        let tag =
-            Tag { first: at(second * 1000), last_ns: second * 1_000_000_000, ..Tag::default() };
-        shelf.put(tag, None, &packer);
+    let put = |window: &mut BlockWindow, second: u64| {
+        let tag = BlockTag {
+            first: at(second * 1000),
+            last_ns: second * 1_000_000_000,
+            ..BlockTag::default()
+        };
+        window.put(tag, None, &packer);
     };
-    let sent = |shelf: &mut Shelf| {
+    let sent = |window: &mut BlockWindow| {
         let mut sent = Vec::new();
-        while let Some(block) = shelf.ship() {
+        while let Some(block) = window.next_to_send() {
             sent.push(block.tag.first.boottime_ns / 1_000_000_000);
         }
         sent
     };
-    (1..=20).for_each(|second| put(&mut shelf, second));
-    shelf.begin(Reason::Signal, at(21_000), 20_500_000_000);
-    assert_eq!(sent(&mut shelf), (11..=20).collect::<Vec<_>>(), "ten seconds before");
+    (1..=20).for_each(|second| put(&mut window, second));
+    window.begin_burst(BurstReason::Signal, at(21_000), 20_500_000_000);
+    assert_eq!(sent(&mut window), (11..=20).collect::<Vec<_>>(), "ten seconds before");
     // Sixteen blocks are kept, and nobody ships while forty come.
-    (21..=60).for_each(|second| put(&mut shelf, second));
-    shelf.end();
-    assert_eq!(sent(&mut shelf), (45..=60).collect::<Vec<_>>());
-    assert_eq!((shelf.lost(), shelf.is_idle()), (24, false));
+    (21..=60).for_each(|second| put(&mut window, second));
+    window.end_burst();
+    assert_eq!(sent(&mut window), (45..=60).collect::<Vec<_>>());
+    assert_eq!((window.lost(), window.is_idle()), (24, false));
     // What was sent is not sent again.
-    assert_eq!(shelf.begun().len(), 1);
-    put(&mut shelf, 61);
-    shelf.begin(Reason::Request, at(62_000), 61_900_000_000);
-    shelf.begin(Reason::Signal, at(62_010), 61_900_000_000);
-    shelf.end();
-    assert_eq!(sent(&mut shelf), [61]);
+    assert_eq!(window.take_starts().len(), 1);
+    put(&mut window, 61);
+    window.begin_burst(BurstReason::Request, at(62_000), 61_900_000_000);
+    window.begin_burst(BurstReason::Signal, at(62_010), 61_900_000_000);
+    window.end_burst();
+    assert_eq!(sent(&mut window), [61]);
     // Each is told, whoever comes second.
-    let begun: Vec<_> = shelf.begun().iter().map(|begun| begun.reason).collect();
-    assert_eq!(begun, [Reason::Request, Reason::Signal]);
-    (0..100).for_each(|n| shelf.begin(Reason::Signal, at(62_020 + n), 61_900_000_000));
-    assert_eq!(shelf.begun().len(), BEGUN_MAX);
+    let begun: Vec<_> = window.take_starts().iter().map(|begun| begun.reason).collect();
+    assert_eq!(begun, [BurstReason::Request, BurstReason::Signal]);
+    (0..100).for_each(|n| window.begin_burst(BurstReason::Signal, at(62_020 + n), 61_900_000_000));
+    assert_eq!(window.take_starts().len(), BEGUN_MAX);
     // With no full block yet, what is in the open one is of the time before.
-    let mut fresh = Shelf::new(10_000);
-    fresh.begin(Reason::Signal, at(3_000), 500_000_000);
-    assert_eq!(fresh.begun()[0].before_ns, 2_500_000_000);
+    let mut fresh = BlockWindow::new(10_000);
+    fresh.begin_burst(BurstReason::Signal, at(3_000), 500_000_000);
+    assert_eq!(fresh.take_starts()[0].before_ns, 2_500_000_000);
 }
 
 #[test]
@@ -282,27 +290,30 @@ fn an_oom_kill_and_an_anomaly_ring() {
     let tree = Tree::new("rings");
     let mut world = World::new(&tree.0);
     let row = |world: &mut World, section: &str, name: &str, value: u64| {
-        let column =
-            crate::readers::column(name, &[], strobe_wire::schema::Kind::Gauge { scale: 4 });
+        let column = crate::collectors::column(
+            name,
+            &[],
+            strobe_wire::schema::ColumnKind::Gauge { scale: 4 },
+        );
         let schema = Arc::new(Schema { section: section.to_owned(), columns: vec![column] });
         let (values, valid, scores) = (&[value][..], &[1][..], &[][..]);
         let id = schema.id();
         let row = crate::sampler::SectionRow { schema: &schema, id, values, valid, scores };
         world.shipper.watch(&row);
-        world.bell.heard()
+        world.trigger.take_fired()
     };
     let kills = "node_vmstat_oom_kill";
     assert_eq!(row(&mut world, "kernel", kills, 7), 0, "what was before the start");
     assert_eq!(row(&mut world, "kernel", kills, 7), 0);
-    assert_eq!(row(&mut world, "kernel", kills, 8), Reason::OutOfMemory.bit());
+    assert_eq!(row(&mut world, "kernel", kills, 8), BurstReason::OutOfMemory.bit());
     assert_eq!(
         row(&mut world, "vmstat", kills, 9),
-        Reason::OutOfMemory.bit(),
+        BurstReason::OutOfMemory.bit(),
         "on its own interval"
     );
     let rate = "strobe_agent_anomaly_rate";
     assert_eq!(row(&mut world, "edge", rate, 900), 0);
-    assert_eq!(row(&mut world, "edge", rate, 1100), Reason::Anomaly.bit());
+    assert_eq!(row(&mut world, "edge", rate, 1100), BurstReason::Anomaly.bit());
     assert_eq!(row(&mut world, "edge", rate, 1500), 0, "it is the same one");
     assert_eq!((row(&mut world, "edge", rate, 100), row(&mut world, "edge", rate, 2000)), (0, 4));
 }
@@ -313,18 +324,20 @@ fn an_oom_kill_that_the_sampler_reads_rings() {
     for intervals in [vec![], vec![("vmstat".to_owned(), 1_000)]] {
         let tree = Tree::new("kills");
         let mut world = World::new(&tree.0);
-        let trees = Trees {
+        let sampler_config = SamplerConfig {
             procfs: tree.0.clone(),
             sysfs: "/no-sys".into(),
             rootfs: "/".into(),
             filesystem_interval_ms: 1000,
-            choice: Choice { intervals, ..Choice::default() },
+            choice: CollectorChoice { intervals, ..CollectorChoice::default() },
         };
-        let mut sampler = Sampler::new(&trees, clock::monotonic_ns, Arc::clone(&world.table));
-        for (second, kills, rung) in [(1, 7, 0), (6, 7, 0), (11, 8, Reason::OutOfMemory.bit())] {
+        let mut sampler =
+            Sampler::new(&sampler_config, clock::monotonic_ns, Arc::clone(&world.table));
+        for (second, kills, rung) in [(1, 7, 0), (6, 7, 0), (11, 8, BurstReason::OutOfMemory.bit())]
+        {
             std::fs::write(tree.0.join("vmstat"), format!("pgpgin 1\noom_kill {kills}\n")).unwrap();
             sampler.tick(at(second * 1_000), |row| world.shipper.watch(&row));
-            assert_eq!(world.bell.heard(), rung, "at {second} s");
+            assert_eq!(world.trigger.take_fired(), rung, "at {second} s");
         }
     }
 }
@@ -349,12 +362,12 @@ fn a_block_has_its_schema_however_long_it_waited() {
         let column = |n: usize| strobe_wire::schema::Column {
             name: format!("other_{second}_{n}"),
             labels: strobe_wire::schema::Labels::of(&[]),
-            kind: strobe_wire::schema::Kind::Float,
+            kind: strobe_wire::schema::ColumnKind::Float,
         };
         let columns = (0..1000).map(column).collect();
         world.table.publish(&Arc::new(Schema { section: "net".to_owned(), columns }));
     }
-    world.bell.ring(Reason::Request);
+    world.trigger.fire(BurstReason::Request);
     world.sample(51_000);
     (52..70).for_each(|second| {
         world.sample(second * 1_000);
@@ -407,11 +420,11 @@ fn a_real_burst_of_200_ms_is_in_the_recording() {
     let mut burst: Option<std::process::Child> = None;
     let mut beside = Vec::new();
     // Samples are as dear as they may be: where nothing moves, half of them are left out.
-    let mut throttle = Throttle::of(Duration::from_millis(10), 150_000);
+    let mut throttle = RecorderThrottle::of(Duration::from_millis(10), 150_000);
     let mut due = start;
     while due < start + 1_600_000_000 {
         std::thread::sleep(Duration::from_nanos(due.saturating_sub(clock::monotonic_ns())));
-        let now = Tick { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() };
+        let now = TickTime { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() };
         let after_ms = (clock::monotonic_ns() - start) / 1_000_000;
         if burst.is_none() && from_ms <= after_ms {
             let script = "i=0; while :; do i=$((i+1)); done";
@@ -426,10 +439,10 @@ fn a_real_burst_of_200_ms_is_in_the_recording() {
         world.recorder.sample(now);
         due += throttle.step_ns(now.boottime_ns, world.recorder.is_quiet());
     }
-    world.bell.ring(Reason::Signal);
-    let end = Tick { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() };
+    world.trigger.fire(BurstReason::Signal);
+    let end = TickTime { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() };
     world.recorder.sample(end);
-    let later = |ms: u64| Tick {
+    let later = |ms: u64| TickTime {
         wall_ns: end.wall_ns + (ms * 1_000_000).cast_signed(),
         boottime_ns: end.boottime_ns + ms * 1_000_000,
     };

@@ -1,37 +1,41 @@
-//! How often the recorder looks: as often as it is told to where that costs no more than `COST_MAX` of
-//! a core, and where it would cost more, by a token bucket of CPU time.
+//! Paces the recorder. It samples at the configured rate if that costs at most 1/`COST_MAX` of a core.
+//! Otherwise a token bucket of CPU time decides:
 //!
 //! ```text
-//! nothing moves                 every other one: what is left out is where there is nothing to see
-//! something moves, credit       all of them
-//! something moves, no credit    as many as the budget pays for
+//! the host is idle              at most every second sample, as there is nothing to see
+//! it is active, credit is left  every sample
+//! it is active, no credit       as many as the budget pays for
 //! ```
 //!
-//! On an idle host most of a sample's cost is the waking up, so that the same sample costs twice as much
-//! there as on a busy one; what a pause saves is there for the burst that ends it.
+//! On an idle host most of a sample's cost is the wake-up, so it costs twice as much as on a busy one. The
+//! credit saved during a pause pays for the activity that ends it.
 
 use std::time::Duration;
 
-/// What it may cost, and what follows.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_recorder_throttle::*;
+
+/// The recorder's CPU budget. Call [`Self::step_ns`] after each sample, and [`Self::judge`] whenever
+/// [`Self::is_due`].
 #[derive(Debug)]
-pub struct Throttle {
+pub struct RecorderThrottle {
     every_ns: u64,
     slowest_ns: u64,
     /// CPU time that may be used on top of the budget.
     credit_ns: i64,
-    /// What a sample has cost, the last few seconds.
+    /// The mean cost of a sample over the last few seconds.
     sample_ns: u64,
-    /// When something moved last.
-    moved_ns: u64,
+    /// When the host was last active.
+    active_ns: u64,
     since_ns: u64,
     used_ns: u64,
     samples: u64,
-    /// The longest interval that was told of.
-    told_ns: u64,
+    /// The longest interval that has been logged.
+    logged_ns: u64,
 }
 
-impl Throttle {
-    /// A sample every so often, if that is not too dear.
+impl RecorderThrottle {
+    /// Creates a throttle that aims at one sample per `every`.
     #[must_use]
     pub fn new(every: Duration) -> Self {
         let every_ns = u64::try_from(every.as_nanos()).unwrap_or(u64::MAX).max(1);
@@ -40,31 +44,35 @@ impl Throttle {
             slowest_ns: every_ns.max(INTERVAL_NS_MAX),
             credit_ns: CREDIT_NS_MAX,
             sample_ns: 0,
-            moved_ns: 0,
+            active_ns: 0,
             since_ns: 0,
             used_ns: 0,
             samples: 0,
-            told_ns: every_ns,
+            logged_ns: every_ns,
         }
     }
 
-    /// One whose samples have cost this much.
+    /// Creates a throttle whose samples have cost `sample_ns` each.
     #[cfg(test)]
     pub(super) fn of(every: Duration, sample_ns: u64) -> Self {
         Self { sample_ns, ..Self::new(every) }
     }
 
-    /// After a sample: ns until the next.
+    /// Counts a sample and returns the time until the next, in ns.
     pub fn step_ns(&mut self, now_ns: u64, is_quiet: bool) -> u64 {
         self.samples += 1;
         if !is_quiet {
-            self.moved_ns = now_ns;
+            self.active_ns = now_ns;
         }
-        let even_ns = self.even_ns();
+
+        let even_ns = self.break_even_ns();
+
+        // Where the full rate fits into the budget, there is no need to save while idle.
         if even_ns <= self.every_ns {
             return self.every_ns;
         }
-        let rests = self.moved_ns.saturating_add(AWAKE_NS) <= now_ns;
+
+        let rests = self.active_ns.saturating_add(AWAKE_NS) <= now_ns;
         if rests {
             even_ns.max(self.every_ns.saturating_mul(2)).min(self.slowest_ns)
         } else if 0 < self.credit_ns {
@@ -74,45 +82,54 @@ impl Throttle {
         }
     }
 
-    /// The interval at which a sample costs just what it may; never below the one that is wanted.
-    fn even_ns(&self) -> u64 {
+    /// Returns the interval at which sampling just uses up its budget, but at least the configured one.
+    fn break_even_ns(&self) -> u64 {
         self.sample_ns.saturating_mul(COST_MAX).clamp(self.every_ns, self.slowest_ns)
     }
 
-    /// Whether it is time to judge what the samples cost.
+    /// Returns whether it is time to call [`Self::judge`].
     #[must_use]
     pub fn is_due(&self, now_ns: u64) -> bool {
         self.since_ns.saturating_add(WINDOW_NS) <= now_ns
     }
 
-    /// Judges by the thread's own time on a CPU; whether samples are so much dearer than ever before that
-    /// somebody should know. The first window is not judged: a start is no cost.
+    /// Updates credit and cost from `used_ns`, the thread's CPU time. Returns whether samples have become
+    /// so much more expensive that it should be logged. The first window, which includes start-up, is
+    /// ignored.
     pub fn judge(&mut self, now_ns: u64, used_ns: u64) -> bool {
         let passed_ns = now_ns.saturating_sub(std::mem::replace(&mut self.since_ns, now_ns));
         let cost_ns = used_ns.saturating_sub(std::mem::replace(&mut self.used_ns, used_ns));
         let samples = std::mem::take(&mut self.samples);
+
+        // `since_ns` is 0 until the first call.
         let is_first = passed_ns == now_ns;
         if is_first || samples == 0 {
             return false;
         }
+
+        // The balance is capped both ways, so that neither a long pause nor one stall has a lasting
+        // effect.
         let earned_ns = (passed_ns / COST_MAX).cast_signed();
         let credit_ns = self.credit_ns.saturating_add(earned_ns);
         let credit_ns = credit_ns.saturating_sub(cost_ns.min(DEBT_NS_MAX).cast_signed());
         self.credit_ns = credit_ns.clamp(-CREDIT_NS_MAX, CREDIT_NS_MAX);
+
         let sample_ns = cost_ns / samples;
         self.sample_ns = match self.sample_ns {
             0 => sample_ns,
             mean_ns => mean_ns - mean_ns / MEAN_OF + sample_ns / MEAN_OF,
         };
-        let is_news = self.told_ns.saturating_mul(2) <= self.even_ns()
-            || (self.told_ns == self.every_ns && self.told_ns < self.even_ns());
+
+        // Log when throttling first begins, and then only each time the interval has doubled.
+        let is_news = self.logged_ns.saturating_mul(2) <= self.break_even_ns()
+            || (self.logged_ns == self.every_ns && self.logged_ns < self.break_even_ns());
         if is_news {
-            self.told_ns = self.even_ns();
+            self.logged_ns = self.break_even_ns();
         }
         is_news
     }
 
-    /// As a person reads it.
+    /// Describes the current pace for the log.
     #[must_use]
     pub fn words(&self) -> String {
         let ns = Duration::from_nanos;
@@ -122,20 +139,20 @@ impl Throttle {
              moves, every {} when it goes on, and less while nothing does",
             ns(self.sample_ns).as_micros(),
             ms(self.every_ns),
-            ms(self.even_ns())
+            ms(self.break_even_ns())
         )
     }
 }
 
-/// One part in so many of a core: 0.95 %, which with what the sampler's thread does for it is 1 %.
+/// The budget is one part in this many of a core: 0.95 %, or 1 % with the sampler's share of the work.
 const COST_MAX: u64 = 105;
-/// Two seconds of samples that cost half as much again as they may.
+/// Enough for two seconds of samples that are 50 % over budget.
 const CREDIT_NS_MAX: i64 = 10_000_000;
 const DEBT_NS_MAX: u64 = 1_000_000_000;
 const WINDOW_NS: u64 = 500_000_000;
-/// Windows that a mean is of.
+/// How many windows the moving average spans.
 const MEAN_OF: u64 = 8;
-/// After something moved, it is not quiet for so long.
+/// The host counts as active for this long after the last activity.
 const AWAKE_NS: u64 = 50_000_000;
 const INTERVAL_NS_MAX: u64 = 160_000_000;
 
@@ -147,7 +164,7 @@ mod tests {
 
     /// A recorder, and when it took samples.
     struct Run {
-        throttle: Throttle,
+        throttle: RecorderThrottle,
         now_ns: u64,
         used_ns: u64,
         samples: Vec<u64>,
@@ -155,7 +172,7 @@ mod tests {
 
     impl Run {
         fn new() -> Self {
-            let throttle = Throttle::new(EVERY);
+            let throttle = RecorderThrottle::new(EVERY);
             Self { throttle, now_ns: 1_000_000_000_000, used_ns: 0, samples: Vec::new() }
         }
 
@@ -230,7 +247,7 @@ mod tests {
         let burst_ns = 200_000_000;
         for offset_ns in (0..40).map(|ms| ms * 1_000_000) {
             // Out of quiet: the first may be 20 ms late.
-            let mut throttle = Throttle::of(EVERY, 150_000);
+            let mut throttle = RecorderThrottle::of(EVERY, 150_000);
             let (begins_ns, mut at, mut seen) =
                 (1_000_000_000_000 + offset_ns, 1_000_000_000_000, 0);
             while at < begins_ns + burst_ns {
@@ -251,7 +268,7 @@ mod tests {
 
     #[test]
     fn it_says_so_once_and_again_only_when_it_is_much_worse() {
-        let mut throttle = Throttle::new(EVERY);
+        let mut throttle = RecorderThrottle::new(EVERY);
         let (mut words, mut used_ns) = (Vec::new(), 0);
         for window in 1..400_u64 {
             let cost_ns = if window < 200 { 140_000 } else { 1_000_000 };

@@ -1,7 +1,7 @@
 //! Who may touch which slot: the lock-free part of the ring, without the memory and without unsafe.
 //!
-//! Tickets count up from 0 and never come again; ticket `t` stands for slot `t % slots` in lap
-//! `t / slots`. Four marks cut the tickets into who owns them:
+//! Tickets count up from 0 and are never reused. Ticket `t` stands for slot `t % slots` in lap `t / slots`.
+//! Four marks divide the tickets by owner:
 //!
 //! ```text
 //!    free for the next lap │ released, held │ sent, not released │ to be read │ claimed │ free
@@ -15,8 +15,8 @@
 //! - The reader moves `head` over a ticket only when it was released and nobody holds its bytes.
 //! - A writer gets `t` only if `t - head < slots`, so the slot's former ticket lies behind `head`.
 //!
-//! A writer that dies between claim and publish would stop the reader at its ticket (`Claim`'s
-//! drop abandons, so this takes a `mem::forget`); the ring then fills up and refuses, visibly.
+//! A writer that never publishes its claim would stop the reader at that ticket. The ring would then fill
+//! up and count its refusals. Dropping a `SlotClaim` abandons the slot, so this takes a `mem::forget`.
 //!
 //! The orderings are explained in `sync.rs`.
 
@@ -26,7 +26,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// The shared marks and the dense headers.
 #[derive(Debug)]
-pub(super) struct Ledger {
+pub(super) struct SlotLedger {
     tail: CachePadded<AtomicU64>,
     head: CachePadded<AtomicU64>,
     headers: Box<[AtomicU64]>,
@@ -35,14 +35,21 @@ pub(super) struct Ledger {
 
 /// The reader's own marks: `head <= acked <= next <= seen`.
 #[derive(Debug, Default)]
-pub(super) struct Cursor {
+pub(super) struct ReadCursor {
     head: u64,
     acked: u64,
     next: u64,
     seen: u64,
 }
 
-impl Ledger {
+/// A ticket that is ready to be read, with the length of its frame.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct PublishedTicket {
+    pub(super) ticket: u64,
+    pub(super) length: u64,
+}
+
+impl SlotLedger {
     /// `slots` is a power of two.
     pub(super) fn new(slots: usize) -> Self {
         assert!(slots.is_power_of_two());
@@ -54,8 +61,8 @@ impl Ledger {
         }
     }
 
-    /// A ticket of the caller's own, or `None` if the ring is full. `head_seen` is the caller's
-    /// memory of the head: while it suffices, the reader's cache line is left alone.
+    /// Claims a ticket, or returns `None` if the ring is full. `head_seen` is the caller's cached copy of
+    /// the head. While that shows room, the reader's cache line is not touched.
     pub(super) fn claim(&self, head_seen: &mut u64) -> Option<u64> {
         let mut ticket = self.tail.load(Relaxed);
         loop {
@@ -65,6 +72,7 @@ impl Ledger {
                     return None;
                 }
             }
+
             // A stale `ticket`, even one behind the head, fails here and comes back fresh.
             match self.tail.compare_exchange_weak(ticket, ticket + 1, Relaxed, Relaxed) {
                 Ok(_) => return Some(ticket),
@@ -76,23 +84,25 @@ impl Ledger {
     /// Ends the caller's ownership of `ticket`; `length` 0 abandons it.
     pub(super) fn publish(&self, ticket: u64, length: u64) {
         assert!(length <= LENGTH_MASK);
+
+        // With `ticket + 1`, the initial header of zero does not read as ticket 0.
         let header = (ticket + 1) << LENGTH_BITS | length;
         self.headers[self.index(ticket)].store(header, PUBLISH);
     }
 
-    /// One more holder of a slot that the reader has read and not released.
+    /// Adds a holder to a slot that the reader has read and not released.
     pub(super) fn hold(&self, ticket: u64) {
         let before = self.holds[self.index(ticket)].fetch_add(1, Relaxed);
         assert!(before < u32::MAX, "4 billion holds of one slot");
     }
 
-    /// One holder less; it reads the slot no more.
+    /// Removes a holder, who must not read the slot afterwards.
     pub(super) fn let_go(&self, ticket: u64) {
         let before = self.holds[self.index(ticket)].fetch_sub(1, LET_GO);
         assert!(0 < before, "a hold was let go twice");
     }
 
-    /// The slot of a ticket.
+    /// Returns the index of a ticket's slot.
     pub(super) fn index(&self, ticket: u64) -> usize {
         let mask = self.headers.len() - 1;
         // Truncation on a 32-bit machine loses only bits that the mask takes away.
@@ -115,7 +125,7 @@ impl Ledger {
         self.head.load(Relaxed)
     }
 
-    /// How many there are.
+    /// Returns the number of slots.
     pub(super) fn slots(&self) -> u64 {
         u64::try_from(self.headers.len()).unwrap_or(u64::MAX)
     }
@@ -135,27 +145,30 @@ impl Ledger {
     }
 }
 
-impl Cursor {
-    /// The next published ticket and its length; steps over abandoned ones. The head is looked
-    /// after only where there is nothing to read: a reader in a hurry writes nothing shared here.
-    pub(super) fn next(&mut self, ledger: &Ledger) -> Option<(u64, u64)> {
+impl ReadCursor {
+    /// Returns the next published slot, skipping abandoned ones. The head is advanced only when there is no
+    /// frame to return, so a busy reader writes nothing shared here.
+    pub(super) fn next(&mut self, ledger: &SlotLedger) -> Option<PublishedTicket> {
         loop {
             let ticket = self.next;
             let Some(length) = ledger.read(ticket) else {
                 self.settle(ledger);
                 return None;
             };
+
             self.next += 1;
+
+            // After a rewind `next` is behind `seen`, which keeps what was read earlier releasable.
             self.seen = self.seen.max(self.next);
             if length != 0 {
-                return Some((ticket, length));
+                return Some(PublishedTicket { ticket, length });
             }
             self.settle(ledger);
         }
     }
 
-    /// Everything read up to and with `through` is done with; what was not read yet stays.
-    pub(super) fn release(&mut self, ledger: &Ledger, through: u64) {
+    /// Releases every ticket up to and including `through`, except those not read yet.
+    pub(super) fn release(&mut self, ledger: &SlotLedger, through: u64) {
         self.acked = through.saturating_add(1).min(self.seen).max(self.acked);
         self.settle(ledger);
     }
@@ -166,23 +179,28 @@ impl Cursor {
     }
 
     /// Moves the head over what is released and not held, and over abandoned slots behind that.
-    pub(super) fn settle(&mut self, ledger: &Ledger) {
+    pub(super) fn settle(&mut self, ledger: &SlotLedger) {
         let before = self.head;
         loop {
             if self.head < self.acked {
+                // Slots are freed in order, so a held one keeps back all later ones.
                 if ledger.is_held(self.head) {
                     break;
                 }
                 self.head += 1;
             } else if self.head < self.seen && ledger.read(self.head) == Some(0) {
+                // Nobody will acknowledge an abandoned slot, so it is released here.
                 self.head += 1;
                 self.acked = self.head;
             } else {
                 break;
             }
         }
+
         self.next = self.next.max(self.acked);
         assert!(self.acked <= self.next && self.next <= self.seen);
+
+        // An unchanged head is not stored, which leaves its cache line with the writers.
         if before != self.head {
             ledger.head.store(self.head, FREE);
         }
@@ -194,6 +212,6 @@ impl Cursor {
     }
 }
 
-/// Bits of a header that hold the length: 0 to 4,096 and room for none else that is used.
+/// The bits of a header that hold the length, enough for 0 to 4,096.
 const LENGTH_BITS: u32 = 13;
 const LENGTH_MASK: u64 = (1 << LENGTH_BITS) - 1;

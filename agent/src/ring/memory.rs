@@ -1,33 +1,32 @@
 //! The slots' bytes. The only unsafe code of the ring: three ways from a ticket to a slice.
 //!
-//! Invariants: the region holds `slots` × 4,096 bytes and lives as long as this value; all of it
-//! was zeroed at the start, so every byte is initialised; who may touch which slot is the
-//! ledger's word ([`super::ledger`]).
+//! Invariants: the region holds `slots` × 4,096 bytes and lives as long as this value. It was zeroed at the
+//! start, so every byte is initialised. The [ledger](super::ledger) decides who may touch which slot.
 
-use super::ledger::Ledger;
+use super::ledger::SlotLedger;
 use super::sync::AtomicU64;
-use hugepage_config::{Got, Region};
+use hugepage_config::{MemoryRegion, ObtainedPages};
 use std::slice;
 use strobe_wire::limits::FRAME_BYTES_MAX;
 
 /// Everything that writers, the reader and the holders of bytes share.
 #[derive(Debug)]
-pub(super) struct Memory {
-    region: Region,
-    pub(super) ledger: Ledger,
+pub(super) struct RingMemory {
+    region: MemoryRegion,
+    pub(super) ledger: SlotLedger,
     pub(super) refused: AtomicU64,
 }
 
-impl Memory {
+impl RingMemory {
     /// The region must have room for all slots of the ledger.
-    pub(super) fn new(region: Region, slots: usize) -> Self {
+    pub(super) fn new(region: MemoryRegion, slots: usize) -> Self {
         assert!(slots.checked_mul(FRAME_BYTES_MAX).is_some_and(|bytes| bytes <= region.bytes()));
-        Self { region, ledger: Ledger::new(slots), refused: AtomicU64::new(0) }
+        Self { region, ledger: SlotLedger::new(slots), refused: AtomicU64::new(0) }
     }
 
-    /// What the slots lie on.
-    pub(super) fn got(&self) -> Got {
-        self.region.got()
+    /// Returns the kind of pages that back the slots.
+    pub(super) fn pages(&self) -> ObtainedPages {
+        self.region.obtained_pages()
     }
 
     /// The whole slot of a claimed ticket.
@@ -55,14 +54,14 @@ impl Memory {
         unsafe { slice::from_raw_parts(at, length.min(FRAME_BYTES_MAX)) }
     }
 
-    /// Asks the processor for a ticket's first `length` bytes, which will soon be written, and to
-    /// take them away from the other processors' caches.
+    /// Prefetches the first `length` bytes of a slot for writing, which takes them out of other cores'
+    /// caches.
     #[cfg(target_arch = "x86_64")]
-    pub(super) fn fetch_mut(&self, ticket: u64, length: usize) {
+    pub(super) fn prefetch_for_write(&self, ticket: u64, length: usize) {
         let at = self.slot(ticket);
         for offset in (0..length.min(FRAME_BYTES_MAX)).step_by(LINE_BYTES) {
-            // `_mm_prefetch` with the hint to write becomes one to read unless the build is for one
-            // kind of processor; every x86-64 knows this instruction, or takes it for none.
+            // `_mm_prefetch` turns a write hint into a read hint unless the build targets a specific
+            // processor. Every x86-64 either implements this instruction or ignores it.
             // SAFETY: a hint; it reads and writes nothing that the program could see.
             unsafe {
                 std::arch::asm!(
@@ -75,7 +74,7 @@ impl Memory {
     }
 
     #[cfg(not(target_arch = "x86_64"))]
-    pub(super) fn fetch_mut(&self, _: u64, _: usize) {}
+    pub(super) fn prefetch_for_write(&self, _: u64, _: usize) {}
 
     fn slot(&self, ticket: u64) -> *mut u8 {
         let offset = self.ledger.index(ticket) * FRAME_BYTES_MAX;

@@ -16,8 +16,8 @@
 //! **Order.** Slots are read in the order of their claims. A slot that was claimed and not yet
 //! published holds back the ones behind it; an abandoned one is stepped over.
 //!
-//! **Full.** The newest row loses: [`Writer::claim`] gives `None`, the refusal is counted
-//! ([`Writer::refused`]), and the sampler's loss ledger says which sequence numbers it cost.
+//! **Full.** The newest row loses: [`RingWriter::claim`] gives `None`, the refusal is counted
+//! ([`RingWriter::refused`]), and the sampler's loss ledger says which sequence numbers it cost.
 //! Nothing here blocks.
 //!
 //! **Reuse.** A slot is written again only when it was released *and* the last [`Bytes`] over it
@@ -34,62 +34,65 @@ mod memory;
 mod sync;
 
 use bytes::Bytes;
-use hugepage_config::{Got, Region};
-use ledger::Cursor;
-use memory::Memory;
+use hugepage_config::{MemoryRegion, ObtainedPages};
+use ledger::{PublishedTicket, ReadCursor};
+use memory::RingMemory;
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use strobe_wire::limits::FRAME_BYTES_MAX;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_ring::*;
+
 /// A new ring's two ends.
 #[derive(Debug)]
-pub struct Ring {
+pub struct FrameRing {
     /// For the sampler; clone it for more writers.
-    pub writer: Writer,
+    pub writer: RingWriter,
     /// For the network loop.
-    pub reader: Reader,
+    pub reader: RingReader,
 }
 
 /// Puts frames in. Each thread has its own clone.
 #[derive(Clone)]
-pub struct Writer {
-    memory: Arc<Memory>,
+pub struct RingWriter {
+    memory: Arc<RingMemory>,
     head_seen: u64,
-    /// How long the frame before was: the next one is guessed to be as long.
-    before: usize,
+    /// The length of the previous frame, which is the estimate for the next.
+    last_length: usize,
 }
 
-/// A slot that is being written: 4 KiB of the caller's own. Dropping it abandons the slot.
-pub struct Claim<'a> {
-    memory: &'a Memory,
+/// Exclusive access to a slot of 4 KiB. Dropping it without publishing abandons the slot.
+pub struct SlotClaim<'a> {
+    memory: &'a RingMemory,
     ticket: u64,
     /// What `Drop` publishes: 0 is "abandoned".
     length: u64,
-    before: &'a mut usize,
+    last_length: &'a mut usize,
 }
 
 /// Takes frames out, in the order of their claims.
-pub struct Reader {
-    memory: Arc<Memory>,
-    cursor: Cursor,
+pub struct RingReader {
+    memory: Arc<RingMemory>,
+    cursor: ReadCursor,
 }
 
-/// How far a ring has come, for those who neither write nor read.
+/// A view of a ring's progress, for code that neither writes nor reads it.
 #[derive(Clone)]
-pub struct Marks(Arc<Memory>);
+pub struct RingMarks(Arc<RingMemory>);
 
 /// A published frame, seen in place.
-pub struct Slot<'a> {
-    memory: &'a Arc<Memory>,
+pub struct PublishedSlot<'a> {
+    memory: &'a Arc<RingMemory>,
     ticket: u64,
     length: usize,
 }
 
-/// Names one publication of one slot; later ones are greater.
+/// Identifies one use of one slot. Later tickets are greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct Ticket(u64);
+pub struct SlotTicket(u64);
 
 /// Why a ring cannot be made.
 #[derive(Debug, thiserror::Error)]
@@ -107,12 +110,12 @@ pub enum RingError {
     },
 }
 
-impl Ring {
-    /// A ring of `slots` (a power of two) × 4 KiB in `region`.
+impl FrameRing {
+    /// Creates a ring of `slots` (a power of two) × 4 KiB in `region`.
     ///
     /// # Errors
     /// See [`RingError`].
-    pub fn new(slots: usize, region: Region) -> Result<Self, RingError> {
+    pub fn new(slots: usize, region: MemoryRegion) -> Result<Self, RingError> {
         if !slots.is_power_of_two() || SLOTS_MAX < slots {
             return Err(RingError::Slots(slots));
         }
@@ -120,26 +123,33 @@ impl Ring {
         if bytes / FRAME_BYTES_MAX < slots {
             return Err(RingError::Region { slots, bytes });
         }
-        let memory = Arc::new(Memory::new(region, slots));
+
+        let memory = Arc::new(RingMemory::new(region, slots));
         Ok(Self {
-            writer: Writer { memory: Arc::clone(&memory), head_seen: 0, before: 0 },
-            reader: Reader { memory, cursor: Cursor::default() },
+            writer: RingWriter { memory: Arc::clone(&memory), head_seen: 0, last_length: 0 },
+            reader: RingReader { memory, cursor: ReadCursor::default() },
         })
     }
 }
 
-impl Writer {
-    /// A slot to write, or `None` if the ring is full; that is counted.
+impl RingWriter {
+    /// Claims a slot to write. If the ring is full, counts the refusal and returns `None`.
     #[must_use]
-    pub fn claim(&mut self) -> Option<Claim<'_>> {
+    pub fn claim(&mut self) -> Option<SlotClaim<'_>> {
         let Some(ticket) = self.memory.ledger.claim(&mut self.head_seen) else {
             self.memory.refused.fetch_add(1, Relaxed);
             return None;
         };
+
         // The slot's lines leave the reader's cache all at once, not one by one as they are written
         // (one producer: 112 → 98 ns a row of 1 KiB).
-        self.memory.fetch_mut(ticket, self.before);
-        Some(Claim { memory: &self.memory, ticket, length: 0, before: &mut self.before })
+        self.memory.prefetch_for_write(ticket, self.last_length);
+        Some(SlotClaim {
+            memory: &self.memory,
+            ticket,
+            length: 0,
+            last_length: &mut self.last_length,
+        })
     }
 
     /// Claims refused since the start, by all writers.
@@ -154,48 +164,50 @@ impl Writer {
         self.memory.ledger.occupied()
     }
 
-    /// How far this ring has come.
+    /// Returns a view of this ring's progress.
     #[must_use]
-    pub fn marks(&self) -> Marks {
-        Marks(Arc::clone(&self.memory))
+    pub fn marks(&self) -> RingMarks {
+        RingMarks(Arc::clone(&self.memory))
     }
 }
 
-impl fmt::Debug for Marks {
+impl fmt::Debug for RingMarks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Marks({}..{})", self.released(), self.claimed())
     }
 }
 
-impl Marks {
+impl RingMarks {
     /// Slots claimed since the start.
     #[must_use]
     pub fn claimed(&self) -> u64 {
         self.0.ledger.claimed()
     }
 
-    /// Of these, slots that are free again; all before them are, too.
+    /// Slots freed since the start. They are freed in the order of their claims.
     #[must_use]
     pub fn released(&self) -> u64 {
         self.0.ledger.released()
     }
 }
 
-impl Claim<'_> {
+impl SlotClaim<'_> {
     /// Gives the first `length` bytes to the reader.
     ///
     /// # Panics
     /// If `length` is 0 or more than the slot has.
-    pub fn publish(mut self, length: usize) -> Ticket {
+    pub fn publish(mut self, length: usize) -> SlotTicket {
         assert!(0 < length);
         assert!(length <= FRAME_BYTES_MAX);
+
+        // `Drop` does the publishing, at the end of this function.
         self.length = u64::try_from(length).unwrap_or(0);
-        *self.before = length;
-        Ticket(self.ticket)
+        *self.last_length = length;
+        SlotTicket(self.ticket)
     }
 }
 
-impl Deref for Claim<'_> {
+impl Deref for SlotClaim<'_> {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
@@ -205,20 +217,20 @@ impl Deref for Claim<'_> {
     }
 }
 
-impl DerefMut for Claim<'_> {
+impl DerefMut for SlotClaim<'_> {
     fn deref_mut(&mut self) -> &mut [u8] {
         // SAFETY: as in `deref`, and `&mut self` makes this slice the only one.
         unsafe { self.memory.slot_mut(self.ticket) }
     }
 }
 
-impl Drop for Claim<'_> {
+impl Drop for SlotClaim<'_> {
     fn drop(&mut self) {
         self.memory.ledger.publish(self.ticket, self.length);
     }
 }
 
-impl Reader {
+impl RingReader {
     /// The next published frame, or `None` until there is one. It stays occupied until it is
     /// released.
     #[must_use]
@@ -226,25 +238,25 @@ impl Reader {
         clippy::should_implement_trait,
         reason = "a lending iterator: slots borrow the reader"
     )]
-    pub fn next(&mut self) -> Option<Slot<'_>> {
-        let (ticket, length) = self.cursor.next(&self.memory.ledger)?;
+    pub fn next(&mut self) -> Option<PublishedSlot<'_>> {
+        let PublishedTicket { ticket, length } = self.cursor.next(&self.memory.ledger)?;
         let length = usize::try_from(length).unwrap_or(FRAME_BYTES_MAX);
-        Some(Slot { memory: &self.memory, ticket, length })
+        Some(PublishedSlot { memory: &self.memory, ticket, length })
     }
 
-    /// Everything up to and with `through` is acknowledged. Frames that were never read stay,
-    /// whatever is acknowledged; what is still held is freed when it is let go.
-    pub fn release(&mut self, through: Ticket) {
+    /// Releases all frames up to and including `through`, except those never read. A slot that is still
+    /// held is freed after its last holder lets go.
+    pub fn release(&mut self, through: SlotTicket) {
         self.cursor.release(&self.memory.ledger, through.0);
     }
 
-    /// Starts again at the first frame that was not released: the connection is a new one.
+    /// Goes back to the first unreleased frame, to send it again on a new connection.
     pub fn rewind(&mut self) {
         self.cursor.rewind();
     }
 
-    /// Frees what was released while somebody held it. [`Reader::next`] and
-    /// [`Reader::release`] do it too; call it when neither is due and writers are refused.
+    /// Frees what was released while somebody held it. [`RingReader::next`] and
+    /// [`RingReader::release`] do it too; call it when neither is due and writers are refused.
     pub fn settle(&mut self) {
         self.cursor.settle(&self.memory.ledger);
     }
@@ -255,19 +267,19 @@ impl Reader {
         self.cursor.unreleased()
     }
 
-    /// Slots in use, as [`Writer::occupied`].
+    /// Slots in use, as [`RingWriter::occupied`].
     #[must_use]
     pub fn occupied(&self) -> u64 {
         self.memory.ledger.occupied()
     }
 
-    /// Slots there are.
+    /// Returns the number of slots.
     #[must_use]
     pub fn slots(&self) -> u64 {
         self.memory.ledger.slots()
     }
 
-    /// Slots claimed since the start: it tells whether somebody wrote since it was last asked.
+    /// Returns how many slots were claimed since the start. A change means that somebody has written.
     #[must_use]
     pub fn claimed(&self) -> u64 {
         self.memory.ledger.claimed()
@@ -279,31 +291,32 @@ impl Reader {
         self.memory.refused.load(Relaxed)
     }
 
-    /// What the slots lie on.
+    /// Returns the kind of pages that back the slots.
     #[must_use]
-    pub fn pages(&self) -> Got {
-        self.memory.got()
+    pub fn pages(&self) -> ObtainedPages {
+        self.memory.pages()
     }
 }
 
-impl Slot<'_> {
-    /// Its name, for [`Reader::release`].
+impl PublishedSlot<'_> {
+    /// Returns the ticket to pass to [`RingReader::release`].
     #[must_use]
-    pub fn ticket(&self) -> Ticket {
-        Ticket(self.ticket)
+    pub fn ticket(&self) -> SlotTicket {
+        SlotTicket(self.ticket)
     }
 
     /// The frame as [`Bytes`], without a copy. The slot is not written again while it, or any
     /// clone or part of it, is there.
     #[must_use]
     pub fn bytes(&self) -> Bytes {
+        // The hold is taken while `self` still borrows the reader, so no release can come in between.
         self.memory.ledger.hold(self.ticket);
         let memory = Arc::clone(self.memory);
-        Bytes::from_owner(Hold { memory, ticket: self.ticket, length: self.length })
+        Bytes::from_owner(SlotGuard { memory, ticket: self.ticket, length: self.length })
     }
 }
 
-impl Deref for Slot<'_> {
+impl Deref for PublishedSlot<'_> {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
@@ -313,13 +326,13 @@ impl Deref for Slot<'_> {
 }
 
 /// Owner of a `Bytes` over a slot: keeps the memory mapped and the slot from being reused.
-struct Hold {
-    memory: Arc<Memory>,
+struct SlotGuard {
+    memory: Arc<RingMemory>,
     ticket: u64,
     length: usize,
 }
 
-impl AsRef<[u8]> for Hold {
+impl AsRef<[u8]> for SlotGuard {
     fn as_ref(&self) -> &[u8] {
         // SAFETY: read by the reader before the hold was taken, and the hold count keeps the
         // head behind the ticket until `self` is dropped.
@@ -327,31 +340,31 @@ impl AsRef<[u8]> for Hold {
     }
 }
 
-impl Drop for Hold {
+impl Drop for SlotGuard {
     fn drop(&mut self) {
         self.memory.ledger.let_go(self.ticket);
     }
 }
 
-impl fmt::Debug for Writer {
+impl fmt::Debug for RingWriter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Writer").field("memory", &self.memory).finish_non_exhaustive()
     }
 }
 
-impl fmt::Debug for Claim<'_> {
+impl fmt::Debug for SlotClaim<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Claim").field("ticket", &self.ticket).finish_non_exhaustive()
     }
 }
 
-impl fmt::Debug for Reader {
+impl fmt::Debug for RingReader {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Reader").field("cursor", &self.cursor).finish_non_exhaustive()
     }
 }
 
-impl fmt::Debug for Slot<'_> {
+impl fmt::Debug for PublishedSlot<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Slot")
             .field("ticket", &self.ticket)

@@ -1,17 +1,18 @@
 //! The ring against a plain queue, and under threads.
 
 use super::*;
-use hugepage_config::Want;
+use hugepage_config::WantedPages;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::VecDeque;
 use std::thread;
 
-fn ring(slots: usize) -> Ring {
-    Ring::new(slots, Region::map(slots * FRAME_BYTES_MAX, Want::Plain).unwrap()).unwrap()
+fn ring(slots: usize) -> FrameRing {
+    FrameRing::new(slots, MemoryRegion::map(slots * FRAME_BYTES_MAX, WantedPages::Plain).unwrap())
+        .unwrap()
 }
 
-fn put(writer: &mut Writer, text: &[u8]) -> Option<Ticket> {
+fn put(writer: &mut RingWriter, text: &[u8]) -> Option<SlotTicket> {
     let mut claim = writer.claim()?;
     claim[..text.len()].copy_from_slice(text);
     Some(claim.publish(text.len()))
@@ -19,7 +20,7 @@ fn put(writer: &mut Writer, text: &[u8]) -> Option<Ticket> {
 
 #[test]
 fn frames_come_out_in_order_and_stay_until_released() {
-    let Ring { mut writer, mut reader } = ring(2);
+    let FrameRing { mut writer, mut reader } = ring(2);
     let first = put(&mut writer, b"one").unwrap();
     put(&mut writer, b"two").unwrap();
     assert!(put(&mut writer, b"three").is_none());
@@ -36,7 +37,7 @@ fn frames_come_out_in_order_and_stay_until_released() {
 
 #[test]
 fn an_abandoned_slot_is_stepped_over_and_freed() {
-    let Ring { mut writer, mut reader } = ring(2);
+    let FrameRing { mut writer, mut reader } = ring(2);
     for _ in 0..10 {
         drop(writer.claim().unwrap());
         assert!(reader.next().is_none());
@@ -52,7 +53,7 @@ fn an_abandoned_slot_is_stepped_over_and_freed() {
 
 #[test]
 fn a_slot_in_the_making_holds_back_those_behind_it() {
-    let Ring { mut writer, mut reader } = ring(4);
+    let FrameRing { mut writer, mut reader } = ring(4);
     let mut other = writer.clone();
     let mut slow = writer.claim().unwrap();
     put(&mut other, b"fast").unwrap();
@@ -65,7 +66,7 @@ fn a_slot_in_the_making_holds_back_those_behind_it() {
 
 #[test]
 fn bytes_keep_their_slot_from_being_written_after_its_release() {
-    let Ring { mut writer, mut reader } = ring(1);
+    let FrameRing { mut writer, mut reader } = ring(1);
     let ticket = put(&mut writer, b"sent").unwrap();
     let bytes = reader.next().unwrap().bytes();
     let tail = bytes.slice(2..);
@@ -81,7 +82,7 @@ fn bytes_keep_their_slot_from_being_written_after_its_release() {
 
 #[test]
 fn bytes_outlive_the_ring() {
-    let Ring { mut writer, mut reader } = ring(1);
+    let FrameRing { mut writer, mut reader } = ring(1);
     put(&mut writer, b"still here").unwrap();
     let bytes = reader.next().unwrap().bytes();
     drop((writer, reader));
@@ -90,8 +91,8 @@ fn bytes_outlive_the_ring() {
 
 #[test]
 fn rewinding_sends_again_what_was_not_released() {
-    let Ring { mut writer, mut reader } = ring(4);
-    let tickets: Vec<Ticket> =
+    let FrameRing { mut writer, mut reader } = ring(4);
+    let tickets: Vec<SlotTicket> =
         [b"a", b"b", b"c"].iter().map(|text| put(&mut writer, *text).unwrap()).collect();
     let held = reader.next().unwrap().bytes();
     assert!(reader.next().is_some());
@@ -111,15 +112,15 @@ fn rewinding_sends_again_what_was_not_released() {
 
 #[test]
 fn an_acknowledgement_of_the_future_frees_nothing_unread() {
-    let Ring { mut writer, mut reader } = ring(2);
+    let FrameRing { mut writer, mut reader } = ring(2);
     put(&mut writer, b"unread").unwrap();
-    reader.release(Ticket(u64::MAX));
+    reader.release(SlotTicket(u64::MAX));
     assert_eq!(reader.next().as_deref(), Some(&b"unread"[..]));
 }
 
 #[test]
 fn the_reader_sees_that_somebody_wrote() {
-    let Ring { mut writer, mut reader } = ring(2);
+    let FrameRing { mut writer, mut reader } = ring(2);
     assert_eq!(reader.claimed(), 0);
     put(&mut writer, b"a").unwrap();
     assert_eq!(reader.claimed(), 1);
@@ -132,10 +133,10 @@ fn the_reader_sees_that_somebody_wrote() {
 
 #[test]
 fn rings_that_cannot_be_are_refused_with_the_reason() {
-    let region = || Region::map(4 * FRAME_BYTES_MAX, Want::Plain).unwrap();
-    assert!(matches!(Ring::new(3, region()), Err(RingError::Slots(3))));
-    assert!(matches!(Ring::new(0, region()), Err(RingError::Slots(0))));
-    assert!(matches!(Ring::new(8, region()), Err(RingError::Region { slots: 8, .. })));
+    let region = || MemoryRegion::map(4 * FRAME_BYTES_MAX, WantedPages::Plain).unwrap();
+    assert!(matches!(FrameRing::new(3, region()), Err(RingError::Slots(3))));
+    assert!(matches!(FrameRing::new(0, region()), Err(RingError::Slots(0))));
+    assert!(matches!(FrameRing::new(8, region()), Err(RingError::Region { slots: 8, .. })));
 }
 
 /// What a test does to the ring; the model beside it says what must come of it.
@@ -201,7 +202,7 @@ impl Model {
     }
 }
 
-fn apply(model: &mut Model, ring: &mut Ring, slots: usize, op: &Op) {
+fn apply(model: &mut Model, ring: &mut FrameRing, slots: usize, op: &Op) {
     match *op {
         Op::Put(fill, length) => {
             let claim = ring.writer.claim();
@@ -239,7 +240,7 @@ fn apply(model: &mut Model, ring: &mut Ring, slots: usize, op: &Op) {
         }
         Op::Release(which) => {
             let through = model.acked + u64::try_from(which % (slots + 1)).unwrap();
-            ring.reader.release(Ticket(through));
+            ring.reader.release(SlotTicket(through));
             model.acked = model.acked.max((through + 1).min(model.seen));
             model.settle();
         }
@@ -277,7 +278,7 @@ proptest! {
 #[test]
 fn two_writers_a_reader_and_a_holder_agree() {
     const FRAMES: u64 = 20_000;
-    let Ring { writer, mut reader } = ring(16);
+    let FrameRing { writer, mut reader } = ring(16);
     let (hand, held) = std::sync::mpsc::sync_channel::<(Bytes, u8)>(4);
     let holder = thread::spawn(move || {
         for (bytes, fill) in held {

@@ -1,83 +1,67 @@
-//! The loop of all other inputs: one thread, there only if one of them is configured.
+//! The event loop of all inputs. Its thread exists only if an input is configured.
 //!
 //! ```text
 //! wait (stop, sockets, pipes, the next thing due) -> read what is ready, each a bounded part
 //!   -> time out -> start what is due -> rows into the outbox
 //! ```
 //!
-//! Events are edges: a source that was not read to its end is read on in the next turn, which does not
-//! wait then. Names are resolved on threads of their own, one for a name at a time.
+//! Events are edge-triggered. A source that was not read to its end stays marked as ready, and the next
+//! turn continues with it without waiting. Host names are resolved on threads of their own.
 
-mod commands;
-mod doors;
-mod scrapes;
-mod streams;
-mod writes;
-
-use super::{AgentError, Stop, io_error, spawn};
+use super::error::{AgentError, io_error};
+use super::stop::StopHandle;
+use super::threads::spawn;
 use crate::clock;
-use crate::input::board::{Absent, Board, Room};
-use crate::input::{Inputs, Outbox};
-use crate::sampler::Tick;
-use crate::schemas::Table;
-use commands::Commands;
-use doors::Doors;
+use crate::inputs::context::{
+    EXEC, INDEX_MASK, InputContext, InputCounts, REMOTE_WRITE, SCRAPE, SOCKET, STATSD, STOP, WAKER,
+};
+use crate::inputs::exec::CommandRunner;
+use crate::inputs::remote_write::RemoteWriteServer;
+use crate::inputs::scrape::ScrapeRunner;
+use crate::inputs::series_table::{AbsentSeriesPolicy, SeriesBudget, SeriesTable};
+use crate::inputs::socket::SocketServer;
+use crate::inputs::statsd::StatsdServer;
+use crate::inputs::{InputsConfig, RowOutbox};
+use crate::sampler::TickTime;
+use crate::schemas::SchemaTableState;
 use mio::unix::SourceFd;
-use mio::{Events, Interest, Poll, Registry, Token, Waker};
-use scrapes::Scrapes;
+use mio::{Events, Interest, Poll, Token, Waker};
 use std::io;
 use std::os::fd::{AsFd, AsRawFd};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
-use streams::Listeners;
+use strobe_formats::prometheus_text::SeriesName;
 use strobe_wire::schema::Labels;
-use writes::Writes;
 
-/// What a turn works with.
-struct Turn<'l> {
-    now: Tick,
-    outbox: &'l Outbox,
-    registry: &'l Registry,
-    waker: &'l Arc<Waker>,
-    buffer: &'l mut [u8],
-}
-
-/// What was counted of an input since the start.
-struct Counted {
-    input: String,
-    taken: Option<u64>,
-    refused: [(&'static str, u64); 4],
-}
-
-struct Loop {
+struct InputLoop {
     poll: Poll,
     waker: Arc<Waker>,
-    outbox: Outbox,
+    outbox: RowOutbox,
     buffer: Vec<u8>,
-    scrapes: Scrapes,
-    commands: Commands,
-    doors: Doors,
-    writes: Writes,
-    streams: Listeners,
-    own: Board,
-    told_ns: u64,
+    scrapes: ScrapeRunner,
+    commands: CommandRunner,
+    statsd: StatsdServer,
+    remote_write: RemoteWriteServer,
+    socket: SocketServer,
+    counters: SeriesTable,
+    reported_ns: u64,
 }
 
-/// The thread at work.
+/// A handle to the running inputs' thread.
 #[derive(Debug)]
-pub(crate) struct InputReading {
-    outbox: Outbox,
+pub(crate) struct InputThread {
+    outbox: RowOutbox,
     thread: JoinHandle<()>,
 }
 
-impl InputReading {
-    /// Where its rows come.
-    pub(crate) fn outbox(&self) -> Outbox {
+impl InputThread {
+    /// Returns the queue in which its rows arrive.
+    pub(crate) fn outbox(&self) -> RowOutbox {
         self.outbox.clone()
     }
 
-    /// Until all that it started has ended, which is soon after a stop.
+    /// Waits for the thread, which kills its commands and ends soon after a stop.
     pub(crate) fn wait(self) {
         if self.thread.join().is_err() {
             log::error!("the thread of other inputs panicked; this is a bug");
@@ -85,40 +69,44 @@ impl InputReading {
     }
 }
 
-/// Reads other inputs for somebody who keeps their rows himself.
-pub(crate) fn read_inputs(inputs: &Inputs, stop: &Stop) -> Result<InputReading, AgentError> {
-    let reading = start(inputs, &Arc::new(Table::new()), stop)?;
+/// Starts the inputs for a caller that consumes their rows itself, without a ring.
+pub(crate) fn read_inputs(
+    inputs: &InputsConfig,
+    stop: &StopHandle,
+) -> Result<InputThread, AgentError> {
+    let reading = start(inputs, &Arc::new(SchemaTableState::new()), stop)?;
     reading.ok_or(AgentError::NoInput)
 }
 
-/// Starts the thread, if there is anything for it to do.
+/// Starts the thread, unless no input is configured.
 pub(super) fn start(
-    inputs: &Inputs,
-    table: &Arc<Table>,
-    stop: &Stop,
-) -> Result<Option<InputReading>, AgentError> {
+    inputs: &InputsConfig,
+    schemas: &Arc<SchemaTableState>,
+    stop: &StopHandle,
+) -> Result<Option<InputThread>, AgentError> {
     if inputs.is_empty() {
         return Ok(None);
     }
-    let outbox = Outbox::default();
-    let mut all = Loop::new(inputs, table, outbox.clone(), stop)?;
+
+    let outbox = RowOutbox::default();
+    let mut all = InputLoop::new(inputs, schemas, outbox.clone(), stop)?;
     let stop = stop.clone();
-    // It ends with the others; what it started is ended by it.
+    // However the loop ends, no command is left running.
     let thread = spawn("strobe-inputs", move || {
         if let Err(error) = all.run(&stop) {
-            log::error!("no other input is read any more: {error}");
+            log::error!("the inputs have stopped: {error}");
         }
         all.commands.kill_all();
     })?;
-    Ok(Some(InputReading { outbox, thread }))
+    Ok(Some(InputThread { outbox, thread }))
 }
 
-impl Loop {
+impl InputLoop {
     fn new(
-        inputs: &Inputs,
-        table: &Arc<Table>,
-        outbox: Outbox,
-        stop: &Stop,
+        inputs: &InputsConfig,
+        schemas: &Arc<SchemaTableState>,
+        outbox: RowOutbox,
+        stop: &StopHandle,
     ) -> Result<Self, AgentError> {
         let poll = Poll::new().map_err(io_error("make a poll"))?;
         let waker = Waker::new(poll.registry(), WAKER).map_err(io_error("make a waker"))?;
@@ -126,27 +114,38 @@ impl Loop {
         poll.registry()
             .register(&mut SourceFd(&end), STOP, Interest::READABLE)
             .map_err(io_error("register with the poll"))?;
+
         let now_ns = clock::boottime_ns();
-        let room = Room::new(inputs.series_max);
-        let own =
-            Board::new("inputs".to_owned(), OWN_SERIES, Room::new(OWN_SERIES), Arc::clone(table));
+        let budget = SeriesBudget::new(inputs.series_max);
+
+        // The counters have a budget of their own, so they are still reported when the inputs have used up
+        // theirs.
+        let own = SeriesTable::new(
+            "inputs".to_owned(),
+            COUNTER_SERIES,
+            SeriesBudget::new(COUNTER_SERIES),
+            Arc::clone(schemas),
+        );
+
         Ok(Self {
             poll,
             waker: Arc::new(waker),
             outbox,
             buffer: vec![0; BUFFER_BYTES],
-            scrapes: Scrapes::new(inputs, &room, table, now_ns),
-            commands: Commands::new(inputs, &room, table, now_ns),
-            doors: Doors::new(inputs, &room, table, now_ns),
-            writes: Writes::new(inputs, &room, table),
-            streams: Listeners::new(inputs, &room, table),
-            own,
-            told_ns: now_ns,
+            scrapes: ScrapeRunner::new(inputs, &budget, schemas, now_ns),
+            commands: CommandRunner::new(inputs, &budget, schemas, now_ns),
+            statsd: StatsdServer::new(inputs, &budget, schemas, now_ns),
+            remote_write: RemoteWriteServer::new(inputs, &budget, schemas),
+            socket: SocketServer::new(inputs, &budget, schemas),
+            counters: own,
+            reported_ns: now_ns,
         })
     }
 
-    fn run(&mut self, stop: &Stop) -> Result<(), AgentError> {
+    fn run(&mut self, stop: &StopHandle) -> Result<(), AgentError> {
         let mut events = Events::with_capacity(64);
+
+        // The first turn opens the sockets, so there is nothing to wait for before it.
         let mut wait = Some(Duration::ZERO);
         loop {
             match self.poll.poll(&mut events, wait) {
@@ -155,129 +154,127 @@ impl Loop {
                 }
                 _ => {}
             }
+
             if stop.is_stopped() {
                 return Ok(());
             }
+
+            // Events only mark sources as ready. All I/O happens in the turn.
             for event in &events {
-                self.ready(event.token());
+                self.mark_ready(event.token());
             }
             wait = self.turn();
         }
     }
 
-    fn ready(&mut self, Token(token): Token) {
+    fn mark_ready(&mut self, Token(token): Token) {
         let index = token & INDEX_MASK;
         match token & !INDEX_MASK {
-            SCRAPE => self.scrapes.ready(index),
-            COMMAND => self.commands.ready(index),
-            DOOR => self.doors.ready(index),
-            WRITE => self.writes.ready(index),
-            STREAM => self.streams.ready(index),
+            SCRAPE => self.scrapes.mark_ready(index),
+            EXEC => self.commands.mark_ready(index),
+            STATSD => self.statsd.mark_ready(index),
+            REMOTE_WRITE => self.remote_write.mark_ready(index),
+            SOCKET => self.socket.mark_ready(index),
             _ => {}
         }
     }
 
-    /// Does what there is to do; how long there is nothing more.
+    /// Gives every input a turn. Returns how long the loop may sleep.
     fn turn(&mut self) -> Option<Duration> {
-        let now = Tick { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() };
+        let now = TickTime { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() };
         let (registry, waker) = (self.poll.registry(), &self.waker);
         let (outbox, buffer) = (&self.outbox, &mut self.buffer[..]);
-        let mut turn = Turn { now, outbox, registry, waker, buffer };
+        let mut context = InputContext { now, outbox, registry, waker, buffer };
+
         let due = [
-            self.scrapes.turn(&mut turn),
-            self.commands.turn(&mut turn),
-            self.doors.turn(&mut turn),
-            self.writes.turn(&mut turn),
-            self.streams.turn(&mut turn),
-            Some(self.told_ns + TELL_NS),
+            self.scrapes.turn(&mut context),
+            self.commands.turn(&mut context),
+            self.statsd.turn(&mut context),
+            self.remote_write.turn(&mut context),
+            self.socket.turn(&mut context),
+            Some(self.reported_ns + REPORT_INTERVAL_NS),
         ];
-        if self.told_ns + TELL_NS <= now.boottime_ns {
-            self.tell(now);
+        if self.reported_ns + REPORT_INTERVAL_NS <= now.boottime_ns {
+            self.report_counts(now);
         }
+
         let next_ns = due.into_iter().flatten().min();
-        // A millisecond is epoll's own; less would be no wait at all.
+        // epoll counts in milliseconds, so that is the shortest wait.
         next_ns.map(|at| match at.saturating_sub(now.boottime_ns) {
             0 => Duration::ZERO,
             ns => Duration::from_nanos(ns).max(Duration::from_millis(1)),
         })
     }
 
-    /// What became of everything, as series of this host.
-    fn tell(&mut self, now: Tick) {
-        self.told_ns = now.boottime_ns;
-        self.own.begin();
-        let mut all = self.scrapes.counted();
-        all.extend(self.commands.counted());
-        all.extend(self.doors.counted());
-        all.extend(self.writes.counted());
-        all.extend(self.streams.counted());
-        for Counted { input, taken, refused } in all {
-            let own = &mut self.own;
-            let mut put = |name: &str, why: Option<&str>, count: u64| {
-                let count = f64::from(u32::try_from(count).unwrap_or(u32::MAX));
-                let key = format!("{name} {input} {}", why.unwrap_or(""));
-                own.put(&key, count, |_| {
-                    let mut labels = vec![("input".to_owned(), input.clone())];
-                    labels.extend(why.map(|why| ("why".to_owned(), why.to_owned())));
-                    Some((name.to_owned(), Labels::new(labels)))
-                });
-            };
-            if let Some(taken) = taken {
-                put("strobe_input_samples_total", None, taken);
-            }
-            for (why, count) in refused.into_iter().filter(|(why, _)| !why.is_empty()) {
-                put("strobe_input_refused_total", Some(why), count);
-            }
+    /// Reports the counters of all inputs as series of this host.
+    fn report_counts(&mut self, now: TickTime) {
+        self.reported_ns = now.boottime_ns;
+        self.counters.begin();
+        let mut all = self.scrapes.counts();
+        all.extend(self.commands.counts());
+        all.extend(self.statsd.counts());
+        all.extend(self.remote_write.counts());
+        all.extend(self.socket.counts());
+
+        for counts in all {
+            put_counts(&mut self.counters, &counts);
         }
-        self.own.finish(now, Absent::Stale, &self.outbox);
+
+        self.counters.finish(now, AbsentSeriesPolicy::Stale, &self.outbox);
     }
 }
 
-/// A source's place in the poll.
-fn token(kind: usize, index: usize) -> Token {
-    debug_assert!(index <= INDEX_MASK, "every list has a bound below it");
-    Token(kind | index)
+/// Puts one input's totals into the table of counters.
+fn put_counts(counters: &mut SeriesTable, InputCounts { input, accepted, refused }: &InputCounts) {
+    let mut put = |name: &str, why: Option<&str>, count: u64| {
+        #[expect(clippy::cast_precision_loss, reason = "exact up to 2^53")]
+        let count = count as f64;
+        let key = format!("{name} {input} {}", why.unwrap_or(""));
+        counters.put(&key, count, |_| {
+            let mut labels = vec![("input".to_owned(), input.clone())];
+            labels.extend(why.map(|why| ("why".to_owned(), why.to_owned())));
+            Some(SeriesName { name: name.to_owned(), labels: Labels::new(labels) })
+        });
+    };
+
+    // Scrapes and commands keep no total of accepted samples.
+    if let Some(accepted) = accepted {
+        put("strobe_input_samples_total", None, *accepted);
+    }
+    for (why, count) in refused.iter().filter(|(why, _)| !why.is_empty()) {
+        put("strobe_input_refused_total", Some(why), *count);
+    }
 }
 
-/// The next moment of something that is due every so often: what was missed is not made up for.
-fn after(due_ns: u64, every_ms: u64, now_ns: u64) -> u64 {
-    let every_ns = every_ms.saturating_mul(1_000_000).max(1);
-    let missed = now_ns.saturating_sub(due_ns) / every_ns;
-    due_ns.saturating_add(every_ns.saturating_mul(missed + 1))
-}
-
-/// Inputs of one interval begin apart from each other, the same way in each life.
-fn first_ns(name: &str, every_ms: u64, now_ns: u64) -> u64 {
-    let hash = name.bytes().fold(17_u64, |hash, byte| hash.wrapping_mul(31) + u64::from(byte));
-    now_ns + hash % every_ms.clamp(1, SPREAD_MS) * 1_000_000
-}
-
-const INDEX_MASK: usize = 0xffff;
-const STOP: Token = Token(1 << 16);
-const WAKER: Token = Token(2 << 16);
-const SCRAPE: usize = 3 << 16;
-const COMMAND: usize = 4 << 16;
-const DOOR: usize = 5 << 16;
-const WRITE: usize = 6 << 16;
-const STREAM: usize = 7 << 16;
 /// The largest datagram.
 const BUFFER_BYTES: usize = 64 << 10;
-const TELL_NS: u64 = 15_000_000_000;
-const SPREAD_MS: u64 = 1_000;
-/// Five of each of 131 inputs.
-const OWN_SERIES: usize = 800;
+const REPORT_INTERVAL_NS: u64 = 15_000_000_000;
+/// Room for five counters for each of at most 131 inputs.
+const COUNTER_SERIES: usize = 800;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// The totals stopped at 2^32 - 1, which 100,000 StatsD values a second reach in half a day.
     #[test]
-    fn what_was_missed_is_not_made_up_for() {
-        let second = 1_000_000_000;
-        assert_eq!(after(5 * second, 1_000, 5 * second), 6 * second);
-        assert_eq!(after(5 * second, 1_000, 9 * second + 1), 10 * second);
-        assert_eq!(after(5 * second, 1_000, 2 * second), 6 * second, "early is no reason");
-        let first = first_ns("node", 15_000, 7);
-        assert!((7..7 + SPREAD_MS * 1_000_000).contains(&first));
+    fn totals_keep_growing_beyond_32_bits() {
+        let mut counters =
+            SeriesTable::new("x".to_owned(), 1, SeriesBudget::new(1), Arc::default());
+        let counts = InputCounts {
+            input: "statsd".to_owned(),
+            accepted: Some(5_000_000_000),
+            refused: [("", 0); 4],
+        };
+        put_counts(&mut counters, &counts);
+
+        let (outbox, mut values) = (RowOutbox::default(), Vec::new());
+        counters.finish(
+            TickTime { wall_ns: 1, boottime_ns: 1 },
+            AbsentSeriesPolicy::Stale,
+            &outbox,
+        );
+        outbox.drain(|_, row| values.extend_from_slice(row.values));
+        assert_eq!(values, [5e9_f64.to_bits()]);
     }
 }

@@ -1,101 +1,113 @@
-//! The network: one socket, one link, and what they are used for.
+//! Drives the agent's UDP socket and QUIC link, first to enrol and then to send frames.
 //!
 //! ```text
 //!          token                          frames, renewals
 //! Enrol -----------> identity.pem -----> Send
-//!   ^------------ the broker does not believe the certificate, and there is a token
+//!   ^------------ the broker does not trust the certificate, and there is a token
 //! ```
 //!
-//! A renewed certificate is used at once and saved; if it cannot be saved, the old one, which is
-//! good for some time still, is what the next start finds.
+//! A renewed certificate is used at once and saved. If saving fails, the next start finds the old one,
+//! which is still valid for some time.
 
-use super::answering::Answering;
-use super::remake::Remaker;
-use super::{AgentError, io_error};
+use super::error::{AgentError, io_error};
+use super::question_workers::{FinishedAnswer, QuestionWorkers};
+use super::reload::Reloader;
 use crate::clock;
-use crate::config::Config;
-use crate::managed::{Act, Managed};
-use crate::recorder::Bell;
-use crate::ring::Reader;
-use crate::sampler::Tick;
-use crate::schemas::Table;
-use crate::spool::{Numbers, Spool, SpoolConfig};
-use crate::state::{State, StateError};
-use crate::uplink::{Renewed, Status, Uplink, UplinkConfig};
+use crate::config::AgentConfig;
+use crate::recorder::BurstTrigger;
+use crate::remote_config::{ConfigAction, RemoteConfig};
+use crate::ring::RingReader;
+use crate::sampler::TickTime;
+use crate::schemas::SchemaTableState;
+use crate::spool::{Spool, SpoolConfig, SpoolCounters};
+use crate::state::{StateDirectory, StateError};
+use crate::uplink::{BrokerQuestion, RenewedCertificate, Uplink, UplinkConfig, UplinkStatus};
 use mio::{Interest, Registry, Waker};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use strobe_wire::enrol::{Enrol, EnrolError};
+use strobe_wire::enrol::{EnrolError, EnrolmentClient};
 use strobe_wire::link::{
-    Distrust, Event, Link, LinkConfig, LinkError, Offload, Progress, Side, Socket, SocketConfig,
+    DistrustReason, LinkConfig, LinkError, LinkEvent, LinkSide, LinkSocket, OffloadMode, QuicLink,
+    SocketConfig, SocketProgress,
 };
 use strobe_wire::lookup::AddressTurns;
 use strobe_wire::message::Hello;
-use strobe_wire::pki::{Identity, Role, Subject, Token, fingerprint};
+use strobe_wire::pki::{
+    CertificateRole, CertificateSubject, EnrolmentToken, TlsIdentity, fingerprint,
+};
 
-/// The network: all that a turn is about.
-pub(super) struct Network {
-    pub(super) parts: Parts,
+/// Connects the uplink's state machine to the socket, the spool and the state directory.
+pub(super) struct NetworkDriver {
+    pub(super) parts: NetworkParts,
     uplink: UplinkConfig,
     pub(super) registry: Registry,
-    pub(super) socket: Socket,
-    pub(super) link: Link,
-    /// From the first turn on, if there is to be one.
+    pub(super) socket: LinkSocket,
+    pub(super) link: QuicLink,
+    /// Opened before the first turn, if a spool is configured.
     pub(super) spool: Option<Spool>,
     /// An event that the sampler's thread left to the network's.
-    pub(super) held: Option<Event>,
-    /// Whether the poll tells when the socket can take more: only while it could not.
+    pub(super) deferred_event: Option<LinkEvent>,
+    /// Whether the socket is full. Only then is it polled for writability.
     pub(super) blocked: bool,
-    answering: Answering,
+    questions: QuestionWorkers,
     addresses: AddressTurns,
 }
 
-/// What a [`Network`] is given.
-pub(super) struct Parts {
+/// What a [`NetworkDriver`] is given.
+pub(super) struct NetworkParts {
     pub(super) broker: String,
-    pub(super) state: State,
-    pub(super) identity: Option<Identity>,
-    /// For an enrolment, or for one anew.
-    pub(super) token: Option<Token>,
+    pub(super) state: StateDirectory,
+    pub(super) identity: Option<TlsIdentity>,
+    /// The token for the first enrolment, or for enrolling again.
+    pub(super) token: Option<EnrolmentToken>,
     pub(super) hello: Hello,
-    pub(super) ring: Reader,
-    pub(super) table: Arc<Table>,
+    pub(super) ring: RingReader,
+    pub(super) table: Arc<SchemaTableState>,
     pub(super) spool: Option<SpoolConfig>,
-    pub(super) spool_numbers: Arc<Numbers>,
-    pub(super) status: Arc<Mutex<Status>>,
-    /// Rung when the broker asks for a burst.
-    pub(super) bell: Bell,
-    /// As it is now.
-    pub(super) config: Config,
-    pub(super) managed: Managed,
-    pub(super) remaker: Remaker,
+    pub(super) spool_counters: Arc<SpoolCounters>,
+    pub(super) status: Arc<Mutex<UplinkStatus>>,
+    /// Fired when the broker asks for a burst.
+    pub(super) trigger: BurstTrigger,
+    /// The configuration in force.
+    pub(super) config: AgentConfig,
+    pub(super) remote_config: RemoteConfig,
+    pub(super) reloader: Reloader,
 }
 
-/// What the loop is about.
-pub(super) enum Work {
-    /// Getting an identity: the conversation, or when to begin the next.
-    Enrol { token: Token, asking: Option<Box<Enrol>>, next: Instant, wait: Duration },
+/// What the link is currently used for.
+pub(super) enum NetworkTask {
+    /// Obtaining an identity: the attempt in progress, or the time of the next.
+    Enrol {
+        token: EnrolmentToken,
+        attempt: Option<Box<EnrolmentClient>>,
+        next: Instant,
+        wait: Duration,
+    },
     /// Sending frames.
     Send(Box<Uplink>),
 }
 
-impl Network {
+impl NetworkDriver {
     pub(super) fn new(
-        parts: Parts,
+        parts: NetworkParts,
         registry: Registry,
         waker: Arc<Waker>,
     ) -> Result<Self, AgentError> {
+        // The broker's address is not known yet. The socket is replaced if it turns out to be IPv6.
         let mut socket = bind(SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)))?;
         registry
             .register(socket.source(), SOCKET, Interest::READABLE)
             .map_err(io_error("register with the poll"))?;
         let link = link(&socket, parts.identity.clone())?;
+
+        // The brokers learned in an earlier run let the agent connect while the configured one is down.
         let mut uplink = uplink_config(&parts.broker, &parts.hello);
         let known = parts.state.brokers().into_iter().filter(|known| *known != parts.broker);
         uplink.brokers.extend(known);
-        let answering = Answering::new(waker, parts.bell.clone());
-        let (spool, held, blocked) = (None, None, false);
+
+        let questions = QuestionWorkers::new(waker, parts.trigger.clone());
+        let (spool, deferred_event, blocked) = (None, None, false);
         let addresses = AddressTurns::default();
         Ok(Self {
             parts,
@@ -104,45 +116,48 @@ impl Network {
             socket,
             link,
             spool,
-            held,
+            deferred_event,
             blocked,
-            answering,
+            questions,
             addresses,
         })
     }
 
-    /// Takes up what the life before left in the spool; this reads all of it.
+    /// Opens the spool, which reads everything that the last run left in it.
     pub(super) fn open_spool(&mut self) {
-        let State { host, boot, .. } = self.parts.state;
-        let numbers = Arc::clone(&self.parts.spool_numbers);
-        self.spool =
-            self.parts.spool.clone().map(|config| Spool::open(config, (host, boot), numbers));
+        let StateDirectory { host, boot, .. } = self.parts.state;
+        let counters = Arc::clone(&self.parts.spool_counters);
+        self.spool = self
+            .parts
+            .spool
+            .clone()
+            .map(|config| Spool::open_for_boot(config, host, boot, counters));
     }
 
-    /// What to begin with.
-    pub(super) fn work(&self, now: Instant) -> Work {
+    /// Returns the first task: enrolling if there is no identity, and otherwise sending.
+    pub(super) fn first_task(&self, now: Instant) -> NetworkTask {
         match self.parts.token {
-            Some(token) if self.parts.identity.is_none() => enrolment(token, now),
-            _ => self.send(now),
+            Some(token) if self.parts.identity.is_none() => enrolment_task(token, now),
+            _ => self.sending_task(now),
         }
     }
 
-    /// When there is something to do at the latest.
-    pub(super) fn timeout(&self, work: &Work) -> Option<Instant> {
-        let works = match work {
-            Work::Enrol { asking: Some(enrol), .. } => Some(enrol.timeout()),
-            Work::Enrol { next, .. } => Some(*next),
-            Work::Send(uplink) => uplink.timeout(),
+    /// Returns when the next turn is due at the latest.
+    pub(super) fn timeout(&self, task: &NetworkTask) -> Option<Instant> {
+        let of_task = match task {
+            NetworkTask::Enrol { attempt: Some(enrol), .. } => Some(enrol.timeout()),
+            NetworkTask::Enrol { next, .. } => Some(*next),
+            NetworkTask::Send(uplink) => uplink.timeout(),
         };
-        let managed = self.parts.managed.timeout();
-        [works, self.link.timeout(), managed].into_iter().flatten().min()
+        let remote_config = self.parts.remote_config.timeout();
+        [of_task, self.link.timeout(), remote_config].into_iter().flatten().min()
     }
 
-    /// Sends; the poll is asked to tell of room for more only while the kernel has none, because
-    /// it would also tell of every datagram that has left.
-    pub(super) fn transmit(&mut self, now: Instant) -> Result<Progress, AgentError> {
+    /// Sends pending datagrams. Writability is polled only while the socket is full, because the poll would
+    /// otherwise wake up for every datagram sent.
+    pub(super) fn transmit(&mut self, now: Instant) -> Result<SocketProgress, AgentError> {
         let progress = self.socket.transmit(now, &mut self.link);
-        let blocked = progress == Progress::Blocked;
+        let blocked = progress == SocketProgress::Blocked;
         if blocked != self.blocked {
             let interest = if blocked { WRITABLE } else { Interest::READABLE };
             self.registry
@@ -153,120 +168,147 @@ impl Network {
         Ok(progress)
     }
 
-    /// Events, timers, dials; what to go on with if that is something else.
-    pub(super) fn act(
+    /// Handles events and timers, dials and queues frames. Returns a new task if the task has to change.
+    pub(super) fn drive(
         &mut self,
         now: Instant,
-        work: &mut Work,
-    ) -> Result<Option<Work>, AgentError> {
-        self.spill(now, work);
-        let Work::Send(uplink) = work else { return self.enrol(now, work) };
-        while let Some(event) = self.held.take().or_else(|| self.link.poll()) {
-            if matches!(event, Event::Connected { .. }) {
+        task: &mut NetworkTask,
+    ) -> Result<Option<NetworkTask>, AgentError> {
+        // This comes first because the sampler fills the ring during enrolment too.
+        self.spill(now, task);
+        let NetworkTask::Send(uplink) = task else { return self.enrol(now, task) };
+
+        // An event that the sampler's thread has deferred is older than those still in the link.
+        while let Some(event) = self.deferred_event.take().or_else(|| self.link.poll()) {
+            if matches!(event, LinkEvent::Connected { .. }) {
                 self.addresses.worked();
                 let (wall_ns, boottime_ns) = (clock::wall_ns(), clock::boottime_ns());
-                uplink.set_clocks(Tick { wall_ns, boottime_ns });
+                uplink.set_clocks(TickTime { wall_ns, boottime_ns });
             }
-            uplink.told(now, &event, &mut self.link, &mut self.parts.ring);
+            uplink.handle_event(now, &event, &mut self.link, &mut self.parts.ring);
         }
+
         if let Some(renewed) = uplink.renewed() {
             match self.renew(renewed) {
                 Ok(()) => uplink.reconnect(now, &mut self.link, &mut self.parts.ring),
-                Err(why) => log::warn!("the certificate is not renewed: {why}"),
+                Err(why) => log::warn!("cannot renew the certificate: {why}"),
             }
         }
+
         if let Some(brokers) = uplink.brokers() {
             if let Err(why) = self.parts.state.keep_brokers(&brokers) {
-                log::warn!("the list of brokers is not kept: {why}");
+                log::warn!("cannot save the list of brokers: {why}");
             }
+
+            // An uplink that is created after another enrolment starts from this list.
             self.uplink.brokers = brokers;
         }
+
         if let (Some(why), Some(token)) = (uplink.distrust(), self.parts.token)
-            && would_help(why, &token, self.parts.identity.as_ref())
+            && would_enrolling_help(why, &token, self.parts.identity.as_ref())
         {
-            log::warn!("enrolling anew with the token: {}", uplink.status().last_error);
-            return Ok(Some(enrolment(token, now)));
+            log::warn!("enrolling again with the token: {}", uplink.status().last_error);
+            return Ok(Some(enrolment_task(token, now)));
         }
+
         uplink.on_timeout(now, &mut self.link, &mut self.parts.ring);
-        if let Some(why) = uplink.complaint() {
+        if let Some(why) = uplink.take_warning() {
             log::warn!("uplink: {why}");
         }
         if let Some(broker) = uplink.wants(now) {
-            let remote = self.resolve(&broker).and_then(|remote| self.reach(remote));
+            let remote = self.resolve(&broker).and_then(|remote| self.match_family(remote));
             uplink.dial(now, &mut self.link, remote);
         }
-        self.manage(now, uplink);
+
+        self.handle_fleet(now, uplink);
+
+        // Live frames go before spooled ones.
         uplink.pump(now, &mut self.link, &mut self.parts.ring, &self.parts.table);
         if let Some(spool) = &mut self.spool {
             uplink.replay(now, &mut self.link, spool, &self.parts.table);
-            if let Some(why) = spool.complaint() {
+            if let Some(why) = spool.take_warning() {
                 log::warn!("{why}");
             }
         }
         Ok(None)
     }
 
-    /// Brings the older part of a ring that fills up to the spool.
-    fn spill(&mut self, now: Instant, work: &mut Work) {
+    /// Moves the oldest frames to the spool if the ring is filling up.
+    fn spill(&mut self, now: Instant, task: &mut NetworkTask) {
         let (Some(spool), ring) = (&mut self.spool, &mut self.parts.ring) else { return };
-        match work {
-            Work::Send(uplink) => uplink.spill(now, &mut self.link, ring, spool, &self.parts.table),
-            Work::Enrol { .. } => spool.spill(now, ring, &self.parts.table),
+        match task {
+            NetworkTask::Send(uplink) => {
+                uplink.spill(now, &mut self.link, ring, spool, &self.parts.table);
+            }
+            NetworkTask::Enrol { .. } => spool.spill(now, ring, &self.parts.table),
         }
     }
 
-    /// At the end: what nobody has acknowledged waits on the disk for the next life.
-    pub(super) fn keep_rest(&mut self, now: Instant) {
+    /// Saves all unacknowledged frames for the next run. Called when the agent stops.
+    pub(super) fn spool_remaining(&mut self, now: Instant) {
         if let Some(spool) = &mut self.spool {
             spool.keep(&mut self.parts.ring, &self.parts.table, u64::MAX);
             spool.close(now);
         }
     }
 
-    fn enrol(&mut self, now: Instant, work: &mut Work) -> Result<Option<Work>, AgentError> {
-        let Work::Enrol { token, asking, next, wait } = work else { return Ok(None) };
-        let outcome = match asking {
-            Some(enrol) => enrolling(now, enrol, &mut self.link),
+    fn enrol(
+        &mut self,
+        now: Instant,
+        task: &mut NetworkTask,
+    ) -> Result<Option<NetworkTask>, AgentError> {
+        let NetworkTask::Enrol { token, attempt, next, wait } = task else { return Ok(None) };
+        let outcome = match attempt {
+            Some(enrol) => poll_enrolment(now, enrol, &mut self.link),
             None if now < *next => return Ok(None),
             None => self
                 .resolve(&self.parts.broker.clone())
-                .and_then(|remote| self.reach(remote))
+                .and_then(|remote| self.match_family(remote))
                 .map_err(EnrolError::Lost)
                 .and_then(|remote| {
-                    let subject = Subject { role: Role::Agent, host: self.parts.state.host };
-                    Enrol::begin(now, &mut self.link, remote, *token, subject)
+                    let subject = CertificateSubject {
+                        role: CertificateRole::Agent,
+                        host: self.parts.state.host,
+                    };
+                    EnrolmentClient::begin(now, &mut self.link, remote, *token, subject)
                 })
                 .map(|enrol| {
-                    *asking = Some(Box::new(enrol));
+                    *attempt = Some(Box::new(enrol));
                     None
                 }),
         };
+
         match outcome {
             Ok(None) => Ok(None),
             Ok(Some(identity)) => {
+                // The token is spent, so an identity that cannot be saved is an error, unlike a
+                // renewal.
                 identity.save(&self.parts.state.dir).map_err(StateError::from)?;
                 log::info!("enrolled as host {}", self.parts.state.host);
                 self.addresses.worked();
                 self.link.set_identity(identity.clone())?;
                 self.parts.identity = Some(identity);
-                // It is good once.
+                // A token can be used only once.
                 self.parts.token = None;
-                Ok(Some(self.send(now)))
+                Ok(Some(self.sending_task(now)))
             }
             Err(error @ EnrolError::Refused(_)) if self.parts.identity.is_none() => {
+                // With a refused token and no certificate there is nothing left to try.
                 Err(error.into())
             }
             Err(error @ EnrolError::Refused(_)) => {
-                // The certificate may be good again one day: a broker's clock that is put right.
-                log::error!("{error}; going on with the certificate there is");
+                // The certificate may become acceptable again, for example when the broker's clock is
+                // corrected.
+                log::error!("{error}; continuing with the existing certificate");
                 self.link.close_all(now, "enrolling failed");
                 self.parts.token = None;
-                Ok(Some(self.send(now)))
+                Ok(Some(self.sending_task(now)))
             }
             Err(error) => {
+                // Anything but a refusal may be temporary, so retry with a growing delay.
                 log::warn!("{error}; again in {wait:?}");
                 self.link.close_all(now, "enrolling failed");
-                (*asking, *next) = (None, now + *wait);
+                (*attempt, *next) = (None, now + *wait);
                 *wait = (*wait * 2).min(RETRY_MAX);
                 let mut status = self.parts.status.lock().unwrap_or_else(PoisonError::into_inner);
                 status.last_error = error.to_string();
@@ -275,89 +317,100 @@ impl Network {
         }
     }
 
-    fn send(&self, now: Instant) -> Work {
+    fn sending_task(&self, now: Instant) -> NetworkTask {
         let mut uplink = Uplink::new(self.uplink.clone(), now);
-        uplink.stands(self.parts.managed.standing());
-        Work::Send(Box::new(uplink))
+        uplink.set_config_status(self.parts.remote_config.standing());
+        NetworkTask::Send(Box::new(uplink))
     }
 
-    /// What the fleet wants of this host: another configuration, and answers.
-    fn manage(&mut self, now: Instant, uplink: &mut Uplink) {
+    /// Handles configuration versions and questions from the broker.
+    fn handle_fleet(&mut self, now: Instant, uplink: &mut Uplink) {
         let pushed = uplink.pushed();
-        if pushed.is_some() || self.parts.managed.is_proving() {
-            let pulse = self.parts.remaker.desk().pulse(&uplink.status());
+
+        // Gathering the vitals copies the status, so it is done only when something needs them.
+        if pushed.is_some() || self.parts.remote_config.is_on_trial() {
+            let vitals = self.parts.reloader.reload_slot().vitals(&uplink.status());
             if let Some(pushed) = pushed {
-                self.parts.managed.offered(now, pushed, pulse);
+                self.parts.remote_config.offered(now, pushed, vitals);
             }
-            self.parts.managed.on_timeout(now, pulse);
+            self.parts.remote_config.on_timeout(now, vitals);
         }
-        while let Some(act) = self.parts.managed.poll() {
-            match act {
-                Act::Run(config) => {
+
+        while let Some(action) = self.parts.remote_config.poll() {
+            match action {
+                ConfigAction::Run(config) => {
                     if let Err(why) = self.reconfigure(now, &config, uplink) {
-                        log::error!("the configuration is not changed: {why}");
-                        if self.parts.managed.is_proving() {
-                            self.parts.managed.failed(&why.to_string());
+                        log::error!("cannot change the configuration: {why}");
+
+                        // If the rollback itself has failed, rolling back again would loop.
+                        if self.parts.remote_config.is_on_trial() {
+                            self.parts.remote_config.failed(&why.to_string());
                         }
                     }
                 }
-                Act::Keep(pushed) => {
+                ConfigAction::Keep(pushed) => {
                     if let Err(why) = self.parts.state.keep_configuration(&pushed) {
-                        log::warn!("the configuration is not kept for the next start: {why}");
+                        log::warn!("cannot save the configuration for the next start: {why}");
                     }
                 }
-                Act::Tell(standing) => uplink.stands(standing),
+                ConfigAction::Tell(standing) => uplink.set_config_status(standing),
             }
         }
-        while let Some((id, what)) = uplink.asked() {
-            if let Some(answer) = self.answering.ask(id, what, &self.parts.config) {
+
+        while let Some(BrokerQuestion { id, kind }) = uplink.next_question() {
+            if let Some(answer) = self.questions.ask(id, kind, &self.parts.config) {
                 uplink.answer(id, answer);
             }
         }
-        while let Some((id, answer)) = self.answering.poll() {
+        while let Some(FinishedAnswer { id, answer }) = self.questions.poll() {
             uplink.answer(id, answer);
         }
     }
 
-    /// From now on this configuration is what runs.
+    /// Puts a new configuration into force.
     fn reconfigure(
         &mut self,
         now: Instant,
-        config: &Config,
+        config: &AgentConfig,
         uplink: &mut Uplink,
     ) -> Result<(), AgentError> {
-        self.parts.remaker.remake(config)?;
+        self.parts.reloader.reload(config)?;
         self.parts.config = config.clone();
+
         let hello = &mut self.parts.hello;
         (hello.labels, hello.interval_ms) = (config.labels.0.clone(), config.interval_ms);
         self.uplink.hello = hello.clone();
-        uplink.introduce(now, hello.clone(), &mut self.link, &mut self.parts.ring);
+
+        // Labels and interval are part of `Hello`, so a change of either takes a new connection.
+        uplink.set_hello(now, hello.clone(), &mut self.link, &mut self.parts.ring);
+
         if let Some(spool) = &mut self.spool {
             spool.resize(config.spool_bytes);
         }
         Ok(())
     }
 
-    /// The new identity, in use for the connections to come and kept.
-    fn renew(&mut self, new: Renewed) -> Result<(), LinkError> {
+    /// Uses a renewed certificate for future connections, and saves it.
+    fn renew(&mut self, new: RenewedCertificate) -> Result<(), LinkError> {
         let old = self.parts.identity.as_ref().ok_or(LinkError::NoIdentity("a renewal"))?;
         let identity = old.renewed(new.key_der, new.certificate_der, &new.ca_der)?;
         self.link.set_identity(identity.clone())?;
+
         match identity.save(&self.parts.state.dir) {
             Ok(()) => log::info!("the certificate is renewed"),
-            Err(why) => log::warn!("the renewed certificate is used but not kept: {why}"),
+            Err(why) => log::warn!("the renewed certificate is in use, but cannot be saved: {why}"),
         }
         self.parts.identity = Some(identity);
         Ok(())
     }
 
-    /// Blocks for as long as the resolver does; the sampler does not wait for it.
+    /// Resolves a broker's name. This blocks, but the sampler does not wait for it.
     fn resolve(&mut self, broker: &str) -> Result<SocketAddr, String> {
         self.addresses.next(broker).map_err(|why| format!("resolving {why}"))
     }
 
-    /// Makes the socket one of `remote`'s family.
-    fn reach(&mut self, remote: SocketAddr) -> Result<SocketAddr, String> {
+    /// Replaces the socket if its address family is not that of `remote`.
+    fn match_family(&mut self, remote: SocketAddr) -> Result<SocketAddr, String> {
         let bound = self.socket.local_addr().map_err(|error| error.to_string())?;
         if bound.is_ipv4() != remote.is_ipv4() {
             let any = match remote {
@@ -368,32 +421,34 @@ impl Network {
             self.registry
                 .register(socket.source(), SOCKET, Interest::READABLE)
                 .map_err(|error| error.to_string())?;
+
+            // The new socket is registered for reading only. Dropping the old one removes it from the poll.
             self.blocked = false;
             self.socket = socket;
         }
         Ok(remote)
     }
 
-    /// Shows the status; whether there is nothing left to be acknowledged, or nobody to do it.
-    pub(super) fn publish(&self, work: &Work) -> bool {
-        let Work::Send(uplink) = work else { return true };
+    /// Publishes the uplink's status. Returns whether no acknowledgement is to be expected.
+    pub(super) fn publish_status(&self, task: &NetworkTask) -> bool {
+        let NetworkTask::Send(uplink) = task else { return true };
         let mut status = self.parts.status.lock().unwrap_or_else(PoisonError::into_inner);
         uplink.show(&mut status);
         !status.streaming || status.unacknowledged == 0
     }
 }
 
-fn enrolment(token: Token, now: Instant) -> Work {
-    Work::Enrol { token, asking: None, next: now, wait: RETRY_MIN }
+fn enrolment_task(token: EnrolmentToken, now: Instant) -> NetworkTask {
+    NetworkTask::Enrol { token, attempt: None, next: now, wait: RETRY_MIN }
 }
 
-fn enrolling(
+fn poll_enrolment(
     now: Instant,
-    enrol: &mut Enrol,
-    link: &mut Link,
-) -> Result<Option<Identity>, EnrolError> {
+    enrol: &mut EnrolmentClient,
+    link: &mut QuicLink,
+) -> Result<Option<TlsIdentity>, EnrolError> {
     while let Some(event) = link.poll() {
-        if let Some(identity) = enrol.told(now, &event, link)? {
+        if let Some(identity) = enrol.on_event(now, &event, link)? {
             return Ok(Some(identity));
         }
     }
@@ -402,36 +457,48 @@ fn enrolling(
 }
 
 fn uplink_config(broker: &str, hello: &Hello) -> UplinkConfig {
+    // The boot id differs from agent to agent, which is all that the back-off's jitter needs.
     let [low, high] = [hello.boot, hello.boot >> 64]
         .map(|half| u64::try_from(half & u128::from(u64::MAX)).unwrap_or(1));
     UplinkConfig { brokers: vec![broker.to_owned()], hello: hello.clone(), seed: low ^ high }
 }
 
-pub(super) fn bind(any: SocketAddr) -> Result<Socket, AgentError> {
-    // An agent hears acknowledgements: of the second buffer it only learns that it stayed empty.
-    // One more than the answers to two ticks, which are read together: no call only to hear that
-    // there is no third.
-    Socket::bind(&SocketConfig { bind: any, offload: Offload::Auto, batch: 3, kernel_bytes: 0 })
-        .map_err(io_error("bind a UDP socket"))
+pub(super) fn bind(any: SocketAddr) -> Result<LinkSocket, AgentError> {
+    // An agent receives little but acknowledgements, and reads those of two ticks together. A third buffer
+    // that stays empty shows that nothing else waits, which saves a system call.
+    LinkSocket::bind(&SocketConfig {
+        bind: any,
+        offload: OffloadMode::Auto,
+        batch: 3,
+        kernel_bytes: 0,
+    })
+    .map_err(io_error("bind a UDP socket"))
 }
 
-/// Whether enrolling anew would: the broker does not believe this side, or the token is of another
-/// authority than the one that this side believes so far, and the operator means that one.
-fn would_help(why: Distrust, token: &Token, identity: Option<&Identity>) -> bool {
+/// Returns whether enrolling again could restore trust: either the broker rejects this agent's certificate,
+/// or the operator has given a token of another authority than the one trusted so far.
+fn would_enrolling_help(
+    why: DistrustReason,
+    token: &EnrolmentToken,
+    identity: Option<&TlsIdentity>,
+) -> bool {
     match why {
-        Distrust::Expired | Distrust::Foreign => true,
-        Distrust::BrokerForeign => {
+        DistrustReason::Expired | DistrustReason::Foreign => true,
+        DistrustReason::BrokerForeign => {
             identity.is_some_and(|own| fingerprint(&own.ca_der) != token.fingerprint)
         }
-        Distrust::BrokerExpired | Distrust::NotBroker => false,
+        DistrustReason::BrokerExpired | DistrustReason::NotBroker => false,
     }
 }
 
-pub(super) fn link(socket: &Socket, identity: Option<Identity>) -> Result<Link, AgentError> {
+pub(super) fn link(
+    socket: &LinkSocket,
+    identity: Option<TlsIdentity>,
+) -> Result<QuicLink, AgentError> {
     let wall_s = u64::try_from(clock::wall_ns() / 1_000_000_000).unwrap_or(0);
-    Ok(Link::new(&LinkConfig {
+    Ok(QuicLink::new(&LinkConfig {
         identity,
-        side: Side::Agent,
+        side: LinkSide::Agent,
         connections_max: CONNECTIONS_MAX,
         whole_datagrams: socket.keeps_datagrams_whole(),
         wall_s,
@@ -442,7 +509,7 @@ pub(super) fn link(socket: &Socket, identity: Option<Identity>) -> Result<Link, 
 
 pub(super) const SOCKET: mio::Token = mio::Token(0);
 const WRITABLE: Interest = Interest::READABLE.add(Interest::WRITABLE);
-/// The one in use, and those saying good-bye.
+/// The connection in use, plus those that are still closing.
 const CONNECTIONS_MAX: usize = 8;
 const RETRY_MIN: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(30);

@@ -1,18 +1,19 @@
-//! The recorder's loop: a hundred times a second one look at the hot files.
+//! The flight recorder's loop, which samples up to a hundred times a second.
 //!
 //! ```text
 //! sleep until the next is due -> every LOOK_NS: stop, SIGUSR2, the kernel's watches of pressure -> sample
 //! ```
 //!
-//! It sleeps by one `clock_nanosleep`, and looks at its descriptors ten times a second: one epoll for them
-//! and a timer would be two more calls in each sample. What a sample costs is judged by [`Throttle`].
+//! It sleeps in one `clock_nanosleep` and checks its descriptors only ten times a second. Waiting in epoll
+//! with a timer would add two system calls to every sample. [`RecorderThrottle`] sets the pace.
 
-use super::{AgentError, Stop, io_error};
+use super::error::{AgentError, io_error};
+use super::stop::StopHandle;
 use crate::clock;
-use crate::recorder::pressure::Watches;
-use crate::recorder::throttle::Throttle;
-use crate::recorder::{Bell, Reason, Recorder};
-use crate::sampler::Tick;
+use crate::recorder::pressure::PressureWatches;
+use crate::recorder::throttle::RecorderThrottle;
+use crate::recorder::{BurstReason, BurstTrigger, FlightRecorder};
+use crate::sampler::TickTime;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 use nix::sys::eventfd::EventFd;
@@ -22,9 +23,9 @@ use nix::time::{ClockId, ClockNanosleepFlags, clock_nanosleep};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::Duration;
 
-/// What the descriptors say.
+/// The events found by one check of the descriptors.
 #[derive(Default)]
-struct Seen {
+struct RecorderEvents {
     stop: bool,
     signal: bool,
     /// Resources under pressure, and watches that are broken.
@@ -32,44 +33,49 @@ struct Seen {
     broken: [bool; 3],
 }
 
-/// Samples until it is stopped.
+/// Samples until the agent stops or `end` becomes readable.
 pub(super) fn record(
-    mut recorder: Recorder,
-    bell: &Bell,
-    mut watches: Watches,
+    mut recorder: FlightRecorder,
+    trigger: &BurstTrigger,
+    mut watches: PressureWatches,
     every: Duration,
-    (stop, end): (&Stop, &EventFd),
+    stop: &StopHandle,
+    end: &EventFd,
 ) -> Result<(), AgentError> {
-    let mut throttle = Throttle::new(every);
-    watches.files().for_each(|(resource, _)| recorder.is_watched(resource, true));
-    let look = Look::new(&watches, stop, end)?;
-    let (mut due_ns, mut looked_ns) = (clock::boottime_ns(), 0);
+    let mut throttle = RecorderThrottle::new(every);
+    watches.files().for_each(|(resource, _)| recorder.set_watched(resource, true));
+    let poll = RecorderPoll::new(&watches, stop, end)?;
+
+    let (mut due_ns, mut polled_ns) = (clock::boottime_ns(), 0);
     loop {
         sleep_until(due_ns)?;
-        let now = Tick { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() };
-        if looked_ns + LOOK_NS <= now.boottime_ns {
-            looked_ns = now.boottime_ns;
-            let seen = look.at(stop)?;
+        let now = TickTime { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() };
+
+        if polled_ns + LOOK_NS <= now.boottime_ns {
+            polled_ns = now.boottime_ns;
+            let seen = poll.events(stop)?;
             if seen.stop {
                 return Ok(());
             }
             if seen.signal {
-                bell.ring(Reason::Signal);
+                trigger.fire(BurstReason::Signal);
             }
             for resource in 0..seen.pressed.len() {
                 if seen.broken[resource] {
+                    // A broken watch would be ready for ever. The recorder falls back on the totals.
                     watches.close(resource);
-                    recorder.is_watched(resource, false);
+                    recorder.set_watched(resource, false);
                 } else if seen.pressed[resource] {
-                    recorder.pressed(resource);
+                    recorder.on_pressure(resource);
                 }
             }
         }
+
         recorder.sample(now);
         let step_ns = throttle.step_ns(now.boottime_ns, recorder.is_quiet());
-        // What was slept through, as while the machine was suspended, is not made up for.
+        // Samples that were missed, as during a suspend, are not made up for.
         due_ns = due_ns.max(now.boottime_ns.saturating_sub(step_ns)).saturating_add(step_ns);
-        if throttle.is_due(now.boottime_ns) && throttle.judge(now.boottime_ns, used_ns()) {
+        if throttle.is_due(now.boottime_ns) && throttle.judge(now.boottime_ns, thread_cpu_ns()) {
             log::info!("recorder: {}", throttle.words());
         }
     }
@@ -85,11 +91,15 @@ fn sleep_until(due_ns: u64) -> Result<(), AgentError> {
     }
 }
 
-/// What the loop looks at besides, in one epoll.
-struct Look(Epoll);
+/// An epoll over the stop events, SIGUSR2 and the pressure watches.
+struct RecorderPoll(Epoll);
 
-impl Look {
-    fn new(watches: &Watches, stop: &Stop, end: &EventFd) -> Result<Self, AgentError> {
+impl RecorderPoll {
+    fn new(
+        watches: &PressureWatches,
+        stop: &StopHandle,
+        end: &EventFd,
+    ) -> Result<Self, AgentError> {
         let make = || -> nix::Result<Self> {
             let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
             let add = |fd: BorrowedFd<'_>, flags, what| epoll.add(fd, EpollEvent::new(flags, what));
@@ -106,19 +116,21 @@ impl Look {
         make().map_err(io_error("make the recorder's epoll"))
     }
 
-    /// What there is now.
-    fn at(&self, stop: &Stop) -> Result<Seen, AgentError> {
+    /// Returns the pending events without waiting.
+    fn events(&self, stop: &StopHandle) -> Result<RecorderEvents, AgentError> {
         let mut events = [EpollEvent::empty(); 8];
         let count = match self.0.wait(&mut events, EpollTimeout::ZERO) {
             Ok(count) => count,
             Err(Errno::EINTR) => 0,
             Err(error) => return Err(io_error("look at the recorder's descriptors")(error)),
         };
-        let mut seen = Seen::default();
+
+        let mut seen = RecorderEvents::default();
         for event in events.get(..count).unwrap_or_default() {
             match event.data() {
                 STOP => seen.stop = true,
                 SIGNAL => {
+                    // Reading consumes the signal, so that it triggers only one burst.
                     let signals = stop.0.burst.as_ref().map(SignalFd::read_signal);
                     seen.signal |= matches!(signals, Some(Ok(Some(_))));
                 }
@@ -137,8 +149,8 @@ impl Look {
     }
 }
 
-/// The thread's own time on a CPU.
-pub(super) fn used_ns() -> u64 {
+/// Returns the CPU time of the calling thread.
+pub(super) fn thread_cpu_ns() -> u64 {
     let clock = ClockId::CLOCK_THREAD_CPUTIME_ID;
     let used = nix::time::clock_gettime(clock).map_or(Duration::ZERO, Duration::from);
     u64::try_from(used.as_nanos()).unwrap_or(u64::MAX)
@@ -146,6 +158,6 @@ pub(super) fn used_ns() -> u64 {
 
 const STOP: u64 = 0;
 const SIGNAL: u64 = 1;
-/// Of the first resource; the others follow.
+/// The token of the first resource's watch. The others follow.
 const PRESSED: u64 = 2;
 const LOOK_NS: u64 = 100_000_000;

@@ -1,38 +1,37 @@
-//! The scores of a section's columns: what was there the last time, and a scorer a column.
+//! Gives each column of a row its anomaly score, from a scorer for each column and the previous row.
 //!
 //! ```text
 //! row ─▶ counter: rate since the last row │ gauge: value │ not known: nothing ─▶ scorer ─▶ a byte
 //! ```
 //!
-//! Nothing is said of a column that has no value, that had none the last time (of a counter), or of
-//! a counter that fell: the next row is compared with what is there then. Rates are by the boot
-//! clock, so a step of the wall clock changes none. When a section gets other columns, those that
-//! stay keep their scorers, and new ones start from nothing, which is quiet.
+//! There is no score for a column without a value, nor for a counter that had none in the previous row or
+//! has fallen. Rates go by the boot clock, so a step of the wall clock changes none. When a section's
+//! columns change, those that stay keep their scorers; new ones start empty, and are quiet at first.
 //!
-//! The columns named in [`strobe_wire::score::HOT`] are scored with all evidence (496 B each,
+//! The columns named in [`strobe_wire::score::HOT`] are scored with all evidence (504 B each,
 //! [`HOT_MAX`] a section), the others in brief (64 B each), and [`UNSCORED`] are not scored.
 
-use super::Tick;
-use crate::score::{BriefScorer, Scorer, to_bits};
+use super::row::TickTime;
+use crate::score::{AnomalyScorer, BriefScorer, to_bits};
 use std::collections::HashMap;
 use std::time::Duration;
-use strobe_wire::schema::{Column, Kind, Labels};
+use strobe_wire::schema::{Column, ColumnKind};
 use strobe_wire::score::{ODD, is_hot};
 
 /// Whether columns are scored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Scoring {
-    /// They are.
+pub enum ScoringMode {
+    /// Every row carries scores.
     #[default]
     On,
     /// Rows are without scores, and there is no anomaly rate.
     Off,
 }
 
-/// One tick's scoring.
+/// Counts the scores of one tick, across all sections.
 #[derive(Debug)]
-pub(super) struct Judging {
-    pub(super) now: Tick,
+pub(super) struct ScoringPass {
+    pub(super) now: TickTime,
     /// Columns that could be scored in this tick, and how many of them are odd.
     pub(super) scored: u64,
     pub(super) odd: u64,
@@ -40,128 +39,166 @@ pub(super) struct Judging {
 
 /// The scorers of a part's columns.
 #[derive(Debug, Default)]
-pub(super) struct Scores {
-    judges: Vec<Judge>,
-    hot: Vec<Scorer>,
+pub(super) struct ColumnScorers {
+    assignments: Vec<ScorerAssignment>,
+    hot: Vec<AnomalyScorer>,
     brief: Vec<BriefScorer>,
     /// The row before.
     before: Vec<u64>,
     before_valid: Vec<u8>,
     before_ns: u64,
+    /// The last row's score for each column.
     pub(super) bits: Vec<u8>,
 }
 
-/// Who scores a column.
+/// Which scorer a column has.
 #[derive(Clone, Copy, Debug)]
-struct Judge {
-    who: Who,
-    kind: Kind,
+struct ScorerAssignment {
+    slot: ScorerSlot,
+    kind: ColumnKind,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Who {
-    Nobody,
+enum ScorerSlot {
+    Unscored,
     Hot(usize),
     Brief(usize),
 }
 
-impl Judging {
-    pub(super) fn new(now: Tick) -> Self {
+/// A part of a section as it was before its columns changed.
+pub(super) struct PreviousPart<'a> {
+    pub(super) columns: &'a [Column],
+    pub(super) scorers: &'a mut ColumnScorers,
+}
+
+/// Where a column stood before its section's columns changed.
+struct PreviousColumn<'a> {
+    scorers: &'a mut ColumnScorers,
+    index: usize,
+}
+
+impl ScoringPass {
+    pub(super) fn new(now: TickTime) -> Self {
         Self { now, scored: 0, odd: 0 }
     }
 
-    /// Of the columns that could be scored in this tick, the part that is odd, in ten thousandths.
+    /// Returns the share of this tick's scored columns that are odd, in ten thousandths.
     pub(super) fn rate(&self) -> Option<u64> {
         (self.odd * 10_000).checked_div(self.scored)
     }
 }
 
-impl Scores {
-    /// For `columns`; those that `former` has scorers of, with their columns then, go on with them.
-    pub(super) fn new(columns: &[Column], former: &mut [(&[Column], &mut Self)]) -> Self {
+impl ColumnScorers {
+    /// Makes scorers for `columns`. A column that was in one of the `previous` parts takes its scorer
+    /// along.
+    pub(super) fn new(columns: &[Column], previous: &mut [PreviousPart<'_>]) -> Self {
+        // A column may have moved to another part, so it is found by its name and labels.
         let mut known = HashMap::new();
-        for (part, (columns, _)) in former.iter().enumerate() {
+        for (part, PreviousPart { columns, .. }) in previous.iter().enumerate() {
             let names = columns.iter().enumerate();
-            known.extend(names.map(|(at, column)| (name(column), (part, at))));
+            known.extend(
+                names.map(|(at, column)| ((column.name.as_str(), &column.labels), (part, at))),
+            );
         }
+
         let mut scores = Self {
             before: vec![0; columns.len()],
             before_valid: vec![0; columns.len().div_ceil(8)],
             bits: vec![0; columns.len()],
             ..Self::default()
         };
+
         for (index, column) in columns.iter().enumerate() {
-            let old = known.get(&name(column)).copied();
-            let old = old.and_then(|(part, at)| Some((&mut *former.get_mut(part)?.1, at)));
-            let who = scores.employ(index, column, old);
-            scores.judges.push(Judge { who, kind: column.kind });
+            let old = known.get(&(column.name.as_str(), &column.labels)).copied();
+            let old = old.and_then(|(part, index)| {
+                Some(PreviousColumn { scorers: previous.get_mut(part)?.scorers, index })
+            });
+            let slot = scores.assign_scorer(index, column, old);
+            scores.assignments.push(ScorerAssignment { slot, kind: column.kind });
         }
         scores
     }
 
-    /// Finds a scorer for a column: the one that it had, if any.
-    fn employ(&mut self, index: usize, column: &Column, old: Option<(&mut Self, usize)>) -> Who {
+    /// Gives a column a scorer: the one that it had, or a new one.
+    fn assign_scorer(
+        &mut self,
+        index: usize,
+        column: &Column,
+        old: Option<PreviousColumn<'_>>,
+    ) -> ScorerSlot {
         if UNSCORED.iter().any(|start| column.name.starts_with(start)) {
-            return Who::Nobody;
+            return ScorerSlot::Unscored;
         }
+
         let (mut hot, mut brief) = (None, None);
-        if let Some((old, at)) = old {
-            match old.judges.get(at).map(|judge| judge.who) {
-                Some(Who::Hot(at)) => hot = old.hot.get_mut(at).map(std::mem::take),
-                Some(Who::Brief(at)) => brief = old.brief.get_mut(at).map(std::mem::take),
-                Some(Who::Nobody) | None => {}
+        if let Some(PreviousColumn { scorers: old, index: at }) = old {
+            match old.assignments.get(at).map(|assignment| assignment.slot) {
+                Some(ScorerSlot::Hot(at)) => hot = old.hot.get_mut(at).map(std::mem::take),
+                Some(ScorerSlot::Brief(at)) => brief = old.brief.get_mut(at).map(std::mem::take),
+                Some(ScorerSlot::Unscored) | None => {}
             }
+
+            // With its last value, a counter has a rate in the very next row.
             if let Some(value) = old.value_before(at) {
                 self.before_ns = old.before_ns;
-                self.keep(index, Some(value));
+                self.remember(index, Some(value));
             }
         }
+
+        // Full scorers are large, so hot columns beyond the limit get brief ones.
         if is_hot(column) && self.hot.len() < HOT_MAX {
             self.hot.push(hot.unwrap_or_default());
-            return Who::Hot(self.hot.len() - 1);
+            return ScorerSlot::Hot(self.hot.len() - 1);
         }
         self.brief.push(brief.unwrap_or_default());
-        Who::Brief(self.brief.len() - 1)
+        ScorerSlot::Brief(self.brief.len() - 1)
     }
 
-    /// Scores a row.
-    pub(super) fn judge(&mut self, values: &[u64], valid: &[u8], judging: &mut Judging) {
-        let now = judging.now;
+    /// Scores a row into `bits`, and counts the scores in `pass`.
+    pub(super) fn score_row(&mut self, values: &[u64], valid: &[u8], pass: &mut ScoringPass) {
+        let now = pass.now;
+
+        // Scorers need the wall clock for the hour of the day; rates use the boot clock.
         let wall_s = Duration::from_nanos(u64::try_from(now.wall_ns).unwrap_or(0)).as_secs_f64();
         let passed = Duration::from_nanos(now.boottime_ns.saturating_sub(self.before_ns));
         let passed_s = passed.as_secs_f64();
         self.before_ns = now.boottime_ns;
-        for index in 0..self.judges.len() {
-            let Some(judge) = self.judges.get(index).copied() else { break };
+
+        for index in 0..self.assignments.len() {
+            let Some(assignment) = self.assignments.get(index).copied() else { break };
             let byte = valid.get(index / 8).copied().unwrap_or(0);
             let value = values.get(index).copied().filter(|_| byte >> (index % 8) & 1 == 1);
-            let told = value.and_then(|raw| self.told(index, raw, judge.kind, passed_s));
-            self.keep(index, value);
-            let score = match (judge.who, told) {
-                (Who::Hot(at), Some(value)) => {
+            let scorer_input =
+                value.and_then(|raw| self.scorer_input(index, raw, assignment.kind, passed_s));
+            self.remember(index, value);
+
+            let score = match (assignment.slot, scorer_input) {
+                (ScorerSlot::Hot(at), Some(value)) => {
                     self.hot.get_mut(at).map(|scorer| scorer.score(wall_s, value))
                 }
-                (Who::Brief(at), Some(value)) => {
+                (ScorerSlot::Brief(at), Some(value)) => {
                     self.brief.get_mut(at).map(|scorer| scorer.score(value))
                 }
-                (Who::Nobody, _) | (_, None) => None,
+                (ScorerSlot::Unscored, _) | (_, None) => None,
             };
+
             let bits = score.map_or(0, to_bits);
-            judging.scored += u64::from(score.is_some());
-            judging.odd += u64::from(ODD <= bits);
+            pass.scored += u64::from(score.is_some());
+            pass.odd += u64::from(ODD <= bits);
             if let Some(place) = self.bits.get_mut(index) {
                 *place = bits;
             }
         }
     }
 
-    /// What a column says now: a counter its rate, in its own unit.
-    fn told(&self, index: usize, raw: u64, kind: Kind, passed_s: f64) -> Option<f64> {
+    /// Returns what is scored: a gauge's value, or a counter's rate in its raw unit.
+    fn scorer_input(&self, index: usize, raw: u64, kind: ColumnKind, passed_s: f64) -> Option<f64> {
         match kind {
             // Scorers do not mind the unit, so the scale is left out.
-            Kind::Gauge { .. } => Some(signed_f64(raw.cast_signed())),
-            Kind::Float => Some(f64::from_bits(raw)).filter(|value| value.is_finite()),
-            Kind::Counter { .. } => {
+            ColumnKind::Gauge { .. } => Some(signed_f64(raw.cast_signed())),
+            ColumnKind::Float => Some(f64::from_bits(raw)).filter(|value| value.is_finite()),
+            ColumnKind::Counter { .. } => {
+                // A counter that fell was reset, which is no anomaly.
                 let grown = raw.checked_sub(self.value_before(index)?)?;
                 (0.0 < passed_s).then(|| as_f64(grown) / passed_s)
             }
@@ -173,7 +210,7 @@ impl Scores {
         self.before.get(index).copied().filter(|_| byte >> (index % 8) & 1 == 1)
     }
 
-    fn keep(&mut self, index: usize, value: Option<u64>) {
+    fn remember(&mut self, index: usize, value: Option<u64>) {
         if let Some(before) = self.before.get_mut(index) {
             *before = value.unwrap_or(0);
         }
@@ -182,10 +219,6 @@ impl Scores {
             *byte = if value.is_some() { *byte | bit } else { *byte & !bit };
         }
     }
-}
-
-fn name(column: &Column) -> (&str, &Labels) {
-    (&column.name, &column.labels)
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a rate's last digits are no anomaly")]
@@ -198,10 +231,10 @@ fn signed_f64(raw: i64) -> f64 {
     raw as f64
 }
 
-/// Columns of one section with a large scorer; what is over is scored in brief.
+/// The most columns of one section with a full scorer.
 const HOT_MAX: usize = strobe_wire::score::COLUMNS_MAX;
-/// Time is no news, what does not change has none, and what the agent says of itself is not what
-/// the host does. A name stands for all that begin so.
+/// Prefixes of the metrics that are not scored: time, what never changes, and what the agent reports
+/// about itself.
 const UNSCORED: [&str; 9] = [
     "node_time_seconds",
     "node_boot_time_seconds",

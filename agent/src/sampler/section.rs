@@ -1,12 +1,12 @@
 //! A section: the columns that change together, cut into parts that fit a frame.
 //!
-//! A part that had values and has none any more gets a last row without any: its series have ended. Of those that
-//! other columns take the place of, the broker knows by itself.
+//! A part that had values and no longer has any gets one last row without values, which ends its series.
+//! Where a part merely gets other columns, the broker ends the missing series by itself.
 
-use super::SectionRow;
-use super::scores::{Judging, Scores, Scoring};
-use crate::readers::sheet::COLUMNS_MAX;
-use crate::schemas::Table;
+use super::row::SectionRow;
+use super::scores::{ColumnScorers, PreviousPart, ScoringMode, ScoringPass};
+use crate::collectors::common::COLUMNS_MAX;
+use crate::schemas::SchemaTableState;
 use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -15,82 +15,107 @@ use strobe_wire::limits::SECTION_COLUMNS_MAX;
 use strobe_wire::schema::{Column, Schema};
 
 #[derive(Debug)]
-pub(super) struct Section {
+pub(super) struct SampledSection {
     pub(super) name: &'static str,
-    pub(super) parts: Vec<Part>,
+    pub(super) parts: Vec<SectionPart>,
+    /// Whether it must be rebuilt before its next row.
     pub(super) changed: bool,
     /// Whether this tick has a row of it.
     pub(super) due: bool,
     pub(super) refused: u64,
-    scoring: Scoring,
-    /// Former parts that no part of this name follows.
-    ended: Vec<Part>,
+    scoring: ScoringMode,
+    /// Parts that the last rebuild dropped, and that are still owed their last row.
+    ended: Vec<SectionPart>,
 }
 
 #[derive(Debug)]
-pub(super) struct Part {
+pub(super) struct SectionPart {
     pub(super) schema: Arc<Schema>,
     pub(super) id: SchemaId,
     /// Where the values are, in the order of the columns.
-    pub(super) runs: Vec<Run>,
+    pub(super) runs: Vec<ColumnRun>,
     pub(super) values: Vec<u64>,
     pub(super) valid: Vec<u8>,
-    /// Unless there are to be none.
-    scores: Option<Scores>,
+    /// `None` if the section is not scored.
+    scores: Option<ColumnScorers>,
 }
 
 /// Columns of a source that follow each other in the row too.
 #[derive(Debug)]
-pub(super) struct Run {
+pub(super) struct ColumnRun {
     pub(super) source: usize,
     pub(super) columns: Range<usize>,
 }
 
-impl Section {
-    pub(super) fn new(name: &'static str, scoring: Scoring) -> Self {
+/// Where one column's value is found.
+struct ColumnOrigin {
+    source: usize,
+    column: usize,
+}
+
+impl SampledSection {
+    pub(super) fn new(name: &'static str, scoring: ScoringMode) -> Self {
         let (parts, ended) = (Vec::new(), Vec::new());
         Self { name, parts, changed: true, due: true, refused: 0, scoring, ended }
     }
 
-    /// New schemas from all columns of all members: those of member `n` are `members[n]`.
-    pub(super) fn rebuild(&mut self, members: Vec<Vec<Column>>, table: &Table) {
-        let (mut columns, mut plan, mut known) = (Vec::new(), Vec::new(), HashSet::new());
+    /// Publishes new schemas for the columns of all members. Values are later asked for by the index of
+    /// the member and of the column in it.
+    pub(super) fn rebuild(&mut self, members: Vec<Vec<Column>>, table: &SchemaTableState) {
+        let (mut columns, mut origins, mut known) = (Vec::new(), Vec::new(), HashSet::new());
         self.refused = 0;
+
         for (member, described) in members.into_iter().enumerate() {
             for (index, column) in described.into_iter().enumerate() {
-                // Two keys may differ only in bytes that a name or label cannot show.
+                // Two keys may differ only in bytes that a name or label cannot show, and the broker
+                // refuses a schema that has one series twice.
                 let unique = known.insert((column.name.clone(), column.labels.clone()));
-                if unique && plan.len() < COLUMNS_MAX {
-                    plan.push((member, index));
+                if unique && origins.len() < COLUMNS_MAX {
+                    origins.push(ColumnOrigin { source: member, column: index });
                     columns.push(column);
                 } else {
                     self.refused += 1;
                 }
             }
         }
-        self.set(columns, &plan, table);
+
+        self.replace_parts(columns, &origins, table);
     }
 
-    /// Takes new columns; `plan` has the source and its column behind each.
-    pub(super) fn set(&mut self, columns: Vec<Column>, plan: &[(usize, usize)], table: &Table) {
-        let mut former = std::mem::replace(&mut self.parts, parts(self.name, columns, plan, table));
+    /// Cuts `columns` into new parts; `origins` has an element for each.
+    fn replace_parts(
+        &mut self,
+        columns: Vec<Column>,
+        origins: &[ColumnOrigin],
+        table: &SchemaTableState,
+    ) {
+        let mut previous =
+            std::mem::replace(&mut self.parts, parts(self.name, columns, origins, table));
         self.changed = false;
-        if self.scoring != Scoring::Off {
-            let scored = former.iter_mut();
+
+        // Columns that stay take their scorers along, and with them their history.
+        if self.scoring != ScoringMode::Off {
+            let scored = previous.iter_mut();
             let mut scored: Vec<_> = scored
-                .filter_map(|part| Some((&*part.schema.columns, part.scores.as_mut()?)))
+                .filter_map(|part| {
+                    Some(PreviousPart {
+                        columns: &part.schema.columns,
+                        scorers: part.scores.as_mut()?,
+                    })
+                })
                 .collect();
             for part in &mut self.parts {
-                part.scores = Some(Scores::new(&part.schema.columns, &mut scored));
+                part.scores = Some(ColumnScorers::new(&part.schema.columns, &mut scored));
             }
         }
-        // Parts are numbered from the first on.
-        let rest = former.into_iter().skip(self.parts.len());
-        self.ended.extend(rest.filter(Part::has_any));
+
+        // Parts are named by their position, so only those beyond the new count have ended.
+        let rest = previous.into_iter().skip(self.parts.len());
+        self.ended.extend(rest.filter(SectionPart::has_any));
     }
 
-    /// Hands out the last rows of parts that are no more.
-    pub(super) fn tell_ended(&mut self, sink: &mut impl FnMut(SectionRow<'_>)) {
+    /// Hands out the last rows of the parts that were dropped.
+    pub(super) fn emit_ended(&mut self, sink: &mut impl FnMut(SectionRow<'_>)) {
         for mut part in self.ended.drain(..) {
             part.gather(|_, _| None);
             part.scores = None;
@@ -98,31 +123,33 @@ impl Section {
         }
     }
 
-    /// It is no more: hands out the last rows of its parts.
+    /// Ends the whole section by handing out the last rows of its parts.
     pub(super) fn end(&mut self, sink: &mut impl FnMut(SectionRow<'_>)) {
-        self.ended.extend(self.parts.drain(..).filter(Part::has_any));
-        self.tell_ended(sink);
+        self.ended.extend(self.parts.drain(..).filter(SectionPart::has_any));
+        self.emit_ended(sink);
     }
 
-    /// Hands out its rows of the last time.
-    pub(super) fn again(&self, sink: &mut impl FnMut(SectionRow<'_>)) {
+    /// Hands out its previous rows again.
+    pub(super) fn repeat(&self, sink: &mut impl FnMut(SectionRow<'_>)) {
         self.parts.iter().for_each(|part| sink(part.row()));
     }
 
-    /// Hands out its rows; `value` knows the column of a member.
+    /// Gathers, scores and hands out its rows. `value` takes the index of a member and of its column.
     pub(super) fn emit(
         &mut self,
         value: impl Fn(usize, usize) -> Option<u64>,
-        judging: &mut Judging,
+        pass: &mut ScoringPass,
         sink: &mut impl FnMut(SectionRow<'_>),
     ) {
-        self.tell_ended(sink);
+        self.emit_ended(sink);
         for part in &mut self.parts {
             let had_any = part.has_any();
             let has_any = part.gather(&value);
             if has_any {
-                part.judge(judging);
+                part.score(pass);
             }
+
+            // One row without values ends the series; after it the part stays silent.
             if has_any || had_any {
                 sink(part.row());
             }
@@ -130,11 +157,12 @@ impl Section {
     }
 }
 
-impl Part {
-    /// Takes its values from where they are; whether there was any.
+impl SectionPart {
+    /// Copies the current values into the row. Returns whether there was any.
     pub(super) fn gather(&mut self, value: impl Fn(usize, usize) -> Option<u64>) -> bool {
         self.valid.fill(0);
         let (mut any, mut at) = (false, 0);
+
         for run in &self.runs {
             for column in run.columns.clone() {
                 let found = value(run.source, column);
@@ -157,9 +185,9 @@ impl Part {
     }
 
     /// Scores what was gathered.
-    pub(super) fn judge(&mut self, judging: &mut Judging) {
+    pub(super) fn score(&mut self, pass: &mut ScoringPass) {
         if let Some(scores) = &mut self.scores {
-            scores.judge(&self.values, &self.valid, judging);
+            scores.score_row(&self.values, &self.valid, pass);
         }
     }
 
@@ -170,23 +198,30 @@ impl Part {
     }
 }
 
-/// `plan` has the source and its column behind each of `columns`.
-fn parts(name: &str, columns: Vec<Column>, plan: &[(usize, usize)], table: &Table) -> Vec<Part> {
+/// Cuts `columns` into parts that fit a frame, and publishes their schemas.
+fn parts(
+    name: &str,
+    columns: Vec<Column>,
+    origins: &[ColumnOrigin],
+    table: &SchemaTableState,
+) -> Vec<SectionPart> {
     let mut parts = Vec::new();
     let mut rest = columns.into_iter().peekable();
-    let mut plans = plan.chunks(SECTION_COLUMNS_MAX);
+    let mut origins_by_part = origins.chunks(SECTION_COLUMNS_MAX);
     while rest.peek().is_some() {
+        // The first part has the plain name, so a section that grows keeps it.
         let section = match parts.len() {
             0 => name.to_owned(),
             number => format!("{name}.{number}"),
         };
+
         let columns: Vec<_> = rest.by_ref().take(SECTION_COLUMNS_MAX).collect();
         let count = columns.len();
         let schema = Arc::new(Schema { section, columns });
-        parts.push(Part {
+        parts.push(SectionPart {
             id: table.publish(&schema),
             schema,
-            runs: runs(plans.next().unwrap_or(&[])),
+            runs: runs(origins_by_part.next().unwrap_or(&[])),
             values: vec![0; count],
             valid: vec![0; count.div_ceil(8)],
             scores: None,
@@ -195,11 +230,13 @@ fn parts(name: &str, columns: Vec<Column>, plan: &[(usize, usize)], table: &Tabl
     parts
 }
 
-fn runs(plan: &[(usize, usize)]) -> Vec<Run> {
-    let follows = |a: &(usize, usize), b: &(usize, usize)| a.0 == b.0 && a.1 + 1 == b.1;
-    let run = |chunk: &[(usize, usize)]| {
-        let &(source, first) = chunk.first()?;
-        Some(Run { source, columns: first..first + chunk.len() })
+/// Merges neighbouring columns of one source into runs.
+fn runs(origins: &[ColumnOrigin]) -> Vec<ColumnRun> {
+    let follows =
+        |a: &ColumnOrigin, b: &ColumnOrigin| a.source == b.source && a.column + 1 == b.column;
+    let run = |chunk: &[ColumnOrigin]| {
+        let &ColumnOrigin { source, column: first } = chunk.first()?;
+        Some(ColumnRun { source, columns: first..first + chunk.len() })
     };
-    plan.chunk_by(follows).filter_map(run).collect()
+    origins.chunk_by(follows).filter_map(run).collect()
 }

@@ -6,6 +6,8 @@ mod tree;
 use super::*;
 use std::collections::BTreeMap;
 use std::fs;
+use std::path::PathBuf;
+use strobe_wire::schema::{Column, Schema};
 
 /// A copy of the fixture tree that a test may change.
 struct Tree(PathBuf);
@@ -19,14 +21,14 @@ impl Tree {
     }
 
     fn sampler(&self) -> Sampler {
-        let trees = Trees {
+        let config = SamplerConfig {
             procfs: self.0.clone(),
             sysfs: self.0.join("no-sys"),
             rootfs: "/".into(),
             filesystem_interval_ms: 1000,
-            choice: Choice::default(),
+            choice: CollectorChoice::default(),
         };
-        Sampler::new(&trees, || 0, Arc::new(Table::new()))
+        Sampler::new(&config, || 0, Arc::new(SchemaTableState::new()))
     }
 
     fn write(&self, file: &str, text: &str) {
@@ -67,11 +69,12 @@ fn read_at(
     boottime_ns: u64,
 ) -> (BTreeMap<String, Arc<Schema>>, BTreeMap<String, Option<f64>>) {
     let (mut schemas, mut values) = (BTreeMap::new(), BTreeMap::new());
-    let now = Tick { wall_ns: 1_500_000_000, boottime_ns };
+    let now = TickTime { wall_ns: 1_500_000_000, boottime_ns };
     sampler.tick(now, |row| {
         assert_eq!(row.schema.check(), Ok(()));
         assert_eq!(row.values.len(), row.schema.columns.len());
         assert_eq!(row.schema.id(), row.id);
+
         // File systems come a tick later, when their workers are quick, and others more seldom.
         let section = row.schema.section.split('.').next().unwrap();
         if ["host", "cpu", "disk", "net"].contains(&section) {
@@ -135,7 +138,7 @@ fn many_cores_are_cut_into_sections() {
     assert_eq!(values["node_context_switches_total{}"], Some(5.0));
 }
 
-/// As there are: 114 of 200 mounts were told, no `dm` disk behind 400 others, 640 of 1,024 cores, 84 of 100 links.
+/// As there are: 114 of 200 mounts were reported, no `dm` disk behind 400 others, 640 of 1,024 cores, 84 of 100 links.
 #[test]
 fn large_machines_are_told_whole() {
     let tree = Tree::new("large");
@@ -164,16 +167,16 @@ fn large_machines_are_told_whole() {
     fs::write(texts.join("a.prom"), series.collect::<String>()).unwrap();
     fs::write(texts.join("b.prom"), "other 1\n").unwrap();
 
-    let trees = Trees {
+    let config = SamplerConfig {
         procfs: tree.0.clone(),
         sysfs: tree.0.join("sys"),
         rootfs: tree.0.clone(),
         filesystem_interval_ms: 1000,
-        choice: Choice { textfiles: Some(texts), ..Choice::default() },
+        choice: CollectorChoice { textfiles: Some(texts), ..CollectorChoice::default() },
     };
-    let mut sampler = Sampler::new(&trees, || 0, Arc::new(Table::new()));
-    sampler.tell_all();
-    sampler.settle(Tick { wall_ns: 1, boottime_ns: 1 }, Duration::from_secs(5));
+    let mut sampler = Sampler::new(&config, || 0, Arc::new(SchemaTableState::new()));
+    sampler.emit_all_rows();
+    sampler.settle(TickTime { wall_ns: 1, boottime_ns: 1 }, Duration::from_secs(5));
     let (_, values) = read(&mut sampler);
     let count = |name: &str| {
         let of =
@@ -210,7 +213,7 @@ fn another_tree_is_another_host() {
     tree.write("sys/kernel/hostname", "fake-7\n");
     tree.write("mounts", "/dev/vda / ext4 ro 0 0\n");
     let mut sampler = tree.sampler();
-    sampler.settle(Tick { wall_ns: 0, boottime_ns: 1 }, Duration::from_secs(5));
+    sampler.settle(TickTime { wall_ns: 0, boottime_ns: 1 }, Duration::from_secs(5));
     let (schemas, values) = read(&mut sampler);
     assert_eq!(sampler.uname().nodename, "fake-7");
     let info = |column: &&Column| column.name == "node_uname_info";
@@ -221,6 +224,7 @@ fn another_tree_is_another_host() {
     assert_eq!(values["node_filesystem_readonly{/dev/vda}"], Some(1.0));
     assert!(values["node_filesystem_size_bytes{/dev/vda}"] > Some(0.0));
     tree.write("sys/kernel/hostname", "renamed\n");
+
     // It is looked for every ten seconds.
     for (boottime_ns, name) in [(9_000_000_000, "fake-7"), (10_000_000_001, "renamed")] {
         let (schemas, _) = read_at(&mut sampler, boottime_ns);
@@ -230,23 +234,23 @@ fn another_tree_is_another_host() {
 }
 
 /// A sampler of the server's tree, and the rows of a tick: section → columns with their values.
-fn server(name: &str, choice: Choice) -> (tree::Tree, Sampler) {
+fn server(name: &str, choice: CollectorChoice) -> (tree::Tree, Sampler) {
     let text = include_str!("../../../tests/fixtures/trees/server.tree");
     let tree = tree::Tree::unpack(name, text);
-    let trees = Trees {
+    let config = SamplerConfig {
         procfs: tree.path("proc").into(),
         sysfs: tree.path("sys").into(),
         rootfs: tree.0.clone(),
         filesystem_interval_ms: 1000,
         choice,
     };
-    let sampler = Sampler::new(&trees, || 0, Arc::new(Table::new()));
+    let sampler = Sampler::new(&config, || 0, Arc::new(SchemaTableState::new()));
     (tree, sampler)
 }
 
 fn rows(sampler: &mut Sampler, second: u64) -> BTreeMap<String, BTreeMap<String, f64>> {
     let mut rows = BTreeMap::new();
-    let now = Tick { wall_ns: 0, boottime_ns: second * 1_000_000_000 };
+    let now = TickTime { wall_ns: 0, boottime_ns: second * 1_000_000_000 };
     sampler.tick(now, |row| {
         assert_eq!(row.schema.check(), Ok(()));
         let mut values = BTreeMap::new();
@@ -265,9 +269,9 @@ fn rows(sampler: &mut Sampler, second: u64) -> BTreeMap<String, BTreeMap<String,
 /// Dashboards find their hosts by it.
 #[test]
 fn the_exporter_says_which_it_is() {
-    let (_tree, mut sampler) = server("build", Choice::default());
+    let (_tree, mut sampler) = server("build", CollectorChoice::default());
     let mut found = Vec::new();
-    sampler.tick(Tick { wall_ns: 0, boottime_ns: 1 }, |row| {
+    sampler.tick(TickTime { wall_ns: 0, boottime_ns: 1 }, |row| {
         let named = row.schema.columns.iter().zip(row.values);
         let named = named.filter(|(column, _)| column.name == "node_exporter_build_info");
         found.extend(named.map(|(column, value)| (column.labels.clone(), *value)));
@@ -281,7 +285,7 @@ fn the_exporter_says_which_it_is() {
 
 #[test]
 fn each_group_is_read_on_its_own_interval_and_all_of_them_at_first() {
-    let (_tree, mut sampler) = server("intervals", Choice::default());
+    let (_tree, mut sampler) = server("intervals", CollectorChoice::default());
     let first = rows(&mut sampler, 1000);
     for section in ["slow", "link", "identity", "edac", "rapl", "xfs", "zfs", "collectors"] {
         assert!(first.contains_key(section), "{section}");
@@ -299,6 +303,7 @@ fn each_group_is_read_on_its_own_interval_and_all_of_them_at_first() {
     assert!(gaps("slow").iter().chain(&gaps("link")).all(|gap| *gap == 15), "{seen:?}");
     assert!(gaps("identity").iter().all(|gap| *gap == 60) && seen["identity"].len() == 2);
     assert_eq!(seen["schedstat"].len(), 24);
+
     // Not all in one tick.
     let slow: HashSet<_> = ["slow", "link", "edac", "rapl"].map(|name| seen[name][0]).into();
     assert_eq!(slow.len(), 4, "{seen:?}");
@@ -307,7 +312,8 @@ fn each_group_is_read_on_its_own_interval_and_all_of_them_at_first() {
 #[test]
 fn a_link_that_comes_and_goes_and_a_file_that_vanishes() {
     let intervals = vec![("netclass".to_owned(), 1000)];
-    let (tree, mut sampler) = server("links", Choice { intervals, ..Choice::default() });
+    let (tree, mut sampler) =
+        server("links", CollectorChoice { intervals, ..CollectorChoice::default() });
     let net = tree.0.join("sys/class/net");
     let speed = |device: &str| format!("node_network_speed_bytes{{{device}}}");
     let first = &rows(&mut sampler, 1)["netclass"];
@@ -323,7 +329,8 @@ fn a_link_that_comes_and_goes_and_a_file_that_vanishes() {
     assert_eq!(second.get("node_network_mtu_bytes{ens3f0}"), Some(&9000.0));
     let info = |text: &str| second.keys().any(|name| name.ends_with(text));
     assert!(info("ens3f0,full,down}") && !info("ens3f0,full,up}"), "{second:?}");
-    // Gone, and nothing of it is told as 0.
+
+    // Gone, and nothing of it is reported as 0.
     fs::remove_dir_all(net.join("eth9")).unwrap();
     fs::write(net.join("ens3f0/mtu"), "x").unwrap();
     let third = &rows(&mut sampler, 3)["netclass"];
@@ -334,7 +341,7 @@ fn a_link_that_comes_and_goes_and_a_file_that_vanishes() {
 
 #[test]
 fn five_thousand_links_stay_within_the_budget_and_are_counted() {
-    let (tree, mut sampler) = server("many-links", Choice::default());
+    let (tree, mut sampler) = server("many-links", CollectorChoice::default());
     for link in 0..5000 {
         let dir = tree.0.join(format!("sys/class/net/veth{link}"));
         fs::create_dir(&dir).unwrap();
@@ -351,7 +358,7 @@ fn five_thousand_links_stay_within_the_budget_and_are_counted() {
 
 #[test]
 fn hostile_files_give_nothing_and_stop_nobody() {
-    let (tree, mut sampler) = server("hostile", Choice::default());
+    let (tree, mut sampler) = server("hostile", CollectorChoice::default());
     let put = |path: &str, bytes: &[u8]| fs::write(tree.0.join(path), bytes).unwrap();
     put("sys/class/net/ens3f0/mtu", b"99999999999999999999999");
     put("sys/class/net/ens3f0/ifalias", b"\xff\xfe\0 name");
@@ -372,11 +379,11 @@ fn hostile_files_give_nothing_and_stop_nobody() {
 
 #[test]
 fn what_is_disabled_is_not_read_and_what_is_enabled_is() {
-    let choice = Choice {
+    let choice = CollectorChoice {
         enable: vec!["buddyinfo".to_owned()],
         disable: vec!["netclass".to_owned(), "meminfo".to_owned()],
         intervals: vec![("loadavg".to_owned(), 5000)],
-        ..Choice::default()
+        ..CollectorChoice::default()
     };
     let (tree, mut sampler) = server("choice", choice);
     fs::write(tree.0.join("proc/loadavg"), "0.10 0.20 0.30 1/2 3\n").unwrap();
@@ -391,10 +398,11 @@ fn what_is_disabled_is_not_read_and_what_is_enabled_is() {
 /// Its last values were answered for five minutes more.
 #[test]
 fn what_is_switched_off_ends() {
-    let (_tree, mut sampler) = server("off-before", Choice::default());
+    let (_tree, mut sampler) = server("off-before", CollectorChoice::default());
     rows(&mut sampler, 1);
     let disable = vec!["schedstat".to_owned(), "edac".to_owned()];
-    let (_tree, next) = server("off-after", Choice { disable, ..Choice::default() });
+    let (_tree, next) =
+        server("off-after", CollectorChoice { disable, ..CollectorChoice::default() });
     let mut ended = Vec::new();
     sampler.end_for(&next, |row| {
         assert!(row.valid.iter().all(|bits| *bits == 0), "{:?}", row.schema);
@@ -406,8 +414,8 @@ fn what_is_switched_off_ends() {
 
 /// What may hang is read by a thread, and its rows come at a later tick.
 #[test]
-fn patient_families_come_when_they_are_ready() {
-    let (_tree, mut sampler) = server("patient", Choice::default());
+fn blocking_collectors_come_when_they_are_ready() {
+    let (_tree, mut sampler) = server("patient", CollectorChoice::default());
     let mut found = rows(&mut sampler, 1);
     for _ in 0..5000 {
         if ["hwmon", "cpufreq", "thermal_zone", "bcache"]
@@ -441,7 +449,7 @@ fn slow_clock() -> u64 {
     NOW.fetch_add(step_ns, std::sync::atomic::Ordering::Relaxed) + step_ns
 }
 
-/// What a tick's files cost is measured in the tick that tells it, once a minute.
+/// What a tick's files cost is measured in the tick that reports it, once a minute.
 #[test]
 fn costs_are_measured_when_they_are_told() {
     static LOOKS: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(0);
@@ -463,21 +471,22 @@ fn costs_are_measured_when_they_are_told() {
 /// Readings that take 3 ms are made every 4 minutes in the end, and every 15 s again when they are quick.
 #[test]
 fn a_dear_collector_is_read_less_often_until_it_is_cheap_again() {
-    let (tree, _) = server("governor", Choice::default());
-    let trees = Trees {
+    let (tree, _) = server("governor", CollectorChoice::default());
+    let config = SamplerConfig {
         procfs: tree.0.join("proc"),
         sysfs: tree.0.join("sys"),
         rootfs: tree.0.clone(),
         filesystem_interval_ms: 1000,
-        choice: Choice::default(),
+        choice: CollectorChoice::default(),
     };
-    let mut sampler = Sampler::new(&trees, slow_clock, Arc::new(Table::new()));
+    let mut sampler = Sampler::new(&config, slow_clock, Arc::new(SchemaTableState::new()));
     let available = "sys/kernel/random/entropy_avail";
     fs::create_dir_all(tree.0.join("proc/sys/kernel/random")).unwrap();
     let set = |second: u64| {
         fs::write(tree.0.join("proc").join(available), format!("{second}\n")).unwrap();
     };
-    // How old what is told is, at most, in this many seconds from there on.
+
+    // How old what is reported is, at most, in this many seconds from there on.
     let mut age = |from: u64, seconds: u64, step_ns: u64| {
         STEP_NS.store(step_ns, std::sync::atomic::Ordering::Relaxed);
         let mut oldest = 0.0_f64;

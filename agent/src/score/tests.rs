@@ -24,7 +24,7 @@ impl Noise {
 
 /// The scores of `samples` values, one a second, from 2026-11-21 00:00 UTC.
 fn scores(samples: u32, mut value: impl FnMut(u32) -> f64) -> Vec<f64> {
-    let mut scorer = Scorer::default();
+    let mut scorer = AnomalyScorer::default();
     (0..samples).map(|n| scorer.score(T0_S + f64::from(n), value(n))).collect()
 }
 
@@ -46,6 +46,20 @@ fn noise_alarms_as_seldom_as_the_score_says() {
         let bursts = scores(50_000, |_| 1.0 / (noise.even() + 1e-4));
         assert!(alarms(&bursts) <= 50, "{} alarms of bursts", alarms(&bursts));
     }
+}
+
+#[test]
+fn the_threshold_is_reached_as_often_whatever_a_column_is_like() {
+    let check = |what: &str, value: &dyn Fn(u32, &mut Noise) -> f64| {
+        let mut noise = Noise::of(1);
+        let found = alarms(&scores(400_000, |n| value(n, &mut noise))[200_000..]);
+        // One in 10,000 would be 20.
+        assert!((10..=40).contains(&found), "{found} alarms of {what}");
+    };
+    check("normal noise", &|_, noise| 50.0 + noise.normal());
+    check("bursts", &|_, noise| 1.0 / (noise.even() + 1e-4));
+    check("rare events", &|_, noise| f64::from(noise.even() < 0.01));
+    check("an hourly job", &|n, noise| 10.0 + noise.normal() + 100.0 * f64::from(n % 3600 < 60));
 }
 
 #[test]
@@ -92,7 +106,7 @@ fn a_flat_column_takes_wiggles_for_what_they_are() {
 #[test]
 fn gaps_missing_values_and_clock_steps_are_no_alarms() {
     for step_s in [3600.0, -3600.0, 86_400.0, -86_400.0] {
-        let (mut scorer, mut noise, mut loud) = (Scorer::default(), Noise(7), 0);
+        let (mut scorer, mut noise, mut loud) = (AnomalyScorer::default(), Noise(7), 0);
         for n in 0..20_000_u32 {
             let stepped = if n < 10_000 { 0.0 } else { step_s };
             let value = if n.is_multiple_of(50) { f64::NAN } else { 50.0 + noise.normal() };
@@ -107,7 +121,7 @@ fn gaps_missing_values_and_clock_steps_are_no_alarms() {
 fn a_busy_night_is_found_where_days_are_busy() {
     // Ten days at 5 min; nights are quiet but for the last, which goes on as its day was: nothing
     // jumps, and no value is one that days do not have.
-    let (mut scorer, mut noise) = (Scorer::default(), Noise::of(3));
+    let (mut scorer, mut noise) = (AnomalyScorer::default(), Noise::of(3));
     let (mut usual, mut odd) = (0.0_f64, 0.0_f64);
     for n in 0..10 * 288_u32 {
         let busy = (96..240).contains(&(n % 288)) || 9 * 288 + 240 <= n;
@@ -124,7 +138,7 @@ fn a_busy_night_is_found_where_days_are_busy() {
 
 #[test]
 fn what_moved_during_a_gap_is_no_jump() {
-    let (mut scorer, mut noise) = (Scorer::default(), Noise::of(9));
+    let (mut scorer, mut noise) = (AnomalyScorer::default(), Noise::of(9));
     // Up for 50 samples, down for 50.
     for n in 0..20_000_u32 {
         let wave = 2.0 * f64::from((n % 100).min(100 - n % 100));
@@ -138,7 +152,7 @@ fn what_moved_during_a_gap_is_no_jump() {
 
 #[test]
 fn nothing_is_rarer_than_what_has_been_seen_can_say() {
-    let mut tail = Tail::default();
+    let mut tail = TailEstimate::default();
     for count in 1..40_u32 {
         let p = tail.p(0.01, f64::from(count));
         assert!(0.0 < p && p <= 1.0);
@@ -150,7 +164,7 @@ fn nothing_is_rarer_than_what_has_been_seen_can_say() {
 #[test]
 fn any_number_gives_a_score() {
     let all = [0.0, -0.0, 1e308, -1e308, f64::MIN_POSITIVE, f64::NAN, f64::INFINITY, 1.0, -1e-300];
-    let (mut scorer, mut brief) = (Scorer::default(), BriefScorer::default());
+    let (mut scorer, mut brief) = (AnomalyScorer::default(), BriefScorer::default());
     for round in 0..500_usize {
         for (index, value) in all.iter().enumerate() {
             let time = all[(index + round) % all.len()];

@@ -1,89 +1,95 @@
-//! The spool's files: opened whatever is in them, appended to, read from their beginning, made fewer.
+//! The spool's journal on disk: opening it despite damage, appending, reading back, thinning and evicting.
 
-use super::lost::{Losses, Lost};
-use super::numbers::Numbers;
-use super::record::{BOUNDS, FRAME, MARK, Record, SCHEMA};
-use super::{Mark, Place, SpoolConfig, Spooled, mend, schema_of};
+use super::config::SpoolConfig;
+use super::counters::SpoolCounters;
+use super::item::{SpoolLocation, SpoolMark, SpooledItem, schema_of};
+use super::lost::{LossQueue, LostFrames};
+use super::record::{BOUNDS, FRAME, MARK, SCHEMA, SpoolRecord, decrypted, encrypted};
+use super::repair;
 use bytes::Bytes;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::fs;
 use std::path::PathBuf;
-use strobe_journal::{Journal, Position, Then, free_bytes};
-use strobe_wire::frame::{FrameKind, Header};
+use strobe_journal::{Journal, JournalPosition, RecoveredJournal, VisitFlow, free_bytes};
+use strobe_wire::at_rest::OVERHEAD_BYTES;
+use strobe_wire::frame::{FrameHeader, FrameKind};
 use strobe_wire::ids::{HostId, SchemaId};
 
 /// An open journal and how far it was read.
 #[derive(Debug)]
-pub(super) struct Disk {
+pub(super) struct SpoolFiles {
     dir: PathBuf,
     journal: Journal,
     bytes_max: u64,
     file_bytes_max: u64,
     /// Everything before it is acknowledged.
-    acknowledged: Position,
-    /// The last of these that stands in a record.
-    marked: Position,
-    read: Position,
-    /// Read from the disk and not given yet.
-    ahead: VecDeque<(Position, Ahead)>,
-    /// Behind what is read there is nothing.
-    is_read: bool,
-    /// Given and not released.
-    given: usize,
+    acknowledged: JournalPosition,
+    /// The last value of `acknowledged` that was written to the journal.
+    marked: JournalPosition,
+    read: JournalPosition,
+    /// Records read from the disk and not handed out yet.
+    ahead: VecDeque<(JournalPosition, ReadAheadRecord)>,
+    /// Whether reading has reached the end of the journal.
+    is_at_end: bool,
+    /// The number of frames handed out and not released.
+    outstanding: usize,
     /// Schemas that the active file has.
     schemas: HashSet<SchemaId>,
-    /// Those of them that are new with the next commit.
-    fresh: Vec<SchemaId>,
+    /// The schemas appended since the last commit.
+    uncommitted_schemas: Vec<SchemaId>,
     /// Schemas that were looked for and are not there.
     missing: HashSet<SchemaId>,
-    /// How coarse the rows of closed files are; as they came, if it is not known.
-    coarse: BTreeMap<u64, usize>,
+    /// The thinning level of closed files, an index into [`EVERY_NS`]. A file without an entry counts as 0.
+    thinning: BTreeMap<u64, usize>,
 }
 
 #[derive(Debug)]
-enum Ahead {
+enum ReadAheadRecord {
     Schema(SchemaId, Bytes),
-    Frame(Header, Bytes),
+    Frame(FrameHeader, Bytes),
 }
 
-impl Disk {
-    /// Opens it, whatever is on it; what is broken is named in the log.
+impl SpoolFiles {
+    /// Opens the journal, repairing the directory as needed. Damage is logged.
     pub(super) fn open(config: &SpoolConfig) -> Result<Self, String> {
-        for _ in 0..MENDS_MAX {
-            let (mut frames, mut mark) = (0_u64, Position::default());
-            let opened =
-                Journal::open_within(&config.dir, BOUNDS, &mut |_, record| match Record::parse(
-                    record,
-                ) {
-                    Record::Frame(..) => frames += 1,
-                    Record::Mark(found) => mark = mark.max(found),
-                    Record::Schema(..) | Record::Other => {}
-                });
-            let (journal, damage) = match opened {
+        // Each repair removes one obstacle, and the next attempt may meet another.
+        for _ in 0..REPAIRS_MAX {
+            // Opening scans every record anyway, which also finds the last acknowledged position.
+            let (mut frames, mut mark) = (0_u64, JournalPosition::default());
+            let opened = Journal::recover_within(&config.dir, BOUNDS, &mut |_, record| {
+                match SpoolRecord::parse(&decrypted(&config.dir, record)) {
+                    SpoolRecord::Frame(..) => frames += 1,
+                    SpoolRecord::Mark(found) => mark = mark.max(found),
+                    SpoolRecord::Schema(..) | SpoolRecord::Other => {}
+                }
+            });
+            let RecoveredJournal { journal, damage } = match opened {
                 Ok(opened) => opened,
                 Err(why) => {
-                    mend::mend(&config.dir, &why)?;
+                    repair::repair(&config.dir, &why)?;
                     continue;
                 }
             };
-            for damage in damage.iter().take(DAMAGE_TOLD_MAX) {
+
+            for damage in damage.iter().take(DAMAGE_LOGGED_MAX) {
                 let (path, offset) = (damage.path.display(), damage.offset);
                 log::warn!("{path}, at byte {offset}: {}; the rest is kept", damage.why);
             }
-            if DAMAGE_TOLD_MAX < damage.len() {
+            if DAMAGE_LOGGED_MAX < damage.len() {
                 log::warn!("{} broken places in the spool in all", damage.len());
             }
             if 0 < frames {
-                log::info!("the spool has {frames} frames of before");
+                log::info!("the spool has {frames} frames from an earlier run");
             }
             return Ok(Self::new(config, journal, mark));
         }
-        Err(format!("{} has too much that is broken; remove it", config.dir.display()))
+        Err(format!("{} is too damaged to read; remove it", config.dir.display()))
     }
 
-    fn new(config: &SpoolConfig, journal: Journal, mark: Position) -> Self {
+    fn new(config: &SpoolConfig, journal: Journal, mark: JournalPosition) -> Self {
+        // A mark that points beyond the last file cannot be trusted. Sending frames again is harmless.
         let last = journal.closed().last().map_or(0, |(number, _)| *number);
-        let acknowledged = if mark.file <= last { mark } else { Position::default() };
+        let acknowledged = if mark.file <= last { mark } else { JournalPosition::default() };
         let bytes_max = config.disk_bytes_max;
         Self {
             dir: config.dir.clone(),
@@ -94,12 +100,12 @@ impl Disk {
             marked: acknowledged,
             read: acknowledged,
             ahead: VecDeque::new(),
-            is_read: false,
-            given: 0,
+            is_at_end: false,
+            outstanding: 0,
             schemas: HashSet::new(),
-            fresh: Vec::new(),
+            uncommitted_schemas: Vec::new(),
             missing: HashSet::new(),
-            coarse: BTreeMap::new(),
+            thinning: BTreeMap::new(),
         }
     }
 
@@ -112,11 +118,11 @@ impl Disk {
         self.journal.bytes()
     }
 
-    /// Whether with so many bytes more there is as much free as the spool takes.
+    /// Checks that after writing `more` bytes the disk has as much free space as the spool occupies.
     ///
     /// # Errors
-    /// It is not, in a sentence.
-    pub(super) fn leaves_room(&self, more: u64) -> Result<(), String> {
+    /// Returns a sentence for the log if it would not.
+    pub(super) fn check_free_space(&self, more: u64) -> Result<(), String> {
         let free = free_bytes(&self.dir).map_err(|why| why.to_string())?;
         let (takes, leaves) = (self.bytes() + more, free.saturating_sub(more));
         if takes <= leaves {
@@ -128,65 +134,75 @@ impl Disk {
         ))
     }
 
-    /// The next frame or schema.
-    pub(super) fn next(&mut self, host: HostId) -> Option<Spooled> {
+    /// Returns the next frame or schema.
+    pub(super) fn next(&mut self, host: HostId) -> Option<SpooledItem> {
         loop {
             let Some((position, ahead)) = self.ahead.pop_front() else {
-                if self.is_read {
+                if self.is_at_end {
                     return None;
                 }
                 self.read_ahead();
                 continue;
             };
+
             match ahead {
-                Ahead::Schema(id, message) => return Some(Spooled::Schema(id, message)),
-                // The disk was another host's before: that one has it still.
-                Ahead::Frame(header, _) if header.host != host => {}
-                Ahead::Frame(header, bytes) => {
-                    self.given += 1;
+                ReadAheadRecord::Schema(id, message) => {
+                    return Some(SpooledItem::Schema(id, message));
+                }
+                // The disk was cloned from another host, which still has this frame itself.
+                ReadAheadRecord::Frame(header, _) if header.host != host => {}
+                ReadAheadRecord::Frame(header, bytes) => {
+                    self.outstanding += 1;
                     let (boot, seq) = (header.boot, header.seq.0);
-                    let mark = Mark { boot, seq, place: Place::Disk(position) };
-                    return Some(Spooled::Frame { schema: schema_of(&header), bytes, mark });
+                    let mark = SpoolMark { boot, seq, place: SpoolLocation::Disk(position) };
+                    return Some(SpooledItem::Frame { schema: schema_of(&header), bytes, mark });
                 }
             }
         }
     }
 
-    /// A schema that is somewhere on the disk; it is looked for once.
+    /// Searches the whole journal for a schema. A failed search is not repeated.
     pub(super) fn schema(&mut self, id: SchemaId) -> Option<Bytes> {
         if MISSING_MAX <= self.missing.len() || self.missing.contains(&id) {
             return None;
         }
+
         let mut found = None;
-        let read = self.journal.read(Position::default(), &mut |_, record| {
-            if let Record::Schema(known, message) = Record::parse(record)
+
+        // The search starts at the very beginning, because a copy may lie before the acknowledged position.
+        let read = self.journal.read(JournalPosition::default(), &mut |_, record| {
+            if let SpoolRecord::Schema(known, message) =
+                SpoolRecord::parse(&decrypted(&self.dir, record))
                 && known == id
             {
                 found = Some(Bytes::copy_from_slice(message));
-                return Then::Stop;
+                return VisitFlow::Stop;
             }
-            Then::More
+            VisitFlow::More
         });
+
         if found.is_none() {
-            log::warn!("nobody has the schema {id} any more, and rows of it are lost: {read:?}");
+            log::warn!("schema {id} is missing, so its rows are lost: {read:?}");
             self.missing.insert(id);
         }
         found
     }
 
-    /// Whether everything was given and released.
+    /// Returns whether every frame has been handed out and released.
     pub(super) fn is_done(&self) -> bool {
-        self.is_read && self.ahead.is_empty() && self.given == 0
+        self.is_at_end && self.ahead.is_empty() && self.outstanding == 0
     }
 
-    pub(super) fn release(&mut self, through: Position) {
+    pub(super) fn release(&mut self, through: JournalPosition) {
         self.acknowledged = self.acknowledged.max(through);
-        self.given = self.given.saturating_sub(1);
+        self.outstanding = self.outstanding.saturating_sub(1);
+
+        // Frames are released in order, so all earlier files are fully acknowledged.
         while let Some((number, _)) = self.journal.closed().first().copied()
             && number < through.file
         {
             if let Err(why) = self.journal.remove(number) {
-                log::warn!("a file of the spool that was sent stays: {why}");
+                log::warn!("cannot remove an acknowledged file of the spool: {why}");
                 break;
             }
         }
@@ -194,10 +210,10 @@ impl Disk {
 
     pub(super) fn rewind(&mut self) {
         self.ahead.clear();
-        (self.read, self.is_read, self.given) = (self.acknowledged, false, 0);
+        (self.read, self.is_at_end, self.outstanding) = (self.acknowledged, false, 0);
     }
 
-    /// Appends a frame to the next commit, and before it its schema if the file has it not yet.
+    /// Appends a frame to the next commit, preceded by its schema if the active file lacks that.
     pub(super) fn append(
         &mut self,
         frame: &[u8],
@@ -210,50 +226,61 @@ impl Disk {
             && self.append_schema(id, message)
         {
             self.schemas.insert(id);
-            self.fresh.push(id);
+            self.uncommitted_schemas.push(id);
         }
-        self.journal.append(&[&[FRAME], frame]).map_err(|why| why.to_string())
+
+        self.append_record(&[&[FRAME], frame])
     }
 
-    /// Whether it is not too large.
+    fn append_record(&mut self, parts: &[&[u8]]) -> Result<(), String> {
+        self.journal.append(&[&encrypted(&self.dir, parts)?]).map_err(|why| why.to_string())
+    }
+
+    /// Appends a schema. Returns false if it is too large for a record.
     fn append_schema(&mut self, id: SchemaId, message: &[u8]) -> bool {
         let id = id.0.to_le_bytes();
-        message.len() + id.len() < BOUNDS.record_bytes_max
-            && self.journal.append(&[&[SCHEMA], &id, message]).is_ok()
+        message.len() + id.len() + OVERHEAD_BYTES < BOUNDS.record_bytes_max
+            && self.append_record(&[&[SCHEMA], &id, message]).is_ok()
     }
 
-    /// Makes what was appended durable, or forgets it.
+    /// Makes the appended records durable, or discards them if that fails.
     pub(super) fn commit(&mut self, schemas: &BTreeMap<SchemaId, Bytes>) -> Result<(), String> {
-        // Many rows need each: it is there twice, with rows in between.
-        for id in self.fresh.clone() {
+        // Many rows depend on each schema, so it is written a second time, with rows in between.
+        for id in self.uncommitted_schemas.clone() {
             if let Some(message) = schemas.get(&id) {
                 self.append_schema(id, message);
             }
         }
-        let fresh = std::mem::take(&mut self.fresh);
+
+        let fresh = std::mem::take(&mut self.uncommitted_schemas);
         if let Err(why) = self.journal.commit() {
             self.journal.discard();
+
+            // The discarded schemas have to be written again with the next attempt.
             self.schemas.retain(|id| !fresh.contains(id));
             return Err(why.to_string());
         }
+
+        // Files are removed one by one, so each new file needs its own copies of the schemas.
         if self.file_bytes_max <= self.journal.active_bytes() {
             match self.journal.rotate() {
                 Ok(_) => self.schemas.clear(),
-                // What is written is safe; the file grows until another can be made.
-                Err(why) => log::debug!("the spool goes on in its file: {why}"),
+                // The data is safe. The file keeps growing until another can be created.
+                Err(why) => log::debug!("cannot start a new file of the spool: {why}"),
             }
         }
         Ok(())
     }
 
-    /// Notes on the disk what is acknowledged, so that the next life does not send it again.
-    pub(super) fn mark(&mut self) -> Result<(), String> {
-        let Position { file, offset } = self.acknowledged;
+    /// Records how far frames are acknowledged, so that the next run does not send them again.
+    pub(super) fn write_mark(&mut self) -> Result<(), String> {
+        let JournalPosition { file, offset } = self.acknowledged;
         if self.marked == self.acknowledged {
             return Ok(());
         }
+
         let record: [&[u8]; 3] = [&[MARK], &file.to_le_bytes(), &offset.to_le_bytes()];
-        self.journal.append(&record).map_err(|why| why.to_string())?;
+        self.append_record(&record)?;
         if let Err(why) = self.journal.commit() {
             self.journal.discard();
             return Err(why.to_string());
@@ -262,109 +289,136 @@ impl Disk {
         Ok(())
     }
 
-    /// Thins and drops the oldest until the rest fits.
-    pub(super) fn make_room(&mut self, lost: &mut Losses, numbers: &Numbers) -> Result<(), String> {
+    /// Thins and removes the oldest files until the spool fits its limit.
+    pub(super) fn make_room(
+        &mut self,
+        lost: &mut LossQueue,
+        counters: &SpoolCounters,
+    ) -> Result<(), String> {
         while self.bytes_max < self.journal.bytes() {
             let closed = self.journal.closed();
+
+            // The active file is never thinned or removed.
             let Some(oldest) = closed.first().map(|(number, _)| *number) else { return Ok(()) };
             let count = closed.len();
             let mut ranked = closed.iter().map(|(number, _)| *number).enumerate();
+
+            // The oldest quarter is thinned to one row a minute, and the second quarter to one in 10 s.
             let wanted = |rank| match (rank * 4 < count, rank * 2 < count) {
                 (true, _) => 2,
                 (false, true) => 1,
                 (false, false) => 0,
             };
             let is_finer = |&(rank, number): &(usize, u64)| {
-                // Of one that was sent in part, the place that is marked must stay.
+                // Rewriting a partly acknowledged file would invalidate the acknowledged position.
                 self.acknowledged.file < number
-                    && self.coarse.get(&number).copied().unwrap_or(0) < wanted(rank)
+                    && self.thinning.get(&number).copied().unwrap_or(0) < wanted(rank)
             };
+
             let finer = ranked.find(is_finer).map(|(rank, number)| (number, wanted(rank)));
-            let thinned = finer.map(|(number, level)| self.thin(number, level, numbers));
+            let thinned = finer.map(|(number, level)| self.thin(number, level, counters));
             match thinned {
                 Some(Ok(())) => {}
-                // A disk without room for the thinner file has room when the oldest is gone.
+                // The disk may have no room for the thinned copy. Removing the oldest file makes some.
                 Some(Err(why)) => {
-                    log::debug!("the spool is not thinned: {why}");
-                    self.drop_file(oldest, lost, numbers)?;
+                    log::debug!("cannot thin out the spool: {why}");
+                    self.drop_file(oldest, lost, counters)?;
                 }
-                None => self.drop_file(oldest, lost, numbers)?,
+                None => self.drop_file(oldest, lost, counters)?,
             }
         }
         Ok(())
     }
 
-    fn thin(&mut self, number: u64, level: usize, numbers: &Numbers) -> Result<(), String> {
+    /// Rewrites a file with fewer rows, and puts loss frames in place of those removed.
+    fn thin(&mut self, number: u64, level: usize, counters: &SpoolCounters) -> Result<(), String> {
         let every_ns = EVERY_NS.get(level).copied().unwrap_or(0);
         let mut kept: HashMap<SchemaId, i64> = HashMap::new();
-        let (mut hole, mut count) = (Losses::default(), 0);
+        let (mut hole, mut count) = (LossQueue::default(), 0);
         let mut host = None;
         let rewritten = self.journal.rewrite(number, &mut |record, out| {
             if let Some(record) = record
-                && let Record::Frame(header, frame) = Record::parse(record)
+                && let SpoolRecord::Frame(header, frame) =
+                    SpoolRecord::parse(&decrypted(&self.dir, record))
             {
                 host = Some(header.host);
+
+                // Each section is thinned separately. The distance is absolute, as the wall clock may
+                // have stepped back.
                 let before = kept.get(&header.schema).map_or(i64::MAX, |before| {
                     header.wall_ns.saturating_sub(*before).saturating_abs()
                 });
                 if header.kind == FrameKind::Row && before < every_ns {
                     count += 1;
-                    return hole.add(Lost::of(&header, THINNED));
+                    return hole.add(LostFrames::of(&header, THINNED));
                 }
-                if let Some(lost) = Lost::told(&header, frame, THINNED) {
+
+                // Losses from an earlier thinning merge with their new neighbours.
+                if let Some(lost) = LostFrames::from_loss_frame(&header, frame, THINNED) {
                     return hole.add(lost);
                 }
                 if header.kind == FrameKind::Row {
                     kept.insert(header.schema, header.wall_ns);
                 }
             }
+
+            // Losses are written before the next surviving record, which keeps the sequence in order.
             while let Some(lost) = hole.at(0) {
-                out.put(&[&[FRAME], &lost.seal(host.unwrap_or_default())]);
+                // A loss holds only ids and numbers, so it may stay plain rather than leave a gap.
+                let parts: [&[u8]; 2] = [&[FRAME], &lost.seal(host.unwrap_or_default())];
+                out.put(&[&encrypted(&self.dir, &parts).unwrap_or_else(|_| parts.concat())]);
                 hole.pop();
             }
             if let Some(record) = record {
                 out.put(&[record]);
             }
         });
+
         rewritten.map_err(|why| why.to_string())?;
-        self.coarse.insert(number, level);
-        numbers.lost(count);
+        self.thinning.insert(number, level);
+        counters.lost(count);
         Ok(())
     }
 
     fn drop_file(
         &mut self,
         number: u64,
-        lost: &mut Losses,
-        numbers: &Numbers,
+        lost: &mut LossQueue,
+        counters: &SpoolCounters,
     ) -> Result<(), String> {
-        let start = Position { file: number, offset: 0 }.max(self.acknowledged);
-        let read =
-            self.journal.read(start, &mut |position, record| {
-                if position.file != number {
-                    return Then::Stop;
-                }
-                if let Record::Frame(header, frame) = Record::parse(record) {
-                    let told = Lost::told(&header, frame, THINNED);
-                    numbers.lost(u64::from(told.is_none()));
-                    lost.add(told.map_or_else(
-                        || Lost::of(&header, FULL),
-                        |told| Lost { reason: FULL, ..told },
-                    ));
-                }
-                Then::More
-            });
+        // Only frames that are not acknowledged count as lost.
+        let start = JournalPosition { file: number, offset: 0 }.max(self.acknowledged);
+        let read = self.journal.read(start, &mut |position, record| {
+            if position.file != number {
+                return VisitFlow::Stop;
+            }
+            if let SpoolRecord::Frame(header, frame) =
+                SpoolRecord::parse(&decrypted(&self.dir, record))
+            {
+                // The frames behind a thinning loss were counted when they were thinned.
+                let thinned = LostFrames::from_loss_frame(&header, frame, THINNED);
+                counters.lost(u64::from(thinned.is_none()));
+                lost.add(thinned.map_or_else(
+                    || LostFrames::of(&header, FULL),
+                    |thinned| LostFrames { reason: FULL, ..thinned },
+                ));
+            }
+            VisitFlow::More
+        });
         if let Err(why) = read {
-            log::warn!("what full costs the spool is not known in full: {why}");
+            log::warn!("cannot count all frames that the full spool drops: {why}");
         }
+
         self.journal.remove(number).map_err(|why| why.to_string())?;
-        self.coarse.remove(&number);
-        self.acknowledged = self.acknowledged.max(Position { file: number + 1, offset: 0 });
+        self.thinning.remove(&number);
+
+        // The read position may have been inside the removed file.
+        self.acknowledged = self.acknowledged.max(JournalPosition { file: number + 1, offset: 0 });
         self.rewind();
         Ok(())
     }
 
-    /// Ends it, and its directory.
+    /// Closes the journal and deletes its directory.
     pub(super) fn remove(self) -> std::io::Result<()> {
         let dir = self.dir;
         drop(self.journal);
@@ -372,49 +426,52 @@ impl Disk {
     }
 
     fn read_ahead(&mut self) {
-        let (mut bytes, mut enough) = (0, Then::More);
+        let (mut bytes, mut enough) = (0, VisitFlow::More);
         let ahead = &mut self.ahead;
         let read = self.journal.read(self.read, &mut |position, record| {
-            match Record::parse(record) {
-                Record::Frame(header, frame) => {
+            match SpoolRecord::parse(&decrypted(&self.dir, record)) {
+                SpoolRecord::Frame(header, frame) => {
+                    // The journal only lends its read buffer, so the record has to be copied.
                     let frame = Bytes::copy_from_slice(frame);
-                    ahead.push_back((position, Ahead::Frame(header, frame)));
+                    ahead.push_back((position, ReadAheadRecord::Frame(header, frame)));
                 }
-                Record::Schema(id, message) => {
+                SpoolRecord::Schema(id, message) => {
                     let message = Bytes::copy_from_slice(message);
-                    ahead.push_back((position, Ahead::Schema(id, message)));
+                    ahead.push_back((position, ReadAheadRecord::Schema(id, message)));
                 }
-                Record::Mark(_) | Record::Other => {}
+                SpoolRecord::Mark(_) | SpoolRecord::Other => {}
             }
             bytes += record.len();
-            enough = if bytes < AHEAD_BYTES { Then::More } else { Then::Stop };
+            enough = if bytes < AHEAD_BYTES { VisitFlow::More } else { VisitFlow::Stop };
             enough
         });
+
         match read {
-            Ok(at) => (self.read, self.is_read) = (at, enough == Then::More),
+            // If the visitor did not stop the read, the end of the journal did.
+            Ok(at) => (self.read, self.is_at_end) = (at, enough == VisitFlow::More),
             Err(why) => {
-                log::warn!("a file of the spool cannot be read on: {why}");
+                log::warn!("cannot read the rest of a file of the spool: {why}");
                 let last = self.ahead.back().map_or(self.read, |(position, _)| *position);
-                // Behind what was read of it, or behind all of it.
-                let next = Position { file: self.read.file.max(1) + 1, offset: 0 };
+                // Continue after the last record that was read, or skip the file if there was no progress.
+                let next = JournalPosition { file: self.read.file.max(1) + 1, offset: 0 };
                 self.read = if self.read < last { last } else { next };
-                self.is_read = self.journal.active() < self.read.file;
+                self.is_at_end = self.journal.active() < self.read.file;
             }
         }
     }
 }
 
-/// Read from the disk at once.
+/// How much is read from the disk at once.
 const AHEAD_BYTES: usize = 32 << 10;
-/// Files of a full spool, as far as their bounds allow: that much of it goes at once.
+/// A full spool has this many files, within the bounds on their size. One file is evicted at a time.
 const FILES: u64 = 32;
 const FILE_BYTES_MIN: u64 = 64 << 10;
 const FILE_BYTES_MAX: u64 = 4 << 20;
-/// Time between two rows of a section in a file that is so coarse; ticks may come a little early.
+/// The least time between two rows of a section at each thinning level, allowing for early ticks.
 const EVERY_NS: [i64; 3] = [0, 9_500_000_000, 57_000_000_000];
 const THINNED: &str = "thinned";
 const FULL: &str = "spool_full";
-/// Over it a spool is too broken to be searched again and again.
+/// With this many schemas missing, a spool is too damaged to be worth further searches.
 const MISSING_MAX: usize = 64;
-const MENDS_MAX: usize = 1024;
-const DAMAGE_TOLD_MAX: usize = 10;
+const REPAIRS_MAX: usize = 1024;
+const DAMAGE_LOGGED_MAX: usize = 10;

@@ -1,14 +1,14 @@
-//! What a full spool cost, until it is told.
+//! Remembers which frames a full spool has dropped, until the broker has been told.
 
-use super::{Mark, Place, Spooled};
+use super::item::{SpoolLocation, SpoolMark, SpooledItem};
 use bytes::Bytes;
 use std::collections::VecDeque;
-use strobe_wire::frame::{self, FrameKind, Header, Loss, Payload};
+use strobe_wire::frame::{self, FrameHeader, FrameKind, FramePayload, LossPayload};
 use strobe_wire::ids::{BootId, HostId, SchemaId, Seq};
 
-/// Frames of a boot that are gone, without a hole between them.
+/// A contiguous range of lost frames of one boot.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Lost {
+pub(super) struct LostFrames {
     pub(super) boot: BootId,
     pub(super) first: u64,
     pub(super) last: u64,
@@ -18,30 +18,36 @@ pub(super) struct Lost {
     pub(super) reason: &'static str,
 }
 
-/// Several, in order. Over `LOSSES_MAX` the oldest is told by nobody but the broker, which sees the
-/// hole.
+/// Ranges of lost frames, in order. Beyond `LOSSES_MAX` the oldest is forgotten, and the broker sees only a
+/// gap.
 #[derive(Debug, Default)]
-pub(super) struct Losses(VecDeque<Lost>);
+pub(super) struct LossQueue(VecDeque<LostFrames>);
 
-impl Lost {
-    pub(super) fn of(header: &Header, reason: &'static str) -> Self {
+impl LostFrames {
+    pub(super) fn of(header: &FrameHeader, reason: &'static str) -> Self {
         let (first, last) = (header.seq.0, header.seq.0);
         let (from_ns, to_ns) = (header.wall_ns, header.wall_ns);
         let (boot, boottime_ns) = (header.boot, header.boottime_ns);
         Self { boot, first, last, from_ns, to_ns, boottime_ns, reason }
     }
 
-    /// What an entry of the ledger that stands at its last number tells, if this is one and `reason`
-    /// is its reason.
-    pub(super) fn told(header: &Header, frame: &[u8], reason: &'static str) -> Option<Self> {
-        let Payload::Loss(loss) = frame::open(frame).ok()?.payload else { return None };
+    /// Parses a loss frame that [`Self::seal`] wrote for `reason`. Returns `None` for any other frame.
+    pub(super) fn from_loss_frame(
+        header: &FrameHeader,
+        frame: &[u8],
+        reason: &'static str,
+    ) -> Option<Self> {
+        let FramePayload::Loss(loss) = frame::open(frame).ok()?.payload else { return None };
         let (first, last) = (loss.first.to_native(), loss.last.to_native());
+
+        // The sealer's loss frames come after their range. The spool's take its last number.
         let is_ours = loss.reason.as_str() == reason && last == header.seq.0 && first <= last;
         let from_ns = loss.from_ns.to_native();
         is_ours.then(|| Self { first, from_ns, ..Self::of(header, reason) })
     }
 
-    /// Joins what follows directly; whether it did.
+    /// Extends the range by `next` if that follows directly and has the same reason. Returns whether it
+    /// did.
     pub(super) fn join(&mut self, next: &Self) -> bool {
         let follows = self.boot == next.boot
             && self.last.checked_add(1) == Some(next.first)
@@ -53,9 +59,9 @@ impl Lost {
         follows
     }
 
-    /// The entry of the ledger: it stands at its last number.
+    /// Seals the range as a loss frame, which takes the range's last sequence number.
     pub(super) fn seal(&self, host: HostId) -> Bytes {
-        let header = Header {
+        let header = FrameHeader {
             kind: FrameKind::Loss,
             host,
             boot: self.boot,
@@ -64,19 +70,20 @@ impl Lost {
             boottime_ns: self.boottime_ns,
             schema: SchemaId(0),
         };
+
         let Self { first, last, from_ns, to_ns, .. } = *self;
-        let loss = Loss { reason: self.reason.to_owned(), first, last, from_ns, to_ns };
+        let loss = LossPayload { reason: self.reason.to_owned(), first, last, from_ns, to_ns };
         Bytes::from(frame::seal_loss(&header, &loss).expect("a reason of one word fits a frame"))
     }
 
-    pub(super) fn spooled(&self, host: HostId, place: Place) -> Spooled {
-        let mark = Mark { boot: self.boot, seq: self.last, place };
-        Spooled::Frame { schema: None, bytes: self.seal(host), mark }
+    pub(super) fn to_item(&self, host: HostId, place: SpoolLocation) -> SpooledItem {
+        let mark = SpoolMark { boot: self.boot, seq: self.last, place };
+        SpooledItem::Frame { schema: None, bytes: self.seal(host), mark }
     }
 }
 
-impl Losses {
-    pub(super) fn add(&mut self, lost: Lost) {
+impl LossQueue {
+    pub(super) fn add(&mut self, lost: LostFrames) {
         if self.0.back_mut().is_some_and(|before| before.join(&lost)) {
             return;
         }
@@ -86,11 +93,11 @@ impl Losses {
         }
     }
 
-    pub(super) fn at(&self, index: usize) -> Option<&Lost> {
+    pub(super) fn at(&self, index: usize) -> Option<&LostFrames> {
         self.0.get(index)
     }
 
-    /// Forgets the first; whether there was one.
+    /// Removes the oldest range. Returns whether there was one.
     pub(super) fn pop(&mut self) -> bool {
         self.0.pop_front().is_some()
     }

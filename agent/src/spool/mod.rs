@@ -1,62 +1,57 @@
-//! What the ring cannot hold: frames that wait for a broker on the disk, or in a little memory where
-//! there is none.
+//! The spool holds frames that the ring has no room for until a broker takes them: on disk, or in a little
+//! memory if the disk cannot be written.
 //!
 //! ```text
 //!                                put ──▶ memory ──flush──▶ disk (files of a journal)
-//!  next ──▶ front: what full cost │ disk: oldest first │ gap: what full cost │ memory: newest
-//!  release(mark) as it is acknowledged; rewind() when the connection is another
+//!  next ──▶ losses of the disk │ disk: oldest first │ losses of memory │ memory: newest
+//!  release(mark) on each acknowledgement; rewind() on a new connection
 //!
 //!  DIR/spool/…log   records: 1 frame │ 2 schema id, its message │ 3 mark: all before is acknowledged
 //! ```
 //!
-//! The frames of each boot are in order, boot behind boot, and all are older than what is in the ring.
-//! A file has the schemas of its rows, each twice, so that one broken record costs no others. An empty
-//! spool is no directory. It is written by the network's thread, and only while nothing is replayed.
+//! Frames are in order, boot after boot, and all are older than those in the ring. Each file has two copies
+//! of the schemas of its rows, so that one damaged record costs no others. An empty spool has no directory.
+//! The network's thread writes the spool, and only while nothing is being replayed.
 //!
-//! **It always starts.** What is broken is named and passed over; a file that cannot be read is put
-//! aside; without a disk that takes it, frames stay in memory and the disk is tried again now and then.
+//! **It always starts.** Damaged records are logged and skipped, and unreadable files are moved aside. If
+//! the disk cannot be written, frames stay in memory and the disk is retried from time to time.
 //!
-//! The disk is the host's: a spool leaves as much of it free as it takes itself. Where that is no more
-//! so, frames stay in memory as on a disk that is full.
+//! The disk belongs to the host, so a spool leaves as much of it free as it occupies. Beyond that it treats
+//! the disk as full.
 //!
-//! **Full.** On the disk the oldest rows are thinned, to one in 10 s and then one in a minute; then the
-//! oldest file goes. In memory the oldest frame goes. Each hole is told by an entry of the loss ledger
-//! that stands at its last number, sent where the frames would have been, and counted
-//! ([`Numbers`]).
+//! **When full.** On disk the oldest rows are thinned to one in 10 s, then to one a minute, and then the
+//! oldest file is removed. In memory the oldest frame is dropped. Each gap is counted ([`SpoolCounters`])
+//! and reported by a loss frame, which is sent in its place and has its last sequence number.
 
+mod config;
+mod counters;
 mod disk;
+mod item;
 mod lost;
-mod mend;
-mod numbers;
 mod record;
+mod repair;
 
-pub use numbers::{Numbers, Snapshot, SpoolSection};
+pub use config::SpoolConfig;
+pub use counters::{SpoolCounters, SpoolSection, SpoolStats};
+pub use item::{SpoolMark, SpooledItem};
 
-use crate::ring::Reader;
-use crate::schemas::Table;
+use crate::ring::RingReader;
+use crate::schemas::SchemaTableState;
 use bytes::Bytes;
-use disk::Disk;
-use lost::{Losses, Lost};
+use disk::SpoolFiles;
+use item::{SpoolLocation, schema_of};
+use lost::{LossQueue, LostFrames};
 use std::collections::{BTreeMap, VecDeque};
-use std::path::PathBuf;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use strobe_journal::Position;
-use strobe_wire::frame::{self, FrameKind, Header};
+use strobe_wire::frame::{self, FrameHeader};
 use strobe_wire::ids::{BootId, HostId, SchemaId};
-use strobe_wire::message::{Message, encode};
+use strobe_wire::message::{ControlMessage, encode};
 use strobe_wire::schema::Schema;
 
-/// Where a spool is and how large it may get.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct SpoolConfig {
-    /// Its directory.
-    pub dir: PathBuf,
-    /// Bytes on the disk.
-    pub disk_bytes_max: u64,
-    /// Bytes in memory while the disk takes nothing.
-    pub memory_bytes_max: usize,
-}
+#[doc(hidden)]
+pub use crate::deprecated::names::in_spool::*;
 
 /// Frames that wait on the disk, and in memory, until a broker takes them.
 #[derive(Debug)]
@@ -64,75 +59,41 @@ pub struct Spool {
     config: SpoolConfig,
     host: HostId,
     boot: BootId,
-    front: Losses,
-    disk: Option<Disk>,
-    gap: Losses,
-    memory: VecDeque<Held>,
+    disk_losses: LossQueue,
+    disk: Option<SpoolFiles>,
+    memory_losses: LossQueue,
+    memory: VecDeque<HeldFrame>,
     memory_bytes: usize,
-    /// Those of the rows in `memory`, as they are sent.
+    /// The encoded schemas of the rows in `memory`.
     schemas: BTreeMap<SchemaId, Bytes>,
-    /// How far [`Self::next`] has come in each.
-    read: Read,
-    /// Frames of this boot that wait here.
-    mine: Option<(u64, u64)>,
+    /// How far [`Self::next`] has read each queue.
+    read: SpoolReadPosition,
+    /// The first and last sequence number of this boot's frames in the spool.
+    boot_range: Option<(u64, u64)>,
     /// When the disk is tried again.
     retry: Option<Instant>,
-    /// The agent ends, and what is in memory with it.
+    /// The agent is stopping, so whatever stays in memory will be lost.
     is_closing: bool,
     complaint: Option<String>,
-    numbers: Arc<Numbers>,
+    counters: Arc<SpoolCounters>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Read {
-    front: usize,
-    gap: usize,
+struct SpoolReadPosition {
+    disk_losses: usize,
+    memory_losses: usize,
     memory: usize,
 }
 
 /// A frame in memory.
 #[derive(Clone, Debug)]
-struct Held {
-    header: Header,
+struct HeldFrame {
+    header: FrameHeader,
     bytes: Bytes,
 }
 
-/// The next of a spool to be sent.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Spooled {
-    /// A schema, before the first row that uses it.
-    Schema(SchemaId, Bytes),
-    /// A frame.
-    Frame {
-        /// Its schema, if it has one.
-        schema: Option<SchemaId>,
-        /// Itself.
-        bytes: Bytes,
-        /// To release it.
-        mark: Mark,
-    },
-}
-
-/// A frame that [`Spool::next`] gave.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Mark {
-    /// Its boot.
-    pub boot: BootId,
-    /// Its number.
-    pub seq: u64,
-    place: Place,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Place {
-    Front,
-    Disk(Position),
-    Gap,
-    Memory,
-}
-
 impl Spool {
-    /// From now on it may take so much of the disk; what is over goes with the next that comes.
+    /// Changes the size limit on disk. Any excess is evicted with the next write.
     pub fn resize(&mut self, disk_bytes_max: u64) {
         self.config.disk_bytes_max = disk_bytes_max;
         if let Some(disk) = &mut self.disk {
@@ -140,63 +101,65 @@ impl Spool {
         }
     }
 
-    /// Takes up what an earlier life left, if it left anything.
+    /// Opens the spool for one boot of a host, with any frames that earlier boots have left.
     #[must_use]
-    pub fn open(
+    pub fn open_for_boot(
         config: SpoolConfig,
-        (host, boot): (HostId, BootId),
-        numbers: Arc<Numbers>,
+        host: HostId,
+        boot: BootId,
+        counters: Arc<SpoolCounters>,
     ) -> Self {
         let mut spool = Self {
             config,
             host,
             boot,
-            front: Losses::default(),
+            disk_losses: LossQueue::default(),
             disk: None,
-            gap: Losses::default(),
+            memory_losses: LossQueue::default(),
             memory: VecDeque::new(),
             memory_bytes: 0,
             schemas: BTreeMap::new(),
-            read: Read::default(),
-            mine: None,
+            read: SpoolReadPosition::default(),
+            boot_range: None,
             retry: None,
             is_closing: false,
             complaint: None,
-            numbers,
+            counters,
         };
-        // A directory that cannot even be asked for may hold frames.
+
+        // If the directory's existence cannot be checked, it may still hold frames.
         if spool.config.dir.try_exists().unwrap_or(true) {
-            match Disk::open(&spool.config) {
+            match SpoolFiles::open(&spool.config) {
                 Ok(disk) => spool.disk = Some(disk),
-                Err(why) => log::error!("the spool is not read: {why}"),
+                Err(why) => log::error!("cannot read the spool: {why}"),
             }
         }
-        spool.count();
+        spool.update_gauges();
         spool
     }
 
-    /// Whether nothing waits.
+    /// Returns whether nothing is left to send.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.disk.is_none()
             && self.memory.is_empty()
-            && self.front.is_empty()
-            && self.gap.is_empty()
+            && self.disk_losses.is_empty()
+            && self.memory_losses.is_empty()
     }
 
-    /// The first and the last frame of this boot that wait here.
+    /// Returns the sequence numbers of this boot's frames in the spool.
     #[must_use]
-    pub fn mine(&self) -> Option<(u64, u64)> {
-        self.mine
+    pub fn boot_range(&self) -> Option<RangeInclusive<u64>> {
+        self.boot_range.map(|(first, last)| first..=last)
     }
 
-    /// What is to be logged, once.
-    pub fn complaint(&mut self) -> Option<String> {
+    /// Takes the pending warning, for the caller to log.
+    pub fn take_warning(&mut self) -> Option<String> {
         self.complaint.take()
     }
 
-    /// Takes the oldest quarter of a ring that nobody reads, if half of it is full.
-    pub fn spill(&mut self, now: Instant, ring: &mut Reader, table: &Table) {
+    /// Moves a quarter of the ring's slots here if the ring is half full. No connection may be reading it.
+    pub fn spill(&mut self, now: Instant, ring: &mut RingReader, table: &SchemaTableState) {
         let slots = ring.slots();
         if slots <= ring.occupied() * 2 {
             self.keep(ring, table, slots / 4);
@@ -204,8 +167,9 @@ impl Spool {
         }
     }
 
-    /// Takes so many frames of the ring, the oldest; nobody may be reading it.
-    pub fn keep(&mut self, ring: &mut Reader, table: &Table, most: u64) {
+    /// Moves up to `most` of the ring's oldest frames here. No connection may be reading the ring.
+    pub fn keep(&mut self, ring: &mut RingReader, table: &SchemaTableState, most: u64) {
+        // Frames that were sent but not acknowledged have to be included.
         ring.rewind();
         let mut last = None;
         for _ in 0..most {
@@ -219,17 +183,19 @@ impl Spool {
         ring.rewind();
     }
 
-    /// Takes a frame of the ring, in order; [`Self::flush`] brings it to the disk.
-    pub fn put(&mut self, frame: &[u8], table: &Table) {
+    /// Adds a frame to memory, from where [`Self::flush`] writes it. Frames must come in order.
+    pub fn put(&mut self, frame: &[u8], table: &SchemaTableState) {
         let Ok(header) = frame::open(frame).map(|frame| frame.header) else {
-            // The ring's own frames open; what does not could not have been sent either.
+            // Frames from the ring always open. One that does not could not be sent either.
             return;
         };
+
+        // Copy the schema now: the table may evict it once the frame has left the ring.
         if let Some(id) = schema_of(&header)
             && !self.schemas.contains_key(&id)
             && let Some(schema) = table.schema(id)
         {
-            let message = encode(&Message::Schema(Schema::clone(&schema)));
+            let message = encode(&ControlMessage::Schema(Schema::clone(&schema)));
             if SCHEMAS_MAX <= self.schemas.len() {
                 let memory = &self.memory;
                 let is_used = |id| memory.iter().any(|held| schema_of(&held.header) == Some(id));
@@ -237,158 +203,187 @@ impl Spool {
             }
             self.schemas.insert(id, message);
         }
+
         if header.boot == self.boot {
-            let first = self.mine.map_or(header.seq.0, |(first, _)| first.min(header.seq.0));
-            self.mine = Some((first, header.seq.0));
+            let first = self.boot_range.map_or(header.seq.0, |(first, _)| first.min(header.seq.0));
+            self.boot_range = Some((first, header.seq.0));
         }
         self.memory_bytes += frame.len();
-        self.memory.push_back(Held { header, bytes: Bytes::copy_from_slice(frame) });
-        self.numbers.kept(1);
+        self.memory.push_back(HeldFrame { header, bytes: Bytes::copy_from_slice(frame) });
+        self.counters.kept(1);
     }
 
-    /// Brings what is in memory to the disk, or keeps as much of it as may be kept.
+    /// Writes the frames in memory to disk. If that fails, keeps as many as the memory limit allows.
     pub fn flush(&mut self, now: Instant) {
+        // Frames are about to move, which invalidates the read positions.
         self.rewind();
         if self.retry.is_none_or(|at| at <= now)
-            && (!self.memory.is_empty() || !self.gap.is_empty())
+            && (!self.memory.is_empty() || !self.memory_losses.is_empty())
         {
             match self.write() {
                 Ok(()) => self.retry = None,
                 Err(why) => {
+                    // Warn only of the first failure in a row.
                     if self.retry.replace(now + RETRY).is_none() {
                         self.complaint = Some(format!("the spool stays in memory: {why}"));
                     }
                 }
             }
         }
+
+        // Anything still in memory was not written. The newest frames are the ones to keep.
         while self.config.memory_bytes_max < self.memory_bytes
             && let Some(oldest) = self.memory.pop_front()
         {
             self.memory_bytes = self.memory_bytes.saturating_sub(oldest.bytes.len());
-            self.numbers.lost(1);
-            self.gap.add(Lost::of(&oldest.header, "spool_full"));
+            self.counters.lost(1);
+            self.memory_losses.add(LostFrames::of(&oldest.header, "spool_full"));
         }
-        self.count();
+        self.update_gauges();
     }
 
-    /// As [`Self::flush`] at the end of the agent: whatever was tried before, and how far it was
-    /// acknowledged with it. These last frames may take what room there is.
+    /// Flushes for the last time and records how far frames are acknowledged. It ignores the retry delay,
+    /// and may use all free space on the disk.
     pub fn close(&mut self, now: Instant) {
         (self.retry, self.is_closing) = (None, true);
         self.flush(now);
         if let Some(disk) = &mut self.disk
-            && let Err(why) = disk.mark()
+            && let Err(why) = disk.write_mark()
         {
-            log::warn!("the spool does not know what of it was acknowledged: {why}");
+            log::warn!("cannot record how much of the spool was acknowledged: {why}");
         }
         if !self.memory.is_empty() {
-            log::error!("{} frames end with the agent: no disk took them", self.memory.len());
+            log::error!(
+                "{} frames are lost at shutdown: they could not be written to disk",
+                self.memory.len()
+            );
         }
     }
 
-    /// The next to be sent, which stays until it is released.
+    /// Returns the next item to send. It stays in the spool until it is released.
     #[expect(clippy::should_implement_trait, reason = "what is given may be asked for again")]
-    pub fn next(&mut self) -> Option<Spooled> {
-        if let Some(lost) = self.front.at(self.read.front) {
-            self.read.front += 1;
-            return Some(lost.spooled(self.host, Place::Front));
+    pub fn next(&mut self) -> Option<SpooledItem> {
+        // The four queues are read from oldest to newest, so that sequence numbers ascend.
+        if let Some(lost) = self.disk_losses.at(self.read.disk_losses) {
+            self.read.disk_losses += 1;
+            return Some(lost.to_item(self.host, SpoolLocation::DiskLosses));
         }
+
         if let Some(disk) = &mut self.disk {
             if let Some(found) = disk.next(self.host) {
                 return Some(found);
             }
             if disk.is_done() {
-                self.leave_disk();
+                self.remove_disk();
             }
         }
-        if let Some(lost) = self.gap.at(self.read.gap) {
-            self.read.gap += 1;
-            return Some(lost.spooled(self.host, Place::Gap));
+
+        if let Some(lost) = self.memory_losses.at(self.read.memory_losses) {
+            self.read.memory_losses += 1;
+            return Some(lost.to_item(self.host, SpoolLocation::MemoryLosses));
         }
+
         let held = self.memory.get(self.read.memory)?;
         self.read.memory += 1;
         let (boot, seq) = (held.header.boot, held.header.seq.0);
-        let mark = Mark { boot, seq, place: Place::Memory };
-        Some(Spooled::Frame { schema: schema_of(&held.header), bytes: held.bytes.clone(), mark })
+        let mark = SpoolMark { boot, seq, place: SpoolLocation::Memory };
+        Some(SpooledItem::Frame {
+            schema: schema_of(&held.header),
+            bytes: held.bytes.clone(),
+            mark,
+        })
     }
 
-    /// The message of a schema that did not come before a row that needs it: of a row in memory, or one
-    /// whose first copy on the disk is broken.
+    /// Looks up an encoded schema that [`Self::next`] did not return before its row, because the row is in
+    /// memory or the first copy on disk is damaged.
     #[must_use]
     pub fn schema(&mut self, id: SchemaId) -> Option<Bytes> {
         let here = self.schemas.get(&id).cloned();
         here.or_else(|| self.disk.as_mut()?.schema(id))
     }
 
-    /// The frame is acknowledged; they are released in the order they were given.
-    pub fn release(&mut self, mark: Mark) {
+    /// Removes an acknowledged frame. Frames must be released in the order in which they were returned.
+    pub fn release(&mut self, mark: SpoolMark) {
+        // Read positions count from the front of their queues, so each removal moves them back by one.
         match mark.place {
-            Place::Front => self.read.front -= usize::from(self.front.pop()),
-            Place::Gap => self.read.gap -= usize::from(self.gap.pop()),
-            Place::Memory => {
+            SpoolLocation::DiskLosses => {
+                self.read.disk_losses -= usize::from(self.disk_losses.pop());
+            }
+            SpoolLocation::MemoryLosses => {
+                self.read.memory_losses -= usize::from(self.memory_losses.pop());
+            }
+            SpoolLocation::Memory => {
                 if let Some(held) = self.memory.pop_front() {
                     self.memory_bytes = self.memory_bytes.saturating_sub(held.bytes.len());
                     self.read.memory = self.read.memory.saturating_sub(1);
                 }
                 if self.memory.is_empty() {
-                    self.forget_memory();
+                    self.free_memory();
                 }
             }
-            Place::Disk(position) => {
+            SpoolLocation::Disk(position) => {
                 if let Some(disk) = &mut self.disk {
                     disk.release(position);
                     if disk.is_done() {
-                        self.leave_disk();
+                        self.remove_disk();
                     }
                 }
             }
         }
+
+        // The next greeting must announce only the frames that are still to come.
         if mark.boot == self.boot {
-            let rest = self.mine.filter(|(_, last)| mark.seq < *last);
-            self.mine = rest.map(|(_, last)| (mark.seq + 1, last));
+            let rest = self.boot_range.filter(|(_, last)| mark.seq < *last);
+            self.boot_range = rest.map(|(_, last)| (mark.seq + 1, last));
         }
-        self.numbers.sent(1);
-        self.count();
+        self.counters.sent(1);
+        self.update_gauges();
     }
 
-    /// From the first that was not released.
+    /// Makes [`Self::next`] start again at the first unreleased frame.
     pub fn rewind(&mut self) {
-        self.read = Read::default();
+        self.read = SpoolReadPosition::default();
         if let Some(disk) = &mut self.disk {
             disk.rewind();
         }
     }
 
-    /// The disk has nothing more.
-    fn leave_disk(&mut self) {
+    /// Deletes the journal once all of it is acknowledged.
+    fn remove_disk(&mut self) {
         if let Some(disk) = self.disk.take()
             && let Err(why) = disk.remove()
         {
-            self.complaint = Some(format!("the empty spool is not removed: {why}"));
+            self.complaint = Some(format!("cannot remove the empty spool: {why}"));
         }
-        self.count();
+        self.update_gauges();
     }
 
-    fn forget_memory(&mut self) {
+    fn free_memory(&mut self) {
+        // New collections, unlike `clear`, also free the capacity.
         self.memory = VecDeque::new();
         self.schemas = BTreeMap::new();
         self.memory_bytes = 0;
     }
 
-    /// Memory to the disk, a batch a commit.
+    /// Moves the frames in memory to disk, one batch per commit.
     fn write(&mut self) -> Result<(), String> {
         let disk = match &mut self.disk {
             Some(disk) => disk,
-            None => self.disk.insert(Disk::open(&self.config)?),
+            None => self.disk.insert(SpoolFiles::open(&self.config)?),
         };
+
         if !self.is_closing {
-            disk.leaves_room(self.memory_bytes as u64)?;
+            disk.check_free_space(self.memory_bytes as u64)?;
         }
-        while let Some(lost) = self.gap.at(0) {
+
+        // The frames dropped from memory were older than those still in it, so their losses go first.
+        while let Some(lost) = self.memory_losses.at(0) {
             disk.append(&lost.seal(self.host), None, &self.schemas)?;
             disk.commit(&self.schemas)?;
-            self.gap.pop();
+            self.memory_losses.pop();
         }
+
+        // A frame leaves memory only after its commit, so a failed write loses nothing.
         while !self.memory.is_empty() {
             let batch = self.memory.len().min(BATCH);
             for held in self.memory.range(..batch) {
@@ -399,32 +394,29 @@ impl Spool {
                 self.memory_bytes = self.memory_bytes.saturating_sub(held.bytes.len());
             }
         }
-        let room = disk.make_room(&mut self.front, &self.numbers);
-        self.forget_memory();
+
+        let room = disk.make_room(&mut self.disk_losses, &self.counters);
+        self.free_memory();
         room
     }
 
-    fn count(&self) {
-        let disk_bytes = self.disk.as_ref().map_or(0, Disk::bytes);
-        self.numbers.hold(disk_bytes, self.memory_bytes as u64);
+    fn update_gauges(&self) {
+        let disk_bytes = self.disk.as_ref().map_or(0, SpoolFiles::bytes);
+        self.counters.set_bytes(disk_bytes, self.memory_bytes as u64);
     }
 }
 
-/// What is sent in the place of a row whose schema nobody has any more.
+/// Returns the loss frame that replaces a row whose schema is no longer known.
 #[must_use]
-pub fn no_schema(of: &Header) -> Bytes {
-    Lost::of(of, "no_schema").seal(of.host)
+pub fn no_schema(of: &FrameHeader) -> Bytes {
+    LostFrames::of(of, "no_schema").seal(of.host)
 }
 
-fn schema_of(header: &Header) -> Option<SchemaId> {
-    matches!(header.kind, FrameKind::Row | FrameKind::Burst).then_some(header.schema)
-}
-
-/// Schemas in memory, before those that no row in memory needs are let go.
+/// With this many schemas in memory, those that no row there needs are dropped.
 const SCHEMAS_MAX: usize = 512;
-/// Frames of a commit: 256 KiB at most, and half of it as a rule.
+/// Frames per commit: at most 256 KiB, and usually half of that.
 const BATCH: usize = 64;
-/// How long a disk that took nothing is left alone.
+/// The time until a disk that failed is tried again.
 const RETRY: Duration = Duration::from_secs(30);
 
 #[cfg(test)]

@@ -1,23 +1,26 @@
-//! What stands in a record of the spool's journal.
+//! The records of the spool's journal. The first byte of each gives its kind.
 
-use strobe_journal::{Bounds, Position};
-use strobe_wire::frame::{self, Header};
+use std::borrow::Cow;
+use std::path::Path;
+use strobe_journal::{JournalPosition, ScanBounds};
+use strobe_wire::at_rest;
+use strobe_wire::frame::{self, FrameHeader};
 use strobe_wire::ids::SchemaId;
 
 /// A record that was read.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Record<'a> {
-    /// A frame that opens.
-    Frame(Header, &'a [u8]),
-    /// A schema's message, for the stream.
+pub(super) enum SpoolRecord<'a> {
+    /// A valid frame.
+    Frame(FrameHeader, &'a [u8]),
+    /// A schema, encoded as the message that is sent.
     Schema(SchemaId, &'a [u8]),
     /// Everything before this place is acknowledged.
-    Mark(Position),
-    /// Nothing this version knows.
+    Mark(JournalPosition),
+    /// A record that this version cannot parse.
     Other,
 }
 
-impl<'a> Record<'a> {
+impl<'a> SpoolRecord<'a> {
     pub(super) fn parse(bytes: &'a [u8]) -> Self {
         let known = match bytes.split_first() {
             Some((&FRAME, frame)) => frame::open(frame).ok().map(|f| Self::Frame(f.header, frame)),
@@ -31,15 +34,31 @@ impl<'a> Record<'a> {
     }
 }
 
-fn mark(bytes: &[u8]) -> Option<Position> {
+/// Joins the parts of a record. In the encrypted state directory of `strobe up`, it also encrypts them.
+pub(super) fn encrypted(dir: &Path, parts: &[&[u8]]) -> Result<Vec<u8>, String> {
+    let plain = parts.concat();
+    match at_rest::encrypt(dir, &plain).map_err(|why| why.to_string())? {
+        Cow::Owned(message) => Ok(message),
+        Cow::Borrowed(_) => Ok(plain),
+    }
+}
+
+/// The inverse of [`encrypted`]. A record that was changed comes back empty.
+pub(super) fn decrypted<'a>(dir: &Path, stored: &'a [u8]) -> Cow<'a, [u8]> {
+    // The key cannot be missing here: the agent would not have got past its host file.
+    at_rest::decrypt(dir, stored).unwrap_or_default()
+}
+
+fn mark(bytes: &[u8]) -> Option<JournalPosition> {
     let (file, rest) = bytes.split_first_chunk()?;
     let offset = rest.first_chunk()?;
-    Some(Position { file: u64::from_le_bytes(*file), offset: u64::from_le_bytes(*offset) })
+    Some(JournalPosition { file: u64::from_le_bytes(*file), offset: u64::from_le_bytes(*offset) })
 }
 
 pub(super) const FRAME: u8 = 1;
 pub(super) const SCHEMA: u8 = 2;
 pub(super) const MARK: u8 = 3;
-/// A schema of 400 columns takes 50 KB as a rule. One that is larger than a record is not kept, and its
-/// rows need an agent that still has it. Reading takes 64 KiB, and not longer than it lasts.
-pub(super) const BOUNDS: Bounds = Bounds { record_bytes_max: 256 << 10, read_bytes: 64 << 10 };
+/// A schema of 400 columns usually takes 50 KB. One that exceeds a record is not stored, so its rows can be
+/// sent only while the agent still knows it. The read buffer of 64 KiB exists only during a read.
+pub(super) const BOUNDS: ScanBounds =
+    ScanBounds { record_bytes_max: 256 << 10, read_bytes: 64 << 10 };

@@ -9,12 +9,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::ops::Range;
-use strobe_journal::disk::{Call, Fate, watch};
-use strobe_journal::{Bounds, Journal, Then};
-use strobe_wire::frame::{Payload, Row};
+use std::path::PathBuf;
+use strobe_journal::disk::{CallOutcome, DiskCall, watch};
+use strobe_journal::{Journal, JournalPosition, RecoveredJournal, ScanBounds, VisitFlow};
+use strobe_wire::frame::{FrameKind, FramePayload, RowPayload};
 use strobe_wire::ids::Seq;
 use strobe_wire::limits::FRAME_BYTES_MAX;
-use strobe_wire::schema::{Column, Kind, Labels};
+use strobe_wire::schema::{Column, ColumnKind, Labels};
 
 /// A directory of its own, in memory where that is possible, removed at the end.
 struct Folder(PathBuf);
@@ -40,14 +41,14 @@ impl Folder {
 
 impl Drop for Folder {
     fn drop(&mut self) {
-        watch(|_| Fate::Pass);
+        watch(|_| CallOutcome::Pass);
         let _ = fs::remove_dir_all(&self.0);
     }
 }
 
 struct World {
     config: SpoolConfig,
-    table: Table,
+    table: SchemaTableState,
     schemas: [SchemaId; 2],
     boot: BootId,
     seq: u64,
@@ -60,7 +61,7 @@ fn schema(section: &str) -> Arc<Schema> {
     let column = |n: usize| Column {
         name: format!("{section}_{n}"),
         labels: Labels::default(),
-        kind: Kind::Float,
+        kind: ColumnKind::Float,
     };
     Arc::new(Schema { section: section.to_owned(), columns: (0..12).map(column).collect() })
 }
@@ -68,28 +69,28 @@ fn schema(section: &str) -> Arc<Schema> {
 impl World {
     fn new(config: &SpoolConfig) -> Self {
         // A probe of io_uring for each would take most of the time.
-        watch(|_| Fate::Pass);
-        let table = Table::new();
+        watch(|_| CallOutcome::Pass);
+        let table = SchemaTableState::new();
         let schemas = ["a", "b"].map(|section| table.publish(&schema(section)));
         let (boot, config) = (BootId(1), config.clone());
-        let spool = Spool::open(config.clone(), (HOST, boot), Arc::default());
+        let spool = Spool::open_for_boot(config.clone(), HOST, boot, Arc::default());
         Self { config, table, schemas, boot, seq: 0, spool }
     }
 
     fn next_boot(&mut self) {
         self.boot = BootId(self.boot.0 + 1);
         self.seq = 0;
-        let of = (HOST, self.boot);
+
         // The one before lets go of its lock.
         let nowhere = SpoolConfig { dir: self.config.dir.join("none/none"), ..self.config.clone() };
-        self.spool = Spool::open(nowhere, of, Arc::default());
-        self.spool = Spool::open(self.config.clone(), of, Arc::default());
+        self.spool = Spool::open_for_boot(nowhere, HOST, self.boot, Arc::default());
+        self.spool = Spool::open_for_boot(self.config.clone(), HOST, self.boot, Arc::default());
     }
 
     fn frame(&mut self) -> Vec<u8> {
         self.seq += 1;
         let schema = self.schemas[usize::from(self.seq.is_multiple_of(2))];
-        let header = Header {
+        let header = FrameHeader {
             kind: FrameKind::Row,
             host: HOST,
             boot: self.boot,
@@ -99,7 +100,7 @@ impl World {
             schema,
         };
         let values = [self.seq.wrapping_mul(0x9e37_79b9_7f4a_7c15); 12];
-        let row = Row { values: &values, valid: &[0xff, 0x0f], scores: &[] };
+        let row = RowPayload { values: &values, valid: &[0xff, 0x0f], scores: &[] };
         let mut out = vec![0; FRAME_BYTES_MAX];
         let length = frame::seal_row(&mut out, &header, &row).unwrap();
         out.truncate(length);
@@ -135,30 +136,30 @@ fn orphans(spool: &mut Spool) -> usize {
     spool.rewind();
     while let Some(next) = spool.next() {
         match next {
-            Spooled::Schema(id, _) => drop(known.insert(id)),
-            Spooled::Frame { schema: Some(id), .. } => {
+            SpooledItem::Schema(id, _) => drop(known.insert(id)),
+            SpooledItem::Frame { schema: Some(id), .. } => {
                 orphans += usize::from(!known.contains(&id) && spool.schema(id).is_none());
             }
-            Spooled::Frame { .. } => {}
+            SpooledItem::Frame { .. } => {}
         }
     }
     orphans
 }
 
 /// The next that come.
-fn take(spool: &mut Spool, most: usize) -> Vec<(Came, Mark)> {
+fn take(spool: &mut Spool, most: usize) -> Vec<(Came, SpoolMark)> {
     let mut came = Vec::new();
     while came.len() < most
         && let Some(next) = spool.next()
     {
         match next {
-            Spooled::Schema(..) => {}
-            Spooled::Frame { bytes, mark, .. } => {
+            SpooledItem::Schema(..) => {}
+            SpooledItem::Frame { bytes, mark, .. } => {
                 let opened = frame::open(&bytes).unwrap();
                 let (boot, seq) = (opened.header.boot.0, opened.header.seq.0);
                 assert_eq!((boot, seq), (mark.boot.0, mark.seq));
                 let (first, loss) = match opened.payload {
-                    Payload::Loss(loss) => (loss.first.to_native(), true),
+                    FramePayload::Loss(loss) => (loss.first.to_native(), true),
                     _ => (seq, false),
                 };
                 came.push((Came { boot, first, last: seq, loss }, mark));
@@ -168,11 +169,11 @@ fn take(spool: &mut Spool, most: usize) -> Vec<(Came, Mark)> {
     came
 }
 
-fn seqs(came: &[(Came, Mark)]) -> Vec<(u128, u64)> {
+fn seqs(came: &[(Came, SpoolMark)]) -> Vec<(u128, u64)> {
     came.iter().map(|(came, _)| (came.boot, came.last)).collect()
 }
 
-fn all(boot: u128, seqs: std::ops::RangeInclusive<u64>) -> Vec<(u128, u64)> {
+fn all(boot: u128, seqs: RangeInclusive<u64>) -> Vec<(u128, u64)> {
     seqs.map(|seq| (boot, seq)).collect()
 }
 
@@ -182,9 +183,9 @@ fn frames_come_in_order_across_lives_and_an_empty_spool_is_no_directory() {
     let mut world = World::new(&folder.config());
     assert!(world.spool.is_empty() && !world.config.dir.exists(), "nothing is made without need");
     world.put(150);
-    assert_eq!(world.spool.mine(), Some((1, 150)));
+    assert_eq!(world.spool.boot_range(), Some(1..=150));
     world.next_boot();
-    assert_eq!(world.spool.mine(), None);
+    assert_eq!(world.spool.boot_range(), None);
     world.put(70);
     let whole = [all(1, 1..=150), all(2, 1..=70)].concat();
     let came = take(&mut world.spool, usize::MAX);
@@ -205,8 +206,8 @@ fn frames_come_in_order_across_lives_and_an_empty_spool_is_no_directory() {
         world.spool.release(mark);
     }
     assert!(world.spool.is_empty() && !world.config.dir.exists());
-    let told = Snapshot { sent: 120, ..Snapshot::default() };
-    assert_eq!(world.spool.numbers.snapshot(), told);
+    let told = SpoolStats { sent: 120, ..SpoolStats::default() };
+    assert_eq!(world.spool.counters.snapshot(), told);
 }
 
 /// A table's file system is read-only, full, or no directory at all; then it is there again.
@@ -219,14 +220,14 @@ fn without_a_disk_frames_stay_in_memory_in_order_and_what_is_too_much_is_told() 
         let mut world = World::new(&config);
         world.put(10);
         watch(move |call| match call {
-            Call::Create(_) | Call::Write(..) => Fate::Fail(kind),
-            _ => Fate::Pass,
+            DiskCall::Create(_) | DiskCall::Write(..) => CallOutcome::Fail(kind),
+            _ => CallOutcome::Pass,
         });
         world.put(20);
-        assert!(world.spool.complaint().unwrap().contains("stays in memory"));
+        assert!(world.spool.take_warning().unwrap().contains("stays in memory"));
         assert_eq!(seqs(&take(&mut world.spool, usize::MAX)), all(1, 1..=30), "{kind}");
         world.put(1_000);
-        let held = world.spool.numbers.snapshot();
+        let held = world.spool.counters.snapshot();
         assert!(held.memory_bytes <= 64 << 10 && 0 < held.lost, "{held:?}");
         let came = take(&mut world.spool, usize::MAX);
         let mut next = 1;
@@ -238,10 +239,10 @@ fn without_a_disk_frames_stay_in_memory_in_order_and_what_is_too_much_is_told() 
         let lost = came.iter().filter(|(came, _)| came.loss).map(|(c, _)| c.last - c.first + 1);
         assert_eq!(lost.sum::<u64>(), held.lost);
         // The disk takes something again: memory goes behind what is there.
-        watch(|_| Fate::Pass);
+        watch(|_| CallOutcome::Pass);
         world.spool.retry = None;
         world.spool.flush(now());
-        assert_eq!(world.spool.numbers.snapshot().memory_bytes, 0);
+        assert_eq!(world.spool.counters.snapshot().memory_bytes, 0);
         assert_eq!(seqs(&take(&mut world.spool, usize::MAX)), seqs(&came));
         world.next_boot();
         assert_eq!(seqs(&take(&mut world.spool, usize::MAX)), seqs(&came));
@@ -265,8 +266,8 @@ fn as_much_of_the_disk_stays_free_as_the_spool_takes() {
     let mut world = World::new(&folder.config());
     let dir = world.config.dir.clone();
     watch(move |call| match call {
-        Call::Free(_) => Fate::Short(SMALL_DISK_BYTES.saturating_sub(bytes_of(&dir))),
-        _ => Fate::Pass,
+        DiskCall::Free(_) => CallOutcome::Short(SMALL_DISK_BYTES.saturating_sub(bytes_of(&dir))),
+        _ => CallOutcome::Pass,
     });
     for _ in 0..40 {
         world.spool.retry = None;
@@ -274,7 +275,7 @@ fn as_much_of_the_disk_stays_free_as_the_spool_takes() {
     }
     let taken = bytes_of(&world.config.dir);
     assert!((SMALL_DISK_BYTES / 4..=SMALL_DISK_BYTES / 2).contains(&taken), "{taken}");
-    assert!(world.spool.complaint().unwrap().contains("as much free as it takes"));
+    assert!(world.spool.take_warning().unwrap().contains("as much free as it takes"));
     assert_eq!(seqs(&take(&mut world.spool, usize::MAX)), all(1, 1..=4_000));
     // What would end with the agent may take what there is.
     world.spool.close(now());
@@ -297,7 +298,7 @@ fn full_is_thinned_then_dropped_and_every_number_is_accounted_for() {
     let mut world = World::new(&config);
     for _ in 0..250 {
         world.put(100);
-        let bytes = world.spool.numbers.snapshot().disk_bytes;
+        let bytes = world.spool.counters.snapshot().disk_bytes;
         assert!(bytes <= config.disk_bytes_max, "{bytes}");
     }
     let came = take(&mut world.spool, usize::MAX);
@@ -308,7 +309,7 @@ fn full_is_thinned_then_dropped_and_every_number_is_accounted_for() {
         lost += if came.loss { came.last - came.first + 1 } else { 0 };
     }
     assert_eq!(next, 25_001);
-    assert_eq!(world.spool.numbers.snapshot().lost, lost);
+    assert_eq!(world.spool.counters.snapshot().lost, lost);
     let rows: Vec<u64> = came.iter().filter(|(came, _)| !came.loss).map(|(c, _)| c.last).collect();
     // The newest are all there; before them is one row of each section in 10 s, and in a minute.
     assert!(rows.ends_with(&(23_000..=25_000).collect::<Vec<_>>()));
@@ -325,18 +326,19 @@ fn full_is_thinned_then_dropped_and_every_number_is_accounted_for() {
 
 /// Where each frame lies, file by file.
 fn map(dir: &std::path::Path) -> Vec<(u64, Range<u64>, (u128, u64))> {
-    let bounds = Bounds { record_bytes_max: 256 << 10, read_bytes: 64 << 10 };
-    let (journal, damage) = Journal::open_within(dir, bounds, &mut |_, _| ()).unwrap();
+    let bounds = ScanBounds { record_bytes_max: 256 << 10, read_bytes: 64 << 10 };
+    let RecoveredJournal { journal, damage } =
+        Journal::recover_within(dir, bounds, &mut |_, _| ()).unwrap();
     assert_eq!(damage, []);
     let mut found = Vec::new();
-    let visit = &mut |at: Position, record: &[u8]| {
-        if let record::Record::Frame(header, _) = record::Record::parse(record) {
+    let visit = &mut |at: JournalPosition, record: &[u8]| {
+        if let record::SpoolRecord::Frame(header, _) = record::SpoolRecord::parse(record) {
             let start = at.offset - record.len() as u64 - 8;
             found.push((at.file, start..at.offset, (header.boot.0, header.seq.0)));
         }
-        Then::More
+        VisitFlow::More
     };
-    journal.read(Position::default(), visit).unwrap();
+    journal.read(JournalPosition::default(), visit).unwrap();
     found
 }
 
@@ -387,7 +389,7 @@ fn ten_thousand_broken_spools_start_and_lose_what_was_hit() {
         let kept = frames.iter().filter(|(file, of, _)| !is_hit(*file, of)).map(|(.., id)| *id);
         let kept: Vec<(u128, u64)> = kept.collect();
         hits += frames.len() - kept.len();
-        let mut spool = Spool::open(config.clone(), (HOST, BootId(9)), Arc::default());
+        let mut spool = Spool::open_for_boot(config.clone(), HOST, BootId(9), Arc::default());
         let came = seqs(&take(&mut spool, usize::MAX));
         // A record that was hit may have been hit without a change.
         let more: Vec<_> = came.iter().filter(|id| !kept.contains(id)).collect();
@@ -446,7 +448,7 @@ proptest! {
     fn like_a_list(steps in prop::collection::vec(step(), 1..60)) {
         let folder = Folder::new("list");
         let mut world = World::new(&folder.config());
-        let (mut wanted, mut out) = (Vec::<(u128, u64)>::new(), Vec::<(Came, Mark)>::new());
+        let (mut wanted, mut out) = (Vec::<(u128, u64)>::new(), Vec::<(Came, SpoolMark)>::new());
         let mut disk = true;
         for step in steps {
             match step {
@@ -486,8 +488,8 @@ proptest! {
                     disk = takes;
                     let full = ErrorKind::StorageFull;
                     watch(move |call| match call {
-                        Call::Write(..) if !takes => Fate::Fail(full),
-                        _ => Fate::Pass,
+                        DiskCall::Write(..) if !takes => CallOutcome::Fail(full),
+                        _ => CallOutcome::Pass,
                     });
                 }
             }

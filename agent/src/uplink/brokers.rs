@@ -1,33 +1,41 @@
-//! Which broker is dialled next.
+//! Chooses the broker to dial next.
 //!
-//! The list is what was configured, then what a broker told of its cluster. Whoever is not the owner of
-//! this host's shard says who is, and is left for that one; when a connection fails, the next of the
-//! list is asked. A broker that was left in silence is named to the next one, so that it does not
-//! send us straight back to it.
+//! The list has the configured brokers, followed by the cluster members that a broker has reported. A
+//! broker that does not own this host's shard redirects to the owner. After a failure the next in the list
+//! is tried. A broker that went silent is named to the next one, so that it does not redirect straight
+//! back.
 
-/// The choice.
+/// The known brokers and the position among them.
 #[derive(Debug)]
-pub(super) struct Brokers {
+pub(super) struct BrokerRotation {
     /// As configured; never empty.
-    own: Vec<String>,
+    configured: Vec<String>,
     list: Vec<String>,
     /// Index into `list` of the next dial.
     turn: usize,
-    /// Where a broker sent us; forgotten after a failure.
+    /// The target of the last redirect. A failure clears it.
     redirect: Option<String>,
     redirects: u32,
     silent: Option<String>,
-    news: Option<Vec<String>>,
+    changed_list: Option<Vec<String>>,
 }
 
-impl Brokers {
-    pub(super) fn new(own: Vec<String>) -> Self {
-        assert!(!own.is_empty(), "the configuration was checked for a broker");
-        let list = own.clone();
-        Self { own, list, turn: 0, redirect: None, redirects: 0, silent: None, news: None }
+impl BrokerRotation {
+    pub(super) fn new(configured: Vec<String>) -> Self {
+        assert!(!configured.is_empty(), "the configuration was checked for a broker");
+        let list = configured.clone();
+        Self {
+            configured,
+            list,
+            turn: 0,
+            redirect: None,
+            redirects: 0,
+            silent: None,
+            changed_list: None,
+        }
     }
 
-    /// Whom to dial.
+    /// Returns the address to dial.
     pub(super) fn target(&self) -> &str {
         match &self.redirect {
             Some(broker) => broker,
@@ -35,25 +43,25 @@ impl Brokers {
         }
     }
 
-    /// Whether there is another one to go to.
+    /// Returns whether more than one broker is known.
     pub(super) fn has_choice(&self) -> bool {
         1 < self.list.len()
     }
 
-    /// How many there are to be tried before the waits grow.
+    /// Returns the number of known brokers.
     pub(super) fn count(&self) -> usize {
         self.list.len()
     }
 
-    /// Who was left because nothing was heard of it.
+    /// Returns the broker that was left for its silence, or an empty string.
     pub(super) fn silent(&self) -> &str {
         self.silent.as_deref().unwrap_or_default()
     }
 
-    /// The connection failed; `silent`: because nothing was heard.
+    /// Moves on after a failed connection. `silent` says whether the broker had stopped responding.
     pub(super) fn failed(&mut self, silent: bool) {
         let left = self.target().to_owned();
-        // One that we were sent to may also be the one whose turn it is.
+        // After a failed redirect, return to the broker that sent it, unless that is the one that failed.
         if self.redirect.take().is_none() || self.target() == left {
             self.turn = self.turn.wrapping_add(1);
         }
@@ -62,12 +70,12 @@ impl Brokers {
         }
     }
 
-    /// A broker took us.
+    /// Notes that a broker has accepted the session.
     pub(super) fn welcomed(&mut self) {
         (self.redirects, self.silent) = (0, None);
     }
 
-    /// A broker sends us to another one; whether we go there.
+    /// Follows a redirect. Returns false after too many in a row, or for an overlong address.
     pub(super) fn redirected(&mut self, broker: String) -> bool {
         self.redirects += 1;
         if REDIRECTS_MAX < self.redirects || ADDRESS_BYTES_MAX < broker.len() {
@@ -78,11 +86,13 @@ impl Brokers {
         true
     }
 
-    /// A broker says where all of them are.
-    pub(super) fn told(&mut self, told: Vec<String>) {
+    /// Replaces the learned brokers with those that a broker has reported.
+    pub(super) fn set_members(&mut self, members: Vec<String>) {
         let current = self.target().to_owned();
-        let mut list = self.own.clone();
-        for broker in told.into_iter().take(BROKERS_MAX) {
+
+        // The configured brokers always stay, whatever the cluster reports.
+        let mut list = self.configured.clone();
+        for broker in members.into_iter().take(BROKERS_MAX) {
             if broker.len() <= ADDRESS_BYTES_MAX && !list.contains(&broker) {
                 list.push(broker);
             }
@@ -90,15 +100,16 @@ impl Brokers {
         if list == self.list {
             return;
         }
-        // Not away from where we are.
+
+        // Keep pointing at the current broker, whose index may have changed.
         self.turn = list.iter().position(|broker| *broker == current).unwrap_or(0);
-        self.news = Some(list.clone());
+        self.changed_list = Some(list.clone());
         self.list = list;
     }
 
-    /// The list, once after it changed.
-    pub(super) fn news(&mut self) -> Option<Vec<String>> {
-        self.news.take()
+    /// Takes the list, if it has changed since the last call.
+    pub(super) fn changed_list(&mut self) -> Option<Vec<String>> {
+        self.changed_list.take()
     }
 }
 
@@ -114,11 +125,11 @@ mod tests {
 
     #[test]
     fn a_silent_owner_is_left_for_the_others() {
-        let mut brokers = Brokers::new(vec!["a:1".to_owned()]);
+        let mut brokers = BrokerRotation::new(vec!["a:1".to_owned()]);
         assert!(!brokers.has_choice());
-        brokers.told(vec!["a:1".to_owned(), "b:1".to_owned(), "c:1".to_owned()]);
-        assert_eq!(brokers.news().unwrap(), ["a:1", "b:1", "c:1"]);
-        assert_eq!((brokers.news(), brokers.target()), (None, "a:1"));
+        brokers.set_members(vec!["a:1".to_owned(), "b:1".to_owned(), "c:1".to_owned()]);
+        assert_eq!(brokers.changed_list().unwrap(), ["a:1", "b:1", "c:1"]);
+        assert_eq!((brokers.changed_list(), brokers.target()), (None, "a:1"));
         assert!(brokers.redirected("b:1".to_owned()));
         assert_eq!(brokers.target(), "b:1");
         brokers.failed(true);
@@ -129,7 +140,7 @@ mod tests {
         assert_eq!(brokers.silent(), "");
         // Sent there, and told of all while there.
         assert!(brokers.redirected("c:1".to_owned()));
-        brokers.told(vec!["c:1".to_owned(), "b:1".to_owned()]);
+        brokers.set_members(vec!["c:1".to_owned(), "b:1".to_owned()]);
         assert_eq!(brokers.target(), "c:1");
         brokers.failed(true);
         assert_eq!(brokers.target(), "b:1", "not the silent one again");

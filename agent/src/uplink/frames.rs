@@ -1,36 +1,45 @@
-//! Frames on their way: from the ring to the stream, and released when they are acknowledged.
+//! Sends frames from the ring, and releases them when they are acknowledged.
 
-use super::{Sent, State, Uplink};
-use crate::ring::Reader as Ring;
-use crate::schemas::Table;
+use super::sent_schemas::mark_schema_sent;
+use super::{UnackedFrame, Uplink, UplinkState};
+use crate::ring::RingReader;
+use crate::schemas::SchemaTableState;
 use crate::spool;
 use bytes::Bytes;
-use std::collections::HashSet;
 use std::time::Instant;
 use strobe_wire::frame::{self, FrameKind};
-use strobe_wire::ids::SchemaId;
-use strobe_wire::link::Link;
-use strobe_wire::message::{Message, encode, frame_prefix};
+use strobe_wire::link::QuicLink;
+use strobe_wire::message::{ControlMessage, encode, frame_prefix};
 use strobe_wire::schema::Schema;
 
 impl Uplink {
     /// Sends what is in the ring, as far as QUIC takes it.
-    pub fn pump(&mut self, now: Instant, link: &mut Link, ring: &mut Ring, table: &Table) {
-        let (State::Greeting { conn, stream, .. } | State::Streaming { conn, stream, .. }) =
-            self.state
+    pub fn pump(
+        &mut self,
+        now: Instant,
+        link: &mut QuicLink,
+        ring: &mut RingReader,
+        table: &SchemaTableState,
+    ) {
+        let (UplinkState::Greeting { conn, stream, .. }
+        | UplinkState::Streaming { conn, stream, .. }) = self.state
         else {
-            // Nothing is lost while nobody listens, but the ring wants its held slots back.
+            // Even without a connection, the slots that QUIC has let go of must be freed.
             ring.settle();
             return;
         };
+
         loop {
+            // Frames wait for `Welcome`, which says which of them the broker already has.
             match self.state {
-                State::Streaming { .. } => self.fill(now, ring, table),
+                UplinkState::Streaming { .. } => self.fill(now, ring, table),
                 _ => ring.settle(),
             }
             if self.chunks.is_empty() {
                 return;
             }
+
+            // `send` empties the chunks that QUIC has taken.
             match link.send(conn, stream, self.chunks.make_contiguous()) {
                 Ok(0) => return,
                 Ok(_) => self.chunks.retain(|chunk| !chunk.is_empty()),
@@ -41,7 +50,8 @@ impl Uplink {
         }
     }
 
-    pub(super) fn acknowledge(&mut self, ring: &mut Ring, seq: u64) {
+    pub(super) fn acknowledge(&mut self, ring: &mut RingReader, seq: u64) {
+        // Acknowledgements are cumulative, so one release covers all of them.
         let mut through = None;
         while let Some(sent) = self.unacknowledged.front().filter(|sent| sent.seq <= seq) {
             through = Some(sent.ticket);
@@ -54,40 +64,48 @@ impl Uplink {
     }
 
     /// Takes frames from the ring until enough chunks wait.
-    fn fill(&mut self, now: Instant, ring: &mut Ring, table: &Table) {
+    fn fill(&mut self, now: Instant, ring: &mut RingReader, table: &SchemaTableState) {
+        // A queued frame holds its slot, so only a few are taken ahead of QUIC.
         while self.chunks.len() < CHUNKS_MAX {
             let Some(slot) = ring.next() else { return };
             let (ticket, header) = (slot.ticket(), frame::open(&slot).map(|frame| frame.header));
             let Ok(header) = header else {
                 self.status.unsendable += 1;
-                self.unacknowledged.push_back(Sent { seq: 0, ticket, at: now });
+
+                // With number 0, its slot is released by whichever acknowledgement reaches it.
+                self.unacknowledged.push_back(UnackedFrame { seq: 0, ticket, at: now });
                 continue;
             };
+
             let bytes = slot.bytes();
             if self.unacknowledged.is_empty()
-                && let State::Streaming { progress, .. } = &mut self.state
+                && let UplinkState::Streaming { progress, .. } = &mut self.state
             {
                 // The wait for an acknowledgement begins with something to acknowledge.
                 *progress = now;
             }
-            self.unacknowledged.push_back(Sent { seq: header.seq.0, ticket, at: now });
+            self.unacknowledged.push_back(UnackedFrame { seq: header.seq.0, ticket, at: now });
+
+            // The broker stored this frame, but its acknowledgement was lost with the last connection.
             if header.seq.0 <= self.stored_seq {
                 self.acknowledge(ring, self.stored_seq);
                 continue;
             }
+
             let has_schema = matches!(header.kind, FrameKind::Row | FrameKind::Burst);
             if has_schema && !self.schemas_sent.contains(&header.schema) {
                 let Some(schema) = table.schema(header.schema) else {
-                    // An entry of the ledger stands in its place: what is behind a hole is never acknowledged.
+                    // Send a loss frame instead, because the broker never acknowledges frames after a gap.
                     self.status.unsendable += 1;
-                    let told = spool::no_schema(&header);
-                    self.chunks.push_back(Bytes::copy_from_slice(&frame_prefix(told.len())));
-                    self.chunks.push_back(told);
+                    let loss = spool::no_schema(&header);
+                    self.chunks.push_back(Bytes::copy_from_slice(&frame_prefix(loss.len())));
+                    self.chunks.push_back(loss);
                     continue;
                 };
-                self.chunks.push_back(encode(&Message::Schema(Schema::clone(&schema))));
-                remember(&mut self.schemas_sent, header.schema);
+                self.chunks.push_back(encode(&ControlMessage::Schema(Schema::clone(&schema))));
+                mark_schema_sent(&mut self.schemas_sent, header.schema);
             }
+
             self.chunks.push_back(Bytes::copy_from_slice(&frame_prefix(bytes.len())));
             self.chunks.push_back(bytes);
             self.status.frames_sent += 1;
@@ -95,31 +113,5 @@ impl Uplink {
     }
 }
 
-/// Notes that the broker has been told of a schema; whether it had not been. A broker keeps the last 4,096 that it was
-/// told of, so all are forgotten in time and told again.
-pub(super) fn remember(told: &mut HashSet<SchemaId>, id: SchemaId) -> bool {
-    if TOLD_MAX <= told.len() && !told.contains(&id) {
-        told.clear();
-    }
-    told.insert(id)
-}
-
-const TOLD_MAX: usize = 1024;
 /// Ten frames with their prefixes and a schema or two.
 const CHUNKS_MAX: usize = 24;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_schema_is_told_again_before_the_broker_forgets_it() {
-        let (mut told, mut since) = (HashSet::new(), 0);
-        for number in 1..10_000 {
-            assert!(remember(&mut told, SchemaId(number)));
-            since = if told.contains(&SchemaId(0)) { since + 1 } else { 0 };
-            remember(&mut told, SchemaId(0));
-            assert!(told.len() <= TOLD_MAX && since <= TOLD_MAX, "{number}: {since}");
-        }
-    }
-}

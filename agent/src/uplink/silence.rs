@@ -1,45 +1,52 @@
-//! Whether the broker is still there.
+//! Detects a broker that has gone silent.
 //!
-//! A broker that is slow acknowledges late, but its transport answers within a round trip. So silence
-//! is that *nothing at all* came for a while although something waits for an answer; then it is pinged, twice, and
-//! a while later it is left: for another one, or to dial it anew ([`Haste`]). Over a line on which an answer takes
-//! long, both are so many round trips that one datagram may be lost.
+//! A slow broker acknowledges frames late, but its transport still answers within a round trip. So silence
+//! means that *no datagram at all* has come while a reply is awaited. The broker is then pinged twice and,
+//! after a grace period, left ([`SilenceLimits`]). On a slow path both periods grow with the round trip, so
+//! that one lost datagram is tolerated.
 
 use std::time::{Duration, Instant};
-use strobe_wire::link::{ConnId, IDLE_TIMEOUT, Link};
+use strobe_wire::link::{ConnId, IDLE_TIMEOUT, QuicLink};
 
-/// What was heard.
+/// Tracks when the connection last received anything.
 #[derive(Debug, Default)]
-pub(super) struct Silence {
-    /// Datagrams of the connection.
+pub(super) struct SilenceDetector {
+    /// The connection's count of received datagrams.
     received: u64,
-    heard: Option<Instant>,
-    /// Since when, and how often it was pinged since.
+    received_at: Option<Instant>,
+    /// When the first ping was sent, and how many have been sent.
     doubted: Option<(Instant, u32)>,
     /// The round trip, as estimated.
     rtt: Duration,
 }
 
+/// On which connection a reply is awaited, and since when.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct AwaitedReply {
+    pub(super) conn: ConnId,
+    pub(super) since: Instant,
+}
+
 /// How long a silent broker is waited for.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Haste {
-    /// The transport answers within a round trip and 25 ms.
+pub(super) struct SilenceLimits {
+    /// The silence before the first ping. A live transport answers within a round trip plus 25 ms.
     doubt_after: Duration,
     grace: Duration,
-    /// Who is further away is not waited for longer.
+    /// A longer round trip than this does not extend the waits.
     rtt_max: Duration,
 }
 
-impl Haste {
-    /// Where there is another broker to go to.
+impl SilenceLimits {
+    /// The limits when there is another broker to fail over to.
     pub(super) const WITH_CHOICE: Self = Self {
         doubt_after: Duration::from_millis(400),
         grace: Duration::from_millis(300),
         // As far away as the other side of the earth.
         rtt_max: Duration::from_millis(400),
     };
-    /// Where there is none. With the second until the next row it is missed within 5 s; whoever is wrong about it costs
-    /// the broker a handshake, and a fleet that is, very many.
+    /// The limits for an only broker. With the second until the next row, silence is noticed within 5 s.
+    /// They are longer because each false alarm costs the broker a handshake, and a fleet causes very many.
     pub(super) const ALONE: Self = Self {
         doubt_after: Duration::from_millis(1_500),
         grace: Duration::from_millis(1_500),
@@ -47,38 +54,42 @@ impl Haste {
     };
 }
 
-impl Silence {
-    /// Looks whether something came.
-    pub(super) fn listen(&mut self, now: Instant, link: &mut Link, conn: ConnId) {
+impl SilenceDetector {
+    /// Checks whether datagrams have arrived since the last call.
+    pub(super) fn listen(&mut self, now: Instant, link: &mut QuicLink, conn: ConnId) {
         self.rtt = link.rtt(conn).unwrap_or_default();
         let received = link.traffic(conn).map_or(0, |traffic| traffic.received);
         if received != self.received {
-            (self.received, self.heard, self.doubted) = (received, Some(now), None);
+            (self.received, self.received_at, self.doubted) = (received, Some(now), None);
         }
     }
 
-    /// When to look again, if something waits since `since`.
-    pub(super) fn timeout(&self, since: Instant, haste: Haste) -> Instant {
-        let rtt = self.rtt.min(haste.rtt_max);
-        let quiet = self.heard.map_or(since, |heard| heard.max(since));
+    /// Returns when to check next, for a reply that has been awaited since `since`.
+    pub(super) fn timeout(&self, since: Instant, silence_limits: SilenceLimits) -> Instant {
+        let rtt = self.rtt.min(silence_limits.rtt_max);
+
+        // Silence counts only from the moment when a reply became due.
+        let quiet = self.received_at.map_or(since, |received_at| received_at.max(since));
         match self.doubted {
-            None => quiet + haste.doubt_after.max(2 * rtt),
-            Some((doubted, pings)) => doubted + haste.grace.max(3 * rtt) * pings / PINGS,
+            None => quiet + silence_limits.doubt_after.max(2 * rtt),
+            // The pings divide the grace period evenly.
+            Some((doubted, pings)) => doubted + silence_limits.grace.max(3 * rtt) * pings / PINGS,
         }
     }
 
-    /// Whether it is to be left.
-    pub(super) fn is_over(
+    /// Pings the broker if that is due. Returns whether it has been silent for too long.
+    pub(super) fn has_timed_out(
         &mut self,
         now: Instant,
-        link: &mut Link,
-        (conn, since): (ConnId, Instant),
-        haste: Haste,
+        link: &mut QuicLink,
+        AwaitedReply { conn, since }: AwaitedReply,
+        silence_limits: SilenceLimits,
     ) -> bool {
         self.listen(now, link, conn);
-        if now < self.timeout(since, haste) {
+        if now < self.timeout(since, silence_limits) {
             return false;
         }
+
         let (doubted, pings) = self.doubted.unwrap_or((now, 0));
         if PINGS <= pings {
             return true;

@@ -4,21 +4,23 @@ use std::collections::{BTreeMap, HashSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
-use strobe_agent::config::{Config, KEYS};
-use strobe_wire::frame::{self, Payload};
+use strobe_agent::config::{AgentConfig, KEYS};
+use strobe_wire::frame::{self, FramePayload};
 use strobe_wire::ids::{HostId, SchemaId};
 use strobe_wire::link::{
-    ConnId, Event, Link, LinkConfig, Offload, Progress, Received, Side, Socket, SocketConfig,
-    StreamId,
+    ConnId, LinkConfig, LinkEvent, LinkSide, LinkSocket, OffloadMode, QuicLink, ReceiveProgress,
+    SocketConfig, SocketProgress, StreamId,
 };
-use strobe_wire::message::{Hello, Incoming, Message, Reader, encode};
-use strobe_wire::pki::{Authority, Identity, Role, Subject, Token};
+use strobe_wire::message::{ControlMessage, Hello, IncomingMessage, MessageReader, encode};
+use strobe_wire::pki::{
+    CertificateAuthority, CertificateRole, CertificateSubject, EnrolmentToken, TlsIdentity,
+};
 use strobe_wire::settings::Settings;
 
 /// What a stream is about.
 #[derive(Default)]
 pub(crate) struct Conversation {
-    pub(crate) reader: Reader,
+    pub(crate) reader: MessageReader,
     pub(crate) schemas: HashSet<SchemaId>,
     /// It is a spool's, and has come so far.
     pub(crate) replayed: Option<(u128, u64)>,
@@ -30,11 +32,11 @@ pub(crate) struct Conversation {
 }
 
 pub(crate) struct Broker {
-    pub(crate) ca: Authority,
-    pub(crate) identity: Identity,
-    pub(crate) token: Token,
-    pub(crate) socket: Socket,
-    pub(crate) link: Link,
+    pub(crate) ca: CertificateAuthority,
+    pub(crate) identity: TlsIdentity,
+    pub(crate) token: EnrolmentToken,
+    pub(crate) socket: LinkSocket,
+    pub(crate) link: QuicLink,
     pub(crate) poll: mio::Poll,
     pub(crate) conversations: BTreeMap<(ConnId, StreamId), Conversation>,
     pub(crate) acknowledges: bool,
@@ -57,10 +59,10 @@ pub(crate) struct Broker {
 
 impl Broker {
     pub(crate) fn new() -> Self {
-        let ca = Authority::create(wall_s()).unwrap();
-        let subject = Subject { role: Role::Broker, host: HostId(1) };
+        let ca = CertificateAuthority::create(wall_s()).unwrap();
+        let subject = CertificateSubject { role: CertificateRole::Broker, host: HostId(1) };
         let identity = ca.issue(&subject, wall_s(), 3600).unwrap();
-        let token = Token::create(ca.fingerprint()).unwrap();
+        let token = EnrolmentToken::create(ca.fingerprint()).unwrap();
         let any = "127.0.0.1:0".parse().unwrap();
         let (socket, link, poll) = open(&identity, any);
         Self {
@@ -107,12 +109,12 @@ impl Broker {
             assert!(start.elapsed() < Duration::from_secs(40), "stored: {:?}", self.stored);
             self.poll.poll(&mut events, Some(Duration::from_millis(5))).unwrap();
             let now = Instant::now();
-            while self.socket.receive(now, &mut self.link).unwrap() == Progress::More {}
+            while self.socket.receive(now, &mut self.link).unwrap() == SocketProgress::More {}
             self.link.on_timeout(now);
             while let Some(event) = self.link.poll() {
                 match event {
-                    Event::Readable { conn, stream } => self.hear(conn, stream),
-                    Event::Connected { expires_s, .. } => self.ends_s.extend(expires_s),
+                    LinkEvent::Readable { conn, stream } => self.hear(conn, stream),
+                    LinkEvent::Connected { expires_s, .. } => self.ends_s.extend(expires_s),
                     _ => {}
                 }
             }
@@ -122,25 +124,27 @@ impl Broker {
 
     pub(crate) fn hear(&mut self, conn: ConnId, stream: StreamId) {
         let mut of = self.conversations.remove(&(conn, stream)).unwrap_or_default();
-        while self.link.recv(conn, stream, &mut of.reader) == Ok(Received::More) {}
+        while self.link.recv(conn, stream, &mut of.reader) == Ok(ReceiveProgress::More) {}
         let mut answers = Vec::new();
         while let Some(incoming) = of.reader.pull().unwrap() {
             match incoming {
-                Incoming::Control(message) => answers.extend(self.control(*message, &mut of)),
-                Incoming::Frame(bytes) => self.frame(&bytes, &mut of),
+                IncomingMessage::Control(message) => {
+                    answers.extend(self.control(*message, &mut of));
+                }
+                IncomingMessage::Frame(bytes) => self.frame(&bytes, &mut of),
             }
         }
         if let (true, Some((boot, seq))) = (self.acknowledges, of.replayed) {
-            answers.push(Message::Ack { boot, seq });
+            answers.push(ControlMessage::Ack { boot, seq });
         } else if self.acknowledges
             && let Some(hello) = self.hellos.last()
         {
             let seq = if of.beside { of.last } else { self.through() };
-            answers.push(Message::Ack { boot: hello.boot, seq });
+            answers.push(ControlMessage::Ack { boot: hello.boot, seq });
         }
         let due = self.renew_after.filter(|_| !answers.is_empty());
         if due.is_some_and(|after| (self.renewed + 1) * after < self.through()) {
-            answers.push(Message::RenewDue);
+            answers.push(ControlMessage::RenewDue);
         }
         for answer in answers {
             let bytes = encode(&answer);
@@ -152,55 +156,68 @@ impl Broker {
         self.conversations.insert((conn, stream), of);
     }
 
-    pub(crate) fn control(&mut self, message: Message, of: &mut Conversation) -> Option<Message> {
+    pub(crate) fn control(
+        &mut self,
+        message: ControlMessage,
+        of: &mut Conversation,
+    ) -> Option<ControlMessage> {
         match message {
-            Message::Enrol { secret, host, role, csr } => {
+            ControlMessage::Enrol { secret, host, role, csr } => {
                 if secret != self.token.secret {
-                    return Some(Message::Refused { why: "the token has expired".to_owned() });
+                    return Some(ControlMessage::Refused {
+                        why: "the token has expired".to_owned(),
+                    });
                 }
-                let subject = Subject { role: role.parse().unwrap(), host: HostId(host) };
+                let subject =
+                    CertificateSubject { role: role.parse().unwrap(), host: HostId(host) };
                 let certificate = self.ca.sign(&csr, &subject, wall_s(), 3600).unwrap();
-                Some(Message::Enrolled { certificate, ca: self.ca.certificate_der().to_vec() })
+                Some(ControlMessage::Enrolled {
+                    certificate,
+                    ca: self.ca.certificate_der().to_vec(),
+                })
             }
-            Message::Renew { csr } => {
+            ControlMessage::Renew { csr } => {
                 self.renewed += 1;
                 let host = HostId(self.hellos.last()?.host);
-                let subject = Subject { role: Role::Agent, host };
+                let subject = CertificateSubject { role: CertificateRole::Agent, host };
                 let life_s = 3600 + self.renewed;
                 let certificate = self.ca.sign(&csr, &subject, wall_s(), life_s).unwrap();
-                Some(Message::Enrolled { certificate, ca: self.ca.certificate_der().to_vec() })
+                Some(ControlMessage::Enrolled {
+                    certificate,
+                    ca: self.ca.certificate_der().to_vec(),
+                })
             }
-            Message::Hello(_) if self.redirect.is_some() => {
-                Some(Message::Redirect { broker: self.redirect.clone()? })
+            ControlMessage::Hello(_) if self.redirect.is_some() => {
+                Some(ControlMessage::Redirect { broker: self.redirect.clone()? })
             }
-            Message::Clock { wall_ns, boottime_ns } => {
+            ControlMessage::Clock { wall_ns, boottime_ns } => {
                 let late_s = wall_s().abs_diff(u64::try_from(wall_ns / 1_000_000_000).unwrap());
                 assert!(late_s < 10 && 0 < boottime_ns);
                 of.clocked = true;
                 None
             }
-            Message::Hello(hello) => {
+            ControlMessage::Hello(hello) => {
                 assert!(of.clocked, "the host's clocks are told before");
                 self.hellos.push(hello);
                 let stored_seq = self.through();
-                Some(Message::Welcome { stored_seq, version: "test".to_owned() })
+                Some(ControlMessage::Welcome { stored_seq, version: "test".to_owned() })
             }
-            Message::Schema(schema) => {
+            ControlMessage::Schema(schema) => {
                 schema.check().unwrap();
                 assert!(of.schemas.insert(schema.id()), "a schema goes once a connection");
                 self.sections.insert(schema.id(), schema.section);
                 None
             }
-            Message::Resume { acknowledged_seq, .. } => {
+            ControlMessage::Resume { acknowledged_seq, .. } => {
                 assert!(acknowledged_seq <= self.through(), "nobody acknowledged that");
                 None
             }
-            Message::Configured { running: 0, proven: true, refused: 0, .. } => None,
-            Message::Spooled { .. } => {
+            ControlMessage::Configured { running: 0, proven: true, refused: 0, .. } => None,
+            ControlMessage::Spooled { .. } => {
                 of.beside = true;
                 None
             }
-            Message::Replay => {
+            ControlMessage::Replay => {
                 of.replayed = Some((0, 0));
                 None
             }
@@ -216,12 +233,12 @@ impl Broker {
         assert_eq!(host, hello.host);
         assert!(of.replayed.is_some() || boot == hello.boot);
         let what = match frame.payload {
-            Payload::Row(_) | Payload::Burst(_) => {
+            FramePayload::Row(_) | FramePayload::Burst(_) => {
                 assert!(schemas.contains(&frame.header.schema), "the schema goes first");
                 self.sections[&frame.header.schema].clone()
             }
-            Payload::Event(event) => event.name.to_string(),
-            Payload::Loss(_) => "loss".to_owned(),
+            FramePayload::Event(event) => event.name.to_string(),
+            FramePayload::Loss(_) => "loss".to_owned(),
         };
         if let Some(before) = &mut of.replayed {
             *before = (boot, seq);
@@ -246,12 +263,12 @@ impl Broker {
     }
 }
 
-pub(crate) fn open(identity: &Identity, bind: SocketAddr) -> (Socket, Link, mio::Poll) {
-    let config = SocketConfig { bind, offload: Offload::Auto, batch: 4, kernel_bytes: 0 };
-    let mut socket = Socket::bind(&config).unwrap();
-    let link = Link::new(&LinkConfig {
+pub(crate) fn open(identity: &TlsIdentity, bind: SocketAddr) -> (LinkSocket, QuicLink, mio::Poll) {
+    let config = SocketConfig { bind, offload: OffloadMode::Auto, batch: 4, kernel_bytes: 0 };
+    let mut socket = LinkSocket::bind(&config).unwrap();
+    let link = QuicLink::new(&LinkConfig {
         identity: Some(identity.clone()),
-        side: Side::Broker,
+        side: LinkSide::Broker,
         connections_max: 100,
         whole_datagrams: socket.keeps_datagrams_whole(),
         wall_s: wall_s(),
@@ -274,21 +291,25 @@ pub(crate) fn fresh_dir(name: &str) -> PathBuf {
     dir
 }
 
-pub(crate) fn config(dir: &std::path::Path, broker: SocketAddr, token: Option<&Token>) -> Config {
+pub(crate) fn config(
+    dir: &std::path::Path,
+    broker: SocketAddr,
+    token: Option<&EnrolmentToken>,
+) -> AgentConfig {
     config_with(dir, broker, token, &[])
 }
 
 pub(crate) fn config_with(
     dir: &std::path::Path,
     broker: SocketAddr,
-    token: Option<&Token>,
+    token: Option<&EnrolmentToken>,
     more: &[String],
-) -> Config {
+) -> AgentConfig {
     let mut args = vec!["--interval=100ms".to_owned(), "--ring-slots=128".to_owned()];
     args.extend_from_slice(more);
     args.push(format!("--dir={}", dir.display()));
     args.push(format!("--broker={broker}"));
     args.extend(token.map(|token| format!("--token={token}")));
-    let settings = Settings::load(KEYS, None, &|_| None, &args).unwrap();
-    Config::new(&settings, &|_| None).unwrap()
+    let settings = Settings::from_sources(KEYS, None, &|_| None, &args).unwrap();
+    AgentConfig::new(&settings, &|_| None).unwrap()
 }

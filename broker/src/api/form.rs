@@ -1,24 +1,26 @@
 //! Parameters of a request: the query string and, for a form POST, the body.
 
-use super::ApiError;
+use super::error::ApiError;
 use strobe_wire::message::ApiRequest;
 
 /// Decoded parameters, in order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Form {
+pub struct FormParams {
     pairs: Vec<(String, String)>,
 }
 
-/// Parameters of one request.
+/// The most parameters that one request may have.
 const PAIRS_MAX: usize = 1000;
 
-impl Form {
-    /// Of a request. The body's parameters come first, as Go's `ParseForm` has them.
+impl FormParams {
+    /// Decodes the parameters in a request's query string and, for a POST, in its body.
     ///
     /// # Errors
-    /// What cannot be decoded.
+    /// The body is no form, a parameter is malformed, or there are too many.
     pub fn of(request: &ApiRequest) -> Result<Self, String> {
         let mut form = Self::default();
+
+        // The media type may be followed by a charset.
         let kind = request.content_type.split(';').next().unwrap_or("").trim();
         if request.method == "POST" && !request.body.is_empty() {
             if !kind.eq_ignore_ascii_case("application/x-www-form-urlencoded") {
@@ -27,30 +29,49 @@ impl Form {
             let text = str::from_utf8(&request.body).map_err(|_| "the body is not UTF-8")?;
             form.read(text)?;
         }
+
+        // The body's parameters come first and so take precedence, as with Go's `ParseForm` in Prometheus.
         form.read(&request.query)?;
         Ok(form)
     }
 
-    /// The first value of a name, unless it is empty.
+    /// Decodes only the query string, whatever the body is.
+    pub(super) fn of_query_string(request: &ApiRequest) -> Result<Self, String> {
+        let mut form = Self::default();
+        form.read(&request.query)?;
+        Ok(form)
+    }
+
+    /// Returns the first value of a parameter, unless that is empty.
     #[must_use]
     pub fn optional(&self, name: &str) -> Option<&str> {
         let pair = self.pairs.iter().find(|pair| pair.0 == name)?;
         Some(pair.1.as_str()).filter(|value| !value.is_empty())
     }
 
-    /// All values of a name.
+    /// Returns all values of a parameter, in order.
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.pairs.iter().filter(move |pair| pair.0 == name).map(|pair| pair.1.as_str())
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.pairs.len()
+    }
+
     pub(super) fn required(&self, name: &str) -> Result<&str, ApiError> {
-        self.optional(name)
-            .ok_or_else(|| ApiError::Bad(format!("invalid parameter {name:?}: it is missing")))
+        self.optional(name).ok_or_else(|| {
+            ApiError::BadRequest(format!("invalid parameter {name:?}: it is missing"))
+        })
     }
 
     fn read(&mut self, text: &str) -> Result<(), String> {
         for pair in text.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+
+            // Errors reach the audit log. The value may be a password, and so may the name, after a stray `&`.
+            let position = self.pairs.len() + 1;
+            let decode =
+                |text| percent_decode(text).map_err(|why| format!("parameter {position}: {why}"));
             self.pairs.push((decode(name)?, decode(value)?));
             if PAIRS_MAX < self.pairs.len() {
                 return Err(format!("more than {PAIRS_MAX} parameters"));
@@ -60,24 +81,26 @@ impl Form {
     }
 }
 
-/// `+` is a space, `%41` an `A`.
-pub(super) fn decode(text: &str) -> Result<String, String> {
+/// Decodes a name or value of a form: `+` is a space, and `%41` is an `A`. An error never quotes the text.
+pub(crate) fn percent_decode(text: &str) -> Result<String, String> {
     let mut out = Vec::with_capacity(text.len());
     let mut bytes = text.bytes();
     while let Some(byte) = bytes.next() {
         out.push(match byte {
             b'+' => b' ',
-            b'%' => match (bytes.next().and_then(digit), bytes.next().and_then(digit)) {
+            b'%' => match (bytes.next().and_then(hex_digit), bytes.next().and_then(hex_digit)) {
                 (Some(high), Some(low)) => high * 16 + low,
-                _ => return Err(format!("invalid percent-encoding in {text:?}")),
+                _ => return Err("invalid percent-encoding; write `%` as `%25`".to_owned()),
             },
             other => other,
         });
     }
-    String::from_utf8(out).map_err(|_| format!("{text:?} is not UTF-8"))
+
+    // A character may be spread over several escapes, so UTF-8 is checked only at the end.
+    String::from_utf8(out).map_err(|_| "the encoded text is not UTF-8".to_owned())
 }
 
-fn digit(byte: u8) -> Option<u8> {
+fn hex_digit(byte: u8) -> Option<u8> {
     char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok())
 }
 
@@ -89,7 +112,7 @@ mod tests {
     fn forms_decode() {
         let check = |query: &str, wanted: Result<&[(&str, &str)], &str>| {
             let request = ApiRequest { query: query.to_owned(), ..ApiRequest::default() };
-            match (Form::of(&request), wanted) {
+            match (FormParams::of(&request), wanted) {
                 (Ok(form), Ok(wanted)) => {
                     let got: Vec<_> =
                         form.pairs.iter().map(|(a, b)| (a.as_str(), b.as_str())).collect();

@@ -1,17 +1,16 @@
 //! JSON as Prometheus writes it, built as text in one pass and cut off at a limit.
 
-use super::ApiError;
-use crate::query::{Labels, Output, Raw, Sample, number};
 use std::fmt::Write;
+use strobe_promql::{QueryOutput, RawSeries, Sample, SeriesLabels, number};
 
 /// A body being written: `{"status":"success","data":` and what follows.
 #[derive(Debug)]
-pub(super) struct Body {
+pub(crate) struct JsonBody {
     text: String,
     bytes_max: usize,
 }
 
-impl Body {
+impl JsonBody {
     pub(super) fn success(bytes_max: usize) -> Self {
         Self { text: r#"{"status":"success","data":"#.to_owned(), bytes_max }
     }
@@ -20,13 +19,13 @@ impl Body {
         self.text.len()
     }
 
-    /// The whole text, or `None` if it is over its limit.
-    pub(super) fn finish(mut self) -> Option<String> {
+    /// Returns the whole text, or `None` if it is over its limit.
+    pub(crate) fn finish(mut self) -> Option<String> {
         self.text.push('}');
         (self.text.len() <= self.bytes_max).then_some(self.text)
     }
 
-    /// Behind the data: what it lacks.
+    /// Appends the warnings, which say what the data lacks. Call it after the data.
     pub(super) fn warnings(&mut self, warnings: &[String]) {
         if !warnings.is_empty() {
             self.raw(r#","warnings":"#);
@@ -34,7 +33,7 @@ impl Body {
         }
     }
 
-    /// Behind that: what is to be known of it.
+    /// Appends notes on the data. Call it after the warnings.
     pub(super) fn infos(&mut self, infos: &[String]) {
         if !infos.is_empty() {
             self.raw(r#","infos":"#);
@@ -42,15 +41,17 @@ impl Body {
         }
     }
 
+    /// Appends text that is JSON already.
     pub(super) fn raw(&mut self, text: &str) {
         self.text.push_str(text);
     }
 
+    /// Appends a string, quoted and escaped.
     pub(super) fn text(&mut self, text: &str) {
         quote(&mut self.text, text);
     }
 
-    /// `[…]`; stops early when over the limit, which [`Body::finish`] then reports.
+    /// Appends an array. Stops early when over the limit, which [`JsonBody::finish`] then reports.
     pub(super) fn list<T>(
         &mut self,
         items: impl IntoIterator<Item = T>,
@@ -69,6 +70,7 @@ impl Body {
         self.text.push(']');
     }
 
+    /// Appends an object whose values are strings.
     pub(super) fn labels<'a>(&mut self, pairs: impl IntoIterator<Item = (&'a str, &'a str)>) {
         self.text.push('{');
         for (index, (name, value)) in pairs.into_iter().enumerate() {
@@ -82,16 +84,19 @@ impl Body {
         self.text.push('}');
     }
 
-    /// `[1700000000.123,"4.5"]`
+    /// Appends a sample as `[1700000000.123,"4.5"]`.
     fn sample(&mut self, sample: Sample) {
         self.text.push('[');
         self.time(sample.at_ms);
+
+        // The value is a string, because JSON has no numbers for NaN and infinity.
         self.text.push_str(",\"");
-        value(&mut self.text, sample.value);
+        write_value(&mut self.text, sample.value);
         self.text.push_str("\"]");
     }
 
     fn time(&mut self, ms: i64) {
+        // The sign is written apart, since -0.5 s has no negative whole part.
         let sign = if ms < 0 { "-" } else { "" };
         let (whole, fraction) = (ms.unsigned_abs() / 1000, ms.unsigned_abs() % 1000);
         let wrote = if fraction == 0 {
@@ -102,7 +107,7 @@ impl Body {
         wrote.expect("a String takes all");
     }
 
-    fn series(&mut self, raw: &Raw) {
+    fn series(&mut self, raw: &RawSeries) {
         self.metric(&raw.labels);
         self.raw(r#","values":"#);
         let samples = raw.times.iter().zip(&raw.values);
@@ -110,51 +115,57 @@ impl Body {
         self.raw("}");
     }
 
-    fn metric(&mut self, labels: &Labels) {
+    fn metric(&mut self, labels: &SeriesLabels) {
         self.raw(r#"{"metric":"#);
         self.labels(labels.iter());
     }
 }
 
-pub(super) fn output(output: &Output, bytes_max: usize) -> Result<Body, ApiError> {
-    let mut body = Body::success(bytes_max);
+/// Writes the result of a query.
+pub(crate) fn output(output: &QueryOutput, bytes_max: usize) -> JsonBody {
+    let mut body = JsonBody::success(bytes_max);
     let kind = match output {
-        Output::Scalar(_) => "scalar",
-        Output::Text(..) => "string",
-        Output::Vector(_) => "vector",
-        Output::Matrix(_) => "matrix",
+        QueryOutput::Scalar(_) => "scalar",
+        QueryOutput::Text(..) => "string",
+        QueryOutput::Vector(_) => "vector",
+        QueryOutput::Matrix(_) => "matrix",
     };
+
+    // The type stands before the result, as in Prometheus's answers.
     body.raw(r#"{"resultType":""#);
     body.raw(kind);
     body.raw(r#"","result":"#);
+
     match output {
-        // Of all numbers Prometheus writes only this one never with an exponent.
-        Output::Scalar(sample) => {
+        // A scalar is the only number that Prometheus never writes with an exponent.
+        QueryOutput::Scalar(sample) => {
             body.raw("[");
             body.time(sample.at_ms);
             body.raw(",");
             body.text(&number(sample.value));
             body.raw("]");
         }
-        Output::Text(at_ms, text) => {
+        QueryOutput::Text(at_ms, text) => {
             body.raw("[");
             body.time(*at_ms);
             body.raw(",");
             body.text(text);
             body.raw("]");
         }
-        Output::Vector(series) => body.list(series, |body, (labels, sample)| {
+        QueryOutput::Vector(series) => body.list(series, |body, (labels, sample)| {
             body.metric(labels);
             body.raw(r#","value":"#);
             body.sample(*sample);
             body.raw("}");
         }),
-        Output::Matrix(series) => body.list(series, Body::series),
+        QueryOutput::Matrix(series) => body.list(series, JsonBody::series),
     }
+
     body.raw("}");
-    Ok(body)
+    body
 }
 
+/// Writes the body of an error, with its keys in Prometheus's order.
 pub(super) fn error(kind: &str, why: &str) -> String {
     let mut text = format!(r#"{{"status":"error","errorType":"{kind}","error":"#);
     quote(&mut text, why);
@@ -162,14 +173,15 @@ pub(super) fn error(kind: &str, why: &str) -> String {
     text
 }
 
-/// Shortest digits; an exponent below 1e-6 and from 1e21 on, with at least two digits.
-fn value(out: &mut String, value: f64) {
+/// Writes the shortest digits that read back as the value, with an exponent below 1e-6 and from 1e21 on.
+fn write_value(out: &mut String, value: f64) {
     let size = value.abs();
     let wrote = if value.is_nan() {
         out.write_str("NaN")
     } else if value.is_infinite() {
         out.write_str(if 0.0 < value { "+Inf" } else { "-Inf" })
     } else if size != 0.0 && !(1e-6..1e21).contains(&size) {
+        // Rust writes `1e-7`. Prometheus gives the exponent a sign and at least two digits.
         let text = format!("{value:e}");
         let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
         let exponent: i32 = exponent.parse().unwrap_or(0);
@@ -190,7 +202,7 @@ fn quote(out: &mut String, text: &str) {
             '\n' => out.push_str("\\n"),
             '\r' => out.push_str("\\r"),
             '\t' => out.push_str("\\t"),
-            // Never part of a tag, should the text land in a page.
+            // HTML's special characters are escaped too, in case the text ends up in a page.
             '<' | '>' | '&' | '\0'..='\x1f' | '\u{2028}' | '\u{2029}' => {
                 write!(out, "\\u{:04x}", u32::from(letter)).expect("a String takes all");
             }
@@ -208,7 +220,7 @@ mod tests {
     fn values_are_shortest() {
         let check = |number: f64, wanted: &str| {
             let mut out = String::new();
-            value(&mut out, number);
+            write_value(&mut out, number);
             assert_eq!(out, wanted);
         };
         check(0.1 + 0.2, "0.30000000000000004");
@@ -223,16 +235,16 @@ mod tests {
 
     #[test]
     fn texts_and_times() {
-        let mut body = Body::success(1000);
+        let mut body = JsonBody::success(1000);
         body.labels([("a", "x\"\\\n<é\u{1}")]);
         assert_eq!(
             body.finish().unwrap(),
             r#"{"status":"success","data":{"a":"x\"\\\n\u003cé\u0001"}}"#
         );
-        let mut body = Body::success(1000);
-        body.list([5, 1500, -1500], Body::time);
+        let mut body = JsonBody::success(1000);
+        body.list([5, 1500, -1500], JsonBody::time);
         assert!(body.finish().unwrap().ends_with("[0.005,1.500,-1.500]}"));
-        let mut body = Body::success(40);
+        let mut body = JsonBody::success(40);
         body.list(0..1000, |body, _| body.text("xxxx"));
         assert_eq!(body.finish(), None);
     }

@@ -1,15 +1,19 @@
 //! The API over a small store: statuses, shapes, and both ways to send parameters.
 
 use super::*;
-use crate::query::Pulse;
-use crate::store::{Store, StoreConfig, Writer};
+use crate::remote_write;
 use std::sync::atomic::{AtomicU64, Ordering};
+use strobe_promql::{ClockReading, Deadline, QueryEngine, QueryLimits};
+use strobe_store::{OpenedStore, RemoteSeries, StoreConfig, StoreWriter, TimeRange};
+use strobe_wire::ids::HostId;
+use strobe_wire::message::{ApiRequest, HostInfo};
 use strobe_wire::schema::Labels;
 
-fn open(name: &str) -> (Engine, Writer, std::path::PathBuf) {
+fn open(name: &str) -> (QueryEngine, StoreWriter, std::path::PathBuf) {
     let dir = std::env::temp_dir().join(format!("strobe-api-{name}-{}", std::process::id()));
     std::fs::create_dir_all(&dir).unwrap();
-    let (store, mut writer, _) = Store::open(StoreConfig::at(dir.clone()), NOW_MS).unwrap();
+    let OpenedStore { store, mut writer, .. } =
+        OpenedStore::open(StoreConfig::at(dir.clone()), NOW_MS).unwrap();
     let labels = |name: &str, instance: &str| {
         let pairs = [("__name__", name), ("instance", instance), ("job", "node")];
         Labels(pairs.map(|(a, b)| (a.to_owned(), b.to_owned())).into_iter().collect())
@@ -20,10 +24,10 @@ fn open(name: &str) -> (Engine, Writer, std::path::PathBuf) {
     });
     writer.samples(&series).unwrap();
     writer.commit(NOW_MS).unwrap();
-    (Engine::new(store), writer, dir)
+    (QueryEngine::new(store), writer, dir)
 }
 
-fn ask(engine: &Engine, method: &str, path: &str, params: &str) -> (u16, String) {
+fn ask(engine: &QueryEngine, method: &str, path: &str, params: &str) -> (u16, String) {
     let mut request =
         ApiRequest { method: method.to_owned(), path: path.to_owned(), ..ApiRequest::default() };
     if method == "POST" {
@@ -32,9 +36,11 @@ fn ask(engine: &Engine, method: &str, path: &str, params: &str) -> (u16, String)
     } else {
         request.query = params.to_owned();
     }
-    match handle(engine, &Limits::usual(), &request, NOW_MS, Deadline::never()) {
-        Answer::Response(response) => (response.status, String::from_utf8(response.body).unwrap()),
-        Answer::Write(series) | Answer::WritePart(series, _) => {
+    match handle(engine, &QueryLimits::usual(), &request, NOW_MS, Deadline::never()) {
+        ApiOutcome::Response(response) => {
+            (response.status, String::from_utf8(response.body).unwrap())
+        }
+        ApiOutcome::Write(series) | ApiOutcome::WritePart(series, _) => {
             (0, format!("{} series", series.len()))
         }
     }
@@ -63,8 +69,14 @@ fn history_stands_on_one_grid() {
             };
             (id == HostId(7)).then(|| HostInfo { hello, ..HostInfo::default() })
         };
-        let how = (NOW_MS, Deadline::never());
-        let answer = history(&engine, &Limits::usual(), &request, host, how);
+        let answer = answer_history(
+            &engine,
+            &QueryLimits::usual(),
+            &request,
+            host,
+            NOW_MS,
+            Deadline::never(),
+        );
         (answer.status, String::from_utf8(answer.body).unwrap())
     };
     let (host, from, to) = (HostId(7), at(0), at(8));
@@ -94,11 +106,11 @@ fn history_stands_on_one_grid() {
         ),
         (r#"{"host":"08","range_ms":60000,"pixels":1,"terms":[]}"#, 400, "32 hexadecimal"),
         (r#"{"range_ms":60000,"pixels":1,"terms":[],"x":1}"#, 400, "unknown field"),
-        (r#"{"range_ms":-5,"pixels":1,"terms":[]}"#, 400, "no time in it"),
+        (r#"{"range_ms":-5,"pixels":1,"terms":[]}"#, 400, "time range is empty"),
         (
             r#"{"range_ms":5000,"pixels":1,"terms":[{"metric":"a b","how":"rate","agg":"sum"}]}"#,
             400,
-            "no name",
+            "not a valid metric",
         ),
     ] {
         let said = post(body.to_owned());
@@ -150,15 +162,17 @@ fn answers_have_prometheus_shapes() {
 #[test]
 fn labels_of_any_number_of_series_are_told() {
     let (engine, _writer, dir) = open("labels");
-    let ask = |limits: &Limits, path: &str| {
+    let ask = |limits: &QueryLimits, path: &str| {
         let (method, path) = ("GET".to_owned(), path.to_owned());
         let request = ApiRequest { method, path, ..ApiRequest::default() };
         match handle(&engine, limits, &request, NOW_MS, Deadline::never()) {
-            Answer::Response(answer) => (answer.status, String::from_utf8(answer.body).unwrap()),
-            Answer::Write(_) | Answer::WritePart(..) => panic!("a write"),
+            ApiOutcome::Response(answer) => {
+                (answer.status, String::from_utf8(answer.body).unwrap())
+            }
+            ApiOutcome::Write(_) | ApiOutcome::WritePart(..) => panic!("a write"),
         }
     };
-    let one = Limits { series_max: 1, ..Limits::usual() };
+    let one = QueryLimits { series_max: 1, ..QueryLimits::usual() };
     for (path, wanted) in [
         ("/api/v1/labels", r#"["__name__","instance","job"]"#),
         ("/api/v1/label/instance/values", r#"["a","b"]"#),
@@ -166,7 +180,7 @@ fn labels_of_any_number_of_series_are_told() {
     ] {
         let wanted = format!(r#"{{"status":"success","data":{wanted}}}"#);
         assert_eq!(ask(&one, path), (200, wanted));
-        let (status, body) = ask(&Limits { output_bytes_max: 4, ..one }, path);
+        let (status, body) = ask(&QueryLimits { output_bytes_max: 4, ..one }, path);
         assert!(status == 422 && body.contains("broker.query_answer is 4"), "{body}");
     }
     std::fs::remove_dir_all(dir).unwrap();
@@ -221,7 +235,11 @@ fn errors_have_prometheus_statuses() {
 }
 
 /// What the API makes of a body sent by remote-write with these headers.
-fn write_remotely(engine: &Engine, body: &[u8], [content_type, encoding]: [&str; 2]) -> Answer {
+fn write_remotely(
+    engine: &QueryEngine,
+    body: &[u8],
+    [content_type, encoding]: [&str; 2],
+) -> ApiOutcome {
     let request = ApiRequest {
         method: "POST".to_owned(),
         path: "/api/v1/write".to_owned(),
@@ -230,7 +248,7 @@ fn write_remotely(engine: &Engine, body: &[u8], [content_type, encoding]: [&str;
         body: body.to_vec(),
         ..ApiRequest::default()
     };
-    handle(engine, &Limits::usual(), &request, NOW_MS, Deadline::never())
+    handle(engine, &QueryLimits::usual(), &request, NOW_MS, Deadline::never())
 }
 
 fn remote_series(labels: &[(&str, &str)], times: &[i64]) -> RemoteSeries {
@@ -248,12 +266,12 @@ fn remote_write_stores_what_can_be_and_tells_of_the_rest() {
     let right = ["application/x-protobuf", "snappy"];
     let good = remote_series(&[("__name__", "x"), ("host.name", "a")], &[NOW_MS]);
     let body = remote_write::encode(std::slice::from_ref(&good));
-    assert_eq!(write_remotely(&engine, &body, right), Answer::Write(vec![good.clone()]));
+    assert_eq!(write_remotely(&engine, &body, right), ApiOutcome::Write(vec![good.clone()]));
 
     let partly = remote_series(&[("__name__", "x"), ("host.name", "a")], &[1, NOW_MS]);
     let nameless = remote_series(&[("job", "y")], &[NOW_MS, NOW_MS + 1]);
     let body = remote_write::encode(&[nameless.clone(), partly]);
-    let Answer::WritePart(series, response) = write_remotely(&engine, &body, right) else {
+    let ApiOutcome::WritePart(series, response) = write_remotely(&engine, &body, right) else {
         panic!("a part of it can be stored");
     };
     assert_eq!((series, response.status), (vec![good], 400));
@@ -262,7 +280,7 @@ fn remote_write_stores_what_can_be_and_tells_of_the_rest() {
     assert!(text.contains("2 without __name__ (first: {job=\"y\"})"), "{text}");
 
     let nothing = write_remotely(&engine, &remote_write::encode(&[nameless]), right);
-    assert!(matches!(nothing, Answer::Response(response) if response.status == 400));
+    assert!(matches!(nothing, ApiOutcome::Response(response) if response.status == 400));
     let counts = engine.store().counts();
     let of = |reason: remote_write::RefusalReason| counts.writes_refused[reason as usize];
     assert_eq!(counts.samples_refused, 5);
@@ -278,10 +296,10 @@ fn samples_as_old_as_the_retention_are_taken() {
     let keeps_ms = StoreConfig::at(dir.clone()).hour_retention_ms;
     let series = remote_series(&[("__name__", "x")], &[NOW_MS - keeps_ms]);
     let body = remote_write::encode(std::slice::from_ref(&series));
-    assert_eq!(write_remotely(&engine, &body, ["", ""]), Answer::Write(vec![series]));
+    assert_eq!(write_remotely(&engine, &body, ["", ""]), ApiOutcome::Write(vec![series]));
 
     let older = remote_series(&[("__name__", "x")], &[NOW_MS - keeps_ms - 1]);
-    let Answer::Response(response) =
+    let ApiOutcome::Response(response) =
         write_remotely(&engine, &remote_write::encode(&[older]), ["", ""])
     else {
         panic!("nothing would keep it");
@@ -296,8 +314,8 @@ fn remote_write_of_another_kind_is_refused() {
     let (engine, _writer, dir) = open("write-kinds");
     let body = remote_write::encode(&[remote_series(&[("__name__", "x")], &[NOW_MS])]);
     let status = |body: &[u8], headers| match write_remotely(&engine, body, headers) {
-        Answer::Response(response) => response.status,
-        Answer::Write(_) | Answer::WritePart(..) => 0,
+        ApiOutcome::Response(response) => response.status,
+        ApiOutcome::Write(_) | ApiOutcome::WritePart(..) => 0,
     };
     assert_eq!(status(&body, ["", ""]), 0, "early senders said neither");
     assert_eq!(status(&body, ["application/json", "snappy"]), 415);
@@ -335,7 +353,7 @@ fn deep_queries_do_not_overflow_the_stack() {
 #[test]
 fn a_query_ends_with_its_time() {
     let (engine, _writer, dir) = open("deadline");
-    let ask = |query: &str, timeout: &str, pulse: &(dyn Fn() -> Pulse + Sync)| {
+    let ask = |query: &str, timeout: &str, pulse: &(dyn Fn() -> ClockReading + Sync)| {
         let request = ApiRequest {
             method: "GET".to_owned(),
             path: "/api/v1/query_range".to_owned(),
@@ -343,9 +361,11 @@ fn a_query_ends_with_its_time() {
             ..ApiRequest::default()
         };
         let deadline = Deadline::new(pulse, 50);
-        match handle(&engine, &Limits::usual(), &request, NOW_MS, deadline) {
-            Answer::Response(answer) => (answer.status, String::from_utf8(answer.body).unwrap()),
-            Answer::Write(_) | Answer::WritePart(..) => panic!("a write"),
+        match handle(&engine, &QueryLimits::usual(), &request, NOW_MS, deadline) {
+            ApiOutcome::Response(answer) => {
+                (answer.status, String::from_utf8(answer.body).unwrap())
+            }
+            ApiOutcome::Write(_) | ApiOutcome::WritePart(..) => panic!("a write"),
         }
     };
     let many = "label_replace(vector(1),\"a\",\"1\",\"\",\"\")";
@@ -364,22 +384,22 @@ fn a_query_ends_with_its_time() {
     ] {
         let pulses = AtomicU64::new(0);
         // Each look at the clock finds 20 ms gone.
-        let slow = || Pulse::Elapsed(20 * pulses.fetch_add(1, Ordering::Relaxed));
+        let slow = || ClockReading::Elapsed(20 * pulses.fetch_add(1, Ordering::Relaxed));
         let (status, body) = ask(&query.replace('"', "%22"), "", &slow);
         let looks = pulses.load(Ordering::Relaxed);
         assert!(status == 503 && body.contains(r#""errorType":"timeout""#), "{query}: {body}");
         assert!(body.contains("broker.query_time") && looks == 4, "{query}: {looks} looks, {body}");
     }
-    let at_20 = || Pulse::Elapsed(20);
+    let at_20 = || ClockReading::Elapsed(20);
     assert_eq!(ask("up", "", &at_20).0, 200);
     assert_eq!(ask("up", "&timeout=21ms", &at_20).0, 200);
     let (status, body) = ask("up", "&timeout=0.02", &at_20);
     assert!(status == 503 && body.contains("after 20 ms"), "{body}");
     // Not more than the limit, whatever is asked.
-    assert_eq!(ask("up", "&timeout=1h", &|| Pulse::Elapsed(50)).0, 503);
+    assert_eq!(ask("up", "&timeout=1h", &|| ClockReading::Elapsed(50)).0, 503);
     let (status, body) = ask("up", "&timeout=soon", &at_20);
     assert!(status == 400 && body.contains("timeout"), "{body}");
-    let (status, body) = ask("up", "", &|| Pulse::Abandoned);
+    let (status, body) = ask("up", "", &|| ClockReading::Abandoned);
     assert!(status == 503 && body.contains("canceled"), "{body}");
     std::fs::remove_dir_all(dir).unwrap();
 }
@@ -387,7 +407,7 @@ fn a_query_ends_with_its_time() {
 #[test]
 fn limits_are_named() {
     let (engine, _writer, dir) = open("limits");
-    let check = |limits: &Limits, query: &str, wanted: &str| {
+    let check = |limits: &QueryLimits, query: &str, wanted: &str| {
         let request = ApiRequest {
             method: "GET".to_owned(),
             path: "/api/v1/query_range".to_owned(),
@@ -395,19 +415,19 @@ fn limits_are_named() {
             ..ApiRequest::default()
         };
         let answer = handle(&engine, limits, &request, NOW_MS, Deadline::never());
-        let Answer::Response(answer) = answer else { panic!("a write") };
+        let ApiOutcome::Response(answer) = answer else { panic!("a write") };
         let body = String::from_utf8(answer.body).unwrap();
         assert!(answer.status != 200 && body.contains(wanted), "{wanted}: {body}");
     };
-    let usual = Limits::usual();
-    check(&Limits { steps_max: 9, ..usual }, "up", "maximum resolution of 9 points");
-    check(&Limits { series_max: 1, ..usual }, "up", "broker.query_series is 1");
-    check(&Limits { samples_max: 1, ..usual }, "up", "broker.query_samples is 1");
-    check(&Limits { values_max: 21, ..usual }, "up", "the limit of one expression is 21");
+    let usual = QueryLimits::usual();
+    check(&QueryLimits { steps_max: 9, ..usual }, "up", "maximum resolution of 9 points");
+    check(&QueryLimits { series_max: 1, ..usual }, "up", "broker.query_series is 1");
+    check(&QueryLimits { samples_max: 1, ..usual }, "up", "broker.query_samples is 1");
+    check(&QueryLimits { values_max: 21, ..usual }, "up", "the limit of one expression is 21");
     let count = "count_values(%22v%22,vector(time()))";
-    check(&Limits { values_max: 120, ..usual }, count, "the limit of one expression is 120");
-    check(&Limits { output_bytes_max: 100, ..usual }, "up", "broker.query_answer is 100");
-    check(&Limits { memory_max: 100, ..usual }, "up", "broker.query_memory is 100");
+    check(&QueryLimits { values_max: 120, ..usual }, count, "the limit of one expression is 120");
+    check(&QueryLimits { output_bytes_max: 100, ..usual }, "up", "broker.query_answer is 100");
+    check(&QueryLimits { memory_max: 100, ..usual }, "up", "broker.query_memory is 100");
     std::fs::remove_dir_all(dir).unwrap();
 }
 
@@ -417,7 +437,7 @@ fn what_a_query_holds_is_bounded_in_all() {
     let (engine, _writer, dir) = open("memory");
     let ask = |query: &str, memory_max: usize| {
         let range = TimeRange { start_ms: NOW_MS, end_ms: NOW_MS + 9_999_000 };
-        let limits = Limits { memory_max, ..Limits::usual() };
+        let limits = QueryLimits { memory_max, ..QueryLimits::usual() };
         let answer = engine.range(query, range, 1000, &limits, Deadline::never());
         let peak = engine.take_peak_bytes();
         answer.map(|_| peak).map_err(|why| why.to_string())

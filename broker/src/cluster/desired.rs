@@ -1,97 +1,120 @@
-//! What hosts and brokers are to run, of a moment of the agreed state.
+//! The configuration that hosts and brokers are meant to run, as a snapshot of the agreed state.
 
-use strobe_cluster::State;
-use strobe_cluster::kinds::versions::{self, Version};
-use strobe_wire::fleet::{Document, Scope};
+use strobe_cluster::AgreedState;
+use strobe_cluster::kinds::versions::{self, ConfigVersion};
+use strobe_wire::fleet_config::FleetConfig;
 use strobe_wire::ids::HostId;
 use strobe_wire::message::Hello;
 
 /// The version in force, and the one on trial.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Desired {
-    /// Number 0 and nothing in it while there was none.
-    in_force: Text,
-    trial: Option<(Canary, Text)>,
-    /// The last number given: a host that runs a later one has heard more than this broker.
+pub struct DesiredConfig {
+    /// An empty version 0 until the first is applied.
+    in_force: VersionText,
+    trial: Option<(Canary, VersionText)>,
+    /// The highest version number known here. A host that runs a later one knows more than this broker.
     pub newest: u64,
 }
 
-/// A version's text.
+/// One version of the fleet's configuration, parsed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Text {
-    /// The version.
+pub struct VersionText {
+    /// The version's number.
     pub number: u64,
-    /// None: a later program wrote it, and this one does not understand it.
-    pub document: Option<Document>,
+    /// `None` if a newer program wrote it and this one cannot parse it.
+    pub document: Option<FleetConfig>,
 }
 
-/// Who tries a version.
+/// The settings that a version gives to one host or broker.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct VersionValues {
+    /// The version's number.
+    pub version: u64,
+    /// Each key that it sets, with its value.
+    pub values: Vec<(String, String)>,
+}
+
+/// A version that one host or broker runs on trial before all others get it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ConfigTrial {
+    /// The version's number.
+    pub version: u64,
+    /// Who runs it.
+    pub canary: Canary,
+}
+
+/// The host or broker that runs a version on trial.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Canary {
     /// A host.
     Host(HostId),
-    /// A broker, by its number; 0 is one in no cluster.
+    /// A broker, by its id; 0 outside a cluster.
     Broker(u64),
 }
 
-impl Desired {
-    /// Of `state`.
+impl DesiredConfig {
+    /// Reads the versions in force and on trial from the agreed state.
     #[must_use]
-    pub fn of(state: &State) -> Self {
+    pub fn of(state: &AgreedState) -> Self {
+        // Before the first version the document is empty rather than `None`, which would mean unreadable
+        // and leave hosts with whatever they run.
         let in_force = versions::in_force(state);
         let in_force = in_force.map_or_else(
-            || Text { number: 0, document: Some(Document::default()) },
-            |version| Text::of(&version),
+            || VersionText { number: 0, document: Some(FleetConfig::default()) },
+            |version| VersionText::of(&version),
         );
+
         let trial = versions::on_trial(state)
-            .and_then(|version| Some((version.canary.parse().ok()?, Text::of(&version))));
+            .and_then(|version| Some((version.canary.parse().ok()?, VersionText::of(&version))));
         let newest = versions::last(state).map_or(0, |version| version.number);
         Self { in_force, trial, newest }
     }
 
-    /// What a host is to run.
+    /// Returns what a host is meant to run; `None` if that version cannot be parsed.
     #[must_use]
-    pub fn of_host(&self, hello: &Hello) -> Option<(u64, Vec<(String, String)>)> {
+    pub fn for_host(&self, hello: &Hello) -> Option<VersionValues> {
         let host = HostId(hello.host);
         let text = match &self.trial {
             Some((Canary::Host(canary), text)) if *canary == host => text,
             _ => &self.in_force,
         };
+
         let document = text.document.as_ref()?;
-        Some((text.number, document.of_host(hello)))
+        Some(VersionValues { version: text.number, values: document.of_host(hello) })
     }
 
-    /// What a broker is to run.
+    /// Returns what a broker is meant to run; `None` if that version cannot be parsed.
     #[must_use]
-    pub fn of_broker(&self, me: u64) -> Option<(u64, Vec<(String, String)>)> {
-        let text = self.brokers_text(me);
-        Some((text.number, text.document.as_ref()?.of_brokers()))
+    pub fn for_broker(&self, me: u64) -> Option<VersionValues> {
+        let text = self.version_for_broker(me);
+        Some(VersionValues { version: text.number, values: text.document.as_ref()?.of_brokers() })
     }
 
-    /// What a broker is to promise some hosts; the last one that is of a host counts.
+    /// Returns the whole document that a broker is meant to run, which includes hosts' durability classes.
     #[must_use]
-    pub fn promises(&self, me: u64) -> Vec<(Scope, String)> {
-        let document = self.brokers_text(me).document.as_ref();
-        document.map(Document::promises).unwrap_or_default()
+    pub fn document_for_broker(&self, me: u64) -> Option<&FleetConfig> {
+        self.version_for_broker(me).document.as_ref()
     }
 
-    fn brokers_text(&self, me: u64) -> &Text {
+    fn version_for_broker(&self, me: u64) -> &VersionText {
         match &self.trial {
             Some((Canary::Broker(canary), text)) if *canary == me => text,
             _ => &self.in_force,
         }
     }
 
-    /// The version on trial, and by whom.
+    /// Returns the trial that is under way, if any.
     #[must_use]
-    pub fn trial(&self) -> Option<(u64, Canary)> {
-        self.trial.as_ref().map(|(canary, text)| (text.number, *canary))
+    pub fn current_trial(&self) -> Option<ConfigTrial> {
+        self.trial
+            .as_ref()
+            .map(|(canary, text)| ConfigTrial { version: text.number, canary: *canary })
     }
 }
 
-impl Text {
-    fn of(version: &Version) -> Self {
-        let read = Document::read(&version.text);
+impl VersionText {
+    fn of(version: &ConfigVersion) -> Self {
+        let read = FleetConfig::read(&version.text);
         if let Err(why) = &read {
             log::error!("version {} of the configuration cannot be read: {why}", version.number);
         }

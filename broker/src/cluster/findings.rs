@@ -1,44 +1,47 @@
 //! What an operator should look at, each with the place in `docs/runbooks.md` that says what to do.
 
-use super::{Known, Report};
-use crate::scaling::Proposal;
-use crate::vitals::Vitals;
+use super::{ClusterReport, MemberReport};
+use crate::scaling::ScalingProposal;
+use crate::vitals::BrokerVitals;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use strobe_cluster::kinds::members::Stage;
+use strobe_cluster::kinds::members::MemberStage;
 use strobe_wire::limits::SHARDS;
 
-/// One thing to look at.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_cluster_findings::*;
+
+/// A condition of the cluster that an operator should know about.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Finding {
-    /// How bad.
-    pub kind: Kind,
-    /// What it is called in `docs/runbooks.md`: one of [`CODES`].
+pub struct ClusterFinding {
+    /// Whether somebody has to act.
+    pub kind: FindingSeverity,
+    /// Its heading in `docs/runbooks.md`: one of [`CODES`].
     pub code: &'static str,
-    /// A sentence.
+    /// A sentence that explains it to the operator.
     pub why: String,
 }
 
 /// How bad a finding is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Kind {
+pub enum FindingSeverity {
     /// Somebody has to act.
     Bad,
     /// It is good to know.
     Note,
 }
 
-impl Finding {
+impl ClusterFinding {
     /// The finding as JSON for programs.
     #[must_use]
     pub fn json(&self) -> Value {
-        let kind = if self.kind == Kind::Bad { "bad" } else { "note" };
+        let kind = if self.kind == FindingSeverity::Bad { "bad" } else { "note" };
         let runbook = format!("docs/runbooks.md#{}", self.code);
         json!({ "kind": kind, "code": self.code, "why": self.why, "runbook": runbook })
     }
 }
 
-/// Everything that can be found. Each has a heading in `docs/runbooks.md`.
+/// The codes of all findings. Each has a heading in `docs/runbooks.md`.
 pub const CODES: [&str; 21] = [
     STALLED,
     NOT_A_MEMBER,
@@ -63,102 +66,129 @@ pub const CODES: [&str; 21] = [
     SCALE_IN,
 ];
 
-/// What is found in a cluster; `vitals` are of the brokers that answered.
+/// The codes that [`of_broker`] gives to trouble, as opposed to work that an operator has ordered.
+pub(crate) const BROKER_CODES: [&str; 5] =
+    [STORE_REFUSES, ACKS_SLOW, REDIS_AWAY, REDIS_BEHIND, REDIS_FENCED];
+
+/// Returns the findings of a whole cluster. `vitals` holds the brokers that answered.
 #[must_use]
-pub fn of_cluster(report: &Report, vitals: &BTreeMap<u64, Vitals>) -> Vec<Finding> {
+pub fn of_cluster(
+    report: &ClusterReport,
+    vitals: &BTreeMap<u64, BrokerVitals>,
+) -> Vec<ClusterFinding> {
     let mut found = Vec::new();
     if report.left {
-        // What else it believes of the cluster is of the day when it left.
-        bad(&mut found, NOT_A_MEMBER, "this broker is no member of the cluster any more: stop it");
-        if let Some(of) = vitals.get(&report.me) {
-            of_broker("this broker", of, &mut found);
+        // The rest of its view of the cluster dates from when it left, and is not worth reporting.
+        push_bad(
+            &mut found,
+            NOT_A_MEMBER,
+            "this broker is no longer a member of the cluster: stop it",
+        );
+        if let Some(broker_vitals) = vitals.get(&report.me) {
+            of_broker("this broker", broker_vitals, &mut found);
         }
         return found;
     }
+
+    // Without the cluster's state, the checks below would only raise false alarms.
     if !report.members.iter().any(|known| known.id == report.me) {
         let why = "this broker has joined and waits for the cluster's state";
-        note(&mut found, CATCHING_UP, why.to_owned());
+        push_note(&mut found, CATCHING_UP, why.to_owned());
         return found;
     }
+
     if report.leader.is_none() {
         let why = "no leader is known: less than half of the voters can be reached, or an \
                    election is under way. Ingest goes on; nothing can be changed";
-        bad(&mut found, NO_LEADER, why);
+        push_bad(&mut found, NO_LEADER, why);
     }
-    of_members(report, vitals, &mut found);
-    of_votes(report, &mut found);
+    check_members(report, vitals, &mut found);
+    check_voters(report, &mut found);
     if 0 < report.dropped {
         let dropped = report.dropped;
         let why = format!("{dropped} messages to peers were dropped: they do not keep up");
-        note(&mut found, MESSAGES_DROPPED, why);
+        push_note(&mut found, MESSAGES_DROPPED, why);
     }
+
     let name = |id: &u64| format!("broker {id}");
-    vitals.iter().for_each(|(id, of)| of_broker(&name(id), of, &mut found));
-    let without: Vec<String> =
-        vitals.iter().filter(|(_, of)| of.redis.is_none()).map(|(id, _)| name(id)).collect();
+    vitals.iter().for_each(|(id, broker_vitals)| of_broker(&name(id), broker_vitals, &mut found));
+
+    // A cluster without any Redis is fine. Only a mixed one is worth a note.
+    let without: Vec<String> = vitals
+        .iter()
+        .filter(|(_, broker_vitals)| broker_vitals.redis.is_none())
+        .map(|(id, _)| name(id))
+        .collect();
     if !without.is_empty() && without.len() < vitals.len() {
         let why = format!(
             "{} has no broker.store: what it stores is only on its disk",
             without.join(" and ")
         );
-        note(&mut found, REDIS_NOT_SHARED, why);
+        push_note(&mut found, REDIS_NOT_SHARED, why);
     }
+
     let versions: BTreeMap<&str, u64> =
-        vitals.iter().map(|(id, of)| (of.version.as_str(), *id)).collect();
+        vitals.iter().map(|(id, broker_vitals)| (broker_vitals.version.as_str(), *id)).collect();
     if 1 < versions.len() {
-        let of: Vec<String> = versions.iter().map(|(v, id)| format!("{v} (broker {id})")).collect();
-        let why = format!("brokers of several versions run: {}", of.join(", "));
-        note(&mut found, VERSIONS_DIFFER, why);
+        let list: Vec<String> =
+            versions.iter().map(|(version, id)| format!("{version} (broker {id})")).collect();
+        let why = format!("brokers of several versions run: {}", list.join(", "));
+        push_note(&mut found, VERSIONS_DIFFER, why);
     }
-    for proposal in vitals.values().filter_map(|of| of.scaling.as_ref()) {
+
+    for proposal in vitals.values().filter_map(|broker_vitals| broker_vitals.scaling.as_ref()) {
         let code = match proposal {
-            Proposal::Out { .. } => SCALE_OUT,
-            Proposal::In { .. } => SCALE_IN,
+            ScalingProposal::Out { .. } => SCALE_OUT,
+            ScalingProposal::In { .. } => SCALE_IN,
         };
-        note(&mut found, code, proposal.why().to_owned());
+        push_note(&mut found, code, proposal.why().to_owned());
     }
     found
 }
 
-/// The control plane of this broker does not answer.
+/// Returns the finding that this broker's control plane does not answer.
 #[must_use]
-pub fn stalled() -> Finding {
+pub fn stalled() -> ClusterFinding {
     let why = "the control plane of this broker does not answer or has ended: ingest goes on by the \
                last map that it knew";
-    Finding { kind: Kind::Bad, code: STALLED, why: why.to_owned() }
+    ClusterFinding { kind: FindingSeverity::Bad, code: STALLED, why: why.to_owned() }
 }
 
-/// What is found at one broker, called `name` in a sentence.
-pub fn of_broker(name: &str, vitals: &Vitals, found: &mut Vec<Finding>) {
+/// Adds the findings of one broker, which their sentences call `name`.
+pub fn of_broker(name: &str, vitals: &BrokerVitals, found: &mut Vec<ClusterFinding>) {
     if !vitals.storing {
         let why = format!(
             "{name} takes no frames: its disk is full, below the free-space floor or failing; agents \
              keep theirs and go to others"
         );
-        bad(found, STORE_REFUSES, &why);
+        push_bad(found, STORE_REFUSES, &why);
     }
     if let Some(ms) = vitals.ack_ms_p99.filter(|ms| ACK_MS_MAX < *ms) {
         let why = format!("{name} acknowledges slowly: one frame in a hundred waits about {ms} ms");
-        note(found, ACKS_SLOW, why);
+        push_note(found, ACKS_SLOW, why);
     }
     if let Some(why) = &vitals.leaving {
-        note(found, DRAINING, format!("{name} drains: {why}"));
+        push_note(found, DRAINING, format!("{name} drains: {why}"));
     }
+
     let Some(redis) = vitals.redis else { return };
+
+    // An unreachable Redis falls behind as a matter of course, so only the cause is reported.
     if !redis.connected {
         let why = format!("{name} cannot write to Redis; samples are kept on its disk meanwhile");
-        bad(found, REDIS_AWAY, &why);
+        push_bad(found, REDIS_AWAY, &why);
     } else if LAG_SEGMENTS_MAX < redis.lag_segments {
         let why = format!(
             "Redis lacks {} segments of {name}, the oldest of {} min ago",
             redis.lag_segments,
             redis.lag_ms / 60_000
         );
-        note(found, REDIS_BEHIND, why);
+        push_note(found, REDIS_BEHIND, why);
     }
+
     if 0 < redis.import_left {
         let left = redis.import_left;
-        note(
+        push_note(
             found,
             IMPORTING,
             format!("{name} moves its older history to Redis: {left} segments are left"),
@@ -167,59 +197,73 @@ pub fn of_broker(name: &str, vitals: &Vitals, found: &mut Vec<Finding>) {
     if 0 < redis.fenced_shards {
         let shards = redis.fenced_shards;
         let why = format!("{name} is refused by {shards} shards in Redis that have newer owners");
-        note(found, REDIS_FENCED, why);
+        push_note(found, REDIS_FENCED, why);
     }
 }
 
-fn of_members(report: &Report, vitals: &BTreeMap<u64, Vitals>, found: &mut Vec<Finding>) {
-    for Known { id, address, down, .. } in &report.members {
+fn check_members(
+    report: &ClusterReport,
+    vitals: &BTreeMap<u64, BrokerVitals>,
+    found: &mut Vec<ClusterFinding>,
+) {
+    for MemberReport { id, address, down, .. } in &report.members {
+        // Being down is the cluster's agreed judgement. One missing answer is only this broker's
+        // observation.
         if *down {
             let why = format!(
-                "broker {id} ({address}) is not heard of: start it, or `strobe cluster remove {id}`"
+                "broker {id} ({address}) is unreachable: start it, or `strobe cluster remove {id}`"
             );
-            bad(found, BROKER_DOWN, &why);
+            push_bad(found, BROKER_DOWN, &why);
         } else if !vitals.contains_key(id) {
             let why = format!("broker {id} ({address}) did not answer this one just now");
-            note(found, BROKER_MUTE, why);
+            push_note(found, BROKER_MUTE, why);
         }
     }
-    let owned: usize = report.members.iter().map(|known| known.shards).sum();
+
+    let owned: usize = report.members.iter().map(|member| member.shards).sum();
     if owned < usize::from(SHARDS) {
         let why = format!("{} shards have no owner", usize::from(SHARDS) - owned);
-        bad(found, NO_OWNER, &why);
+        push_bad(found, NO_OWNER, &why);
     }
-    for known in report.members.iter().filter(|known| known.stage == Stage::Learner) {
-        note(found, CATCHING_UP, format!("broker {} is still catching up", known.id));
+
+    for member in report.members.iter().filter(|member| member.stage == MemberStage::Learner) {
+        push_note(found, CATCHING_UP, format!("broker {} is still catching up", member.id));
     }
 }
 
-fn of_votes(report: &Report, found: &mut Vec<Finding>) {
-    match report.members.iter().filter(|known| report.voters.contains(&known.id)).count() {
-        1 => note(found, ONE_VOTER, "one voter: it is not survived by anybody".to_owned()),
+fn check_voters(report: &ClusterReport, found: &mut Vec<ClusterFinding>) {
+    match report.members.iter().filter(|member| report.voters.contains(&member.id)).count() {
+        1 => push_note(
+            found,
+            ONE_VOTER,
+            "one voter: no other broker takes over if it fails".to_owned(),
+        ),
+
+        // A majority of an even number tolerates no more failures than that of one voter fewer.
         count if count % 2 == 0 => {
             let (loss, fewer) = (count.saturating_sub(1) / 2, count.saturating_sub(1));
             let why =
                 format!("{count} voters survive the loss of {loss}, as {fewer} would: add one");
-            note(found, EVEN_VOTERS, why);
+            push_note(found, EVEN_VOTERS, why);
         }
         _ => {}
     }
 }
 
-fn bad(found: &mut Vec<Finding>, code: &'static str, why: &str) {
-    found.push(Finding { kind: Kind::Bad, code, why: why.to_owned() });
+fn push_bad(found: &mut Vec<ClusterFinding>, code: &'static str, why: &str) {
+    found.push(ClusterFinding { kind: FindingSeverity::Bad, code, why: why.to_owned() });
 }
 
-fn note(found: &mut Vec<Finding>, code: &'static str, why: String) {
-    found.push(Finding { kind: Kind::Note, code, why });
+fn push_note(found: &mut Vec<ClusterFinding>, code: &'static str, why: String) {
+    found.push(ClusterFinding { kind: FindingSeverity::Note, code, why });
 }
 
 const STALLED: &str = "control-plane-stalled";
 const NOT_A_MEMBER: &str = "not-a-member";
 const NO_LEADER: &str = "no-leader";
-const BROKER_DOWN: &str = "broker-down";
+pub(crate) const BROKER_DOWN: &str = "broker-down";
 const BROKER_MUTE: &str = "broker-mute";
-const NO_OWNER: &str = "shards-without-owner";
+pub(crate) const NO_OWNER: &str = "shards-without-owner";
 const CATCHING_UP: &str = "catching-up";
 const DRAINING: &str = "draining";
 const ONE_VOTER: &str = "one-voter";
@@ -235,29 +279,31 @@ const REDIS_NOT_SHARED: &str = "redis-not-shared";
 const VERSIONS_DIFFER: &str = "versions-differ";
 const SCALE_OUT: &str = "scale-out";
 const SCALE_IN: &str = "scale-in";
-/// What the fleet is promised at its largest.
+/// The acknowledgement latency that is promised for the largest fleet.
 const ACK_MS_MAX: u64 = 500;
-/// A seal makes two or three at a time.
+/// Sealing makes two or three segments at a time, so a small lag is normal.
 const LAG_SEGMENTS_MAX: u64 = 12;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::vitals::Redis;
+    use crate::vitals::RedisVitals;
 
-    fn codes(found: &[Finding]) -> Vec<&'static str> {
+    fn codes(found: &[ClusterFinding]) -> Vec<&'static str> {
         found.iter().map(|finding| finding.code).collect()
     }
 
     #[test]
     fn a_broker_that_is_well_is_not_told_of() {
-        let redis = Some(Redis { connected: true, lag_segments: 3, ..Redis::default() });
-        let well = Vitals { storing: true, ack_ms_p99: Some(30), redis, ..Vitals::default() };
+        let redis =
+            Some(RedisVitals { connected: true, lag_segments: 3, ..RedisVitals::default() });
+        let well =
+            BrokerVitals { storing: true, ack_ms_p99: Some(30), redis, ..BrokerVitals::default() };
         let mut found = Vec::new();
         of_broker("broker 1", &well, &mut found);
         assert_eq!(found, []);
-        let away = Some(Redis { fenced_shards: 2, ..Redis::default() });
-        let ill = Vitals { ack_ms_p99: Some(700), redis: away, ..Vitals::default() };
+        let away = Some(RedisVitals { fenced_shards: 2, ..RedisVitals::default() });
+        let ill = BrokerVitals { ack_ms_p99: Some(700), redis: away, ..BrokerVitals::default() };
         of_broker("broker 1", &ill, &mut found);
         assert_eq!(codes(&found), [STORE_REFUSES, ACKS_SLOW, REDIS_AWAY, REDIS_FENCED]);
         assert!(codes(&found).iter().all(|code| CODES.contains(code)));
@@ -268,10 +314,10 @@ mod tests {
     /// while it was away went on about a majority that it had lost.
     #[test]
     fn who_comes_and_who_has_left_are_told_apart() {
-        let mut report = Report {
+        let mut report = ClusterReport {
             cluster: 1,
             me: 2,
-            role: strobe_cluster::Role::Follower,
+            role: strobe_cluster::NodeRole::Follower,
             term: 0,
             leader: None,
             committed: 0,

@@ -1,61 +1,69 @@
-//! The control plane of one broker: its node, who waits for what, and what the network loop is told.
+//! The control plane of one broker: it drives the Raft node, routes outcomes to those who wait for them,
+//! and tells the network loop what has changed.
 //!
-//! A state machine that writes its redb store in [`Plane::poll`]; its thread owns it and nobody
-//! else waits for it. After an error it is over, and the broker goes on by its last map.
+//! It is a state machine with a thread of its own, which nobody else waits for. That thread calls
+//! [`ControlPlane::take`] and [`ControlPlane::on_timeout`], then drains [`ControlPlane::poll`], which
+//! writes the redb store. After an error the plane is unusable, and the broker carries on with its last
+//! map.
 
-mod asked;
+mod requests;
 
-pub use asked::{Answer, Asked, Look};
+pub use requests::{PlaneRequest, PlaneResponse, StateVisitor};
 
-use super::keeper::Keeper;
-use super::{Desired, Map, Report};
+use super::trial_watchdog::TrialWatchdog;
+use super::{ClusterReport, DesiredConfig, ShardMap};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
-use strobe_cluster::kinds::members::{self, Stage};
-use strobe_cluster::kinds::{Command, hosts, placement, revocations, rollouts, versions};
+use strobe_cluster::kinds::members::{self, MemberStage};
+use strobe_cluster::kinds::{EncodedCommand, hosts, placement, revocations, rollouts, versions};
 use strobe_cluster::{
-    CommandId, Config, Event, Identity, Node, NodeError, Outcome, Output, Role, Store, Ticket,
+    ClusterNode, CommandId, NodeConfig, NodeError, NodeEvent, NodeIdentity, NodeOutput, NodeRole,
+    ProposalOutcome, RaftStore, ReadTicket,
 };
 use strobe_wire::ids::HostId;
 use strobe_wire::lookup;
 
-/// The state machine.
+/// The state machine around this broker's Raft node.
 #[derive(Debug)]
-pub struct Plane {
-    node: Node,
-    identity: Identity,
-    waiting: BTreeMap<CommandId, Waiter>,
-    reading: BTreeMap<Ticket, Reader>,
-    /// Hosts that said hello and are not in the state as they say; each is proposed in turn.
-    hosts: BTreeMap<u128, Host>,
-    posts: VecDeque<Post>,
-    mapped: Option<[u128; 2]>,
-    /// The revocations that the network loop knows.
-    revoked: Option<u128>,
-    /// The versions of the configuration that it knows.
-    configured: Option<u128>,
-    keeper: Keeper,
-    map: Arc<Map>,
+pub struct ControlPlane {
+    node: ClusterNode,
+    identity: NodeIdentity,
+    waiting: BTreeMap<CommandId, ProposalWaiter>,
+    reading: BTreeMap<ReadTicket, ReadWaiter>,
+    /// Hosts whose hello differs from their record in the agreed state, waiting to be proposed.
+    hosts: BTreeMap<u128, HostRegistration>,
+    events: VecDeque<PlaneEvent>,
+    /// The mark of the members and owners that `map` was built from. `None` forces a rebuild.
+    placement_mark: Option<[u128; 2]>,
+    /// The mark of the revocations that the network loop knows.
+    revocations_mark: Option<u128>,
+    /// The mark of the configuration versions that it knows.
+    versions_mark: Option<u128>,
+    watchdog: TrialWatchdog,
+    map: Arc<ShardMap>,
+    /// Each peer's address, and what it resolves to.
     names: BTreeMap<u64, (String, Vec<SocketAddr>)>,
-    /// The state here was as new as any once in this life: until then the map in it is history.
-    confirmed: bool,
-    /// This broker has left, as this one says; what is in the store here ends before that.
+    /// Whether the local state has been confirmed current since start. Until then its owners may be
+    /// outdated.
+    is_confirmed: bool,
+    /// The peer that said this broker has left, and when it last did. The local store ends before that
+    /// change.
     left_to: Option<(u64, Instant)>,
-    look_at: Instant,
-    names_at: Instant,
+    check_at: Instant,
+    resolve_at: Instant,
     dropped: u64,
 }
 
-/// What a plane is told.
+/// A command for the control plane.
 #[derive(Debug)]
-pub enum Order {
-    /// A peer's bytes.
+pub enum PlaneCommand {
+    /// A message from a peer.
     Heard {
-        /// From whom, by its certificate.
+        /// The sender's id, according to its certificate.
         from: u64,
         /// One message.
         bytes: Bytes,
@@ -64,118 +72,119 @@ pub enum Order {
     Unreachable(u64),
     /// A message to a peer found its queue full.
     Dropped,
-    /// The network loop wants a command applied; [`Post::Outcome`] follows.
-    Propose(u64, Command),
+    /// Propose a command. A [`PlaneEvent::Outcome`] with the same ticket follows.
+    Propose(u64, EncodedCommand),
     /// A host said hello here.
     Host {
-        /// Which.
+        /// The host's id.
         host: u128,
-        /// What people call it.
+        /// Its `instance` label.
         instance: String,
-        /// Its labels.
+        /// Its other labels, as comma-separated `name=value`.
         tags: String,
-        /// When.
+        /// The wall time of the hello.
         now_ms: i64,
     },
-    /// A canary runs a version of the configuration well, or not.
+    /// The result of the trial of a configuration version, with a sentence on why.
     Verdict(u64, Result<String, String>),
-    /// An operator wants something, and listens.
-    Ask(Asked, SyncSender<Answer>),
-    /// It shall end.
+    /// An operator's request, and the channel for the response.
+    Ask(PlaneRequest, SyncSender<PlaneResponse>),
+    /// End the plane's thread.
     Stop,
 }
 
-/// Bytes for a peer.
+/// A message of the control plane for another broker.
 #[derive(Debug)]
-pub struct Mail {
-    /// Which.
+pub struct PeerMessage {
+    /// The receiver's id.
     pub to: u64,
     /// One message.
     pub bytes: Vec<u8>,
 }
 
-/// What the network loop is told.
+/// What the control plane reports to the network loop.
 #[derive(Debug)]
-pub enum Post {
-    /// From now on this is how it is.
-    Map(Arc<Map>),
-    /// What became of a command of its own.
-    Outcome(u64, Outcome),
-    /// Certificates of these hosts that end up to then are refused.
+pub enum PlaneEvent {
+    /// The members or the shards' owners have changed.
+    Map(Arc<ShardMap>),
+    /// The outcome of the [`PlaneCommand::Propose`] with this ticket.
+    Outcome(u64, ProposalOutcome),
+    /// All revocations: each host's certificates that expire up to the given second are refused.
     Revoked(Vec<(HostId, u64)>),
-    /// What hosts and brokers are to run.
-    Desired(Arc<Desired>),
+    /// The configuration that hosts and brokers are meant to run has changed.
+    Desired(Arc<DesiredConfig>),
 }
 
 #[derive(Debug)]
-enum Waiter {
+enum ProposalWaiter {
     Network(u64),
-    Operator(SyncSender<Answer>),
-    /// A host was put into the state.
+    Operator(SyncSender<PlaneResponse>),
+    /// The registration of this host.
     Host(u128),
-    /// Whoever wants to know looks at the state.
+    /// Nobody needs the outcome: its effect shows in the agreed state.
     Nobody,
 }
 
 #[derive(Debug)]
-enum Reader {
-    /// Is the map in the store still the map?
+enum ReadWaiter {
+    /// The plane itself, to confirm that its state is current.
     Confirm,
-    /// An operator wants it as it is.
-    Operator(Asked, SyncSender<Answer>),
+    /// An operator's request that needs current state.
+    Operator(PlaneRequest, SyncSender<PlaneResponse>),
 }
 
 #[derive(Debug)]
-struct Host {
+struct HostRegistration {
     instance: String,
     tags: String,
     now_ms: i64,
     /// Its command is under way.
-    asked: bool,
+    is_proposed: bool,
 }
 
-impl Plane {
-    /// Begins a life of the node on `store`.
+impl ControlPlane {
+    /// Starts the Raft node on `store`.
     ///
     /// # Errors
     /// The store or the settings do not fit.
-    pub fn new(store: Store, config: Config, now: Instant) -> Result<Self, NodeError> {
+    pub fn new(store: RaftStore, config: NodeConfig, now: Instant) -> Result<Self, NodeError> {
         let identity = store.identity();
-        let node = Node::new(store, config, now)?;
+        let node = ClusterNode::new(store, config, now)?;
         let mut plane = Self {
             node,
             identity,
             waiting: BTreeMap::new(),
             reading: BTreeMap::new(),
             hosts: BTreeMap::new(),
-            posts: VecDeque::new(),
-            mapped: None,
-            revoked: None,
-            configured: None,
-            keeper: Keeper::default(),
+            events: VecDeque::new(),
+            placement_mark: None,
+            revocations_mark: None,
+            versions_mark: None,
+            watchdog: TrialWatchdog::default(),
             map: Arc::default(),
             names: BTreeMap::new(),
-            confirmed: false,
+            is_confirmed: false,
             left_to: None,
-            look_at: now,
-            names_at: now,
+            check_at: now,
+            resolve_at: now,
             dropped: 0,
         };
-        // Nobody else could have changed anything.
-        plane.confirmed = plane.node.status().voters == [identity.broker];
-        plane.draw();
+
+        // A sole voter's state is current, since nobody else could have changed anything.
+        plane.is_confirmed = plane.node.status().voters == [identity.broker];
+        plane.publish_changes();
         Ok(plane)
     }
 
     /// Which broker of which cluster this is.
     #[must_use]
-    pub fn identity(&self) -> Identity {
+    pub fn identity(&self) -> NodeIdentity {
         self.identity
     }
 
-    /// Its node, to be looked at.
+    /// Returns the Raft node, for inspection.
     #[must_use]
-    pub fn node(&self) -> &Node {
+    pub fn node(&self) -> &ClusterNode {
         &self.node
     }
 
@@ -185,168 +194,202 @@ impl Plane {
         self.node.timeout()
     }
 
-    /// Takes an order in.
+    /// Handles one command.
     ///
     /// # Errors
-    /// The node is over.
-    pub fn take(&mut self, now: Instant, order: Order) -> Result<(), NodeError> {
-        match order {
-            Order::Heard { from, bytes } => self.node.step(now, from, &bytes),
-            Order::Unreachable(peer) => self.node.unreachable(now, peer),
-            Order::Dropped => {
+    /// The node has failed, and the plane is unusable.
+    pub fn take(&mut self, now: Instant, command: PlaneCommand) -> Result<(), NodeError> {
+        match command {
+            PlaneCommand::Heard { from, bytes } => self.node.step(now, from, &bytes),
+            PlaneCommand::Unreachable(peer) => self.node.unreachable(now, peer),
+            PlaneCommand::Dropped => {
                 self.dropped += 1;
                 Ok(())
             }
-            Order::Propose(ticket, command) => self.propose(now, command, Waiter::Network(ticket)),
-            Order::Host { host, instance, tags, now_ms } => {
+            PlaneCommand::Propose(ticket, command) => {
+                self.propose(now, command, ProposalWaiter::Network(ticket))
+            }
+            PlaneCommand::Host { host, instance, tags, now_ms } => {
+                // Most hellos are reconnects, which must not cost an entry in the Raft log.
                 let known = hosts::host(self.node.state(), HostId(host));
-                let news =
+                let is_new =
                     known.is_none_or(|k| (k.instance, k.tags) != (instance.clone(), tags.clone()));
-                if news && self.hosts.len() < HOSTS_MAX {
-                    self.hosts.insert(host, Host { instance, tags, now_ms, asked: false });
+                if is_new && self.hosts.len() < HOSTS_MAX {
+                    self.hosts.insert(
+                        host,
+                        HostRegistration { instance, tags, now_ms, is_proposed: false },
+                    );
                 }
                 Ok(())
             }
-            Order::Verdict(number, outcome) => {
-                let told = outcome.as_ref().map(String::as_str).map_err(String::as_str);
-                self.propose(now, rollouts::Change::end(number, told), Waiter::Nobody)
+            PlaneCommand::Verdict(number, outcome) => {
+                // Nobody waits for the outcome: the sender repeats the verdict until it sees the trial end.
+                let verdict = outcome.as_ref().map(String::as_str).map_err(String::as_str);
+                self.propose(
+                    now,
+                    rollouts::RolloutChange::end(number, verdict),
+                    ProposalWaiter::Nobody,
+                )
             }
-            Order::Ask(asked, reply) => self.ask(now, asked, reply),
-            Order::Stop => Ok(()),
+            PlaneCommand::Ask(request, reply) => self.on_request(now, request, reply),
+
+            // Stopping is up to the loop that drives the plane.
+            PlaneCommand::Stop => Ok(()),
         }
     }
 
-    /// Does what is due.
+    /// Runs the node's timers and the plane's periodic checks.
     ///
     /// # Errors
-    /// The node is over.
+    /// The node has failed, and the plane is unusable.
     pub fn on_timeout(&mut self, now: Instant) -> Result<(), NodeError> {
         if self.node.timeout() <= now {
             self.node.on_timeout(now)?;
         }
-        if self.look_at <= now {
-            self.look_at = now + LOOK_EVERY;
-            let confirms = |reader: &Reader| matches!(reader, Reader::Confirm);
-            if !self.confirmed && !self.reading.values().any(confirms) {
-                // Its answer may be there at once: it is to be known before.
+
+        if self.check_at <= now {
+            self.check_at = now + CHECK_EVERY;
+
+            // A read through the quorum proves the local state current. It is repeated until one succeeds.
+            let confirms = |reader: &ReadWaiter| matches!(reader, ReadWaiter::Confirm);
+            if !self.is_confirmed && !self.reading.values().any(confirms) {
+                // The answer may come with the very next poll, so the waiter is recorded at once.
                 if let Some(ticket) = self.node.read(now)? {
-                    self.reading.insert(ticket, Reader::Confirm);
+                    self.reading.insert(ticket, ReadWaiter::Confirm);
                 }
             }
-            if self.names_at <= now && self.names.values().any(|(_, at)| at.is_empty()) {
-                (self.names_at, self.mapped) = (now + NAMES_EVERY, None);
-                self.draw();
+
+            // Rebuilding the map retries the names that did not resolve.
+            if self.resolve_at <= now && self.names.values().any(|(_, at)| at.is_empty()) {
+                (self.resolve_at, self.placement_mark) = (now + RESOLVE_EVERY, None);
+                self.publish_changes();
             }
-            self.put_hosts(now)?;
-            let leads = self.node.status().role == Role::Leader;
-            if let Some(command) = self.keeper.due(now, self.node.state(), leads) {
-                self.propose(now, command, Waiter::Nobody)?;
+
+            self.register_hosts(now)?;
+            let leads = self.node.status().role == NodeRole::Leader;
+            if let Some(command) = self.watchdog.due(now, self.node.state(), leads) {
+                self.propose(now, command, ProposalWaiter::Nobody)?;
             }
         }
         Ok(())
     }
 
-    /// The next thing for peers and the network loop; writes the store where that has to come first.
+    /// Returns the next event for the network loop, writing the store first where Raft requires it.
+    /// Messages for peers go to `send`, which returns false if it had to drop one.
     ///
     /// # Errors
-    /// The node is over.
+    /// The node has failed, and the plane is unusable.
     pub fn poll(
         &mut self,
         now: Instant,
-        mail: &mut dyn FnMut(Mail) -> bool,
-    ) -> Result<Option<Post>, NodeError> {
+        send: &mut dyn FnMut(PeerMessage) -> bool,
+    ) -> Result<Option<PlaneEvent>, NodeError> {
         while let Some(output) = self.node.poll(now)? {
             match output {
-                Output::Send { to, bytes } => {
-                    if !mail(Mail { to, bytes }) {
+                NodeOutput::Send { to, bytes } => {
+                    if !send(PeerMessage { to, bytes }) {
                         self.dropped += 1;
                         self.node.unreachable(now, to)?;
                     }
                 }
-                Output::Event(event) => self.hear(now, &event)?,
+                NodeOutput::Event(event) => self.on_node_event(now, &event)?,
             }
-            if let Some(post) = self.posts.pop_front() {
-                return Ok(Some(post));
+
+            // An event goes out as soon as there is one, ahead of further outputs that may wait for the
+            // disk.
+            if let Some(event) = self.events.pop_front() {
+                return Ok(Some(event));
             }
         }
-        Ok(self.posts.pop_front())
+        Ok(self.events.pop_front())
     }
 
-    fn hear(&mut self, now: Instant, event: &Event) -> Result<(), NodeError> {
+    fn on_node_event(&mut self, now: Instant, event: &NodeEvent) -> Result<(), NodeError> {
         match *event {
-            Event::Outcome(id, outcome) => match self.waiting.remove(&id) {
-                Some(Waiter::Network(ticket)) => {
-                    self.posts.push_back(Post::Outcome(ticket, outcome));
+            NodeEvent::Outcome(id, outcome) => match self.waiting.remove(&id) {
+                Some(ProposalWaiter::Network(ticket)) => {
+                    self.events.push_back(PlaneEvent::Outcome(ticket, outcome));
                 }
-                // Who asked may have left.
-                Some(Waiter::Operator(reply)) => drop(reply.try_send(Answer::Outcome(outcome))),
-                Some(Waiter::Host(host)) => match outcome {
-                    Outcome::Unknown => {
-                        self.hosts.entry(host).and_modify(|host| host.asked = false);
+                // The operator may have stopped waiting.
+                Some(ProposalWaiter::Operator(reply)) => {
+                    drop(reply.try_send(PlaneResponse::Outcome(outcome)));
+                }
+                Some(ProposalWaiter::Host(host)) => match outcome {
+                    ProposalOutcome::Unknown => {
+                        // This makes the next check propose it again.
+                        self.hosts.entry(host).and_modify(|host| host.is_proposed = false);
                     }
                     _ => drop(self.hosts.remove(&host)),
                 },
-                Some(Waiter::Nobody) | None => {}
+                Some(ProposalWaiter::Nobody) | None => {}
             },
-            Event::Read(ticket, answered) => match self.reading.remove(&ticket) {
-                Some(Reader::Confirm) if answered => {
-                    (self.confirmed, self.mapped) = (true, None);
-                    self.draw();
+            NodeEvent::Read(ticket, answered) => match self.reading.remove(&ticket) {
+                Some(ReadWaiter::Confirm) if answered => {
+                    // The placement may be unchanged, but the last map was published without its owners.
+                    (self.is_confirmed, self.placement_mark) = (true, None);
+                    self.publish_changes();
                 }
-                Some(Reader::Operator(asked, reply)) if answered => {
-                    self.ask(now, asked, reply)?;
+                Some(ReadWaiter::Operator(request, reply)) if answered => {
+                    self.on_request(now, request, reply)?;
                 }
-                Some(Reader::Operator(_, reply)) => drop(reply.try_send(Answer::Busy)),
-                Some(Reader::Confirm) | None => {}
+                Some(ReadWaiter::Operator(_, reply)) => drop(reply.try_send(PlaneResponse::Busy)),
+                Some(ReadWaiter::Confirm) | None => {}
             },
-            Event::Leader(leader, term) => match leader {
+            NodeEvent::Leader(leader, term) => match leader {
                 Some(id) => log::info!("broker {id} leads the cluster in term {term}"),
                 None => log::warn!("no broker leads the cluster (term {term})"),
             },
-            Event::Changed => self.draw(),
-            Event::Gone(peer) => {
-                // Each says so to whatever it hears: one of them is enough as long as it goes on.
+            NodeEvent::Changed => self.publish_changes(),
+            NodeEvent::Gone(peer) => {
+                // Every peer answers so to any message. The first is kept as long as it goes on saying it.
                 let keeps =
                     |(kept, said): &(u64, Instant)| *kept != peer && now < *said + LEFT_TO_KEPT;
                 if self.left_to.as_ref().is_some_and(keeps) {
                     return Ok(());
                 }
+
                 let before = self.left_to.replace((peer, now));
                 if before.is_none_or(|(kept, _)| kept != peer) {
                     log::warn!("broker {peer} says that this one has left the cluster");
-                    self.mapped = None;
-                    self.draw();
+                    self.placement_mark = None;
+                    self.publish_changes();
                 }
             }
-            Event::Taken(..) => {}
+            NodeEvent::Taken(..) => {}
         }
         Ok(())
     }
 
-    /// Tells the network loop if owners, members or revocations are others than it knows.
-    fn draw(&mut self) {
-        let revoked = revocations::mark(self.node.state());
-        if self.revoked.replace(revoked) != Some(revoked) {
-            let all = revocations::revocations(self.node.state()).into_iter();
-            let all: Vec<_> = all.map(|(host, refused_s)| (HostId(host), refused_s)).collect();
-            self.posts.push_back(Post::Revoked(all));
+    /// Tells the network loop of everything in the agreed state that differs from what it knows.
+    fn publish_changes(&mut self) {
+        let revocations_mark = revocations::mark(self.node.state());
+        if self.revocations_mark.replace(revocations_mark) != Some(revocations_mark) {
+            let all = revocations::revoked_hosts(self.node.state()).into_iter();
+            let all: Vec<_> = all.map(|revoked| (revoked.host, revoked.refused_s)).collect();
+            self.events.push_back(PlaneEvent::Revoked(all));
         }
-        // What is in the store may be long over until it is known to be as new as any.
-        let configured = versions::mark(self.node.state());
-        if self.confirmed && self.configured.replace(configured) != Some(configured) {
-            self.posts.push_back(Post::Desired(Arc::new(Desired::of(self.node.state()))));
+
+        // Until the state is confirmed, its configuration may be long outdated.
+        let versions_mark = versions::mark(self.node.state());
+        if self.is_confirmed && self.versions_mark.replace(versions_mark) != Some(versions_mark) {
+            self.events
+                .push_back(PlaneEvent::Desired(Arc::new(DesiredConfig::of(self.node.state()))));
         }
+
         let placed = placement(self.node.state());
-        if self.mapped == Some(placed) {
-            return;
+        if self.placement_mark.replace(placed) != Some(placed) {
+            self.publish_map();
         }
-        self.mapped = Some(placed);
-        let mut map = Map::of(self.identity.broker, self.node.state());
+    }
+
+    fn publish_map(&mut self) {
+        let mut map = ShardMap::of(self.identity.broker, self.node.state());
+
         for (id, address) in map.addresses.iter().filter(|(id, _)| *id != map.me) {
             let known = self.names.get(id).filter(|(name, at)| name == address && !at.is_empty());
             if known.is_none() {
-                // Plain addresses are not asked anybody for. A name's server may keep this thread
-                // waiting, which is why it is done here and not in the network loop.
+                // A plain address needs no lookup, but a name server may block the thread. That is why
+                // names are resolved here and not in the network loop.
                 let at = lookup::addresses(address).unwrap_or_default();
                 self.names.insert(*id, (address.clone(), at));
             }
@@ -354,72 +397,89 @@ impl Plane {
         self.names.retain(|id, _| map.addresses.iter().any(|(known, _)| known == id));
         let resolved = self.names.iter().flat_map(|(id, (_, at))| at.iter().map(|at| (*id, *at)));
         map.peers = resolved.collect();
-        if !self.confirmed {
+
+        // Shards may have moved while this broker was down. The addresses are still needed to find that
+        // out.
+        if !self.is_confirmed {
             map.forget_owners();
         }
         if let Some(peer) = self.left_to.map(|(peer, _)| peer).or_else(|| self.left_by_log()) {
             map.leave_to(peer);
         }
+
+        // A forced rebuild often changes nothing, and each map makes the network loop go through all
+        // sessions.
         if *self.map != map {
             self.map = Arc::new(map);
-            self.posts.push_back(Post::Map(Arc::clone(&self.map)));
+            self.events.push_back(PlaneEvent::Map(Arc::clone(&self.map)));
         }
     }
 
-    /// Somebody who stayed, if this broker has left by what is in the store here: nobody comes back from
-    /// there, so that holds however old it is. Who owns what by it does not: no peer says any more.
+    /// If the local store says that this broker has left, returns a voter that stayed.
+    ///
+    /// Leaving is final, so that holds however old the store is. Its owners do not, as no peer updates
+    /// them.
     fn left_by_log(&self) -> Option<u64> {
         let known = members::members(self.node.state());
-        let gone = known.iter().any(|m| m.id == self.identity.broker && m.stage() == Stage::Left);
-        let stays = known.iter().find(|member| member.stage() == Stage::Voter);
+        let gone =
+            known.iter().any(|m| m.id == self.identity.broker && m.stage() == MemberStage::Left);
+        let stays = known.iter().find(|member| member.stage() == MemberStage::Voter);
         stays.filter(|_| gone).map(|member| member.id)
     }
 
-    fn propose(&mut self, now: Instant, command: Command, who: Waiter) -> Result<(), NodeError> {
-        match (self.node.propose(now, command)?, who) {
-            (Some(id), who) => drop(self.waiting.insert(id, who)),
-            (None, Waiter::Network(ticket)) => {
-                self.posts.push_back(Post::Outcome(ticket, Outcome::Unknown));
+    fn propose(
+        &mut self,
+        now: Instant,
+        command: EncodedCommand,
+        waiter: ProposalWaiter,
+    ) -> Result<(), NodeError> {
+        match (self.node.propose(now, command)?, waiter) {
+            (Some(id), waiter) => drop(self.waiting.insert(id, waiter)),
+            // Without an id no outcome will follow, so each waiter is answered here.
+            (None, ProposalWaiter::Network(ticket)) => {
+                self.events.push_back(PlaneEvent::Outcome(ticket, ProposalOutcome::Unknown));
             }
-            (None, Waiter::Operator(reply)) => drop(reply.try_send(Answer::Busy)),
-            (None, Waiter::Host(host)) => {
-                self.hosts.entry(host).and_modify(|host| host.asked = false);
+            (None, ProposalWaiter::Operator(reply)) => drop(reply.try_send(PlaneResponse::Busy)),
+            (None, ProposalWaiter::Host(host)) => {
+                self.hosts.entry(host).and_modify(|host| host.is_proposed = false);
             }
-            (None, Waiter::Nobody) => {}
+            (None, ProposalWaiter::Nobody) => {}
         }
         Ok(())
     }
 
-    fn report(&self) -> Report {
+    fn report(&self) -> ClusterReport {
         let mut report =
-            Report::of(self.identity, self.node.status(), self.node.state(), self.dropped);
+            ClusterReport::of(self.identity, self.node.status(), self.node.state(), self.dropped);
         report.left = self.left_to.is_some() || self.left_by_log().is_some();
         report
     }
 
-    /// A few of the hosts that are news; the rest is for the next time.
-    fn put_hosts(&mut self, now: Instant) -> Result<(), NodeError> {
-        let waiting = self.hosts.iter().filter(|(_, host)| !host.asked);
+    /// Proposes a few of the waiting hosts, and leaves the rest for the next check.
+    fn register_hosts(&mut self, now: Instant) -> Result<(), NodeError> {
+        let waiting = self.hosts.iter().filter(|(_, host)| !host.is_proposed);
         let next: Vec<u128> = waiting.take(HOSTS_AT_ONCE).map(|(id, _)| *id).collect();
         for id in next {
             let Some(host) = self.hosts.get_mut(&id) else { continue };
-            host.asked = true;
-            let command = hosts::Change::put(id, &host.instance, &host.tags, host.now_ms);
-            self.propose(now, command, Waiter::Host(id))?;
+
+            // The entry stays until its outcome is known, so that it can be retried.
+            host.is_proposed = true;
+            let command = hosts::HostChange::put(id, &host.instance, &host.tags, host.now_ms);
+            self.propose(now, command, ProposalWaiter::Host(id))?;
         }
         Ok(())
     }
 }
 
-/// Orders waiting for a plane.
+/// The capacity of the queue of commands to the plane.
 pub const ORDERS_MAX: usize = 4096;
-/// Messages waiting for the network loop.
+/// The capacity of the queue of peer messages to the network loop.
 pub const MAIL_MAX: usize = 4096;
-/// Hosts waiting to be put into the state; more are put when they say hello again.
+/// Hosts that may wait to be registered. Further ones are registered at their next hello.
 const HOSTS_MAX: usize = 20_000;
 const HOSTS_AT_ONCE: usize = 16;
-/// Who said that this broker has left says it again within an election or two, if it is there.
+/// A peer that said this broker has left repeats it within an election or two, if it is still there.
 const LEFT_TO_KEPT: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// A name that had no address is asked for again.
-const NAMES_EVERY: Duration = Duration::from_secs(5);
+const CHECK_EVERY: Duration = Duration::from_millis(200);
+/// How often a name that did not resolve is looked up again.
+const RESOLVE_EVERY: Duration = Duration::from_secs(5);

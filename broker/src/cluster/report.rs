@@ -1,75 +1,86 @@
-//! How the cluster stands, as one broker sees it.
+//! The cluster's status, as one broker sees it.
 
 use serde_json::{Value, json};
-use strobe_cluster::kinds::members::{self, Stage};
+use strobe_cluster::kinds::members::{self, MemberStage};
 use strobe_cluster::kinds::shards;
-use strobe_cluster::{Identity, Role, State, Status};
+use strobe_cluster::{AgreedState, NodeIdentity, NodeRole, NodeStatus};
 use strobe_wire::shard::Shard;
 
-/// What one broker knows.
+/// One broker's view of the cluster.
 #[derive(Clone, Debug)]
-pub struct Report {
-    /// Which cluster.
+pub struct ClusterReport {
+    /// The cluster's id.
     pub cluster: u128,
-    /// This broker.
+    /// This broker's id.
     pub me: u64,
-    /// Its part.
-    pub role: Role,
-    /// In which term.
+    /// Its role in Raft.
+    pub role: NodeRole,
+    /// Its current Raft term.
     pub term: u64,
     /// Who leads, as far as it knows.
     pub leader: Option<u64>,
-    /// Agreed up to here.
+    /// The index of the last committed entry.
     pub committed: u64,
-    /// Taken in up to here.
+    /// The index of the last entry applied to the local state.
     pub applied: u64,
-    /// Who votes.
+    /// The ids of the voting members.
     pub voters: Vec<u64>,
     /// Every member that has not left.
-    pub members: Vec<Known>,
+    pub members: Vec<MemberReport>,
     /// Messages that were refused, or dropped because a queue was full.
     pub refused: u64,
-    /// The same, dropped on their way to peers.
+    /// Messages that were dropped on their way to peers.
     pub dropped: u64,
-    /// Of each shard its owner; 0: none.
+    /// The owner of each shard; 0 if it has none.
     pub owners: Vec<u64>,
-    /// This broker is no member any more, whatever else it still believes.
+    /// Whether this broker has left the cluster. If so, the other fields may be outdated.
     pub left: bool,
 }
 
 /// A member of the cluster as this broker knows it.
 #[derive(Clone, Debug)]
-pub struct Known {
+pub struct MemberReport {
     /// Its id.
     pub id: u64,
-    /// Where it is.
+    /// The address at which it is reached.
     pub address: String,
-    /// How far it belongs.
-    pub stage: Stage,
-    /// Not heard of.
+    /// Its stage of membership.
+    pub stage: MemberStage,
+    /// Whether it counts as down because it is not heard from.
     pub down: bool,
     /// Shards it owns.
     pub shards: usize,
 }
 
-impl Report {
-    pub(super) fn of(identity: Identity, status: Status, state: &State, dropped: u64) -> Self {
-        let here = members::members(state);
-        // Who has left and still votes is needed for a quorum: its machine has to stay.
+impl ClusterReport {
+    pub(super) fn of(
+        identity: NodeIdentity,
+        status: NodeStatus,
+        state: &AgreedState,
+        dropped: u64,
+    ) -> Self {
+        let listed = members::members(state);
+
+        // A member that has left but still votes is listed: the quorum needs its machine to stay.
         let votes = |member: &members::Member| status.voters.contains(&member.id);
-        let here = here.into_iter().filter(|member| member.stage() != Stage::Left || votes(member));
-        let known = |member: members::Member| Known {
+        let listed = listed
+            .into_iter()
+            .filter(|member| member.stage() != MemberStage::Left || votes(member));
+        let describe = |member: members::Member| MemberReport {
             id: member.id,
             stage: member.stage(),
             down: member.down,
             shards: shards::owned_by(state, member.id),
             address: member.address,
         };
+
         let owners = shards::owners(state);
         let owner = |shard| owners.owner(shard).map_or(0, |broker| broker.0);
         let owners = Shard::all().map(owner).collect();
-        let (cluster, me, members) = (identity.cluster, identity.broker, here.map(known).collect());
-        let Status { role, term, leader, committed, applied, voters, refused, .. } = status;
+
+        let (cluster, me, members) =
+            (identity.cluster, identity.broker, listed.map(describe).collect());
+        let NodeStatus { role, term, leader, committed, applied, voters, refused, .. } = status;
         Self {
             cluster,
             me,
@@ -90,17 +101,18 @@ impl Report {
     /// The report as JSON for programs.
     #[must_use]
     pub fn json(&self) -> Value {
-        let member = |known: &Known| {
+        let member = |report: &MemberReport| {
             json!({
-                "id": known.id,
-                "address": known.address,
-                "stage": word(known.stage),
-                "down": known.down,
-                "shards": known.shards,
-                "leader": self.leader == Some(known.id),
-                "me": self.me == known.id,
+                "id": report.id,
+                "address": report.address,
+                "stage": stage_name(report.stage),
+                "down": report.down,
+                "shards": report.shards,
+                "leader": self.leader == Some(report.id),
+                "me": self.me == report.id,
             })
         };
+
         json!({
             "cluster": format!("{:032x}", self.cluster),
             "broker": self.me,
@@ -116,12 +128,12 @@ impl Report {
     }
 }
 
-/// A stage in a word.
-fn word(stage: Stage) -> &'static str {
+/// Returns a stage's name in JSON.
+fn stage_name(stage: MemberStage) -> &'static str {
     match stage {
-        Stage::Learner => "learner",
-        Stage::Voter => "voter",
-        Stage::Draining => "draining",
-        Stage::Left => "left",
+        MemberStage::Learner => "learner",
+        MemberStage::Voter => "voter",
+        MemberStage::Draining => "draining",
+        MemberStage::Left => "left",
     }
 }

@@ -1,178 +1,209 @@
 //! The broker's keys: one flat table.
 
-use strobe_wire::settings::Key;
+use super::access_keys::ACCESS_KEYS;
+use strobe_wire::settings::SettingKey;
 
 /// Every key of the broker.
-pub const KEYS: &[Key] = &[
-    Key {
+pub const KEYS: &[SettingKey] = &{
+    // `concat` does not work in a constant.
+    let mut all = [GENERAL_KEYS[0]; GENERAL_KEYS.len() + ACCESS_KEYS.len()];
+    let (general, access) = all.split_at_mut(GENERAL_KEYS.len());
+    general.copy_from_slice(GENERAL_KEYS);
+    access.copy_from_slice(ACCESS_KEYS);
+    all
+};
+
+const GENERAL_KEYS: &[SettingKey] = &[
+    SettingKey {
         name: "broker.dir",
         flag: "dir",
         env: "STROBE_DIR",
         default: "auto",
         help: "State directory. auto: /var/lib/strobe for root, else ~/.local/share/strobe.",
     },
-    Key {
+    SettingKey {
         name: "broker.listen",
         flag: "broker-listen",
         env: "STROBE_BROKER_LISTEN",
         default: "127.0.0.1:7801",
         help: "UDP address where agents and dashboards connect; port 0 takes a free one.",
     },
-    Key {
+    SettingKey {
+        name: "broker.trusted_dashboards",
+        flag: "trusted-dashboards",
+        env: "STROBE_TRUSTED_DASHBOARDS",
+        default: "127.0.0.0/8,::1",
+        help: "Addresses or networks of the separate dashboards that may sign people in, separated by commas. Once there is a user or a key, no other is served.",
+    },
+    SettingKey {
         name: "broker.store",
         flag: "store",
         env: "STROBE_STORE",
         default: "local",
         help: "local: files in the state directory. redis://[USER:PASSWORD@]HOST:PORT/DB, redis+sentinel://HOST:PORT,…/NAME or redis+cluster://HOST:PORT,…: sealed blocks there as well; rediss…: by TLS.",
     },
-    Key {
+    SettingKey {
         name: "broker.durability",
         flag: "durability",
         env: "STROBE_DURABILITY",
         default: "wal",
         help: "wal: acknowledged when the log is on disk. wal+redis: when Redis took it as well (broker.store is one).",
     },
-    Key {
+    SettingKey {
+        name: "broker.encryption_key_file",
+        flag: "encryption-key-file",
+        env: "STROBE_ENCRYPTION_KEY_FILE",
+        default: "",
+        help: "Keys that encrypt the state directory, backups and Redis: PATH, env:NAME or credential:NAME; empty: no encryption.",
+    },
+    SettingKey {
         name: "broker.redis_ca",
         flag: "redis-ca",
         env: "STROBE_REDIS_CA",
         default: "",
         help: "File of certificates (PEM) that rediss… servers may be signed with; empty: the system's.",
     },
-    Key {
+    SettingKey {
         name: "broker.redis_certificate",
         flag: "redis-certificate",
         env: "STROBE_REDIS_CERTIFICATE",
         default: "",
         help: "File of our certificate (PEM), where Redis wants one.",
     },
-    Key {
+    SettingKey {
         name: "broker.redis_key",
         flag: "redis-key",
         env: "STROBE_REDIS_KEY",
         default: "",
         help: "File of its private key (PEM).",
     },
-    Key {
+    SettingKey {
         name: "broker.redis_reads",
         flag: "redis-reads",
         env: "STROBE_REDIS_READS",
         default: "primary",
         help: "Where history is read: primary, or replica (which may lack the newest of it).",
     },
-    Key {
+    SettingKey {
         name: "broker.redis_prefix",
         flag: "redis-prefix",
         env: "STROBE_REDIS_PREFIX",
         default: "monitor:",
         help: "What every key in Redis begins with.",
     },
-    Key {
+    SettingKey {
         name: "broker.redis_retention",
         flag: "redis-retention",
         env: "STROBE_REDIS_RETENTION",
         default: "7d",
         help: "How long raw samples are kept in Redis (1h or more).",
     },
-    Key {
+    SettingKey {
         name: "broker.redis_metadata_retention",
         flag: "redis-metadata-retention",
         env: "STROBE_REDIS_METADATA_RETENTION",
         default: "30d",
         help: "How long hosts, schemas and marks are kept in Redis after their last block (1h or more).",
     },
-    Key {
+    SettingKey {
         name: "broker.redis_queue",
         flag: "redis-queue",
         env: "STROBE_REDIS_QUEUE",
         default: "2000",
         help: "Rows, about, of each of the 256 streams of fresh rows in Redis; 0: none.",
     },
-    Key {
+    SettingKey {
         name: "broker.redis_queue_retention",
         flag: "redis-queue-retention",
         env: "STROBE_REDIS_QUEUE_RETENTION",
         default: "1h",
         help: "How long a stream is kept in Redis after its last row (1h or more).",
     },
-    Key {
+    SettingKey {
         name: "broker.retention",
         flag: "retention",
         env: "STROBE_RETENTION",
         default: "7d",
         help: "How long raw samples are kept (1h or more).",
     },
-    Key {
+    SettingKey {
         name: "broker.minute_retention",
         flag: "minute-retention",
         env: "STROBE_MINUTE_RETENTION",
         default: "90d",
         help: "How long 1 min rollups are kept.",
     },
-    Key {
+    SettingKey {
         name: "broker.hour_retention",
         flag: "hour-retention",
         env: "STROBE_HOUR_RETENTION",
         default: "730d",
         help: "How long 1 h rollups are kept.",
     },
-    Key {
+    SettingKey {
         name: "broker.size_max",
         flag: "size-max",
         env: "STROBE_SIZE_MAX",
         default: "20GiB",
         help: "Hard cap of stored bytes; the oldest go first (16MiB or more).",
     },
-    Key {
+    SettingKey {
         name: "broker.free_min",
         flag: "free-min",
         env: "STROBE_FREE_MIN",
         default: "256MiB",
         help: "Free disk space under which nothing more is acknowledged; agents keep their data.",
     },
-    Key {
+    SettingKey {
         name: "broker.head_max",
         flag: "head-max",
         env: "STROBE_HEAD_MAX",
         default: "64MiB",
         help: "Memory for rows that are not sealed yet; more seals early (1MiB or more).",
     },
-    Key {
+    SettingKey {
         name: "broker.query_time",
         flag: "query-time",
         env: "STROBE_QUERY_TIME",
         default: "30s",
         help: "How long one query may take (100ms to 10m).",
     },
-    Key {
+    SettingKey {
         name: "broker.query_samples",
         flag: "query-samples",
         env: "STROBE_QUERY_SAMPLES",
         default: "100000000",
         help: "Samples that one query may scan.",
     },
-    Key {
+    SettingKey {
         name: "broker.query_memory",
         flag: "query-memory",
         env: "STROBE_QUERY_MEMORY",
         default: "512MiB",
         help: "Memory that one query may have at once, of two that are answered at a time (16MiB or more).",
     },
-    Key {
+    SettingKey {
         name: "broker.query_series",
         flag: "query-series",
         env: "STROBE_QUERY_SERIES",
         default: "200000",
         help: "Series that one selector of a query may match. Names and values of labels are answered whatever it is.",
     },
-    Key {
+    SettingKey {
         name: "broker.query_answer",
         flag: "query-answer",
         env: "STROBE_QUERY_ANSWER",
         default: "15MiB",
         help: "Size of one answer, before it is compressed (64KiB to 256MiB).",
     },
-    Key {
+    SettingKey {
+        name: "broker.audit_size",
+        flag: "audit-size",
+        env: "STROBE_AUDIT_SIZE",
+        default: "256MiB",
+        help: "Size of the audit log at which its oldest quarter is removed (1MiB to 16GiB).",
+    },
+    SettingKey {
         name: "broker.locked",
         flag: "broker-locked",
         env: "STROBE_BROKER_LOCKED",
@@ -180,14 +211,14 @@ pub const KEYS: &[Key] = &[
         help: "Keys that the fleet's configuration (`strobe config apply`) does not change here, as in \
                broker.retention,broker.size_max; * is all.",
     },
-    Key {
+    SettingKey {
         name: "broker.commit_interval",
         flag: "commit-interval",
         env: "STROBE_COMMIT_INTERVAL",
         default: "20ms",
         help: "Longest wait of a frame for company before its fdatasync (1ms to 50ms).",
     },
-    Key {
+    SettingKey {
         name: "broker.certificate_life",
         flag: "certificate-life",
         env: "STROBE_CERTIFICATE_LIFE",
@@ -195,186 +226,263 @@ pub const KEYS: &[Key] = &[
         help: "Life of certificates (2s to 365d). Renewed at two thirds; for as long again after \
                the end one can only be renewed.",
     },
-    Key {
+    SettingKey {
         name: "broker.cluster_heartbeat",
         flag: "cluster-heartbeat",
         env: "STROBE_CLUSTER_HEARTBEAT",
         default: "500ms",
         help: "How often the broker that leads a cluster is heard (50ms to 2s); after three that are missed a broker counts as down. The same at all brokers.",
     },
-    Key {
+    SettingKey {
         name: "broker.cluster_election",
         flag: "cluster-election",
         env: "STROBE_CLUSTER_ELECTION",
         default: "1s",
         help: "Silence of the leader, or up to half as long again, after which another one is elected: two heartbeats or more, up to 10s.",
     },
-    Key {
+    SettingKey {
         name: "broker.discover_static",
         flag: "discover-static",
         env: "STROBE_DISCOVER_STATIC",
         default: "",
         help: "Machines that are known by name: NAME or NAME=ADDRESS, with commas between.",
     },
-    Key {
+    SettingKey {
         name: "broker.discover_srv",
         flag: "discover-srv",
         env: "STROBE_DISCOVER_SRV",
         default: "",
         help: "DNS names whose SRV records name machines, as in _node._tcp.example.com.",
     },
-    Key {
+    SettingKey {
         name: "broker.discover_mdns",
         flag: "discover-mdns",
         env: "STROBE_DISCOVER_MDNS",
         default: "",
         help: "Services by which machines on this link announce themselves (multicast DNS), as in _workstation._tcp.local.",
     },
-    Key {
+    SettingKey {
         name: "broker.discover_mdns_interface",
         flag: "discover-mdns-interface",
         env: "STROBE_DISCOVER_MDNS_INTERFACE",
         default: "0.0.0.0",
         help: "Address of the interface on which they are asked; 0.0.0.0: the one with the default route.",
     },
-    Key {
+    SettingKey {
         name: "broker.discover_scan",
         flag: "discover-scan",
         env: "STROBE_DISCOVER_SCAN",
         default: "",
         help: "Ranges that are scanned for open TCP ports, as in 10.0.0.0/24: a /16 in all at most. Scan only what is yours.",
     },
-    Key {
+    SettingKey {
         name: "broker.discover_scan_ports",
         flag: "discover-scan-ports",
         env: "STROBE_DISCOVER_SCAN_PORTS",
         default: "22",
         help: "TCP ports that a scan tries, up to eight.",
     },
-    Key {
+    SettingKey {
         name: "broker.discover_scan_rate",
         flag: "discover-scan-rate",
         env: "STROBE_DISCOVER_SCAN_RATE",
         default: "50",
         help: "Connections that a scan tries a second, 1 to 1000.",
     },
-    Key {
+    SettingKey {
         name: "broker.discover_interval",
         flag: "discover-interval",
         env: "STROBE_DISCOVER_INTERVAL",
         default: "5m",
         help: "How often machines are looked for again.",
     },
-    Key {
+    SettingKey {
         name: "broker.checks",
         flag: "checks",
         env: "STROBE_CHECKS",
         default: "",
-        help: "What is checked of every known machine: tcp:PORT, http:PORT/PATH, quic:PORT, script:NAME, with commas between.",
+        help: "What is checked of every known machine: tcp:PORT, http:PORT/PATH, dns:PORT/NAME, quic:PORT, script:NAME, with commas between.",
     },
-    Key {
+    SettingKey {
         name: "broker.check_interval",
         flag: "check-interval",
         env: "STROBE_CHECK_INTERVAL",
         default: "30s",
         help: "How often a check is tried.",
     },
-    Key {
+    SettingKey {
         name: "broker.check_timeout",
         flag: "check-timeout",
         env: "STROBE_CHECK_TIMEOUT",
         default: "5s",
         help: "How long a check may take (10ms to 60s).",
     },
-    Key {
+    SettingKey {
         name: "broker.check_strikes",
         flag: "check-strikes",
         env: "STROBE_CHECK_STRIKES",
         default: "3",
         help: "Failures in a row after which a machine counts as down.",
     },
-    Key {
+    SettingKey {
         name: "broker.check_scripts",
         flag: "check-scripts",
         env: "STROBE_CHECK_SCRIPTS",
         default: "",
         help: "Directory of the programs that script:NAME may run; empty: none are run.",
     },
-    Key {
+    SettingKey {
         name: "broker.scale_agents",
         flag: "scale-agents",
         env: "STROBE_SCALE_AGENTS",
         default: "5000",
         help: "Agents a broker, on average, above which the leader proposes another broker.",
     },
-    Key {
+    SettingKey {
         name: "broker.scale_cpu",
         flag: "scale-cpu",
         env: "STROBE_SCALE_CPU",
         default: "70",
         help: "Percent of a core a broker, on average, above which it does.",
     },
-    Key {
+    SettingKey {
         name: "broker.scale_ack",
         flag: "scale-ack",
         env: "STROBE_SCALE_ACK",
         default: "500ms",
         help: "The same of the acknowledgements' p99, of more than half of the brokers.",
     },
-    Key {
+    SettingKey {
         name: "broker.scale_memory",
         flag: "scale-memory",
         env: "STROBE_SCALE_MEMORY",
         default: "4GiB",
         help: "The same of a broker's resident memory.",
     },
-    Key {
+    SettingKey {
         name: "broker.scale_wal",
         flag: "scale-wal",
         env: "STROBE_SCALE_WAL",
         default: "4GiB",
         help: "The same of the bytes in its log that are in no segment yet, of more than half of the brokers.",
     },
-    Key {
+    SettingKey {
         name: "broker.scale_hold",
         flag: "scale-hold",
         env: "STROBE_SCALE_HOLD",
         default: "5m",
         help: "How long that has to last.",
     },
-    Key {
+    SettingKey {
         name: "broker.scale_cool_down",
         flag: "scale-cool-down",
         env: "STROBE_SCALE_COOL_DOWN",
         default: "15m",
         help: "How long nothing is proposed after a proposal or a change of the members.",
     },
-    Key {
+    SettingKey {
         name: "broker.scale_min",
         flag: "scale-min",
         env: "STROBE_SCALE_MIN",
         default: "3",
         help: "Brokers below which none is proposed to go.",
     },
-    Key {
+    SettingKey {
         name: "broker.scale_max",
         flag: "scale-max",
         env: "STROBE_SCALE_MAX",
         default: "9",
         help: "Brokers above which no other one is proposed.",
     },
-    Key {
+    SettingKey {
         name: "broker.scale_command",
         flag: "scale-command",
         env: "STROBE_SCALE_COMMAND",
         default: "",
         help: "Program that makes and removes machines: it is run as PROGRAM out WHY, or PROGRAM in WHY BROKER ADDRESS.",
     },
-    Key {
+    SettingKey {
         name: "broker.scale_webhook",
         flag: "scale-webhook",
         env: "STROBE_SCALE_WEBHOOK",
         default: "",
         help: "http:// or https:// URL to which the same is posted as JSON.",
+    },
+    SettingKey {
+        name: "broker.alerts.rules",
+        flag: "rules",
+        env: "STROBE_RULES",
+        default: "",
+        help: "Prometheus rule files: paths, folders or patterns such as /etc/strobe/rules/*.yml, with commas between.",
+    },
+    SettingKey {
+        name: "broker.alerts.rules_text",
+        flag: "rules-text",
+        env: "STROBE_RULES_TEXT",
+        default: "",
+        help: "The text of one more rule file, for rules that are versioned with the fleet's configuration.",
+    },
+    SettingKey {
+        name: "broker.alerts.alertmanager_config",
+        flag: "alertmanager-config",
+        env: "STROBE_ALERTMANAGER_CONFIG",
+        default: "",
+        help: "An alertmanager.yml, which says who is told of which alerts. Without one, alerts are only shown.",
+    },
+    SettingKey {
+        name: "broker.alerts.external_url",
+        flag: "external-url",
+        env: "STROBE_EXTERNAL_URL",
+        default: "http://127.0.0.1:7800",
+        help: "Where people reach the dashboard, for links in messages. In `strobe up` the default is its own address.",
+    },
+    SettingKey {
+        name: "broker.alerts.external_labels",
+        flag: "external-labels",
+        env: "STROBE_EXTERNAL_LABELS",
+        default: "",
+        help: "Labels added to the alerts of all rules, as in site=berlin,env=prod.",
+    },
+    SettingKey {
+        name: "broker.alerts.default_rules",
+        flag: "default-rules",
+        env: "STROBE_DEFAULT_RULES",
+        default: "true",
+        help: "Whether the default rules are evaluated.",
+    },
+    SettingKey {
+        name: "broker.alerts.disabled_rules",
+        flag: "disabled-rules",
+        env: "STROBE_DISABLED_RULES",
+        default: "",
+        help: "Names of default rules that are off, with commas between.",
+    },
+    SettingKey {
+        name: "broker.alerts.heartbeat",
+        flag: "heartbeat",
+        env: "STROBE_HEARTBEAT",
+        default: "false",
+        help: "Keep the alert Heartbeat firing, for a dead man's switch.",
+    },
+    SettingKey {
+        name: "broker.alerts.evaluation_interval",
+        flag: "evaluation-interval",
+        env: "STROBE_EVALUATION_INTERVAL",
+        default: "15s",
+        help: "How often rule groups without an interval of their own are evaluated (100ms to 1h).",
+    },
+    SettingKey {
+        name: "broker.alerts.http_changes",
+        flag: "alerts-http-changes",
+        env: "STROBE_ALERTS_HTTP_CHANGES",
+        default: "true",
+        help: "Whether alerts may be posted, silenced and acknowledged, and rules edited and reloaded, over HTTP.",
+    },
+    SettingKey {
+        name: "broker.alerts.send",
+        flag: "alerts-send",
+        env: "STROBE_ALERTS_SEND",
+        default: "true",
+        help: "Whether notifications are sent. With false, alerts are only shown.",
     },
 ];

@@ -1,64 +1,60 @@
-//! The loss ledger, as far as the broker writes it: what it does not store is told like what an
-//! agent lost.
+//! The broker's entries in the loss ledger. Frames that it does not store are recorded in the same way as
+//! frames that an agent has lost.
 
-use super::Counts;
-use crate::window::Window;
+use super::seq_window::SeqWindow;
 use bytes::Bytes;
-use strobe_wire::frame::{self, ArchivedLoss, FrameKind, Header, Loss};
+use strobe_wire::frame::{self, ArchivedLossPayload, FrameHeader, FrameKind, LossPayload};
 use strobe_wire::ids::{SchemaId, Seq};
 
-/// Why numbers of a boot are not stored.
-pub(super) struct Cause {
+/// A range of a boot's sequence numbers that will never be stored, and why.
+pub(super) struct LostRange {
     pub(super) reason: &'static str,
     pub(super) first: u64,
     pub(super) last: u64,
-    /// When they are from, as far as it is known.
-    pub(super) time_ns: i64,
 }
 
-/// Closes the hole that an agent's entry of the ledger tells of, if it lies before the entry. One by
-/// its spool stands at its last number, as the broker's do.
+/// Closes the hole that an agent's loss entry with the number `seq` describes. Returns the range to count.
 pub(super) fn cover(
-    window: &mut Window,
+    window: &mut SeqWindow,
     seq: u64,
-    loss: &ArchivedLoss,
-) -> Option<(&'static str, u64, u64)> {
+    loss: &ArchivedLossPayload,
+) -> Option<LostRange> {
     let (first, last) = (loss.first.to_native(), loss.last.to_native());
+
+    // An entry cannot give up numbers that come after its own.
     if seq < last {
         return None;
     }
+
+    // An entry made by the spool carries its last lost number, which must stay free to admit the entry
+    // itself.
     window.cover(first, last.min(seq.saturating_sub(1)));
-    // A counter's label is not the agent's to choose.
+
+    // The reason becomes a label of a counter, so an agent must not be able to invent new ones.
     let reason = AGENT_REASONS.iter().find(|reason| **reason == loss.reason.as_str());
-    Some((reason.copied().unwrap_or("other"), first, last))
+    Some(LostRange { reason: reason.copied().unwrap_or("other"), first, last })
 }
 
-/// An entry of the ledger by the broker. It stands at its last number, so that a replay of the log
-/// finds all its numbers taken.
-pub(super) fn seal(of: &Header, cause: &Cause, now_ms: i64) -> Bytes {
-    let header = Header {
+/// Builds a loss entry for the boot of the frame `of`. `time_ns` dates the lost frames, as far as is known.
+pub(super) fn seal(of: &FrameHeader, cause: &LostRange, time_ns: i64, now_ms: i64) -> Bytes {
+    // The entry carries the last lost number, so that a replay of the log finds the whole range taken.
+    let header = FrameHeader {
         kind: FrameKind::Loss,
         seq: Seq(cause.last),
         wall_ns: now_ns(now_ms),
         schema: SchemaId(0),
         ..*of
     };
-    let (reason, first, last) = (cause.reason.to_owned(), cause.first, cause.last);
-    let (from_ns, to_ns) = (cause.time_ns, cause.time_ns);
-    let loss = Loss { reason, first, last, from_ns, to_ns };
-    Bytes::from(frame::seal_loss(&header, &loss).expect("a reason of one word fits a frame"))
-}
 
-/// Counts numbers that will never come.
-pub(super) fn count_lost(counts: &mut Counts, reason: &'static str, first: u64, last: u64) {
-    let count = counts.lost.entry(reason).or_default();
-    *count = count.saturating_add(last.saturating_sub(first).saturating_add(1));
+    let (reason, first, last) = (cause.reason.to_owned(), cause.first, cause.last);
+    let loss = LossPayload { reason, first, last, from_ns: time_ns, to_ns: time_ns };
+    Bytes::from(frame::seal_loss(&header, &loss).expect("a reason of one word fits a frame"))
 }
 
 pub(super) fn now_ns(now_ms: i64) -> i64 {
     now_ms.saturating_mul(1_000_000)
 }
 
-/// Reasons that agents give.
+/// The reasons for a loss that agents are known to give.
 const AGENT_REASONS: [&str; 6] =
     ["ring_full", "oversize", "malformed", "spool_full", "thinned", "no_schema"];

@@ -8,21 +8,21 @@ use strobe_wire::schema::{SchemaError, is_label_name};
 
 /// Why a session is closed. `Display` is what the peer is told.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-pub enum Refusal {
+pub enum SessionRefusal {
     /// Another host's frame or hello.
     #[error("the certificate is {certified}'s, but the message says {claimed}")]
     Identity {
-        /// The certificate's.
+        /// The host that the certificate names.
         certified: HostId,
-        /// The message's.
+        /// The host that the message names.
         claimed: HostId,
     },
     /// A frame of another boot than the hello's.
     #[error("a frame of boot {claimed} came on the session of boot {wanted}")]
     Boot {
-        /// The hello's.
+        /// The boot that the hello named.
         wanted: BootId,
-        /// The frame's.
+        /// The boot that the frame names.
         claimed: BootId,
     },
     /// The same host id is live with another boot.
@@ -31,7 +31,7 @@ pub enum Refusal {
          copied, delete the copy's identity; if it was restarted, try again in a few seconds"
     )]
     Forked {
-        /// The host.
+        /// The host that is connected twice.
         host: HostId,
     },
     /// A hello that breaks the data model.
@@ -43,7 +43,7 @@ pub enum Refusal {
     /// A schema that breaks the data model.
     #[error("a schema is refused: {0}")]
     Schema(#[from] SchemaError),
-    /// A frame that is none.
+    /// Bytes that are not a valid frame.
     #[error("a frame is refused: {0}")]
     Frame(#[from] FrameError),
     /// A row before its schema.
@@ -52,11 +52,11 @@ pub enum Refusal {
     /// A row that is wider or narrower than its schema.
     #[error("a row of schema {schema} has {found} values; the schema has {wanted} columns")]
     Width {
-        /// The schema.
+        /// The schema that the row names.
         schema: SchemaId,
-        /// Columns.
+        /// The schema's number of columns.
         wanted: usize,
-        /// Values.
+        /// The row's number of values.
         found: usize,
     },
     /// Sequence number 0, or too many holes.
@@ -64,8 +64,8 @@ pub enum Refusal {
     Sequence(u64),
 }
 
-impl Refusal {
-    /// One word, for counters.
+impl SessionRefusal {
+    /// Returns the one-word label under which the refusal is counted.
     #[must_use]
     pub fn reason(&self) -> &'static str {
         match self {
@@ -84,15 +84,17 @@ impl Refusal {
     }
 }
 
-/// What breaks the data model in a hello.
-pub(super) fn fault(hello: &Hello) -> Option<&'static str> {
-    let sized = |text: &str| !text.is_empty() && text.len() <= LABEL_VALUE_BYTES_MAX;
-    if !sized(&hello.instance) || !sized(&hello.job) {
+/// Returns the first way in which a hello breaks the data model, if any.
+pub(super) fn hello_defect(hello: &Hello) -> Option<&'static str> {
+    let has_valid_length = |text: &str| !text.is_empty() && text.len() <= LABEL_VALUE_BYTES_MAX;
+    if !has_valid_length(&hello.instance) || !has_valid_length(&hello.job) {
         return Some("its instance or its job is empty or longer than 4096 bytes");
     }
     if 256 < hello.version.len() || 256 < hello.kernel.len() {
         return Some("version or kernel is longer than 256 bytes");
     }
+
+    // Two labels of every series are taken by `job` and `instance`.
     if LABELS_MAX - 2 < hello.labels.len() {
         return Some("more than 62 labels");
     }
@@ -100,12 +102,15 @@ pub(super) fn fault(hello: &Hello) -> Option<&'static str> {
     if hello.labels.iter().any(|(name, _)| !is_label_name(name) || reserved(name)) {
         return Some("a label's name is not [a-zA-Z_][a-zA-Z0-9_]*, or is reserved");
     }
-    if hello.labels.iter().any(|(_, value)| !sized(value)) {
+    if hello.labels.iter().any(|(_, value)| !has_valid_length(value)) {
         return Some("a label's value is empty or longer than 4096 bytes");
     }
+
+    // Strict order also rules out duplicate names.
     if !hello.labels.is_sorted_by(|a, b| a.0 < b.0) {
-        return Some("labels are not sorted or one stands twice");
+        return Some("labels are not sorted or one appears twice");
     }
+
     if !(INTERVAL_MIN_MS..=INTERVAL_MAX_MS).contains(&hello.interval_ms) {
         return Some("the interval is not within 10 ms to 1 h");
     }

@@ -3,15 +3,15 @@
 use super::*;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
-use strobe_wire::frame::{FrameKind, Header, Loss, Row};
+use strobe_wire::frame::{FrameHeader, FrameKind, LossPayload, RowPayload};
 use strobe_wire::limits::FRAME_BYTES_MAX;
-use strobe_wire::schema::{Column, Kind, Labels};
+use strobe_wire::schema::{Column, ColumnKind, Labels};
 
 const NOW: i64 = 1_800_000_000_000;
 const ONE: SessionId = SessionId(1);
 const TWO: SessionId = SessionId(2);
 
-const SEVEN: Proof = Proof { host: HostId(7), certificate: [7; 32] };
+const SEVEN: PeerCredentials = PeerCredentials { host: HostId(7), certificate: [7; 32] };
 
 fn hello(boot: u128) -> Hello {
     Hello {
@@ -28,13 +28,13 @@ fn schema() -> Schema {
     let column = Column {
         name: "x_total".into(),
         labels: Labels::default(),
-        kind: Kind::Counter { scale: 0 },
+        kind: ColumnKind::Counter { scale: 0 },
     };
     Schema { section: "host".into(), columns: vec![column] }
 }
 
-fn header(seq: u64) -> Header {
-    Header {
+fn header(seq: u64) -> FrameHeader {
+    FrameHeader {
         kind: FrameKind::Row,
         host: HostId(7),
         boot: BootId(1),
@@ -45,9 +45,9 @@ fn header(seq: u64) -> Header {
     }
 }
 
-fn row(header: &Header, values: &[u64]) -> Vec<u8> {
+fn row(header: &FrameHeader, values: &[u64]) -> Vec<u8> {
     let mut out = [0; FRAME_BYTES_MAX];
-    let row = Row { values, valid: &[1], scores: &[] };
+    let row = RowPayload { values, valid: &[1], scores: &[] };
     let length = frame::seal_row(&mut out, header, &row).unwrap();
     out[..length].to_vec()
 }
@@ -56,7 +56,7 @@ fn row(header: &Header, values: &[u64]) -> Vec<u8> {
 fn losses(ingest: &mut Ingest) -> Vec<(u64, String, u64, u64)> {
     let entry = |bytes: Bytes| {
         let frame = frame::open(&bytes).unwrap();
-        let Payload::Loss(loss) = frame.payload else { panic!("not a loss") };
+        let FramePayload::Loss(loss) = frame.payload else { panic!("not a loss") };
         let (first, last) = (loss.first.to_native(), loss.last.to_native());
         (frame.header.seq.0, loss.reason.to_string(), first, last)
     };
@@ -72,7 +72,7 @@ fn opened() -> Ingest {
 
 #[test]
 fn each_refusal_is_named_and_counted() {
-    let check = |change: &dyn Fn(&mut Header), values: &[u64], reason: &str| {
+    let check = |change: &dyn Fn(&mut FrameHeader), values: &[u64], reason: &str| {
         let mut ingest = opened();
         let mut header = header(1);
         change(&mut header);
@@ -137,10 +137,10 @@ fn hostile_hellos_are_named() {
 fn a_row_whose_time_is_far_off_becomes_a_loss_in_its_place() {
     let mut ingest = opened();
     for (seq, off_ms, wanted) in [
-        (1, TIME_AHEAD_MAX_MS, Verdict::Store),
-        (2, TIME_AHEAD_MAX_MS + 1, Verdict::Lost),
-        (3, -TIME_BEHIND_MAX_MS, Verdict::Store),
-        (4, -TIME_BEHIND_MAX_MS - 1, Verdict::Lost),
+        (1, TIME_AHEAD_MAX_MS, FrameVerdict::Store),
+        (2, TIME_AHEAD_MAX_MS + 1, FrameVerdict::Lost),
+        (3, -TIME_BEHIND_MAX_MS, FrameVerdict::Store),
+        (4, -TIME_BEHIND_MAX_MS - 1, FrameVerdict::Lost),
     ] {
         let mut header = header(seq);
         header.wall_ns += off_ms * 1_000_000;
@@ -155,15 +155,15 @@ fn a_row_whose_time_is_far_off_becomes_a_loss_in_its_place() {
 #[test]
 fn what_a_session_skips_is_told_unless_the_agent_tells_it() {
     let mut ingest = opened();
-    assert_eq!(ingest.frame(ONE, &row(&header(9), &[1]), NOW), Ok(Verdict::Store));
+    assert_eq!(ingest.frame(ONE, &row(&header(9), &[1]), NOW), Ok(FrameVerdict::Store));
     assert_eq!(losses(&mut ingest), [(8, "skipped".to_owned(), 1, 8)]);
     assert_eq!(ingest.counts().lost.get("skipped"), Some(&8));
     assert_eq!(ingest.through(HostId(7), BootId(1)), 9);
     let mut ingest = opened();
-    let loss = Loss { reason: "ring_full".into(), first: 1, last: 8, from_ns: 0, to_ns: 0 };
-    let header = Header { kind: FrameKind::Loss, ..header(9) };
+    let loss = LossPayload { reason: "ring_full".into(), first: 1, last: 8, from_ns: 0, to_ns: 0 };
+    let header = FrameHeader { kind: FrameKind::Loss, ..header(9) };
     let bytes = frame::seal_loss(&header, &loss).unwrap();
-    assert_eq!(ingest.frame(ONE, &bytes, NOW), Ok(Verdict::Store));
+    assert_eq!(ingest.frame(ONE, &bytes, NOW), Ok(FrameVerdict::Store));
     assert_eq!(losses(&mut ingest), []);
     assert_eq!(ingest.counts().lost.get("ring_full"), Some(&8));
 }
@@ -174,10 +174,10 @@ fn a_loss_closes_its_hole() {
     ingest.frame(ONE, &row(&header(1), &[1]), NOW).unwrap();
     ingest.frame(ONE, &row(&header(5), &[1]), NOW).unwrap();
     assert_eq!(ingest.through(HostId(7), BootId(1)), 1);
-    let loss = Loss { reason: "ring_full".into(), first: 2, last: 4, from_ns: 0, to_ns: 0 };
-    let header = Header { kind: FrameKind::Loss, ..header(6) };
+    let loss = LossPayload { reason: "ring_full".into(), first: 2, last: 4, from_ns: 0, to_ns: 0 };
+    let header = FrameHeader { kind: FrameKind::Loss, ..header(6) };
     let bytes = frame::seal_loss(&header, &loss).unwrap();
-    assert_eq!(ingest.frame(ONE, &bytes, NOW), Ok(Verdict::Store));
+    assert_eq!(ingest.frame(ONE, &bytes, NOW), Ok(FrameVerdict::Store));
     assert_eq!(ingest.through(HostId(7), BootId(1)), 6);
 }
 
@@ -187,11 +187,11 @@ fn a_loss_closes_its_hole() {
 fn forked_hosts_are_never_merged() {
     let mut ingest = opened();
     let copy = ingest.hello(TWO, SEVEN, &hello(2), NOW).unwrap();
-    assert_eq!(copy, Welcomed { stored: Seq(0), replaced: Some(ONE) });
+    assert_eq!(copy, AcceptedSession { stored: Seq(0), replaced: Some(ONE) });
     assert!(ingest.frame(ONE, &row(&header(2), &[1]), NOW).is_err(), "the old one is closed");
     for at_ms in [0, 2_000] {
         let forked = ingest.hello(ONE, SEVEN, &hello(1), NOW + at_ms);
-        assert_eq!(forked, Err(Refusal::Forked { host: HostId(7) }));
+        assert_eq!(forked, Err(SessionRefusal::Forked { host: HostId(7) }));
     }
     assert_eq!(ingest.counts().refused.get("forked"), Some(&2));
     let back = ingest.hello(ONE, SEVEN, &hello(1), NOW + 9_000).unwrap();
@@ -202,12 +202,12 @@ fn forked_hosts_are_never_merged() {
 #[test]
 fn another_certificate_waits_for_silence() {
     let mut ingest = opened();
-    let other = Proof { certificate: [8; 32], ..SEVEN };
+    let other = PeerCredentials { certificate: [8; 32], ..SEVEN };
     let forked = ingest.hello(TWO, other, &hello(2), NOW + 2_000);
-    assert_eq!(forked, Err(Refusal::Forked { host: HostId(7) }));
+    assert_eq!(forked, Err(SessionRefusal::Forked { host: HostId(7) }));
     ingest.frame(ONE, &row(&header(1), &[1]), NOW + 2_000).unwrap();
     let forked = ingest.hello(TWO, other, &hello(2), NOW + 4_000);
-    assert_eq!(forked, Err(Refusal::Forked { host: HostId(7) }));
+    assert_eq!(forked, Err(SessionRefusal::Forked { host: HostId(7) }));
     assert!(ingest.hello(TWO, other, &hello(2), NOW + 9_000).is_ok());
 }
 
@@ -217,12 +217,12 @@ fn the_same_boot_replaces_its_own_session_and_resends() {
     let mut ingest = opened();
     ingest.frame(ONE, &row(&header(1), &[1]), NOW).unwrap();
     let again = ingest.hello(TWO, SEVEN, &hello(1), NOW).unwrap();
-    assert_eq!(again, Welcomed { stored: Seq(0), replaced: Some(ONE) }, "not on disk yet");
+    assert_eq!(again, AcceptedSession { stored: Seq(0), replaced: Some(ONE) }, "not on disk yet");
     ingest.schema(TWO, &schema()).unwrap();
     let verdict = ingest.frame(TWO, &row(&header(1), &[1]), NOW);
-    assert_eq!(verdict, Ok(Verdict::Duplicate));
+    assert_eq!(verdict, Ok(FrameVerdict::Duplicate));
     ingest.close(ONE);
-    assert!(ingest.whose(TWO).is_some(), "closing the old one leaves the new one");
+    assert!(ingest.sender(TWO).is_some(), "closing the old one leaves the new one");
 }
 
 proptest! {
@@ -233,7 +233,7 @@ proptest! {
         steps in prop::collection::vec((0..12_u8, 1..40_u64), 1..120),
     ) {
         let mut ingest = opened();
-        let mut kept = Window::default();
+        let mut kept = SeqWindow::default();
         let (mut disk, mut flight) = (BTreeSet::new(), BTreeSet::new());
         let (mut session, mut skipped) = (ONE, 0);
         let mut first = true;
@@ -279,7 +279,7 @@ proptest! {
                         first = false;
                     }
                     let verdict = ingest.frame(session, &row(&header(seq), &[1]), NOW);
-                    if verdict == Ok(Verdict::Store) {
+                    if verdict == Ok(FrameVerdict::Store) {
                         prop_assert!(!disk.contains(&seq), "{seq} stored twice");
                         prop_assert!(flight.insert(seq), "{seq} in flight twice");
                     }
@@ -294,12 +294,12 @@ proptest! {
 #[test]
 fn a_spool_comes_beside_what_is_live_and_its_holes_are_told() {
     let mut ingest = opened();
-    ingest.spooled(ONE, (3, 9), None);
-    let of = |boot, seq| row(&Header { boot: BootId(boot), ..header(seq) }, &[seq]);
+    ingest.set_spooled(ONE, 3..=9, None);
+    let of = |boot, seq| row(&FrameHeader { boot: BootId(boot), ..header(seq) }, &[seq]);
     let through =
         |ingest: &Ingest, session, boot| ingest.through_of(session, HostId(7), BootId(boot));
     for seq in [10, 11, 12] {
-        assert_eq!(ingest.frame(ONE, &of(1, seq), NOW).unwrap(), Verdict::Store);
+        assert_eq!(ingest.frame(ONE, &of(1, seq), NOW).unwrap(), FrameVerdict::Store);
     }
     assert_eq!(losses(&mut ingest), [], "what is before may still come");
     assert_eq!((through(&ingest, ONE, 1), ingest.through(HostId(7), BootId(1))), (12, 0));
@@ -307,19 +307,23 @@ fn a_spool_comes_beside_what_is_live_and_its_holes_are_told() {
     ingest.replay_begins(TWO, ONE).unwrap();
     ingest.schema(TWO, &schema()).unwrap();
     for (boot, seq) in [(0, 5), (0, 6), (0, 8), (1, 3), (1, 4), (1, 6)] {
-        assert_eq!(ingest.frame(TWO, &of(boot, seq), NOW).unwrap(), Verdict::Store, "{boot} {seq}");
+        assert_eq!(
+            ingest.frame(TWO, &of(boot, seq), NOW).unwrap(),
+            FrameVerdict::Store,
+            "{boot} {seq}"
+        );
     }
     let skipped = |last, first| (last, "skipped".to_owned(), first, last);
     assert_eq!(losses(&mut ingest), [skipped(4, 1), skipped(7, 7), skipped(2, 1), skipped(5, 5)]);
     assert_eq!((through(&ingest, TWO, 0), through(&ingest, TWO, 1)), (8, 6));
-    assert_eq!(ingest.whose(TWO), Some((HostId(7), BootId(1))));
-    assert_eq!(ingest.frame(TWO, &of(0, 6), NOW).unwrap(), Verdict::Duplicate);
+    assert_eq!(ingest.sender(TWO), Some(HostBoot { host: HostId(7), boot: BootId(1) }));
+    assert_eq!(ingest.frame(TWO, &of(0, 6), NOW).unwrap(), FrameVerdict::Duplicate);
     // A full spool's entry stands at its last number.
-    let told = Header { kind: FrameKind::Loss, schema: SchemaId(0), ..header(9) };
+    let told = FrameHeader { kind: FrameKind::Loss, schema: SchemaId(0), ..header(9) };
     let reason = "spool_full".to_owned();
-    let loss = Loss { reason, first: 7, last: 9, from_ns: 1, to_ns: 2 };
+    let loss = LossPayload { reason, first: 7, last: 9, from_ns: 1, to_ns: 2 };
     let bytes = frame::seal_loss(&told, &loss).unwrap();
-    assert_eq!(ingest.frame(TWO, &bytes, NOW).unwrap(), Verdict::Store);
+    assert_eq!(ingest.frame(TWO, &bytes, NOW).unwrap(), FrameVerdict::Store);
     assert_eq!(losses(&mut ingest), []);
     assert_eq!(ingest.counts().lost["spool_full"], 3);
     assert_eq!((through(&ingest, ONE, 1), through(&ingest, TWO, 1)), (12, 12));
@@ -333,15 +337,15 @@ fn many_lives_in_a_spool_do_not_push_out_the_live_one() {
     let mut ingest = Ingest::default();
     ingest.hello(ONE, SEVEN, &hello(100), NOW).unwrap();
     ingest.schema(ONE, &schema()).unwrap();
-    ingest.spooled(ONE, (0, 0), None);
+    ingest.set_spooled(ONE, 0..=0, None);
     ingest.replay_begins(TWO, ONE).unwrap();
     ingest.schema(TWO, &schema()).unwrap();
-    let of = |boot, seq| row(&Header { boot: BootId(boot), ..header(seq) }, &[seq]);
-    assert_eq!(ingest.frame(ONE, &of(100, 1), NOW).unwrap(), Verdict::Store);
+    let of = |boot, seq| row(&FrameHeader { boot: BootId(boot), ..header(seq) }, &[seq]);
+    assert_eq!(ingest.frame(ONE, &of(100, 1), NOW).unwrap(), FrameVerdict::Store);
     for boot in 1..=40 {
-        assert_eq!(ingest.frame(TWO, &of(boot, 1), NOW).unwrap(), Verdict::Store);
+        assert_eq!(ingest.frame(TWO, &of(boot, 1), NOW).unwrap(), FrameVerdict::Store);
     }
-    assert_eq!(ingest.frame(ONE, &of(100, 1), NOW).unwrap(), Verdict::Duplicate);
+    assert_eq!(ingest.frame(ONE, &of(100, 1), NOW).unwrap(), FrameVerdict::Duplicate);
 }
 
 /// A broker died between the live frames and those before them, which waited in the agent's spool: its
@@ -351,12 +355,12 @@ fn a_log_that_begins_late_does_not_stand_for_what_is_before_it() {
     let mut ingest = Ingest::default();
     ingest.replay(HostId(7), BootId(1), Seq(40), Seq(60));
     assert_eq!(ingest.hello(ONE, SEVEN, &hello(1), NOW).unwrap().stored, Seq(0));
-    ingest.spooled(ONE, (1, 39), None);
+    ingest.set_spooled(ONE, 1..=39, None);
     ingest.replay_begins(TWO, ONE).unwrap();
     ingest.schema(TWO, &schema()).unwrap();
     for seq in 1..=39 {
         let verdict = ingest.frame(TWO, &row(&header(seq), &[seq]), NOW).unwrap();
-        assert_eq!(verdict, Verdict::Store, "{seq}");
+        assert_eq!(verdict, FrameVerdict::Store, "{seq}");
     }
     assert_eq!(ingest.through(HostId(7), BootId(1)), 60);
 }
@@ -366,15 +370,19 @@ fn a_log_that_begins_late_does_not_stand_for_what_is_before_it() {
 #[test]
 fn what_another_broker_has_between_two_parts_of_a_spool_is_no_loss() {
     let mut ingest = opened();
-    ingest.spooled(ONE, (31, 123), Some(91));
+    ingest.set_spooled(ONE, 31..=123, Some(91));
     ingest.replay_begins(TWO, ONE).unwrap();
     ingest.schema(TWO, &schema()).unwrap();
-    let of = |boot, seq| row(&Header { boot: BootId(boot), ..header(seq) }, &[seq]);
+    let of = |boot, seq| row(&FrameHeader { boot: BootId(boot), ..header(seq) }, &[seq]);
     // Of an earlier boot nobody here knows what was acknowledged.
     let spool =
         [(0, 5)].into_iter().chain((31..=62).chain(92..=99).chain(101..=123).map(|s| (1, s)));
     for (boot, seq) in spool {
-        assert_eq!(ingest.frame(TWO, &of(boot, seq), NOW).unwrap(), Verdict::Store, "{boot} {seq}");
+        assert_eq!(
+            ingest.frame(TWO, &of(boot, seq), NOW).unwrap(),
+            FrameVerdict::Store,
+            "{boot} {seq}"
+        );
     }
     assert_eq!(losses(&mut ingest), [(100, "skipped".to_owned(), 100, 100)]);
     assert_eq!(ingest.through(HostId(7), BootId(1)), 123);

@@ -1,4 +1,5 @@
-//! Hosts that call themselves alike: their series would be one. They stay two, each with an `instance`.
+//! Tells apart hosts that have the same name and labels. Their series would merge, so all but one get an
+//! `instance` of their own.
 //!
 //! ```text
 //!  web (a) is connected ── web (b) says hello ──▶ (a) is doubted ── heard of again ──▶ there are two:
@@ -6,55 +7,62 @@
 //!                                                            set up anew, and goes on as web
 //! ```
 //!
-//! In a cluster the two may be with two brokers: each looks now and then at what the others know, and takes the
-//! names of hosts that went elsewhere too, so that a renamed host has one name everywhere.
+//! In a cluster the two may be at different brokers. Each broker regularly compares its hosts with the
+//! others', and also adopts the names of hosts that have moved away, so that a renamed host has one name
+//! everywhere.
 //!
-//! The one that is known for longest keeps the name. Another's is made of the name and its id, so that it is
-//! the same on every broker, and stays with it as long as it calls itself so.
+//! The host that has been known longest keeps the name. The other's is derived from the name and its id, so
+//! it is the same on every broker, and lasts as long as the host reports that name.
 
-use super::{Memory, Registry};
+use super::{HostRegistry, RegistryCache};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use strobe_wire::ids::HostId;
 use strobe_wire::limits::LABEL_VALUE_BYTES_MAX;
 use strobe_wire::message::{Hello, HostInfo};
 
-/// Connected hosts, by what their series are called.
+/// Finds namesakes among the connected hosts.
 #[derive(Debug, Default)]
-pub(super) struct Namesakes {
-    /// With when they came.
+pub(super) struct NamesakeTracker {
+    /// When each host connected, by `instance` and id.
     connected: BTreeMap<(String, HostId), i64>,
-    /// Another has come with the name of these: if they are heard of again, there are two.
+    /// Hosts whose name a newcomer also uses. If they send another frame, there really are two.
     doubted: BTreeSet<HostId>,
-    /// Found by a look at the fleet.
-    renamed: Vec<Renamed>,
+    /// Renames found by [`HostRegistry::learn_names`] that the network loop has not taken yet.
+    renamed: Vec<HostRename>,
 }
 
-/// A host whose series are called otherwise from now on.
+/// A host whose series have a new `instance` from now on.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Renamed {
+pub enum HostRename {
     /// It is connected here, and has a namesake.
     Parted(HostInfo),
-    /// It is another broker's by now, and is called so there.
+    /// It has moved to another broker, and has this name there.
     Elsewhere(HostInfo),
 }
 
-impl Registry {
-    /// These hosts were heard of. Those that turn out to have a namesake are told apart: returns all that
-    /// are called otherwise since the last time.
-    pub fn renamed(&self, heard: impl Iterator<Item = HostId>) -> Vec<Renamed> {
+impl HostRegistry {
+    /// Takes the hosts that have just sent frames, and renames the namesakes that this confirms. Returns
+    /// all renames since the last call.
+    pub fn renamed(&self, heard: impl Iterator<Item = HostId>) -> Vec<HostRename> {
         let mut memory = self.lock();
         let mut renamed = std::mem::take(&mut memory.namesakes.renamed);
+
+        // This runs in every turn, so `heard` is only walked while a host is in doubt.
         if !memory.namesakes.doubted.is_empty() {
             let real: Vec<_> = heard.filter(|id| memory.namesakes.doubted.remove(id)).collect();
-            let parted = real.into_iter().flat_map(|id| memory.part(id));
-            renamed.extend(parted.map(Renamed::Parted));
+            let parted = real.into_iter().flat_map(|id| memory.separate_namesakes(id));
+            renamed.extend(parted.map(HostRename::Parted));
         }
         renamed
     }
 
-    /// What all brokers know of hosts, and of which of them there are series here that are called otherwise.
+    /// Compares the local hosts with `fleet`, the records of all brokers. `differing` lists the hosts whose
+    /// series are stored here under another name.
     pub fn learn_names(&self, fleet: &[HostInfo], differing: Vec<HostInfo>) {
         let mut memory = self.lock();
+
+        // For a host that is connected here, the local record is the current one. All others follow the
+        // fleet.
         let mut elsewhere: HashMap<&str, Vec<&HostInfo>> = HashMap::new();
         for info in fleet {
             let id = HostId(info.hello.host);
@@ -62,7 +70,7 @@ impl Registry {
                 Some(known) if known.connected => continue,
                 Some(known) if known.hello != info.hello => {
                     known.hello = info.hello.clone();
-                    memory.touch(id);
+                    memory.mark_dirty(id);
                 }
                 Some(_) | None => {}
             }
@@ -71,32 +79,43 @@ impl Registry {
             }
         }
 
-        let Memory { hosts, namesakes, .. } = &*memory;
-        let is_second = |((name, id), since_ms): (&(String, HostId), &i64)| {
-            let mut others = elsewhere.get(name.as_str()).into_iter().flatten();
-            let own = hosts.get(id)?;
-            let is_first = |other: &&&HostInfo| {
-                let rank = |info: &HostInfo| (info.first_seen_ms, info.hello.host);
-                is_alike(&other.hello, &own.hello)
-                    && since_ms + CLOCKS_APART_MS < other.last_seen_ms
-                    && rank(other) < rank(own)
-            };
-            others.find(is_first).map(|_| *id)
-        };
-        let second: Vec<HostId> = namesakes.connected.iter().filter_map(is_second).collect();
+        let to_rename = memory.junior_namesakes(&elsewhere);
+        let parted =
+            to_rename.into_iter().filter_map(|id| memory.rename(id)).map(HostRename::Parted);
+        let parted: Vec<HostRename> = parted.collect();
 
-        let parted = second.into_iter().filter_map(|id| memory.rename(id)).map(Renamed::Parted);
-        let parted: Vec<Renamed> = parted.collect();
+        // `differing` was collected without the lock, and a host may have connected here since.
         let is_gone = |info: &HostInfo| {
             memory.hosts.get(&HostId(info.hello.host)).is_none_or(|known| !known.connected)
         };
-        let gone = differing.into_iter().filter(is_gone).map(Renamed::Elsewhere).collect();
+        let gone = differing.into_iter().filter(is_gone).map(HostRename::Elsewhere).collect();
         memory.namesakes.renamed.extend([parted, gone].concat());
     }
 }
 
-impl Memory {
-    /// A host said hello, and is connected by now.
+impl RegistryCache {
+    /// Returns the connected hosts that have a longer-known namesake among those connected `elsewhere`.
+    fn junior_namesakes(&self, elsewhere: &HashMap<&str, Vec<&HostInfo>>) -> Vec<HostId> {
+        let rank = |info: &HostInfo| (info.first_seen_ms, info.hello.host);
+
+        let mut juniors = Vec::new();
+        for ((name, id), connected_ms) in &self.namesakes.connected {
+            let Some(local) = self.hosts.get(id) else { continue };
+
+            // Unless the other has sent since this one connected, they may be one machine, set up anew.
+            let has_senior = elsewhere.get(name.as_str()).into_iter().flatten().any(|other| {
+                is_alike(&other.hello, &local.hello)
+                    && connected_ms + CLOCKS_APART_MS < other.last_seen_ms
+                    && rank(other) < rank(local)
+            });
+            if has_senior {
+                juniors.push(*id);
+            }
+        }
+        juniors
+    }
+
+    /// Records a host that has just connected, and puts the others of its name in doubt.
     pub(super) fn doubt_namesakes(&mut self, info: &HostInfo, now_ms: i64) {
         let id = HostId(info.hello.host);
         let others = self.alike(&info.hello).into_iter().map(|(_, other)| other);
@@ -111,8 +130,8 @@ impl Memory {
         self.namesakes.doubted.remove(&id);
     }
 
-    /// Gives all that are called as this one an instance of their own, but for the one known for longest.
-    fn part(&mut self, host: HostId) -> Vec<HostInfo> {
+    /// Renames all connected hosts of this one's name, except the one that has been known longest.
+    fn separate_namesakes(&mut self, host: HostId) -> Vec<HostInfo> {
         let Some(info) = self.hosts.get(&host) else { return Vec::new() };
         let alike = self.alike(&info.hello);
         let first = alike.first().copied();
@@ -122,12 +141,14 @@ impl Memory {
 
     fn rename(&mut self, id: HostId) -> Option<HostInfo> {
         let info = self.hosts.get_mut(&id)?;
-        let own = own_instance(&info.hello);
+        let own = unique_instance(&info.hello);
         let before = std::mem::replace(&mut info.hello.instance, own.clone());
         let info = info.clone();
+
+        // The index is keyed by name, so the entry has to move.
         let since_ms = self.namesakes.connected.remove(&(before, id)).unwrap_or(i64::MAX);
         self.namesakes.connected.insert((own, id), since_ms);
-        self.touch(id);
+        self.mark_dirty(id);
         Some(info)
     }
 
@@ -146,33 +167,35 @@ fn is_alike(a: &Hello, b: &Hello) -> bool {
     (&a.instance, &a.job, &a.labels) == (&b.instance, &b.job, &b.labels)
 }
 
-/// What the series of a host are called that says this: what it says, unless it had to be told apart before.
+/// Returns the `instance` for a hello: the one that it reports, unless the host was renamed `before`.
 pub(super) fn instance_of(hello: &Hello, before: &str) -> String {
-    let own = own_instance(hello);
+    let own = unique_instance(hello);
     if before == own { own } else { hello.instance.clone() }
 }
 
-fn own_instance(hello: &Hello) -> String {
+fn unique_instance(hello: &Hello) -> String {
     let id = HostId(hello.host).to_string();
-    let digits = id.get(id.len() - OWN_DIGITS..).unwrap_or(&id);
+    let digits = id.get(id.len() - SUFFIX_DIGITS..).unwrap_or(&id);
     let own = format!("{}~{digits}", hello.instance);
+
+    // If the suffix makes the name too long for a label, the id alone is unique too.
     if own.len() <= LABEL_VALUE_BYTES_MAX { own } else { id }
 }
 
-/// Of an id's 32, its last, which are random: 100,000 hosts of one name are still told apart.
-const OWN_DIGITS: usize = 12;
-/// Of two brokers.
+/// The last of an id's 32 digits, which are random. Twelve still tell 100,000 hosts of one name apart.
+const SUFFIX_DIGITS: usize = 12;
+/// The difference allowed for between two brokers' clocks.
 const CLOCKS_APART_MS: i64 = 2_000;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn registry(name: &str) -> (std::path::PathBuf, Registry) {
+    fn registry(name: &str) -> (std::path::PathBuf, HostRegistry) {
         let dir = std::env::temp_dir().join(format!("strobe-alike-{name}-{}", std::process::id()));
         drop(std::fs::remove_dir_all(&dir));
         std::fs::create_dir_all(&dir).unwrap();
-        let (registry, _) = Registry::open(&dir).unwrap();
+        let registry = HostRegistry::load(&dir).unwrap().registry;
         (dir, registry)
     }
 
@@ -181,10 +204,10 @@ mod tests {
         Hello { host, instance, job, interval_ms: 1000, ..Hello::default() }
     }
 
-    fn heard(registry: &Registry, hosts: &[u128]) -> Vec<(u128, String)> {
+    fn heard(registry: &HostRegistry, hosts: &[u128]) -> Vec<(u128, String)> {
         let renamed = registry.renamed(hosts.iter().map(|id| HostId(*id)));
         let told = renamed.into_iter().map(|one| match one {
-            Renamed::Parted(info) | Renamed::Elsewhere(info) => info.hello,
+            HostRename::Parted(info) | HostRename::Elsewhere(info) => info.hello,
         });
         told.map(|hello| (hello.host, hello.instance)).collect()
     }
@@ -202,7 +225,7 @@ mod tests {
         // Either of them comes back first, to this life of the broker or to the next.
         registry.save(&[], 9).unwrap();
         drop(registry);
-        let (registry, _) = Registry::open(&dir).unwrap();
+        let registry = HostRegistry::load(&dir).unwrap().registry;
         for (host, wanted) in [(2, own), (1, "web"), (2, own)] {
             assert_eq!(registry.hello(&hello(host, "web"), 9_000).hello.instance, wanted);
         }

@@ -1,28 +1,40 @@
 //! The only place in the broker that reads a clock.
 
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use strobe_promql::{ClockReading, Deadline};
 
 #[expect(clippy::disallowed_methods, reason = "the one place where the clock is read")]
-pub(super) fn monotonic() -> Instant {
+pub(crate) fn monotonic() -> Instant {
     Instant::now()
 }
 
+/// Milliseconds since the Unix epoch.
 #[expect(clippy::disallowed_methods, reason = "the one place where the clock is read")]
-pub(super) fn wall_ms() -> i64 {
+pub(crate) fn wall_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
-pub(super) fn wall_s() -> u64 {
+/// Seconds since the Unix epoch.
+pub(crate) fn wall_s() -> u64 {
     u64::try_from(wall_ms() / 1000).unwrap_or(0)
 }
 
-/// Datagrams that come in a moment are taken together: to wake up for each costs more than all
-/// that is done with it.
-#[expect(clippy::disallowed_methods, reason = "the one place where a loop rests")]
-pub(super) fn rest_until(at: Instant) {
-    let rest = at.saturating_duration_since(monotonic());
-    if !rest.is_zero() {
-        std::thread::sleep(rest);
+pub(crate) fn elapsed_ms(since: Instant) -> u64 {
+    u64::try_from(monotonic().saturating_duration_since(since).as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Calls `work` with a deadline that is `timeout_ms` from now.
+pub(crate) fn with_deadline<T>(timeout_ms: u64, work: impl FnOnce(Deadline<'_>) -> T) -> T {
+    let started_at = monotonic();
+    work(Deadline::new(&|| ClockReading::Elapsed(elapsed_ms(started_at)), timeout_ms))
+}
+
+/// Sleeps until `at`. Unlike parking, this cannot be cut short.
+#[expect(clippy::disallowed_methods, reason = "the one place where a thread sleeps")]
+pub(crate) fn sleep_until(at: Instant) {
+    let left = at.saturating_duration_since(monotonic());
+    if !left.is_zero() {
+        std::thread::sleep(left);
     }
 }

@@ -1,147 +1,175 @@
-//! How this broker leaves its cluster: when others have what it stored, and not before.
+//! The thread by which this broker leaves its cluster, once others have what it stored. The same thread fetches the
+//! segments of other brokers that leave.
 //!
 //! ```text
 //!  draining ──▶ owns no shard ──▶ its agents are gone ──▶ what is sealed is handed over
 //!     ──▶ Complete: takes no samples, all is sealed ──▶ the rest is handed over ──▶ it is read there ──▶ left
 //! ```
 //!
-//! With a Redis everything goes there, by the marks that Redis itself has, and every other member has to
-//! read that Redis. Without one another member takes the segments ([`super::takeover`]).
+//! With a Redis, everything goes there, as confirmed by the marks in Redis itself, and every other member has to read
+//! that Redis. Without one, another member takes the segments ([`crate::services::takeover`]).
 //!
-//! It begins anew at the first step every [`LOOK_EVERY`], so a restart, or whoever was away, needs no step
-//! of its own. Until it has left it is a member that answers queries, and says what it waits for: `strobe
-//! cluster doctor` shows it.
+//! Every turn begins again at the first step, so a restart or an absent peer needs no step of its own. Until the
+//! broker has left, it answers queries, and publishes what it waits for; `strobe cluster doctor` shows that.
 
-use super::Broker;
 use super::error::BrokerError;
-use super::loops::spawn;
-use super::takeover::{Adoption, Offer, Offered};
-use crate::cluster::{Answer, Asked, Known, Report};
-use crate::peers;
-use crate::store::HiddenSegments;
-use crate::writer::{Handover, Order};
-use std::collections::BTreeSet;
-use std::sync::PoisonError;
-use std::sync::atomic::Ordering;
-use std::sync::mpsc::sync_channel;
-use std::thread::JoinHandle;
+use super::plane::PlaneHandle;
+use crate::cluster::{ClusterReport, MemberReport};
+use crate::peers::{self, PeerClient};
+use crate::services::health::HealthService;
+use crate::services::redis::RedisService;
+use crate::services::takeover::{
+    AdoptionRequest, TakeoverCapacity, TakeoverOffer, TakeoverService,
+};
+use crate::services::writes::WriteService;
+use crate::services::{BrokerParts, Services};
+use crate::writer::HandoverCommand;
+use std::sync::Arc;
 use std::time::Duration;
-use strobe_cluster::kinds::members::{self, Stage};
+use strobe_cluster::kinds::members::{MemberChange, MemberStage};
+use strobe_store::{HiddenSegments, SegmentListing, Store};
 
-/// What this broker is about, as a member that leaves or one that stays.
-struct Departure {
-    broker: Broker,
-    /// Who answers for its segments; here nobody reads them any more.
-    handed_over: Option<(u64, HiddenSegments)>,
-    /// Looks at which it was no member any more.
-    left_looks: u32,
+struct DrainLoop {
+    store: Store,
+    plane: Arc<PlaneHandle>,
+    peers: PeerClient,
+    health: Arc<HealthService>,
+    redis: Arc<RedisService>,
+    takeover: Arc<TakeoverService>,
+    writes: Arc<WriteService>,
+    adopted: Option<AdoptedSegments>,
+    /// Turns in a row in which this broker was no member.
+    turns_since_left: u32,
 }
 
-impl Broker {
-    /// The thread that sees to leaving, and to what others leave here.
-    pub(super) fn departures(&self) -> Result<JoinHandle<()>, BrokerError> {
-        let broker = self.clone();
-        spawn("strobe-drain", move || {
-            let mut departure = Departure { broker, handed_over: None, left_looks: 0 };
-            while !departure.broker.shared.stopping.load(Ordering::Acquire) {
-                std::thread::park_timeout(departure.look());
-            }
-        })
-    }
-
-    /// What it waits for, if it drains.
-    pub(super) fn waits_to_leave(&self) -> Option<String> {
-        self.shared.leaving.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// Has the writer do its part, and waits for it.
-    pub(super) fn hand_over(&self, part: Handover) -> Result<(), String> {
-        let (reply, answer) = sync_channel(1);
-        let ended = "the writer has ended";
-        self.shared.orders.send(Order::Handover(part, reply)).map_err(|_| ended)?;
-        answer.recv().map_err(|_| ended)?
-    }
+/// This broker's segments after another has adopted them. Queries here no longer read them.
+struct AdoptedSegments {
+    by: u64,
+    hidden: HiddenSegments,
 }
 
-impl Departure {
-    /// Does what can be done now; how long to wait for the next look.
-    fn look(&mut self) -> Duration {
-        let Ok(Answer::Report(report)) = self.broker.shared.cluster.ask(Asked::Report) else {
-            return LOOK_EVERY;
-        };
-        if report.left {
-            self.note(None);
-            self.left_looks += 1;
-            // Whoever still writes here is to hear that nobody would look for it.
-            if self.left_looks == LEFT_LOOKS
-                && let Err(why) = self.broker.hand_over(Handover::Complete)
-            {
-                log::warn!("this broker has left, and cannot seal what it has: {why}");
-            }
-            return LOOK_EVERY;
+/// A member with room for this broker's segments. The fields stand in the order in which they decide.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct TakeoverCandidate {
+    held_bytes: u64,
+    room_bytes: u64,
+    id: u64,
+}
+
+/// Starts the thread, which ends soon after the broker begins to stop.
+pub(super) fn start(parts: &BrokerParts, services: &Services) -> Result<(), BrokerError> {
+    let mut drain = DrainLoop {
+        store: parts.store.clone(),
+        plane: Arc::clone(&parts.plane),
+        peers: parts.peers.clone(),
+        health: Arc::clone(&services.health),
+        redis: Arc::clone(&services.redis),
+        takeover: Arc::clone(&services.takeover),
+        writes: Arc::clone(&services.writes),
+        adopted: None,
+        turns_since_left: 0,
+    };
+
+    let stopping = parts.threads.stop_flag();
+    parts.threads.spawn("strobe-drain", move || {
+        while !stopping.is_set() {
+            std::thread::park_timeout(drain.turn());
         }
-        self.left_looks = 0;
-        let is_busy = self.broker.take_over(&report);
-        let me = report.members.iter().find(|known| known.id == report.me);
-        let me = me.filter(|known| known.stage == Stage::Draining);
-        let waits = me.and_then(|me| self.leave(me, &report).err());
-        let wait = if waits.is_some() || is_busy { LOOK_SOON } else { LOOK_EVERY };
-        self.note(waits);
+    })
+}
+
+impl DrainLoop {
+    /// Does what can be done now. Returns how long to wait before the next turn.
+    fn turn(&mut self) -> Duration {
+        // Outside a cluster there is nothing to do, but the broker may enter one at any time.
+        let Ok(report) = self.plane.report() else { return IDLE_WAIT };
+
+        if report.left {
+            self.health.publish_drain_status(None);
+            self.turns_since_left += 1;
+            // No query would find what is still written here, so writers are refused from now on.
+            if self.turns_since_left == TURNS_UNTIL_SURELY_LEFT
+                && let Err(why) = self.writes.hand_over(HandoverCommand::Complete)
+            {
+                log::warn!("this broker has left, and cannot seal its samples: {why}");
+            }
+            return IDLE_WAIT;
+        }
+        self.turns_since_left = 0;
+
+        let is_taking_over = self.takeover.fetch_offered(&report);
+        let me = report.members.iter().find(|member| member.id == report.me);
+        let draining = me.filter(|me| me.stage == MemberStage::Draining);
+        let waits_for = draining.and_then(|me| self.try_to_leave(me, &report).err());
+
+        let wait = if waits_for.is_some() || is_taking_over { BUSY_WAIT } else { IDLE_WAIT };
+        self.health.publish_drain_status(waits_for);
         wait
     }
 
-    /// The next step towards leaving; what it waits for.
-    fn leave(&mut self, me: &Known, report: &Report) -> Result<(), String> {
-        let counts = self.broker.counts();
+    /// Goes through the steps of leaving. The error, here and below, says what the broker still waits for.
+    fn try_to_leave(&mut self, me: &MemberReport, report: &ClusterReport) -> Result<(), String> {
+        // The network loop learns the shard map later than the plane, and admits agents until then.
+        let counts = self.health.net_counts();
         if 0 < me.shards || counts.cluster.is_none_or(|cluster| 0 < cluster.shards) {
             return Err(format!("it gives its shards away: {} are left", me.shards));
         }
-        // Both of one moment: whatever came of agents is with the writer, before what follows.
+        // Both counts are of one moment, so every agent's frame is in the writer's queue before what follows.
         if 0 < counts.sessions {
             return Err(format!("{} agents are on their way to other brokers", counts.sessions));
         }
 
-        // Twice: most of it while samples are still taken here, then the few that came meanwhile.
-        if self.broker.shared.mirror.get().is_some() {
-            self.is_in_redis()?;
-            self.broker.hand_over(Handover::Complete)?;
-            self.is_in_redis()?;
-            self.is_read_by_others(report)?;
-            let known = staying(report).next().ok_or("nobody else is there")?;
-            self.have_adopted(known.id, Adoption { broker: me.id, whole_from: None })?;
+        if self.redis.is_attached() {
+            self.hand_over_to_redis(report)?;
         } else {
-            self.give_to_a_member(me.id, report)?;
+            self.hand_over_to_member(report)?;
         }
 
-        log::warn!("others have what this broker stored: it leaves the cluster");
-        let left = self.broker.agreed(members::Change::leave(me.id));
-        left.map(drop).map_err(|(_, why)| format!("it asks to leave: {why}"))
+        log::warn!("this broker's data is handed over: it leaves the cluster");
+        let left = self.plane.propose_to_cluster(MemberChange::leave(me.id));
+        left.map(drop).map_err(|why| format!("it asks to leave: {why}"))
     }
 
-    fn is_in_redis(&self) -> Result<(), String> {
-        let shared = &self.broker.shared;
-        let (newest, _) = shared.store.newest_segment();
-        let mirror = shared.mirror.get().ok_or("it has no Redis")?;
-        let mut counts = mirror.lock().unwrap_or_else(PoisonError::into_inner);
-        // What was to stay on this disk would be gone with it.
-        counts.import_wanted = true;
+    fn hand_over_to_redis(&self, report: &ClusterReport) -> Result<(), String> {
+        // In two rounds: most of it while samples are still taken here, then the few that came meanwhile.
+        self.check_redis_has_all()?;
+        self.writes.hand_over(HandoverCommand::Complete)?;
+        self.check_redis_has_all()?;
+        self.check_peers_read_redis(report)?;
+
+        // Only the list of hosts remains to be adopted, and any member will do for that.
+        let successor = staying_members(report).next().ok_or("there is no other broker")?;
+        self.request_adoption(successor.id, AdoptionRequest { broker: report.me, whole_from: None })
+    }
+
+    fn check_redis_has_all(&self) -> Result<(), String> {
+        let newest = self.store.segment_summary().newest;
+        // Segments that were meant to stay on this disk would be gone with it.
+        let counts = self.redis.request_import().ok_or("it has no Redis")?;
+
+        // The backlog is only for the message. What decides is that Redis is complete up to the newest segment.
         match counts.lag_segments + counts.import_left {
             _ if !counts.connected => {
-                Err("Redis does not answer, and is to have what only this broker has".to_owned())
+                Err("Redis does not answer, and must first receive this broker's data".to_owned())
             }
             _ if newest <= counts.complete_through => Ok(()),
-            left => Err(format!("Redis takes what only this broker has: {left} segments are left")),
+            left => Err(format!("copying its data to Redis: {left} segments are left")),
         }
     }
 
-    /// A Redis of its own would be of no use to those who stay.
-    fn is_read_by_others(&self, report: &Report) -> Result<(), String> {
-        let store = &self.broker.shared.store;
-        let (Some(id), (_, 1..)) = (store.shares(), store.newest_segment()) else { return Ok(()) };
-        let ask = serde_json::to_vec(&(id, store.told_redis())).unwrap_or_default();
-        for Known { id, address, .. } in staying(report) {
-            let said = self.broker.shared.peers.ask_one(*id, peers::READS_PATH, ask.clone());
-            match said.as_deref() {
+    /// Fails unless every staying member reads this broker's Redis. One of its own would be of no use to them.
+    fn check_peers_read_redis(&self, report: &ClusterReport) -> Result<(), String> {
+        // Without segments there is nothing that they could miss.
+        let (Some(store_id), 1..) =
+            (self.store.redis_store_id(), self.store.segment_summary().count)
+        else {
+            return Ok(());
+        };
+
+        let request =
+            serde_json::to_vec(&(store_id, self.store.redis_announcements())).unwrap_or_default();
+        for MemberReport { id, address, .. } in staying_members(report) {
+            match self.peers.ask_one(*id, peers::READS_PATH, request.clone()).as_deref() {
                 Ok(b"yes") => {}
                 Ok(b"soon") => {
                     return Err(format!(
@@ -159,110 +187,108 @@ impl Departure {
         Ok(())
     }
 
-    /// One of those who stay takes every segment, and answers for them from then on.
-    fn give_to_a_member(&mut self, me: u64, report: &Report) -> Result<(), String> {
-        if let Some((to, segments)) = self.handed_over.take() {
-            let known = report.members.iter().find(|known| known.id == to);
-            if let Some(Known { address, down, .. }) = known {
-                self.handed_over = Some((to, segments));
+    /// Has one of the staying members take every segment, and answer queries from them.
+    fn hand_over_to_member(&mut self, report: &ClusterReport) -> Result<(), String> {
+        // An earlier turn got as far as the adoption, but the broker has not left yet.
+        if let Some(adopted) = self.adopted.take() {
+            let successor = report.members.iter().find(|member| member.id == adopted.by);
+            if let Some(MemberReport { id: to, address, down, .. }) = successor {
+                self.adopted = Some(adopted);
                 return match down {
                     false => Ok(()),
                     true => Err(format!("broker {to} ({address}) has what it stored, and is down")),
                 };
             }
-            self.broker.shared.store.show_segments(segments);
-        }
-        let to = self.send_segments(me, report)?;
-        self.broker.hand_over(Handover::Complete)?;
-        let to_then = self.send_segments(me, report)?;
-        if to != to_then {
-            return Err("another broker is to take what it stored".to_owned());
+            // The successor is no member any more, so the handover begins again.
+            self.store.show_segments(adopted.hidden);
         }
 
-        let store = &self.broker.shared.store;
-        self.have_adopted(to, Adoption { broker: me, whole_from: Some(store.whole_from()) })?;
-        // Rollups of two brokers are added up: from now on the other one has them.
-        self.handed_over = Some((to, store.hide_segments()));
+        // In two rounds, as for Redis. Both have to end at the same broker.
+        let to = self.offer_segments(report)?;
+        self.writes.hand_over(HandoverCommand::Complete)?;
+        if self.offer_segments(report)? != to {
+            return Err("waiting for another broker to take over its data".to_owned());
+        }
+
+        let whole_from = Some(self.store.whole_from());
+        self.request_adoption(to, AdoptionRequest { broker: report.me, whole_from })?;
+        // Queries add up the rollups of all brokers, so these would count twice if they stayed visible here.
+        self.adopted = Some(AdoptedSegments { by: to, hidden: self.store.hide_segments() });
         Ok(())
     }
 
-    fn have_adopted(&self, to: u64, adoption: Adoption) -> Result<(), String> {
-        let ask = serde_json::to_vec(&adoption).unwrap_or_default();
-        let adopted = self.broker.shared.peers.ask_one(to, peers::ADOPT_PATH, ask);
+    fn request_adoption(&self, to: u64, request: AdoptionRequest) -> Result<(), String> {
+        let body = serde_json::to_vec(&request).unwrap_or_default();
+        let adopted = self.peers.ask_one(to, peers::ADOPT_PATH, body);
         adopted.map(drop).map_err(|why| format!("broker {to} takes over what it has: {why}"))
     }
 
-    /// Who has every segment that is here by now.
-    fn send_segments(&self, me: u64, report: &Report) -> Result<u64, String> {
-        let listings = self.broker.segment_listings()?;
-        let ask = |to: u64, is_chosen: bool| -> Result<Offered, String> {
-            let offer = serde_json::to_vec(&Offer { broker: me, is_chosen }).unwrap_or_default();
-            let said = self.broker.shared.peers.ask_one(to, peers::OFFER_PATH, offer)?;
-            serde_json::from_slice(&said).map_err(|why| why.to_string())
-        };
+    /// Tells a member to fetch this broker's segments. Returns its id once it has them all.
+    fn offer_segments(&self, report: &ClusterReport) -> Result<u64, String> {
+        let listings = self.takeover.list_segments()?;
+        let to = self.choose_successor(&listings, report)?;
 
-        // Who has most of it, because it was chosen before, else who has most room.
-        let mut best: Option<(u64, u64, u64)> = None;
-        let (mut room_bytes_max, mut with_redis) = (0, None);
-        for Known { id, .. } in staying(report) {
-            let Ok(Offered { room_bytes, has_redis, held }) = ask(*id, false) else { continue };
+        // The successor fetches on its own thread. Repeating the offer keeps it going, and shows its progress.
+        let offer = TakeoverOffer { broker: report.me, is_chosen: true };
+        let TakeoverCapacity { held, .. } = self.peers.ask_json(to, peers::OFFER_PATH, &offer)?;
+        match listings.iter().filter(|listing| !held.contains(&listing.id)).count() {
+            0 => Ok(to),
+            left => Err(format!("copying its data to broker {to}: {left} segments are left")),
+        }
+    }
+
+    fn choose_successor(
+        &self,
+        listings: &[SegmentListing],
+        report: &ClusterReport,
+    ) -> Result<u64, String> {
+        let total_bytes: u64 = listings.iter().map(|listing| listing.bytes).sum();
+        let offer = TakeoverOffer { broker: report.me, is_chosen: false };
+
+        // The member that holds most already wins, which keeps an earlier choice. Otherwise most room wins.
+        let (mut best, mut room_bytes_max, mut with_redis) = (None, 0, None);
+        for &MemberReport { id, .. } in staying_members(report) {
+            let capacity = self.peers.ask_json(id, peers::OFFER_PATH, &offer);
+            let Ok(TakeoverCapacity { room_bytes, has_redis, held }) = capacity else { continue };
             if has_redis {
-                with_redis = Some(*id);
+                with_redis = Some(id);
                 continue;
             }
-            let lacks = listings.iter().filter(|listing| !held.contains(&listing.id));
-            let lacks_bytes: u64 = lacks.map(|listing| listing.bytes).sum();
+
+            let fetched = listings.iter().filter(|listing| held.contains(&listing.id));
+            let held_bytes: u64 = fetched.map(|listing| listing.bytes).sum();
             room_bytes_max = room_bytes_max.max(room_bytes);
-            let had_bytes = listings.iter().map(|l| l.bytes).sum::<u64>() - lacks_bytes;
-            if lacks_bytes <= room_bytes {
-                best = best.max(Some((had_bytes, room_bytes, *id)));
+            if total_bytes - held_bytes <= room_bytes {
+                best = best.max(Some(TakeoverCandidate { held_bytes, room_bytes, id }));
             }
         }
-        if let (None, Some(id)) = (best, with_redis) {
-            return Err(format!(
+
+        match (best, with_redis) {
+            (Some(candidate), _) => Ok(candidate.id),
+            (None, Some(id)) => Err(format!(
                 "broker {id} has a Redis and this one has none: `strobe cluster share URL --import` here \
                  gives it the same one"
-            ));
-        }
-        let Some((_, _, to)) = best else {
-            let bytes: u64 = listings.iter().map(|listing| listing.bytes).sum();
-            return Err(format!(
+            )),
+            (None, None) => Err(format!(
                 "nobody else has room for the {} MiB that it stored, at most {} MiB: a larger \
                  broker.size_max or disk there helps, or a Redis for all (`strobe cluster share URL \
                  --import` at each)",
-                bytes.div_ceil(1 << 20),
+                total_bytes.div_ceil(1 << 20),
                 room_bytes_max >> 20
-            ));
-        };
-
-        let held: BTreeSet<_> = ask(to, true)?.held.into_iter().collect();
-        match listings.iter().filter(|listing| !held.contains(&listing.id)).count() {
-            0 => Ok(to),
-            left => Err(format!("broker {to} takes what it stored: {left} segments are left")),
-        }
-    }
-
-    fn note(&self, waits: Option<String>) {
-        let leaving = &self.broker.shared.leaving;
-        let mut noted = leaving.lock().unwrap_or_else(PoisonError::into_inner);
-        if *noted != waits {
-            if let Some(why) = &waits {
-                log::info!("this broker drains: {why}");
-            }
-            *noted = waits;
+            )),
         }
     }
 }
 
-/// The others that are there and do not leave.
-fn staying(report: &Report) -> impl Iterator<Item = &Known> {
-    let stays =
-        |known: &&Known| known.stage == Stage::Voter && !known.down && known.id != report.me;
-    report.members.iter().filter(stays)
+/// Returns the other members that are up and are not leaving.
+fn staying_members(report: &ClusterReport) -> impl Iterator<Item = &MemberReport> {
+    report.members.iter().filter(|member| {
+        member.stage == MemberStage::Voter && !member.down && member.id != report.me
+    })
 }
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const IDLE_WAIT: Duration = Duration::from_secs(1);
+/// The wait between turns while a handover is under way.
+const BUSY_WAIT: Duration = Duration::from_millis(500);
 /// A peer that lags may say for a moment that a new member is none.
-const LEFT_LOOKS: u32 = 15;
-/// While something is on its way.
-const LOOK_SOON: Duration = Duration::from_millis(500);
+const TURNS_UNTIL_SURELY_LEFT: u32 = 15;

@@ -1,50 +1,50 @@
 //! Why a broker cannot start or do something.
 
-use crate::dir::DirError;
 use crate::registry::RegistryError;
-use crate::store::StoreError;
-use crate::store::redis::RedisError;
+use crate::state_dir::DirError;
 use std::io;
 use std::net::SocketAddr;
+use strobe_store::StoreError;
+use strobe_store::redis::RedisError;
 use strobe_wire::link::LinkError;
 use strobe_wire::pki::PkiError;
 
 /// Why a broker cannot start or do something.
 #[derive(Debug, thiserror::Error)]
 pub enum BrokerError {
-    /// The state directory.
+    /// The state directory cannot be opened, locked or read.
     #[error(transparent)]
     Dir(#[from] DirError),
-    /// The UDP port.
+    /// The UDP port cannot be bound.
     #[error("cannot listen on UDP {address}: {source}; choose another --broker-listen")]
     Listen {
-        /// Where.
+        /// The address that was asked for.
         address: SocketAddr,
-        /// Why not.
+        /// What the system answered.
         source: io::Error,
     },
-    /// Keys and certificates.
+    /// A key, certificate or token cannot be made or read.
     #[error(transparent)]
     Pki(#[from] PkiError),
-    /// The link.
+    /// The QUIC endpoint cannot be set up.
     #[error(transparent)]
     Link(#[from] LinkError),
-    /// The registry.
+    /// The registry of hosts has failed, or refuses a token.
     #[error(transparent)]
     Registry(#[from] RegistryError),
-    /// The store.
+    /// The store of samples cannot be opened.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Redis.
+    /// The configured Redis cannot be used.
     #[error("broker.store: {0}")]
     Redis(#[from] RedisError),
-    /// What it keeps of its cluster.
+    /// The Raft store cannot be opened.
     #[error(transparent)]
     Cluster(strobe_cluster::StoreError),
-    /// What it agreed on with itself.
+    /// The agreed state of a broker in no cluster cannot be read, or a file that is to go into it.
     #[error("{0}")]
     Agreed(String),
-    /// Its node.
+    /// The Raft node cannot be started.
     #[error("the control plane cannot start: {0}")]
     ControlPlane(strobe_cluster::NodeError),
     /// The system refused something else.
@@ -52,7 +52,14 @@ pub enum BrokerError {
     Io {
         /// What was being done.
         doing: &'static str,
-        /// Why not.
+        /// What the system answered.
         source: io::Error,
     },
+}
+
+impl BrokerError {
+    /// Returns a function for `map_err` that says what was being done.
+    pub(super) fn io(doing: &'static str) -> impl Fn(io::Error) -> Self {
+        move |source| Self::Io { doing, source }
+    }
 }

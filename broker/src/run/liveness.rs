@@ -1,91 +1,105 @@
-//! The thread that tells whether hosts are alive: wait, know what is agreed on, look, write.
+//! The thread that writes whether hosts are alive (the series `up`).
 //!
-//! In a cluster each host is told of by the owner of its shard, and only while that one knows who leads:
-//! a broker that is cut off does not hear hosts that went elsewhere.
+//! In a cluster, the owner of a host's shard reports on it, and only while that broker knows who leads: a broker that
+//! is cut off does not hear hosts that have gone elsewhere.
 
-use super::Broker;
-use super::clock::{monotonic, wall_ms};
+use super::clock::{elapsed_ms, monotonic, wall_ms};
 use super::error::BrokerError;
-use super::loops::spawn;
-use crate::cluster::{Answer, Asked, Report};
-use crate::liveness::{HostAccount, Liveness, Look};
-use crate::store::{HostSample, StoreError};
-use crate::writer::Order;
+use super::plane::PlaneHandle;
+use super::threads::StopFlag;
+use crate::cluster::ClusterReport;
+use crate::liveness::{HostAccount, LivenessTick, LivenessTracker};
+use crate::registry::HostRegistry;
+use crate::services::health::HealthService;
+use crate::services::hosts::HostService;
+use crate::services::writes::WriteService;
+use crate::services::{BrokerParts, Services};
 use std::collections::HashMap;
-use std::sync::atomic::Ordering;
-use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
-use std::thread::JoinHandle;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, TryRecvError};
 use std::time::{Duration, Instant};
 use strobe_cluster::kinds::targets;
+use strobe_store::{HostSample, StoreError};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::HostInfo;
 use strobe_wire::shard::Shard;
 
 struct LivenessLoop {
-    broker: Broker,
-    liveness: Liveness,
-    since: Instant,
+    registry: HostRegistry,
+    plane: Arc<PlaneHandle>,
+    hosts: Arc<HostService>,
+    health: Arc<HealthService>,
+    writes: Arc<WriteService>,
+    tracker: LivenessTracker,
+    /// The origin of the tracker's times.
+    started_at: Instant,
     shards: OwnShards,
     retired: RetiredHosts,
-    /// Hosts that other brokers have told of: some may be this broker's one day, and never come.
-    elsewhere: HashMap<HostId, HostInfo>,
-    ask_others_at: Instant,
-    /// What is being stored. Until it is, nothing more is told: the next time tells how it is then.
-    write: Option<PendingWrite>,
+    /// Hosts that other brokers have listed. Some may become this broker's one day, and never connect.
+    hosts_at_peers: HashMap<HostId, HostInfo>,
+    ask_peers_at: Instant,
+    pending_write: Option<PendingWrite>,
 }
 
-/// Whose hosts this broker tells of.
+/// The shards on whose hosts this broker reports.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum OwnShards {
-    /// It is by itself.
+    /// The broker is in no cluster.
     All,
-    /// Of each shard whether it is this broker's.
+    /// For each shard, whether this broker owns it.
     Some(Vec<bool>),
-    /// Nobody knows who leads.
+    /// The broker knows no leader, and reports on no host.
     Unknown,
 }
 
-/// Hosts that an operator took out of use, by name, and when.
+/// The hosts that an operator has taken out of use.
 #[derive(Debug)]
 struct RetiredHosts {
-    mark: Option<u128>,
+    /// Identifies the state of the agreed targets that was last read.
+    targets_mark: Option<u128>,
+    /// When each was retired, by instance name.
     since_ms: HashMap<String, i64>,
-    look_at: Instant,
+    refresh_at: Instant,
 }
 
+/// Samples that are with the writer, kept in case they have to be submitted again.
 struct PendingWrite {
     samples: Vec<HostSample>,
-    answer: Receiver<Result<(), StoreError>>,
+    result: Receiver<Result<(), StoreError>>,
 }
 
-impl Broker {
-    /// Starts the thread; it ends soon after the broker is stopping.
-    pub(super) fn tell_liveness(&self) -> Result<JoinHandle<()>, BrokerError> {
-        let now = monotonic();
-        let retired = RetiredHosts { mark: None, since_ms: HashMap::new(), look_at: now };
-        let watch = LivenessLoop {
-            broker: self.clone(),
-            liveness: Liveness::default(),
-            since: now,
-            shards: OwnShards::Unknown,
-            retired,
-            elsewhere: HashMap::new(),
-            ask_others_at: now,
-            write: None,
-        };
-        spawn("strobe-up", move || watch.run())
-    }
+/// Starts the thread, which ends soon after the broker begins to stop.
+pub(super) fn start(parts: &BrokerParts, services: &Services) -> Result<(), BrokerError> {
+    let now = monotonic();
+    let liveness = LivenessLoop {
+        registry: parts.registry.clone(),
+        plane: Arc::clone(&parts.plane),
+        hosts: Arc::clone(&services.hosts),
+        health: Arc::clone(&services.health),
+        writes: Arc::clone(&services.writes),
+        tracker: LivenessTracker::default(),
+        started_at: now,
+        shards: OwnShards::Unknown,
+        retired: RetiredHosts { targets_mark: None, since_ms: HashMap::new(), refresh_at: now },
+        hosts_at_peers: HashMap::new(),
+        ask_peers_at: now,
+        pending_write: None,
+    };
+
+    let stopping = parts.threads.stop_flag();
+    parts.threads.spawn("strobe-up", move || liveness.run(&stopping))
 }
 
 impl LivenessLoop {
-    fn run(mut self) {
-        while !self.is_stopping() {
-            self.know();
-            self.look();
-            self.store();
-            let wake_at = self.since + Duration::from_millis(self.liveness.wake_ms());
-            while !self.is_stopping() {
-                // `Broker::stop` ends the wait.
+    fn run(mut self, stopping: &StopFlag) {
+        while !stopping.is_set() {
+            self.refresh_own_hosts();
+            self.observe_hosts();
+            self.write_samples();
+
+            // A stopping broker unparks this thread, but parking may also end for no reason.
+            let wake_at = self.started_at + Duration::from_millis(self.tracker.wake_ms());
+            while !stopping.is_set() {
                 let left = wake_at.saturating_duration_since(monotonic());
                 if left.is_zero() {
                     break;
@@ -95,104 +109,101 @@ impl LivenessLoop {
         }
     }
 
-    fn is_stopping(&self) -> bool {
-        self.broker.shared.stopping.load(Ordering::Acquire)
-    }
-
-    /// Looks which hosts are this broker's to tell of.
-    fn know(&mut self) {
-        let shared = &self.broker.shared;
-        let shards = match shared.is_clustered().then(|| shared.cluster.ask(Asked::Report)) {
+    /// Finds out on which hosts this broker has to report.
+    fn refresh_own_hosts(&mut self) {
+        let shards = match self.plane.is_clustered().then(|| self.plane.report()) {
             None => OwnShards::All,
-            Some(Ok(Answer::Report(report))) => OwnShards::of(&report),
-            Some(_) => OwnShards::Unknown,
+            Some(Ok(report)) => OwnShards::of(&report),
+            Some(Err(_)) => OwnShards::Unknown,
         };
-        let now = monotonic();
-        let is_news = self.shards != shards;
+        let have_changed = self.shards != shards;
         self.shards = shards;
-        if matches!(self.shards, OwnShards::Some(_)) && (is_news || self.ask_others_at <= now) {
-            self.ask_others_at = now + ASK_OTHERS_EVERY;
-            self.take_over();
+
+        // Peers are also asked while nothing changes, so that a host that dies together with its broker is known.
+        let now = monotonic();
+        if matches!(self.shards, OwnShards::Some(_)) && (have_changed || self.ask_peers_at <= now) {
+            self.ask_peers_at = now + ASK_PEERS_EVERY;
+            self.register_inherited_hosts();
         }
-        if self.retired.look_at <= now {
-            self.retired.look_at = now + LOOK_AT_RETIRED_EVERY;
-            self.retired.learn(&self.broker);
+
+        if self.retired.refresh_at <= now {
+            self.retired.refresh_at = now + REFRESH_RETIRED_EVERY;
+            self.retired.refresh(&self.plane, &self.hosts);
         }
     }
 
-    /// Makes hosts known that are this broker's by now and were never here. Others are asked now and then,
-    /// so that a host is known that dies together with its broker.
-    fn take_over(&mut self) {
-        let told = self.broker.elsewhere();
-        self.elsewhere.extend(told.into_iter().map(|info| (HostId(info.hello.host), info)));
+    /// Registers the hosts whose shards this broker owns by now, and that were never connected here.
+    fn register_inherited_hosts(&mut self) {
+        let listed = self.hosts.at_peers();
+        self.hosts_at_peers.extend(listed.into_iter().map(|info| (HostId(info.hello.host), info)));
 
-        let registry = &self.broker.shared.registry;
-        let ours = self.elsewhere.extract_if(|id, _| self.shards.have(*id));
-        for (id, info) in ours {
-            if registry.host(id).is_none() {
-                registry.restore(HostInfo { connected: false, ..info });
+        for (id, info) in self.hosts_at_peers.extract_if(|id, _| self.shards.contain(*id)) {
+            // The peer's list may be a minute old or more, so it never replaces what is known here.
+            if self.registry.host(id).is_none() {
+                self.registry.restore(HostInfo { connected: false, ..info });
             }
         }
     }
 
-    fn look(&mut self) {
-        let shared = &self.broker.shared;
+    fn observe_hosts(&mut self) {
+        // While this broker reads no frames, a host's silence says nothing about the host.
         let now = monotonic();
-        let counts = self.broker.counts();
-        let is_reading = counts.turned_at.is_some_and(|at| now < at + STALL);
+        let counts = self.health.net_counts();
+        let is_reading = counts.turned_at.is_some_and(|at| now < at + NETWORK_STALL);
         let is_listening = counts.storing && is_reading;
-        let now_ms = now.saturating_duration_since(self.since).as_millis();
-        let now_ms = u64::try_from(now_ms).unwrap_or(u64::MAX);
-        self.liveness.begin(Look { now_ms, wall_ms: wall_ms(), is_listening });
-        shared.registry.each_host(&mut |info, standing| {
-            let is_registered = !standing.is_revoked() && !self.retired.has(info);
-            if is_registered && self.shards.have(HostId(info.hello.host)) {
+        let now_ms = elapsed_ms(self.started_at);
+        self.tracker.begin_pass(LivenessTick { now_ms, wall_ms: wall_ms(), is_listening });
+
+        self.registry.each_host(&mut |info, certificates| {
+            // Nobody expects a revoked or retired host to send, so it is not reported as down.
+            let is_expected = !certificates.is_revoked() && !self.retired.contains(info);
+            if is_expected && self.shards.contain(HostId(info.hello.host)) {
                 let HostInfo { hello, last_seen_ms, .. } = info;
-                self.liveness.see(HostAccount { hello, last_seen_ms: *last_seen_ms });
+                self.tracker.observe_host(HostAccount { hello, last_seen_ms: *last_seen_ms });
             }
         });
     }
 
-    /// Hands over what is to be told, and looks what became of the last of it.
-    fn store(&mut self) {
-        let samples = match self.write.take() {
-            None => self.liveness.tell(|id| self.shards.have(id)),
-            Some(write) => match write.answer.try_recv() {
+    /// Submits the samples that are due, once the previous ones are stored.
+    fn write_samples(&mut self) {
+        let samples = match self.pending_write.take() {
+            None => self.tracker.finish_pass(|id| self.shards.contain(id)),
+            Some(write) => match write.result.try_recv() {
+                // Nothing piles up behind a slow writer: the next write reports how things are then.
                 Err(TryRecvError::Empty) => {
-                    self.write = Some(write);
+                    self.pending_write = Some(write);
                     return;
                 }
-                Ok(Ok(())) => self.liveness.tell(|id| self.shards.have(id)),
-                // The store says itself why it takes nothing.
+                Ok(Ok(())) => self.tracker.finish_pass(|id| self.shards.contain(id)),
+                // The store failed, and logs why, or its queue was full. The same samples are tried again.
                 Ok(Err(_)) | Err(TryRecvError::Disconnected) => write.samples,
             },
         };
-        if samples.is_empty() {
-            return;
+
+        if !samples.is_empty() {
+            let result = self.writes.submit_host_samples(samples.clone());
+            self.pending_write = Some(PendingWrite { samples, result });
         }
-        let (reply, answer) = sync_channel(1);
-        // A queue that is full drops the reply's end: then it is tried again.
-        let order = Order::HostSamples(samples.clone(), reply);
-        drop(self.broker.shared.orders.try_send(order));
-        self.write = Some(PendingWrite { samples, answer });
     }
 }
 
 impl OwnShards {
-    fn of(report: &Report) -> Self {
+    fn of(report: &ClusterReport) -> Self {
         if report.left {
             return Self::Some(Vec::new());
         }
+        // Without a leader this broker may be cut off, and its shards may have other owners by now.
         if report.leader.is_none() {
             return Self::Unknown;
         }
+
         // A cluster of one gives out no shards at first, and takes every host.
         let is_only = report.members.len() == 1;
         let is_own = |owner: &u64| *owner == report.me || *owner == 0 && is_only;
         Self::Some(report.owners.iter().map(is_own).collect())
     }
 
-    fn have(&self, host: HostId) -> bool {
+    fn contain(&self, host: HostId) -> bool {
         match self {
             Self::All => true,
             Self::Some(own) => own.get(usize::from(Shard::of(host).0)).copied().unwrap_or(false),
@@ -202,29 +213,30 @@ impl OwnShards {
 }
 
 impl RetiredHosts {
-    fn learn(&mut self, broker: &Broker) {
-        let cluster = &broker.shared.cluster;
-        let Ok(mark) = cluster.look(targets::mark) else { return };
-        if self.mark == Some(mark) {
+    /// Reads the retired hosts from the agreed state, and passes the removed ones on to `hosts`.
+    fn refresh(&mut self, plane: &PlaneHandle, hosts: &HostService) {
+        // The whole list is copied out of the plane's thread only when it has changed.
+        let Ok(mark) = plane.read(targets::mark) else { return };
+        if self.targets_mark == Some(mark) {
             return;
         }
-        let Ok(all) = cluster.look(targets::targets) else { return };
+        let Ok(all) = plane.read(targets::targets) else { return };
+
         let removed = all.iter().filter(|target| target.removed_ms != 0);
-        let removed = removed.map(|target| (target.name.clone(), target.removed_ms));
-        broker.shared.removed_hosts.set(removed.collect());
+        hosts.set_removed(removed.map(|target| (target.name.clone(), target.removed_ms)).collect());
         let retired = all.into_iter().filter(|target| target.retired_ms != 0);
         self.since_ms = retired.map(|target| (target.name, target.retired_ms)).collect();
-        self.mark = Some(mark);
+        self.targets_mark = Some(mark);
     }
 
-    /// One that sends again is in use again.
-    fn has(&self, info: &HostInfo) -> bool {
+    fn contains(&self, info: &HostInfo) -> bool {
+        // A host that has sent since it was retired is in use again.
         let since_ms = self.since_ms.get(&info.hello.instance);
         since_ms.is_some_and(|since_ms| info.last_seen_ms <= *since_ms)
     }
 }
 
-/// Without a turn of the network loop for so long, nobody was heard; it says so each half second.
-const STALL: Duration = Duration::from_secs(2);
-const ASK_OTHERS_EVERY: Duration = Duration::from_secs(60);
-const LOOK_AT_RETIRED_EVERY: Duration = Duration::from_secs(2);
+/// The network loop publishes its counts twice a second. If they are older than this, it hears nobody.
+const NETWORK_STALL: Duration = Duration::from_secs(2);
+const ASK_PEERS_EVERY: Duration = Duration::from_secs(60);
+const REFRESH_RETIRED_EVERY: Duration = Duration::from_secs(2);

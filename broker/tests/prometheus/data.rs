@@ -1,6 +1,6 @@
 //! A seeded data set: counters with resets, gauges, gaps, stale markers, several hosts.
 
-use strobe_broker::store::RemoteSeries;
+use strobe_store::RemoteSeries;
 use strobe_wire::schema::Labels;
 
 /// 2023-11-14 22:10:00 UTC; the data covers 55 minutes of it.

@@ -10,10 +10,10 @@ mod server;
 use serde_json::Value;
 use server::Prometheus;
 use std::fmt::Write as _;
-use strobe_broker::api::{Answer, handle};
-use strobe_broker::query::{Deadline, Engine, Limits};
+use strobe_broker::api::{ApiOutcome, handle};
 use strobe_broker::remote_write;
-use strobe_broker::store::{RemoteSeries, Store, StoreConfig, Writer};
+use strobe_promql::{Deadline, QueryEngine, QueryLimits};
+use strobe_store::{OpenedStore, RemoteSeries, StoreConfig, StoreWriter};
 use strobe_wire::message::ApiRequest;
 
 #[test]
@@ -53,18 +53,19 @@ fn answers_equal_those_of_prometheus() {
 }
 
 struct Ours {
-    engine: Engine,
-    writer: Writer,
+    engine: QueryEngine,
+    writer: StoreWriter,
 }
 
 fn store(dir: &std::path::Path, series: &[RemoteSeries]) -> Ours {
     std::fs::create_dir_all(dir).expect("a temporary directory");
     let config = StoreConfig { free_bytes_min: 0, ..StoreConfig::at(dir.to_owned()) };
-    let (store, mut writer, _) = Store::open(config, data::END_MS).expect("a new store");
+    let OpenedStore { store, mut writer, .. } =
+        OpenedStore::open(config, data::END_MS).expect("a new store");
     let body = remote_write::encode(series);
     writer.samples(&remote_write::decode(&body).expect("our own bytes")).expect("room");
     writer.commit(data::END_MS).expect("a commit");
-    Ours { engine: Engine::new(store), writer }
+    Ours { engine: QueryEngine::new(store), writer }
 }
 
 /// Every query at several moments and over two ranges, and the endpoints about labels.
@@ -104,9 +105,9 @@ fn requests() -> Vec<ApiRequest> {
     all
 }
 
-fn ask(engine: &Engine, request: &ApiRequest) -> (u16, Value) {
-    let Answer::Response(response) =
-        handle(engine, &Limits::usual(), request, data::END_MS, Deadline::never())
+fn ask(engine: &QueryEngine, request: &ApiRequest) -> (u16, Value) {
+    let ApiOutcome::Response(response) =
+        handle(engine, &QueryLimits::usual(), request, data::END_MS, Deadline::never())
     else {
         panic!("{request:?} is no write");
     };

@@ -1,4 +1,4 @@
-//! What is asked.
+//! The queries that both engines answer.
 
 pub(crate) const QUERIES: &[&str] = &[
     // Selectors.

@@ -1,16 +1,19 @@
 //! Several brokers of a cluster write to one Redis: each its own blocks, behind the agreed epochs.
 
+use crate::peer::{Peer, enrol, hello, row, schema, wall_ms};
 use crate::support::{
-    Server, ask, base_ms, counts, dir, drive, fill, free_port, mirror, open, start, until,
+    Server, ask, base_ms, counts, dir, drive, fill, free_port, mirror, open, start, until, within,
 };
 use std::path::Path;
 use std::time::Duration;
 use strobe_broker::{Broker, control};
-use strobe_wire::message::ApiRequest;
+use strobe_wire::ids::HostId;
+use strobe_wire::link::{Alpn, DialMode};
+use strobe_wire::message::{ApiRequest, ControlMessage, encode};
 
 const SHARDS: usize = 256;
 
-/// What a broker's owner asks of it; it is done.
+/// Runs an operator's command, which has to succeed.
 pub(crate) fn operate(dir: &Path, what: &str, query: &str) -> String {
     let (path, query) = (format!("/api/strobe/v1/cluster/{what}"), query.to_owned());
     let request = ApiRequest { method: "POST".into(), path, query, ..ApiRequest::default() };
@@ -42,7 +45,7 @@ fn is_settled(broker: &Broker) -> bool {
         && metric(broker, "redis_fenced_shards") == 0
 }
 
-/// Each goes on from its own mark; who does not know the newest owners is refused.
+/// Each broker continues from its own mark. One that does not know the newest owners is refused.
 #[test]
 fn brokers_of_a_cluster_share_a_redis() {
     let (server, base) = (Server::start(free_port(), &[]), base_ms());
@@ -107,6 +110,49 @@ fn brokers_of_a_cluster_share_a_redis() {
     a.stop();
     b.stop();
     for dir in &dirs {
+        std::fs::remove_dir_all(dir).unwrap();
+    }
+}
+
+/// A frame that crossed the redirect was stored by the old owner, and sent again to the new one.
+#[test]
+fn a_frame_that_crosses_the_redirect_is_not_stored() {
+    let dirs = ["a", "b", "c"].map(|name| dir(&format!("redirect-{name}")));
+    let brokers = dirs.each_ref().map(|dir| start(dir, "local"));
+    let (first, host, wait) = (&brokers[0], HostId(7), Duration::from_secs(30));
+    let identity = enrol(first, &first.enrolment_token(wait).unwrap(), host).unwrap();
+    operate(&dirs[0], "init", "");
+    for dir in &dirs[1..] {
+        let token = operate(&dirs[0], "token", "lifetime_ms=60000");
+        operate(dir, "join", &format!("seed={}&token={}", first.quic_addr(), token.trim()));
+    }
+    let is_balanced = |dir: &Path| {
+        let json: serde_json::Value = serde_json::from_str(&operate(dir, "status", "")).unwrap();
+        (0..3).all(|at| Some(60) < json["members"][at]["shards"].as_u64())
+    };
+    within(60, "the shards are spread", || dirs.iter().all(|dir| is_balanced(dir)));
+
+    // Only the owner welcomes the host.
+    let welcomed = brokers.iter().enumerate().find_map(|(at, broker)| {
+        let dial = DialMode::With(Alpn::Agent);
+        let mut peer = Peer::dial(broker.quic_addr(), Some(identity.clone()), &dial);
+        peer.send(encode(&ControlMessage::Hello(hello(host, "a"))));
+        matches!(peer.message(wait), Some(ControlMessage::Welcome { .. })).then_some((at, peer))
+    });
+    let (owner, mut peer) = welcomed.unwrap();
+    peer.send(encode(&ControlMessage::Schema(schema())));
+    peer.frame(&row(host, 1, wall_ms()));
+    peer.acked(1);
+
+    operate(&dirs[owner], "drain", &format!("broker={}", owner + 1));
+    while !matches!(peer.message(wait).unwrap(), ControlMessage::Redirect { .. }) {}
+    peer.frame(&row(host, 2, wall_ms()));
+    while let Some(message) = peer.message(Duration::from_secs(1)) {
+        assert!(!matches!(message, ControlMessage::Ack { .. }), "{message:?}");
+    }
+
+    brokers.iter().for_each(Broker::stop);
+    for dir in dirs {
         std::fs::remove_dir_all(dir).unwrap();
     }
 }

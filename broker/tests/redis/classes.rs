@@ -1,4 +1,4 @@
-//! What an acknowledgement is worth host by host: `wal` beside `wal+redis` on one broker.
+//! Durability classes by host: `wal` beside `wal+redis` on one broker.
 
 use crate::peer::{Peer, enrol, hello, row};
 use crate::support::{Server, ask, dir, free_port, start, start_with, until, wall_ms};
@@ -7,12 +7,12 @@ use std::path::Path;
 use std::time::Duration;
 use strobe_broker::{Broker, control};
 use strobe_wire::ids::HostId;
-use strobe_wire::message::{ApiRequest, Hello, Message};
-use strobe_wire::pki::Identity;
+use strobe_wire::message::{ApiRequest, ControlMessage, Hello};
+use strobe_wire::pki::TlsIdentity;
 
 const GOLD: &str = "[label.\"class=gold\".broker]\ndurability = \"wal+redis\"\n";
 
-/// Puts a text in force; what is said of it.
+/// Applies a configuration and returns the broker's answer.
 fn configure(dir: &Path, text: &str) -> (u16, String) {
     let request = ApiRequest {
         method: "POST".into(),
@@ -25,15 +25,15 @@ fn configure(dir: &Path, text: &str) -> (u16, String) {
     (answer.status, String::from_utf8(answer.body).unwrap())
 }
 
-/// One of this class, enrolled.
-fn member(broker: &Broker, number: u128, class: &str) -> (Hello, Identity) {
+/// Enrols a host of this class.
+fn member(broker: &Broker, number: u128, class: &str) -> (Hello, TlsIdentity) {
     let token = broker.enrolment_token(Duration::from_secs(60)).unwrap();
     let identity = enrol(broker, &token, HostId(number)).unwrap();
     let labels = vec![("class".to_owned(), class.to_owned())];
     (Hello { labels, ..hello(HostId(number), class) }, identity)
 }
 
-fn begin(broker: &Broker, (hello, identity): &(Hello, Identity)) -> (Peer, u64) {
+fn begin(broker: &Broker, (hello, identity): &(Hello, TlsIdentity)) -> (Peer, u64) {
     Peer::begin(broker, identity, hello.clone())
 }
 
@@ -47,7 +47,7 @@ fn send(peer: &mut Peer, host: u128, seqs: std::ops::RangeInclusive<u64>, base: 
 fn hears_nothing(peer: &mut Peer, ms: u64) -> bool {
     match peer.message(Duration::from_millis(ms)) {
         None => peer.closed.is_none(),
-        Some(Message::Ack { .. }) => false,
+        Some(ControlMessage::Ack { .. }) => false,
         Some(other) => panic!("{other:?}"),
     }
 }
@@ -59,8 +59,8 @@ fn rows(broker: &Broker, instance: &str) -> usize {
     value.map_or(0, |value| value.parse().unwrap())
 }
 
-/// Redis hangs: who is of class `wal` is acknowledged as if nothing was, the others wait, and everybody's
-/// rows are seen. A class that changes counts at once, for what waits too.
+/// While Redis hangs, hosts of class `wal` are acknowledged as usual, the others wait, and all rows are
+/// visible. A change of class applies at once, also to acknowledgements that wait.
 #[test]
 fn a_hung_redis_holds_one_class_and_not_the_other() {
     let (dir, base) = (dir("classes"), wall_ms() - 60_000);
@@ -155,7 +155,7 @@ fn a_start_without_redis_names_only_what_redis_has() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// What cannot be is said before it is agreed on.
+/// A configuration that cannot work is refused before it is agreed on.
 #[test]
 fn a_class_that_needs_a_redis_is_refused_without_one() {
     let dir = dir("no-redis");

@@ -3,8 +3,8 @@
 use crate::support::{
     Server, dir, drive, free_port, mirror, open, query, uninterrupted, wall_ms, write_copied_rows,
 };
-use strobe_broker::store::Recovery;
-use strobe_broker::store::redis::{Confirmed, RedisConfig, restore};
+use strobe_store::RecoveryReport;
+use strobe_store::redis::{ConfirmedPosition, RedisConfig, restore};
 use strobe_wire::ids::HostId;
 use strobe_wire::shard::Shard;
 
@@ -29,7 +29,7 @@ fn redis_drops_what_is_old_by_its_own_clock() {
         let old = format!("{}-0", wall_ms() - 31 * MINUTE_MS);
         server.tell(&["XADD", &log_key(), &old, "r", "old"]);
         let (store, mut writer) = open(&dir, base);
-        let confirmed = Confirmed::default();
+        let confirmed = ConfirmedPosition::default();
         confirmed.want(true);
         let mut mirror = mirror(&store, &server.url(), base);
         drive(&mut mirror, base);
@@ -52,7 +52,7 @@ fn a_log_is_lost_by_redis_clock() {
     let (lost, found, base) = (dir("clocks-lost"), dir("clocks-found"), wall_ms());
     let server = server();
     let (store, mut writer) = open(&lost, base);
-    let confirmed = Confirmed::default();
+    let confirmed = ConfirmedPosition::default();
     confirmed.want(true);
     let mirror = mirror(&store, &server.url(), base);
     mirror.epochs().set_broker(2);
@@ -66,7 +66,7 @@ fn a_log_is_lost_by_redis_clock() {
     let (store, mut writer) = open(&found, behind);
     let config = RedisConfig::at(server.url());
     let restored =
-        uninterrupted(|| restore(&config, &mut writer, &mut Recovery::default(), behind));
+        uninterrupted(|| restore(&config, &mut writer, &mut RecoveryReport::default(), behind));
     assert_eq!(restored, 10);
     assert_eq!(query(&store, "node_load1[5m]", base).0, 10);
     drop(writer);

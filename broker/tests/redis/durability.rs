@@ -11,8 +11,8 @@ use std::path::Path;
 use std::time::Duration;
 use strobe_broker::Broker;
 use strobe_broker::remote_write;
-use strobe_broker::store::redis::{Confirmed, RedisConfig, restore};
-use strobe_broker::store::{Recovery, Store, StoreConfig};
+use strobe_store::redis::{ConfirmedPosition, RedisConfig, restore};
+use strobe_store::{OpenedStore, RecoveryReport, StoreConfig};
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::message::ApiRequest;
 
@@ -134,7 +134,7 @@ fn what_nobody_has_is_lost() {
     let server = Server::start(free_port(), &[]);
     let url = server.url();
     for (store, more, in_redis) in [("local", &[][..], 0), (&url, &[], 0), (&url, &BOTH, 6)] {
-        let dir = dir("lost");
+        let dir = dir("nobody-has");
         let broker = start_with(&dir, store, more);
         assert_eq!(write(&broker, "a", wall_ms() - 130_000), 204);
         assert_eq!(samples(&broker), 60);
@@ -179,7 +179,7 @@ fn what_one_node_has_lost_comes_again() {
     let (dir, base) = (dir("node"), wall_ms() - 60_000);
     let server = Server::start(free_port(), &[]);
     let (store, mut writer) = open(&dir, base);
-    let confirmed = Confirmed::default();
+    let confirmed = ConfirmedPosition::default();
     confirmed.want(true);
     let mut log = mirror(&store, &server.url(), base).log(confirmed.clone());
     write_copied_rows(&mut writer, 0..20, base);
@@ -205,7 +205,7 @@ fn what_one_node_has_lost_comes_again() {
 fn refused(dir: &Path, url: &str) -> String {
     let (_store, mut writer) = open(&dir.join("store"), wall_ms());
     let config = RedisConfig::at(url.to_owned());
-    let mut recovery = Recovery::default();
+    let mut recovery = RecoveryReport::default();
     restore(&config, &mut writer, &mut recovery, wall_ms()).unwrap_err().to_string()
 }
 
@@ -216,7 +216,7 @@ fn frames_are_restored_once_with_their_numbers() {
     let server = Server::start(free_port(), &[]);
     {
         let (store, mut writer) = open(&lost, base);
-        let confirmed = Confirmed::default();
+        let confirmed = ConfirmedPosition::default();
         let mut log = mirror(&store, &server.url(), base).log(confirmed.clone());
         log.pass(base);
         write_copied_rows(&mut writer, 0..20, base);
@@ -233,10 +233,10 @@ fn frames_are_restored_once_with_their_numbers() {
         assert_eq!(logged(&server), 50);
     }
     let config = StoreConfig { free_bytes_min: 0, ..StoreConfig::at(found.clone()) };
-    let (store, mut writer, mut recovery) = Store::open(config, base).unwrap();
+    let OpenedStore { store, mut writer, mut recovery } = OpenedStore::open(config, base).unwrap();
     let redis = RedisConfig::at(server.url());
     let restored = uninterrupted(|| {
-        recovery = Recovery::default();
+        recovery = RecoveryReport::default();
         restore(&redis, &mut writer, &mut recovery, base)
     });
     assert_eq!(restored, 50);
@@ -246,12 +246,12 @@ fn frames_are_restored_once_with_their_numbers() {
     assert_eq!(seen.ranges, (0..30).map(|seq| (seq, seq)).collect::<Vec<_>>());
     // One that was cut short is done again, and nothing is there twice.
     std::fs::write(found.join("restoring"), "").unwrap();
-    let mut again = Recovery { records: 30, ..Recovery::default() };
+    let mut again = RecoveryReport { records: 30, ..RecoveryReport::default() };
     assert_eq!(uninterrupted(|| restore(&redis, &mut writer, &mut again, base)), 50);
     assert_eq!(query(&store, "node_load1{rack=\"r1\"}[5m]", base + 60_000), (30, vec![]));
     // A directory that has something of its own is not mixed with it.
     assert_eq!(
-        restore(&redis, &mut writer, &mut Recovery { records: 1, ..recovery }, base).unwrap(),
+        restore(&redis, &mut writer, &mut RecoveryReport { records: 1, ..recovery }, base).unwrap(),
         0
     );
     drop(writer);

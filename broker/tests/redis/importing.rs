@@ -3,10 +3,10 @@
 use crate::support::{Server, base_ms, counts, dir, fill, free_port, mirror, open, query, wall_ms};
 use std::sync::Arc;
 use std::time::Duration;
-use strobe_broker::store::redis::{Epochs, Import, Mirror};
+use strobe_store::redis::{RedisMirror, SegmentImport, ShardEpochs};
 
-fn importing(mirror: Mirror, until: u64, wanted: bool) -> Mirror {
-    mirror.attached(Import { until, wanted }, &Arc::new(Epochs::none()))
+fn importing(mirror: RedisMirror, until: u64, wanted: bool) -> RedisMirror {
+    mirror.attached(SegmentImport { until, wanted }, &Arc::new(ShardEpochs::none()))
 }
 
 /// What is new goes first, and what was before follows, over a restart in the middle: no block is sent twice.
@@ -22,7 +22,7 @@ fn older_segments_follow_and_are_marked() {
     let (before, until) = segments(&dir);
     fill(&mut writer, base);
     let fresh = segments(&dir).0 - before;
-    let pass = |mirror: &mut Mirror, times: usize| {
+    let pass = |mirror: &mut RedisMirror, times: usize| {
         for _ in 0..times {
             let _: Duration = mirror.pass(now);
         }

@@ -8,10 +8,12 @@ mod classes;
 mod clocks;
 mod cluster;
 mod durability;
+mod encryption;
 mod fencing;
 mod importing;
 #[path = "../support/peer.rs"]
 mod peer;
+mod questions;
 mod reading;
 mod rehearsal;
 mod secrets;

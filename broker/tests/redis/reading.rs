@@ -1,4 +1,4 @@
-//! What is read back.
+//! Reading history back from Redis.
 
 use crate::support::{
     Server, ask, base_ms, commands, dir, drive, fill, free_port, mirror, now, open, query, start,
@@ -7,9 +7,9 @@ use crate::support::{
 use nix::sys::signal::Signal;
 use std::path::Path;
 use std::time::Duration;
-use strobe_broker::registry::Registry;
-use strobe_broker::store::redis::Reading;
-use strobe_broker::store::{Store, StoreConfig};
+use strobe_broker::registry::HostRegistry;
+use strobe_store::redis::ArchiveVisibility;
+use strobe_store::{OpenedStore, StoreConfig};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::Hello;
 
@@ -70,7 +70,7 @@ fn what_local_retention_removed_is_read_from_redis() {
         raw_retention_ms: 3_600_000,
         ..StoreConfig::at(dir.clone())
     };
-    let (store, mut writer, _) = Store::open(config.clone(), base).unwrap();
+    let OpenedStore { store, mut writer, .. } = OpenedStore::open(config.clone(), base).unwrap();
     let mut first = mirror(&store, &server.url(), base);
     fill(&mut writer, base);
     drive(&mut first, base);
@@ -86,7 +86,8 @@ fn what_local_retention_removed_is_read_from_redis() {
     drop((writer, store, first));
 
     // A restart does not forget that there is something to ask for.
-    let (store, _writer, _) = Store::open(config, later + 60_000).unwrap();
+    let OpenedStore { store, writer: _writer, .. } =
+        OpenedStore::open(config, later + 60_000).unwrap();
     let mut second = mirror(&store, &server.url(), later + 60_000);
     second.pass(later + 60_000);
     assert_eq!(query(&store, all, base), (60, vec![]));
@@ -144,7 +145,7 @@ fn fill_host(dir: &Path, base: i64) {
     let (_store, mut writer) = open(&dir.join("store"), base);
     write_rows(&mut writer, 0..60, base - 500_000);
     writer.settle(base + 31_000).unwrap();
-    let (registry, _) = Registry::open(dir).unwrap();
+    let registry = HostRegistry::load(dir).unwrap().registry;
     registry.hello(&hello(), base);
     registry.seen(HostId(7), base + 5);
     registry.save(&[], 100).unwrap();
@@ -191,21 +192,21 @@ fn a_store_is_read_when_its_newest_series_are_known() {
     let (leaves, mut writer) = open(&dirs[0], base);
     let (stays, _writer) = open(&dirs[1], base);
     let [mut there, mut here] = [&leaves, &stays].map(|store| mirror(store, &server.url(), base));
-    let id = leaves.shares().unwrap();
+    let id = leaves.redis_store_id().unwrap();
     let mut grow = |end_ms| {
         fill(&mut writer, end_ms);
         drive(&mut there, end_ms);
         there.pass(end_ms);
-        leaves.told_redis()
+        leaves.redis_announcements()
     };
 
     let told = grow(base);
-    assert_eq!(stays.reads_store(id, told), Reading::Never);
+    assert_eq!(stays.reads_store(id, told), ArchiveVisibility::Never);
     here.pass(base);
-    assert_eq!(stays.reads_store(id, told), Reading::Now);
+    assert_eq!(stays.reads_store(id, told), ArchiveVisibility::Now);
     let told = grow(base + 600_000);
-    assert_eq!(stays.reads_store(id, told), Reading::Soon);
+    assert_eq!(stays.reads_store(id, told), ArchiveVisibility::Soon);
     here.pass(base);
-    assert_eq!(stays.reads_store(id, told), Reading::Now, "somebody waits for it");
+    assert_eq!(stays.reads_store(id, told), ArchiveVisibility::Now, "somebody waits for it");
     dirs.iter().for_each(|dir| std::fs::remove_dir_all(dir).unwrap());
 }

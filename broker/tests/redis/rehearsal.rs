@@ -1,4 +1,4 @@
-//! A backup is tried beside the brokers that it is of: what they write to is theirs.
+//! A backup is restored on trial beside the running brokers, and must leave their Redis alone.
 
 use crate::brokers::{epochs, metric, operate};
 use crate::support::{Server, dir, free_port, settings, start, until, within};
@@ -8,7 +8,7 @@ use std::time::Duration;
 use strobe_broker::{Broker, backup, control};
 use strobe_wire::message::ApiRequest;
 
-/// Of a broker that runs, made into a state directory.
+/// Backs up a running broker and restores that into a state directory.
 fn restored(broker: &Path, name: &str) -> std::path::PathBuf {
     let (to, copy) = (dir(&format!("{name}-backup")), dir(name));
     let query = format!("to={}", to.display().to_string().replace('/', "%2F"));

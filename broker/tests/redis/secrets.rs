@@ -17,7 +17,7 @@ fn a_password_is_in_no_answer_and_no_file_but_its_own() {
     for (url, wanted) in [
         (format!("http://u:hunter2@{place}"), "***@"),
         (format!("redis://{place}/hunter2@{place}"), "written %40"),
-        (format!("redis://:hunter3@{place}"), "does not let us in"),
+        (format!("redis://:hunter3@{place}"), "refuses the login"),
     ] {
         let said = try_to(&dir, "share", &share(&url)).unwrap_err();
         assert!(said.contains(wanted) && !said.contains("hunter"), "{said}");

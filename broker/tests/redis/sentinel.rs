@@ -8,8 +8,8 @@ use nix::sys::signal::Signal;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
-use strobe_broker::store::Recovery;
-use strobe_broker::store::redis::{Confirmed, RedisConfig, restore};
+use strobe_store::RecoveryReport;
+use strobe_store::redis::{ConfirmedPosition, RedisConfig, restore};
 
 /// Who is watched, and three who watch.
 struct Watched {
@@ -182,7 +182,7 @@ fn a_log_outlives_its_primary_and_then_its_disk() {
     let url = watched.url();
     {
         let (store, mut writer) = open(&lost, base);
-        let mut log = mirror(&store, &url, base).log(Confirmed::default());
+        let mut log = mirror(&store, &url, base).log(ConfirmedPosition::default());
         write_copied_rows(&mut writer, 0..20, base);
         log.pass(base);
         assert_eq!(log.confirmed().through(), writer.synced());
@@ -196,7 +196,7 @@ fn a_log_outlives_its_primary_and_then_its_disk() {
         });
     }
     let (store, mut writer) = open(&found, base);
-    let mut recovery = Recovery::default();
+    let mut recovery = RecoveryReport::default();
     let config = RedisConfig::at(url);
     uninterrupted(|| restore(&config, &mut writer, &mut recovery, base));
     assert_eq!(query(&store, "node_load1[5m]", base + 60_000), (40, vec![]));
@@ -217,7 +217,7 @@ fn a_primary_and_the_disk_die_at_once() {
         let url = watched.url();
         {
             let (store, mut writer) = open(&lost, base);
-            let mut log = mirror(&store, &url, base).log(Confirmed::default());
+            let mut log = mirror(&store, &url, base).log(ConfirmedPosition::default());
             write_copied_rows(&mut writer, 0..20, base);
             log.pass(base);
             let replica = &watched.servers[1];
@@ -241,7 +241,7 @@ fn a_primary_and_the_disk_die_at_once() {
         let replica = &watched.servers[0];
         within(30, "the next primary", || replica.info("replication").contains("role:master"));
         let (store, mut writer) = open(&found, base);
-        let mut recovery = Recovery::default();
+        let mut recovery = RecoveryReport::default();
         let config = RedisConfig::at(url);
         // Until a quorum of Sentinels names it.
         within(15, "the log to be taken in", || {

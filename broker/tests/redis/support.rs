@@ -9,15 +9,15 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 use strobe_broker::config::{Durability, KEYS};
-use strobe_broker::query::{Deadline, Engine, Limits, Output};
-use strobe_broker::store::redis::{Mirror, MirrorCounts, Parts, RedisConfig};
-use strobe_broker::store::{RemoteSeries, Store, StoreConfig, Writer};
-use strobe_broker::{Broker, Config};
-use strobe_wire::frame::{FrameKind, Header, Row, seal_row};
+use strobe_broker::{Broker, BrokerConfig};
+use strobe_promql::{Deadline, QueryEngine, QueryLimits, QueryOutput};
+use strobe_store::redis::{MirrorCounts, MirrorParts, RedisConfig, RedisMirror};
+use strobe_store::{OpenedStore, RemoteSeries, Store, StoreConfig, StoreWriter};
+use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 use strobe_wire::message::ApiRequest;
-use strobe_wire::schema::{Column, Kind, Labels, Schema};
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 use strobe_wire::settings::Settings;
 
 /// Until `done` says so, at most 15 s.
@@ -207,7 +207,7 @@ pub(crate) fn series(instance: &str, start_ms: i64) -> RemoteSeries {
 }
 
 /// Twenty sources' samples of the ten minutes before `end_ms`, sealed.
-pub(crate) fn fill(writer: &mut Writer, end_ms: i64) {
+pub(crate) fn fill(writer: &mut StoreWriter, end_ms: i64) {
     let all: Vec<_> = (0..20).map(|n| series(&format!("i{n}"), end_ms - 500_000)).collect();
     writer.samples(&all).unwrap();
     writer.commit(end_ms).unwrap();
@@ -233,13 +233,13 @@ pub(crate) fn equal_local(dir: &Path, blocks: &BTreeMap<String, Vec<u8>>) {
     }
 }
 
-pub(crate) fn open(dir: &Path, now_ms: i64) -> (Store, Writer) {
+pub(crate) fn open(dir: &Path, now_ms: i64) -> (Store, StoreWriter) {
     let config = StoreConfig { free_bytes_min: 0, ..StoreConfig::at(dir.to_owned()) };
-    let (store, writer, _) = Store::open(config, now_ms).unwrap();
+    let OpenedStore { store, writer, .. } = OpenedStore::open(config, now_ms).unwrap();
     (store, writer)
 }
 
-pub(crate) fn counts(mirror: &Mirror) -> MirrorCounts {
+pub(crate) fn counts(mirror: &RedisMirror) -> MirrorCounts {
     *mirror.counts().lock().unwrap()
 }
 
@@ -254,7 +254,7 @@ pub(crate) fn whole_hour_ms() -> i64 {
 }
 
 /// Passes until everything is in Redis, at most 30 s.
-pub(crate) fn drive(mirror: &mut Mirror, now_ms: i64) {
+pub(crate) fn drive(mirror: &mut RedisMirror, now_ms: i64) {
     let end = now() + Duration::from_secs(30);
     loop {
         let wait = mirror.pass(now_ms);
@@ -269,19 +269,19 @@ pub(crate) fn drive(mirror: &mut Mirror, now_ms: i64) {
 
 /// What `expr` gives at `at_ms` for one host, and what it says is missing.
 pub(crate) fn query(store: &Store, expr: &str, at_ms: i64) -> (usize, Vec<String>) {
-    let engine = Engine::new(store.for_query());
-    let output = engine.instant(expr, at_ms, &Limits::usual(), Deadline::never()).unwrap();
-    let Output::Matrix(series) = output else { panic!("{expr} is a range") };
+    let engine = QueryEngine::new(store.for_query());
+    let output = engine.instant(expr, at_ms, &QueryLimits::usual(), Deadline::never()).unwrap();
+    let QueryOutput::Matrix(series) = output else { panic!("{expr} is a range") };
     (series.iter().map(|raw| raw.times.len()).sum(), engine.store().warnings())
 }
 
-pub(crate) fn mirror(store: &Store, url: &str, now_ms: i64) -> Mirror {
+pub(crate) fn mirror(store: &Store, url: &str, now_ms: i64) -> RedisMirror {
     mirror_with(store, RedisConfig::at(url.to_owned()), now_ms)
 }
 
-pub(crate) fn mirror_with(store: &Store, config: RedisConfig, now_ms: i64) -> Mirror {
-    let parts = Parts { store, registry: None, stopping: Arc::default(), now_ms, clock: now };
-    Mirror::new(config, parts).unwrap()
+pub(crate) fn mirror_with(store: &Store, config: RedisConfig, now_ms: i64) -> RedisMirror {
+    let parts = MirrorParts { store, registry: None, stopping: Arc::default(), now_ms, clock: now };
+    RedisMirror::new(config, parts).unwrap()
 }
 
 pub(crate) fn start(dir: &Path, url: &str) -> Broker {
@@ -292,13 +292,13 @@ pub(crate) fn start_with(dir: &Path, url: &str, more: &[&str]) -> Broker {
     Broker::start(settings(dir, url, more)).unwrap()
 }
 
-/// What a broker is told that a test starts.
-pub(crate) fn settings(dir: &Path, url: &str, more: &[&str]) -> Config {
+/// The configuration of a broker that a test starts.
+pub(crate) fn settings(dir: &Path, url: &str, more: &[&str]) -> BrokerConfig {
     let dir = dir.to_str().unwrap();
     let args = ["--dir", dir, "--broker-listen", "127.0.0.1:0", "--store", url];
     let args: Vec<String> = args.iter().chain(more).map(|a| (*a).to_owned()).collect();
-    let settings = Settings::load(KEYS, None, &|_| None, &args).unwrap();
-    Config::of(&settings, None, false).unwrap()
+    let settings = Settings::from_sources(KEYS, None, &|_| None, &args).unwrap();
+    BrokerConfig::of(&settings, None, false).unwrap()
 }
 
 pub(crate) fn ask(broker: &Broker, path: &str) -> (u16, String) {
@@ -330,26 +330,30 @@ pub(crate) fn commands(server: &Server, name: &str) -> u64 {
 /// One column of host 7.
 pub(crate) fn load() -> Schema {
     let labels = Labels::default();
-    let column = Column { name: "node_load1".into(), labels, kind: Kind::Gauge { scale: 2 } };
+    let column = Column { name: "node_load1".into(), labels, kind: ColumnKind::Gauge { scale: 2 } };
     Schema { section: "load".into(), columns: vec![column] }
 }
 
 /// Rows of host 7 with these numbers, a second apart, committed.
-pub(crate) fn write_rows(writer: &mut Writer, seqs: std::ops::Range<u64>, from_ms: i64) {
+pub(crate) fn write_rows(writer: &mut StoreWriter, seqs: std::ops::Range<u64>, from_ms: i64) {
     rows_of(writer, seqs, from_ms, Durability::Wal);
 }
 
 /// The same of class `wal+redis`.
-pub(crate) fn write_copied_rows(writer: &mut Writer, seqs: std::ops::Range<u64>, from_ms: i64) {
+pub(crate) fn write_copied_rows(
+    writer: &mut StoreWriter,
+    seqs: std::ops::Range<u64>,
+    from_ms: i64,
+) {
     rows_of(writer, seqs, from_ms, Durability::WalRedis);
 }
 
-fn rows_of(writer: &mut Writer, seqs: std::ops::Range<u64>, from_ms: i64, class: Durability) {
+fn rows_of(writer: &mut StoreWriter, seqs: std::ops::Range<u64>, from_ms: i64, class: Durability) {
     let schema = load();
     writer.schema(&schema).unwrap();
     writer.host(HostId(7), "node", "a", &Labels::of(&[("rack", "r1")])).unwrap();
     for seq in seqs {
-        let header = Header {
+        let header = FrameHeader {
             kind: FrameKind::Row,
             host: HostId(7),
             boot: BootId(1),
@@ -359,7 +363,7 @@ fn rows_of(writer: &mut Writer, seqs: std::ops::Range<u64>, from_ms: i64, class:
             schema: schema.id(),
         };
         let mut slot = [0; FRAME_BYTES_MAX];
-        let row = Row { values: &[150], valid: &[1], scores: &[] };
+        let row = RowPayload { values: &[150], valid: &[1], scores: &[] };
         let length = seal_row(&mut slot, &header, &row).unwrap();
         writer.frame_of(&Bytes::copy_from_slice(&slot[..length]), class).unwrap();
     }

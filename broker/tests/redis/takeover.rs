@@ -1,28 +1,32 @@
 //! What a lost broker of a cluster has left in Redis, and who takes it in.
 
 use crate::support::{
-    Server, dir, free_port, mirror, open, query, uninterrupted, wall_ms, write_copied_rows,
+    Server, dir, free_port, mirror, now, open, query, uninterrupted, wall_ms, write_copied_rows,
 };
 use std::path::Path;
 use std::sync::Arc;
-use strobe_broker::store::redis::{Confirmed, Epochs, Log, RedisConfig, restore};
-use strobe_broker::store::{Recovery, Store, Writer};
+use std::time::Duration;
+use strobe_broker::registry::HostRegistry;
+use strobe_broker::writer::{WriteEvent, WriteLoop};
+use strobe_store::redis::{AckLog, ConfirmedPosition, RedisConfig, ShardEpochs, restore};
+use strobe_store::{RecoveryReport, Store, StoreWriter};
 
 const SHARDS: usize = 256;
 
 /// A broker's store and what sends its log.
 struct One {
     store: Store,
-    writer: Writer,
-    log: Log,
-    confirmed: Confirmed,
-    epochs: Arc<Epochs>,
+    writer: StoreWriter,
+    log: AckLog,
+    confirmed: ConfirmedPosition,
+    epochs: Arc<ShardEpochs>,
 }
 
 impl One {
     fn new(dir: &Path, server: &Server, broker: u64, now_ms: i64) -> Self {
         let (store, writer) = open(dir, now_ms);
-        let (mirror, confirmed) = (mirror(&store, &server.url(), now_ms), Confirmed::default());
+        let (mirror, confirmed) =
+            (mirror(&store, &server.url(), now_ms), ConfirmedPosition::default());
         let (log, epochs) = (mirror.log(confirmed.clone()), mirror.epochs());
         epochs.set_broker(broker);
         Self { store, writer, log, confirmed, epochs }
@@ -45,9 +49,9 @@ impl One {
         for _ in 0..4 {
             self.log.pass(now_ms);
             let Some(taken) = self.confirmed.offered() else { continue };
-            assert_eq!(self.writer.take_in(&taken).unwrap(), Vec::<String>::new());
+            assert_eq!(self.writer.import_recovered(&taken).unwrap(), Vec::<String>::new());
             self.writer.commit(now_ms).unwrap();
-            self.confirmed.took(Some(self.writer.synced()));
+            self.confirmed.report_imported(Some(self.writer.synced()));
             // It says that it is there only when Redis has it under its own name.
             self.log.pass(now_ms);
             self.log.pass(now_ms);
@@ -61,8 +65,8 @@ impl One {
     }
 }
 
-/// The owner of before goes on without knowing of it: it is refused from the moment on at which the new one
-/// reads, and what it still had follows when it knows.
+/// The former owner carries on unaware. It is refused from the moment the new one reads, and what it still
+/// had follows once it knows.
 #[test]
 fn who_was_deposed_acknowledges_nothing_and_what_it_left_is_taken_in_once() {
     let server = Server::start(free_port(), &[]);
@@ -94,7 +98,7 @@ fn who_was_deposed_acknowledges_nothing_and_what_it_left_is_taken_in_once() {
 
     // Its log begins anew, as by a restart: what is marked is not taken again. It tells Redis of itself before
     // it knows who it is, and writes nothing more until it dies.
-    let confirmed = Confirmed::default();
+    let confirmed = ConfirmedPosition::default();
     confirmed.want(true);
     let again = mirror(&new.store, &server.url(), base);
     (new.log, new.epochs, new.confirmed) =
@@ -119,13 +123,52 @@ fn who_was_deposed_acknowledges_nothing_and_what_it_left_is_taken_in_once() {
     for (now_ms, quiet_ms, wanted) in [(base + 100_000, 0, 0), (base + 300_000, 200_000, 60)] {
         server.age_logs(quiet_ms);
         let (store, mut writer) = open(&other, base + 3);
-        let mut recovery = Recovery::default();
+        let mut recovery = RecoveryReport::default();
         let config = RedisConfig::at(server.url());
         let records = uninterrupted(|| restore(&config, &mut writer, &mut recovery, now_ms));
         assert!(wanted <= records && (0 < wanted) == (0 < records), "{records} at {now_ms}");
         drop((writer, store));
     }
     for dir in dirs.iter().chain([&other]) {
+        std::fs::remove_dir_all(dir).unwrap();
+    }
+}
+
+/// Maintenance once committed the first part of a log whose append had failed. The whole log was offered
+/// again, so that part was written twice.
+#[test]
+fn a_log_that_fails_halfway_is_discarded_before_maintenance() {
+    let server = Server::start(free_port(), &[]);
+    let dirs = ["old", "new"].map(|name| dir(&format!("halfway-{name}")));
+    let base = wall_ms() - 60_000;
+    let mut old = One::new(&dirs[0], &server, 1, base);
+    old.hears(1, 5);
+    write_copied_rows(&mut old.writer, 0..20, base);
+    old.log.pass(base);
+
+    // A truncated frame after the twenty good ones makes the append fail.
+    let damage = "local key = redis.call('KEYS', 'monitor:log:{*')[1]
+        local entry = redis.call('XRANGE', key, '-', '+')[1][2]
+        redis.call('XADD', key, '*', 'r', entry[2]:sub(1, -2), 's', entry[4])";
+    server.tell(&["EVAL", damage, "0"]);
+
+    let mut new = One::new(&dirs[1], &server, 2, base + 1);
+    new.hears(2, 6);
+    for step in 0..8 {
+        new.log.pass(base + 20_000 * step);
+    }
+
+    let registry = HostRegistry::load(&dirs[1]).unwrap().registry;
+    let (start, second) = (now(), Duration::from_secs(1));
+    let mut write_loop =
+        WriteLoop::new(new.writer, registry, second, 1, start).behind(new.confirmed, start);
+    let mut events = Vec::new();
+    write_loop.on_timeout(start + second, base, &mut |event| events.push(event));
+    assert_eq!(new.store.counts().samples, 0);
+    assert!(matches!(events.first(), Some(WriteEvent::Stopped)), "{events:?}");
+
+    drop((old, write_loop));
+    for dir in dirs {
         std::fs::remove_dir_all(dir).unwrap();
     }
 }

@@ -5,7 +5,7 @@ use crate::support::{
 };
 use rcgen::{CertificateParams, IsCa, Issuer, KeyPair};
 use std::path::{Path, PathBuf};
-use strobe_broker::store::redis::RedisConfig;
+use strobe_store::redis::RedisConfig;
 
 /// An authority, and what it signed for this machine.
 fn certificates(dir: &Path, name: &str) -> [PathBuf; 3] {

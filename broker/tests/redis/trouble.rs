@@ -8,7 +8,7 @@ use nix::sys::signal::Signal;
 use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 use strobe_broker::remote_write;
-use strobe_broker::store::redis::{Mirror, Parts, RedisConfig};
+use strobe_store::redis::{MirrorParts, RedisConfig, RedisMirror};
 use strobe_wire::message::ApiRequest;
 
 /// So many failures of one kind.
@@ -76,21 +76,21 @@ fn a_user_is_let_in_by_the_url_and_one_without_rights_is_named() {
     let url = |who: &str| format!("redis://{who}@127.0.0.1:{}/3", server.port);
     let pass = |who: &str| {
         let config = RedisConfig { prefix: "p:".into(), ..RedisConfig::at(url(who)) };
-        let parts = Parts {
+        let parts = MirrorParts {
             store: &store,
             registry: None,
             stopping: Arc::default(),
             now_ms: base,
             clock: now,
         };
-        let mut mirror = Mirror::new(config, parts).unwrap();
+        let mut mirror = RedisMirror::new(config, parts).unwrap();
         mirror.pass(base);
         counts(&mirror)
     };
     assert_eq!(pass("bob:secret").failures, failed(1, 1));
     // A query that needs what may be there says why it cannot have it.
     let warnings = query(&store, "x[3h]", base).1.join("; ");
-    assert!(warnings.contains("may not do all that is needed (NOPERM"), "{warnings}");
+    assert!(warnings.contains("lacks permissions (NOPERM"), "{warnings}");
     assert!(!warnings.contains("secret"), "{warnings}");
     assert_eq!(pass("alice:wrong").failures, failed(1, 1));
     let good = pass("alice:secret");
@@ -189,7 +189,7 @@ fn a_wanted_password_is_counted_and_ingest_goes_on() {
     assert_eq!(broker.store().counts().samples, 60);
     let said = said(&server);
     assert_eq!(said.len(), 1, "one sentence, once: {said:?}");
-    let wanted = ["does not let us in (NOAUTH ", "put user and password into broker.store"];
+    let wanted = ["refuses the login (NOAUTH ", "put user and password into broker.store"];
     assert!(wanted.iter().all(|part| said[0].contains(part)) && said[0].len() < 400, "{said:?}");
     broker.stop();
     std::fs::remove_dir_all(dir).unwrap();

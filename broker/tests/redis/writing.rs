@@ -6,7 +6,7 @@ use crate::support::{
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use strobe_broker::store::redis::{Mirror, Parts, RedisConfig};
+use strobe_store::redis::{MirrorParts, RedisConfig, RedisMirror};
 use strobe_wire::ids::HostId;
 
 #[test]
@@ -161,14 +161,14 @@ fn a_stream_is_bounded_and_can_be_left_out() {
     write_rows(&mut writer, 0..2000, base);
     for (queue_max, least, most) in [(0, 0, 0), (300, 300, 500)] {
         let config = RedisConfig { queue_max, ..RedisConfig::at(server.url()) };
-        let parts = Parts {
+        let parts = MirrorParts {
             store: &store,
             registry: None,
             stopping: Arc::default(),
             now_ms: base,
             clock: now,
         };
-        let mut mirror = Mirror::new(config, parts).unwrap();
+        let mut mirror = RedisMirror::new(config, parts).unwrap();
         drive(&mut mirror, base);
         let found = seqs(&stream(&server));
         assert!((least..=most).contains(&found.len()), "{}", found.len());

@@ -4,16 +4,18 @@ use bytes::Bytes;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use strobe_broker::Broker;
-use strobe_wire::frame::{FrameKind, Header, Row, seal_row};
+use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 use strobe_wire::link::{
-    Alpn, ConnId, Dial, Event, Link, LinkConfig, Offload, Progress, Side, Socket, SocketConfig,
-    StreamId,
+    Alpn, ConnId, DialMode, LinkConfig, LinkEvent, LinkSide, LinkSocket, OffloadMode, QuicLink,
+    SocketConfig, SocketProgress, StreamId,
 };
-use strobe_wire::message::{Hello, Incoming, Message, Reader, encode, frame_prefix};
-use strobe_wire::pki::{Identity, Token, request};
-use strobe_wire::schema::{Column, Kind, Labels, Schema};
+use strobe_wire::message::{
+    ControlMessage, Hello, IncomingMessage, MessageReader, encode, frame_prefix,
+};
+use strobe_wire::pki::{CertificateRequest, EnrolmentToken, TlsIdentity};
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 #[expect(clippy::disallowed_methods, reason = "a test on real sockets reads the clock here")]
 pub(crate) fn now() -> Instant {
@@ -26,22 +28,22 @@ pub(crate) fn wall_ms() -> i64 {
 }
 
 pub(crate) struct Peer {
-    link: Link,
-    socket: Socket,
+    link: QuicLink,
+    socket: LinkSocket,
     conn: ConnId,
     stream: StreamId,
-    reader: Reader,
+    reader: MessageReader,
     pub(crate) closed: Option<String>,
 }
 
 impl Peer {
-    pub(crate) fn dial(broker: SocketAddr, identity: Option<Identity>, dial: &Dial) -> Self {
+    pub(crate) fn dial(broker: SocketAddr, identity: Option<TlsIdentity>, dial: &DialMode) -> Self {
         let bind = "127.0.0.1:0".parse().unwrap();
-        let config = SocketConfig { bind, offload: Offload::Off, batch: 4, kernel_bytes: 0 };
-        let mut socket = Socket::bind(&config).unwrap();
-        let mut link = Link::new(&LinkConfig {
+        let config = SocketConfig { bind, offload: OffloadMode::Off, batch: 4, kernel_bytes: 0 };
+        let mut socket = LinkSocket::bind(&config).unwrap();
+        let mut link = QuicLink::new(&LinkConfig {
             identity,
-            side: Side::Agent,
+            side: LinkSide::Agent,
             connections_max: 4,
             whole_datagrams: socket.keeps_datagrams_whole(),
             wall_s: u64::try_from(wall_ms() / 1000).unwrap(),
@@ -54,12 +56,12 @@ impl Peer {
         let stream = loop {
             turn(&mut socket, &mut link);
             match link.poll() {
-                Some(Event::Connected { .. }) => break link.open(conn).unwrap(),
-                Some(Event::Closed { why, .. }) => panic!("not connected: {why}"),
+                Some(LinkEvent::Connected { .. }) => break link.open(conn).unwrap(),
+                Some(LinkEvent::Closed { why, .. }) => panic!("not connected: {why}"),
                 _ => assert!(now() < end, "no handshake in 5 s"),
             }
         };
-        Self { link, socket, conn, stream, reader: Reader::default(), closed: None }
+        Self { link, socket, conn, stream, reader: MessageReader::default(), closed: None }
     }
 
     pub(crate) fn send(&mut self, bytes: Bytes) {
@@ -76,21 +78,21 @@ impl Peer {
     }
 
     /// The next message; `None` when the connection was closed or `wait` is over.
-    pub(crate) fn message(&mut self, wait: Duration) -> Option<Message> {
+    pub(crate) fn message(&mut self, wait: Duration) -> Option<ControlMessage> {
         let end = now() + wait;
         while now() < end {
             turn(&mut self.socket, &mut self.link);
             while let Some(event) = self.link.poll() {
                 match event {
-                    Event::Readable { .. } => {
+                    LinkEvent::Readable { .. } => {
                         let read = self.link.recv(self.conn, self.stream, &mut self.reader);
                         assert!(read.is_ok() || self.closed.is_some());
                     }
-                    Event::Closed { why, .. } => self.closed = Some(why.to_string()),
+                    LinkEvent::Closed { why, .. } => self.closed = Some(why.to_string()),
                     _ => {}
                 }
             }
-            if let Some(Incoming::Control(message)) = self.reader.pull().unwrap() {
+            if let Some(IncomingMessage::Control(message)) = self.reader.pull().unwrap() {
                 return Some(*message);
             }
             if self.closed.is_some() {
@@ -103,53 +105,58 @@ impl Peer {
     pub(crate) fn acked(&mut self, wanted: u64) {
         loop {
             match self.message(Duration::from_secs(5)) {
-                Some(Message::Ack { boot: 1, seq }) if wanted <= seq => return,
-                Some(Message::Ack { .. } | Message::Brokers(_)) => {}
+                Some(ControlMessage::Ack { boot: 1, seq }) if wanted <= seq => return,
+                Some(ControlMessage::Ack { .. } | ControlMessage::Brokers(_)) => {}
                 other => panic!("{other:?} instead of an Ack to {wanted}: {:?}", self.closed),
             }
         }
     }
 
     /// Hello, welcome, schema.
-    pub(crate) fn begin(broker: &Broker, identity: &Identity, hello: Hello) -> (Self, u64) {
-        Self::begin_with(broker, identity, &[Message::Hello(hello)])
+    pub(crate) fn begin(broker: &Broker, identity: &TlsIdentity, hello: Hello) -> (Self, u64) {
+        Self::begin_with(broker, identity, &[ControlMessage::Hello(hello)])
     }
 
     pub(crate) fn begin_with(
         broker: &Broker,
-        identity: &Identity,
-        words: &[Message],
+        identity: &TlsIdentity,
+        words: &[ControlMessage],
     ) -> (Self, u64) {
-        let dial = Dial::With(Alpn::Agent);
+        let dial = DialMode::With(Alpn::Agent);
         let mut peer = Self::dial(broker.quic_addr(), Some(identity.clone()), &dial);
         words.iter().for_each(|word| peer.send(encode(word)));
-        let Some(Message::Welcome { stored_seq, .. }) = peer.message(Duration::from_secs(5)) else {
+        let Some(ControlMessage::Welcome { stored_seq, .. }) = peer.message(Duration::from_secs(5))
+        else {
             panic!("no welcome: {:?}", peer.closed)
         };
-        peer.send(encode(&Message::Schema(schema())));
+        peer.send(encode(&ControlMessage::Schema(schema())));
         (peer, stored_seq)
     }
 }
 
-pub(crate) fn turn(socket: &mut Socket, link: &mut Link) {
+pub(crate) fn turn(socket: &mut LinkSocket, link: &mut QuicLink) {
     link.on_timeout(now());
-    while socket.transmit(now(), link) == Progress::More {}
-    while socket.receive(now(), link).unwrap() == Progress::More {}
-    while socket.transmit(now(), link) == Progress::More {}
+    while socket.transmit(now(), link) == SocketProgress::More {}
+    while socket.receive(now(), link).unwrap() == SocketProgress::More {}
+    while socket.transmit(now(), link) == SocketProgress::More {}
     std::thread::yield_now();
 }
 
-pub(crate) fn enrol(broker: &Broker, token: &Token, host: HostId) -> Result<Identity, String> {
-    let dial = Dial::Enrol { fingerprint: token.fingerprint };
+pub(crate) fn enrol(
+    broker: &Broker,
+    token: &EnrolmentToken,
+    host: HostId,
+) -> Result<TlsIdentity, String> {
+    let dial = DialMode::Enrol { fingerprint: token.fingerprint };
     let mut peer = Peer::dial(broker.quic_addr(), None, &dial);
-    let (key_der, csr) = request().unwrap();
+    let CertificateRequest { key_der, csr_der: csr } = CertificateRequest::generate().unwrap();
     let (secret, role) = (token.secret.to_vec(), "agent".to_owned());
-    peer.send(encode(&Message::Enrol { secret, host: host.0, role, csr }));
+    peer.send(encode(&ControlMessage::Enrol { secret, host: host.0, role, csr }));
     match peer.message(Duration::from_secs(5)) {
-        Some(Message::Enrolled { certificate, ca }) => {
-            Ok(Identity { key_der, certificate_der: certificate, ca_der: ca })
+        Some(ControlMessage::Enrolled { certificate, ca }) => {
+            Ok(TlsIdentity { key_der, certificate_der: certificate, ca_der: ca })
         }
-        Some(Message::Refused { why }) => Err(why),
+        Some(ControlMessage::Refused { why }) => Err(why),
         other => panic!("{other:?}: {:?}", peer.closed),
     }
 }
@@ -167,13 +174,16 @@ pub(crate) fn hello(host: HostId, instance: &str) -> Hello {
 }
 
 pub(crate) fn schema() -> Schema {
-    let column =
-        |name: &str| Column { name: name.into(), labels: Labels::default(), kind: Kind::Float };
+    let column = |name: &str| Column {
+        name: name.into(),
+        labels: Labels::default(),
+        kind: ColumnKind::Float,
+    };
     Schema { section: "host".into(), columns: vec![column("x"), column("y")] }
 }
 
 pub(crate) fn row(host: HostId, seq: u64, time_ms: i64) -> Vec<u8> {
-    let header = Header {
+    let header = FrameHeader {
         kind: FrameKind::Row,
         host,
         boot: BootId(1),
@@ -184,7 +194,7 @@ pub(crate) fn row(host: HostId, seq: u64, time_ms: i64) -> Vec<u8> {
     };
     let values = [1.0, 2.0_f64].map(f64::to_bits);
     let mut out = vec![0; FRAME_BYTES_MAX];
-    let row = Row { values: &values, valid: &[3], scores: &[] };
+    let row = RowPayload { values: &values, valid: &[3], scores: &[] };
     let length = seal_row(&mut out, &header, &row).unwrap();
     out.truncate(length);
     out

@@ -1,70 +1,80 @@
-//! Tables as programs and spreadsheets save them: which sign parts the fields, and how a number is written.
+//! The dialects of CSV that programs and spreadsheets save: encoding, delimiter and number format.
 
 use std::io::{self, BufRead, BufReader, Chain, Cursor, Read};
 use strobe_wire::text_file;
 
-/// A table's bytes from its first line on, and what parts the fields.
+/// A table's bytes from its first line on, and its delimiter.
 pub(super) struct TableText<R> {
     pub(super) rest: Chain<Cursor<Vec<u8>>, BufReader<R>>,
     pub(super) delimiter: u8,
 }
 
-/// Looks at the first line, and at no more of a pipe than that; a table in UTF-16 is read whole.
+/// Detects encoding and delimiter from the first line, without waiting for more of a pipe.
 ///
 /// # Errors
-/// The system's, or that the text is in no encoding.
+/// Reading fails, or the text cannot be decoded.
 pub(super) fn open<R: Read>(input: R) -> io::Result<TableText<R>> {
     let mut input = BufReader::new(input);
     let mut first = Vec::new();
     input.read_until(b'\n', &mut first)?;
+
+    // A zero byte or one of these byte order marks means UTF-16, which is read and converted whole.
     if first.contains(&0) || first.starts_with(b"\xff\xfe") || first.starts_with(b"\xfe\xff") {
         input.read_to_end(&mut first)?;
         first = text_file::decode(first).map_err(io::Error::other)?.into_bytes();
     }
+
+    // UTF-8's byte order mark would become part of the first field.
     if let Some(text) = first.strip_prefix(b"\xef\xbb\xbf") {
         first = text.to_vec();
     }
 
-    // Excel says it so, and hides the line.
+    // Excel names the delimiter in a line `sep=;`, which is not part of the table.
     if let [b's', b'e', b'p', b'=', delimiter, b'\r' | b'\n', ..] = first[..] {
         let end = first.iter().position(|byte| *byte == b'\n').map_or(first.len(), |at| at + 1);
         first.drain(..end);
         return Ok(TableText { rest: Cursor::new(first).chain(input), delimiter });
     }
+
+    // The comma is tried last: beside another delimiter it is a decimal mark.
     let line = first.split(|byte| *byte == b'\n').next().unwrap_or_default();
     let delimiter = *b";\t,".iter().find(|sign| line.contains(sign)).unwrap_or(&b',');
     Ok(TableText { rest: Cursor::new(first).chain(input), delimiter })
 }
 
-/// A number, with a point or a comma before its fraction. Where fields are parted by commas, a comma in one may part
-/// thousands: that is not guessed.
+/// Parses a number with a decimal point or comma, and with any thousands separators.
 ///
 /// # Errors
-/// What is wrong with it.
+/// It is not a number, or it is ambiguous.
 pub(super) fn number(text: &str, delimiter: u8) -> Result<f64, String> {
     let text = text.trim();
     if let Ok(number) = text.parse() {
         return Ok(number);
     }
-    let wrong = || format!("{text:?} is no number");
+
+    // Spaces, also non-breaking ones, and apostrophes only ever separate thousands.
+    let wrong = || format!("{text:?} is not a number");
     let plain: String =
         text.chars().filter(|letter| !" \u{a0}\u{202f}'".contains(*letter)).collect();
     let marks: Vec<char> = plain.chars().filter(|letter| ".,".contains(*letter)).collect();
     let last = *marks.last().ok_or_else(wrong)?;
     let count_of_last = marks.iter().filter(|mark| **mark == last).count();
-    // Of two kinds the last begins a fraction, and there is one fraction.
+
+    // If both kinds of mark occur, the last is the decimal mark, and it may occur only once.
     if 1 < count_of_last && count_of_last < marks.len() {
         return Err(wrong());
     }
+
+    // In a comma-separated file, `1,234` can be read in both ways. That is not guessed.
     let digits_behind = plain.rsplit(last).next().map_or(0, str::len);
     let is_one = marks.len() == 1;
     if is_one && last == ',' && delimiter == b',' && digits_behind == 3 {
         return Err(format!(
-            "{text:?} may have thousands or a fraction behind its comma: write it without"
+            "the comma in {text:?} may separate thousands or decimals: write the number without it"
         ));
     }
 
-    // Of one kind that stands several times, none begins a fraction.
+    // A mark that occurs several times separates thousands.
     let has_fraction = count_of_last == 1;
     let mut number = String::with_capacity(plain.len());
     for (at, letter) in plain.char_indices() {
@@ -98,7 +108,7 @@ mod tests {
         ] {
             assert_eq!(number(text, delimiter), Ok(wanted), "{text}");
         }
-        assert!(number("1,234", b',').unwrap_err().contains("thousands or a fraction"));
+        assert!(number("1,234", b',').unwrap_err().contains("thousands or decimals"));
         for text in ["many", "1.2.3,4,5", "", "12 %", "1-2"] {
             assert!(number(text, b';').is_err(), "{text}");
         }

@@ -1,61 +1,73 @@
-//! How far each broker's audit log is: whoever shortens or changes the log itself, which is a file of that
-//! broker, cannot change this.
+//! The head of each broker's audit log. The log itself is a file on that broker; somebody who shortens or
+//! edits the file cannot change the head recorded here.
 
-use super::{Command, key, load, read, save};
-use crate::command::Refusal;
-use crate::state::State;
+use crate::records::{AgreedKind, EncodedCommand, decode_command, key, load, save};
+use crate::refusal::CommandRefusal;
+use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
 
-/// The end of a log.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_kinds_audit::*;
+
+/// The length and the last hash of an audit log.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub struct Head {
-    /// Entries in it.
+pub struct AuditHead {
+    /// The number of entries.
     #[prost(uint64, tag = "1")]
     pub entries: u64,
-    /// SHA-256 of the last, which is over all before it.
+    /// The SHA-256 of the last entry, which covers all entries before it.
     #[prost(bytes = "vec", tag = "2")]
     pub hash: Vec<u8>,
 }
 
-/// A log has grown.
+/// The command that records a log's new head.
 #[derive(Clone, PartialEq, Message)]
-pub struct Change {
+pub struct AuditChange {
     #[prost(fixed64, tag = "1")]
     log: u64,
     #[prost(message, optional, tag = "2")]
-    head: Option<Head>,
+    head: Option<AuditHead>,
 }
 
-impl Change {
-    /// The log with this random number has so many entries, and ends so.
+impl AuditChange {
+    /// Records the new head of the log whose random id is `log`.
     #[must_use]
-    pub fn grown(log: u64, entries: u64, hash: [u8; 32]) -> Command {
-        Command::of(KIND, &Self { log, head: Some(Head { entries, hash: hash.to_vec() }) })
+    pub fn grown(log: u64, entries: u64, hash: [u8; 32]) -> EncodedCommand {
+        EncodedCommand::encode(
+            KIND,
+            &Self { log, head: Some(AuditHead { entries, hash: hash.to_vec() }) },
+        )
     }
 }
 
-/// The end of a log as it was agreed on.
+/// Returns the agreed head of a log.
 #[must_use]
-pub fn head(state: &State, log: u64) -> Option<Head> {
+pub fn head(state: &AgreedState, log: u64) -> Option<AuditHead> {
     load(state, &key(KIND, &log.to_be_bytes()))
 }
 
-pub(super) fn apply(state: &mut State, body: &Bytes) -> Result<u64, Refusal> {
-    let Change { log, head: to } = read(body)?;
-    let to = to.filter(|head| head.hash.len() == 32).ok_or(Refusal::Malformed)?;
+fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
+    let AuditChange { log, head: new_head } = decode_command(body)?;
+    let new_head =
+        new_head.filter(|head| head.hash.len() == 32).ok_or(CommandRefusal::Malformed)?;
+
+    // A head only moves forward, or a shortened log could be made to look complete.
     let before = head(state, log);
     match &before {
-        Some(before) if to.entries <= before.entries => return Err(Refusal::Version),
-        None if LOGS_MAX <= state.scan(&[KIND]).count() => return Err(Refusal::TooMuch),
+        Some(before) if new_head.entries <= before.entries => return Err(CommandRefusal::Version),
+        None if LOGS_MAX <= state.scan(&[KIND]).count() => return Err(CommandRefusal::TooMuch),
         _ => {}
     }
-    save(state, key(KIND, &log.to_be_bytes()), &to);
-    Ok(to.entries)
+
+    save(state, key(KIND, &log.to_be_bytes()), &new_head);
+    Ok(new_head.entries)
 }
 
-pub(super) const KIND: u8 = 21;
-/// Brokers that ever were, about.
+pub(super) const ENTRY: AgreedKind =
+    AgreedKind { number: KIND, apply, is_kept_from_standalone: true };
+const KIND: u8 = 21;
+/// There is about one log for every broker that ever was a member.
 const LOGS_MAX: usize = 1_000;
 
 #[cfg(test)]
@@ -64,11 +76,11 @@ mod tests {
 
     #[test]
     fn a_log_never_gets_shorter() {
-        let mut state = State::default();
-        assert_eq!(state.run(&Change::grown(7, 1, [1; 32])), Ok(1));
-        assert_eq!(state.run(&Change::grown(7, 3, [3; 32])), Ok(3));
-        assert_eq!(state.run(&Change::grown(7, 3, [4; 32])), Err(Refusal::Version));
-        assert_eq!(state.run(&Change::grown(7, 2, [2; 32])), Err(Refusal::Version));
+        let mut state = AgreedState::default();
+        assert_eq!(state.run(&AuditChange::grown(7, 1, [1; 32])), Ok(1));
+        assert_eq!(state.run(&AuditChange::grown(7, 3, [3; 32])), Ok(3));
+        assert_eq!(state.run(&AuditChange::grown(7, 3, [4; 32])), Err(CommandRefusal::Version));
+        assert_eq!(state.run(&AuditChange::grown(7, 2, [2; 32])), Err(CommandRefusal::Version));
         assert_eq!(head(&state, 7).unwrap().hash, [3; 32]);
         assert_eq!(head(&state, 8), None);
     }

@@ -1,4 +1,4 @@
-//! Who belongs to the cluster.
+//! The brokers that belong to the cluster.
 //!
 //! ```text
 //!   (unknown) --add--> learner --promote--> voter --drain--> draining --leave--> left
@@ -6,47 +6,50 @@
 //!                         +---------- remove (of the dead) -------------------+
 //! ```
 //!
-//! Ids are given out here, from 1, and never twice: who left stays known by id. A broker also has the
-//! number of its disk: one that comes back with another disk is another broker. Who drains says itself
-//! that it leaves, when others have what it had stored.
-//! `up` is what the leader saw of it last.
+//! Ids are assigned here, from 1, and never twice: a broker that left keeps its record. A broker also has a
+//! disk id, and one that comes back with another disk is another broker. A draining broker proposes its own
+//! `leave`, once others have the data that it stored.
 
-use super::{Command, key, load, read, save};
-use crate::command::{self, Refusal};
 use crate::kinds::shards;
-use crate::state::State;
+use crate::records::{AgreedKind, EncodedCommand, decode_command, key, load, load_all, save};
+use crate::refusal::CommandRefusal;
+use crate::session;
+use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_kinds_members::*;
 
 /// A broker that is or was a member.
 #[derive(Clone, PartialEq, Message)]
 pub struct Member {
-    /// Its id.
+    /// Its broker id, which is also its id in raft.
     #[prost(uint64, tag = "1")]
     pub id: u64,
     /// Where peers and agents reach it.
     #[prost(string, tag = "2")]
     pub address: String,
-    /// Its state.
-    #[prost(enumeration = "Stage", tag = "3")]
+    /// Its [`MemberStage`].
+    #[prost(enumeration = "MemberStage", tag = "3")]
     pub stage: i32,
-    /// The number of its disk.
+    /// The id of its disk; see [`crate::NodeIdentity::disk`].
     #[prost(uint64, tag = "4")]
     pub disk: u64,
-    /// Not heard of: it owns no shards until it is.
+    /// Whether the leader last found it silent. While it is down it owns no shards.
     #[prost(bool, tag = "5")]
     pub down: bool,
 }
 
-/// How far a broker belongs.
+/// The stage of a broker's membership.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, prost::Enumeration)]
 #[repr(i32)]
-pub enum Stage {
-    /// Catches up; neither votes nor owns.
+pub enum MemberStage {
+    /// It is catching up, and neither votes nor owns shards.
     Learner = 0,
-    /// Votes and owns.
+    /// It votes and owns shards.
     Voter = 1,
-    /// Votes, and gives its shards and what it has stored away.
+    /// It votes, and is handing over its shards and its data.
     Draining = 2,
     /// Gone for good.
     Left = 3,
@@ -54,8 +57,8 @@ pub enum Stage {
 
 /// A change of the members.
 #[derive(Clone, PartialEq, Message)]
-pub struct Change {
-    #[prost(enumeration = "Verb", tag = "1")]
+pub struct MemberChange {
+    #[prost(enumeration = "MemberVerb", tag = "1")]
     verb: i32,
     #[prost(uint64, tag = "2")]
     id: u64,
@@ -69,7 +72,7 @@ pub struct Change {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, prost::Enumeration)]
 #[repr(i32)]
-enum Verb {
+enum MemberVerb {
     Nothing = 0,
     Add = 1,
     Promote = 2,
@@ -79,147 +82,163 @@ enum Verb {
     Report = 6,
 }
 
-impl Change {
-    /// A new broker; the outcome is its id, the same one if its disk is known already.
+impl MemberChange {
+    /// Adds a broker as a learner. The outcome is its id: the same as before if its disk is known already.
     #[must_use]
-    pub fn add(address: &str, disk: u64) -> Command {
+    pub fn add(address: &str, disk: u64) -> EncodedCommand {
         let address = address.to_owned();
-        Self { verb: Verb::Add.into(), address, disk, ..Self::default() }.command()
+        Self { verb: MemberVerb::Add.into(), address, disk, ..Self::default() }.command()
     }
 
-    /// A learner has caught up.
+    /// Makes a voter of a learner that has caught up.
     #[must_use]
-    pub fn promote(id: u64) -> Command {
-        Self { verb: Verb::Promote.into(), id, ..Self::default() }.command()
+    pub fn promote(id: u64) -> EncodedCommand {
+        Self { verb: MemberVerb::Promote.into(), id, ..Self::default() }.command()
     }
 
-    /// A voter shall give its shards away and then leave.
+    /// Tells a voter to hand over its shards and then leave.
     #[must_use]
-    pub fn drain(id: u64) -> Command {
-        Self { verb: Verb::Drain.into(), id, ..Self::default() }.command()
+    pub fn drain(id: u64) -> EncodedCommand {
+        Self { verb: MemberVerb::Drain.into(), id, ..Self::default() }.command()
     }
 
-    /// A draining broker has nothing left that others lack: it says so itself.
+    /// Ends a drain. The draining broker proposes this itself, once others have all its data.
     #[must_use]
-    pub fn leave(id: u64) -> Command {
-        Self { verb: Verb::Leave.into(), id, ..Self::default() }.command()
+    pub fn leave(id: u64) -> EncodedCommand {
+        Self { verb: MemberVerb::Leave.into(), id, ..Self::default() }.command()
     }
 
-    /// A broker is gone for good, without a drain.
+    /// Removes a broker for good, without a drain.
     #[must_use]
-    pub fn remove(id: u64) -> Command {
-        Self { verb: Verb::Remove.into(), id, ..Self::default() }.command()
+    pub fn remove(id: u64) -> EncodedCommand {
+        Self { verb: MemberVerb::Remove.into(), id, ..Self::default() }.command()
     }
 
-    /// A broker is, or is no longer, heard of.
+    /// Records whether the leader hears from a broker.
     #[must_use]
-    pub fn report(id: u64, up: bool) -> Command {
-        Self { verb: Verb::Report.into(), id, up, ..Self::default() }.command()
+    pub fn report(id: u64, up: bool) -> EncodedCommand {
+        Self { verb: MemberVerb::Report.into(), id, up, ..Self::default() }.command()
     }
 
-    fn command(&self) -> Command {
-        Command::of(KIND, self)
+    fn command(&self) -> EncodedCommand {
+        EncodedCommand::encode(KIND, self)
     }
 }
 
-/// One member, also one that left.
+/// Returns the member with this id, even if it has left.
 #[must_use]
-pub fn member(state: &State, id: u64) -> Option<Member> {
+pub fn member(state: &AgreedState, id: u64) -> Option<Member> {
     load(state, &key(KIND, &id.to_be_bytes()))
 }
 
-/// Every member there ever was, by id.
+/// Returns all present and former members, ordered by id.
 #[must_use]
-pub fn members(state: &State) -> Vec<Member> {
-    super::all(state, KIND)
+pub fn members(state: &AgreedState) -> Vec<Member> {
+    load_all(state, KIND)
 }
 
 /// Whether the broker belongs to the cluster now.
 #[must_use]
-pub fn is_member(state: &State, id: u64) -> bool {
-    member(state, id).is_some_and(|member| member.stage() != Stage::Left)
+pub fn is_member(state: &AgreedState, id: u64) -> bool {
+    member(state, id).is_some_and(|member| member.stage() != MemberStage::Left)
 }
 
-/// Of a cluster that was just made by its first broker.
+/// Returns the state of a new cluster, whose only member is its first broker.
 #[must_use]
-pub fn first_state(id: u64, address: &str, disk: u64) -> State {
-    let mut state = State::default();
+pub fn first_state(id: u64, address: &str, disk: u64) -> AgreedState {
+    let mut state = AgreedState::default();
     let address = address.to_owned();
-    let first = Member { id, address, stage: Stage::Voter.into(), disk, down: false };
+    let first = Member { id, address, stage: MemberStage::Voter.into(), disk, down: false };
     put(&mut state, &first);
     state
 }
 
-/// After a restore: this one is all there is, with another disk.
-pub(crate) fn only(state: &mut State, id: u64, address: &str, disk: u64) {
+/// After a restore, makes this broker, with its new disk, the only member.
+pub(crate) fn reset_to_one(state: &mut AgreedState, id: u64, address: &str, disk: u64) {
     for mut other in members(state) {
-        // Their lives begin anew: of what they proposed nothing is under way any more.
-        command::forget(state, other.id);
-        other.stage = Stage::Left.into();
+        // A new store counts its lives from the start again, and an old session would refuse them as stale.
+        session::forget(state, other.id);
+        other.stage = MemberStage::Left.into();
         put(state, &other);
     }
+
     let address = address.to_owned();
-    put(state, &Member { id, address, stage: Stage::Voter.into(), disk, down: false });
+    put(state, &Member { id, address, stage: MemberStage::Voter.into(), disk, down: false });
 }
 
-pub(super) fn apply(state: &mut State, body: &Bytes) -> Result<u64, Refusal> {
-    let change: Change = read(body)?;
-    if change.verb() == Verb::Add {
+fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
+    let change: MemberChange = decode_command(body)?;
+    if change.verb() == MemberVerb::Add {
         return add(state, change);
     }
-    let mut member = member(state, change.id).ok_or(Refusal::NoBroker)?;
-    let then = match (change.verb(), member.stage()) {
-        (_, Stage::Left) => return Err(Refusal::BrokerState),
-        (Verb::Promote, Stage::Learner) => Stage::Voter,
-        (Verb::Drain, Stage::Voter) => Stage::Draining,
-        (Verb::Leave, Stage::Draining) if shards::owned_by(state, member.id) == 0 => Stage::Left,
-        (Verb::Leave, Stage::Draining) => return Err(Refusal::OwnsShards),
-        (Verb::Remove, _) => Stage::Left,
-        (Verb::Report, stage) => {
+
+    let mut member = member(state, change.id).ok_or(CommandRefusal::NoBroker)?;
+    let next_stage = match (change.verb(), member.stage()) {
+        (_, MemberStage::Left) => return Err(CommandRefusal::BrokerState),
+        (MemberVerb::Promote, MemberStage::Learner) => MemberStage::Voter,
+        (MemberVerb::Drain, MemberStage::Voter) => MemberStage::Draining,
+        (MemberVerb::Leave, MemberStage::Draining) if shards::owned_by(state, member.id) == 0 => {
+            MemberStage::Left
+        }
+        (MemberVerb::Leave, MemberStage::Draining) => return Err(CommandRefusal::OwnsShards),
+
+        // Unlike `Leave`, this does not wait for the shards to move: the controller reassigns them
+        // afterwards.
+        (MemberVerb::Remove, _) => MemberStage::Left,
+        (MemberVerb::Report, stage) => {
             member.down = !change.up;
             stage
         }
-        (Verb::Nothing, _) => return Err(Refusal::Malformed),
-        _ => return Err(Refusal::BrokerState),
+        (MemberVerb::Nothing, _) => return Err(CommandRefusal::Malformed),
+        _ => return Err(CommandRefusal::BrokerState),
     };
-    let was_voter = member.stage() == Stage::Voter;
-    if was_voter && then != Stage::Voter && voters(state) == 1 {
-        return Err(Refusal::LastVoter);
+
+    // Only voters are given shards, so one has to remain.
+    let was_voter = member.stage() == MemberStage::Voter;
+    if was_voter && next_stage != MemberStage::Voter && voter_count(state) == 1 {
+        return Err(CommandRefusal::LastVoter);
     }
-    member.set_stage(then);
+
+    member.set_stage(next_stage);
     put(state, &member);
-    if then == Stage::Left {
-        command::forget(state, member.id);
+    if next_stage == MemberStage::Left {
+        session::forget(state, member.id);
     }
     Ok(member.id)
 }
 
-fn add(state: &mut State, change: Change) -> Result<u64, Refusal> {
+fn add(state: &mut AgreedState, change: MemberChange) -> Result<u64, CommandRefusal> {
     let known = members(state);
+
+    // A broker that missed the answer asks again, and must not be added twice.
     if let Some(same) = known.iter().find(|member| member.disk == change.disk) {
-        let left = same.stage() == Stage::Left;
-        return if left { Err(Refusal::BrokerState) } else { Ok(same.id) };
+        let left = same.stage() == MemberStage::Left;
+        return if left { Err(CommandRefusal::BrokerState) } else { Ok(same.id) };
     }
-    let now = known.iter().filter(|member| member.stage() != Stage::Left).count();
-    if MEMBERS_MAX <= now || ADDRESS_BYTES_MAX < change.address.len() {
-        return Err(Refusal::TooMuch);
+
+    let member_count = known.iter().filter(|member| member.stage() != MemberStage::Left).count();
+    if MEMBERS_MAX <= member_count || ADDRESS_BYTES_MAX < change.address.len() {
+        return Err(CommandRefusal::TooMuch);
     }
-    // Who left keeps its place, so the highest id is the highest there ever was.
+
+    // Brokers that left keep their records, so this id has never been used.
     let id = known.iter().map(|member| member.id).max().unwrap_or(0) + 1;
-    let Change { address, disk, .. } = change;
-    put(state, &Member { id, address, stage: Stage::Learner.into(), disk, down: false });
+    let MemberChange { address, disk, .. } = change;
+    put(state, &Member { id, address, stage: MemberStage::Learner.into(), disk, down: false });
     Ok(id)
 }
 
-fn voters(state: &State) -> usize {
-    members(state).iter().filter(|member| member.stage() == Stage::Voter).count()
+fn voter_count(state: &AgreedState) -> usize {
+    members(state).iter().filter(|member| member.stage() == MemberStage::Voter).count()
 }
 
-fn put(state: &mut State, member: &Member) {
+fn put(state: &mut AgreedState, member: &Member) {
     save(state, key(KIND, &member.id.to_be_bytes()), member);
 }
 
-pub(super) const KIND: u8 = 1;
+pub(super) const ENTRY: AgreedKind =
+    AgreedKind { number: KIND, apply, is_kept_from_standalone: false };
+const KIND: u8 = 1;
 const MEMBERS_MAX: usize = 128;
 const ADDRESS_BYTES_MAX: usize = 256;
 
@@ -227,32 +246,36 @@ const ADDRESS_BYTES_MAX: usize = 256;
 mod tests {
     use super::*;
 
-    fn run(state: &mut State, command: &Command) -> Result<u64, Refusal> {
+    fn run(state: &mut AgreedState, command: &EncodedCommand) -> Result<u64, CommandRefusal> {
         apply(state, &command.body)
     }
 
     #[test]
     fn no_id_is_given_out_twice() {
         let mut state = first_state(1, "a:1", 1);
-        assert_eq!(run(&mut state, &Change::add("b:1", 2)), Ok(2));
-        assert_eq!(run(&mut state, &Change::add("b:1", 2)), Ok(2), "it asked again");
-        assert_eq!(run(&mut state, &Change::remove(2)), Ok(2));
-        assert_eq!(run(&mut state, &Change::add("b:1", 2)), Err(Refusal::BrokerState));
-        assert_eq!(run(&mut state, &Change::add("b:1", 3)), Ok(3));
+        assert_eq!(run(&mut state, &MemberChange::add("b:1", 2)), Ok(2));
+        assert_eq!(run(&mut state, &MemberChange::add("b:1", 2)), Ok(2), "it asked again");
+        assert_eq!(run(&mut state, &MemberChange::remove(2)), Ok(2));
+        assert_eq!(run(&mut state, &MemberChange::add("b:1", 2)), Err(CommandRefusal::BrokerState));
+        assert_eq!(run(&mut state, &MemberChange::add("b:1", 3)), Ok(3));
     }
 
     #[test]
     fn a_broker_goes_through_its_stages_in_order() {
         let mut state = first_state(1, "a:1", 1);
-        assert_eq!(run(&mut state, &Change::drain(1)), Err(Refusal::LastVoter));
-        assert_eq!(run(&mut state, &Change::remove(1)), Err(Refusal::LastVoter));
-        run(&mut state, &Change::add("b:1", 2)).unwrap();
-        assert_eq!(run(&mut state, &Change::drain(2)), Err(Refusal::BrokerState));
-        run(&mut state, &Change::promote(2)).unwrap();
-        assert_eq!(run(&mut state, &Change::promote(2)), Err(Refusal::BrokerState));
-        run(&mut state, &shards::Change::moves(&[(3, 0, 1)])).unwrap_err();
-        run(&mut state, &Change::drain(1)).unwrap();
-        assert_eq!(run(&mut state, &Change::leave(1)), Ok(1));
+        assert_eq!(run(&mut state, &MemberChange::drain(1)), Err(CommandRefusal::LastVoter));
+        assert_eq!(run(&mut state, &MemberChange::remove(1)), Err(CommandRefusal::LastVoter));
+        run(&mut state, &MemberChange::add("b:1", 2)).unwrap();
+        assert_eq!(run(&mut state, &MemberChange::drain(2)), Err(CommandRefusal::BrokerState));
+        run(&mut state, &MemberChange::promote(2)).unwrap();
+        assert_eq!(run(&mut state, &MemberChange::promote(2)), Err(CommandRefusal::BrokerState));
+        run(
+            &mut state,
+            &shards::ShardChange::reassign([shards::ShardMove { shard: 3, epoch: 0, to: 1 }]),
+        )
+        .unwrap_err();
+        run(&mut state, &MemberChange::drain(1)).unwrap();
+        assert_eq!(run(&mut state, &MemberChange::leave(1)), Ok(1));
         assert!(!is_member(&state, 1));
     }
 }

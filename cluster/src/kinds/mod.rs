@@ -1,98 +1,134 @@
-//! The kinds of things the cluster agrees on, each a file: its records, its commands, and what a
-//! command does to the state.
+//! The kinds of things that the cluster agrees on. Each is one file with its records, its commands, and
+//! what a command does to the state.
 //!
-//! A new kind is a file with a number of its own here, and a line in `apply`. Numbers and
-//! protobuf tags are in logs, snapshots and other brokers: they never change. What a command
-//! does is the same on every node: it looks at the state and itself, at no clock.
+//! To add a kind, write such a file with an unused `KIND` number and an `ENTRY`, and add that to `KINDS`
+//! below. Kind numbers and protobuf tags are in logs, snapshots and other brokers, so they never change. A
+//! command must do the same on every node: it may read the state and itself, but no clock. It must make all
+//! its checks before its first write, because a refusal rolls nothing back.
 
+pub mod accounts;
+pub mod alerts;
 pub mod audit;
+pub mod documents;
 pub mod hosts;
 pub mod members;
 pub mod revocations;
 pub mod rollouts;
 pub mod shards;
+pub mod sign_ins;
 pub mod targets;
 pub mod tokens;
 pub mod versions;
 
-use crate::command::Refusal;
-use crate::state::State;
+pub use crate::batches::{RecordView, RecordWrite};
+pub use crate::records::EncodedCommand;
+
+use crate::records::AgreedKind;
+use crate::refusal::CommandRefusal;
+use crate::session;
+use crate::state::AgreedState;
 use bytes::Bytes;
-use prost::Message;
 
-/// The outcome of a command; `None` is a kind that this version does not know.
-pub(crate) fn apply(state: &mut State, kind: u32, body: &Bytes) -> Option<Result<u64, Refusal>> {
-    Some(match u8::try_from(kind).ok()? {
-        members::KIND => members::apply(state, body),
-        shards::KIND => shards::apply(state, body),
-        hosts::KIND => hosts::apply(state, body),
-        versions::KIND => versions::apply(state, body),
-        targets::KIND => targets::apply(state, body),
-        tokens::KIND => tokens::apply(state, body),
-        revocations::KIND => revocations::apply(state, body),
-        rollouts::KIND => rollouts::apply(state, body),
-        audit::KIND => audit::apply(state, body),
-        _ => return None,
-    })
-}
+#[doc(hidden)]
+pub use crate::deprecated::names::in_kinds::*;
 
-/// A kind's number and the bytes of a command of it, as [`crate::Node::propose`] takes them.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Command {
-    pub(crate) kind: u32,
-    pub(crate) body: Bytes,
-}
+/// Every kind, in the order of their numbers.
+const KINDS: &[AgreedKind] = &[
+    members::ENTRY,
+    shards::ENTRY,
+    hosts::ENTRY,
+    versions::ENTRY,
+    tokens::ENTRY,
+    revocations::ENTRY,
+    targets::ENTRY,
+    rollouts::ENTRY,
+    audit::ENTRY,
+    documents::ENTRY,
+    alerts::ENTRY,
+    accounts::ENTRY,
+    sign_ins::ENTRY,
+];
 
-impl Command {
-    fn of(kind: u8, message: &impl Message) -> Self {
-        Self { kind: u32::from(kind), body: message.encode_to_vec().into() }
+// Two kinds with one number would get each other's commands and overwrite each other's records.
+const _: () = {
+    let (mut previous, mut rest) = (session::KIND, KINDS);
+    while let [kind, tail @ ..] = rest {
+        assert!(previous < kind.number, "the numbers in KINDS must be unique and ascend");
+        (previous, rest) = (kind.number, tail);
+    }
+};
+
+impl AgreedState {
+    /// Applies a command directly, for a standalone broker, which has no log.
+    ///
+    /// # Errors
+    /// The command was refused, and changed nothing.
+    pub fn run(&mut self, command: &EncodedCommand) -> Result<u64, CommandRefusal> {
+        let outcome = apply(self, command.kind, &command.body);
+
+        // No store asks such a state what has changed, so the list would grow with every new key.
+        self.forget_changes();
+        outcome.unwrap_or(Err(CommandRefusal::Malformed))
     }
 
-    #[cfg(test)]
-    pub(crate) fn into_body(self) -> (u32, Bytes) {
-        (self.kind, self.body)
+    /// Copies the records of a standalone broker into the state of the cluster that it founds.
+    pub(crate) fn copy_from_standalone(&mut self, standalone: &Self) {
+        for kind in KINDS.iter().filter(|kind| kind.is_kept_from_standalone) {
+            for (key, value) in standalone.scan(&[kind.number]) {
+                self.put(key.to_vec(), value.to_vec());
+            }
+        }
     }
 }
 
-/// Equal while neither the members nor the owners of shards change.
+impl EncodedCommand {
+    /// Whether it is a command of [`documents`] or [`alerts`].
+    #[must_use]
+    pub fn is_about_alerting(&self) -> bool {
+        [documents::ENTRY.number, alerts::ENTRY.number].map(u32::from).contains(&self.kind)
+    }
+
+    /// Encodes the command for the log of a standalone broker.
+    #[must_use]
+    pub fn to_bytes(&self) -> Vec<u8> {
+        let kind = u8::try_from(self.kind).expect("every command is made from a kind's number");
+        [&[kind], self.body.as_ref()].concat()
+    }
+
+    /// Reads what [`Self::to_bytes`] has returned.
+    #[must_use]
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let (kind, body) = bytes.split_first()?;
+        Some(Self { kind: u32::from(*kind), body: Bytes::copy_from_slice(body) })
+    }
+}
+
+/// Applies a command and returns its outcome, or `None` if this version does not know the kind.
+pub(crate) fn apply(
+    state: &mut AgreedState,
+    kind: u32,
+    body: &Bytes,
+) -> Option<Result<u64, CommandRefusal>> {
+    let kind = KINDS.iter().find(|known| u32::from(known.number) == kind)?;
+    Some((kind.apply)(state, body))
+}
+
+/// Returns a fingerprint that changes whenever the members or the owners of shards do.
 #[must_use]
-pub fn placement(state: &State) -> [u128; 2] {
-    [state.hash_of(members::KIND), state.hash_of(shards::KIND)]
+pub fn placement(state: &AgreedState) -> [u128; 2] {
+    [state.hash_of(members::ENTRY.number), state.hash_of(shards::ENTRY.number)]
 }
 
-/// Kinds of which a broker by itself has a state as well; making a cluster of it takes them along.
-pub(crate) const OF_ONE: [u8; 3] = [versions::KIND, audit::KIND, targets::KIND];
-
-pub(crate) fn key(kind: u8, rest: &[u8]) -> Vec<u8> {
-    let mut key = Vec::with_capacity(1 + rest.len());
-    key.push(kind);
-    key.extend_from_slice(rest);
-    key
+/// Returns a fingerprint that changes whenever users, keys or sessions do.
+pub(crate) fn access_mark(state: &AgreedState) -> [u128; 2] {
+    [accounts::mark(state), sign_ins::mark(state)]
 }
-
-pub(crate) fn load<M: Message + Default>(state: &State, key: &[u8]) -> Option<M> {
-    M::decode(state.get(key)?).ok()
-}
-
-pub(crate) fn save(state: &mut State, key: Vec<u8>, record: &impl Message) {
-    state.put(key, record.encode_to_vec());
-}
-
-fn all<M: Message + Default>(state: &State, kind: u8) -> Vec<M> {
-    state.scan(&[kind]).filter_map(|(_, value)| M::decode(value).ok()).collect()
-}
-
-fn read<M: Message + Default>(body: &Bytes) -> Result<M, Refusal> {
-    M::decode(body.clone()).map_err(|_| Refusal::Malformed)
-}
-
-/// Of [`crate::command`].
-pub(crate) const SESSIONS: u8 = 0;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::{Envelope, apply};
+    use crate::command::{CommandEnvelope, apply};
+    use prost::Message;
 
     /// A log of every command, as version 1 wrote it, makes the state that version 1 made of it.
     /// A change that breaks this breaks rolling upgrades: give the new meaning a tag of its own.
@@ -101,23 +137,27 @@ mod tests {
         let mut state = members::first_state(1, "10.0.0.1:7801", 0x1111);
         let token = [7; 32];
         let commands = [
-            members::Change::add("10.0.0.2:7801", 0x2222),
-            members::Change::promote(2),
-            members::Change::report(2, false),
-            shards::Change::moves(&[(17, 0, 1), (255, 0, 1)]),
-            shards::Change::moves(&[(17, 1, 2)]),
-            hosts::Change::put(9, "web-1", "eu,db", 1_000),
-            hosts::Change::put(8, "web-2", "", 2_000),
-            hosts::Change::forget(9),
-            versions::Change::put(0, "ann", "first", "interval = 1", 5_000),
-            tokens::Change::issue(token, 90_000, 5_000),
-            tokens::Change::redeem(token, 6_000),
-            members::Change::drain(2),
+            members::MemberChange::add("10.0.0.2:7801", 0x2222),
+            members::MemberChange::promote(2),
+            members::MemberChange::report(2, false),
+            shards::ShardChange::reassign([
+                shards::ShardMove { shard: 17, epoch: 0, to: 1 },
+                shards::ShardMove { shard: 255, epoch: 0, to: 1 },
+            ]),
+            shards::ShardChange::reassign([shards::ShardMove { shard: 17, epoch: 1, to: 2 }]),
+            hosts::HostChange::put(9, "web-1", "eu,db", 1_000),
+            hosts::HostChange::put(8, "web-2", "", 2_000),
+            hosts::HostChange::forget(9),
+            versions::VersionChange::put(0, "ann", "first", "interval = 1", 5_000),
+            tokens::TokenChange::issue(token, 90_000, 5_000),
+            tokens::TokenChange::redeem(token, 6_000),
+            members::MemberChange::drain(2),
         ];
         let mut log = String::new();
         for (number, command) in (1..).zip(commands) {
-            let (kind, body) = command.into_body();
-            let envelope = Envelope { broker: 1, life: 1, number, settled: number, kind, body };
+            let EncodedCommand { kind, body } = command;
+            let envelope =
+                CommandEnvelope { broker: 1, life: 1, number, settled: number, kind, body };
             let bytes = envelope.encode_to_vec();
             let applied = apply(&mut state, &bytes).unwrap().unwrap();
             log += &format!("{} {:?}\n", hex(&bytes), applied.outcome);
@@ -125,6 +165,27 @@ mod tests {
         log += &format!("{}\n{:032x}\n", hex(&state.image()), state.hash());
         let golden = include_str!("golden.txt");
         assert!(golden == log, "the state or log differs from version 1's; now:\n{log}");
+    }
+
+    /// The same for the commands of alerting.
+    #[test]
+    fn documents_and_alerts_keep_their_encoding() {
+        let mut state = members::first_state(1, "a:1", 1);
+        let writes = || vec![RecordWrite { key: b"k".to_vec(), value: Some(b"v".to_vec()) }];
+        let held = alerts::AlertingFence { epoch: 1, holder: 1 };
+        let commands = [
+            documents::change(0, writes()),
+            vec![alerts::fence(&state).claim(1)],
+            held.write(0, writes()),
+            vec![held.release()],
+        ];
+
+        let mut log = String::new();
+        for command in commands.concat() {
+            log += &format!("{} {:?}\n", hex(&command.to_bytes()), state.run(&command));
+        }
+        log += &format!("{}\n", hex(&state.image()));
+        assert!(include_str!("golden_alerting.txt") == log, "the encoding differs; now:\n{log}");
     }
 
     fn hex(bytes: &[u8]) -> String {

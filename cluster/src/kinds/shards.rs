@@ -1,65 +1,69 @@
-//! Who owns which shard, and in which epoch.
+//! The owner and the epoch of each shard.
 //!
-//! Every change of owner raises the shard's epoch by one, and names the epoch that it was planned in:
-//! two leaders that plan at once cannot both move it. Writes to a shared store carry the epoch; a
-//! store refuses what is older than it has seen.
+//! Every change of owner raises the shard's epoch by one, and names the epoch in which it was planned, so
+//! two leaders that plan at once cannot both move it. Writes to a shared store carry the epoch, and the
+//! store refuses one that is older than the newest it has seen.
 
-use super::members::{self, Stage};
-use super::{Command, key, load, read, save};
-use crate::command::Refusal;
-use crate::plant::Plant;
-use crate::state::State;
+use super::members::{self, MemberStage};
+use crate::failpoint::PlantedBug;
+use crate::records::{AgreedKind, EncodedCommand, decode_command, key, load, load_all, save};
+use crate::refusal::CommandRefusal;
+use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
 use strobe_wire::limits::SHARDS;
-use strobe_wire::shard::{BrokerId, Owners, Shard};
+use strobe_wire::shard::{BrokerId, Shard, ShardOwners};
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_kinds_shards::*;
 
 /// A shard that has or had an owner.
 #[derive(Clone, PartialEq, Message)]
-pub struct Owned {
-    /// The shard.
+pub struct ShardOwnership {
+    /// The shard's number.
     #[prost(uint32, tag = "1")]
     pub shard: u32,
     /// How often it changed hands.
     #[prost(uint64, tag = "2")]
     pub epoch: u64,
-    /// Its owner.
+    /// The owner's broker id.
     #[prost(uint64, tag = "3")]
     pub owner: u64,
 }
 
-/// Some moves, done all or none.
+/// The command that moves shards: all of them, or none.
 #[derive(Clone, PartialEq, Message)]
-pub struct Change {
+pub struct ShardChange {
     #[prost(message, repeated, tag = "1")]
-    moves: Vec<Move>,
+    moves: Vec<ShardMove>,
 }
 
 /// One shard's next owner.
 #[derive(Clone, PartialEq, Message)]
-struct Move {
+pub struct ShardMove {
+    /// The shard's number.
     #[prost(uint32, tag = "1")]
-    shard: u32,
-    /// The epoch it has when this is planned.
+    pub shard: u32,
+    /// The shard's epoch when the move was planned.
     #[prost(uint64, tag = "2")]
-    epoch: u64,
+    pub epoch: u64,
+    /// The new owner's broker id.
     #[prost(uint64, tag = "3")]
-    to: u64,
+    pub to: u64,
 }
 
-impl Change {
-    /// Moves (shard, its epoch now, its next owner).
+impl ShardChange {
+    /// Gives shards to new owners. The outcome is the number of moves.
     #[must_use]
-    pub fn moves(moves: &[(u16, u64, u64)]) -> Command {
-        let of = |&(shard, epoch, to): &(u16, u64, u64)| Move { shard: shard.into(), epoch, to };
-        Command::of(KIND, &Self { moves: moves.iter().map(of).collect() })
+    pub fn reassign(moves: impl IntoIterator<Item = ShardMove>) -> EncodedCommand {
+        EncodedCommand::encode(KIND, &Self { moves: moves.into_iter().collect() })
     }
 }
 
-/// Who owns the shard and in which epoch; epoch 0 had no owner yet.
+/// Returns the owner and the epoch of a shard. In epoch 0 it has no owner yet.
 #[must_use]
-pub fn owned(state: &State, shard: Shard) -> Owned {
-    load(state, &place(shard)).unwrap_or_else(|| Owned {
+pub fn owned(state: &AgreedState, shard: Shard) -> ShardOwnership {
+    load(state, &shard_key(shard)).unwrap_or_else(|| ShardOwnership {
         shard: shard.0.into(),
         epoch: 0,
         owner: 0,
@@ -68,9 +72,9 @@ pub fn owned(state: &State, shard: Shard) -> Owned {
 
 /// The owner of every shard.
 #[must_use]
-pub fn owners(state: &State) -> Owners {
-    let mut owners = Owners::none();
-    for owned in super::all::<Owned>(state, KIND) {
+pub fn owners(state: &AgreedState) -> ShardOwners {
+    let mut owners = ShardOwners::none();
+    for owned in load_all::<ShardOwnership>(state, KIND) {
         let shard = u16::try_from(owned.shard).map(Shard);
         shard.into_iter().for_each(|shard| owners.set(shard, Some(BrokerId(owned.owner))));
     }
@@ -79,52 +83,66 @@ pub fn owners(state: &State) -> Owners {
 
 /// How many shards the broker owns.
 #[must_use]
-pub fn owned_by(state: &State, broker: u64) -> usize {
-    super::all::<Owned>(state, KIND).iter().filter(|owned| owned.owner == broker).count()
+pub fn owned_by(state: &AgreedState, broker: u64) -> usize {
+    load_all::<ShardOwnership>(state, KIND).iter().filter(|owned| owned.owner == broker).count()
 }
 
-/// After a restore: the shards are this broker's, in epochs that no owner before can have reached.
-pub(crate) fn take_all(state: &mut State, owner: u64) {
+/// After a restore, gives all shards to `owner`, in epochs that no earlier owner can have reached.
+pub(crate) fn take_all(state: &mut AgreedState, owner: u64) {
     for shard in Shard::all() {
         let before = owned(state, shard);
-        let epoch = before.epoch.saturating_add(RESTORED);
-        save(state, place(shard), &Owned { epoch, owner, ..before });
+
+        // The old cluster may have moved the shard after the backup. A shared store has then seen a later
+        // epoch, and would refuse writes from the next one after the backup's.
+        let epoch = before.epoch.saturating_add(RESTORE_EPOCH_GAP);
+        save(state, shard_key(shard), &ShardOwnership { epoch, owner, ..before });
     }
 }
 
-pub(super) fn apply(state: &mut State, body: &Bytes) -> Result<u64, Refusal> {
-    let change: Change = read(body)?;
+fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
+    let change: ShardChange = decode_command(body)?;
     if change.moves.len() > usize::from(SHARDS) {
-        return Err(Refusal::TooMuch);
+        return Err(CommandRefusal::TooMuch);
     }
-    let mut then = Vec::with_capacity(change.moves.len());
-    for Move { shard, epoch, to } in change.moves {
+
+    // Every move is checked before the first is saved, so that a refusal changes nothing.
+    let mut checked = Vec::with_capacity(change.moves.len());
+    for ShardMove { shard, epoch, to } in change.moves {
         let shard = u16::try_from(shard).ok().filter(|&shard| shard < SHARDS).map(Shard);
-        let shard = shard.ok_or(Refusal::Missing)?;
-        let now = owned(state, shard);
-        if now.epoch != epoch && !state.plants.has(Plant::ForgetEpoch) {
-            return Err(Refusal::Epoch);
+        let shard = shard.ok_or(CommandRefusal::Missing)?;
+        let current = owned(state, shard);
+        if current.epoch != epoch && !state.planted_bugs.has(PlantedBug::ForgetEpoch) {
+            return Err(CommandRefusal::Epoch);
         }
-        let member = members::member(state, to).ok_or(Refusal::NoBroker)?;
-        if member.stage() != Stage::Voter {
-            return Err(Refusal::BrokerState);
+
+        // The new owner may have begun to drain, or left, since the move was planned.
+        let member = members::member(state, to).ok_or(CommandRefusal::NoBroker)?;
+        if member.stage() != MemberStage::Voter {
+            return Err(CommandRefusal::BrokerState);
         }
-        let raised = u64::from(!state.plants.has(Plant::KeepEpoch) || epoch == 0);
-        then.push((shard, Owned { shard: shard.0.into(), epoch: epoch + raised, owner: to }));
+
+        let raised = u64::from(!state.planted_bugs.has(PlantedBug::KeepEpoch) || epoch == 0);
+        checked.push((
+            shard,
+            ShardOwnership { shard: shard.0.into(), epoch: epoch + raised, owner: to },
+        ));
     }
-    for (shard, owned) in &then {
-        save(state, place(*shard), owned);
+
+    for (shard, owned) in &checked {
+        save(state, shard_key(*shard), owned);
     }
-    Ok(then.len() as u64)
+    Ok(checked.len() as u64)
 }
 
-fn place(shard: Shard) -> Vec<u8> {
+fn shard_key(shard: Shard) -> Vec<u8> {
     key(KIND, &shard.0.to_be_bytes())
 }
 
-pub(super) const KIND: u8 = 2;
-/// Changes of owner between a backup and its restore: fewer.
-const RESTORED: u64 = 1_000_000;
+pub(super) const ENTRY: AgreedKind =
+    AgreedKind { number: KIND, apply, is_kept_from_standalone: false };
+const KIND: u8 = 2;
+/// More changes of owner than a shard can have had between a backup and its restore.
+const RESTORE_EPOCH_GAP: u64 = 1_000_000;
 
 #[cfg(test)]
 mod tests {
@@ -133,13 +151,16 @@ mod tests {
     #[test]
     fn a_move_is_of_one_epoch_and_all_or_none() {
         let mut state = members::first_state(1, "a:1", 1);
-        let mut run = |moves: &[(u16, u64, u64)]| apply(&mut state, &Change::moves(moves).body);
+        let mut run = |moves: &[(u32, u64, u64)]| {
+            let moves = moves.iter().map(|&(shard, epoch, to)| ShardMove { shard, epoch, to });
+            apply(&mut state, &ShardChange::reassign(moves).body)
+        };
         assert_eq!(run(&[(3, 0, 1), (4, 0, 1)]), Ok(2));
-        assert_eq!(run(&[(5, 0, 1), (3, 0, 1)]), Err(Refusal::Epoch));
-        assert_eq!(run(&[(5, 0, 2)]), Err(Refusal::NoBroker));
-        assert_eq!(run(&[(256, 0, 1)]), Err(Refusal::Missing));
+        assert_eq!(run(&[(5, 0, 1), (3, 0, 1)]), Err(CommandRefusal::Epoch));
+        assert_eq!(run(&[(5, 0, 2)]), Err(CommandRefusal::NoBroker));
+        assert_eq!(run(&[(256, 0, 1)]), Err(CommandRefusal::Missing));
         assert_eq!(run(&[(3, 1, 1)]), Ok(1));
-        assert_eq!(owned(&state, Shard(3)), Owned { shard: 3, epoch: 2, owner: 1 });
+        assert_eq!(owned(&state, Shard(3)), ShardOwnership { shard: 3, epoch: 2, owner: 1 });
         assert_eq!(owned(&state, Shard(5)).epoch, 0, "nothing of it was done");
         assert_eq!(owned_by(&state, 1), 2);
     }

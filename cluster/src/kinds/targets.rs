@@ -1,160 +1,174 @@
-//! Machines that the fleet knows of, whether an agent runs there or not: found, or named by an operator.
+//! Machines that were discovered or named by an operator, whether an agent runs on them or not.
 //!
-//! What is found never undoes what an operator said: a name that is there keeps its address if an
-//! operator gave it, its tags, its group, and that it is retired.
+//! Discovery never undoes what an operator set. A known machine keeps its tags, its group, its retirement,
+//! and its address if an operator gave it.
 
-use super::{Command, key, load, read, save};
-use crate::command::Refusal;
-use crate::state::State;
+use crate::records::{AgreedKind, EncodedCommand, decode_command, key, load, load_all, save};
+use crate::refusal::CommandRefusal;
+use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_kinds_targets::*;
+
 /// A machine that an operator named or that was found.
 #[derive(Clone, PartialEq, Message)]
-pub struct Target {
-    /// What it is called; an agent with this instance is on it.
+pub struct TargetRecord {
+    /// Its name. An agent whose `instance` is this name runs on it.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// Where it is; empty: the name says it.
+    /// Its address. If this is empty, the name is used.
     #[prost(string, tag = "2")]
     pub address: String,
-    /// Who says so: `operator`, or by which way it was found.
+    /// Where the record came from: `operator`, or the method of discovery.
     #[prost(string, tag = "3")]
     pub source: String,
-    /// Words by which machines are told apart.
+    /// Free-form tags.
     #[prost(string, repeated, tag = "4")]
     pub tags: Vec<String>,
-    /// The one group that it belongs to; empty: none.
+    /// The one group that it belongs to, or empty.
     #[prost(string, tag = "5")]
     pub group: String,
-    /// What is checked besides what is checked of all.
+    /// Its checks, in addition to those that all machines get.
     #[prost(string, repeated, tag = "6")]
     pub checks: Vec<String>,
-    /// When it was first put here.
+    /// When it was first recorded.
     #[prost(int64, tag = "7")]
     pub first_ms: i64,
-    /// Since when it is out of use; 0: it is in use.
+    /// When it was retired, or 0 if it is in use.
     #[prost(int64, tag = "8")]
     pub retired_ms: i64,
-    /// When its agent's host was removed; that host is in no list until it sends again. 0: never.
+    /// When its agent's host was removed, or 0. That host is in no list until it sends again.
     #[prost(int64, tag = "9")]
     pub removed_ms: i64,
 }
 
 /// A change of one machine.
 #[derive(Clone, PartialEq, Message)]
-pub struct Change {
+pub struct TargetChange {
     #[prost(message, optional, tag = "1")]
-    target: Option<Target>,
-    #[prost(enumeration = "Verb", tag = "2")]
+    target: Option<TargetRecord>,
+    #[prost(enumeration = "TargetVerb", tag = "2")]
     verb: i32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, prost::Enumeration)]
 #[repr(i32)]
-enum Verb {
-    /// An operator says how it is.
+enum TargetVerb {
+    /// An operator sets the record.
     Put = 0,
-    /// It was found.
+    /// Discovery found the machine.
     Found = 1,
-    /// It is forgotten.
     Remove = 2,
 }
 
-impl Target {
-    /// Whether it is only there to say that a host was removed.
+impl TargetRecord {
+    /// Returns whether the record is only a tombstone for a removed host.
     #[must_use]
     pub fn is_removed(&self) -> bool {
         self.removed_ms != 0 && self.first_ms <= self.removed_ms
     }
 }
 
-impl Change {
-    /// A machine is like this, as an operator says.
+impl TargetChange {
+    /// Adds or replaces a machine on behalf of an operator.
     #[must_use]
-    pub fn put(target: Target) -> Command {
-        Self::of(target, Verb::Put)
+    pub fn put(target: TargetRecord) -> EncodedCommand {
+        Self::command(target, TargetVerb::Put)
     }
 
-    /// A machine was found.
+    /// Records that discovery found a machine.
     #[must_use]
-    pub fn found(name: &str, address: &str, source: &str, now_ms: i64) -> Command {
+    pub fn found(name: &str, address: &str, source: &str, now_ms: i64) -> EncodedCommand {
         let (name, address, source) = (name.to_owned(), address.to_owned(), source.to_owned());
-        let target = Target { name, address, source, first_ms: now_ms, ..Target::default() };
-        Self::of(target, Verb::Found)
+        let target =
+            TargetRecord { name, address, source, first_ms: now_ms, ..TargetRecord::default() };
+        Self::command(target, TargetVerb::Found)
     }
 
-    /// A machine is forgotten.
+    /// Removes the record of a machine.
     #[must_use]
-    pub fn remove(name: &str) -> Command {
-        Self::of(Target { name: name.to_owned(), ..Target::default() }, Verb::Remove)
+    pub fn remove(name: &str) -> EncodedCommand {
+        Self::command(
+            TargetRecord { name: name.to_owned(), ..TargetRecord::default() },
+            TargetVerb::Remove,
+        )
     }
 
-    fn of(target: Target, verb: Verb) -> Command {
-        Command::of(KIND, &Self { target: Some(target), verb: verb.into() })
+    fn command(target: TargetRecord, verb: TargetVerb) -> EncodedCommand {
+        EncodedCommand::encode(KIND, &Self { target: Some(target), verb: verb.into() })
     }
 }
 
-/// Every machine, by name.
+/// Returns all machines, ordered by name.
 #[must_use]
-pub fn targets(state: &State) -> Vec<Target> {
-    super::all(state, KIND)
+pub fn targets(state: &AgreedState) -> Vec<TargetRecord> {
+    load_all(state, KIND)
 }
 
 /// The machine of this name, if it is known.
 #[must_use]
-pub fn target(state: &State, name: &str) -> Option<Target> {
+pub fn target(state: &AgreedState, name: &str) -> Option<TargetRecord> {
     load(state, &key(KIND, name.as_bytes()))
 }
 
-/// Another number after any change of them.
+/// Returns a fingerprint that changes whenever a machine's record does.
 #[must_use]
-pub fn mark(state: &State) -> u128 {
+pub fn mark(state: &AgreedState) -> u128 {
     state.hash_of(KIND)
 }
 
-pub(super) fn apply(state: &mut State, body: &Bytes) -> Result<u64, Refusal> {
-    let change: Change = read(body)?;
+fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
+    let change: TargetChange = decode_command(body)?;
     let verb = change.verb();
-    let mut target = change.target.ok_or(Refusal::Malformed)?;
+    let mut target = change.target.ok_or(CommandRefusal::Malformed)?;
+
     if target.name.is_empty() {
-        return Err(Refusal::Malformed);
+        return Err(CommandRefusal::Malformed);
     }
     if TARGET_BYTES_MAX < target.encoded_len()
-        || WORDS_MAX < target.tags.len() + target.checks.len()
+        || TAGS_AND_CHECKS_MAX < target.tags.len() + target.checks.len()
     {
-        return Err(Refusal::TooMuch);
+        return Err(CommandRefusal::TooMuch);
     }
-    let place = key(KIND, target.name.as_bytes());
-    let before: Option<Target> = load(state, &place);
+
+    let record_key = key(KIND, target.name.as_bytes());
+    let before: Option<TargetRecord> = load(state, &record_key);
     match (verb, before) {
-        (Verb::Remove, before) => {
-            state.remove(&place);
-            return before.map(|_| 0).ok_or(Refusal::Missing);
+        (TargetVerb::Remove, before) => {
+            state.remove(&record_key);
+            return before.map(|_| 0).ok_or(CommandRefusal::Missing);
         }
-        (_, None) if TARGETS_MAX <= state.scan(&[KIND]).count() => return Err(Refusal::TooMuch),
-        // The machine is there again; the host that was removed is not.
-        (Verb::Found, Some(before)) if before.is_removed() => {
+        (_, None) if TARGETS_MAX <= state.scan(&[KIND]).count() => {
+            return Err(CommandRefusal::TooMuch);
+        }
+        // The machine is back, but the removed host stays removed.
+        (TargetVerb::Found, Some(before)) if before.is_removed() => {
             target.removed_ms = before.removed_ms;
         }
-        (Verb::Found, Some(before)) => {
-            let fixed = before.source == OPERATOR && !before.address.is_empty();
-            let address = if fixed { before.address.clone() } else { target.address };
-            target = Target { address, ..before };
+        (TargetVerb::Found, Some(before)) => {
+            // Discovery may update only the address, and not one that an operator gave.
+            let is_set_by_operator = before.source == OPERATOR && !before.address.is_empty();
+            let address = if is_set_by_operator { before.address.clone() } else { target.address };
+            target = TargetRecord { address, ..before };
         }
-        (Verb::Put, Some(before)) => target.first_ms = before.first_ms,
-        (Verb::Put | Verb::Found, None) => {}
+        (TargetVerb::Put, Some(before)) => target.first_ms = before.first_ms,
+        (TargetVerb::Put | TargetVerb::Found, None) => {}
     }
-    save(state, place, &target);
+
+    save(state, record_key, &target);
     Ok(0)
 }
 
-/// [`Target::source`] of what an operator put.
+/// The [`TargetRecord::source`] of a record that an operator set.
 pub const OPERATOR: &str = "operator";
-pub(super) const KIND: u8 = 9;
+pub(super) const ENTRY: AgreedKind =
+    AgreedKind { number: KIND, apply, is_kept_from_standalone: true };
+const KIND: u8 = 9;
 const TARGETS_MAX: usize = 20_000;
 const TARGET_BYTES_MAX: usize = 4096;
-const WORDS_MAX: usize = 32;
+const TAGS_AND_CHECKS_MAX: usize = 32;
 
 #[cfg(test)]
 mod tests {
@@ -162,25 +176,25 @@ mod tests {
 
     #[test]
     fn what_is_found_does_not_undo_what_an_operator_said() {
-        let mut state = State::default();
-        let mut run = |command: Command| apply(&mut state, &command.body);
-        assert_eq!(run(Change::found("a", "10.0.0.1", "mdns", 5)), Ok(0));
-        assert_eq!(run(Change::found("a", "10.0.0.2", "scan", 6)), Ok(0));
-        let said = Target {
+        let mut state = AgreedState::default();
+        let mut run = |command: EncodedCommand| apply(&mut state, &command.body);
+        assert_eq!(run(TargetChange::found("a", "10.0.0.1", "mdns", 5)), Ok(0));
+        assert_eq!(run(TargetChange::found("a", "10.0.0.2", "scan", 6)), Ok(0));
+        let said = TargetRecord {
             name: "a".into(),
             address: "10.0.0.9".into(),
             source: OPERATOR.into(),
             tags: vec!["db".into()],
             retired_ms: 8,
-            ..Target::default()
+            ..TargetRecord::default()
         };
-        assert_eq!(run(Change::put(said.clone())), Ok(0));
-        assert_eq!(run(Change::found("a", "10.0.0.3", "mdns", 7)), Ok(0));
-        assert_eq!(run(Change::found("b", "10.0.0.4", "mdns", 7)), Ok(0));
-        assert_eq!(run(Change::found("b", "10.0.0.5", "srv", 8)), Ok(0));
-        assert_eq!(run(Change::remove("c")), Err(Refusal::Missing));
-        assert_eq!(run(Change::remove("")), Err(Refusal::Malformed));
-        assert_eq!(target(&state, "a"), Some(Target { first_ms: 5, ..said }));
+        assert_eq!(run(TargetChange::put(said.clone())), Ok(0));
+        assert_eq!(run(TargetChange::found("a", "10.0.0.3", "mdns", 7)), Ok(0));
+        assert_eq!(run(TargetChange::found("b", "10.0.0.4", "mdns", 7)), Ok(0));
+        assert_eq!(run(TargetChange::found("b", "10.0.0.5", "srv", 8)), Ok(0));
+        assert_eq!(run(TargetChange::remove("c")), Err(CommandRefusal::Missing));
+        assert_eq!(run(TargetChange::remove("")), Err(CommandRefusal::Malformed));
+        assert_eq!(target(&state, "a"), Some(TargetRecord { first_ms: 5, ..said }));
         let found = target(&state, "b").unwrap();
         let told = (found.address.as_str(), found.source.as_str(), found.first_ms);
         assert_eq!((told, targets(&state).len()), (("10.0.0.5", "mdns", 7), 2));
@@ -188,29 +202,29 @@ mod tests {
 
     #[test]
     fn a_machine_that_is_found_after_its_host_was_removed_is_known_again() {
-        let mut state = State::default();
-        let removed = Target {
+        let mut state = AgreedState::default();
+        let removed = TargetRecord {
             name: "a".into(),
             first_ms: 1,
             removed_ms: 5,
             retired_ms: 5,
-            ..Target::default()
+            ..TargetRecord::default()
         };
-        apply(&mut state, &Change::put(removed).body).unwrap();
+        apply(&mut state, &TargetChange::put(removed).body).unwrap();
         assert!(target(&state, "a").unwrap().is_removed());
-        apply(&mut state, &Change::found("a", "10.0.0.1", "scan", 9).body).unwrap();
+        apply(&mut state, &TargetChange::found("a", "10.0.0.1", "scan", 9).body).unwrap();
         let found = target(&state, "a").unwrap();
         assert_eq!((found.is_removed(), found.removed_ms, found.retired_ms), (false, 5, 0));
     }
 
     #[test]
     fn a_machine_has_a_bound() {
-        let mut state = State::default();
-        let mut run = |target| apply(&mut state, &Change::put(target).body);
-        let named = |name: &str| Target { name: name.to_owned(), ..Target::default() };
-        assert_eq!(run(named(&"x".repeat(5000))), Err(Refusal::TooMuch));
+        let mut state = AgreedState::default();
+        let mut run = |target| apply(&mut state, &TargetChange::put(target).body);
+        let named = |name: &str| TargetRecord { name: name.to_owned(), ..TargetRecord::default() };
+        assert_eq!(run(named(&"x".repeat(5000))), Err(CommandRefusal::TooMuch));
         let tags = vec![String::new(); 33];
-        assert_eq!(run(Target { tags, ..named("a") }), Err(Refusal::TooMuch));
+        assert_eq!(run(TargetRecord { tags, ..named("a") }), Err(CommandRefusal::TooMuch));
         assert_eq!(run(named("a")), Ok(0));
     }
 }

@@ -1,61 +1,68 @@
-//! What raft is not given: messages that cannot come from a peer in its right mind. Raft ends the
-//! process on some of them.
+//! Filters out messages that no correct peer can send. Raft panics on some of them.
 
-use super::{Node, NodeError};
+use super::requests::READ_CONTEXT_BYTES;
+use super::{ClusterNode, NodeError};
 use crate::codec;
 use bytes::Bytes;
 use raft::eraftpb::{Message, MessageType};
 
-impl Node {
-    /// Hands a peer's message to raft, if it can be true.
+impl ClusterNode {
+    /// Passes a peer's message to raft, if it is plausible. `image` is empty except for a snapshot.
     pub(super) fn step_raft(
         &mut self,
-        message: codec::Message,
+        message: codec::MessageRecord,
         image: Bytes,
         from: u64,
     ) -> Result<(), NodeError> {
-        let whole = !image.is_empty();
+        // A snapshot is accepted only from a completed transfer, which is where an image comes from.
+        let has_image = !image.is_empty();
         let message = message.into_raft(image).ok().filter(|m| (m.from, m.to) == (from, self.id()));
-        let Some(message) = message.filter(|message| whole == is_snapshot(message)) else {
+        let Some(message) = message.filter(|message| has_image == is_snapshot(message)) else {
             self.refused += 1;
             return Ok(());
         };
-        if !self.can_be_true(&message)? {
+        if !self.is_plausible(&message)? {
             self.refused += 1;
             return Ok(());
         }
-        // Raft's own refusals (a peer that is no longer one) need nothing done.
+
+        // Raft's own refusals, such as of a peer that was removed, need no action.
         drop(self.raft.step(message));
         Ok(())
     }
 
-    fn can_be_true(&self, message: &Message) -> Result<bool, NodeError> {
+    fn is_plausible(&self, message: &Message) -> Result<bool, NodeError> {
         let raft = &self.raft.raft;
         let last = raft.raft_log.last_index();
         if message.term < raft.term {
-            // Raft looks no further.
+            // Raft does not look at the contents of a message from an earlier term.
             return Ok(true);
         }
+
         let entries = &message.entries;
         Ok(match message.get_msg_type() {
-            // The leader says what this node confirmed to it.
+            // A heartbeat's commit index never exceeds what this node has acknowledged to the leader.
             MessageType::MsgHeartbeat if last < message.commit => return Err(NodeError::LostLog),
             MessageType::MsgAppend => {
+                // Entries must be consecutive, from no future term, and must not replace a committed one.
                 let mut index = message.index;
-                let agreed = raft.raft_log.committed;
+                let committed = raft.raft_log.committed;
                 entries.iter().all(|entry| {
                     index = index.saturating_add(1);
-                    let same = || raft.raft_log.term(index).is_ok_and(|term| term == entry.term);
-                    let cut = index < raft.raft_log.first_index();
+                    let has_same_term =
+                        || raft.raft_log.term(index).is_ok_and(|term| term == entry.term);
+                    let is_compacted = index < raft.raft_log.first_index();
                     entry.index == index
                         && entry.term <= message.term
-                        && (agreed < index || cut || same())
+                        && (committed < index || is_compacted || has_same_term())
                 })
             }
+            // A follower cannot have accepted more than this node has to send.
             MessageType::MsgAppendResponse => message.index <= last || message.reject,
             MessageType::MsgHeartbeatResponse => true,
             MessageType::MsgReadIndex => {
-                entries.len() == 1 && entries.first().is_some_and(|e| e.data.len() == 28)
+                entries.len() == 1
+                    && entries.first().is_some_and(|e| e.data.len() == READ_CONTEXT_BYTES)
             }
             MessageType::MsgSnapshot => message.get_snapshot().get_metadata().term <= message.term,
             _ => true,

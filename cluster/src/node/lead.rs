@@ -1,58 +1,77 @@
-//! What a leader does unasked.
+//! Shows the leader's view to [`crate::controller`], and carries out the action that it picks.
 
-use super::Node;
-use crate::controller::{Action, Peer, View};
-use crate::kinds::{self, Command};
+use super::ClusterNode;
+use crate::controller::{LeaderAction, LeaderView, PeerProgress};
+use crate::kinds::{self, EncodedCommand};
 use std::time::{Duration, Instant};
 
-impl Node {
-    pub(super) fn control(&mut self, now: Instant) {
-        let busy = self.controlled.is_some_and(|id| self.proposals.waits(id));
+impl ClusterNode {
+    pub(super) fn run_controller(&mut self, now: Instant) {
+        // The state must reflect the previous action, and all that earlier leaders committed. Otherwise the
+        // controller would decide on outdated facts.
+        let busy = self.controller_proposal.is_some_and(|id| self.proposals.is_waiting(id));
         let raft = &self.raft.raft;
         if !self.is_leader() || busy || !raft.apply_to_current_term() || raft.has_pending_conf() {
             return;
         }
-        // Who was never heard is given the time of who is silent from now on.
+
+        // A peer that was never heard counts as silent from now on.
         for (&id, _) in raft.prs().iter() {
-            self.heard.entry(id).or_insert(now);
+            self.heard_at.entry(id).or_insert(now);
         }
-        let of = |(&id, progress): (&u64, &raft::Progress)| {
-            let heard = self.heard.get(&id).copied().unwrap_or(now);
+        let peer_progress = |(&id, progress): (&u64, &raft::Progress)| {
+            let heard = self.heard_at.get(&id).copied().unwrap_or(now);
             let silent = now.saturating_duration_since(heard);
-            (id, Peer { silent, matched: progress.matched })
+            (id, PeerProgress { silent_for: silent, matched: progress.matched })
         };
-        let peers = raft.prs().iter().map(of).collect();
+        let peers = raft.prs().iter().map(peer_progress).collect();
         let silence = self.config.heartbeat * MISSED_HEARTBEATS;
+
+        // Shards move twice a second, so each round gets half of the rate.
         let moves = if self.moves_at <= now { self.config.moves_per_second.div_ceil(2) } else { 0 };
+
         let conf = raft.prs().conf().to_conf_state();
         let committed = raft.raft_log.committed;
         let state = self.raft.store().state();
+
+        // The fingerprint covers only members and shards, so other commands cause no new planning.
         let placement = kinds::placement(state);
-        let balanced = self.balanced == Some(placement);
-        let view =
-            View { balanced, me: raft.id, state, conf: &conf, committed, peers, silence, moves };
-        match view.next() {
-            None if 0 < moves => self.balanced = Some(placement),
+        let balanced = self.balanced_placement == Some(placement);
+        let view = LeaderView {
+            is_balanced: balanced,
+            me: raft.id,
+            state,
+            conf: &conf,
+            committed,
+            peers,
+            down_after: silence,
+            moves_max: moves,
+        };
+
+        match view.next_action() {
+            // Doing nothing proves balance only if moves were allowed. Remembering it saves computing the
+            // ring again at every tick.
+            None if 0 < moves => self.balanced_placement = Some(placement),
             None => {}
-            Some(Action::Propose(command)) => self.propose_own(now, command),
-            Some(Action::Move(command)) => {
+            Some(LeaderAction::Propose(command)) => self.propose_for_controller(now, command),
+            Some(LeaderAction::Rebalance(command)) => {
                 self.moves_at = now + MOVES_EVERY;
-                self.propose_own(now, command);
+                self.propose_for_controller(now, command);
             }
-            // A refusal shows in the next view.
-            Some(Action::Configure(change)) => {
+            // If raft refuses, the next view shows that, and the change is proposed again.
+            Some(LeaderAction::Configure(change)) => {
                 drop(self.raft.propose_conf_change(Vec::new(), change));
             }
-            Some(Action::Transfer(to)) => self.raft.transfer_leader(to),
+            Some(LeaderAction::TransferLeadership(to)) => self.raft.transfer_leader(to),
         }
     }
 
-    pub(super) fn propose_own(&mut self, now: Instant, command: Command) {
-        self.controlled = self.proposals.add(now, command, self.config.patience);
+    pub(super) fn propose_for_controller(&mut self, now: Instant, command: EncodedCommand) {
+        self.controller_proposal = self.proposals.add(now, command, self.config.patience);
         self.send_proposals(now);
     }
 }
 
-/// Silent for so many heartbeats, a peer is down.
+/// A peer that is silent for this many heartbeats is down.
 const MISSED_HEARTBEATS: u32 = 3;
 const MOVES_EVERY: Duration = Duration::from_millis(500);

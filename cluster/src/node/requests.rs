@@ -1,93 +1,107 @@
-//! What the owner asked for: proposals and reads, asked again until they are answered or late.
+//! The owner's proposals and reads, which are sent again until they are answered or time out.
 
-use super::{Event, Node, Ticket};
-use crate::command::{COMMAND_BYTES_MAX, CommandId, Envelope as Wrapped, Refusal};
-use crate::peer::Body;
-use crate::plant::Plant;
-use crate::proposals::Outcome;
+use super::{ClusterNode, NodeEvent, ReadTicket};
+use crate::command::{COMMAND_BYTES_MAX, CommandEnvelope, CommandId};
+use crate::failpoint::PlantedBug;
+use crate::peer::PeerPayload;
+use crate::proposals::ProposalOutcome;
+use crate::refusal::CommandRefusal;
 use bytes::Bytes;
 use prost::Message as _;
 use std::time::Instant;
 
-/// A read that waits.
+/// A read that waits for the leader's commit index, and then for that index to be applied here.
 #[derive(Debug)]
-pub(super) struct Reading {
-    pub(super) again: Instant,
-    pub(super) until: Instant,
+pub(super) struct PendingRead {
+    pub(super) retry_at: Instant,
+    pub(super) expires_at: Instant,
     pub(super) attempt: u32,
-    /// The index that has to be applied.
+    /// The index that has to be applied; `None` until the leader has answered.
     pub(super) index: Option<u64>,
 }
 
-impl Node {
-    pub(super) fn expire(&mut self, now: Instant) {
-        while let Some(id) = self.proposals.give_up(now) {
-            let guess = self.plants.has(Plant::GuessOutcome);
-            let refused = Outcome::Refused(Refusal::Stale);
-            self.outcome(id, if guess { refused } else { Outcome::Unknown });
+impl ClusterNode {
+    pub(super) fn expire_requests(&mut self, now: Instant) {
+        // A proposal that timed out may still be committed later, so its outcome is unknown, not a refusal.
+        while let Some(id) = self.proposals.pop_expired(now) {
+            let guess = self.planted_bugs.has(PlantedBug::GuessOutcome);
+            let refused = ProposalOutcome::Refused(CommandRefusal::Stale);
+            self.report_outcome(id, if guess { refused } else { ProposalOutcome::Unknown });
         }
-        let over = |read: &Reading| read.until <= now;
+
+        let has_expired = |read: &PendingRead| read.expires_at <= now;
         let late: Vec<u64> =
-            self.reads.iter().filter(|(_, read)| over(read)).map(|(&t, _)| t).collect();
+            self.reads.iter().filter(|(_, read)| has_expired(read)).map(|(&t, _)| t).collect();
         for ticket in late {
             self.reads.remove(&ticket);
-            self.event(Event::Read(Ticket(ticket), false));
+            self.emit(NodeEvent::Read(ReadTicket(ticket), false));
         }
     }
 
-    pub(super) fn outcome(&mut self, id: CommandId, outcome: Outcome) {
-        if self.controlled == Some(id) {
-            self.controlled = None;
+    pub(super) fn report_outcome(&mut self, id: CommandId, outcome: ProposalOutcome) {
+        // The owner did not ask for the controller's proposals, and is not told their outcomes.
+        if self.controller_proposal == Some(id) {
+            self.controller_proposal = None;
         } else {
-            self.event(Event::Outcome(id, outcome));
+            self.emit(NodeEvent::Outcome(id, outcome));
         }
     }
 
     pub(super) fn send_proposals(&mut self, now: Instant) {
+        // Without a leader the proposals stay due, and go out once there is one.
         let leader = self.raft.raft.leader_id;
         if leader == raft::INVALID_ID {
             return;
         }
-        while let Some(command) = self.proposals.due(now, self.config.election_min) {
+
+        while let Some(command) = self.proposals.next_due(now, self.config.election_min) {
             if self.is_leader() {
                 self.append(&command);
             } else {
-                self.send(leader, Body::Propose(command));
+                self.send(leader, PeerPayload::Propose(command));
             }
         }
     }
 
-    /// A refusal is not told: whoever wants it sends it again.
+    /// Appends a command to the leader's log. If raft refuses, nobody is told: the proposer sends it again.
     pub(super) fn append(&mut self, command: &Bytes) {
         let appended = self.raft.propose(Vec::new(), command.to_vec()).is_ok();
-        if self.plants.has(Plant::AckEarly)
+        if self.planted_bugs.has(PlantedBug::AckEarly)
             && appended
-            && let Ok(wrapped) = Wrapped::decode(command.clone())
+            && let Ok(envelope) = CommandEnvelope::decode(command.clone())
         {
-            let Wrapped { broker, life, number, .. } = wrapped;
+            let CommandEnvelope { broker, life, number, .. } = envelope;
             let id = CommandId { broker, life, number };
             if self.proposals.settle(id) {
-                self.outcome(id, Outcome::Applied(0));
+                self.report_outcome(id, ProposalOutcome::Applied(0));
             }
         }
     }
 
     pub(super) fn on_propose(&mut self, from: u64, command: &Bytes) {
-        let own = Wrapped::decode(command.clone()).is_ok_and(|wrapped| wrapped.broker == from);
-        if own && self.is_leader() && command.len() <= COMMAND_BYTES_MAX + HEAD_BYTES {
+        // A broker may propose only in its own name, or it could use up another's command numbers.
+        let is_senders_own =
+            CommandEnvelope::decode(command.clone()).is_ok_and(|envelope| envelope.broker == from);
+        if is_senders_own
+            && self.is_leader()
+            && command.len() <= COMMAND_BYTES_MAX + ENVELOPE_BYTES_MAX
+        {
             self.append(command);
         } else {
             self.refused += 1;
         }
     }
 
-    pub(super) fn ask_reads(&mut self, now: Instant) {
+    pub(super) fn send_reads(&mut self, now: Instant) {
         let (id, life, pause) = (self.id(), self.raft.store().life(), self.config.election_min);
         for (&ticket, read) in &mut self.reads {
-            if read.index.is_none() && read.again <= now {
-                read.again = now + pause;
+            if read.index.is_none() && read.retry_at <= now {
+                read.retry_at = now + pause;
                 read.attempt += 1;
-                let mut context = Vec::with_capacity(28);
+
+                // Raft ignores a read whose context is pending already, so each attempt gets a context of
+                // its own.
+                let mut context = Vec::with_capacity(READ_CONTEXT_BYTES);
                 context.extend_from_slice(&id.to_le_bytes());
                 context.extend_from_slice(&life.to_le_bytes());
                 context.extend_from_slice(&ticket.to_le_bytes());
@@ -99,16 +113,21 @@ impl Node {
     }
 
     pub(super) fn answer_reads(&mut self) {
-        let applied = self.raft.store().disk.applied.index;
-        let done = |read: &Reading| read.index.is_some_and(|index| index <= applied);
+        // The leader's index covers all that was committed when the read began. The local state may still
+        // lag behind it.
+        let applied = self.raft.store().meta.applied.index;
+        let done = |read: &PendingRead| read.index.is_some_and(|index| index <= applied);
         let done: Vec<u64> =
             self.reads.iter().filter(|(_, read)| done(read)).map(|(&t, _)| t).collect();
+
         for ticket in done {
             self.reads.remove(&ticket);
-            self.event(Event::Read(Ticket(ticket), true));
+            self.emit(NodeEvent::Read(ReadTicket(ticket), true));
         }
     }
 }
 
-/// What an envelope adds to a command.
-const HEAD_BYTES: usize = 64;
+/// The context that identifies a read to raft: broker id, life, ticket and attempt.
+pub(super) const READ_CONTEXT_BYTES: usize = 8 + 8 + 8 + 4;
+/// The most that an envelope adds to a command.
+const ENVELOPE_BYTES_MAX: usize = 64;

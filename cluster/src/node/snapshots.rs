@@ -1,78 +1,91 @@
-//! Snapshots, to those who lag and from who leads. Raft hears of every end.
+//! Sends snapshots to lagging followers, and receives them from the leader. The end of every outgoing
+//! transfer is reported to raft, which sends that follower no entries until then.
 
-use super::{Node, NodeError};
+use super::{ClusterNode, NodeError};
 use crate::codec;
-use crate::peer::{Body, Chunk, Got, Verdict};
-use crate::transfer::{Receiving, Sending, Step};
+use crate::log_position::LogPosition;
+use crate::peer::{PeerPayload, SnapshotAck, SnapshotChunk, SnapshotVerdict};
+use crate::transfer::{IncomingSnapshot, OutgoingSnapshot, TransferStep};
 use raft::SnapshotStatus;
 use raft::eraftpb::Message;
 use std::time::Instant;
 
-impl Node {
-    /// The state that goes is the one that is applied now, which may be newer than when raft asked.
+impl ClusterNode {
+    /// Begins to send the state as it is applied now, which may be newer than when raft asked for it.
     pub(super) fn begin_snapshot(&mut self, now: Instant, mut message: Message) {
         let to = message.to;
         if self.sending.contains_key(&to) {
-            // Raft lost patience, the one under way did not: its end is reported all the same, and what
-            // it lacks then follows. Beginning anew each time would never end.
+            // Raft asks again although a transfer is still going on. Starting over each time might never
+            // finish. That transfer's end will be reported, and what the follower still lacks is sent then.
             return;
         }
+
         let store = self.raft.store();
         message.set_snapshot(store.snapshot_of_applied());
         let image = store.state().image().into();
-        self.sending.insert(to, Sending::new(now, codec::Message::of(&message), image));
-        self.send_pieces(to);
+        self.sending
+            .insert(to, OutgoingSnapshot::new(now, codec::MessageRecord::of(&message), image));
+        self.send_chunks(to);
     }
 
-    pub(super) fn on_chunk(&mut self, from: u64, chunk: Chunk) -> Result<(), NodeError> {
+    pub(super) fn on_chunk(&mut self, from: u64, chunk: SnapshotChunk) -> Result<(), NodeError> {
         let Some(message) = &chunk.message else { return Ok(()) };
-        let Some((index, term)) = message.snapshot_at() else { return Ok(()) };
-        if message.parties() != (from, self.id()) || message.term() < self.raft.raft.term {
+        let Some(LogPosition { index, term }) = message.snapshot_position() else { return Ok(()) };
+
+        // Raft sees the message only after the last chunk, so a deposed leader is turned away here.
+        if !message.is_between(from, self.id()) || message.term() < self.raft.raft.term {
             self.refused += 1;
             return Ok(());
         }
-        if index <= self.raft.store().disk.applied.index {
-            let got = Got { index, term, through: 0, verdict: Verdict::Taken.into() };
-            self.send(from, Body::Got(got));
+
+        // This node has all of it already, perhaps because its final ack was lost. The sender can stop.
+        if index <= self.raft.store().meta.applied.index {
+            let ack =
+                SnapshotAck { index, term, through: 0, verdict: SnapshotVerdict::Taken.into() };
+            self.send(from, PeerPayload::Ack(ack));
             return Ok(());
         }
-        match Receiving::take(&mut self.receiving, chunk) {
+
+        match IncomingSnapshot::receive(&mut self.receiving, chunk) {
             None => {}
-            Some(Step::Answer(got)) => self.send(from, Body::Got(got)),
-            Some(Step::Whole(got, message, image)) => {
+            Some(TransferStep::Ack(ack)) => self.send(from, PeerPayload::Ack(ack)),
+            Some(TransferStep::Complete(ack, message, image)) => {
+                // The ack only ends the transfer. Raft sends its own confirmation once the snapshot is
+                // written.
                 self.step_raft(*message, image, from)?;
-                self.send(from, Body::Got(got));
+                self.send(from, PeerPayload::Ack(ack));
             }
         }
         Ok(())
     }
 
-    pub(super) fn on_got(&mut self, now: Instant, from: u64, got: Got) {
+    pub(super) fn on_snapshot_ack(&mut self, now: Instant, from: u64, ack: SnapshotAck) {
         let Some(sending) = self.sending.get_mut(&from) else { return };
-        match sending.on_got(now, got) {
-            Some(true) => self.end_snapshot(from, SnapshotStatus::Finish),
-            Some(false) => self.end_snapshot(from, SnapshotStatus::Failure),
-            None => self.send_pieces(from),
+        match sending.on_ack(now, ack) {
+            Some(status) => self.end_snapshot(from, status),
+            None => self.send_chunks(from),
         }
     }
 
-    pub(super) fn tend_snapshots(&mut self, now: Instant) {
+    pub(super) fn retry_snapshots(&mut self, now: Instant) {
         let ids: Vec<u64> = self.sending.keys().copied().collect();
         for id in ids {
+            // A timeout rewinds the transfer to its last ack. Without one, the window is still full or all
+            // is sent, and nothing goes out twice.
             let pause = self.config.election_min;
             let alive = self.sending.get_mut(&id).is_some_and(|s| s.on_timeout(now, pause));
             if alive {
-                self.send_pieces(id);
+                self.send_chunks(id);
             } else {
                 self.end_snapshot(id, SnapshotStatus::Failure);
             }
         }
     }
 
-    pub(super) fn send_pieces(&mut self, to: u64) {
-        let piece_bytes = self.config.chunk_bytes;
-        while let Some(chunk) = self.sending.get_mut(&to).and_then(|s| s.next(piece_bytes)) {
-            self.send(to, Body::Chunk(chunk));
+    pub(super) fn send_chunks(&mut self, to: u64) {
+        let chunk_bytes = self.config.chunk_bytes;
+        while let Some(chunk) = self.sending.get_mut(&to).and_then(|s| s.next_chunk(chunk_bytes)) {
+            self.send(to, PeerPayload::Chunk(chunk));
         }
     }
 

@@ -1,111 +1,129 @@
-//! The tables of a store, and what is read of them when a life begins.
+//! The redb tables of a store: creating them, writing to them, and loading them at a start.
 
-use super::{Disk, Identity, Place, Store, StoreError};
+use super::{DurableMeta, NodeIdentity, RaftStore, StoreError};
 use crate::codec::{self, CodecError};
-use crate::plant::{Plant, Plants};
-use crate::state::State;
+use crate::failpoint::{PlantedBug, PlantedBugs};
+use crate::log_position::LogPosition;
+use crate::state::{AgreedState, ChangedEntry};
 use raft::eraftpb::Entry;
 use redb::{Database, Durability, ReadableDatabase, ReadableTable, TableDefinition};
 use std::collections::VecDeque;
 
-pub(super) struct Tables<'t> {
+pub(super) struct StoreTables<'t> {
     pub(super) log: redb::Table<'t, u64, &'static [u8]>,
     pub(super) meta: redb::Table<'t, &'static str, &'static [u8]>,
     pub(super) state: redb::Table<'t, &'static [u8], &'static [u8]>,
 }
 
-impl Tables<'_> {
-    pub(super) fn put(&mut self, disk: &Disk, plants: Plants) -> Result<(), redb::StorageError> {
+impl StoreTables<'_> {
+    pub(super) fn put_meta(
+        &mut self,
+        disk: &DurableMeta,
+        planted_bugs: PlantedBugs,
+    ) -> Result<(), redb::StorageError> {
         let mut hard = disk.hard.clone();
-        if plants.has(Plant::ForgetVote) {
+        if planted_bugs.has(PlantedBug::ForgetVote) {
             hard.vote = 0;
         }
+
         self.meta.insert("hard", codec::hard_bytes(&hard).as_slice())?;
-        if !plants.has(Plant::ForgetConf) {
+        if !planted_bugs.has(PlantedBug::ForgetConf) {
             self.meta.insert("conf", codec::conf_bytes(&disk.conf).as_slice())?;
         }
-        self.meta.insert("applied", disk.applied.bytes().as_slice())?;
-        self.meta.insert("cut", disk.cut.bytes().as_slice())?;
+        self.meta.insert("applied", disk.applied.to_bytes().as_slice())?;
+        self.meta.insert("cut", disk.cut.to_bytes().as_slice())?;
         Ok(())
     }
 }
 
-pub(super) fn make(
+pub(super) fn create(
     database: &Database,
-    identity: Identity,
-    disk: &Disk,
-    state: &mut State,
+    identity: NodeIdentity,
+    disk: &DurableMeta,
+    state: &mut AgreedState,
 ) -> Result<(), StoreError> {
-    let mut taken = false;
+    let mut exists = false;
     write(database, Durability::Immediate, |tables| {
-        taken = tables.meta.get("identity")?.is_some();
-        if taken {
+        // The check shares the transaction with the writes, so an existing store is never overwritten.
+        exists = tables.meta.get("identity")?.is_some();
+        if exists {
             return Ok(());
         }
-        tables.meta.insert("identity", identity.bytes().as_slice())?;
+
+        tables.meta.insert("identity", identity.to_bytes().as_slice())?;
         tables.meta.insert("life", 0_u64.to_le_bytes().as_slice())?;
-        for (key, value) in state.take_changes() {
+        for ChangedEntry { key, value } in state.take_changes() {
             tables.state.insert(key.as_slice(), value.unwrap_or_default().as_slice())?;
         }
-        tables.put(disk, Plants::default())
+        tables.put_meta(disk, PlantedBugs::default())
     })
-    .map_err(|why| fail("make", &why))?;
-    if taken { Err(StoreError::Taken) } else { Ok(()) }
+    .map_err(|why| database_error("make", &why))?;
+
+    if exists { Err(StoreError::Taken) } else { Ok(()) }
 }
 
 pub(super) fn write(
     database: &Database,
     durability: Durability,
-    change: impl FnOnce(&mut Tables<'_>) -> Result<(), redb::StorageError>,
+    change: impl FnOnce(&mut StoreTables<'_>) -> Result<(), redb::StorageError>,
 ) -> Result<(), redb::Error> {
     let mut transaction = database.begin_write()?;
     transaction.set_durability(durability)?;
-    let mut tables = Tables {
+    let mut tables = StoreTables {
         log: transaction.open_table(LOG)?,
         meta: transaction.open_table(META)?,
         state: transaction.open_table(STATE)?,
     };
     change(&mut tables)?;
+
+    // The tables borrow the transaction, which the commit consumes.
     drop(tables);
     transaction.commit()?;
     Ok(())
 }
 
-/// All there is, as the life that begins now has it.
-pub(super) fn read(database: Database) -> Result<Store, StoreError> {
-    let Rows { meta, log, state } = read_rows(&database).map_err(|why| match why {
+/// Loads the whole store into memory, with the number of the life that begins now.
+pub(super) fn load(database: Database) -> Result<RaftStore, StoreError> {
+    // redb creates a table at its first write, so a missing one means that the store was never created.
+    let StoredRows { meta, log, state } = read_rows(&database).map_err(|why| match why {
         redb::Error::TableDoesNotExist(_) => StoreError::Empty,
-        why => fail("read", &why),
+        why => database_error("read", &why),
     })?;
+
     let value = |name: &str| meta.iter().find(|(key, _)| key == name).map(|(_, value)| &**value);
-    let identity = Identity::of(value("identity").ok_or(StoreError::Empty)?);
+    let identity = NodeIdentity::from_bytes(value("identity").ok_or(StoreError::Empty)?);
     let identity = identity.ok_or(StoreError::Damaged("identity"))?;
     let life = value("life").and_then(|bytes| bytes.try_into().ok()).map(u64::from_le_bytes);
-    let place = |name| value(name).and_then(Place::of).ok_or(StoreError::Damaged("a place"));
-    let disk = Disk {
+    let position =
+        |name| value(name).and_then(LogPosition::from_bytes).ok_or(StoreError::Damaged("a place"));
+    let disk = DurableMeta {
         hard: codec::hard(value("hard").unwrap_or_default())?,
         conf: codec::conf(value("conf").unwrap_or_default())?,
-        applied: place("applied")?,
-        cut: place("cut")?,
+        applied: position("applied")?,
+        cut: position("cut")?,
     };
     let log: Result<VecDeque<Entry>, CodecError> = log.iter().map(|b| codec::entry(b)).collect();
-    let mut kept = State::default();
-    state.into_iter().for_each(|(key, value)| kept.put(key, value));
-    kept.take_changes();
+
+    // Inserting marks each entry as changed, but these came from the disk and need no writing.
+    let mut agreed = AgreedState::default();
+    state.into_iter().for_each(|(key, value)| agreed.put(key, value));
+    agreed.take_changes();
+
     let life = life.ok_or(StoreError::Damaged("life"))? + 1;
-    Ok(Store { database, identity, life, disk, log: log?, state: kept })
+    Ok(RaftStore { database, identity, life, meta: disk, log: log?, state: agreed })
 }
 
 #[derive(Default)]
-struct Rows {
+struct StoredRows {
     meta: Vec<(String, Vec<u8>)>,
     log: Vec<Vec<u8>>,
     state: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
-fn read_rows(database: &Database) -> Result<Rows, redb::Error> {
+fn read_rows(database: &Database) -> Result<StoredRows, redb::Error> {
     let transaction = database.begin_read()?;
-    let Rows { mut meta, mut log, mut state } = Rows::default();
+    let StoredRows { mut meta, mut log, mut state } = StoredRows::default();
+
     for entry in transaction.open_table(META)?.iter()? {
         let (key, value) = entry?;
         meta.push((key.value().to_owned(), value.value().to_vec()));
@@ -117,10 +135,10 @@ fn read_rows(database: &Database) -> Result<Rows, redb::Error> {
         let (key, value) = entry?;
         state.push((key.value().to_vec(), value.value().to_vec()));
     }
-    Ok(Rows { meta, log, state })
+    Ok(StoredRows { meta, log, state })
 }
 
-pub(super) fn fail(doing: &'static str, why: &redb::Error) -> StoreError {
+pub(super) fn database_error(doing: &'static str, why: &redb::Error) -> StoreError {
     StoreError::Database { doing, why: why.to_string() }
 }
 

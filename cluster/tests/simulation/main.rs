@@ -15,7 +15,7 @@ mod world;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
-use strobe_cluster::Plant;
+use strobe_cluster::PlantedBug;
 use world::{Tally, World};
 
 fn number(name: &str) -> Option<u64> {
@@ -72,19 +72,19 @@ fn planted_bugs_are_found() {
     std::panic::set_hook(Box::new(|_| {}));
     let mut missed = Vec::new();
     for plant in [
-        Plant::SendBeforePersist,
-        Plant::AckEarly,
-        Plant::NoSync,
-        Plant::ApplyApart,
-        Plant::ForgetDedup,
-        Plant::ForgetEpoch,
-        Plant::KeepEpoch,
-        Plant::ReuseId,
-        Plant::ForgetVote,
-        Plant::SnapshotWithoutState,
-        Plant::ForgetConf,
-        Plant::ReadStale,
-        Plant::GuessOutcome,
+        PlantedBug::SendBeforePersist,
+        PlantedBug::AckEarly,
+        PlantedBug::NoSync,
+        PlantedBug::ApplyApart,
+        PlantedBug::ForgetDedup,
+        PlantedBug::ForgetEpoch,
+        PlantedBug::KeepEpoch,
+        PlantedBug::ReuseId,
+        PlantedBug::ForgetVote,
+        PlantedBug::SnapshotWithoutState,
+        PlantedBug::ForgetConf,
+        PlantedBug::ReadStale,
+        PlantedBug::GuessOutcome,
     ] {
         let found = (1..=300).find_map(|seed| {
             let run = || World::new(seed, Some(plant)).run();

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use strobe_cluster::kinds::{hosts, shards, versions};
-use strobe_cluster::{CommandId, Node, Outcome, Role, State};
+use strobe_cluster::{AgreedState, ClusterNode, CommandId, NodeRole, ProposalOutcome};
 use strobe_wire::ids::HostId;
 use strobe_wire::shard::Shard;
 
@@ -13,7 +13,7 @@ pub(crate) struct Oracle {
     committed: BTreeMap<u64, u64>,
     hashes: BTreeMap<u64, u128>,
     owners: BTreeMap<(u32, u64), u64>,
-    taken: BTreeMap<CommandId, (u64, Outcome)>,
+    taken: BTreeMap<CommandId, (u64, ProposalOutcome)>,
     by_index: BTreeMap<u64, CommandId>,
     refused: BTreeSet<CommandId>,
     /// What clients were told is so.
@@ -24,9 +24,9 @@ pub(crate) struct Oracle {
 
 impl Oracle {
     /// One broker after a step: what it believes fits what all others ever believed.
-    pub(crate) fn look(&mut self, node: &Node) {
+    pub(crate) fn look(&mut self, node: &ClusterNode) {
         let (id, status) = (node.id(), node.status());
-        if status.role == Role::Leader {
+        if status.role == NodeRole::Leader {
             let leader = *self.leaders.entry(status.term).or_insert(id);
             assert_eq!(leader, id, "two leaders of term {}", status.term);
         }
@@ -49,7 +49,7 @@ impl Oracle {
         }
     }
 
-    fn look_at_owners(&mut self, state: &State) {
+    fn look_at_owners(&mut self, state: &AgreedState) {
         for shard in Shard::all() {
             let owned = shards::owned(state, shard);
             let known = *self.owners.entry((owned.shard, owned.epoch)).or_insert(owned.owner);
@@ -58,7 +58,7 @@ impl Oracle {
         }
     }
 
-    pub(crate) fn taken(&mut self, index: u64, id: CommandId, outcome: Outcome) {
+    pub(crate) fn taken(&mut self, index: u64, id: CommandId, outcome: ProposalOutcome) {
         let (at, known) = *self.taken.entry(id).or_insert((index, outcome));
         assert_eq!(at, index, "{id:?} was applied twice");
         assert_eq!(known, outcome, "{id:?} had another outcome elsewhere");
@@ -66,15 +66,15 @@ impl Oracle {
         assert_eq!(agreed, id, "another command at {index}");
     }
 
-    pub(crate) fn outcome(&mut self, id: CommandId, outcome: Outcome) {
+    pub(crate) fn outcome(&mut self, id: CommandId, outcome: ProposalOutcome) {
         match outcome {
-            Outcome::Applied(_) => {
+            ProposalOutcome::Applied(_) => {
                 let told = Some(outcome);
                 let taken = self.taken.get(&id).map(|&(_, outcome)| outcome);
                 assert_eq!(taken, told, "{id:?} was acknowledged and not applied");
             }
-            Outcome::Refused(_) => drop(self.refused.insert(id)),
-            Outcome::Unknown => {}
+            ProposalOutcome::Refused(_) => drop(self.refused.insert(id)),
+            ProposalOutcome::Unknown => {}
         }
     }
 
@@ -84,7 +84,7 @@ impl Oracle {
     }
 
     /// The state of whoever answers a read holds what was acknowledged before it was asked.
-    pub(crate) fn holds(&self, state: &State, hosts_before: &[u128], why: &str) {
+    pub(crate) fn holds(&self, state: &AgreedState, hosts_before: &[u128], why: &str) {
         for &host in hosts_before {
             let there = hosts::host(state, HostId(host)).is_some();
             assert!(there || !self.hosts.contains(&host), "{why}: host {host} is not there");
@@ -92,7 +92,7 @@ impl Oracle {
     }
 
     /// All is healed and quiet.
-    pub(crate) fn end(&self, state: &State) {
+    pub(crate) fn end(&self, state: &AgreedState) {
         self.holds(state, &self.hosts, "at the end");
         for &host in &self.forgotten {
             assert_eq!(hosts::host(state, HostId(host)), None, "host {host} came back");
@@ -107,7 +107,7 @@ impl Oracle {
         assert!(acknowledged <= last, "version {acknowledged} is gone");
         for id in &self.refused {
             let taken = self.taken.get(id).map(|&(_, outcome)| outcome);
-            let applied = matches!(taken, Some(Outcome::Applied(_)));
+            let applied = matches!(taken, Some(ProposalOutcome::Applied(_)));
             assert!(!applied, "{id:?} was told to be refused and was applied");
         }
     }

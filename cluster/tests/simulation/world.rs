@@ -12,10 +12,10 @@ use super::oracle::Oracle;
 use redb::Database;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
-use strobe_cluster::kinds::members::{self, Stage};
+use strobe_cluster::kinds::members::{self, MemberStage};
 use strobe_cluster::{
-    CommandId, Config, Event, Identity, Node, NodeError, Outcome, Output, Plant, Role, Store,
-    StoreError, Ticket,
+    ClusterNode, CommandId, NodeConfig, NodeError, NodeEvent, NodeIdentity, NodeOutput, NodeRole,
+    PlantedBug, ProposalOutcome, RaftStore, ReadTicket, StoreError,
 };
 pub(crate) use tally::Tally;
 
@@ -31,7 +31,7 @@ pub(crate) struct World {
     disk_next: u64,
     host_next: u128,
     oracle: Oracle,
-    plant: Option<Plant>,
+    plant: Option<PlantedBug>,
     tally: Tally,
     wiped: Option<u64>,
     /// Gone by an operator's will.
@@ -40,7 +40,7 @@ pub(crate) struct World {
 }
 
 struct Broker {
-    node: Option<Node>,
+    node: Option<ClusterNode>,
     disk: Disk,
     /// Its clock: so many thousandths of the world's, and so many ms ahead.
     rate: u64,
@@ -48,7 +48,7 @@ struct Broker {
     back_at: u64,
     stopped_until: u64,
     asked: BTreeMap<CommandId, Asked>,
-    reads: BTreeMap<Ticket, Vec<u128>>,
+    reads: BTreeMap<ReadTicket, Vec<u128>>,
 }
 
 enum Asked {
@@ -62,7 +62,7 @@ enum Asked {
 
 impl World {
     #[expect(clippy::disallowed_methods, reason = "a beginning for the virtual clock")]
-    pub(crate) fn new(seed: u64, plant: Option<Plant>) -> Self {
+    pub(crate) fn new(seed: u64, plant: Option<PlantedBug>) -> Self {
         let mut world = Self {
             now: 1_000,
             start: Instant::now(),
@@ -80,9 +80,9 @@ impl World {
             healed: false,
         };
         let (number, disk) = world.new_disk();
-        let identity = Identity { cluster: CLUSTER, broker: 1, disk: number };
+        let identity = NodeIdentity { cluster: CLUSTER, broker: 1, disk: number };
         let database = database(&disk).expect("new");
-        Store::init(&database, identity, "broker-1", &strobe_cluster::State::default())
+        RaftStore::init(&database, identity, "broker-1", &strobe_cluster::AgreedState::default())
             .expect("new");
         world.settle_in(1, disk);
         world
@@ -160,7 +160,7 @@ impl World {
             match &broker.node {
                 None if broker.back_at <= self.now => self.open(id),
                 Some(node) if broker.world_ms(self.start, node.timeout()) <= self.now => {
-                    self.with(id, Node::on_timeout);
+                    self.with(id, ClusterNode::on_timeout);
                 }
                 _ => {}
             }
@@ -171,7 +171,7 @@ impl World {
     fn with<T>(
         &mut self,
         id: u64,
-        act: impl FnOnce(&mut Node, Instant) -> Result<T, NodeError>,
+        act: impl FnOnce(&mut ClusterNode, Instant) -> Result<T, NodeError>,
     ) -> Option<T> {
         let broker = self.brokers.get_mut(&id)?;
         let now = broker.local(self.start, self.now);
@@ -180,10 +180,10 @@ impl World {
         let mut events = Vec::new();
         let ended = loop {
             match node.poll(now) {
-                Ok(Some(Output::Send { to, bytes })) => {
+                Ok(Some(NodeOutput::Send { to, bytes })) => {
                     self.network.send(self.now, &Flying { from: id, to, bytes });
                 }
-                Ok(Some(Output::Event(event))) => events.push(event),
+                Ok(Some(NodeOutput::Event(event))) => events.push(event),
                 Ok(None) => break None,
                 Err(why) => break Some(why),
             }
@@ -217,13 +217,13 @@ impl World {
         self.crash(id);
     }
 
-    fn hear(&mut self, id: u64, event: &Event) {
+    fn hear(&mut self, id: u64, event: &NodeEvent) {
         match *event {
-            Event::Taken(index, command, outcome) => self.oracle.taken(index, command, outcome),
-            Event::Outcome(command, outcome) => self.hear_outcome(id, command, outcome),
-            Event::Leader(leader, _) => self.tally.leaders += u64::from(leader == Some(id)),
-            Event::Changed | Event::Gone(_) => {}
-            Event::Read(ticket, answered) => {
+            NodeEvent::Taken(index, command, outcome) => self.oracle.taken(index, command, outcome),
+            NodeEvent::Outcome(command, outcome) => self.hear_outcome(id, command, outcome),
+            NodeEvent::Leader(leader, _) => self.tally.leaders += u64::from(leader == Some(id)),
+            NodeEvent::Changed | NodeEvent::Gone(_) => {}
+            NodeEvent::Read(ticket, answered) => {
                 let broker = self.brokers.get_mut(&id).expect("it spoke");
                 let before = broker.reads.remove(&ticket).unwrap_or_default();
                 self.tally.reads += u64::from(answered);
@@ -235,15 +235,15 @@ impl World {
         }
     }
 
-    fn hear_outcome(&mut self, id: u64, command: CommandId, outcome: Outcome) {
+    fn hear_outcome(&mut self, id: u64, command: CommandId, outcome: ProposalOutcome) {
         self.oracle.outcome(command, outcome);
         match outcome {
-            Outcome::Applied(_) => self.tally.applied += 1,
-            Outcome::Refused(_) => self.tally.refused += 1,
-            Outcome::Unknown => self.tally.unknown += 1,
+            ProposalOutcome::Applied(_) => self.tally.applied += 1,
+            ProposalOutcome::Refused(_) => self.tally.refused += 1,
+            ProposalOutcome::Unknown => self.tally.unknown += 1,
         }
         let asked = self.brokers.get_mut(&id).and_then(|broker| broker.asked.remove(&command));
-        let (Some(asked), Outcome::Applied(value)) = (asked, outcome) else { return };
+        let (Some(asked), ProposalOutcome::Applied(value)) = (asked, outcome) else { return };
         match asked {
             Asked::Put(host) => self.oracle.hosts.push(host),
             Asked::Forget(host) => self.oracle.forget_host(host),
@@ -254,8 +254,8 @@ impl World {
             }
             Asked::Join(number) => {
                 if let Some(disk) = self.joining.remove(&number) {
-                    let identity = Identity { cluster: CLUSTER, broker: value, disk: number };
-                    Store::join(&database(&disk).expect("new"), identity).expect("new");
+                    let identity = NodeIdentity { cluster: CLUSTER, broker: value, disk: number };
+                    RaftStore::join(&database(&disk).expect("new"), identity).expect("new");
                     self.settle_in(value, disk);
                     self.tally.joins += 1;
                 }
@@ -297,14 +297,19 @@ impl World {
         let (chunk_bytes, log_keep) = (300 + self.die.index(5000), 5 + self.die.below(40));
         let (start, now) = (self.start, self.now);
         let broker = self.broker(id);
-        let config =
-            Config { log_keep, chunk_bytes, plant, moves_per_second: 64, ..Config::usual(seed) };
+        let config = NodeConfig {
+            log_keep,
+            chunk_bytes,
+            plant,
+            moves_per_second: 64,
+            ..NodeConfig::usual(seed)
+        };
         let local = broker.local(start, now);
         let node = database(&broker.disk)
             .map_err(|why| StoreError::Database { doing: "open", why })
-            .and_then(Store::open)
+            .and_then(RaftStore::open)
             .map_err(NodeError::from)
-            .and_then(|store| Node::new(store, config, local));
+            .and_then(|store| ClusterNode::new(store, config, local));
         match node {
             Ok(node) => broker.node = Some(node),
             Err(why) => return self.over(id, &why),
@@ -332,23 +337,23 @@ impl World {
     }
 
     /// Who leads in the latest term, and what it knows.
-    fn newest(&self) -> Option<(u64, &strobe_cluster::State)> {
+    fn newest(&self) -> Option<(u64, &strobe_cluster::AgreedState)> {
         let nodes = self.brokers.values().filter_map(|broker| broker.node.as_ref());
-        let rank = |node: &&Node| {
+        let rank = |node: &&ClusterNode| {
             let status = node.status();
-            (status.role == Role::Leader, status.term, status.applied)
+            (status.role == NodeRole::Leader, status.term, status.applied)
         };
         nodes.max_by_key(rank).map(|node| (node.id(), node.state()))
     }
 
     fn voters(&self) -> BTreeSet<u64> {
         let known = self.newest().map_or_else(Vec::new, |(_, state)| members::members(state));
-        let voters = known.iter().filter(|member| member.stage() == Stage::Voter);
+        let voters = known.iter().filter(|member| member.stage() == MemberStage::Voter);
         voters.map(|member| member.id).collect()
     }
 
-    fn state_of(&self, id: u64) -> Option<&strobe_cluster::State> {
-        self.brokers.get(&id)?.node.as_ref().map(Node::state)
+    fn state_of(&self, id: u64) -> Option<&strobe_cluster::AgreedState> {
+        self.brokers.get(&id)?.node.as_ref().map(ClusterNode::state)
     }
 
     fn broker(&mut self, id: u64) -> &mut Broker {

@@ -1,16 +1,15 @@
-//! What became of a request's samples: how many are stored, how many not, and why, with the first
-//! series of each reason. Its text is the answer's body.
+//! Counts a request's accepted and refused samples, and keeps the first series for each reason of refusal.
 
 use std::fmt;
 
 /// Why a sample is not stored.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum RefusalReason {
-    /// Before [`TimeBounds`].
+    /// Earlier than the [`TimeBounds`] allow.
     TooOld,
-    /// Behind them.
+    /// Later than the [`TimeBounds`] allow.
     TooFarAhead,
-    /// A histogram in one sample, which is not stored.
+    /// Native histograms are not stored.
     NativeHistogram,
     /// Its series has no `__name__`.
     NoMetricName,
@@ -22,26 +21,28 @@ pub enum RefusalReason {
     RepeatedLabel,
     /// A label has a value and no name.
     UnnamedLabel,
-    /// A label's name or value is no UTF-8.
+    /// A label's name or value is not UTF-8.
     NotUtf8,
     /// Its series would be one more than the receiver has room for.
     TooManySeries,
     /// The request brings more at once than the receiver can hold, however long it waits.
     TooMuchAtOnce,
+    /// The sender may only write series with other labels.
+    OutOfScope,
 }
 
-/// The times that are taken, around now.
+/// The range of timestamps that a receiver accepts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TimeBounds {
     /// The receiver's clock.
     pub now_ms: i64,
-    /// So far back.
+    /// How old a sample may be.
     pub behind_max_ms: i64,
-    /// So far ahead.
+    /// How far in the future a sample may be.
     pub ahead_max_ms: i64,
 }
 
-/// See the module.
+/// What became of one request's samples. Its `Display` text is the body of the response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct WriteTally {
     times: TimeBounds,
@@ -49,7 +50,7 @@ pub struct WriteTally {
     refused: [RefusedSamples; RefusalReason::ALL.len()],
 }
 
-/// Those of one reason.
+/// The samples refused for one reason.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct RefusedSamples {
     count: u64,
@@ -57,8 +58,8 @@ struct RefusedSamples {
 }
 
 impl RefusalReason {
-    /// All of them, in the order of their declaration.
-    pub const ALL: [Self; 11] = [
+    /// Every reason, in the order of declaration.
+    pub const ALL: [Self; 12] = [
         Self::TooOld,
         Self::TooFarAhead,
         Self::NativeHistogram,
@@ -70,9 +71,10 @@ impl RefusalReason {
         Self::NotUtf8,
         Self::TooManySeries,
         Self::TooMuchAtOnce,
+        Self::OutOfScope,
     ];
 
-    /// As a label's value.
+    /// Returns the reason as a label value.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -87,6 +89,7 @@ impl RefusalReason {
             Self::NotUtf8 => "not_utf8",
             Self::TooManySeries => "too_many_series",
             Self::TooMuchAtOnce => "too_much_at_once",
+            Self::OutOfScope => "out_of_scope",
         }
     }
 
@@ -110,12 +113,13 @@ impl RefusalReason {
                 "of more series than are allowed (agent.inputs.series)".to_owned()
             }
             Self::TooMuchAtOnce => "more than one request may bring; send fewer at once".to_owned(),
+            Self::OutOfScope => "outside the labels that the sender is limited to".to_owned(),
         }
     }
 }
 
 impl TimeBounds {
-    /// What is wrong with a time.
+    /// Returns why a timestamp is refused, if it is.
     #[must_use]
     pub fn fault(self, at_ms: i64) -> Option<RefusalReason> {
         if self.behind_max_ms < self.now_ms.saturating_sub(at_ms) {
@@ -129,24 +133,24 @@ impl TimeBounds {
 }
 
 impl WriteTally {
-    /// Nothing yet, of a receiver that takes these times.
+    /// Creates an empty tally for a receiver that accepts `times`.
     #[must_use]
     pub fn new(times: TimeBounds) -> Self {
         Self { times, accepted: 0, refused: Default::default() }
     }
 
-    /// The times that are taken.
+    /// Returns the range of accepted timestamps.
     #[must_use]
     pub fn times(&self) -> TimeBounds {
         self.times
     }
 
-    /// Samples that can be stored.
+    /// Counts samples as accepted.
     pub fn accept(&mut self, samples: u64) {
         self.accepted += samples;
     }
 
-    /// Samples that cannot; `series` is asked for its words if they are the first of their reason.
+    /// Counts samples as refused. `series` is called for a description only the first time for each reason.
     pub fn refuse(&mut self, reason: RefusalReason, samples: u64, series: impl FnOnce() -> String) {
         let Some(refused) = self.refused.get_mut(reason as usize) else { return };
         if refused.count == 0 && 0 < samples {
@@ -155,25 +159,25 @@ impl WriteTally {
         refused.count += samples;
     }
 
-    /// The same of samples that were [accepted](Self::accept) before.
+    /// Counts samples as refused that were [accepted](Self::accept) before.
     pub fn revoke(&mut self, reason: RefusalReason, samples: u64, series: impl FnOnce() -> String) {
         self.accepted = self.accepted.saturating_sub(samples);
         self.refuse(reason, samples, series);
     }
 
-    /// Samples that are stored.
+    /// Returns the number of accepted samples.
     #[must_use]
     pub fn accepted(&self) -> u64 {
         self.accepted
     }
 
-    /// Samples that are not, of each reason that there was.
+    /// Returns the number of refused samples for each reason that occurred.
     pub fn refused(&self) -> impl Iterator<Item = (RefusalReason, u64)> {
         let counts = self.refused.iter().map(|refused| refused.count);
         RefusalReason::ALL.into_iter().zip(counts).filter(|(_, count)| 0 < *count)
     }
 
-    /// Whether everything can be stored.
+    /// Returns whether no sample was refused.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.refused().next().is_none()
@@ -188,6 +192,7 @@ impl fmt::Display for WriteTally {
             0 => write!(f, "none of {all} samples is stored")?,
             _ => write!(f, "{refused} of {all} samples are not stored, the others are")?,
         }
+
         let mut before = ": ";
         for (reason, count) in self.refused() {
             let series = self.refused.get(reason as usize).map_or("", |r| &r.first_series);
@@ -198,14 +203,14 @@ impl fmt::Display for WriteTally {
     }
 }
 
-/// `7 days`, `36 hours` or `10 minutes`: the largest unit of which it is a whole number.
+/// Formats a duration in the largest unit that divides it: `7 days`, `36 hours`, `10 minutes`.
 fn span(ms: i64) -> String {
     let units = [(86_400_000, "days"), (3_600_000, "hours"), (60_000, "minutes")];
     let whole = units.into_iter().find(|(unit_ms, _)| ms % unit_ms == 0);
     whole.map_or_else(|| format!("{ms} ms"), |(unit_ms, name)| format!("{} {name}", ms / unit_ms))
 }
 
-/// [`WriteTally`] finds a reason's count by its place.
+/// [`WriteTally`] indexes its counts by a reason's discriminant.
 const _: () = {
     let mut at = 0;
     while at < RefusalReason::ALL.len() {

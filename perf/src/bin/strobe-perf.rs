@@ -1,33 +1,37 @@
-//! `strobe-perf`: Strobe in the large, and beside others.
+//! `strobe-perf`: measures Strobe at scale, and compares it with other systems.
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
-use strobe_perf::agents::{Comparison, compare};
+use strobe_perf::agents::{self, AgentComparison};
 use strobe_perf::churn;
 use strobe_perf::families;
 use strobe_perf::floor;
-use strobe_perf::peers::Kind;
-use strobe_perf::rows::Shape;
-use strobe_perf::suite::load::{self, Seal};
+use strobe_perf::peers::PeerKind;
+use strobe_perf::rows::SectionLayout;
+use strobe_perf::suite::access::AccessScenario;
+use strobe_perf::suite::alerts::AlertScenario;
+use strobe_perf::suite::encryption::{self, EncryptionOptions};
+use strobe_perf::suite::load::{self, SealTiming};
 use strobe_perf::suite::queries;
-use strobe_perf::suite::{Bench, Found};
+use strobe_perf::suite::{BenchPaths, Measurement};
 use strobe_perf::suite::{bytes, cluster, live, summary};
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
-    let bench = Bench {
+    let bench = BenchPaths {
         programs: cli.programs.clone(),
         results: cli.results.clone(),
         scratch: cli.scratch.clone().unwrap_or_else(std::env::temp_dir),
     };
-    let done = act(&bench, &cli.command);
+
+    let done = run_command(&bench, &cli.command);
     bench.clean();
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
-            complain(&why);
+            print_error(&why);
             ExitCode::FAILURE
         }
     }
@@ -47,13 +51,15 @@ struct Cli {
     #[arg(long, global = true)]
     scratch: Option<PathBuf>,
     #[command(subcommand)]
-    command: What,
+    command: PerfCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum What {
+enum PerfCommand {
     /// Many simulated agents against a broker; fails if a frame is lost.
     Load(LoadArguments),
+    /// What encryption adds to the CPU time of ingest; fails above 5 %.
+    Encryption(EncryptionOptions),
     /// How late a hundred dashboards are.
     Live(LiveArguments),
     /// What a sample of this host's /proc takes on the disk, and elsewhere.
@@ -70,6 +76,17 @@ enum What {
     Cluster(ClusterArguments),
     /// What three brokers agree on in a second.
     Proposals(ProposalsArguments),
+    /// The cost of a key, and of a flood of wrong passwords.
+    #[command(subcommand)]
+    Access(AccessScenario),
+    /// Rules and notifications, beside prometheus and alertmanager.
+    Alerts {
+        #[command(subcommand)]
+        scenario: AlertScenario,
+        /// Leave the other systems out.
+        #[arg(long, global = true)]
+        alone: bool,
+    },
     /// Makes README.md of the results that are there.
     Summary,
     /// Reads files once a second and does nothing else; `agents` starts it.
@@ -230,15 +247,15 @@ struct QueriesArguments {
     #[arg(long)]
     alone: bool,
     /// How Strobe is loaded; the others take remote-write.
-    #[arg(long, value_enum, default_value_t = By::Agents)]
-    by: By,
+    #[arg(long, value_enum, default_value_t = FeedArgument::Agents)]
+    by: FeedArgument,
     /// Seconds between loading and asking.
     #[arg(long, default_value_t = 20)]
     settle: u64,
 }
 
 #[derive(Clone, Copy, ValueEnum, Debug)]
-enum By {
+enum FeedArgument {
     Agents,
     RemoteWrite,
 }
@@ -265,50 +282,55 @@ struct AgentsArguments {
     runs: u32,
 }
 
-fn act(bench: &Bench, command: &What) -> Result<(), String> {
-    let found = match command {
-        What::Load(arguments) => load::measure(bench, &load_wanted(arguments)?)?,
-        What::Live(arguments) => live::measure(bench, &live_wanted(arguments)?)?,
-        What::Bytes(arguments) => bytes::measure(bench, &bytes_wanted(arguments))?,
-        What::Cluster(arguments) => cluster::measure(bench, &cluster_wanted(arguments)?)?,
-        What::Proposals(arguments) => {
-            cluster::proposals::measure(bench, proposals_wanted(arguments)?)?
+fn run_command(bench: &BenchPaths, command: &PerfCommand) -> Result<(), String> {
+    let measurement = match command {
+        PerfCommand::Load(arguments) => load::measure(bench, &load_options(arguments)?)?,
+        PerfCommand::Encryption(options) => encryption::measure(bench, options)?,
+        PerfCommand::Live(arguments) => live::measure(bench, &live_options(arguments)?)?,
+        PerfCommand::Bytes(arguments) => bytes::measure(bench, &bytes_options(arguments))?,
+        PerfCommand::Cluster(arguments) => cluster::measure(bench, &cluster_options(arguments)?)?,
+        PerfCommand::Proposals(arguments) => {
+            cluster::proposals::measure(bench, proposal_options(arguments)?)?
         }
-        What::Agents(arguments) => agents(bench, arguments)?,
-        What::Families(arguments) => families(bench, arguments)?,
-        What::Churn(arguments) => churn(bench, arguments)?,
-        What::Queries(arguments) => queries::measure(bench, &queries_wanted(arguments)?)?,
-        What::Summary => {
+        PerfCommand::Agents(arguments) => measure_agents(bench, arguments)?,
+        PerfCommand::Families(arguments) => measure_families(bench, arguments)?,
+        PerfCommand::Churn(arguments) => measure_churn(bench, arguments)?,
+        PerfCommand::Queries(arguments) => queries::measure(bench, &query_options(arguments)?)?,
+        PerfCommand::Access(scenario) => scenario.measure(bench)?,
+        PerfCommand::Alerts { scenario, alone } => scenario.measure(bench, !alone)?,
+        PerfCommand::Summary => {
             return summary::write(&bench.results).map_err(|why| why.to_string());
         }
-        What::Floor { files } => {
+        PerfCommand::Floor { files } => {
             return floor::read_for_ever(files).map_err(|why| why.to_string());
         }
     };
+
     let line: Vec<String> = std::env::args().collect();
-    tell(bench, &found, &line.join(" "))
+    report(bench, &measurement, &line.join(" "))
 }
 
-fn load_wanted(arguments: &LoadArguments) -> Result<load::Wanted, String> {
+fn load_options(arguments: &LoadArguments) -> Result<load::LoadOptions, String> {
     if arguments.agents == 0 || arguments.series == 0 || arguments.interval_ms == 0 {
         return Err("--agents, --series and --interval-ms must be above 0".into());
     }
-    Ok(load::Wanted {
+
+    Ok(load::LoadOptions {
         agents: arguments.agents,
         series: arguments.series,
         shape: match arguments.shape {
-            ShapeArgument::Host => Shape::Host,
-            ShapeArgument::Row => Shape::Row,
+            ShapeArgument::Host => SectionLayout::Host,
+            ShapeArgument::Row => SectionLayout::Row,
         },
         interval: Duration::from_millis(arguments.interval_ms),
         lasting: Duration::from_secs(arguments.seconds),
-        seal: if arguments.seal_inside { Seal::Inside } else { Seal::AnyTime },
-        peers: if arguments.peers == 0 { Vec::new() } else { Kind::ALL.to_vec() },
+        seal: if arguments.seal_inside { SealTiming::Inside } else { SealTiming::AnyTime },
+        peers: if arguments.peers == 0 { Vec::new() } else { PeerKind::ALL.to_vec() },
         peers_lasting: Duration::from_secs(arguments.peers),
     })
 }
 
-fn cluster_wanted(arguments: &ClusterArguments) -> Result<cluster::Wanted, String> {
+fn cluster_options(arguments: &ClusterArguments) -> Result<cluster::ClusterOptions, String> {
     let ClusterArguments { brokers, agents, series, seconds, redis, blows_every, .. } = *arguments;
     if agents == 0
         || series == 0
@@ -320,31 +342,42 @@ fn cluster_wanted(arguments: &ClusterArguments) -> Result<cluster::Wanted, Strin
     if 0 < arguments.kills && brokers < 3 {
         return Err("--kills wants --brokers of 3 at least: two of them have to agree".into());
     }
+
     let every = (0.0 < blows_every).then(|| Duration::from_secs_f64(blows_every));
     let harm = match (arguments.blows, arguments.kills, every) {
-        (0, 0, None) => cluster::Harm::None,
-        (0, 0, Some(every)) => cluster::Harm::Some { every },
-        (0, count, _) => cluster::Harm::Kills { count },
-        (count, _, every) => cluster::Harm::Blows { count, every: every.unwrap_or(BLOWS_EVERY) },
+        (0, 0, None) => cluster::FaultPlan::None,
+        (0, 0, Some(every)) => cluster::FaultPlan::Some { every },
+        (0, count, _) => cluster::FaultPlan::Kills { count },
+        (count, _, every) => {
+            cluster::FaultPlan::Blows { count, every: every.unwrap_or(BLOWS_EVERY) }
+        }
     };
+
     let (lasting, seed) = (Duration::from_secs(seconds), arguments.seed);
-    Ok(cluster::Wanted { brokers, agents, series, lasting, redis, harm, seed })
+    Ok(cluster::ClusterOptions { brokers, agents, series, lasting, redis, harm, seed })
 }
 
-fn proposals_wanted(arguments: &ProposalsArguments) -> Result<cluster::proposals::Wanted, String> {
+fn proposal_options(
+    arguments: &ProposalsArguments,
+) -> Result<cluster::proposals::ProposalOptions, String> {
     let ProposalsArguments { brokers, operators, seconds } = *arguments;
-    // A broker's door lets 32 in at once.
+    // A broker's control socket accepts 32 connections at once.
     if !(1..=15).contains(&brokers) || !(1..=30).contains(&operators) {
         return Err("--brokers must be 1 to 15, --operators 1 to 30".into());
     }
-    Ok(cluster::proposals::Wanted { brokers, operators, lasting: Duration::from_secs(seconds) })
+
+    Ok(cluster::proposals::ProposalOptions {
+        brokers,
+        operators,
+        lasting: Duration::from_secs(seconds),
+    })
 }
 
-fn live_wanted(arguments: &LiveArguments) -> Result<live::Wanted, String> {
+fn live_options(arguments: &LiveArguments) -> Result<live::LiveOptions, String> {
     if arguments.agents == 0 || arguments.series == 0 || arguments.dashboards == 0 {
         return Err("--agents, --series and --dashboards must be above 0".into());
     }
-    Ok(live::Wanted {
+    Ok(live::LiveOptions {
         agents: arguments.agents,
         series: arguments.series,
         dashboards: arguments.dashboards,
@@ -352,41 +385,43 @@ fn live_wanted(arguments: &LiveArguments) -> Result<live::Wanted, String> {
     })
 }
 
-fn queries_wanted(arguments: &QueriesArguments) -> Result<queries::Wanted, String> {
+fn query_options(arguments: &QueriesArguments) -> Result<queries::QueryOptions, String> {
     let QueriesArguments { hosts, minutes, interval_ms, turns, alone, by, settle } = *arguments;
     if hosts == 0 || minutes < 3 || !(1..=60_000).contains(&interval_ms) || turns == 0 {
         return Err("--hosts and --turns must be above 0, --minutes at least 3".into());
     }
+
     let by = match by {
-        By::Agents => queries::By::Agents,
-        By::RemoteWrite => queries::By::RemoteWrite,
+        FeedArgument::Agents => queries::FeedMethod::Agents,
+        FeedArgument::RemoteWrite => queries::FeedMethod::RemoteWrite,
     };
     let settle = Duration::from_secs(settle);
-    Ok(queries::Wanted { hosts, minutes, interval_ms, turns, alone, by, settle })
+    Ok(queries::QueryOptions { hosts, minutes, interval_ms, turns, alone, by, settle })
 }
 
-fn bytes_wanted(arguments: &BytesArguments) -> bytes::Wanted {
-    bytes::Wanted {
+fn bytes_options(arguments: &BytesArguments) -> bytes::BytesOptions {
+    bytes::BytesOptions {
         lasting: Duration::from_secs(arguments.seconds),
         recorded: arguments.recorded.clone(),
         keep: arguments.keep.clone(),
-        peers: if arguments.alone { Vec::new() } else { Kind::ALL.to_vec() },
+        peers: if arguments.alone { Vec::new() } else { PeerKind::ALL.to_vec() },
     }
 }
 
-fn agents(bench: &Bench, arguments: &AgentsArguments) -> Result<Found, String> {
-    let there = |path: &Path| path.exists().then(|| path.to_owned());
-    let comparison = Comparison {
-        strobe: there(&bench.programs.join("strobe-agent")),
+fn measure_agents(bench: &BenchPaths, arguments: &AgentsArguments) -> Result<Measurement, String> {
+    let if_installed = |path: &Path| path.exists().then(|| path.to_owned());
+    let comparison = AgentComparison {
+        strobe: if_installed(&bench.programs.join("strobe-agent")),
         strobe_arguments: arguments.strobe_argument.clone(),
-        broker: there(&bench.programs.join("strobe-broker")),
-        node_exporter: there(&arguments.node_exporter),
-        collectd: there(&arguments.collectd),
-        sadc: there(&arguments.sadc),
+        broker: if_installed(&bench.programs.join("strobe-broker")),
+        node_exporter: if_installed(&arguments.node_exporter),
+        collectd: if_installed(&arguments.collectd),
+        sadc: if_installed(&arguments.sadc),
         ticks: arguments.ticks.max(1),
         runs: arguments.runs.max(1),
         dir: bench.scratch("agents")?,
     };
+
     let all = [
         ("strobe-agent", &comparison.strobe),
         ("node_exporter", &comparison.node_exporter),
@@ -394,16 +429,19 @@ fn agents(bench: &Bench, arguments: &AgentsArguments) -> Result<Found, String> {
         ("sadc", &comparison.sadc),
     ];
     for (name, _) in all.iter().filter(|(_, path)| path.is_none()) {
-        complain(&format!(
+        print_error(&format!(
             "{name} is not there, and has no row (`scripts/setup perf` installs what can be)"
         ));
     }
-    let (value, table) = compare(&comparison).map_err(|why| why.to_string())?;
-    Ok(Found { name: "agents".into(), value, table, failed: None })
+
+    agents::measure(&comparison).map_err(|why| why.to_string())
 }
 
-fn families(bench: &Bench, arguments: &FamiliesArguments) -> Result<Found, String> {
-    let wanted = families::Wanted {
+fn measure_families(
+    bench: &BenchPaths,
+    arguments: &FamiliesArguments,
+) -> Result<Measurement, String> {
+    let options = families::LargeHostOptions {
         programs: bench.programs.clone(),
         processes: arguments.processes,
         groups: arguments.groups,
@@ -411,35 +449,33 @@ fn families(bench: &Bench, arguments: &FamiliesArguments) -> Result<Found, Strin
         interval: arguments.interval.clone(),
         dir: bench.scratch("families")?,
     };
-    let (value, table) = families::measure(&wanted).map_err(|why| why.to_string())?;
-    Ok(Found { name: "families".into(), value, table, failed: None })
+    families::measure_cost(&options).map_err(|why| why.to_string())
 }
 
-fn churn(bench: &Bench, arguments: &ChurnArguments) -> Result<Found, String> {
-    let wanted = churn::Wanted {
+fn measure_churn(bench: &BenchPaths, arguments: &ChurnArguments) -> Result<Measurement, String> {
+    let options = churn::ChurnOptions {
         programs: bench.programs.clone(),
         lasting: Duration::from_secs(arguments.seconds.max(1)),
         dir: bench.scratch("churn")?,
     };
-    let (value, table, failed) = churn::measure(&wanted).map_err(|why| why.to_string())?;
-    Ok(Found { name: "churn".into(), value, table, failed })
+    churn::measure_growth(&options).map_err(|why| why.to_string())
 }
 
-fn tell(bench: &Bench, found: &Found, command: &str) -> Result<(), String> {
-    say(&found.table.markdown());
+fn report(bench: &BenchPaths, measurement: &Measurement, command: &str) -> Result<(), String> {
+    print_output(&measurement.table.markdown());
     bench
-        .keep(found, command)
+        .keep(measurement, command)
         .map_err(|why| format!("writing {}: {why}", bench.results.display()))?;
-    found.failed.clone().map_or(Ok(()), Err)
+    measurement.failed.clone().map_or(Ok(()), Err)
 }
 
 #[expect(clippy::print_stdout, reason = "the program's output")]
-fn say(text: &str) {
+fn print_output(text: &str) {
     print!("{text}");
 }
 
 #[expect(clippy::print_stderr, reason = "the program's complaints")]
-fn complain(text: &str) {
+fn print_error(text: &str) {
     eprintln!("strobe-perf: {text}");
 }
 

@@ -1,16 +1,17 @@
-//! How late a dashboard is: a fleet sends, a hundred browsers look, each message is timed.
+//! Measures the latency of live dashboards: a fleet sends, a hundred browsers watch, and each message is
+//! timed.
 //!
-//! Half of the browsers look at the fleet, half at one host each, with all its columns. A row's
-//! time is the agent's clock when it sent it, which is this machine's: so what is told is sent →
-//! browser, a little more than received → browser. The row's text has whole milliseconds, rounded
-//! down, so up to one more is told than there was. A fleet message is timed from when viz made it.
+//! Half of the browsers watch the fleet, and half watch one host each, with all its columns. A row's
+//! timestamp is the time at which its agent, on this machine, sent it. So the result is sent → browser, a
+//! little more than received → browser. Timestamps are rounded down to milliseconds, which adds up to one
+//! more. A fleet message is timed from when viz made it.
 
-use super::{Bench, Found, row, shown};
-use crate::broker::Broker;
-use crate::process::Watch;
-use crate::report::Table;
-use crate::rows::Shape;
-use crate::run::{self, Load, hosts, load};
+use super::{BenchPaths, Measurement, format_number, row};
+use crate::broker::BrokerProcess;
+use crate::process::ProcessMeter;
+use crate::report::MarkdownTable;
+use crate::rows::SectionLayout;
+use crate::run::{self, FleetLoad, hosts, load};
 use hdrhistogram::Histogram;
 use serde_json::json;
 use std::fs;
@@ -26,14 +27,17 @@ use strobe_wire::ids::HostId;
 use tungstenite::client::IntoClientRequest;
 use tungstenite::{Message, WebSocket};
 
-/// What to run.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_suite_live::*;
+
+/// The size and the duration of the measurement.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct LiveOptions {
     /// Simulated hosts.
     pub agents: usize,
-    /// Series of each.
+    /// Series per host.
     pub series: usize,
-    /// Browsers.
+    /// The number of simulated browsers.
     pub dashboards: usize,
     /// How long it is measured.
     pub lasting: Duration,
@@ -41,117 +45,137 @@ pub struct Wanted {
 
 /// What the browsers saw.
 #[derive(Debug)]
-struct Seen {
+struct BrowserLatencies {
     row_us: Histogram<u64>,
     fleet_us: Histogram<u64>,
     skipped: u64,
     broken: Vec<String>,
 }
 
-/// Starts a broker, a viz, a fleet and the browsers, and times.
+/// Starts a broker, a viz, a fleet and the browsers, and times the messages.
 ///
 /// # Errors
-/// What could not be started; browsers that were cut off are no error but [`Found::failed`].
-pub fn measure(bench: &Bench, wanted: &Wanted) -> Result<Found, String> {
+/// Something cannot be started. Browsers that were cut off are reported in [`Measurement::failed`] instead.
+pub fn measure(bench: &BenchPaths, options: &LiveOptions) -> Result<Measurement, String> {
     let scratch = bench.scratch("live")?;
     let program = bench.program("strobe-broker")?;
-    let broker = Broker::start(&program, &scratch).map_err(|why| why.to_string())?;
-    let viz = Viz::start(&bench.program("strobe-viz")?, &broker, &scratch)?;
+    let broker = BrokerProcess::start(&program, &scratch).map_err(|why| why.to_string())?;
+    let viz = VizProcess::start(&bench.program("strobe-viz")?, &broker, &scratch)?;
+
     let authority = broker.authority().map_err(|why| why.to_string())?;
-    let hosts = hosts(&authority, wanted.agents).map_err(|why| why.to_string())?;
+    let hosts = hosts(&authority, options.agents).map_err(|why| why.to_string())?;
     let ids: Vec<HostId> = hosts.iter().map(|host| host.host).collect();
-    let asked = Load {
+    let fleet_load = FleetLoad {
         brokers: vec![broker.address],
-        agents: wanted.agents,
-        shape: Shape::Host,
-        series: wanted.series,
-        lasting: wanted.lasting + SETTLE * 4,
+        agents: options.agents,
+        shape: SectionLayout::Host,
+        series: options.series,
+        lasting: options.lasting + SETTLE * 4,
         interval: Duration::from_secs(1),
         drain: SETTLE,
         broker_pid: Some(broker.pid()),
     };
-    let fleet = thread::spawn(move || load(&asked, hosts).map_err(|why| why.to_string()));
-    run::sleep_until(run::now() + SETTLE + Duration::from_millis(3) * small(wanted.agents));
+    let fleet = thread::spawn(move || load(&fleet_load, hosts).map_err(|why| why.to_string()));
+    run::sleep_until(
+        run::now() + SETTLE + Duration::from_millis(3) * saturating_u32(options.agents),
+    );
+
     let (stop, begun) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
-    let seen = Arc::new(Mutex::new(Seen::new()));
-    let browsers: Vec<_> = (0..wanted.dashboards)
+    let latencies = Arc::new(Mutex::new(BrowserLatencies::new()));
+    let browsers: Vec<_> = (0..options.dashboards)
         .map(|index| {
             let watch = match index % 2 {
                 0 => "{\"watch\":{\"fleet\":true}}".to_owned(),
                 _ => format!("{{\"watch\":{{\"host\":\"{}\"}}}}", ids[index % ids.len()]),
             };
-            let (seen, stop, begun) = (Arc::clone(&seen), Arc::clone(&stop), Arc::clone(&begun));
+            let (latencies, stop, begun) =
+                (Arc::clone(&latencies), Arc::clone(&stop), Arc::clone(&begun));
             let address = viz.address;
-            thread::spawn(move || look(address, &watch, &seen, (&begun, &stop)))
+            thread::spawn(move || run_browser(address, &watch, &latencies, &begun, &stop))
         })
         .collect();
     run::sleep_until(run::now() + SETTLE);
-    let mut watch = Watch::begin(viz.child.id());
-    // Relaxed, both: they carry nothing but themselves.
+
+    let mut viz_meter = ProcessMeter::begin(viz.child.id());
+    // Relaxed ordering is enough for both flags: no other data is published through them.
     begun.store(true, Ordering::Relaxed);
-    run::sleep_until(run::now() + wanted.lasting);
-    watch.iter_mut().for_each(Watch::look);
+    run::sleep_until(run::now() + options.lasting);
+    viz_meter.iter_mut().for_each(ProcessMeter::look);
     stop.store(true, Ordering::Relaxed);
     for browser in browsers {
         let _ = browser.join();
     }
+
     let outcome = fleet.join().map_err(|_| "the fleet's thread panicked")??;
-    let seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut found = tell(wanted, &seen, watch, outcome.tally.late_us.value_at_quantile(0.99));
-    if outcome.lost != 0 || seen.row_us.is_empty() || !seen.broken.is_empty() {
-        let rows = seen.row_us.len();
-        found.failed = Some(format!("{} lost, {rows} rows seen: {:?}", outcome.lost, seen.broken));
+    let latencies = latencies.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut measurement =
+        report(options, &latencies, viz_meter, outcome.tally.late_us.value_at_quantile(0.99));
+    if outcome.lost != 0 || latencies.row_us.is_empty() || !latencies.broken.is_empty() {
+        let rows = latencies.row_us.len();
+        measurement.failed =
+            Some(format!("{} lost, {rows} rows seen: {:?}", outcome.lost, latencies.broken));
     }
-    Ok(found)
+    Ok(measurement)
 }
 
-/// One browser, until it is told to stop.
-fn look(address: SocketAddr, watch: &str, seen: &Mutex<Seen>, when: (&AtomicBool, &AtomicBool)) {
-    let mut own = Seen::new();
-    if let Err(why) = look_at(address, watch, &mut own, when) {
-        own.broken.push(why);
-    }
-    let mut seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
-    seen.row_us.add(&own.row_us).unwrap_or_default();
-    seen.fleet_us.add(&own.fleet_us).unwrap_or_default();
-    seen.skipped += own.skipped;
-    seen.broken.extend(own.broken);
-}
-
-fn look_at(
+/// Runs one browser until `stop` is set. It times messages only once `begun` is set.
+fn run_browser(
     address: SocketAddr,
     watch: &str,
-    seen: &mut Seen,
-    (begun, stop): (&AtomicBool, &AtomicBool),
+    latencies: &Mutex<BrowserLatencies>,
+    begun: &AtomicBool,
+    stop: &AtomicBool,
+) {
+    let mut own = BrowserLatencies::new();
+    if let Err(why) = time_messages(address, watch, &mut own, begun, stop) {
+        own.broken.push(why);
+    }
+
+    let mut latencies = latencies.lock().unwrap_or_else(PoisonError::into_inner);
+    latencies.row_us.add(&own.row_us).unwrap_or_default();
+    latencies.fleet_us.add(&own.fleet_us).unwrap_or_default();
+    latencies.skipped += own.skipped;
+    latencies.broken.extend(own.broken);
+}
+
+fn time_messages(
+    address: SocketAddr,
+    watch: &str,
+    latencies: &mut BrowserLatencies,
+    begun: &AtomicBool,
+    stop: &AtomicBool,
 ) -> Result<(), String> {
     let mut socket = open(address)?;
     socket.send(Message::text(watch)).map_err(|why| why.to_string())?;
+
     let mut silent = 0;
     while !stop.load(Ordering::Relaxed) {
         let message = match socket.read() {
             Ok(message) => message,
-            // Half a second without a message.
+            // The read timed out, which gives the loop a chance to see `stop`.
             Err(tungstenite::Error::Io(why)) if why.kind() == ErrorKind::WouldBlock => {
                 silent += 1;
-                if silent < SILENCES_MAX {
+                if silent < READ_TIMEOUTS_MAX {
                     continue;
                 }
                 return Err("nothing came for ten seconds".into());
             }
             Err(why) => return Err(why.to_string()),
         };
+
         let now_us = run::wall_us();
         silent = 0;
         let Message::Text(text) = message else { continue };
         if !begun.load(Ordering::Relaxed) {
             continue;
         }
-        if let Some(ms) = number(&text, "{\"type\":\"row\",", "\"t\":") {
-            seen.row_us.saturating_record(now_us.saturating_sub(ms * 1000).max(1));
-        } else if let Some(ms) = number(&text, "{\"type\":\"fleet", "\"now_ms\":") {
-            seen.fleet_us.saturating_record(now_us.saturating_sub(ms * 1000).max(1));
-        } else if let Some(count) = number(&text, "{\"type\":\"skipped\"", "\"n\":") {
-            seen.skipped += count;
+
+        if let Some(ms) = number_after(&text, "{\"type\":\"row\",", "\"t\":") {
+            latencies.row_us.saturating_record(now_us.saturating_sub(ms * 1000).max(1));
+        } else if let Some(ms) = number_after(&text, "{\"type\":\"fleet", "\"now_ms\":") {
+            latencies.fleet_us.saturating_record(now_us.saturating_sub(ms * 1000).max(1));
+        } else if let Some(count) = number_after(&text, "{\"type\":\"skipped\"", "\"n\":") {
+            latencies.skipped += count;
         }
     }
     Ok(())
@@ -160,7 +184,7 @@ fn look_at(
 fn open(address: SocketAddr) -> Result<WebSocket<TcpStream>, String> {
     let stream = TcpStream::connect(address).map_err(|why| why.to_string())?;
     stream.set_nodelay(true).map_err(|why| why.to_string())?;
-    stream.set_read_timeout(Some(SILENCE)).map_err(|why| why.to_string())?;
+    stream.set_read_timeout(Some(READ_TIMEOUT)).map_err(|why| why.to_string())?;
     let url = format!("ws://{address}/live");
     let mut request = url.into_client_request().map_err(|why| why.to_string())?;
     let origin = format!("http://{address}").parse().map_err(|_| "no origin")?;
@@ -169,63 +193,77 @@ fn open(address: SocketAddr) -> Result<WebSocket<TcpStream>, String> {
     Ok(socket)
 }
 
-/// The number behind `name` in a text that begins with `head`.
-fn number(text: &str, head: &str, name: &str) -> Option<u64> {
+/// Returns the number after `name`, if `text` begins with `head`.
+fn number_after(text: &str, head: &str, name: &str) -> Option<u64> {
     let (_, rest) = text.strip_prefix(head)?.split_once(name)?;
     let digits = rest.split(|c: char| !c.is_ascii_digit()).next()?;
     digits.parse().ok()
 }
 
-fn tell(wanted: &Wanted, seen: &Seen, viz: Option<Watch>, late_us: u64) -> Found {
+fn report(
+    options: &LiveOptions,
+    latencies: &BrowserLatencies,
+    viz: Option<ProcessMeter>,
+    late_us: u64,
+) -> Measurement {
     let ms = |us: u64| us as f64 / 1000.0;
     let of = |histogram: &Histogram<u64>, q: f64| ms(histogram.value_at_quantile(q));
     let shares = [0.5, 0.99, 0.999];
-    let [row_p50, row_p99, row_p999] = shares.map(|q| of(&seen.row_us, q));
-    let [fleet_p50, fleet_p99, _] = shares.map(|q| of(&seen.fleet_us, q));
-    let core = viz.map(|viz| viz.cpu_ns as f64 / 1e7 / wanted.lasting.as_secs_f64());
+    let [row_p50, row_p99, row_p999] = shares.map(|q| of(&latencies.row_us, q));
+    let [fleet_p50, fleet_p99, _] = shares.map(|q| of(&latencies.fleet_us, q));
+    let core = viz.map(|viz| viz.cpu_ns as f64 / 1e7 / options.lasting.as_secs_f64());
     let pss = viz.map(|viz| viz.pss_kib_peak as f64 / 1024.0);
+
     let rows = vec![
         row(
             "agents × series, dashboards",
-            format!("{} × {}, {}", wanted.agents, wanted.series, wanted.dashboards),
+            format!("{} × {}, {}", options.agents, options.series, options.dashboards),
         ),
         row(
             "row sent → browser p50 / p99 / p99.9, ms",
             format!("{row_p50:.1} / {row_p99:.1} / {row_p999:.1}"),
         ),
-        row("rows seen, skipped", format!("{}, {}", seen.row_us.len(), seen.skipped)),
+        row("rows seen, skipped", format!("{}, {}", latencies.row_us.len(), latencies.skipped)),
         row("fleet made → browser p50 / p99, ms", format!("{fleet_p50:.1} / {fleet_p99:.1}")),
-        row("viz: % of one core, PSS MiB", format!("{}, {}", shown(core, 1), shown(pss, 1))),
+        row(
+            "viz: % of one core, PSS MiB",
+            format!("{}, {}", format_number(core, 1), format_number(pss, 1)),
+        ),
         row("generator late p99, ms", format!("{:.1}", ms(late_us))),
     ];
+
     let value = json!({
-        "what": "live", "agents": wanted.agents, "series": wanted.series,
-        "dashboards": wanted.dashboards, "seconds": wanted.lasting.as_secs_f64(),
+        "what": "live", "agents": options.agents, "series": options.series,
+        "dashboards": options.dashboards, "seconds": options.lasting.as_secs_f64(),
         "row_ms_p50": row_p50, "row_ms_p99": row_p99, "row_ms_p999": row_p999,
-        "rows_seen": seen.row_us.len(), "rows_skipped": seen.skipped,
+        "rows_seen": latencies.row_us.len(), "rows_skipped": latencies.skipped,
         "fleet_ms_p50": fleet_p50, "fleet_ms_p99": fleet_p99,
         "viz_cpu_percent_of_core": core, "viz_pss_mib_peak": pss,
-        "generator_late_ms_p99": ms(late_us), "broken": seen.broken,
+        "generator_late_ms_p99": ms(late_us), "broken": latencies.broken,
     });
-    let table = Table { head: vec!["live".into(), "found".into()], rows };
-    Found { name: "live".into(), value, table, failed: None }
+    let table = MarkdownTable { head: vec!["live".into(), "found".into()], rows };
+    Measurement { name: "live".into(), value, table, failed: None }
 }
 
-impl Seen {
+impl BrowserLatencies {
     fn new() -> Self {
         let empty = Histogram::new_with_bounds(1, MICROS_MAX, 3).expect("fixed, valid bounds");
         Self { row_us: empty.clone(), fleet_us: empty, skipped: 0, broken: Vec::new() }
     }
 }
 
-/// A dashboard server; ended by its id when this is dropped.
-struct Viz {
+/// A dashboard server, which is killed when this is dropped.
+pub(super) struct VizProcess {
     child: Child,
-    address: SocketAddr,
+    pub(super) address: SocketAddr,
 }
 
-impl Viz {
-    fn start(program: &Path, broker: &Broker, scratch: &Path) -> Result<Self, String> {
+impl VizProcess {
+    pub(super) fn start(
+        program: &Path,
+        broker: &BrokerProcess,
+        scratch: &Path,
+    ) -> Result<Self, String> {
         let log = scratch.join("viz.log");
         let out = fs::File::create(&log).map_err(|why| why.to_string())?;
         let err = out.try_clone().map_err(|why| why.to_string())?;
@@ -240,25 +278,26 @@ impl Viz {
             .spawn()
             .map_err(|why| format!("starting {}: {why}", program.display()))?;
         let mut viz = Self { child, address: SocketAddr::from(([127, 0, 0, 1], 0)) };
-        let until = run::now() + Duration::from_secs(20);
+
+        let deadline = run::now() + Duration::from_secs(20);
         loop {
-            let said = fs::read_to_string(&log).unwrap_or_default();
-            let address = said.split_once("http://").and_then(|(_, rest)| {
+            let output = fs::read_to_string(&log).unwrap_or_default();
+            let address = output.split_once("http://").and_then(|(_, rest)| {
                 rest.split_whitespace().next()?.trim_end_matches('/').parse().ok()
             });
             if let Some(address) = address {
                 viz.address = address;
                 return Ok(viz);
             }
-            if until < run::now() || viz.child.try_wait().is_ok_and(|ended| ended.is_some()) {
-                return Err(format!("{} does not start: {said}", program.display()));
+            if deadline < run::now() || viz.child.try_wait().is_ok_and(|ended| ended.is_some()) {
+                return Err(format!("{} does not start: {output}", program.display()));
             }
             run::sleep_until(run::now() + Duration::from_millis(50));
         }
     }
 }
 
-impl Drop for Viz {
+impl Drop for VizProcess {
     fn drop(&mut self) {
         // It may have ended already; either way its exit is waited for.
         let _ = self.child.kill();
@@ -266,14 +305,13 @@ impl Drop for Viz {
     }
 }
 
-fn small(count: usize) -> u32 {
+fn saturating_u32(count: usize) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }
 
 /// Time for everyone to connect, and for the first messages, which are large.
 const SETTLE: Duration = Duration::from_secs(3);
-/// How often a browser that hears nothing looks whether it shall stop, and after how many such
-/// times it is broken.
-const SILENCE: Duration = Duration::from_millis(500);
-const SILENCES_MAX: u32 = 20;
+/// A browser's read timeout, and how many of them in a row count as a broken connection.
+const READ_TIMEOUT: Duration = Duration::from_millis(500);
+const READ_TIMEOUTS_MAX: u32 = 20;
 const MICROS_MAX: u64 = 60_000_000;

@@ -1,78 +1,84 @@
-//! A fleet against a broker: what a sample costs, what waits, what is lost, what is stored.
+//! Runs a fleet against one broker, and measures the cost of a sample, latency, loss and disk space.
 //!
-//! The broker's CPU is its own process's, from /proc: the generator's is told apart. What the
-//! kernel does for a datagram over loopback until it lies in the broker's socket is booked on who
-//! sends it: the broker pays so for its acknowledgements, the generator for the frames.
+//! The broker's CPU time is that of its process, from /proc; the generator's is reported separately. The
+//! kernel's work to deliver a datagram over loopback is charged to the sender, so the broker pays for its
+//! acknowledgements, and the generator for the frames.
 
-use super::peers::{Fed, feed};
-use super::{Bench, Found, row, shown};
-use crate::broker::{Broker, Stored};
-use crate::peers::Kind;
-use crate::report::Table;
-use crate::rows::{Model, Shape};
-use crate::run::{self, Load, Outcome, hosts, load};
+use super::peers::{PeerCost, feed};
+use super::{BenchPaths, Measurement, format_number, row};
+use crate::broker::{BrokerProcess, DiskUsage};
+use crate::peers::PeerKind;
+use crate::report::MarkdownTable;
+use crate::rows::{HostModel, SectionLayout};
+use crate::run::{self, FleetLoad, LoadOutcome, hosts, load};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What to run.
+#[doc(hidden)]
+pub use crate::deprecated::names::in_suite_load::*;
+
+/// The fleet, the duration and the peers of a run.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct LoadOptions {
     /// Simulated hosts.
     pub agents: usize,
-    /// Series of each.
+    /// Series per host.
     pub series: usize,
-    /// How they lie in sections.
-    pub shape: Shape,
+    /// How they are divided into sections.
+    pub shape: SectionLayout,
     /// Time between two ticks of a host.
     pub interval: Duration,
     /// How long rows are made.
     pub lasting: Duration,
     /// Whether to begin a minute before blocks are sealed.
-    pub seal: Seal,
-    /// Who is fed the same samples after, for the ratio.
-    pub peers: Vec<Kind>,
-    /// How long each is.
+    pub seal: SealTiming,
+    /// The other systems that are fed the same samples afterwards, for comparison.
+    pub peers: Vec<PeerKind>,
+    /// How long each of them is fed.
     pub peers_lasting: Duration,
 }
 
 /// When a run begins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Seal {
+pub enum SealTiming {
     /// At once.
     AnyTime,
-    /// [`BEFORE_SEAL`] before the next ten minutes are full: with a run of 12 minutes the sealing
-    /// of a little and of a full window fall inside.
+    /// [`BEFORE_SEAL`] before the end of a ten-minute window. A run of 12 minutes then includes the sealing
+    /// of a partial window and of a full one.
     Inside,
 }
 
 /// Starts a broker, runs the fleet against it, and counts.
 ///
 /// # Errors
-/// What could not be started or read; lost frames are no error but [`Found::failed`].
-pub fn measure(bench: &Bench, wanted: &Wanted) -> Result<Found, String> {
+/// Something cannot be started or read. Lost frames are reported in [`Measurement::failed`] instead.
+pub fn measure(bench: &BenchPaths, options: &LoadOptions) -> Result<Measurement, String> {
     let text = |why: &dyn std::fmt::Display| why.to_string();
     let scratch = bench.scratch("load")?;
-    if wanted.seal == Seal::Inside {
+    if options.seal == SealTiming::Inside {
         let full_ms = 600_000 - run::wall_ms() % 600_000;
         let wait = Duration::from_millis(u64::try_from(full_ms).unwrap_or(0));
         run::sleep_until(run::now() + wait.saturating_sub(BEFORE_SEAL));
     }
+
     let from_ms = i64::try_from(run::wall_ms()).unwrap_or(0);
-    let broker = Broker::start(&bench.program("strobe-broker")?, &scratch).map_err(|e| text(&e))?;
+    let broker =
+        BrokerProcess::start(&bench.program("strobe-broker")?, &scratch).map_err(|e| text(&e))?;
     let authority = broker.authority().map_err(|e| text(&e))?;
-    let asked = Load {
+    let fleet_load = FleetLoad {
         brokers: vec![broker.address],
-        agents: wanted.agents,
-        shape: wanted.shape,
-        series: wanted.series,
-        lasting: wanted.lasting,
-        interval: wanted.interval,
+        agents: options.agents,
+        shape: options.shape,
+        series: options.series,
+        lasting: options.lasting,
+        interval: options.interval,
         drain: DRAIN,
         broker_pid: Some(broker.pid()),
     };
-    let hosts = hosts(&authority, wanted.agents).map_err(|e| text(&e))?;
-    let outcome = load(&asked, hosts).map_err(|e| text(&e))?;
+    let hosts = hosts(&authority, options.agents).map_err(|e| text(&e))?;
+    let outcome = load(&fleet_load, hosts).map_err(|e| text(&e))?;
+
     let counters = [
         ("commits", "strobe_broker_commits_total"),
         ("samples_visible", "strobe_broker_samples_total"),
@@ -85,52 +91,55 @@ pub fn measure(bench: &Bench, wanted: &Wanted) -> Result<Found, String> {
         .map(|(name, counter)| (*name, broker.counter(counter).ok().flatten()))
         .collect();
     let stored = broker.stored(from_ms).map_err(|e| text(&e))?;
-    let mut found = tell(wanted, &outcome, &counted, &stored);
-    let model = Arc::new(Model::new(wanted.shape, wanted.series));
-    for kind in wanted.peers.iter().filter(|kind| kind.program().is_some()) {
-        let fed = feed(*kind, &model, wanted.agents, wanted.peers_lasting, &scratch)?;
-        add_peer(&mut found, &fed);
+    let mut measurement = report(options, &outcome, &counted, &stored);
+
+    let model = Arc::new(HostModel::new(options.shape, options.series));
+    for kind in options.peers.iter().filter(|kind| kind.program().is_some()) {
+        let cost = feed(*kind, &model, options.agents, options.peers_lasting, &scratch)?;
+        add_peer(&mut measurement, &cost);
     }
-    Ok(found)
+    Ok(measurement)
 }
 
-fn tell(
-    wanted: &Wanted,
-    outcome: &Outcome,
+fn report(
+    options: &LoadOptions,
+    outcome: &LoadOutcome,
     counted: &[(&str, Option<u64>)],
-    stored: &Stored,
-) -> Found {
-    let mut value = value(wanted, outcome, stored);
+    stored: &DiskUsage,
+) -> Measurement {
+    let mut value = result_json(options, outcome, stored);
     for (name, count) in counted {
         value[*name] = json!(count);
     }
-    let shape = if wanted.shape == Shape::Host { "" } else { "-row" };
-    Found {
-        name: format!("load-{}x{}{shape}", wanted.agents, wanted.series),
+
+    let shape = if options.shape == SectionLayout::Host { "" } else { "-row" };
+    Measurement {
+        name: format!("load-{}x{}{shape}", options.agents, options.series),
         table: table(&value),
         value,
-        failed: fault(outcome, stored),
+        failed: failure(outcome, stored),
     }
 }
 
-fn value(wanted: &Wanted, outcome: &Outcome, stored: &Stored) -> Value {
+fn result_json(options: &LoadOptions, outcome: &LoadOutcome, stored: &DiskUsage) -> Value {
     let tally = &outcome.tally;
-    let (watch, samples) = (outcome.broker, tally.samples as f64);
+    let (meter, samples) = (outcome.broker, tally.samples as f64);
     let ack = |q: f64| ms(tally.ack_us.value_at_quantile(q));
     let percent = |ns: u64| ns as f64 / 1e7 / outcome.seconds;
     let mib = |kib: u64| kib as f64 / 1024.0;
     let all =
         (stored.raw.samples != 0).then(|| stored.raw.bytes as f64 / stored.raw.samples as f64);
+
     json!({
-        "what": "load", "agents": wanted.agents, "series": wanted.series,
-        "frames_a_tick": Model::new(wanted.shape, wanted.series).schemas.len(),
-        "interval_ms": u64::try_from(wanted.interval.as_millis()).unwrap_or(0),
+        "what": "load", "agents": options.agents, "series": options.series,
+        "frames_a_tick": HostModel::new(options.shape, options.series).schemas.len(),
+        "interval_ms": u64::try_from(options.interval.as_millis()).unwrap_or(0),
         "seconds": outcome.seconds, "samples": tally.samples,
-        "broker_cpu_us_per_sample": watch.map(|watch| watch.cpu_ns as f64 / 1000.0 / samples),
-        "broker_cpu_percent_of_core": watch.map(|watch| percent(watch.cpu_ns)),
-        "broker_pss_mib_peak": watch.map(|watch| mib(watch.pss_kib_peak)),
-        "broker_pss_mib_end": watch.map(|watch| mib(watch.pss_kib)),
-        "broker_rss_mib_peak": watch.map(|watch| mib(watch.rss_kib_peak)),
+        "broker_cpu_us_per_sample": meter.map(|meter| meter.cpu_ns as f64 / 1000.0 / samples),
+        "broker_cpu_percent_of_core": meter.map(|meter| percent(meter.cpu_ns)),
+        "broker_pss_mib_peak": meter.map(|meter| mib(meter.pss_kib_peak)),
+        "broker_pss_mib_end": meter.map(|meter| mib(meter.pss_kib)),
+        "broker_rss_mib_peak": meter.map(|meter| mib(meter.rss_kib_peak)),
         "ack_ms_p50": ack(0.5), "ack_ms_p90": ack(0.9), "ack_ms_p99": ack(0.99),
         "ack_ms_p999": ack(0.999), "ack_ms_max": ms(tally.ack_us.max()),
         "frames_made": tally.made, "frames_acked": tally.acked, "frames_lost": outcome.lost,
@@ -148,8 +157,9 @@ fn value(wanted: &Wanted, outcome: &Outcome, stored: &Stored) -> Value {
     })
 }
 
-/// The same for people: what is said, and which numbers with how many digits.
-fn table(value: &Value) -> Table {
+/// Builds the table from the JSON result. Each line is a caption, and fields with their numbers of
+/// decimals.
+fn table(value: &Value) -> MarkdownTable {
     let lines: [(&str, &[(&str, usize)]); 15] = [
         (
             "agents, series of each, frames a tick",
@@ -185,45 +195,48 @@ fn table(value: &Value) -> Table {
             &[("generator_cpu_percent_of_core", 1), ("generator_late_ms_p99", 1)],
         ),
     ];
+
     let rows = lines.map(|(what, fields)| {
-        let cells = fields.iter().map(|(name, digits)| shown(value[*name].as_f64(), *digits));
+        let cells =
+            fields.iter().map(|(name, digits)| format_number(value[*name].as_f64(), *digits));
         row(what, cells.collect::<Vec<_>>().join(" / "))
     });
-    Table { head: vec!["load".into(), "found".into()], rows: rows.into() }
+    MarkdownTable { head: vec!["load".into(), "found".into()], rows: rows.into() }
 }
 
-fn add_peer(found: &mut Found, fed: &Fed) {
-    let name = fed.kind.name();
-    let us = fed.cpu_us_per_sample;
-    let ratio = found.value["broker_cpu_us_per_sample"].as_f64().map(|own| us / own);
-    let pss = fed.watch.pss_kib_peak as f64 / 1024.0;
-    let pss_ratio = found.value["broker_pss_mib_peak"].as_f64().map(|own| pss / own);
-    let stored = fed.stored_bytes_per_sample;
-    found.table.rows.extend([
+fn add_peer(measurement: &mut Measurement, cost: &PeerCost) {
+    let name = cost.kind.name();
+    let us = cost.cpu_us_per_sample;
+    let ratio = measurement.value["broker_cpu_us_per_sample"].as_f64().map(|own| us / own);
+    let pss = cost.watch.pss_kib_peak as f64 / 1024.0;
+    let pss_ratio = measurement.value["broker_pss_mib_peak"].as_f64().map(|own| pss / own);
+    let stored = cost.stored_bytes_per_sample;
+
+    measurement.table.rows.extend([
         row(
             &format!("{name} CPU, µs a sample (× strobe)"),
-            format!("{us:.2} ({})", shown(ratio, 1)),
+            format!("{us:.2} ({})", format_number(ratio, 1)),
         ),
         row(
             &format!("{name} PSS peak, MiB (× strobe)"),
-            format!("{pss:.0} ({})", shown(pss_ratio, 1)),
+            format!("{pss:.0} ({})", format_number(pss_ratio, 1)),
         ),
         row(&format!("{name} stored bytes a sample"), format!("{stored:.2}")),
         row(
             &format!("{name} write p99, latest request, ms"),
-            format!("{:.0}, {:.0}", fed.write_ms_p99, fed.late_ms_max),
+            format!("{:.0}, {:.0}", cost.write_ms_p99, cost.late_ms_max),
         ),
     ]);
-    found.value[name.replace('-', "_")] = json!({
+    measurement.value[name.replace('-', "_")] = json!({
         "cpu_us_per_sample": us, "cpu_over_strobe": ratio, "pss_mib_peak": pss,
-        "pss_over_strobe": pss_ratio, "rss_mib_peak": fed.watch.rss_kib_peak as f64 / 1024.0,
-        "stored_bytes_per_sample": stored, "write_ms_p99": fed.write_ms_p99,
-        "late_ms_max": fed.late_ms_max,
+        "pss_over_strobe": pss_ratio, "rss_mib_peak": cost.watch.rss_kib_peak as f64 / 1024.0,
+        "stored_bytes_per_sample": stored, "write_ms_p99": cost.write_ms_p99,
+        "late_ms_max": cost.late_ms_max,
     });
 }
 
-/// What must not be.
-fn fault(outcome: &Outcome, stored: &Stored) -> Option<String> {
+/// Returns why the run counts as failed, if it does.
+fn failure(outcome: &LoadOutcome, stored: &DiskUsage) -> Option<String> {
     let tally = &outcome.tally;
     if outcome.lost != 0 || tally.refused != 0 || tally.acked != tally.made {
         return Some(format!(
@@ -231,12 +244,14 @@ fn fault(outcome: &Outcome, stored: &Stored) -> Option<String> {
             outcome.lost, tally.refused, tally.reasons
         ));
     }
-    // Rows of one host and millisecond are one row: there are none here.
-    let theirs = stored.raw.samples - stored.up_samples;
-    if theirs != tally.samples || !stored.damage.is_empty() {
+
+    // The store merges rows of one host and millisecond, but this fleet makes none, so the counts must
+    // match.
+    let from_agents = stored.raw.samples - stored.up_samples;
+    if from_agents != tally.samples || !stored.damage.is_empty() {
         return Some(format!(
             "{} samples were acknowledged and {} are stored; damage: {:?}",
-            tally.samples, theirs, stored.damage
+            tally.samples, from_agents, stored.damage
         ));
     }
     None
@@ -246,7 +261,7 @@ fn ms(us: u64) -> f64 {
     us as f64 / 1000.0
 }
 
-/// How long before a window is full a run begins that is to see it sealed.
+/// How long before the end of a window a run begins that is to include its sealing.
 pub const BEFORE_SEAL: Duration = Duration::from_secs(60);
 /// Time for the last acknowledgements.
 const DRAIN: Duration = Duration::from_secs(15);

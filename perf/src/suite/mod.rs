@@ -1,46 +1,52 @@
-//! The measurements, one file each: what is started, what is asked of it, and what is told.
+//! The measurements, one file each, and what they share: paths, and the form of a result.
 
+pub mod access;
+pub mod alerts;
 pub mod bytes;
 pub mod cluster;
+pub mod encryption;
 pub mod live;
 pub mod load;
 pub mod peers;
 pub mod queries;
 pub mod summary;
 
-use crate::report::Table;
+use crate::report::MarkdownTable;
 use crate::run;
 use serde_json::{Value, json};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+#[doc(hidden)]
+pub use crate::deprecated::names::in_suite::*;
+
 /// Where programs are found and results go.
 #[derive(Clone, Debug)]
-pub struct Bench {
-    /// Strobe's programs.
+pub struct BenchPaths {
+    /// The directory of Strobe's programs.
     pub programs: PathBuf,
-    /// JSON and Markdown.
+    /// The directory for results, in JSON and Markdown.
     pub results: PathBuf,
-    /// State directories of what is measured; on a real disk.
+    /// The parent of the measured programs' state directories. It should be on a real disk.
     pub scratch: PathBuf,
 }
 
 /// What a measurement found.
 #[derive(Clone, Debug)]
-pub struct Found {
-    /// Its files' name.
+pub struct Measurement {
+    /// The name of the result files, without their extension.
     pub name: String,
-    /// For programs.
+    /// The result as JSON.
     pub value: Value,
-    /// For people.
-    pub table: Table,
-    /// Why it counts as failed, if it does: what was found is kept all the same.
+    /// The result as a table.
+    pub table: MarkdownTable,
+    /// Why the measurement failed, if it did. Its results are written either way.
     pub failed: Option<String>,
 }
 
-impl Bench {
-    /// One of Strobe's programs.
+impl BenchPaths {
+    /// Returns the path of one of Strobe's programs.
     ///
     /// # Errors
     /// It is not built.
@@ -52,7 +58,7 @@ impl Bench {
         Err(format!("{} is not there; build it: cargo build --release", path.display()))
     }
 
-    /// A fresh directory of this process, removed by [`Self::clean`].
+    /// Creates a scratch directory, which [`Self::clean`] removes.
     ///
     /// # Errors
     /// It cannot be made.
@@ -68,18 +74,18 @@ impl Bench {
         let _ = fs::remove_dir_all(self.own_scratch());
     }
 
-    /// Writes `found`, and on what it was found.
+    /// Writes a result, with the command, the machine and the versions that it was measured with.
     ///
     /// # Errors
     /// The files cannot be written.
-    pub fn keep(&self, found: &Found, command: &str) -> io::Result<()> {
-        let mut value = found.value.clone();
+    pub fn keep(&self, measurement: &Measurement, command: &str) -> io::Result<()> {
+        let mut value = measurement.value.clone();
         value["at_ms"] = json!(u64::try_from(run::wall_ms()).unwrap_or(0));
         value["command"] = json!(command);
         value["machine"] = machine();
         value["versions"] = versions();
-        value["failed"] = json!(found.failed);
-        crate::report::write(&self.results, &found.name, &value, &found.table)
+        value["failed"] = json!(measurement.failed);
+        crate::report::write(&self.results, &measurement.name, &value, &measurement.table)
     }
 
     fn own_scratch(&self) -> PathBuf {
@@ -87,7 +93,7 @@ impl Bench {
     }
 }
 
-/// Cores, processor, kernel: numbers mean nothing without.
+/// Describes this machine: cores, processor, memory, kernel and load.
 #[must_use]
 pub fn machine() -> Value {
     let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
@@ -95,6 +101,7 @@ pub fn machine() -> Value {
     let model = cpuinfo.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
     let memory = text("/proc/meminfo");
     let kib: Option<u64> = memory.split_whitespace().nth(1).and_then(|kib| kib.parse().ok());
+
     json!({
         "cores": std::thread::available_parallelism().map_or(0, usize::from),
         "processor": model.map(|(_, name)| name),
@@ -104,22 +111,24 @@ pub fn machine() -> Value {
     })
 }
 
-/// Of what is compared, where it is installed.
+/// Returns the versions of Strobe and of the installed peers.
 fn versions() -> Value {
     let mut versions = json!({ "strobe": env!("CARGO_PKG_VERSION") });
-    for name in ["victoria-metrics", "prometheus", "prometheus-node-exporter"] {
-        let said = version_of(&Path::new("/usr/bin").join(name));
-        versions[name] = json!(said);
+    for name in
+        ["victoria-metrics", "prometheus", "prometheus-alertmanager", "prometheus-node-exporter"]
+    {
+        let printed = version_of(&Path::new("/usr/bin").join(name));
+        versions[name] = json!(printed);
     }
     versions
 }
 
-/// What a program says to `--version`, on one line.
+/// Returns the first line that a program prints for `--version`.
 #[must_use]
 pub fn version_of(program: &Path) -> Option<String> {
     let output = std::process::Command::new(program).arg("--version").output().ok()?;
-    let said = [output.stdout, output.stderr].concat();
-    let text = String::from_utf8_lossy(&said).into_owned();
+    let printed = [output.stdout, output.stderr].concat();
+    let text = String::from_utf8_lossy(&printed).into_owned();
     text.lines().map(str::trim).find(|line| !line.is_empty()).map(str::to_owned)
 }
 
@@ -128,7 +137,7 @@ pub(crate) fn row(what: &str, found: impl Into<String>) -> Vec<String> {
     vec![what.into(), found.into()]
 }
 
-/// A number of so many digits behind the point, or a dash.
-pub(crate) fn shown(value: Option<f64>, digits: usize) -> String {
+/// Formats a number with this many decimals, or a dash for none.
+pub(crate) fn format_number(value: Option<f64>, digits: usize) -> String {
     value.map_or_else(|| "–".into(), |value| format!("{value:.digits$}"))
 }

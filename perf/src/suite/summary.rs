@@ -1,20 +1,20 @@
-//! One page of all results that are there: what was asked for, what was found, and how.
+//! Writes one page of all results: the targets, the measured figures, and how each was measured.
 
-use super::shown;
-use crate::report::Table;
+use super::format_number;
+use crate::report::MarkdownTable;
 use serde_json::Value;
 use std::fs;
 use std::io;
 use std::path::Path;
 
-/// A number that was asked for.
-struct Wanted {
+/// A figure for which the project has a target.
+struct TargetFigure {
     what: &'static str,
     bar: &'static str,
     aim: &'static str,
-    /// The result's file, without its ending.
+    /// The name of the result file, without its extension.
     file: &'static str,
-    /// Where in it.
+    /// The JSON pointer to the figure in that file.
     pointer: &'static str,
     digits: usize,
 }
@@ -34,6 +34,7 @@ pub fn write(dir: &Path) -> io::Result<()> {
             results.push((name, value));
         }
     }
+
     results.sort_by(|a, b| a.0.cmp(&b.0));
     fs::write(dir.join("README.md"), page(&results, dir))
 }
@@ -44,13 +45,14 @@ fn page(results: &[(String, Value)], dir: &Path) -> String {
          run on one machine, and peers were measured in the same run: ratios travel, absolute \
          numbers do not.\n\n",
     );
-    out += &wanted_table(results).markdown();
+    out += &target_table(results).markdown();
+
     for (name, value) in results {
         out += &format!("\n## {name}\n\n");
         if let Some(command) = value["command"].as_str() {
             out += &format!("`{command}`\n\n");
         }
-        out += &format!("{}\n\n", on_what(value));
+        out += &format!("{}\n\n", describe_machine(value));
         if let Some(why) = value["failed"].as_str() {
             out += &format!("**Failed:** {why}\n\n");
         }
@@ -59,29 +61,30 @@ fn page(results: &[(String, Value)], dir: &Path) -> String {
     out
 }
 
-fn wanted_table(results: &[(String, Value)]) -> Table {
+fn target_table(results: &[(String, Value)]) -> MarkdownTable {
     let head = ["what", "bar", "aim", "found", "in"].map(String::from).to_vec();
-    let row = |wanted: &Wanted| {
-        let value = results.iter().find(|(name, _)| name == wanted.file);
-        let number = value.and_then(|(_, value)| value.pointer(wanted.pointer)?.as_f64());
+    let row = |target: &TargetFigure| {
+        let value = results.iter().find(|(name, _)| name == target.file);
+        let number = value.and_then(|(_, value)| value.pointer(target.pointer)?.as_f64());
         vec![
-            wanted.what.into(),
-            wanted.bar.into(),
-            wanted.aim.into(),
-            shown(number, wanted.digits),
-            wanted.file.into(),
+            target.what.into(),
+            target.bar.into(),
+            target.aim.into(),
+            format_number(number, target.digits),
+            target.file.into(),
         ]
     };
-    Table { head, rows: WANTED.iter().map(row).collect() }
+    MarkdownTable { head, rows: TARGETS.iter().map(row).collect() }
 }
 
 /// The machine and the versions, on one line.
-fn on_what(value: &Value) -> String {
+fn describe_machine(value: &Value) -> String {
     let machine = &value["machine"];
     let text = |field: &Value| match field {
         Value::String(text) => text.clone(),
         other => other.to_string(),
     };
+
     let mut parts = vec![
         format!("{} cores of {}", text(&machine["cores"]), text(&machine["processor"])),
         format!("{} MiB", text(&machine["memory_mib"])),
@@ -89,12 +92,14 @@ fn on_what(value: &Value) -> String {
         format!("load {} at the end", text(&machine["load_1m"])),
     ];
     let versions = value["versions"].as_object().into_iter().flatten();
-    parts.extend(versions.filter_map(|(name, said)| Some(format!("{name}: {}", said.as_str()?))));
+    parts.extend(
+        versions.filter_map(|(name, version)| Some(format!("{name}: {}", version.as_str()?))),
+    );
     parts.join(" · ")
 }
 
-const WANTED: &[Wanted] = &[
-    Wanted {
+const TARGETS: &[TargetFigure] = &[
+    TargetFigure {
         what: "1,000 agents × 175 series at 1 Hz: broker CPU, µs a sample",
         bar: "0.7",
         aim: "0.2",
@@ -102,7 +107,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/broker_cpu_us_per_sample",
         digits: 3,
     },
-    Wanted {
+    TargetFigure {
         what: "the same: broker PSS at its peak, MiB",
         bar: "128",
         aim: "64",
@@ -110,7 +115,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/broker_pss_mib_peak",
         digits: 0,
     },
-    Wanted {
+    TargetFigure {
         what: "the same: sent → acknowledged p99, ms",
         bar: "150",
         aim: "–",
@@ -118,7 +123,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/ack_ms_p99",
         digits: 1,
     },
-    Wanted {
+    TargetFigure {
         what: "the same: frames lost",
         bar: "0",
         aim: "0",
@@ -126,7 +131,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/frames_lost",
         digits: 0,
     },
-    Wanted {
+    TargetFigure {
         what: "victoria-metrics, the same samples: CPU × Strobe's",
         bar: "–",
         aim: "–",
@@ -134,7 +139,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/victoria_metrics/cpu_over_strobe",
         digits: 1,
     },
-    Wanted {
+    TargetFigure {
         what: "prometheus, the same samples: CPU × Strobe's",
         bar: "–",
         aim: "–",
@@ -142,7 +147,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/prometheus/cpu_over_strobe",
         digits: 1,
     },
-    Wanted {
+    TargetFigure {
         what: "control plane of three brokers, with fsync: proposals a second",
         bar: "200",
         aim: "1000",
@@ -150,7 +155,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/proposals_per_s",
         digits: 0,
     },
-    Wanted {
+    TargetFigure {
         what: "1,000 control groups and 5,000 processes at 1 Hz: % of a core",
         bar: "≤ 3",
         aim: "1.5",
@@ -158,7 +163,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/percent",
         digits: 2,
     },
-    Wanted {
+    TargetFigure {
         what: "an hour of churn: agent's anonymous memory, KiB more in its second half",
         bar: "0",
         aim: "0",
@@ -166,7 +171,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/grown_kib",
         digits: 0,
     },
-    Wanted {
+    TargetFigure {
         what: "10,000 agents × 1 KiB at 1 Hz: broker CPU, % of one core",
         bar: "70",
         aim: "40",
@@ -174,7 +179,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/broker_cpu_percent_of_core",
         digits: 1,
     },
-    Wanted {
+    TargetFigure {
         what: "the same: broker PSS at its peak, MiB",
         bar: "–",
         aim: "400",
@@ -182,7 +187,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/broker_pss_mib_peak",
         digits: 0,
     },
-    Wanted {
+    TargetFigure {
         what: "the same: frames lost",
         bar: "0",
         aim: "0",
@@ -190,7 +195,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/frames_lost",
         digits: 0,
     },
-    Wanted {
+    TargetFigure {
         what: "real /proc data: stored bytes a sample, all files",
         bar: "0.6",
         aim: "0.45",
@@ -198,7 +203,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/strobe_bytes_per_sample",
         digits: 3,
     },
-    Wanted {
+    TargetFigure {
         what: "victoria-metrics on the same data, all files: bytes × Strobe's",
         bar: "1",
         aim: "–",
@@ -206,7 +211,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/victoria_metrics_over_strobe",
         digits: 2,
     },
-    Wanted {
+    TargetFigure {
         what: "100 dashboards: sent → browser p99, ms",
         bar: "50",
         aim: "5",
@@ -214,7 +219,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/row_ms_p99",
         digits: 1,
     },
-    Wanted {
+    TargetFigure {
         what: "3 brokers, 5,000 × 200 and a Redis: acknowledged, p99 ms",
         bar: "500",
         aim: "",
@@ -222,7 +227,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/ack_ms_p99",
         digits: 0,
     },
-    Wanted {
+    TargetFigure {
         what: "3 brokers, 5,000 × 200 and a Redis: frames lost",
         bar: "0",
         aim: "0",
@@ -230,7 +235,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/frames_lost",
         digits: 0,
     },
-    Wanted {
+    TargetFigure {
         what: "Brokers killed and held still: rows twice on disk, of which queries see one",
         bar: "",
         aim: "",
@@ -238,7 +243,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/rows_twice",
         digits: 0,
     },
-    Wanted {
+    TargetFigure {
         what: "Brokers killed and held still: longest gap of a host in all of the run, p99 s",
         bar: "",
         aim: "",
@@ -246,7 +251,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/gap_s_p99",
         digits: 2,
     },
-    Wanted {
+    TargetFigure {
         what: "A broker killed, alone: gaps of its 333 agents, p99 s",
         bar: "3",
         aim: "1.5",
@@ -254,7 +259,7 @@ const WANTED: &[Wanted] = &[
         pointer: "/single/gap_s_p99",
         digits: 2,
     },
-    Wanted {
+    TargetFigure {
         what: "The leader killed, alone: until another one leads, the longest of all, s",
         bar: "2",
         aim: "1.2",
@@ -262,13 +267,101 @@ const WANTED: &[Wanted] = &[
         pointer: "/single/elected_s_max",
         digits: 2,
     },
-    Wanted {
+    TargetFigure {
         what: "1,000 blows at brokers and their Redis, several down at once: frames lost",
         bar: "0",
         aim: "0",
         file: "cluster-3x200x200-blows",
         pointer: "/frames_lost",
         digits: 0,
+    },
+    TargetFigure {
+        what: "fault → webhook, rule every 1 s: p99, ms",
+        bar: "–",
+        aim: "2000",
+        file: "alerts-latency",
+        pointer: "/strobe/every_1s_ms_p99",
+        digits: 0,
+    },
+    TargetFigure {
+        what: "the same, rule every 250 ms",
+        bar: "–",
+        aim: "2000",
+        file: "alerts-latency",
+        pointer: "/strobe/every_250ms_ms_p99",
+        digits: 0,
+    },
+    TargetFigure {
+        what: "1,000 rules over 1,000 hosts every 15 s: % of a core",
+        bar: "–",
+        aim: "10",
+        file: "alerts-cost",
+        pointer: "/strobe/rules_core_percent",
+        digits: 1,
+    },
+    TargetFigure {
+        what: "the same: % of prometheus' CPU",
+        bar: "–",
+        aim: "25",
+        file: "alerts-cost",
+        pointer: "/strobe/percent_of_prometheus",
+        digits: 1,
+    },
+    TargetFigure {
+        what: "10,000 alerts at once: alerts in no message",
+        bar: "–",
+        aim: "0",
+        file: "alerts-storm",
+        pointer: "/strobe/firing_lost",
+        digits: 0,
+    },
+    TargetFigure {
+        what: "the same: the page's request, p99, ms",
+        bar: "–",
+        aim: "100",
+        file: "alerts-storm",
+        pointer: "/strobe/page_ms_p99",
+        digits: 0,
+    },
+    TargetFigure {
+        what: "leader killed 200 times: changes untold",
+        bar: "–",
+        aim: "0",
+        file: "alerts-failover",
+        pointer: "/strobe/untold",
+        digits: 0,
+    },
+    TargetFigure {
+        what: "the same: told twice, other than as a marked repeat",
+        bar: "–",
+        aim: "0",
+        file: "alerts-failover",
+        pointer: "/strobe/duplicates",
+        digits: 0,
+    },
+    TargetFigure {
+        what: "a request with a key: added CPU, µs",
+        bar: "5",
+        aim: "5",
+        file: "access-key",
+        pointer: "/open_bearer/added_cpu_us",
+        digits: 1,
+    },
+    TargetFigure {
+        what: "1,000 wrong passwords a second: frames lost",
+        bar: "0",
+        aim: "0",
+        file: "access-passwords",
+        pointer: "/many_addresses/frames_lost",
+        digits: 0,
+    },
+    TargetFigure {
+        what: "encryption: added CPU of ingest, %",
+        bar: "5",
+        aim: "5",
+        file: "encryption",
+        pointer: "/more_cpu_percent",
+        digits: 1,
     },
 ];
 

@@ -1,47 +1,47 @@
-//! A Redis that forgets: one server or a Cluster of three, each with a replica that lags.
+//! A Redis that loses data: one server or a Cluster of three, each with a lagging replica.
 //!
-//! It stands at the door of this thread ([`strobe_broker::store::redis::door`]): what brokers send
-//! is read as bytes and answered as bytes. A failover makes the replica the primary, without
-//! the last writes; a restart leaves nothing; a server that hangs answers nobody and may carry out
-//! what it was sent; one that is full refuses what wants memory; a connection is cut between any
-//! two commands of a pipeline. A script is carried out, and copied to the replica, whole or not at all.
+//! It intercepts this thread's connections ([`strobe_store::redis::transport`]) and speaks RESP on them. A
+//! failover promotes the replica, without the last writes. A restart leaves nothing. A hung server does not
+//! answer, but may still execute what it was sent. A full one refuses commands that need memory. A
+//! connection may be cut between any two commands of a pipeline. A script is executed and replicated as a
+//! whole or not at all.
 //!
-//! What must hold, looked at with every command: nothing of a shard is written but by a script,
-//! which names no other shard's keys; and no script of an older epoch writes after a newer one
-//! did, as long as what the newer one wrote is there.
+//! Every command is checked against two invariants. A shard's keys are written only by a script that names
+//! no other shard's keys. And no script of an older epoch writes after one of a newer epoch, as long as the
+//! newer write has not been lost.
 
 mod keyspace;
 mod resp;
 
-use super::dice::Die;
+use crate::random::RandomStream;
 use keyspace::{Keyspace, name, number, text, wants_memory, writes};
-use resp::{Reply, commands};
+use resp::{RespReply, commands};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{Error, ErrorKind};
 use std::rc::Rc;
 use std::time::Duration;
-use strobe_broker::store::redis::RedisConfig;
-use strobe_broker::store::redis::door::{Call, watch};
+use strobe_store::redis::RedisConfig;
+use strobe_store::redis::transport::{RedisCall, watch};
 use strobe_wire::ids::HostId;
 use strobe_wire::shard::Shard;
 
-/// All servers; clones share them.
+/// A handle to all servers. Clones share them.
 #[derive(Clone)]
-pub(crate) struct Redis(Rc<RefCell<Inner>>);
+pub(crate) struct SimRedis(Rc<RefCell<RedisDeployment>>);
 
-struct Inner {
-    servers: Vec<Server>,
-    talks: BTreeMap<u64, Talk>,
+struct RedisDeployment {
+    servers: Vec<RedisServer>,
+    sessions: BTreeMap<u64, RedisSession>,
     now_us: u64,
-    /// By the servers' clock.
+    /// The wall time on the servers' clock.
     now_ms: i64,
-    /// How long who asked had to wait.
+    /// How long callers would have been blocked since this was last taken.
     waited_ms: u64,
-    die: Die,
-    /// Shards and epochs that were written by since the last turn.
-    written: BTreeSet<(u32, u64)>,
-    said: Vec<String>,
+    rng: RandomStream,
+    /// The shards written since the last turn, with the epochs that the writes carried.
+    written: BTreeSet<FencedWrite>,
+    events: Vec<String>,
     commands: u64,
     /// Whether anything that was written is gone.
     has_lost: bool,
@@ -49,30 +49,37 @@ struct Inner {
     is_only_copy: bool,
 }
 
+/// A script's write to a shard.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct FencedWrite {
+    pub(crate) shard: u32,
+    pub(crate) epoch: u64,
+}
+
 #[derive(Default)]
-struct Server {
+struct RedisServer {
     primary: Keyspace,
     replica: Keyspace,
-    /// What the replica lacks, oldest first: each all or nothing.
-    behind: VecDeque<Effect>,
-    /// Connections of an earlier one are cut.
+    /// The writes that the replica lacks, oldest first.
+    unreplicated: VecDeque<WriteGroup>,
+    /// Rises with each failure. Connections of an earlier life are broken.
     life: u64,
-    fails_in: Option<(u64, Failure)>,
+    fails_in: Option<(u64, ServerFailure)>,
     down_until: u64,
     hung_until: u64,
     full_until: u64,
 }
 
-/// Writes that are done together.
-struct Effect {
+/// Writes that are replicated together or not at all.
+struct WriteGroup {
     now_ms: i64,
     commands: Vec<Vec<Vec<u8>>>,
     /// The fence of a script, and its epoch.
-    by: Option<(Vec<u8>, u64)>,
+    fence: Option<(Vec<u8>, u64)>,
 }
 
-/// A connection.
-struct Talk {
+/// One client's connection to a server.
+struct RedisSession {
     server: usize,
     life: u64,
     answers: VecDeque<Vec<u8>>,
@@ -80,29 +87,29 @@ struct Talk {
     silent: bool,
 }
 
-/// How a server ends.
+/// How a server fails.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Failure {
-    /// The replica goes on.
+pub(crate) enum ServerFailure {
+    /// The replica is promoted.
     Failover,
-    /// It starts again and has nothing.
+    /// The server restarts without any data.
     Empty,
-    /// Only its connections do.
+    /// The server closes its connections and keeps its data.
     Cut,
 }
 
-impl Redis {
-    pub(crate) fn new(die: Die, servers: usize) -> Self {
-        let servers = (0..servers).map(|_| Server::default()).collect();
-        let inner = Inner {
+impl SimRedis {
+    pub(crate) fn new(rng: RandomStream, servers: usize) -> Self {
+        let servers = (0..servers).map(|_| RedisServer::default()).collect();
+        let inner = RedisDeployment {
             servers,
-            talks: BTreeMap::new(),
+            sessions: BTreeMap::new(),
             now_us: 0,
             now_ms: 0,
             waited_ms: 0,
-            die,
+            rng,
             written: BTreeSet::new(),
-            said: Vec::new(),
+            events: Vec::new(),
             commands: 0,
             has_lost: false,
             is_only_copy: false,
@@ -110,7 +117,7 @@ impl Redis {
         Self(Rc::new(RefCell::new(inner)))
     }
 
-    /// How brokers name it.
+    /// The configuration with which brokers reach it.
     pub(crate) fn config(&self) -> RedisConfig {
         let count = self.0.borrow().servers.len();
         let url = match count {
@@ -122,30 +129,35 @@ impl Redis {
         RedisConfig::at(url)
     }
 
-    /// Takes its place at the door of this thread.
-    pub(crate) fn take_the_door(&self) {
+    /// Routes this thread's Redis connections here.
+    pub(crate) fn install(&self) {
         let redis = self.clone();
         watch(move |call| redis.0.borrow_mut().call(call));
     }
 
-    /// What time it is at the brokers.
+    /// Sets the world's time, and the wall time of the broker that is about to call.
     pub(crate) fn set_time(&self, now_us: u64, now_ms: i64) {
         let mut inner = self.0.borrow_mut();
         (inner.now_us, inner.now_ms) = (now_us, now_ms - BEHIND_MS);
     }
 
-    /// How long somebody had to wait since the last time.
-    pub(crate) fn waited(&self) -> Duration {
+    /// Returns how long callers would have been blocked since the last call.
+    pub(crate) fn take_blocked_time(&self) -> Duration {
         Duration::from_millis(std::mem::take(&mut self.0.borrow_mut().waited_ms))
     }
 
-    /// By which epochs shards were written to, and what happened, since the last time.
-    pub(crate) fn turned(&self) -> (BTreeSet<(u32, u64)>, Vec<String>) {
-        let inner = &mut *self.0.borrow_mut();
-        (std::mem::take(&mut inner.written), std::mem::take(&mut inner.said))
+    /// Returns the writes to shards since the last call.
+    pub(crate) fn take_writes(&self) -> BTreeSet<FencedWrite> {
+        std::mem::take(&mut self.0.borrow_mut().written)
     }
 
-    /// Whether a frame of then is in the log of its shard or in a block, or was before something was lost.
+    /// Returns the descriptions of the servers' failures since the last call.
+    pub(crate) fn take_events(&self) -> Vec<String> {
+        std::mem::take(&mut self.0.borrow_mut().events)
+    }
+
+    /// Whether a frame of time `ms` is in its shard's log or in a block. Always true once Redis has lost
+    /// data.
     pub(crate) fn has_or_lost(&self, host: HostId, frame: &[u8], ms: i64) -> bool {
         let inner = self.0.borrow();
         let (key, host) = (log_key(host), host.to_string());
@@ -154,8 +166,8 @@ impl Redis {
         inner.has_lost || inner.servers.iter().any(|server| has(&server.primary))
     }
 
-    /// From now on it only fails in ways that lose nothing.
-    pub(crate) fn be_only_copy(&self) {
+    /// Notes that Redis has the only copy of some data. From now on its failures lose nothing.
+    pub(crate) fn mark_only_copy(&self) {
         self.0.borrow_mut().is_only_copy = true;
     }
 
@@ -163,7 +175,7 @@ impl Redis {
         self.0.borrow().commands
     }
 
-    pub(crate) fn fail_in(&self, which: u64, commands: u64, how: Failure) {
+    pub(crate) fn fail_in(&self, which: u64, commands: u64, how: ServerFailure) {
         self.with(which, |server| server.fails_in = Some((commands, how)));
     }
 
@@ -175,7 +187,7 @@ impl Redis {
         self.with(which, |server| server.full_until = until);
     }
 
-    /// Nothing more goes wrong.
+    /// Ends all faults.
     pub(crate) fn heal(&self) {
         for server in &mut self.0.borrow_mut().servers {
             server.fails_in = None;
@@ -183,20 +195,20 @@ impl Redis {
         }
     }
 
-    fn with(&self, which: u64, act: impl FnOnce(&mut Server)) {
+    fn with(&self, which: u64, act: impl FnOnce(&mut RedisServer)) {
         let servers = &mut self.0.borrow_mut().servers;
         let which = usize::try_from(which).expect("small") % servers.len();
         act(&mut servers[which]);
     }
 }
 
-impl Inner {
-    fn call(&mut self, call: Call<'_>) -> Result<Vec<u8>, Error> {
+impl RedisDeployment {
+    fn call(&mut self, call: RedisCall<'_>) -> Result<Vec<u8>, Error> {
         match call {
-            Call::Connect(number, to) => {
+            RedisCall::Connect(number, to) => {
                 let server = (0..self.servers.len()).find(|at| address(*at) == to);
                 let server = server.expect("one of them");
-                let Server { life, down_until, hung_until, .. } = self.servers[server];
+                let RedisServer { life, down_until, hung_until, .. } = self.servers[server];
                 if self.now_us < down_until {
                     return Err(ErrorKind::ConnectionRefused.into());
                 }
@@ -204,35 +216,42 @@ impl Inner {
                     self.waited_ms += WAIT_MS;
                     return Err(ErrorKind::TimedOut.into());
                 }
-                let talk = Talk { server, life, answers: VecDeque::new(), silent: false };
-                self.talks.insert(number, talk);
+
+                let session =
+                    RedisSession { server, life, answers: VecDeque::new(), silent: false };
+                self.sessions.insert(number, session);
                 Ok(Vec::new())
             }
-            Call::Send(number, bytes) => self.send(number, bytes).map(|()| Vec::new()),
-            Call::Hear(number) => {
-                let talk = self.talks.get_mut(&number).ok_or(ErrorKind::NotConnected)?;
-                let answer = talk.answers.pop_front();
-                if answer.is_none() && talk.silent {
+            RedisCall::Send(number, bytes) => self.send(number, bytes).map(|()| Vec::new()),
+            RedisCall::Hear(number) => {
+                let session = self.sessions.get_mut(&number).ok_or(ErrorKind::NotConnected)?;
+                let answer = session.answers.pop_front();
+                if answer.is_none() && session.silent {
                     self.waited_ms += WAIT_MS;
                     return Err(ErrorKind::TimedOut.into());
                 }
+
+                // No reply from a server that does not hang: it failed in the middle of the pipeline.
                 answer.ok_or_else(|| ErrorKind::ConnectionReset.into())
             }
         }
     }
 
     fn send(&mut self, number: u64, bytes: &[u8]) -> Result<(), Error> {
-        let talk = self.talks.get_mut(&number).ok_or(ErrorKind::NotConnected)?;
-        let at = talk.server;
-        if talk.life != self.servers[at].life {
+        let session = self.sessions.get_mut(&number).ok_or(ErrorKind::NotConnected)?;
+        let at = session.server;
+        if session.life != self.servers[at].life {
             return Err(ErrorKind::BrokenPipe.into());
         }
+
         let hangs = self.now_us < self.servers[at].hung_until;
-        talk.silent |= hangs;
-        // What it has in its buffer it carries out when it is well, unless it is killed.
-        if hangs && self.die.chance(2) {
+        session.silent |= hangs;
+        // A hung server executes its buffered commands when it recovers, unless it is killed first. The
+        // client cannot tell which.
+        if hangs && self.rng.chance(2) {
             return Ok(());
         }
+
         for args in commands(bytes) {
             self.commands += 1;
             match &mut self.servers[at].fails_in {
@@ -244,153 +263,184 @@ impl Inner {
                 Some((commands, _)) => *commands -= 1,
                 None => {}
             }
+
             let reply = self.run(at, &args);
             let mut packed = Vec::new();
-            reply.pack(&mut packed);
-            if let Some(talk) = self.talks.get_mut(&number).filter(|_| !hangs) {
-                talk.answers.push_back(packed);
+            reply.encode(&mut packed);
+            if let Some(session) = self.sessions.get_mut(&number).filter(|_| !hangs) {
+                session.answers.push_back(packed);
             }
         }
         Ok(())
     }
 
-    fn fail(&mut self, at: usize, how: Failure) {
-        let how = if self.is_only_copy { Failure::Cut } else { how };
+    fn fail(&mut self, at: usize, how: ServerFailure) {
+        // No broker could make up for the loss of the only copy, so such a loss would reveal no bug.
+        let how = if self.is_only_copy { ServerFailure::Cut } else { how };
         let server = &mut self.servers[at];
         (server.life, server.fails_in) = (server.life + 1, None);
+
         match how {
-            Failure::Cut => self.said.push(format!("Redis {at} cuts its connections")),
-            Failure::Empty => {
+            ServerFailure::Cut => self.events.push(format!("Redis {at} cuts its connections")),
+            ServerFailure::Empty => {
                 (server.primary, server.replica) = Default::default();
-                server.behind.clear();
-                self.said.push(format!("Redis {at} starts again and is empty"));
+                server.unreplicated.clear();
+                self.events.push(format!("Redis {at} starts again and is empty"));
             }
-            Failure::Failover => {
-                let kept = self.die.index(server.behind.len() + 1);
-                let lost = server.behind.len() - kept;
-                server.behind.truncate(kept);
+            ServerFailure::Failover => {
+                // Replication is in order: the replica has received some prefix of the writes.
+                let kept = self.rng.index(server.unreplicated.len() + 1);
+                let lost = server.unreplicated.len() - kept;
+                server.unreplicated.truncate(kept);
                 server.catch_up(0);
                 server.primary = server.replica.clone();
-                self.said.push(format!("Redis {at} fails over and loses its last {lost} writes"));
+                self.events.push(format!("Redis {at} fails over and loses its last {lost} writes"));
             }
         }
-        if how != Failure::Cut {
+
+        if how != ServerFailure::Cut {
             self.has_lost = true;
-            server.down_until = self.now_us + 1_000 * self.die.below(3_000);
+            server.down_until = self.now_us + 1_000 * self.rng.below(3_000);
         }
     }
 
-    fn run(&mut self, at: usize, args: &[&[u8]]) -> Reply {
+    fn run(&mut self, at: usize, args: &[&[u8]]) -> RespReply {
         let full = self.now_us < self.servers[at].full_until;
         let server = &mut self.servers[at];
         match name(args) {
-            "ROLE" => {
-                Reply::List(vec![Reply::text("master"), Reply::Number(0), Reply::List(Vec::new())])
-            }
-            "INFO" => Reply::text("maxmemory:1\r\nmaxmemory_policy:noeviction\r\n"),
+            "ROLE" => RespReply::List(vec![
+                RespReply::text("master"),
+                RespReply::Number(0),
+                RespReply::List(Vec::new()),
+            ]),
+            "INFO" => RespReply::text("maxmemory:1\r\nmaxmemory_policy:noeviction\r\n"),
             "TIME" => {
                 let (seconds, millis) =
                     (self.now_ms.div_euclid(1000), self.now_ms.rem_euclid(1000));
-                Reply::List([seconds, 1000 * millis].map(|n| Reply::text(n.to_string())).into())
+                RespReply::List(
+                    [seconds, 1000 * millis].map(|n| RespReply::text(n.to_string())).into(),
+                )
             }
             "CLUSTER" => self.slots(),
-            "EVAL" => {
-                let (reply, by) = server.script(self.now_ms, full, args);
-                self.written.extend(by);
-                reply
-            }
+            "EVAL" => match server.run_script(self.now_ms, full, args) {
+                Ok(write) => {
+                    self.written.insert(write);
+                    RespReply::Number(1)
+                }
+                Err(why) => RespReply::Error(why),
+            },
             name => {
                 let key = text(args[1]);
                 assert!(shard(key).is_none() || !writes(name), "{name} {key} without a fence");
-                self.servers[at].one(self.now_ms, full, args)
+                self.servers[at].run_command(self.now_ms, full, args)
             }
         }
     }
 
-    /// `CLUSTER SLOTS`.
-    fn slots(&self) -> Reply {
+    /// Answers `CLUSTER SLOTS`, with an equal range for each server.
+    fn slots(&self) -> RespReply {
         let count = self.servers.len();
         if count == 1 {
-            return Reply::Refused("ERR This instance has cluster support disabled".to_owned());
+            return RespReply::Error("ERR This instance has cluster support disabled".to_owned());
         }
+
         let each = SLOTS.div_ceil(count);
         let range = |at: usize| {
             let (first, last) = (at * each, (at * each + each).min(SLOTS) - 1);
-            let number = |slot: usize| Reply::Number(i64::try_from(slot).expect("small"));
-            let node = vec![Reply::text(host(at)), Reply::Number(PORT), Reply::text("id")];
-            Reply::List(vec![number(first), number(last), Reply::List(node)])
+            let number = |slot: usize| RespReply::Number(i64::try_from(slot).expect("small"));
+            let node =
+                vec![RespReply::text(host(at)), RespReply::Number(PORT), RespReply::text("id")];
+            RespReply::List(vec![number(first), number(last), RespReply::List(node)])
         };
-        Reply::List((0..count).map(range).collect())
+        RespReply::List((0..count).map(range).collect())
     }
 }
 
-impl Server {
-    fn one(&mut self, now_ms: i64, full: bool, args: &[&[u8]]) -> Reply {
+impl RedisServer {
+    fn run_command(&mut self, now_ms: i64, full: bool, args: &[&[u8]]) -> RespReply {
         if full && wants_memory(name(args)) {
-            return Reply::Refused(OOM.to_owned());
+            return RespReply::Error(OOM.to_owned());
         }
+
         let reply = self.primary.run(now_ms, args);
         if writes(name(args)) {
-            self.copy(Effect { now_ms, commands: vec![owned(args)], by: None });
+            self.replicate(WriteGroup { now_ms, commands: vec![owned(args)], fence: None });
         }
         reply
     }
 
-    /// `EVAL script count fence key… epoch life (count argument…)…`: what the broker's script does.
-    fn script(&mut self, now_ms: i64, full: bool, args: &[&[u8]]) -> (Reply, Option<(u32, u64)>) {
+    /// Models the broker's script: `EVAL script count fence key… epoch life (count argument…)…`. The error
+    /// is the text of the refusal.
+    fn run_script(
+        &mut self,
+        now_ms: i64,
+        full: bool,
+        args: &[&[u8]],
+    ) -> Result<FencedWrite, String> {
+        // There is no Lua here. The one script that brokers send is recognised by its beginning.
         let script = text(args[1]);
         assert!(script.starts_with("local held = tonumber(redis.call('GET', KEYS[1])"), "{script}");
         let keys = usize::try_from(number(args[2])).expect("a count");
         let (keys, argv) = args[3..].split_at(keys);
         let fence = keys[0];
         let shard = shard(text(fence)).expect("a fence is a shard's");
-        // Of one that has left.
-        let mine = u64::try_from(number(argv[0])).unwrap_or(LEFT);
+
+        // A broker that has left sends a negative epoch.
+        let epoch = u64::try_from(number(argv[0])).unwrap_or(LEFT);
         let held = self.primary.run(now_ms, &[b"GET", fence]);
-        let held = if let Reply::Text(held) = held { number(&held) } else { 0 };
+        let held = if let RespReply::Text(held) = held { number(&held) } else { 0 };
+
+        // The fence holds only if the script really has the comparison, so that a script without it is
+        // caught by the assertion below.
         let fenced = script.contains("0 <= mine and mine < held");
         if fenced && (0..held).contains(&number(argv[0])) {
-            let why = format!("FENCED by epoch {held}, this is of epoch {mine}");
-            return (Reply::Refused(why), None);
+            return Err(format!("FENCED by epoch {held}, this is of epoch {epoch}"));
         }
         let before = self.primary.written.get(fence).copied().unwrap_or(0);
-        assert!(before <= mine, "epoch {mine} wrote to shard {shard} after epoch {before}");
+        assert!(before <= epoch, "epoch {epoch} wrote to shard {shard} after epoch {before}");
+
+        // An owner raises the fence to its epoch before it writes.
         let set: [&[u8]; 5] = [b"SET", fence, argv[0], b"EX", argv[1]];
-        let mut todo: Vec<&[&[u8]]> =
-            if (1..LEFT).contains(&mine) { vec![&set] } else { Vec::new() };
+        let mut commands: Vec<&[&[u8]]> =
+            if (1..LEFT).contains(&epoch) { vec![&set] } else { Vec::new() };
         let mut rest = &argv[2..];
         while let [count, more @ ..] = rest {
             let count = usize::try_from(number(count)).expect("a count");
-            todo.push(&more[..count]);
+            commands.push(&more[..count]);
             rest = &more[count..];
         }
+
         let mut done = Vec::new();
-        for command in todo {
+        for command in commands {
             let key = text(command[1]);
             assert!(keys.contains(&command[1]), "{key} is not named");
             assert_eq!(self::shard(key), Some(shard), "{key} is another shard's");
-            // A script that has written goes on, as Redis 7 has it.
+            // As in Redis 7, a script that has written once is not stopped for lack of memory.
             if full && wants_memory(name(command)) && done.is_empty() {
-                return (Reply::Refused(format!("{OOM} script: x, on @user_script:10.")), None);
+                return Err(format!("{OOM} script: x, on @user_script:10."));
             }
             self.primary.run(now_ms, command);
             done.push(owned(command));
         }
-        let by = (mine < LEFT).then(|| (fence.to_vec(), mine));
+
+        let by = (epoch < LEFT).then(|| (fence.to_vec(), epoch));
         self.primary.written.extend(by.clone());
-        self.copy(Effect { now_ms, commands: done, by });
-        (Reply::Number(1), Some((shard, mine)))
+        self.replicate(WriteGroup { now_ms, commands: done, fence: by });
+        Ok(FencedWrite { shard, epoch })
     }
 
-    fn copy(&mut self, effect: Effect) {
-        self.behind.push_back(effect);
+    fn replicate(&mut self, effect: WriteGroup) {
+        self.unreplicated.push_back(effect);
         self.catch_up(BEHIND_MAX);
     }
 
-    /// The replica lacks no more than so many.
+    /// Replicates writes until the replica lacks no more than `most`.
     fn catch_up(&mut self, most: usize) {
-        while most < self.behind.len() {
-            let Some(Effect { now_ms, commands, by }) = self.behind.pop_front() else { return };
+        while most < self.unreplicated.len() {
+            let Some(WriteGroup { now_ms, commands, fence: by }) = self.unreplicated.pop_front()
+            else {
+                return;
+            };
             for command in &commands {
                 let args: Vec<&[u8]> = command.iter().map(Vec::as_slice).collect();
                 self.replica.run(now_ms, &args);
@@ -408,7 +458,7 @@ fn owned(args: &[&[u8]]) -> Vec<Vec<u8>> {
     args.iter().map(|arg| arg.to_vec()).collect()
 }
 
-/// The shard of a key: `{s017}` is the 17th.
+/// The shard in a key's hash tag: `{s017}` is shard 17.
 fn shard(key: &str) -> Option<u32> {
     let (_, tag) = key.split_once("{s")?;
     tag.split_once('}')?.0.parse().ok()
@@ -424,14 +474,14 @@ fn address(at: usize) -> String {
 
 /// A record of the log that is a frame of class `wal+redis`.
 const FRAME: u8 = 0x83;
-/// The epoch of who has left.
+/// Stands for the epoch of a broker that has left.
 pub(crate) const LEFT: u64 = u64::MAX;
 const PORT: i64 = 6379;
 const SLOTS: usize = 16_384;
-/// As long as brokers wait for an answer.
+/// How long brokers wait for a reply.
 const WAIT_MS: u64 = 3_000;
-/// The servers' clock is so far behind the brokers': longer than anything stays in the log.
+/// How far the servers' clock is behind the brokers': longer than anything stays in the log.
 const BEHIND_MS: i64 = 40 * 60_000;
-/// Writes that a replica lags behind.
+/// The most writes that a replica lags behind.
 const BEHIND_MAX: usize = 300;
 const OOM: &str = "OOM command not allowed when used memory > 'maxmemory'.";

@@ -1,97 +1,99 @@
-//! What people asked the control plane, and were told: registers that are written by proposals and read by
-//! ReadIndex, at any broker, at any time. In the end some order has to explain it.
+//! Exercises the control plane as a set of registers, written by proposals and read by ReadIndex at any
+//! broker and any time. At the end the history has to be linearizable.
 
-use super::World;
-use crate::dice::Die;
-use crate::linear::{Fault, Operation, What, check};
-use crate::machine::Wish;
+use super::state::World;
+use crate::linearizability::{HistoryFault, OperationKind, RegisterOperation, check};
+use crate::machine::OperatorRequest;
 use std::sync::mpsc::{Receiver, sync_channel};
-use strobe_broker::cluster::{Asked, Look};
-use strobe_cluster::State;
+use strobe_broker::cluster::{PlaneRequest, StateVisitor};
+use strobe_cluster::AgreedState;
 use strobe_cluster::kinds::hosts;
 use strobe_wire::ids::HostId;
 
-/// All of it.
-pub(crate) struct History {
-    die: Die,
-    operations: Vec<Operation>,
-    /// Those that were refused did not happen, whatever they were.
-    refused: Vec<usize>,
-}
-
-impl History {
-    pub(super) fn new(seed: u64) -> Self {
-        Self { die: Die::new(seed, 5), operations: Vec::new(), refused: Vec::new() }
-    }
-}
-
 impl World<'_> {
-    /// Now and then somebody writes or reads.
-    pub(super) fn go_on_with_history(&mut self) {
-        if !self.faults || self.plan.brokers == 1 || !self.history.die.chance(2) {
+    /// Starts a random read or write in half of the ticks.
+    pub(super) fn start_register_operation(&mut self) {
+        if !self.injects_faults || self.plan.brokers == 1 || !self.history.rng.chance(2) {
             return;
         }
-        let die = &mut self.history.die;
-        let (who, key, writes) = (die.below(1 << 20), die.below(KEYS), die.chance(2));
+
+        let rng = &mut self.history.rng;
+        let (who, key, writes) = (rng.below(1 << 20), rng.below(KEYS), rng.chance(2));
+
+        // A register is a host's record, and its value is the instance name. Every write has its own value,
+        // so a read shows which write it saw.
         let number = self.history.operations.len();
         let value = number as u64 + 1;
-        let (asked, wish) = if writes {
-            let command = hosts::Change::put(host(key).0, &value.to_string(), "", 1);
-            (Asked::Propose(command), Wish::Put(number))
+        let (request, purpose) = if writes {
+            let command = hosts::HostChange::put(host(key).0, &value.to_string(), "", 1);
+            (PlaneRequest::Propose(command), OperatorRequest::Write(number))
         } else {
             let (tell, seen) = sync_channel(1);
-            let look = Look(Box::new(move |state| tell.try_send(read(state, key)).unwrap_or(())));
-            (Asked::Read(Box::new(Asked::Look(look))), Wish::Seen(number, seen))
+            let look =
+                StateVisitor(Box::new(move |state| tell.try_send(read(state, key)).unwrap_or(())));
+            (
+                PlaneRequest::Read(Box::new(PlaneRequest::Look(look))),
+                OperatorRequest::Read(number, seen),
+            )
         };
-        if self.ask_at(who, asked, wish) {
-            let what = if writes { What::Write(value) } else { What::Read(0) };
+
+        // A request that no broker took cannot have any effect. A read's value is filled in with its
+        // answer.
+        if self.ask_at(who, request, purpose) {
+            let what = if writes { OperationKind::Write(value) } else { OperationKind::Read(0) };
             let called = self.now;
-            self.history.operations.push(Operation { key, called, answered: None, what });
+            self.history.operations.push(RegisterOperation { key, called, answered: None, what });
         }
     }
 
-    /// A write has come to something.
-    pub(super) fn hear_of_put(&mut self, number: usize, applied: bool) {
+    /// Records that a write was applied or refused.
+    pub(super) fn record_write(&mut self, number: usize, applied: bool) {
         if applied {
-            self.tally.count("writes answered", 1);
+            self.stats.count("writes answered", 1);
             self.history.operations[number].answered = Some(self.now);
         } else {
             self.history.refused.push(number);
         }
     }
 
-    /// A read was answered, or is not going to be.
-    pub(super) fn hear_of_look(&mut self, number: usize, seen: &Receiver<u64>) {
+    /// Records the value of a read, if it was answered.
+    pub(super) fn record_read(&mut self, number: usize, seen: &Receiver<u64>) {
         if let Ok(value) = seen.try_recv() {
-            self.tally.count("reads answered", 1);
+            self.stats.count("reads answered", 1);
             let operation = &mut self.history.operations[number];
-            (operation.answered, operation.what) = (Some(self.now), What::Read(value));
+            (operation.answered, operation.what) = (Some(self.now), OperationKind::Read(value));
         }
     }
 
-    /// An order explains all of it, and the state at the end.
-    pub(super) fn judge_history(&mut self) {
-        let Some(state) = self.newest() else { return };
-        let last = |key| Operation {
+    /// Checks that the history, together with the final state, is linearizable.
+    pub(super) fn check_history(&mut self) {
+        let Some(state) = self.newest_state() else { return };
+
+        // A last read of each register catches an acknowledged write that was lost and never read.
+        let last = |key| RegisterOperation {
             key,
             called: self.now,
             answered: Some(self.now),
-            what: What::Read(read(state, key)),
+            what: OperationKind::Read(read(state, key)),
         };
-        let last: Vec<Operation> = (0..KEYS).map(last).collect();
+        let last: Vec<RegisterOperation> = (0..KEYS).map(last).collect();
+
+        // Refused writes are left out, so no order can explain a read that saw one.
         let refused = |number: &usize| self.history.refused.contains(number);
         let happened = (0..self.history.operations.len()).filter(|number| !refused(number));
-        let mut all: Vec<Operation> = happened.map(|at| self.history.operations[at]).collect();
+        let mut all: Vec<RegisterOperation> =
+            happened.map(|at| self.history.operations[at]).collect();
         all.extend(last);
+
         match check(&all, STEPS_MAX) {
             Ok(()) => {}
-            Err(Fault::Undecided { .. }) => self.tally.count("histories undecided", 1),
+            Err(HistoryFault::Undecided { .. }) => self.stats.count("histories undecided", 1),
             Err(fault) => panic!("the control plane's history is not linearizable: {fault:?}"),
         }
     }
 }
 
-fn read(state: &State, key: u64) -> u64 {
+fn read(state: &AgreedState, key: u64) -> u64 {
     let known = hosts::host(state, host(key));
     known.map_or(0, |host| host.instance.parse().expect("only numbers are written"))
 }

@@ -116,7 +116,7 @@ fn assert_damage_is_told(to: &str, other: &Path) {
         bytes[middle] ^= 1;
         std::fs::write(&path, bytes).expect("writable");
         let what = path.strip_prefix(to).expect("below").display();
-        let named = format!("{what} is not as it was ({0} bytes, {0} then)", whole.len());
+        let named = format!("{what} has changed ({0} bytes, expected {0})", whole.len());
         let why = run("strobe", &["backup", "check", to]);
         assert!(!why.0 && why.2.contains(&named), "{named:?} is told: {why:?}");
         let why = run("strobe", &["restore", to, "--dir", other.to_str().expect("text")]);
@@ -171,7 +171,8 @@ fn a_cluster_comes_back_from_one_backup() {
         cluster.restart(at);
         let token = cluster.join_token(1);
         let join = ["cluster", "join", cluster.address(1), "--token", &token, "--dir", &dir];
-        let (ok, said, why) = run("strobe", &join);
+        // The backup may or may not know of enrolled hosts, whose authority is the cluster's anyway.
+        let (ok, said, why) = run("strobe", &[&join[..], &["--force"]].concat());
         assert!(ok, "{said}{why}");
     }
     wait("the others joined", 30, || cluster.status(1).voters() == 3);

@@ -43,6 +43,8 @@ fn a_broker_whose_clock_steps_stays_one_of_three() {
     let leader = cluster.leader();
     let shards: Vec<u64> = (1..=3).map(|id| cluster.status(0).shards(id)).collect();
     for by in STEPS {
+        // A step forward makes the broker seal its rows and remove the log files, which the judge reads.
+        cluster.keep_logs();
         step(&clock, by);
         pause(1500);
         agents.wait_until_all_are_heard(20);
@@ -50,6 +52,7 @@ fn a_broker_whose_clock_steps_stays_one_of_three() {
         let then: Vec<u64> = (1..=3).map(|id| cluster.status(0).shards(id)).collect();
         assert_eq!(then, shards, "{by}: shards moved");
     }
+    cluster.keep_logs();
     step(&clock, "+0");
     agents.wait_until_all_are_heard(20);
     println!("{} frames, each once", judge(cluster, agents));
@@ -101,8 +104,9 @@ fn stepped(cluster: &Cluster, folder: &Path, before: &[String]) -> Process {
 }
 
 const STEPS: [&str; 4] = ["+1h", "-1h", "+1d", "-1d"];
+/// The build of libfaketime for programs with threads.
 const LIBRARIES: [&str; 3] = [
-    "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1",
-    "/usr/lib/aarch64-linux-gnu/faketime/libfaketime.so.1",
-    "/usr/lib64/faketime/libfaketime.so.1",
+    "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1",
+    "/usr/lib/aarch64-linux-gnu/faketime/libfaketimeMT.so.1",
+    "/usr/lib64/faketime/libfaketimeMT.so.1",
 ];

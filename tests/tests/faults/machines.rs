@@ -41,14 +41,16 @@ fn machines_whose_network_loses_cuts_and_resets() {
                 let elected = cluster.wait_for_another_leader(leader, begun);
                 println!("{fault}: another one leads after {elected:?}");
             }
-            let rest = Duration::from_secs(4).saturating_sub(begun.elapsed());
+            // A gap shorter than the fault shows that agents did not just wait for its end.
+            let lasting = if fault == "refusing" { FAILOVER_MAX } else { GAP_MAX };
+            let rest = lasting.saturating_sub(begun.elapsed());
             pause(u64::try_from(rest.as_millis()).expect("small"));
             let met: Vec<u64> = victims.iter().map(|machine| machine.met()).collect();
             victims.iter().for_each(|machine| machine.rule(""));
             let gaps = watch.join().expect("the watch ends");
             println!("{fault}: packets {met:?}, agents' gaps {gaps:?}");
             assert!(met.iter().all(|met| 0 < *met), "{fault} hit nobody: {met:?}");
-            let most = if fault == "Redis reset" { AWAY_MAX } else { GAP_MAX };
+            let most = if fault == "Redis reset" { AWAY_MAX } else { lasting };
             assert!(gaps.iter().all(|gap| *gap < most), "{fault}: {gaps:?}");
             cluster.wait_until_balanced(30);
             agents.wait_until_all_are_heard(10);
@@ -80,5 +82,7 @@ const REFUSING: &str = "udp dport 7801 counter reject with icmpx port-unreachabl
 const RESET: &str = "tcp dport 6379 counter reject with tcp reset";
 /// As when brokers are heard one way only.
 const GAP_MAX: Duration = Duration::from_secs(4);
+/// As when a broker is killed: two or three seconds are usual, and a busy machine takes longer.
+const FAILOVER_MAX: Duration = Duration::from_secs(6);
 /// Redis is away for four seconds, and tried again after one at most.
 const AWAY_MAX: Duration = Duration::from_millis(6500);

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use strobe_broker::{Subscription, Update};
+use strobe_broker::{FeedUpdate, Subscription};
 use strobe_tests::{Folder, free_address, pause, wait};
 use strobe_wire::ids::HostId;
 
@@ -126,7 +126,7 @@ fn longest(view: &Subscription, hosts: &[HostId], over: &AtomicBool) -> Duration
     while !over.load(Ordering::Relaxed) {
         let update = view.recv_timeout(Duration::from_millis(20));
         let at = now();
-        if let Some(Update::Frame(bytes)) = update {
+        if let Some(FeedUpdate::Frame(bytes)) = update {
             let frame = strobe_wire::frame::open(&bytes).expect("a frame");
             if let Some(last) = last.get_mut(&frame.header.host)
                 && frame.payload.columns().is_some()

@@ -6,12 +6,12 @@ use nix::unistd::Pid;
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use strobe_broker::store::{Store, StoreConfig};
+use strobe_store::{OpenedStore, StoreConfig};
 use strobe_tests::{Folder, wait};
-use strobe_wire::frame::{FrameKind, Header, Row, seal_row};
+use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
-use strobe_wire::schema::{Column, Kind, Labels, Schema};
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 /// A server without a file, ended with the test.
 pub(crate) struct Server {
@@ -102,15 +102,16 @@ pub(crate) fn now_ms() -> i64 {
 /// Rows of host `old<number>` at these times, sealed and rolled up as at `now_ms`.
 pub(crate) fn fill(dir: &Path, host: u128, times: impl Iterator<Item = i64>, now_ms: i64) {
     let config = StoreConfig { free_bytes_min: 0, ..StoreConfig::at(dir.join("store")) };
-    let (_store, mut writer, _) = Store::open(config, now_ms).expect("it opens");
+    let OpenedStore { store: _store, mut writer, .. } =
+        OpenedStore::open(config, now_ms).expect("it opens");
     let (labels, name) = (Labels::default(), "node_load1".to_owned());
-    let column = Column { name, labels: labels.clone(), kind: Kind::Gauge { scale: 2 } };
+    let column = Column { name, labels: labels.clone(), kind: ColumnKind::Gauge { scale: 2 } };
     let schema = Schema { section: "load".to_owned(), columns: vec![column] };
     writer.schema(&schema).expect("a good one");
     writer.host(HostId(host), "node", &format!("old{host}"), &labels).expect("it is written");
     for time_ms in times {
         let seq = u64::try_from(time_ms / 1000).expect("after 1970");
-        let header = Header {
+        let header = FrameHeader {
             kind: FrameKind::Row,
             host: HostId(host),
             boot: BootId(1),
@@ -120,7 +121,7 @@ pub(crate) fn fill(dir: &Path, host: u128, times: impl Iterator<Item = i64>, now
             schema: schema.id(),
         };
         let mut slot = [0; FRAME_BYTES_MAX];
-        let row = Row { values: &[150], valid: &[1], scores: &[] };
+        let row = RowPayload { values: &[150], valid: &[1], scores: &[] };
         let length = seal_row(&mut slot, &header, &row).expect("it fits");
         writer.frame(&Bytes::copy_from_slice(&slot[..length])).expect("it is written");
     }

@@ -113,10 +113,10 @@ fn seqs(agents: &Mutex<Vec<Agent>>) -> Vec<u64> {
     agents.iter().map(|agent| agent.status().acknowledged_seq).collect()
 }
 
-fn config(args: &[(&str, String)]) -> strobe_agent::config::Config {
+fn config(args: &[(&str, String)]) -> strobe_agent::config::AgentConfig {
     let args: Vec<String> =
         args.iter().flat_map(|(flag, value)| [(*flag).to_owned(), value.clone()]).collect();
     let keys = strobe_agent::config::KEYS;
-    let settings = Settings::load(keys, None, &|_| None, &args).expect("good settings");
-    strobe_agent::config::Config::new(&settings, &|_| None).expect("good settings")
+    let settings = Settings::from_sources(keys, None, &|_| None, &args).expect("good settings");
+    strobe_agent::config::AgentConfig::new(&settings, &|_| None).expect("good settings")
 }

@@ -4,10 +4,12 @@
 use super::{Agents, Cluster};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use strobe_broker::store::{Limits, MatchOp, Matcher, Scratch, Store, StoreConfig, TimeRange};
-use strobe_journal::{Damage, Journal};
+use strobe_journal::{Journal, JournalDamage, RecoveredJournal};
+use strobe_store::{
+    LabelMatcher, MatchOp, OpenedStore, ScanBuffers, ScanLimits, StoreConfig, TimeRange,
+};
 use strobe_tests::wait;
-use strobe_wire::frame::{self, Payload};
+use strobe_wire::frame::{self, FramePayload};
 use strobe_wire::ids::HostId;
 use strobe_wire::schema::Labels;
 
@@ -33,12 +35,13 @@ impl Files<'_> {
     /// Every moment at which a host has this series, by its store alone.
     fn moments(&self, metric: &str) -> BTreeMap<String, BTreeSet<i64>> {
         let config = StoreConfig::at(self.0.join("store"));
-        let (store, _writer, _) = Store::open(config, 0).expect("it opens");
+        let OpenedStore { store, writer: _writer, .. } =
+            OpenedStore::open(config, 0).expect("it opens");
         let range = TimeRange { start_ms: 0, end_ms: i64::MAX };
-        let limits = Limits { series_max: 10_000, samples_max: 10_000_000 };
+        let limits = ScanLimits { series_max: 10_000, samples_max: 10_000_000 };
         let (name, value) = ("__name__".to_owned(), metric.to_owned());
-        let matcher = Matcher { name, op: MatchOp::Equal, value };
-        let (mut scratch, mut all) = (Scratch::new(&limits), BTreeMap::new());
+        let matcher = LabelMatcher { name, op: MatchOp::Equal, value };
+        let (mut scratch, mut all) = (ScanBuffers::new(&limits), BTreeMap::new());
         for part in store.select(&[matcher], range, &limits).expect("it can be read") {
             let visit = &mut |labels: &Labels, times: &[i64], _: &[f64]| {
                 let host = labels.value("instance").expect("a host's").to_owned();
@@ -152,7 +155,7 @@ impl Cluster {
 /// The numbers of each host's frames that are in a broker's log, and what of it cannot be read. What an agent told
 /// as lost, or came out of time, is as good as stored. What a broker was never sent is not: it tells that as lost
 /// too, and knows it from then on, so a store that is opened says of it what it says of frames.
-pub(crate) fn numbers(dir: &Path) -> (BTreeMap<HostId, Vec<u64>>, Vec<Damage>) {
+pub(crate) fn numbers(dir: &Path) -> (BTreeMap<HostId, Vec<u64>>, Vec<JournalDamage>) {
     let mut held: BTreeMap<HostId, Vec<u64>> = BTreeMap::new();
     let visit = &mut |_: u64, record: &[u8]| {
         let Some((kind, bytes)) = record.split_first() else { return };
@@ -163,16 +166,19 @@ pub(crate) fn numbers(dir: &Path) -> (BTreeMap<HostId, Vec<u64>>, Vec<Damage>) {
         let (host, seq) = (frame.header.host, frame.header.seq.0);
         let numbers = held.entry(host).or_default();
         match frame.payload {
-            Payload::Loss(loss) if loss.reason.as_str() == "skipped" => {}
-            Payload::Loss(loss) => {
+            FramePayload::Loss(loss) if loss.reason.as_str() == "skipped" => {}
+            FramePayload::Loss(loss) => {
                 let (first, last) = (loss.first.to_native(), loss.last.to_native());
                 numbers.extend(first..=last);
                 numbers.extend((last < seq).then_some(seq));
             }
-            Payload::Row(_) | Payload::Event(_) | Payload::Burst(_) => numbers.push(seq),
+            FramePayload::Row(_) | FramePayload::Event(_) | FramePayload::Burst(_) => {
+                numbers.push(seq);
+            }
         }
     };
-    let (_, damage) = Journal::open(&dir.join(LOG), visit).expect("it opens");
+    let RecoveredJournal { damage, .. } =
+        Journal::recover(&dir.join(LOG), visit).expect("it opens");
     (held, damage)
 }
 

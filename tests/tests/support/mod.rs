@@ -170,8 +170,9 @@ impl Cluster {
         let own = ["--dir", folder.text(), "--broker-listen", &listen];
         let args: Vec<String> = own.iter().chain(args).map(|arg| (*arg).to_owned()).collect();
         let keys = strobe_broker::config::KEYS;
-        let settings = Settings::load(keys, None, &|_| None, &args).expect("good settings");
-        let config = strobe_broker::Config::of(&settings, None, false).expect("good settings");
+        let settings = Settings::from_sources(keys, None, &|_| None, &args).expect("good settings");
+        let config =
+            strobe_broker::BrokerConfig::of(&settings, None, false).expect("good settings");
         let here = strobe_broker::Broker::start(config).expect("it starts");
         let token = self.join_token(0);
         let join = ["cluster", "join", self.address(0), "--token", &token, "--dir", folder.text()];
@@ -268,6 +269,9 @@ impl Cluster {
         cluster.init();
         (1..cluster.brokers.len()).for_each(|at| cluster.join(at));
         cluster.wait_until_balanced(60);
+
+        // Logs are sealed at every tenth minute of the clock, which may fall into any test.
+        cluster.keep_logs();
         cluster
     }
 

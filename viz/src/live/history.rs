@@ -1,4 +1,5 @@
-//! The history a watcher looks at, which comes before its rows: when to ask for it, and what waits.
+//! The history snapshot that a watcher gets before its live rows: when to request it, and what waits for
+//! it.
 //!
 //! ```text
 //!           room         answer          read by the client
@@ -7,8 +8,8 @@
 //!    └────────────── rows were missed: too slow, or lagged ─────┘
 //! ```
 //!
-//! So a browser that falls behind gets one new snapshot, however long it was away, and what waits
-//! for it is bounded: a snapshot, and [`HELD_MAX`] texts that came since it was asked for.
+//! A browser that falls behind gets one new snapshot, however long it was away. What is buffered for it is
+//! bounded: a snapshot, and [`HELD_MAX`] messages that arrived since it was requested.
 
 #![deny(clippy::indexing_slicing)]
 
@@ -16,125 +17,139 @@ use serde_json::{Map, Value};
 use strobe_wire::ids::HostId;
 use tungstenite::Utf8Bytes;
 
-/// What one watcher sees of the past.
+/// The state of one watcher's history snapshot.
 #[derive(Debug)]
-pub(super) struct History {
-    /// The browser's number of this question, which its snapshots carry.
+pub(super) struct WatchedHistory {
+    /// The number that the browser gave its request, which the snapshots echo.
     ask: u64,
-    /// What the broker is asked, JSON.
-    question: String,
-    state: State,
+    /// The JSON body of the request to the broker.
+    request_body: String,
+    state: HistoryState,
     held: Vec<Utf8Bytes>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum State {
+enum HistoryState {
+    /// A snapshot has to be requested.
     Due,
-    /// Under this number.
+    /// It was requested under this number.
     Asked(u64),
-    /// It is on its way; until there is room rows go behind it.
+    /// It is in the browser's write buffer. Rows are held until there is room again.
     Sent,
+    /// Rows are sent as they arrive.
     Shown,
 }
 
 /// What is to be done with a row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Fate {
+pub(super) enum RowDisposition {
     /// It goes to the browser.
     Send,
-    /// It waits ([`History::hold`]).
+    /// It waits ([`WatchedHistory::hold`]).
     Hold,
-    /// Nobody will miss it: a snapshot is to come that has it.
+    /// It is not sent. If the watcher wants history, the next snapshot has it.
     Drop,
 }
 
-impl History {
-    /// Of the browser's `wish`, the broker's to judge, for `host` or for all.
-    pub(super) fn new(ask: u64, mut wish: Map<String, Value>, host: Option<HostId>) -> Self {
+impl WatchedHistory {
+    /// Prepares the request for `host`, or for all hosts. The browser's `parameters` are left to the broker
+    /// to check.
+    pub(super) fn new(ask: u64, mut parameters: Map<String, Value>, host: Option<HostId>) -> Self {
         if let Some(host) = host {
-            wish.insert("host".to_owned(), host.to_string().into());
+            parameters.insert("host".to_owned(), host.to_string().into());
         }
-        let question = Value::Object(wish).to_string();
-        Self { ask, question, state: State::Due, held: Vec::new() }
+        let request_body = Value::Object(parameters).to_string();
+        Self { ask, request_body, state: HistoryState::Due, held: Vec::new() }
     }
 
-    /// What to ask the broker now, if anything; its answer comes under `number`.
-    pub(super) fn question(&mut self, number: u64) -> Option<String> {
-        if self.state != State::Due {
-            return None;
-        }
-        self.state = State::Asked(number);
-        Some(self.question.clone())
+    /// Whether a snapshot has to be requested.
+    pub(super) fn is_due(&self) -> bool {
+        self.state == HistoryState::Due
     }
 
-    /// The snapshot's text and what was held behind it, if `number` is what was asked last.
-    pub(super) fn answer(&mut self, number: u64, body: &[u8]) -> Option<Vec<Utf8Bytes>> {
-        if self.state != State::Asked(number) {
+    /// Returns the body of the request to send, if one is due. Its response is expected under `number`.
+    pub(super) fn poll_request(&mut self, number: u64) -> Option<String> {
+        if !self.is_due() {
             return None;
         }
-        self.state = State::Sent;
+        self.state = HistoryState::Asked(number);
+        Some(self.request_body.clone())
+    }
+
+    /// Returns the snapshot message and the messages held for it, unless request `number` is out of date.
+    pub(super) fn on_response(&mut self, number: u64, body: &[u8]) -> Option<Vec<Utf8Bytes>> {
+        if self.state != HistoryState::Asked(number) {
+            return None;
+        }
+        self.state = HistoryState::Sent;
+
+        // JSON is embedded without being parsed. Anything else is an error in plain words.
         let body = str::from_utf8(body).unwrap_or_default().trim();
         let answer = match body.starts_with('{') {
             true => body.to_owned(),
             false => serde_json::json!({ "status": "error", "error": body }).to_string(),
         };
+
         let text = format!("{{\"type\":\"snapshot\",\"ask\":{},\"answer\":{answer}}}", self.ask);
         let mut texts = vec![text.into()];
         texts.append(&mut self.held);
         Some(texts)
     }
 
-    /// Where a row goes while the browser has room, or has not.
-    pub(super) fn row(&mut self, has_room: bool) -> Fate {
+    /// Decides what to do with a row, given whether the browser's write buffer has room.
+    pub(super) fn route_row(&mut self, has_room: bool) -> RowDisposition {
         match (self.state, has_room) {
-            (State::Due, _) => Fate::Drop,
-            (State::Asked(_), _) | (State::Sent, false) => Fate::Hold,
-            (State::Sent | State::Shown, true) => {
-                self.state = State::Shown;
-                Fate::Send
+            (HistoryState::Due, _) => RowDisposition::Drop,
+            (HistoryState::Asked(_), _) | (HistoryState::Sent, false) => RowDisposition::Hold,
+            (HistoryState::Sent | HistoryState::Shown, true) => {
+                self.state = HistoryState::Shown;
+                RowDisposition::Send
             }
-            (State::Shown, false) => {
-                self.miss();
-                Fate::Drop
+            (HistoryState::Shown, false) => {
+                // The dropped row leaves a gap, which only a new snapshot can fill.
+                self.invalidate();
+                RowDisposition::Drop
             }
         }
     }
 
-    /// Keeps a text for later; false if there were too many and all are given up. A browser that
-    /// is too slow then gets a new snapshot; with a broker that is too slow, one with a hole behind
-    /// it is better than none ever.
+    /// Holds a message for later. Returns false if there were too many, and all of them were dropped.
     pub(super) fn hold(&mut self, text: Utf8Bytes) -> bool {
         if self.held.len() < HELD_MAX {
             self.held.push(text);
             return true;
         }
+
         self.held.clear();
-        if self.state == State::Sent {
-            self.state = State::Due;
+
+        // If the browser is the slow one, it gets a new snapshot. If the broker is, a snapshot followed by
+        // a gap is better than asking again for ever.
+        if self.state == HistoryState::Sent {
+            self.state = HistoryState::Due;
         }
         false
     }
 
-    /// There is room: what was held behind a snapshot that was read.
+    /// Returns the messages held behind a snapshot. Call it when the write buffer has room again.
     pub(super) fn release(&mut self) -> Vec<Utf8Bytes> {
-        if self.state == State::Sent {
-            self.state = State::Shown;
+        if self.state == HistoryState::Sent {
+            self.state = HistoryState::Shown;
             return std::mem::take(&mut self.held);
         }
         Vec::new()
     }
 
-    /// Rows were missed.
-    pub(super) fn miss(&mut self) {
+    /// Records that rows were missed, which makes a new snapshot due.
+    pub(super) fn invalidate(&mut self) {
         self.held.clear();
-        self.state = State::Due;
+        self.state = HistoryState::Due;
     }
 
-    /// None is wanted.
-    pub(super) fn leave_out(&mut self) {
-        self.state = State::Shown;
+    /// Goes on to live rows without a snapshot.
+    pub(super) fn skip_snapshot(&mut self) {
+        self.state = HistoryState::Shown;
     }
 }
 
-/// Texts that wait for a snapshot: at 1 Hz and ten sections, a quarter of a minute.
+/// The most messages held for a snapshot: at 1 Hz and ten sections, enough for a quarter of a minute.
 const HELD_MAX: usize = 256;

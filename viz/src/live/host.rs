@@ -1,51 +1,57 @@
 //! One host of the live view: the newest row of each section, and what the fleet table shows of it.
 //!
-//! What is shown is rounded as the table prints it, so that two ticks that look the same are the
-//! same, and nobody is told of a change that nobody would see.
+//! Figures are rounded as the table prints them. So two ticks that look the same compare equal, and no
+//! browser is sent a change that nobody could see.
 
 #![deny(clippy::indexing_slicing)]
 
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use strobe_promql::{LabelScope, NAME};
 use strobe_wire::frame::{self, RowView};
-use strobe_wire::health::Health;
+use strobe_wire::health::HostFreshness;
 use strobe_wire::ids::{BootId, HostId, SchemaId};
-use strobe_wire::message::HostInfo;
+use strobe_wire::message::{Hello, HostInfo};
 use strobe_wire::schema::Schema;
 
-use crate::fleet::{Parts, Plan, Previous};
+use crate::fleet::{PreviousRow, PreviousValues, RowSummary, SummaryPlan, SummaryTotals};
 
-/// A schema and what the fleet table takes of it.
+/// A schema, with the plan that summarises its rows for the fleet table.
 #[derive(Debug)]
-pub(super) struct Known {
+pub(super) struct KnownSchema {
     pub(super) schema: Arc<Schema>,
-    pub(super) plan: Plan,
+    plan: SummaryPlan,
+    /// The labels in which the plan's columns may differ from their host.
+    label_names: BTreeSet<String>,
 }
 
-/// A host.
+/// The latest state of one host.
 #[derive(Debug, Default)]
-pub(super) struct Host {
+pub(super) struct LiveHost {
     pub(super) info: HostInfo,
-    sections: BTreeMap<String, Section>,
+    sections: BTreeMap<String, LiveSection>,
     /// As last sent to the fleet's watchers.
-    sent: Option<Shown>,
+    sent: Option<HostSummary>,
 }
 
 #[derive(Debug)]
-struct Section {
+struct LiveSection {
     boot: BootId,
     boottime_ns: u64,
     schema: SchemaId,
-    previous: Previous,
-    parts: Parts,
+    known: Arc<KnownSchema>,
+    /// Whether `totals` still has figures of the schema before.
+    has_old_figures: bool,
+    previous: PreviousValues,
+    totals: SummaryTotals,
 }
 
 /// What the fleet table shows of a host, rounded as it is printed.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize)]
-struct Shown {
+struct HostSummary {
     state: &'static str,
-    /// While a host is fresh nobody needs it, and it would change every second.
+    /// Left out while the host is fresh: it is not needed then, and would change every second.
     last_seen_ms: Option<i64>,
     cpu: Option<f64>,
     load1: Option<f64>,
@@ -56,11 +62,11 @@ struct Shown {
     fs: Option<f64>,
     rx: Option<f64>,
     tx: Option<f64>,
-    pressure: Pressure,
+    pressure: PressureSummary,
 }
 
 #[derive(Clone, Copy, PartialEq, Debug, Serialize)]
-struct Pressure {
+struct PressureSummary {
     cpu: Option<f64>,
     memory: Option<f64>,
     io: Option<f64>,
@@ -73,64 +79,116 @@ struct FleetRow<'a> {
     version: &'a str,
     kernel: &'a str,
     #[serde(flatten)]
-    shown: Shown,
+    summary: HostSummary,
 }
 
 /// What became of a row.
-pub(super) enum Taken {
+pub(super) enum RowOutcome {
     Newer,
     Older,
     OverBound,
 }
 
-impl Host {
-    /// Takes a row of the host's.
-    pub(super) fn row(
+impl KnownSchema {
+    pub(super) fn new(schema: Arc<Schema>) -> Self {
+        let plan = SummaryPlan::of(&schema);
+        let labels = plan.inputs(&schema).flat_map(|column| &column.labels.0);
+        let label_names = labels.map(|(name, _)| name.clone()).chain([NAME.to_owned()]).collect();
+        Self { schema, plan, label_names }
+    }
+}
+
+impl LiveSection {
+    /// Whether its figures come only from series in `scope`, given that the host is in it.
+    fn is_in(&self, scope: &LabelScope, host: &Hello) -> bool {
+        if self.has_old_figures && scope.is_limited() {
+            return false;
+        }
+
+        // Most scopes are about labels of hosts alone, and then no column needs a look.
+        let KnownSchema { schema, plan, label_names } = &*self.known;
+        !scope.matchers().iter().any(|matcher| label_names.contains(&matcher.name))
+            || plan.inputs(schema).all(|column| scope.allows_column(host, column))
+    }
+}
+
+impl LiveHost {
+    /// Updates the row's section, unless it has a newer row or the host has too many sections.
+    pub(super) fn apply_row(
         &mut self,
-        header: &frame::Header,
-        known: &Known,
+        header: &frame::FrameHeader,
+        known: &Arc<KnownSchema>,
         row: RowView<'_>,
         sections_max: usize,
-    ) -> Taken {
+    ) -> RowOutcome {
         let name = &known.schema.section;
         if let Some(section) = self.sections.get_mut(name) {
+            // Rows are ordered by the time since boot, which cannot be set back as the wall clock can. It
+            // starts anew with each boot.
             let same_boot = section.boot == header.boot;
             if same_boot && header.boottime_ns <= section.boottime_ns {
-                return Taken::Older;
+                return RowOutcome::Older;
             }
+
+            // Rates need two rows with the same columns, of the same boot.
             let elapsed_ns = header.boottime_ns.saturating_sub(section.boottime_ns);
-            let same = same_boot && section.schema == header.schema;
-            let before = same.then_some((&section.previous, elapsed_ns));
-            let (previous, parts) = known.plan.reduce(row, &known.schema, before);
+            let is_comparable = same_boot && section.schema == header.schema;
+            let before =
+                is_comparable.then_some(PreviousRow { values: &section.previous, elapsed_ns });
+            let RowSummary { values: previous, totals } =
+                known.plan.summarize(row, &known.schema, before);
+
             // After a change of columns the rates stay as they were for this one tick.
-            section.parts = if same { parts } else { parts.or(&section.parts) };
+            section.totals = if is_comparable { totals } else { totals.or(&section.totals) };
             section.previous = previous;
+
+            // Limited watchers were not shown those old rates, and need the row even if it looks the same.
+            if section.has_old_figures {
+                self.sent = None;
+            }
             section.boot = header.boot;
             section.boottime_ns = header.boottime_ns;
+            section.has_old_figures =
+                section.schema != header.schema || section.has_old_figures && !is_comparable;
             section.schema = header.schema;
-            return Taken::Newer;
+            section.known = Arc::clone(known);
+            return RowOutcome::Newer;
         }
+
         if sections_max <= self.sections.len() {
-            return Taken::OverBound;
+            return RowOutcome::OverBound;
         }
-        let (previous, parts) = known.plan.reduce(row, &known.schema, None);
-        let section = Section {
+        let RowSummary { values: previous, totals } =
+            known.plan.summarize(row, &known.schema, None);
+        let section = LiveSection {
             boot: header.boot,
             boottime_ns: header.boottime_ns,
             schema: header.schema,
+            known: Arc::clone(known),
+            has_old_figures: false,
             previous,
-            parts,
+            totals,
         };
         self.sections.insert(name.clone(), section);
-        Taken::Newer
+        RowOutcome::Newer
     }
 
-    /// What is known of the host besides its rows.
-    pub(super) fn tell(&mut self, info: HostInfo) {
+    /// Replaces the host's description.
+    pub(super) fn set_info(&mut self, info: HostInfo) {
+        // Name, version and kernel are in the table's row but not in the summary that is compared.
         if info.hello != self.info.hello {
             self.sent = None;
         }
         self.info = info;
+    }
+
+    pub(super) fn is_in(&self, scope: &LabelScope) -> bool {
+        scope.allows_host(&self.info.hello)
+    }
+
+    /// Whether a watcher with `scope` gets the same table row as one without a limit.
+    pub(super) fn has_all_figures_in(&self, scope: &LabelScope) -> bool {
+        !scope.is_limited() || self.sections.values().all(|it| it.is_in(scope, &self.info.hello))
     }
 
     /// The schemas its sections use now.
@@ -138,69 +196,70 @@ impl Host {
         self.sections.values().map(|section| section.schema)
     }
 
-    /// Its row of the table if that looks other than when it was last taken by this.
-    pub(super) fn changed(&mut self, now_ms: i64, id: HostId) -> Option<String> {
-        let shown = self.shown(now_ms);
-        if self.sent == Some(shown) {
+    /// Returns the host's table row as JSON if it has changed since the last call.
+    pub(super) fn take_changed_row(&mut self, now_ms: i64, id: HostId) -> Option<String> {
+        let summary = self.summary(now_ms, &LabelScope::default());
+        if self.sent == Some(summary) {
             return None;
         }
-        self.sent = Some(shown);
-        Some(self.json(id, shown))
+        self.sent = Some(summary);
+        Some(self.json(id, summary))
     }
 
-    /// Its row of the table.
-    pub(super) fn whole(&self, now_ms: i64, id: HostId) -> String {
-        self.json(id, self.shown(now_ms))
+    /// Returns the host's table row as JSON, without the sections that have figures outside `scope`.
+    pub(super) fn table_row(&self, now_ms: i64, id: HostId, scope: &LabelScope) -> String {
+        self.json(id, self.summary(now_ms, scope))
     }
 
-    fn json(&self, id: HostId, shown: Shown) -> String {
+    fn json(&self, id: HostId, summary: HostSummary) -> String {
         let hello = &self.info.hello;
         let row = FleetRow {
             id: id.to_string(),
             instance: &hello.instance,
             version: &hello.version,
             kernel: &hello.kernel,
-            shown,
+            summary,
         };
         serde_json::to_string(&row).unwrap_or_else(|_| "null".to_owned())
     }
 
-    fn shown(&self, now_ms: i64) -> Shown {
-        let mut all = Parts::default();
-        for section in self.sections.values() {
-            all.add(&section.parts);
+    fn summary(&self, now_ms: i64, scope: &LabelScope) -> HostSummary {
+        let mut all = SummaryTotals::default();
+        for section in self.sections.values().filter(|it| it.is_in(scope, &self.info.hello)) {
+            all.add(&section.totals);
         }
-        let state = Health::of(&self.info, now_ms);
-        let tenths = |share: f64| round(share, 1e3);
-        let whole = |share: f64| round(share, 1e2);
-        Shown {
+
+        let state = HostFreshness::of(&self.info, now_ms);
+        let to_permille = |share: f64| round(share, 1e3);
+        let to_percent = |share: f64| round(share, 1e2);
+        HostSummary {
             state: state.word(),
-            last_seen_ms: (state != Health::Fresh).then_some(self.info.last_seen_ms),
-            cpu: all.cpu().map(tenths),
-            load1: all.load1.map(digits),
+            last_seen_ms: (state != HostFreshness::Fresh).then_some(self.info.last_seen_ms),
+            cpu: all.cpu().map(to_permille),
+            load1: all.load1.map(round_digits),
             cores: all.cores(),
-            mem: Parts::used(all.memory_total, all.memory_available).map(tenths),
-            swap: Parts::used(all.swap_total, all.swap_free).map(tenths),
-            disk_busy: all.disk_busy.map(whole),
-            fs: all.filesystem.map(whole),
-            rx: all.rx.map(bytes),
-            tx: all.tx.map(bytes),
-            pressure: Pressure {
-                cpu: all.pressure_cpu.map(tenths),
-                memory: all.pressure_memory.map(tenths),
-                io: all.pressure_io.map(tenths),
+            mem: SummaryTotals::used(all.memory_total, all.memory_available).map(to_permille),
+            swap: SummaryTotals::used(all.swap_total, all.swap_free).map(to_permille),
+            disk_busy: all.disk_busy.map(to_percent),
+            fs: all.filesystem.map(to_percent),
+            rx: all.rx.map(round_bytes),
+            tx: all.tx.map(round_bytes),
+            pressure: PressureSummary {
+                cpu: all.pressure_cpu.map(to_permille),
+                memory: all.pressure_memory.map(to_permille),
+                io: all.pressure_io.map(to_permille),
             },
         }
     }
 }
 
-/// To a multiple of `1 / per`.
+/// Rounds to a multiple of `1 / per`.
 fn round(value: f64, per: f64) -> f64 {
     (value * per).round() / per
 }
 
-/// As the dashboard's `digits`: three of them, the whole ones first.
-fn digits(value: f64) -> f64 {
+/// Rounds like the dashboard's `digits`: to three digits, but never within the integer part.
+fn round_digits(value: f64) -> f64 {
     match value.abs() {
         size if 99.95 <= size => value.round(),
         size if 9.995 <= size => round(value, 10.0),
@@ -208,13 +267,15 @@ fn digits(value: f64) -> f64 {
     }
 }
 
-/// Three digits of the binary unit it is printed in.
-fn bytes(value: f64) -> f64 {
+/// Rounds to three digits of the binary unit that the value is printed in.
+fn round_bytes(value: f64) -> f64 {
     let mut unit = 1.0;
+
+    // A value that is just below the next unit is printed in that unit already.
     while unit * KIB * 0.9995 <= value.abs() && unit < UNIT_MAX {
         unit *= KIB;
     }
-    if unit < KIB { value.round() } else { (digits(value / unit) * unit).round() }
+    if unit < KIB { value.round() } else { (round_digits(value / unit) * unit).round() }
 }
 
 const KIB: f64 = 1024.0;

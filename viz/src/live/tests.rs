@@ -2,18 +2,20 @@
 
 #![expect(clippy::indexing_slicing, reason = "tests may panic")]
 
+mod scopes;
+
 use super::*;
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use strobe_wire::frame::{FrameKind, Header, Row, seal_row};
+use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 use strobe_wire::message::Hello;
-use strobe_wire::schema::{Column, Kind, Labels};
+use strobe_wire::schema::{Column, ColumnKind, Labels};
 
 const HOST: HostId = HostId(7);
 
-fn column(name: &str, labels: &[(&str, &str)], kind: Kind) -> Column {
+fn column(name: &str, labels: &[(&str, &str)], kind: ColumnKind) -> Column {
     Column { name: name.into(), labels: Labels::of(labels), kind }
 }
 
@@ -22,7 +24,7 @@ fn cpu() -> Arc<Schema> {
         column(
             "node_cpu_seconds_total",
             &[("cpu", "0"), ("mode", mode)],
-            Kind::Counter { scale: 2 },
+            ColumnKind::Counter { scale: 2 },
         )
     };
     Arc::new(Schema {
@@ -32,20 +34,28 @@ fn cpu() -> Arc<Schema> {
 }
 
 fn mixed() -> Arc<Schema> {
-    let bytes = Kind::Gauge { scale: 0 };
-    let counter = Kind::Counter { scale: 3 };
+    let bytes = ColumnKind::Gauge { scale: 0 };
+    let counter = ColumnKind::Counter { scale: 3 };
     let net = |device| ("device", device);
     Arc::new(Schema {
         section: "host".into(),
         columns: vec![
-            column("node_load1", &[], Kind::Gauge { scale: 2 }),
+            column("node_load1", &[], ColumnKind::Gauge { scale: 2 }),
             column("node_memory_MemTotal_bytes", &[], bytes),
             column("node_memory_MemAvailable_bytes", &[], bytes),
-            column("node_pressure_io_waiting_seconds_total", &[], Kind::Counter { scale: 6 }),
+            column("node_pressure_io_waiting_seconds_total", &[], ColumnKind::Counter { scale: 6 }),
             column("node_disk_io_time_seconds_total", &[net("sda")], counter),
             column("node_disk_io_time_seconds_total", &[net("sdb")], counter),
-            column("node_network_receive_bytes_total", &[net("lo")], Kind::Counter { scale: 0 }),
-            column("node_network_receive_bytes_total", &[net("eth0")], Kind::Counter { scale: 0 }),
+            column(
+                "node_network_receive_bytes_total",
+                &[net("lo")],
+                ColumnKind::Counter { scale: 0 },
+            ),
+            column(
+                "node_network_receive_bytes_total",
+                &[net("eth0")],
+                ColumnKind::Counter { scale: 0 },
+            ),
             column("node_filesystem_size_bytes", &[("mountpoint", "/")], bytes),
             column("node_filesystem_avail_bytes", &[("mountpoint", "/")], bytes),
             column("node_memory_SwapTotal_bytes", &[], bytes),
@@ -54,8 +64,8 @@ fn mixed() -> Arc<Schema> {
     })
 }
 
-fn frame(host: HostId, schema: &Schema, second: u64, values: &[u64]) -> Update {
-    let header = Header {
+fn frame(host: HostId, schema: &Schema, second: u64, values: &[u64]) -> FeedUpdate {
+    let header = FrameHeader {
         kind: FrameKind::Row,
         host,
         boot: BootId(1),
@@ -66,29 +76,29 @@ fn frame(host: HostId, schema: &Schema, second: u64, values: &[u64]) -> Update {
     };
     let valid = vec![0xff; values.len().div_ceil(8)];
     let mut out = vec![0; FRAME_BYTES_MAX];
-    let row = Row { values, valid: &valid, scores: &[] };
+    let row = RowPayload { values, valid: &valid, scores: &[] };
     let length = seal_row(&mut out, &header, &row).unwrap();
     out.truncate(length);
-    Update::Frame(out.into())
+    FeedUpdate::Frame(out.into())
 }
 
-fn info(host: HostId, name: &str) -> Update {
+fn info(host: HostId, name: &str) -> FeedUpdate {
     let hello =
         Hello { host: host.0, instance: name.into(), interval_ms: 1000, ..Hello::default() };
-    Update::Host(HostInfo { hello, first_seen_ms: 0, last_seen_ms: 0, connected: true })
+    FeedUpdate::Host(HostInfo { hello, first_seen_ms: 0, last_seen_ms: 0, connected: true })
 }
 
 struct World {
-    live: Live,
-    out: Vec<Outgoing>,
+    live: LiveView,
+    out: Vec<OutgoingText>,
 }
 
 impl World {
     fn new() -> Self {
         let limits = LiveLimits { hosts_max: 4, schemas_max: 4, sections_max: 3 };
-        Self { live: Live::new(limits), out: Vec::new() }
+        Self { live: LiveView::new(limits), out: Vec::new() }
     }
-    fn update(&mut self, second: u64, update: Update) {
+    fn update(&mut self, second: u64, update: FeedUpdate) {
         self.live.update(i64::try_from(second * 1000).unwrap(), update, &mut self.out);
     }
     fn watch(&mut self, id: usize, request: &Value) {
@@ -98,7 +108,7 @@ impl World {
     fn texts(&mut self, id: usize) -> Vec<Value> {
         let (of, rest) = self.out.drain(..).partition(|o| o.to == WatcherId(id));
         self.out = rest;
-        let of: Vec<Outgoing> = of;
+        let of: Vec<OutgoingText> = of;
         of.iter().map(|o| serde_json::from_str(&o.text).unwrap()).collect()
     }
 }
@@ -107,8 +117,8 @@ impl World {
 fn the_fleet_row_is_worked_out_of_two_ticks() {
     let mut world = World::new();
     world.update(1, info(HOST, "web-1"));
-    world.update(1, Update::Schema(cpu()));
-    world.update(1, Update::Schema(mixed()));
+    world.update(1, FeedUpdate::Schema(cpu()));
+    world.update(1, FeedUpdate::Schema(mixed()));
     world.update(1, frame(HOST, &cpu(), 1, &[100, 1000, 100]));
     world.update(1, frame(HOST, &mixed(), 1, &[25, 1000, 250, 0, 0, 0, 9, 100, 200, 50, 0, 0]));
     // 0.25 s user, 0.70 s idle, 0.05 s iowait; sda 100 ms, sdb 400 ms; 1 500 bytes.
@@ -133,7 +143,7 @@ fn the_fleet_changes_once_a_second_by_what_changed() {
     for (id, name) in [(1, "a"), (2, "b")] {
         world.update(1, info(HostId(id), name));
     }
-    world.update(1, Update::Schema(cpu()));
+    world.update(1, FeedUpdate::Schema(cpu()));
     world.watch(1, &json!({"watch": {"fleet": true}}));
     assert_eq!(world.texts(1)[0]["hosts"].as_array().unwrap().len(), 2);
     world.live.tick(1_000, &mut world.out);
@@ -159,7 +169,7 @@ fn the_fleet_changes_once_a_second_by_what_changed() {
 fn a_change_that_nobody_sees_is_not_sent() {
     let mut world = World::new();
     world.update(1, info(HOST, "web-1"));
-    world.update(1, Update::Schema(mixed()));
+    world.update(1, FeedUpdate::Schema(mixed()));
     world.watch(1, &json!({"watch": {"fleet": true}}));
     let mut changed = |second, available, received| {
         let row = [25, 100_000, available, 0, 0, 0, 0, received, 200, 50, 0, 0];
@@ -177,7 +187,7 @@ fn a_change_that_nobody_sees_is_not_sent() {
 #[test]
 fn a_host_watch_gets_its_columns_once_and_then_rows() {
     let mut world = World::new();
-    world.update(1, Update::Schema(mixed()));
+    world.update(1, FeedUpdate::Schema(mixed()));
     let names = ["node_load1", "node_network_receive_bytes_total"];
     world.watch(1, &json!({"watch": {"host": HOST.to_string(), "names": names}}));
     world.watch(2, &json!({"watch": {"host": HOST.to_string(), "names": names}}));
@@ -205,19 +215,19 @@ fn a_host_watch_gets_its_columns_once_and_then_rows() {
 #[test]
 fn a_slow_watcher_skips_and_is_told() {
     let mut world = World::new();
-    world.update(1, Update::Schema(cpu()));
+    world.update(1, FeedUpdate::Schema(cpu()));
     world.watch(1, &json!({"watch": {"host": HOST.to_string()}}));
-    world.live.room(0, WatcherId(1), Room::Full, &mut world.out);
+    world.live.room(0, WatcherId(1), BufferSpace::Full, &mut world.out);
     for second in 1..=5 {
         world.update(second, frame(HOST, &cpu(), second, &[1, 2, 3]));
     }
     assert_eq!(world.texts(1), Vec::<Value>::new());
-    world.live.room(0, WatcherId(1), Room::Free, &mut world.out);
+    world.live.room(0, WatcherId(1), BufferSpace::Free, &mut world.out);
     assert_eq!(world.texts(1), [json!({"type": "skipped", "n": 5})]);
     world.update(6, frame(HOST, &cpu(), 6, &[1, 2, 3]));
     assert_eq!(world.texts(1)[0]["type"], "columns");
     assert_eq!(world.live.counts().skipped, 5);
-    world.update(6, Update::Lagged(9));
+    world.update(6, FeedUpdate::Lagged(9));
     assert_eq!(world.texts(1), [json!({"type": "skipped", "n": 9})]);
 }
 
@@ -235,7 +245,7 @@ fn kinds(texts: &[Value]) -> Vec<String> {
 #[test]
 fn history_comes_first_and_rows_behind_it() {
     let mut world = World::new();
-    world.update(1, Update::Schema(cpu()));
+    world.update(1, FeedUpdate::Schema(cpu()));
     world.watch(1, &history(5));
     let ask = world.live.poll_ask().unwrap();
     assert_eq!((ask.watcher, world.live.poll_ask()), (WatcherId(1), None));
@@ -267,7 +277,7 @@ fn history_comes_first_and_rows_behind_it() {
 #[test]
 fn a_window_in_the_past_gets_no_rows() {
     let mut world = World::new();
-    world.update(1, Update::Schema(cpu()));
+    world.update(1, FeedUpdate::Schema(cpu()));
     let mut watch = history(1);
     watch["watch"]["rows"] = json!(false);
     world.watch(1, &watch);
@@ -281,29 +291,29 @@ fn a_window_in_the_past_gets_no_rows() {
 #[test]
 fn a_slow_watcher_gets_a_new_snapshot() {
     let mut world = World::new();
-    world.update(1, Update::Schema(cpu()));
+    world.update(1, FeedUpdate::Schema(cpu()));
     world.watch(1, &history(1));
     let ask = world.live.poll_ask().unwrap();
     world.live.answer(WatcherId(1), ask.number, b"{}", &mut world.out);
     // A large snapshot fills the buffer by itself: rows go behind it.
-    world.live.room(0, WatcherId(1), Room::Full, &mut world.out);
+    world.live.room(0, WatcherId(1), BufferSpace::Full, &mut world.out);
     world.update(1, frame(HOST, &cpu(), 1, &[1, 2, 3]));
     assert_eq!(kinds(&world.texts(1)), ["snapshot"]);
-    world.live.room(0, WatcherId(1), Room::Free, &mut world.out);
+    world.live.room(0, WatcherId(1), BufferSpace::Free, &mut world.out);
     assert_eq!(kinds(&world.texts(1)), ["columns", "row 1000"]);
-    world.live.room(0, WatcherId(1), Room::Full, &mut world.out);
+    world.live.room(0, WatcherId(1), BufferSpace::Full, &mut world.out);
     for second in 2..2_000 {
         world.update(second, frame(HOST, &cpu(), second, &[1, 2, 3]));
         world.live.tick(i64::try_from(second).unwrap() * 1000, &mut world.out);
     }
     assert_eq!((world.texts(1), world.live.poll_ask()), (vec![], None), "not while it is full");
-    world.live.room(0, WatcherId(1), Room::Free, &mut world.out);
+    world.live.room(0, WatcherId(1), BufferSpace::Free, &mut world.out);
     let ask = world.live.poll_ask().expect("another snapshot");
     world.live.answer(WatcherId(1), ask.number, b"{}", &mut world.out);
     world.update(2_000, frame(HOST, &cpu(), 2_000, &[1, 2, 3]));
     assert_eq!(kinds(&world.texts(1)), ["snapshot", "columns", "row 2000000"]);
     // Where the loss is ours: with the next tick.
-    world.update(2_000, Update::Lagged(9));
+    world.update(2_000, FeedUpdate::Lagged(9));
     assert_eq!(world.live.poll_ask(), None);
     world.live.tick(2_001_000, &mut world.out);
     assert!(world.live.poll_ask().is_some());
@@ -314,7 +324,7 @@ fn a_slow_watcher_gets_a_new_snapshot() {
 #[test]
 fn what_waits_for_a_snapshot_is_bounded() {
     let mut world = World::new();
-    world.update(1, Update::Schema(cpu()));
+    world.update(1, FeedUpdate::Schema(cpu()));
     world.watch(1, &history(1));
     let first = world.live.poll_ask().unwrap();
     for second in 1..1_000 {
@@ -346,11 +356,11 @@ fn a_slow_fleet_watcher_gets_the_whole_table_again() {
     let mut world = World::new();
     world.watch(1, &json!({"watch": {"fleet": true}}));
     world.texts(1);
-    world.live.room(0, WatcherId(1), Room::Full, &mut world.out);
+    world.live.room(0, WatcherId(1), BufferSpace::Full, &mut world.out);
     world.update(1, info(HOST, "a"));
     world.live.tick(1_000, &mut world.out);
     assert_eq!(world.texts(1), Vec::<Value>::new());
-    world.live.room(2_000, WatcherId(1), Room::Free, &mut world.out);
+    world.live.room(2_000, WatcherId(1), BufferSpace::Free, &mut world.out);
     let texts = world.texts(1);
     assert_eq!((&texts[0]["type"], &texts[1]["type"]), (&json!("skipped"), &json!("fleet")));
     assert_eq!(texts[1]["hosts"][0]["instance"], "a");
@@ -359,7 +369,7 @@ fn a_slow_fleet_watcher_gets_the_whole_table_again() {
 #[test]
 fn hosts_schemas_and_sections_are_bounded() {
     let mut world = World::new();
-    world.update(1, Update::Schema(cpu()));
+    world.update(1, FeedUpdate::Schema(cpu()));
     for id in 0..9 {
         world.update(1, info(HostId(id), "h"));
         world.update(1, frame(HostId(id), &cpu(), 1, &[1, 2, 3]));
@@ -369,7 +379,7 @@ fn hosts_schemas_and_sections_are_bounded() {
         let mut schema = (*cpu()).clone();
         schema.section = format!("cpu.{index}");
         let schema = Arc::new(schema);
-        world.update(2, Update::Schema(Arc::clone(&schema)));
+        world.update(2, FeedUpdate::Schema(Arc::clone(&schema)));
         world.update(2, frame(HostId(0), &schema, 2, &[1, 2, 3]));
     }
     assert!(world.live.schemas.len() <= 4);
@@ -397,15 +407,15 @@ proptest! {
         request in ".{0,60}",
     ) {
         let mut world = World::new();
-        world.update(1, Update::Schema(mixed()));
+        world.update(1, FeedUpdate::Schema(mixed()));
         world.watch(1, &json!({"watch": {"host": HOST.to_string()}}));
-        world.update(1, Update::Frame(bytes.into()));
+        world.update(1, FeedUpdate::Frame(bytes.into()));
         world.update(1, frame(HOST, &mixed(), 1, &values));
-        let Update::Frame(good) = frame(HOST, &mixed(), 2, &values) else { unreachable!() };
+        let FeedUpdate::Frame(good) = frame(HOST, &mixed(), 2, &values) else { unreachable!() };
         let mut bad = good.to_vec();
         let at = flip.0 % bad.len();
         bad[at] ^= flip.1;
-        world.update(2, Update::Frame(bad.into()));
+        world.update(2, FeedUpdate::Frame(bad.into()));
         world.live.request(0, WatcherId(1), &request, &mut world.out);
         world.live.tick(3_000, &mut world.out);
         for outgoing in &world.out {

@@ -1,13 +1,13 @@
-//! The JSON texts that browsers get.
+//! Encodes the JSON messages that browsers get.
 
 #![deny(clippy::indexing_slicing)]
 
 use std::fmt::Write as _;
 use strobe_wire::frame::{self, RowView};
-use strobe_wire::schema::{Kind, Schema};
+use strobe_wire::schema::{ColumnKind, Schema};
 use tungstenite::Utf8Bytes;
 
-/// Rows of the fleet table, whole or what changed.
+/// Encodes rows of the fleet table: all of them, or those that changed. `hosts` is JSON already.
 pub(super) fn fleet(kind: &str, now_ms: i64, hosts: &str, trouble: Option<&str>) -> Utf8Bytes {
     let trouble = trouble
         .map(|why| format!(",\"trouble\":{}", serde_json::Value::from(why)))
@@ -15,22 +15,27 @@ pub(super) fn fleet(kind: &str, now_ms: i64, hosts: &str, trouble: Option<&str>)
     format!("{{\"type\":\"{kind}\",\"now_ms\":{now_ms},\"hosts\":[{hosts}]{trouble}}}").into()
 }
 
-/// The description of the chosen columns.
-pub(super) fn columns(header: &frame::Header, schema: &Schema, places: &[usize]) -> Utf8Bytes {
-    let columns: Vec<serde_json::Value> = places
+/// Encodes the description of the columns at `indices`.
+pub(super) fn columns(
+    header: &frame::FrameHeader,
+    schema: &Schema,
+    indices: &[usize],
+) -> Utf8Bytes {
+    let columns: Vec<serde_json::Value> = indices
         .iter()
-        .filter_map(|place| schema.columns.get(*place))
+        .filter_map(|column_index| schema.columns.get(*column_index))
         .map(|column| {
             let labels: serde_json::Map<String, serde_json::Value> =
                 column.labels.0.iter().map(|(k, v)| (k.clone(), v.clone().into())).collect();
             let kind = match column.kind {
-                Kind::Counter { .. } => "counter",
-                Kind::Gauge { .. } => "gauge",
-                Kind::Float => "float",
+                ColumnKind::Counter { .. } => "counter",
+                ColumnKind::Gauge { .. } => "gauge",
+                ColumnKind::Float => "float",
             };
             serde_json::json!({ "name": column.name, "labels": labels, "kind": kind })
         })
         .collect();
+
     serde_json::json!({
         "type": "columns",
         "id": header.host.to_string(),
@@ -42,14 +47,14 @@ pub(super) fn columns(header: &frame::Header, schema: &Schema, places: &[usize])
     .into()
 }
 
-/// The chosen columns' values.
+/// Encodes the values of the columns at `indices`.
 pub(super) fn row(
-    header: &frame::Header,
+    header: &frame::FrameHeader,
     schema: &Schema,
-    places: &[usize],
+    indices: &[usize],
     values: RowView<'_>,
 ) -> Utf8Bytes {
-    let mut text = String::with_capacity(160 + places.len() * 12);
+    let mut text = String::with_capacity(160 + indices.len() * 12);
     // A section's name is [a-z0-9_.] (Schema::check), so nothing here needs escaping.
     let _ = write!(
         text,
@@ -59,13 +64,16 @@ pub(super) fn row(
         header.schema,
         header.wall_ns.div_euclid(1_000_000)
     );
-    for (index, place) in places.iter().enumerate() {
+
+    for (index, column_index) in indices.iter().enumerate() {
         if 0 < index {
             text.push(',');
         }
+
+        // JSON has no NaN or infinity, so they become null like a missing value.
         let value = values
-            .value(*place)
-            .zip(schema.columns.get(*place))
+            .value(*column_index)
+            .zip(schema.columns.get(*column_index))
             .map(|(raw, column)| column.kind.value(raw))
             .filter(|value| value.is_finite());
         match value {
@@ -75,11 +83,12 @@ pub(super) fn row(
             None => text.push_str("null"),
         }
     }
+
     text.push_str("]}");
     text.into()
 }
 
-/// A comma behind what is there.
+/// Appends a comma, unless the list is empty.
 pub(super) fn separate(list: &mut String) {
     if !list.is_empty() {
         list.push(',');

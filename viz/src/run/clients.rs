@@ -1,92 +1,128 @@
-//! The loop's side of the clients: they come, ask, get texts, go.
+//! The event loop's handling of clients: accepting, reading, writing, timing out and closing.
 
 use bytes::Bytes;
 use mio::net::TcpStream;
 use mio::{Interest, Token};
 use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tungstenite::Utf8Bytes;
 
-use super::lanes::To;
-use super::{LANES, Loop, wall_ms};
-use crate::client::{Client, Phase};
-use crate::counters::Counters;
-use crate::front::{Event, Refusal};
-use crate::live::{Outgoing, Room, WatcherId};
+use super::{EventLoop, FIRST_CLIENT, LISTENER, wall_ms};
+use crate::client::{ClientConnection, ClientProtocol};
+use crate::counters::VizCounters;
+use crate::http_connection::{ConnectionPeer, HttpEvent, HttpRefusal};
+use crate::live::{BufferSpace, OutgoingText, WatcherId};
 use crate::relay::{refusal_bytes, upgrade_bytes};
-use crate::transport::{Transport, some};
-use crate::web_socket::{Socket, State, text_frame};
+use crate::tls::SharedTls;
+use crate::transport::write_some;
+use crate::web_socket::{BrowserSocket, WebSocketState, text_frame};
+use crate::workers::{ResponseTarget, WorkerPool, WorkerShare};
 
-impl Loop {
+impl EventLoop {
     pub(super) fn accept(&mut self) {
-        loop {
+        for _ in 0..ACCEPTS_PER_TURN_MAX {
             match self.listener.accept() {
-                Ok((stream, _)) => self.admit(stream),
+                Ok((stream, address)) => self.admit(stream, address),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return,
                 Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
                 Err(error) => {
-                    // EMFILE, ENFILE, ENOMEM: they wait in the backlog until some close.
-                    Counters::add(&self.counters.accept_failed);
+                    // EMFILE, ENFILE or ENOMEM. The connections wait in the backlog until others close. No
+                    // new event will announce them, so a timer retries.
+                    VizCounters::increment(&self.counters.accept_failed);
                     log::warn!("accepting a connection: {error}; trying again");
                     self.accept_at_ms = Some(self.now_ms() + ACCEPT_AGAIN_MS);
                     return;
                 }
             }
         }
+
+        // A flood of handshakes must not starve the open connections. Readiness is edge-triggered, so the
+        // listener is registered again to have the rest of the backlog reported.
+        if self
+            .poll
+            .registry()
+            .reregister(&mut self.listener, LISTENER, Interest::READABLE)
+            .is_err()
+        {
+            self.accept_at_ms = Some(self.now_ms());
+        }
     }
 
-    pub(super) fn admit(&mut self, mut stream: TcpStream) {
-        Counters::add(&self.counters.accepted);
-        let open = self.clients.len() - self.free.len();
+    fn admit(&mut self, mut stream: TcpStream, address: SocketAddr) {
+        let number = self.counters.accepted.fetch_add(1, Ordering::Relaxed);
+
+        // Without a certificate nothing can be said to the client. The log tells why there is none.
+        let tls = self.tls.as_ref().and_then(SharedTls::current);
+        if self.tls.is_some() && tls.is_none() {
+            return VizCounters::increment(&self.counters.refused);
+        }
+
+        if self.config.connections_max <= self.clients.len() - self.free_slots.len() {
+            self.free_connection();
+        }
+        let open = self.clients.len() - self.free_slots.len();
         if self.config.connections_max <= open {
-            Counters::add(&self.counters.over_limit);
+            VizCounters::increment(&self.counters.over_limit);
+
+            // A TLS client could read a response only after a handshake, so it is just closed.
             if self.tls.is_none() {
                 let why = "too many connections: close some dashboards or raise \
                     viz.connections_max"
                     .to_owned();
-                let bytes = refusal_bytes(&Refusal { status: 503, why });
-                // One short write into an empty socket buffer; what does not fit is not owed.
-                if let Err(error) = some(&mut stream, &bytes) {
+                let bytes = refusal_bytes(&HttpRefusal { status: 503, why });
+                // A single short write into an empty socket buffer. If it fails, it is not retried.
+                if let Err(error) = write_some(&mut stream, &bytes) {
                     log::debug!("refusing a connection: {error}");
                 }
             }
             return;
         }
-        let slot = self.free.pop().unwrap_or_else(|| {
+
+        let slot = self.free_slots.pop().unwrap_or_else(|| {
             self.clients.push(None);
             self.clients.len() - 1
         });
-        let token = Token(LANES + self.lanes.len() + slot);
+        let token = Token(FIRST_CLIENT + slot);
         let both = Interest::READABLE | Interest::WRITABLE;
-        let made = stream
+        let registered = stream
             .set_nodelay(true)
-            .and_then(|()| self.poll.registry().register(&mut stream, token, both))
-            .and_then(|()| Transport::new(stream, self.tls.as_ref()));
-        match made {
-            Ok(transport) => {
+            .and_then(|()| self.poll.registry().register(&mut stream, token, both));
+
+        match registered {
+            Ok(()) => {
+                let peer = ConnectionPeer {
+                    address,
+                    is_https: tls.is_some(),
+                    access: Arc::clone(&self.access),
+                };
                 let now = self.now_ms();
-                self.clients[slot] = Some(Client::new(transport, now, &self.config.front));
-                Counters::set(&self.counters.open, open + 1);
-                self.drive(slot);
+                self.clients[slot] =
+                    Some(ClientConnection::new(stream, tls, peer, number, now, &self.config.front));
+                VizCounters::set(&self.counters.open, open + 1);
+                self.drive_client(slot);
             }
             Err(error) => {
                 log::debug!("a connection ended at once: {error}");
-                self.free.push(slot);
+                self.free_slots.push(slot);
             }
         }
     }
 
-    /// Moves one client on as far as it goes.
-    pub(super) fn drive(&mut self, slot: usize) {
+    /// Writes, reads and handles a client's bytes until there is no more progress.
+    pub(super) fn drive_client(&mut self, slot: usize) {
         for _ in 0..DRIVE_TURNS_MAX {
             let now = self.now_ms();
             let Some(Some(client)) = self.clients.get_mut(slot) else { return };
             let flushed = client.flush(now);
-            let pulled = client.pull(now, &self.config.front, &mut self.buffer);
+            let pulled = client.read(now, &self.config.front, &mut self.buffer);
             let (Ok(flushed), Ok(pulled)) = (flushed, pulled) else { return self.close(slot) };
             if client.has_ended() {
-                self.hung_up(slot);
+                self.on_hang_up(slot);
             }
             let handled = self.handle(slot, now);
+
             let Some(Some(client)) = self.clients.get_mut(slot) else { return };
             if client.is_finished() {
                 return self.close(slot);
@@ -95,87 +131,112 @@ impl Loop {
                 return;
             }
         }
-        // A busy client must not starve the rest: it goes on at the next turn of the loop.
+
+        // A busy client must not starve the others. Registering it again makes the next poll report it.
         let Some(Some(client)) = self.clients.get_mut(slot) else { return };
-        let token = Token(LANES + self.lanes.len() + slot);
+        let token = Token(FIRST_CLIENT + slot);
         let both = Interest::READABLE | Interest::WRITABLE;
         if self.poll.registry().reregister(client.transport.socket(), token, both).is_err() {
             self.close(slot);
         }
     }
 
-    /// Acts on what the client said; whether there was anything.
-    pub(super) fn handle(&mut self, slot: usize, now: u64) -> bool {
-        let room = self.config.memory_bytes_max.saturating_sub(self.memory());
+    /// Handles a client's next HTTP event, or its WebSocket messages. Returns whether there were any.
+    fn handle(&mut self, slot: usize, now: u64) -> bool {
         let Some(Some(client)) = self.clients.get_mut(slot) else { return false };
-        if let Phase::WebSocket(_) = client.phase {
+        if let ClientProtocol::WebSocket(_) = client.protocol {
             return self.handle_texts(slot);
         }
-        let Some(event) = client.front.poll(now, &self.config.front, &self.policy, room) else {
-            return false;
+
+        let Some(event) = client.http.advance(now, &self.config.front, &self.policy) else {
+            return self.admit_head(slot, now);
         };
-        match event {
-            Event::Continue => client.out.tail().extend_from_slice(CONTINUE),
-            Event::Close => client.finish(now),
-            Event::Refused(refusal) => self.refuse(slot, &refusal, now),
-            Event::Upgrade { key, rest } => self.upgrade(slot, &key, rest, now),
-            Event::Request(request) => {
-                Counters::add(&self.counters.requests);
-                client.answer_due_ms = Some(now + ANSWER_MS);
-                self.waiting.push_back((To::Client(slot), request));
-                self.assign();
-            }
-        }
+        self.on_http_event(slot, event, now);
         true
     }
 
-    pub(super) fn refuse(&mut self, slot: usize, refusal: &Refusal, now: u64) {
-        Counters::add(&self.counters.refused);
+    pub(super) fn on_http_event(&mut self, slot: usize, event: HttpEvent, now: u64) {
+        let Some(Some(client)) = self.clients.get_mut(slot) else { return };
+        match event {
+            HttpEvent::Continue => client.out.tail().extend_from_slice(CONTINUE),
+            HttpEvent::Close => client.finish(now),
+            HttpEvent::Refused(refusal) => self.refuse(slot, &refusal, now),
+            HttpEvent::Upgrade { key, rest } => self.upgrade(slot, &key, rest, now),
+            HttpEvent::Request(request) => {
+                VizCounters::increment(&self.counters.requests);
+
+                // The time spent waiting for a worker counts too. The connection parses no further request
+                // until this one is answered, which keeps pipelined responses in order.
+                client.response_due_ms = Some(now + RESPONSE_TIMEOUT_MS);
+                let (method, keep_alive) = (request.method, request.keep_alive);
+                let target = ResponseTarget::Client { slot, method, keep_alive };
+                let pool = match self.access.asks_sign_in {
+                    true => WorkerPool::of(&request.target, client.is_stranger),
+                    false => WorkerPool::Members,
+                };
+                let share = WorkerShare { pool, source: client.source() };
+                self.requests.push(target, request, client.origin(), share);
+            }
+        }
+    }
+
+    pub(super) fn refuse(&mut self, slot: usize, refusal: &HttpRefusal, now: u64) {
+        VizCounters::increment(&self.counters.refused);
         if let Some(Some(client)) = self.clients.get_mut(slot) {
             client.out.tail().extend_from_slice(&refusal_bytes(refusal));
+            client.http.close();
             client.finish(now);
         }
     }
 
-    pub(super) fn upgrade(&mut self, slot: usize, key: &str, rest: Vec<u8>, now: u64) {
+    fn upgrade(&mut self, slot: usize, key: &str, rest: Vec<u8>, now: u64) {
         let sockets = self.clients.iter().flatten().filter(|c| c.is_web_socket()).count();
         if self.config.web_sockets_max <= sockets {
             let why = "too many live dashboards: close some or raise viz.web_sockets_max";
-            return self.refuse(slot, &Refusal { status: 503, why: why.to_owned() }, now);
+            return self.refuse(slot, &HttpRefusal { status: 503, why: why.to_owned() }, now);
         }
+
         let Some(Some(client)) = self.clients.get_mut(slot) else { return };
         client.out.tail().extend_from_slice(&upgrade_bytes(key));
-        let mut socket = Box::new(Socket::new(rest));
+
+        // Messages that arrived with the handshake cause no further event, so parse them now.
+        let mut socket = Box::new(BrowserSocket::new(rest));
         socket.push(&[], &mut client.texts);
-        client.phase = Phase::WebSocket(socket);
-        client.heard_ms = now;
+        client.protocol = ClientProtocol::WebSocket(socket);
+        client.last_read_ms = now;
         self.live.open(WatcherId(slot));
-        Counters::set(&self.counters.web_sockets, sockets + 1);
+        VizCounters::set(&self.counters.web_sockets, sockets + 1);
     }
 
-    pub(super) fn handle_texts(&mut self, slot: usize) -> bool {
+    fn handle_texts(&mut self, slot: usize) -> bool {
         let Some(Some(client)) = self.clients.get_mut(slot) else { return false };
         let texts = std::mem::take(&mut client.texts);
         for text in &texts {
             self.live.request(wall_ms(), WatcherId(slot), text, &mut self.outgoing);
         }
-        self.deliver();
-        self.ask();
+
+        self.deliver_live();
+        self.request_histories();
         !texts.is_empty()
     }
 
-    /// Hands the live view's texts to their sockets and tells it who is full.
-    pub(super) fn deliver(&mut self) {
+    /// Sends the live view's messages to their sockets, and tells it which of them are full.
+    pub(super) fn deliver_live(&mut self) {
+        // Flushing may free a watcher's buffer, at which the live view queues what it missed. The second
+        // round sends that.
         for _ in 0..2 {
             let mut touched = Vec::new();
-            // Those who get the same text stand in a row: it is framed once.
+            // The recipients of one message are adjacent, so it is framed only once.
             let mut last: Option<(Utf8Bytes, Bytes)> = None;
-            for Outgoing { to, text } in std::mem::take(&mut self.outgoing) {
+            for OutgoingText { to, text } in std::mem::take(&mut self.outgoing) {
                 let Some(Some(client)) = self.clients.get_mut(to.0) else { continue };
-                let Phase::WebSocket(socket) = &mut client.phase else { continue };
+                let ClientProtocol::WebSocket(socket) = &mut client.protocol else { continue };
+
+                // No message may follow a close frame.
                 if !socket.is_open() {
                     continue;
                 }
+
                 let frame = match &last {
                     Some((known, frame)) if known.as_ptr() == text.as_ptr() => frame.clone(),
                     _ => text_frame(&text),
@@ -187,6 +248,7 @@ impl Loop {
                     touched.push(to.0);
                 }
             }
+
             for slot in touched {
                 self.flush_socket(slot);
             }
@@ -196,7 +258,7 @@ impl Loop {
         }
     }
 
-    pub(super) fn flush_socket(&mut self, slot: usize) {
+    fn flush_socket(&mut self, slot: usize) {
         let now = self.now_ms();
         let Some(Some(client)) = self.clients.get_mut(slot) else { return };
         if client.flush(now).is_err() {
@@ -205,12 +267,17 @@ impl Loop {
         self.report_room(slot);
     }
 
-    pub(super) fn report_room(&mut self, slot: usize) {
+    fn report_room(&mut self, slot: usize) {
         let Some(Some(client)) = self.clients.get_mut(slot) else { return };
         if !client.is_web_socket() {
             return;
         }
-        let room = if client.unsent() < SOCKET_OUT_BYTES_MAX { Room::Free } else { Room::Full };
+
+        let room = if client.unsent() < SOCKET_OUT_BYTES_MAX {
+            BufferSpace::Free
+        } else {
+            BufferSpace::Full
+        };
         self.live.room(wall_ms(), WatcherId(slot), room, &mut self.outgoing);
     }
 
@@ -220,101 +287,96 @@ impl Loop {
         if let Err(error) = self.poll.registry().deregister(client.transport.socket()) {
             log::debug!("closing a connection: {error}");
         }
+
         if client.is_web_socket() {
             self.live.close(WatcherId(slot));
             let sockets = self.clients.iter().flatten().filter(|c| c.is_web_socket()).count();
-            Counters::set(&self.counters.web_sockets, sockets);
+            VizCounters::set(&self.counters.web_sockets, sockets);
         }
-        self.hung_up(slot);
-        self.waiting.retain(|(to, _)| !to.is_of(slot));
-        for job in self.lanes.iter_mut().filter_map(|lane| lane.job.as_mut()) {
-            if job.to.is_of(slot) {
-                job.abandon();
-            }
-        }
-        self.free.push(slot);
-        Counters::set(&self.counters.open, self.clients.len() - self.free.len());
+
+        // The slot will be reused, and its next client must not get this one's response, rights or rows.
+        self.on_hang_up(slot);
+        self.requests.cancel(slot);
+        self.head_checks.cancel(slot);
+        self.stream_checks.cancel(slot);
+        self.outgoing.retain(|text| text.to.0 != slot);
+
+        self.free_slots.push(slot);
+        VizCounters::set(&self.counters.open, self.clients.len() - self.free_slots.len());
     }
 
-    pub(super) fn expire(&mut self, now: u64) {
+    /// Acts on every timer that is due.
+    pub(super) fn on_timers(&mut self, now: u64) {
         if self.accept_at_ms.is_some_and(|at| at <= now) {
             self.accept_at_ms = None;
             self.accept();
         }
+
+        let tls = self.tls.as_ref().and_then(SharedTls::current);
         for slot in 0..self.clients.len() {
+            self.renew_lease(slot, now);
             let Some(Some(client)) = self.clients.get_mut(slot) else { continue };
-            if client.is_stalled(now) {
-                Counters::add(&self.counters.stalled);
+
+            // Its authority may have been removed. If not, the client's next handshake succeeds.
+            if tls.as_ref().is_some_and(|tls| client.has_stale_certificate(tls)) {
                 self.close(slot);
                 continue;
             }
-            if client.answer_due_ms.is_some_and(|due| due <= now) {
-                self.give_up(slot, now);
+            if client.is_stalled(now) {
+                VizCounters::increment(&self.counters.stalled);
+                self.close(slot);
                 continue;
             }
+            if client.response_due_ms.is_some_and(|due| due <= now) {
+                self.fail_request(slot, 504, "no answer in time: narrow the query");
+                continue;
+            }
+
             client.keep_alive(now);
-            let due = client.front.timeout().is_some_and(|due| due <= now);
+
+            // No socket event announces a deadline or a ping that was just queued, so these clients are
+            // driven here.
+            let due = client.http.timeout().is_some_and(|due| due <= now);
             let flush = 0 < client.unsent() || client.is_web_socket();
             if due || flush || client.is_finished() {
-                self.drive(slot);
+                self.drive_client(slot);
                 self.report_room(slot);
             }
         }
-        self.deliver();
-        self.ask();
-        // Lanes that waited for memory.
-        for index in 0..self.lanes.len() {
-            self.drive_lane(index);
-        }
-    }
 
-    /// No answer in time: 504 if nothing of it went out yet, else the end.
-    pub(super) fn give_up(&mut self, slot: usize, now: u64) {
-        let mut untouched = true;
-        for index in 0..self.lanes.len() {
-            if let Some(job) = self.lanes[index].job.take_if(|job| job.to == To::Client(slot)) {
-                job.caller.leave();
-                untouched = job.relay.is_untouched();
-                // Its worker may never answer: the next request gets a new connection.
-                self.fail_lane(index);
-            }
-        }
-        self.waiting.retain(|(to, _)| *to != To::Client(slot));
-        self.assign();
-        if !untouched {
-            return self.close(slot);
-        }
-        if let Some(Some(client)) = self.clients.get_mut(slot) {
-            client.answer_due_ms = None;
-        }
-        let why = "no answer in time: narrow the query".to_owned();
-        self.refuse(slot, &Refusal { status: 504, why }, now);
-        self.drive(slot);
+        self.deliver_live();
+        self.request_histories();
     }
 }
 
-impl Client {
-    /// Whether the WebSocket's client must prove that it is there.
+impl ClientConnection {
+    /// Pings a WebSocket's client when it has been silent, and closes the socket if it stays so.
     fn keep_alive(&mut self, now: u64) {
-        let Phase::WebSocket(socket) = &mut self.phase else { return };
-        if self.heard_ms + GONE_MS <= now {
+        let ClientProtocol::WebSocket(socket) = &mut self.protocol else { return };
+        if self.last_read_ms + SILENCE_MS_MAX <= now {
             socket.close();
-        } else if self.heard_ms + PING_MS <= now && self.pinged_ms < self.heard_ms + PING_MS {
+        } else if self.last_read_ms + PING_MS <= now && self.pinged_ms < self.last_read_ms + PING_MS
+        {
+            // One ping per silence. The pong, like any other byte, ends the silence.
             self.pinged_ms = now;
             socket.ping();
         }
+
         socket.take(self.out.tail());
-        if self.heard_ms + GONE_MS <= now || socket.push(&[], &mut self.texts) == State::Closing {
+        if self.last_read_ms + SILENCE_MS_MAX <= now
+            || socket.push(&[], &mut self.texts) == WebSocketState::Closing
+        {
             self.finish(now);
         }
     }
 }
 
 const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
+const ACCEPTS_PER_TURN_MAX: usize = 32;
 const ACCEPT_AGAIN_MS: u64 = 200;
-const ANSWER_MS: u64 = 75_000;
+const RESPONSE_TIMEOUT_MS: u64 = 75_000;
 const PING_MS: u64 = 30_000;
-const GONE_MS: u64 = 75_000;
+const SILENCE_MS_MAX: u64 = 75_000;
 const DRIVE_TURNS_MAX: usize = 16;
-/// Bytes of a WebSocket's unsent texts from which on it skips.
+/// A WebSocket with this many unsent bytes skips messages.
 const SOCKET_OUT_BYTES_MAX: usize = 256 << 10;

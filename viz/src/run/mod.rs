@@ -1,49 +1,58 @@
-//! The loop: waits, moves bytes, keeps time. Everything it decides is decided by [`crate::front`],
-//! [`crate::relay`] and [`crate::live`], which have neither clock nor socket.
+//! The event loop: it waits, moves bytes and keeps time. The protocols are in [`crate::http_connection`] and
+//! [`crate::live`], which have neither clock nor socket.
 //!
 //! ```text
-//! browser ⇄ Client{front, out} ── request ──▶ queue ──▶ Lane (Unix socket) ⇄ tiny_http worker
-//!                 ▲                                        │ answer
-//!                 └────────────────────────────────────────┘
-//! backend's feed ── bounded channel ──▶ live ──▶ WebSockets
+//! browser ⇄ ClientConnection ⇄ RequestQueue ⇄ workers
+//! backend's feed ── bounded channel ──▶ LiveView ──▶ WebSockets
 //! ```
 //!
-//! Who loses when full: connections over the limit get 503; answers over the memory budget wait in
-//! the worker; a client that does not read for 30 s is closed; a slow WebSocket skips rows.
+//! At the limits: connections over the maximum get 503; over the memory budget, responses wait and workers
+//! get no new requests; a client that does not read for 30 s is closed; a slow WebSocket skips rows.
 
+mod admission;
 mod clients;
-mod lanes;
+mod requests;
+mod strangers;
 
 use mio::net::TcpListener;
 use mio::{Events, Interest, Poll, Token, Waker};
-use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
-use crate::backend::{Backend, Feed, Update, Waited};
-use crate::client::Client;
-use crate::config::{Config, ConfigError};
-use crate::counters::Counters;
-use crate::front::{HostPolicy, Request};
-use crate::live::{Live, Outgoing};
-use crate::transport::tls_config;
-use crate::workers::{Callers, Workers};
-use lanes::{Job, Lane, To};
+use crate::access::config::AccessConfig;
+use crate::access::grants::{GrantQueue, KnownCredentials};
+use crate::backend::{BrokerBackend, FeedUpdate, FeedWait, UpdateFeed};
+use crate::client::ClientConnection;
+use crate::clock::{clock, wall_ms, wall_s};
+use crate::config::{ConfigError, VizConfig};
+use crate::counters::VizCounters;
+use crate::http_connection::HostPolicy;
+use crate::live::{LiveView, OutgoingText};
+use crate::routes::Router;
+use crate::tls::{CertificateKeeper, SharedTls, machine_name};
+use crate::workers::{HttpWorkers, RequestQueue};
 
 /// A running viz. Dropping it stops it.
-#[derive(Debug)]
-pub struct Viz {
+pub struct VizServer {
     addr: SocketAddr,
+    url: String,
+    router: Router,
     stop: Arc<AtomicBool>,
     waker: Arc<Waker>,
     threads: Vec<JoinHandle<()>>,
-    workers: Option<Workers>,
+    /// Stopped when dropped, which is after `threads` have been joined.
+    _workers: HttpWorkers,
+}
+
+impl std::fmt::Debug for VizServer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("VizServer").field("addr", &self.addr).finish_non_exhaustive()
+    }
 }
 
 /// Why viz did not start.
@@ -63,51 +72,144 @@ pub enum VizError {
     /// Certificate or key cannot be used.
     #[error("TLS: {0}")]
     Tls(String),
-    /// Something that the system refused.
+    /// A system call failed.
     #[error("starting the dashboard: {0}")]
     Io(#[from] io::Error),
 }
 
-impl Viz {
-    /// Binds, starts the workers, the loop and the feed's thread.
+impl VizServer {
+    /// Like [`Self::start_with`], for a listener that asks nobody to sign in, whatever the settings say.
     ///
     /// # Errors
-    /// What could not be had; nothing runs then.
-    #[expect(clippy::needless_pass_by_value, reason = "the threads share it; the caller is done")]
-    pub fn start(config: Config, backend: Backend) -> Result<Self, VizError> {
-        config.check()?;
-        let tls = config.tls.as_ref().map(tls_config).transpose().map_err(VizError::Tls)?;
+    /// As [`Self::start_with`].
+    pub fn start(config: VizConfig, backend: BrokerBackend) -> Result<Self, VizError> {
+        Self::start_with(config, AccessConfig::default(), backend)
+    }
+
+    /// Binds the address, and starts the workers, the event loop and the threads that serve it.
+    ///
+    /// # Errors
+    /// The configuration is unsafe, or the address, the TLS files or a system resource cannot be had.
+    pub fn start_with(
+        mut config: VizConfig,
+        access: AccessConfig,
+        backend: BrokerBackend,
+    ) -> Result<Self, VizError> {
+        // The fields are public, so the configuration need not have come through `from_settings`.
+        if !access.uses_fleet_certificate {
+            config.check()?;
+        }
         let mut listener = TcpListener::bind(config.listen)
             .map_err(|source| VizError::Listen { addr: config.listen, source })?;
         let addr = listener.local_addr()?;
-        let counters = Arc::new(Counters::default());
+        let url = config.url(&access, addr);
+
+        if !addr.ip().to_canonical().is_loopback() {
+            // The URL that is printed, and the links in notifications, may have this name.
+            config.names.extend(machine_name());
+            if !access.asks_sign_in {
+                log::warn!("viz.sign_in is never: whoever reaches {addr} {OPEN_RIGHTS}");
+            }
+        }
+        let keeper = CertificateKeeper::start(&config, &access, &backend, wall_s())
+            .map_err(VizError::Tls)?;
+        let tls = keeper.as_ref().map(|keeper| keeper.shared.clone());
+
         let poll = Poll::new()?;
         poll.registry().register(&mut listener, LISTENER, Interest::READABLE)?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKER)?);
-        let stop = Arc::new(AtomicBool::new(false));
+
+        let router = Router {
+            backend: backend.clone(),
+            counters: Arc::default(),
+            tls: tls.clone().unwrap_or_default(),
+        };
+        let mut workers = HttpWorkers::bind(&config, &access)?;
+        let requests = workers.start(config.workers, &router, poll.registry(), WORKERS, &waker)?;
+
         let (sender, updates) = sync_channel(UPDATES_MAX);
-        let callers = Arc::new(Callers::new(config.workers));
-        let workers = Workers::start(&config.dir, &callers, &backend, &counters)?;
-        let mut threads = Vec::new();
-        let ends = (listener, poll, Arc::clone(&waker));
-        let mut inner = Loop::new(config, backend.clone(), ends, counters);
-        inner.tls = tls;
-        inner.callers = callers;
-        inner.socket = workers.socket();
-        inner.updates = Some(updates);
-        inner.open_lanes(&workers)?;
-        let stopped = Arc::clone(&stop);
-        let run = move || inner.run(&stopped);
-        threads.push(std::thread::Builder::new().name("viz".to_owned()).spawn(run)?);
-        if let Some(feed) = backend.subscribe() {
-            let (stopped, waker) = (Arc::clone(&stop), Arc::clone(&waker));
-            let run = move || pump(feed, &sender, &waker, &stopped);
-            threads.push(std::thread::Builder::new().name("viz-feed".to_owned()).spawn(run)?);
+        let event_loop = EventLoop {
+            policy: HostPolicy { names: config.names.clone() },
+            access: Arc::new(access),
+            known: KnownCredentials::default(),
+            head_checks: GrantQueue::new(backend.clone(), Arc::clone(&waker)),
+            stream_checks: GrantQueue::new(backend.clone(), Arc::clone(&waker)),
+            tls,
+            listener,
+            accept_at_ms: None,
+            poll,
+            requests,
+            clients: Vec::new(),
+            free_slots: Vec::new(),
+            updates,
+            live: LiveView::new(config.live),
+            backend,
+            outgoing: Vec::new(),
+            counters: Arc::clone(&router.counters),
+            start: clock(),
+            buffer: vec![0; READ_BYTES],
+            waker: Arc::clone(&waker),
+            config,
+        };
+
+        // From here on a failure drops the server, which ends the threads that have started.
+        let (stop, threads) = (Arc::default(), Vec::new());
+        let mut server = Self { addr, url, router, stop, waker, threads, _workers: workers };
+        server.spawn("viz", move |stop| event_loop.run(stop))?;
+
+        // mio cannot poll the feed, so a thread waits on it and wakes the loop.
+        if let Some(feed) = server.router.backend.subscribe() {
+            let waker = Arc::clone(&server.waker);
+            server.spawn("viz-feed", move |stop| forward_feed(feed, &sender, &waker, stop))?;
         }
-        Ok(Self { addr, stop, waker, threads, workers: Some(workers) })
+        if let Some(keeper) = keeper {
+            server.spawn("viz-tls", move |stop| keep_certificate(keeper, stop))?;
+        }
+        Ok(server)
     }
 
-    /// Where it listens.
+    fn spawn(
+        &mut self,
+        name: &str,
+        run: impl FnOnce(&AtomicBool) + Send + 'static,
+    ) -> io::Result<()> {
+        let stop = Arc::clone(&self.stop);
+        self.threads
+            .push(std::thread::Builder::new().name(name.to_owned()).spawn(move || run(&stop))?);
+        Ok(())
+    }
+
+    /// The URL by which people most likely reach it.
+    #[must_use]
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// Returns the lines that tell the person who has started it how to get in.
+    #[must_use]
+    pub fn first_steps(&self, access: &AccessConfig) -> Vec<String> {
+        let url = &self.url;
+        let mut lines = Vec::new();
+        match access.asks_sign_in.then(|| self.router.backend.setup_token()) {
+            // A fragment is sent to no server, so the token gets into no proxy's log.
+            Some(Ok(Some(token))) => {
+                lines.push(format!("Make the first administrator: {url}/#/setup?token={token}"));
+            }
+            Some(Err(_)) => lines.push(NO_SETUP_LINK.to_owned()),
+            Some(Ok(None)) | None => {}
+        }
+
+        // A page that is not trusted yet cannot vouch for itself, so the fingerprint is printed here.
+        if let Some(hash) = self.router.tls.current().and_then(|tls| tls.authority_fingerprint()) {
+            lines.push(format!(
+                "Browsers warn until they trust this fleet's authority: {url}/#/trust"
+            ));
+            lines.push(format!("Its SHA-256 is {hash}"));
+        }
+        lines
+    }
+
+    /// The address that it listens on.
     #[must_use]
     pub fn addr(&self) -> SocketAddr {
         self.addr
@@ -119,28 +221,35 @@ impl Viz {
     }
 }
 
-impl Drop for Viz {
+impl Drop for VizServer {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Release);
         if let Err(error) = self.waker.wake() {
             log::error!("waking the dashboard's loop: {error}");
         }
+
+        // The loop's end drops the receiver of the updates, which frees a feed thread that is blocked on
+        // sending.
         for thread in self.threads.drain(..) {
+            thread.thread().unpark();
             if thread.join().is_err() {
                 log::error!("a thread of the dashboard panicked");
             }
         }
-        if let Some(workers) = self.workers.take() {
-            workers.stop();
-        }
     }
 }
 
-/// The feed's thread: a full channel blocks it, so the backend's own bounded queue counts the loss.
-fn pump(mut feed: Feed, to: &SyncSender<Update>, waker: &Waker, stop: &AtomicBool) {
+/// Forwards the feed to the event loop. A full channel blocks this thread, so that updates are dropped in
+/// the backend's own bounded queue, which counts them.
+fn forward_feed(
+    mut feed: UpdateFeed,
+    to: &SyncSender<FeedUpdate>,
+    waker: &Waker,
+    stop: &AtomicBool,
+) {
     while !stop.load(Ordering::Acquire) {
         match feed.next(FEED_WAIT) {
-            Waited::Update(update) => {
+            FeedWait::Update(update) => {
                 if to.send(update).is_err() {
                     return;
                 }
@@ -148,73 +257,49 @@ fn pump(mut feed: Feed, to: &SyncSender<Update>, waker: &Waker, stop: &AtomicBoo
                     log::error!("waking the dashboard's loop: {error}");
                 }
             }
-            Waited::TimedOut => {}
-            Waited::Ended => return,
+            FeedWait::TimedOut => {}
+            FeedWait::Ended => return,
         }
     }
 }
 
-#[derive(Debug)]
-struct Loop {
-    config: Config,
+fn keep_certificate(mut keeper: CertificateKeeper, stop: &AtomicBool) {
+    while !stop.load(Ordering::Acquire) {
+        keeper.refresh(wall_s());
+
+        // Parked instead of asleep, so that dropping the server ends the pause.
+        std::thread::park_timeout(CERTIFICATE_CHECK);
+    }
+}
+
+struct EventLoop {
+    config: VizConfig,
     policy: HostPolicy,
-    tls: Option<Arc<rustls::ServerConfig>>,
+    access: Arc<AccessConfig>,
+    known: KnownCredentials,
+    head_checks: GrantQueue,
+    stream_checks: GrantQueue,
+    /// `None` if the listener speaks plain HTTP.
+    tls: Option<SharedTls>,
     listener: TcpListener,
+    /// When to try again after a failed accept.
     accept_at_ms: Option<u64>,
     poll: Poll,
-    socket: PathBuf,
-    lanes: Vec<Lane>,
-    callers: Arc<Callers>,
-    waiting: VecDeque<(To, Request)>,
-    clients: Vec<Option<Client>>,
-    free: Vec<usize>,
-    updates: Option<Receiver<Update>>,
-    live: Live,
-    backend: Backend,
-    outgoing: Vec<Outgoing>,
-    counters: Arc<Counters>,
+    requests: RequestQueue,
+    /// The connections by slot. A slot also gives a connection its token and its watcher's id.
+    clients: Vec<Option<ClientConnection>>,
+    free_slots: Vec<usize>,
+    updates: Receiver<FeedUpdate>,
+    live: LiveView,
+    backend: BrokerBackend,
+    outgoing: Vec<OutgoingText>,
+    counters: Arc<VizCounters>,
     start: Instant,
     buffer: Vec<u8>,
     waker: Arc<Waker>,
-    /// Clients and lanes to move on before the loop waits again: a list, not a recursion, because
-    /// an answer may be followed by a pipelined request, and that by an answer.
-    ready: Vec<usize>,
-    ready_lanes: Vec<usize>,
 }
 
-impl Loop {
-    fn new(
-        config: Config,
-        backend: Backend,
-        (listener, poll, waker): (TcpListener, Poll, Arc<Waker>),
-        counters: Arc<Counters>,
-    ) -> Self {
-        Self {
-            waker,
-            ready: Vec::new(),
-            ready_lanes: Vec::new(),
-            policy: HostPolicy { names: config.names.clone() },
-            tls: None,
-            listener,
-            accept_at_ms: None,
-            poll,
-            socket: PathBuf::new(),
-            lanes: Vec::new(),
-            callers: Arc::new(Callers::new(0)),
-            waiting: VecDeque::new(),
-            clients: Vec::new(),
-            free: Vec::new(),
-            updates: None,
-            live: Live::new(config.live),
-            backend,
-            outgoing: Vec::new(),
-            counters,
-            start: clock(),
-            buffer: vec![0; READ_BYTES],
-            config,
-        }
-    }
-
+impl EventLoop {
     fn now_ms(&self) -> u64 {
         u64::try_from(clock().duration_since(self.start).as_millis()).unwrap_or(u64::MAX)
     }
@@ -223,96 +308,97 @@ impl Loop {
         let mut events = Events::with_capacity(1024);
         let mut expired_ms = 0;
         let mut ticked_ms = 0;
+
         while !stop.load(Ordering::Acquire) {
             match self.poll.poll(&mut events, Some(CADENCE)) {
                 Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 Err(error) => return log::error!("the dashboard's loop cannot wait: {error}"),
             }
+
             for event in &events {
                 match event.token() {
                     LISTENER => self.accept(),
-                    WAKER => {}
-                    Token(token) if token < LANES + self.lanes.len() => {
-                        self.drive_lane(token - LANES);
-                    }
-                    Token(token) => self.drive(token - LANES - self.lanes.len()),
+                    // Updates and workers are looked at in every turn anyway.
+                    WAKER | WORKERS => {}
+                    Token(token) => self.drive_client(token - FIRST_CLIENT),
                 }
             }
-            self.settle();
             self.take_updates();
+
+            // There is no timer queue: all connections are scanned at a fixed cadence, however often the
+            // loop wakes.
             let now = self.now_ms();
             if CADENCE_MS <= now - expired_ms {
                 expired_ms = now;
-                self.expire(now);
-                self.settle();
+                self.on_timers(now);
             }
+
             if TICK_MS <= now - ticked_ms {
                 ticked_ms = now;
                 self.live.trouble(self.backend.trouble());
                 self.live.tick(wall_ms(), &mut self.outgoing);
-                self.deliver();
-                self.ask();
-                self.counters.live(self.live.counts());
+                self.deliver_live();
+                self.request_histories();
+                self.counters.set_live(self.live.counts());
+            }
+
+            // These come last, because every step above may have queued a request or freed memory.
+            self.drive_checks();
+            self.drive_workers();
+
+            // A response lets its client's next request be parsed, for which no socket event will come.
+            if self.head_checks.has_work() {
+                self.wake();
             }
         }
     }
 
     fn take_updates(&mut self) {
-        for _ in 0..UPDATES_A_TURN_MAX {
-            let Some(Ok(update)) = self.updates.as_ref().map(Receiver::try_recv) else { return };
-            Counters::add(&self.counters.updates);
+        for _ in 0..UPDATES_PER_TURN_MAX {
+            let Ok(update) = self.updates.try_recv() else { return };
+            VizCounters::increment(&self.counters.updates);
             self.live.update(wall_ms(), update, &mut self.outgoing);
+
+            // Deliver after each update, so that the live view knows of a full watcher before the next row.
             if !self.outgoing.is_empty() {
-                self.deliver();
+                self.deliver_live();
             }
         }
-        // More may wait: come back at once, behind the sockets that are ready.
+
+        // More updates may be waiting. Come back at once, after serving the sockets that are ready.
+        self.wake();
+    }
+
+    fn wake(&self) {
         if let Err(error) = self.waker.wake() {
             log::error!("waking the dashboard's loop: {error}");
         }
     }
 
-    /// Moves on who is ready; bounded by what the kernel and the workers have for us now.
-    fn settle(&mut self) {
-        loop {
-            if let Some(index) = self.ready_lanes.pop() {
-                self.drive_lane(index);
-            } else if let Some(slot) = self.ready.pop() {
-                self.drive(slot);
-            } else {
-                return;
-            }
-        }
+    /// What connections hold of the memory budget: unsent responses, and bodies being read.
+    fn buffered_bytes(&self) -> usize {
+        self.clients.iter().flatten().map(|client| client.unsent() + client.http.claimed()).sum()
     }
-
-    /// Bytes of answers and bodies that are held for clients.
-    fn memory(&self) -> usize {
-        let clients = self.clients.iter().flatten().map(|c| c.unsent() + c.front.claimed());
-        let jobs = self.lanes.iter().filter_map(|lane| lane.job.as_ref()).map(Job::held);
-        clients.sum::<usize>() + jobs.sum::<usize>()
-    }
-}
-
-#[expect(clippy::disallowed_methods, reason = "the loop is where time comes from")]
-fn clock() -> Instant {
-    Instant::now()
-}
-
-#[expect(clippy::disallowed_methods, reason = "the loop is where time comes from")]
-fn wall_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
 const LISTENER: Token = Token(0);
 const WAKER: Token = Token(1);
-/// Lanes' tokens, then clients'.
-const LANES: usize = 2;
+const WORKERS: Token = Token(2);
+/// The token of the client in slot 0.
+const FIRST_CLIENT: usize = 3;
+/// How often time-outs are checked.
 const CADENCE: Duration = Duration::from_millis(CADENCE_MS);
 const CADENCE_MS: u64 = 250;
 const TICK_MS: u64 = 1_000;
+const CERTIFICATE_CHECK: Duration = Duration::from_secs(2);
+const OPEN_RIGHTS: &str = "can read everything and write samples";
+const NO_SETUP_LINK: &str =
+    "If there is no administrator yet, run `strobe user link` on a broker's machine.";
 const FEED_WAIT: Duration = Duration::from_millis(200);
 const READ_BYTES: usize = 64 << 10;
 const UPDATES_MAX: usize = 4096;
-const UPDATES_A_TURN_MAX: usize = 1024;
+const UPDATES_PER_TURN_MAX: usize = 1024;
+
+#[cfg(test)]
+mod tests;

@@ -79,7 +79,7 @@ export async function range(expression: string, { from, to }: Window, step: numb
   return matrix(await ask(`api/v1/query_range?${query}`));
 }
 
-function matrix(body: unknown): Raw[] {
+export function matrix(body: unknown): Raw[] {
   const { data } = body as { data?: { result?: { metric: Record<string, string>; values: [number, string][] }[] } };
   return (data?.result ?? []).map(({ metric, values }) => ({
     metric: metric["__name__"] ?? "",
@@ -148,22 +148,60 @@ export async function cluster(signal: AbortSignal): Promise<ClusterState> {
   return body;
 }
 
-/** Paths are relative: a proxy may have put the dashboard below one of its own. */
-async function ask(path: string, signal?: AbortSignal): Promise<unknown> {
+/** The certificate with which this address is served. */
+export interface CertificateInfo {
+  source: "fleet" | "files" | "none";
+  expires_s: number | null;
+  ends_soon: boolean;
+  authority_sha256: string | null;
+}
+
+export function certificate(signal: AbortSignal): Promise<CertificateInfo> {
+  return ask("-/certificate", signal) as Promise<CertificateInfo>;
+}
+
+/** Strobe has answered, with a reason instead of what was asked for. */
+export class ResponseError extends Error {
+  constructor(
+    readonly status: number,
+    reason: string,
+  ) {
+    super(reason);
+  }
+}
+
+let refused: () => void = () => undefined;
+
+/** `listener` is called after each 401 and 403: the session may have ended, or its rights have changed. */
+export function onRefusal(listener: () => void): void {
+  refused = listener;
+}
+
+/** Paths are relative: a proxy may have put the dashboard below one of its own. With `sent`, it is a POST. */
+export async function ask(path: string, signal?: AbortSignal, sent?: URLSearchParams | Blob): Promise<unknown> {
+  const request = { method: sent ? "POST" : "GET", body: sent ?? null, signal: signal ?? null };
   let response: Response;
   try {
-    response = await fetch(path, { headers: { accept: "application/json" }, ...(signal ? { signal } : {}) });
+    response = await fetch(path, { ...request, headers: { accept: "application/json" } });
   } catch (error) {
     if (signal?.aborted) throw error;
     throw new Error("Strobe does not answer. It may be stopped, or the network is down.");
   }
+
+  // The listener asks whoami, so a refusal of that would go round for ever.
+  const { status } = response;
+  if ((status === 401 || status === 403) && !path.endsWith("/whoami")) refused();
+
   const text = await response.text();
   let body: unknown;
   try {
     body = JSON.parse(text);
   } catch {
-    throw new Error(`Strobe answered ${response.status} with something that is not JSON.`);
+    // What viz refuses by itself, it explains in plain text.
+    if (!response.ok && text && response.headers.get("content-type")?.startsWith("text/plain"))
+      throw new ResponseError(status, text);
+    throw new Error(`Strobe answered ${status} with something that is not JSON.`);
   }
-  if (!response.ok) throw new Error((body as { error?: string }).error ?? `Strobe answered ${response.status}.`);
+  if (!response.ok) throw new ResponseError(status, (body as { error?: string }).error ?? `Strobe answered ${status}.`);
   return body;
 }

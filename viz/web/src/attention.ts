@@ -1,4 +1,4 @@
-// Which host a person should look at first: lost, then late, then the one closest to a limit.
+// Which host a person should look at first: lost, then late, then one whose alerts fire, then the one closest to a limit.
 
 export interface HostState {
   id: string;
@@ -7,6 +7,8 @@ export interface HostState {
   version?: string | null;
   kernel?: string | null;
   last_seen_ms?: number | null;
+  /** How bad its worst unattended alert is; 0 if it has none. */
+  urgency?: number;
   cpu?: number | null;
   load1?: number | null;
   cores?: number | null;
@@ -58,6 +60,8 @@ export function saturation(host: HostState): { what: string; share: number } {
 export function compare(a: HostState, b: HostState): number {
   const state = (STATES[a.state] ?? 0) - (STATES[b.state] ?? 0);
   if (state !== 0) return state;
+  const urgency = (b.urgency ?? 0) - (a.urgency ?? 0);
+  if (urgency !== 0) return urgency;
   const level = (host: HostState) => Math.floor(saturation(host).share / LEVEL);
   return level(b) - level(a) || a.instance.localeCompare(b.instance, "en", { numeric: true }) || (a.id < b.id ? -1 : 1);
 }

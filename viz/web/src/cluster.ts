@@ -6,6 +6,7 @@ import * as api from "./api";
 import { h, text } from "./dom";
 import { format, percent, span } from "./format";
 import type { Live } from "./live";
+import { alertsLink } from "./view";
 
 const ASK_MS = 2000;
 const NO_CLUSTER =
@@ -43,8 +44,7 @@ export class ClusterPage {
       this.brokers,
       this.shardCard,
     );
-    // Nothing of it is shown: it says at the top of the page whether Strobe is there.
-    live.watch({ fleet: true, history: { range_ms: 60_000, pixels: 1, terms: [] } }, () => undefined);
+    live.idle();
     void this.ask();
   }
 
@@ -159,7 +159,12 @@ export class ClusterPage {
     this.findings.dataset["said"] = said;
     this.findings.replaceChildren(
       ...lines.map(({ kind, line, runbook }) =>
-        h("li", { "data-kind": kind }, h("span", {}, line), runbook ? h("code", {}, runbook) : null),
+        h(
+          "li",
+          { "data-kind": kind },
+          h("span", {}, line),
+          runbook ? h("a", { href: alertsLink("runbook", { name: runbook.replace(/.*#/, "") }) }, "What to do") : null,
+        ),
       ),
     );
   }

@@ -1,7 +1,7 @@
 // Elements without a framework. Text is always text: nothing from a host is ever parsed as HTML.
 
-type Attributes = Record<string, string | number | boolean | null | undefined>;
-type Child = Node | string | null | undefined;
+export type Attributes = Record<string, string | number | boolean | null | undefined>;
+export type Child = Node | string | null | undefined;
 
 export function h<K extends keyof HTMLElementTagNameMap>(
   tag: K,

@@ -1,15 +1,17 @@
 // The fleet: one row a host, what needs attention first. Rows change in place once a second; their order
 // changes only every few seconds and never under the pointer or the keyboard.
 
+import { account } from "./account";
+import { alertsOf, onSummary, toneOf, urgencyOf } from "./alert-summary";
 import { cluster, type HostInfo, silent } from "./api";
 import { type HostState, matches, pressureSeverity, saturation, severity } from "./attention";
 import { h, text } from "./dom";
 import { comparison, direction, nextSort } from "./fleet-sort";
-import { ago, format, percent, whole } from "./format";
+import { ago, counted, format, percent, whole } from "./format";
 import type { Asked, History, Live, Message } from "./live";
 import { Machines } from "./machines";
 import { Bar, Spark } from "./spark";
-import type { Fleet } from "./view";
+import { alertsLink, type Fleet } from "./view";
 
 const SPARK_POINTS = 60;
 const SPARK_STEP_MS = 5000;
@@ -40,6 +42,8 @@ const HISTORY = {
 };
 
 const NO_HOST = `No host has reported yet. Make a token where the broker runs (strobe token create), then start an agent on each host: strobe-agent --broker ${location.hostname}:7801 --token TOKEN. It appears here within seconds.`;
+
+const NO_HOST_IN_SCOPE = "No host has the labels to which your account is limited.";
 
 const WAITING = "Waiting for the first hosts…";
 
@@ -137,6 +141,7 @@ export class FleetPage {
     this.body.addEventListener("keydown", (event) => this.key(event));
     this.count();
     void this.askForSilent();
+    onSummary(() => this.showAlerts(), this.left.signal);
     live.watch({ fleet: true, history: HISTORY }, (message) => this.message(message));
   }
 
@@ -145,15 +150,15 @@ export class FleetPage {
     this.left.abort();
   }
 
-  focusFilter(): void {
-    this.filterBox.focus();
-  }
-
   private look(view: Fleet): void {
     this.view = view;
     this.changed(view);
     this.tellOrder();
     this.order(true);
+  }
+
+  private showAlerts(): void {
+    for (const [id, row] of this.rows) row.showAlerts(this.hosts.get(id)!.instance);
   }
 
   private tellOrder(): void {
@@ -165,7 +170,7 @@ export class FleetPage {
   /** Which brokers do not answer: without theirs the list of hosts may lack some. */
   private async askForSilent(): Promise<void> {
     try {
-      const said = document.hidden ? null : silent(await cluster(this.left.signal));
+      const said = document.hidden || account().only ? null : silent(await cluster(this.left.signal));
       if (said && said.join() !== this.silent.dataset["said"]) {
         this.silent.dataset["said"] = said.join();
         this.silent.hidden = said.length === 0;
@@ -225,6 +230,7 @@ export class FleetPage {
     this.ordered = Date.now();
     const wanted = this.used()
       .filter((host) => matches(host, this.view.filter, described(this.known?.get(host.id))))
+      .map((host) => ({ ...host, urgency: urgencyOf(host.instance) }))
       .sort(comparison(this.view.sort));
     const shown = wanted.slice(0, this.limit);
     const keep = new Set(shown.map((host) => host.id));
@@ -239,6 +245,7 @@ export class FleetPage {
       if (!row) {
         row = new Row(host);
         row.update(host, this.nowMs, true);
+        row.showAlerts(host.instance);
         this.rows.set(host.id, row);
       }
       if (row.root === before) before = before.nextElementSibling;
@@ -248,7 +255,8 @@ export class FleetPage {
     text(this.more, `Show ${Math.min(PAGE_ROWS, wanted.length - shown.length)} more of ${wanted.length} hosts`);
     this.table.hidden = shown.length === 0;
     this.note.hidden = shown.length > 0 || !this.trouble.hidden;
-    const why = this.hosts.size > 0 ? `No host matches “${this.view.filter}”.` : this.nowMs > 0 ? NO_HOST : WAITING;
+    const none = account().only ? NO_HOST_IN_SCOPE : NO_HOST;
+    const why = this.hosts.size > 0 ? `No host matches “${this.view.filter}”.` : this.nowMs > 0 ? none : WAITING;
     text(this.note, why);
   }
 
@@ -316,6 +324,7 @@ class Row {
   readonly cpu = new Spark(1, SPARK_POINTS);
   readonly net = new Spark(null, SPARK_POINTS);
   private readonly name: HTMLElement;
+  private readonly alerts = h("a", { class: "tag", hidden: true });
   private readonly why = h("span", { class: "why" });
   private readonly state = h("span", { class: "badge" });
   private readonly seen = h("span", { class: "why" });
@@ -338,7 +347,7 @@ class Row {
     this.root = h(
       "tr",
       { role: "row" },
-      h("th", { scope: "row", role: "rowheader" }, this.name, this.why),
+      h("th", { scope: "row", role: "rowheader" }, h("span", { class: "host-line" }, this.name, this.alerts), this.why),
       cell("State", h("span", { class: "stack" }, this.state, this.seen)),
       cell("CPU", h("span", { class: "meter wide" }, this.cpu.root, h("span", { class: "stack" }, cpuT, cpu.root))),
       cell("Memory", h("span", { class: "stack" }, memT, mem.root)),
@@ -349,6 +358,16 @@ class Row {
         h("span", { class: "stack" }, pressure, h("span", { class: "trio" }, cpuP.root, memP.root, ioP.root)),
       ),
     );
+  }
+
+  showAlerts(instance: string): void {
+    const alerts = alertsOf(instance);
+    this.alerts.hidden = !alerts;
+    if (!alerts) return;
+    text(this.alerts, counted(alerts.total, "alert"));
+    this.alerts.href = alertsLink("", { host: instance });
+    this.alerts.title = `${alerts.firing} unattended`;
+    this.alerts.dataset["tone"] = alerts.firing > 0 ? toneOf(alerts.severity) : "quiet";
   }
 
   update(host: HostState, nowMs: number, spark: boolean): void {

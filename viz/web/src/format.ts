@@ -56,6 +56,22 @@ export function span(ms: number): string {
   return `${count} ${name}${count === 1 ? "" : "s"}`;
 }
 
+/** A duration in at most two units: `5400000` is `1 h 30 min`. */
+export function duration(ms: number): string {
+  const seconds = Math.max(0, Math.round(ms / 1000));
+  if (seconds < 60) return `${seconds} s`;
+  const minutes = Math.round(seconds / 60);
+  if (minutes < 60) return `${minutes} min`;
+  if (minutes < 1440) return `${Math.floor(minutes / 60)} h${minutes % 60 ? ` ${minutes % 60} min` : ""}`;
+  const hours = Math.round(minutes / 60);
+  return `${Math.floor(hours / 24)} d${hours % 24 ? ` ${hours % 24} h` : ""}`;
+}
+
+/** A count with its noun: `1 alert`, `1,200 alerts`. */
+export function counted(count: number, noun: string): string {
+  return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
+}
+
 /** Clock time for an axis; how much of it is said depends on the span looked at. Where that has several days,
  * a day's name stands where it begins. */
 export function clock(seconds: number, spanSeconds: number): string {

@@ -11,6 +11,7 @@ import { GROUPS, METRICS, TERMS } from "./charts";
 import { now } from "./data-clock";
 import { h, text } from "./dom";
 import { ago, moment } from "./format";
+import { HostAlerts } from "./host-alerts";
 import type { History, Live, Message } from "./live";
 import { STATES } from "./machines";
 import { Card } from "./plot";
@@ -24,6 +25,8 @@ const FACTS_MS = 5000;
 const AGAIN_MS = 5000;
 /** Sections of one sample come as separate rows; they are taken together after this. */
 const TICK_MS = 60;
+/** Rows whose times lie further apart are drawn as separate points. */
+const TICK_SPREAD_MS_MAX = 500;
 /** Of a lost host's window, behind its last row: where the lines end is seen. */
 const SHARE_AFTER = 0.1;
 
@@ -33,6 +36,10 @@ export class HostPage {
   private readonly toolbar: Toolbar;
   private readonly bursts: Bursts;
   private readonly busy = new Busy();
+  private readonly alerts = new HostAlerts(
+    () => this.shown,
+    (marks) => this.cards.forEach((card) => card.mark(marks)),
+  );
   private readonly title = h("h1", { tabindex: "-1" }, "Host");
   private readonly badge = h("span", { class: "badge" });
   private readonly facts = h("p", { class: "facts" });
@@ -45,6 +52,8 @@ export class HostPage {
   private interval = 1000;
   private tailOpen = new WeakMap<Card, boolean>();
   private tick = 0;
+  /** The time of the first row that waits for `tick`. */
+  private tickBeganMs = 0;
   private factsTimer = 0;
   private again = 0;
   private shown: Window = { from: 0, to: 0 };
@@ -92,6 +101,7 @@ export class HostPage {
       ),
       h("div", { class: "page-head" }, h("div", { class: "name-line" }, this.title, this.badge), this.facts),
       this.events,
+      this.alerts.root,
       this.toolbar.root,
       this.trouble,
       this.bursts.open,
@@ -113,6 +123,7 @@ export class HostPage {
     for (const card of this.cards) card.destroy();
     this.bursts.stop();
     this.busy.stop();
+    this.alerts.stop();
   }
 
   retheme(): void {
@@ -143,6 +154,7 @@ export class HostPage {
       this.info = found;
       this.bursts.of(found.instance);
       this.busy.of(found.instance);
+      this.alerts.of(found.instance);
       this.trouble.hidden = true;
       this.charts.hidden = this.toolbar.root.hidden = false;
       this.say(found);
@@ -230,6 +242,7 @@ export class HostPage {
     this.toolbar.show(this.view, window);
     this.bursts.show(this.view.burst);
     this.busy.show(window, !this.view.held);
+    this.alerts.refresh();
     for (const card of this.cards) {
       card.busy(true);
       if (!card.grid) card.say("Loading history…");
@@ -251,6 +264,9 @@ export class HostPage {
     } else if (message.type === "columns") {
       this.tracker?.columns(message.section, message.schema, message.columns);
     } else if (message.type === "row") {
+      // After a stall the rows of several seconds come at once. Taken as one point, they would look like a hole.
+      if (this.tick && this.tickBeganMs + TICK_SPREAD_MS_MAX < message.t) this.flush();
+      if (!this.tick) this.tickBeganMs = message.t;
       this.tracker?.row(message.section, message.schema, message.t, message.v);
       this.tick ||= window.setTimeout(() => this.flush(), TICK_MS);
     }
@@ -282,6 +298,7 @@ export class HostPage {
   }
 
   private flush(): void {
+    clearTimeout(this.tick);
     this.tick = 0;
     const point = this.view.held ? null : this.tracker?.point();
     if (!point) return;

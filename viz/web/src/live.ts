@@ -43,7 +43,9 @@ export type Message =
   | { type: "row"; id: string; section: string; schema: string; t: number; v: (number | null)[] }
   | { type: "snapshot"; ask: number; answer: { status: string; error?: string; data?: History } };
 
-export type Link = { state: "connecting" } | { state: "open" } | { state: "waiting"; retryAt: number };
+/** `isDismissed`: Strobe is there, and has closed the socket because its credentials or rights have changed. */
+export type Link =
+  { state: "connecting" } | { state: "open" } | { state: "waiting"; retryAt: number; isDismissed: boolean };
 
 type Listener = (message: Message) => void;
 
@@ -54,6 +56,7 @@ function address(): string {
   return url.href;
 }
 
+const DISMISSAL_CODES = [4401, 4403];
 const BACKOFF_MS_MIN = 500;
 const BACKOFF_MS_MAX = 15_000;
 
@@ -82,6 +85,20 @@ export class Live {
     else if (!this.socket) this.connect();
   }
 
+  /** For a page that draws nothing live: the socket is what tells the top bar whether Strobe is there. */
+  idle(): void {
+    this.watch({ fleet: true, history: { range_ms: 60_000, pixels: 1, terms: [] } }, () => undefined);
+  }
+
+  /** Closes the socket until something is watched again. */
+  stop(): void {
+    clearTimeout(this.timer);
+    this.socket?.close();
+    this.socket = null;
+    this.failures = 0;
+    this.link = { state: "connecting" };
+  }
+
   private connect(): void {
     clearTimeout(this.timer);
     this.become({ state: "connecting" });
@@ -93,17 +110,17 @@ export class Live {
       this.ask();
     };
     socket.onmessage = (event) => this.take(event.data);
-    socket.onclose = () => {
-      if (this.socket === socket) this.lost();
+    socket.onclose = ({ code }) => {
+      if (this.socket === socket) this.lost(code);
     };
   }
 
-  private lost(): void {
+  private lost(code: number): void {
     this.socket = null;
     const ceiling = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** this.failures);
     const wait = ceiling * (0.5 + Math.random() / 2);
     this.failures += 1;
-    this.become({ state: "waiting", retryAt: Date.now() + wait });
+    this.become({ state: "waiting", retryAt: Date.now() + wait, isDismissed: DISMISSAL_CODES.includes(code) });
     this.timer = window.setTimeout(() => this.connect(), wait);
   }
 

@@ -2,6 +2,7 @@
 // uPlot draws; this file decides what the lines are and tells the same in words for who cannot see them.
 
 import uPlot from "uplot";
+import { type AlertMark, drawMarks } from "./chart-marks";
 import type { ChartSpec } from "./charts";
 import { h, text } from "./dom";
 import { clock, format, moment as moments, span, tick } from "./format";
@@ -20,7 +21,7 @@ const LINES_MAX = 16;
 const HEAT_LINES_MIN = 7;
 const HEAT_LINES_MAX = 128;
 /** Seconds between the marks of the time axis. */
-const TIME_STEPS = [
+export const TIME_STEPS = [
   0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200,
   86400, 172800, 604800, 1209600, 2419200,
 ];
@@ -49,6 +50,7 @@ export class Card {
   private lines: Line[] = [];
   private stacked: (number | null)[][] = [];
   private window: Window = { from: 0, to: 1 };
+  private marks: AlertMark[] = [];
   private visible = false;
   private stale = true;
   private summarised = 0;
@@ -107,6 +109,12 @@ export class Card {
     this.window = window;
     this.stale = true;
     if (this.visible) this.draw();
+  }
+
+  /** Marks the times in which alerts fired. */
+  mark(marks: AlertMark[]): void {
+    this.marks = marks;
+    this.plot?.redraw(false);
   }
 
   /** Colours come from the style sheet, so another theme is another drawing. */
@@ -310,7 +318,7 @@ export class Card {
       ],
       bands: stacked ? bands(this.lines, this.hidden) : [],
       hooks: {
-        ...(heat ? { draw: [(u: uPlot) => rows(u, this.lines, this.hidden)] } : {}),
+        draw: [(u) => heat && rows(u, this.lines, this.hidden), (u) => drawMarks(u, this.marks, "edge")],
         setCursor: [
           (u) => {
             this.values(u.cursor.idx ?? null);

@@ -5,10 +5,33 @@
 //   #/host/<id>?from=…&to=…&range=5m   a host, held still; `range` is what "live" goes back to
 //   #/cluster                     the brokers
 //   …&burst=<ms>                   with the burst of that moment open
+//   #/alerts/<section>?…           the alert pages, each of which reads its own query
+//   #/access/<section>?…           one's own account, users, keys, sessions, the audit log
+//   #/sign-in, #/setup?token=…, #/trust   what needs no account
 
 import { isSort, type Sort } from "./fleet-sort";
 
-export type View = Fleet | Host | Cluster;
+export type View = Fleet | Host | Cluster | AlertsView | AccessView | EntranceView;
+
+export interface AccessView {
+  page: "access";
+  /** Empty for one's own account. */
+  section: string;
+  query: string;
+}
+
+export interface EntranceView {
+  page: "entrance";
+  section: "sign-in" | "setup" | "trust";
+  query: string;
+}
+
+export interface AlertsView {
+  page: "alerts";
+  /** Empty for what fires now. */
+  section: string;
+  query: string;
+}
 
 export interface Cluster {
   page: "cluster";
@@ -67,6 +90,18 @@ export function parse(hash: string): View {
   const path = cut < 0 ? text : text.slice(0, cut);
   const query = new URLSearchParams(cut < 0 ? "" : text.slice(cut + 1));
   if (path === "/cluster") return { page: "cluster" };
+  const alerts = /^\/alerts(?:\/([a-z-]*))?$/.exec(path);
+  if (alerts) return { page: "alerts", section: alerts[1] ?? "", query: String(query) };
+  const access = /^\/access(?:\/([a-z]*))?$/.exec(path);
+  if (access) return { page: "access", section: access[1] ?? "", query: String(query) };
+  const entrance = (["sign-in", "setup", "trust"] as const).find((section) => path === `/${section}`);
+  if (entrance) return { page: "entrance", section: entrance, query: String(query) };
+
+  // Message templates written for Alertmanager link to its pages of silences.
+  if (/^\/silences(\/|$)/.test(path)) {
+    if (path === "/silences/new") query.set("new", "1");
+    return { page: "alerts", section: "silences", query: String(query) };
+  }
   const host = /^\/host\/([^/]+)$/.exec(path);
   if (!host) {
     const sort = query.get("sort") ?? "";
@@ -80,6 +115,9 @@ export function parse(hash: string): View {
 export function print(view: View): string {
   const query = new URLSearchParams();
   if (view.page === "cluster") return "#/cluster";
+  if (view.page === "entrance") return `#/${view.section}${view.query && `?${view.query}`}`;
+  if (view.page === "alerts" || view.page === "access")
+    return `#/${view.page}${view.section && `/${view.section}`}${view.query && `?${view.query}`}`;
   if (view.page === "fleet") {
     if (view.filter) query.set("q", view.filter);
     if (view.sort) query.set("sort", view.sort);
@@ -92,6 +130,11 @@ export function print(view: View): string {
   query.set("range", view.range);
   if (view.burst !== null) query.set("burst", String(view.burst));
   return `#/host/${encodeURIComponent(view.id)}?${query}`;
+}
+
+/** The address of an alert page. */
+export function alertsLink(section: string, query: Record<string, string> = {}): string {
+  return print({ page: "alerts", section, query: String(new URLSearchParams(query)) });
 }
 
 function held(query: URLSearchParams): Window | null {

@@ -1,6 +1,9 @@
 // Starting Chromium so that it stays quiet and leaves nothing behind.
 
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { chromium } from "playwright-core";
@@ -16,7 +19,8 @@ const FLAGS = [
   "--disable-sync",
 ];
 
-export async function launch() {
+/** `authority` is the file of a certificate authority that this browser is to trust. */
+export async function launch({ authority } = {}) {
   const executablePath = [
     process.env.CHROMIUM,
     "/usr/bin/chromium",
@@ -25,6 +29,13 @@ export async function launch() {
   ].find((path) => path && existsSync(path));
   if (!executablePath) throw new Error("Chromium is not installed: install it, or name it in CHROMIUM.");
   const dir = mkdtempSync(join(tmpdir(), "strobe-chromium-"));
+  if (authority) {
+    const store = join(dir, ".pki/nssdb");
+    mkdirSync(store, { recursive: true });
+    execFileSync("certutil", ["-d", `sql:${store}`, "-N", "--empty-password"]);
+    execFileSync("certutil", ["-d", `sql:${store}`, "-A", "-t", "C,,", "-n", "strobe", "-i", authority]);
+  }
+
   // Chromium keeps its caches under HOME as well; a home of its own makes every run the first.
   const browser = await chromium.launch({
     executablePath,
@@ -46,4 +57,57 @@ export async function hostPath(base, instance, query = "range=5m") {
   const host = hosts.find((h) => h.instance === instance) ?? hosts.find((h) => h.state === "fresh") ?? hosts[0];
   if (!host) throw new Error(`${base} knows no host yet`);
   return `#/host/${host.id}?${query}`;
+}
+
+/** Once `ready` is on the page: axe finds nothing, and nothing sticks out at the side. */
+export async function checkAccessibility(page, ready) {
+  await page.locator(ready).first().waitFor();
+  if (await page.evaluate(() => !window.axe))
+    await page.evaluate(readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"));
+
+  const { violations } = await page.evaluate(() => window.axe.run({ preload: false }));
+  assert.deepEqual(
+    violations.map(({ id, nodes }) => `${page.url()}: ${id} ${nodes[0].html}`),
+    [],
+  );
+  assert.ok(await page.evaluate(() => document.scrollingElement.scrollWidth <= innerWidth), page.url());
+}
+
+/** Runs `act` on a fresh page; `tolerate` names console errors that the test provokes, `elsewhere` a second site. */
+export async function visitPage(browser, path, act, { tolerate, axe, at, elsewhere = at, ...options }) {
+  const context = await browser.newContext({
+    viewport: { width: 1280, height: 900 },
+    bypassCSP: axe ?? false,
+    ...options,
+  });
+  const page = await context.newPage();
+  const faults = [];
+  page.on(
+    "console",
+    (message) => message.type() === "error" && !tolerate?.test(message.text()) && faults.push(message.text()),
+  );
+  page.on("pageerror", (error) => faults.push(String(error)));
+  page.on("request", (request) => {
+    const url = request.url();
+    if (![at, elsewhere, "data:"].some((start) => url.startsWith(start))) faults.push(`asked ${url}`);
+  });
+  page.on(
+    "websocket",
+    (socket) => socket.url().startsWith(at.replace("http", "ws")) || faults.push(`opened ${socket.url()}`),
+  );
+  await page.addInitScript(() =>
+    addEventListener("securitypolicyviolation", (event) =>
+      console.error(`CSP: ${event.violatedDirective} ${event.blockedURI}`),
+    ),
+  );
+  try {
+    await page.goto(`${at}/${path}`);
+
+    // The page is drawn once it knows who is signed in, which may be after it has loaded.
+    await page.locator("main > .page").waitFor({ timeout: 60_000 });
+    await act(page, context);
+    assert.deepEqual(faults, []);
+  } finally {
+    await context.close();
+  }
 }

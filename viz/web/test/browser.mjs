@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { after, before, test } from "node:test";
-import { hostPath, launch } from "./browser-kit.mjs";
+import { hostPath, launch, visitPage } from "./browser-kit.mjs";
 import { start } from "./mock.mjs";
 
 const AXE = createRequire(import.meta.url).resolve("axe-core/axe.min.js");
@@ -27,42 +27,7 @@ after(async () => {
   await mock?.stop();
 });
 
-/** Runs `act` on a fresh page; `tolerate` names console errors that the test provokes. */
-async function visit(path, act, { tolerate, axe, at = base, ...options } = {}) {
-  const context = await kit.browser.newContext({
-    viewport: { width: 1280, height: 900 },
-    bypassCSP: axe ?? false,
-    ...options,
-  });
-  const page = await context.newPage();
-  const faults = [];
-  page.on(
-    "console",
-    (message) => message.type() === "error" && !tolerate?.test(message.text()) && faults.push(message.text()),
-  );
-  page.on("pageerror", (error) => faults.push(String(error)));
-  page.on("request", (request) => {
-    const url = request.url();
-    if (!url.startsWith(at) && !url.startsWith("data:")) faults.push(`asked ${url}`);
-  });
-  page.on(
-    "websocket",
-    (socket) => socket.url().startsWith(at.replace("http", "ws")) || faults.push(`opened ${socket.url()}`),
-  );
-  await page.addInitScript(() =>
-    addEventListener("securitypolicyviolation", (event) =>
-      console.error(`CSP: ${event.violatedDirective} ${event.blockedURI}`),
-    ),
-  );
-  try {
-    await page.goto(`${at}/${path}`);
-    await act(page, context);
-    assert.deepEqual(faults, []);
-  } finally {
-    await context.close();
-  }
-}
-
+const visit = (path, act, options) => visitPage(kit.browser, path, act, { at: base, ...options });
 const host = (query) => hostPath(base, "db-primary", query);
 const rows = (page) => page.locator(".fleet tbody tr");
 const ready = async (page) => {
@@ -407,7 +372,11 @@ test("silence is shown as a hole, and idle interfaces are named but not drawn", 
     mock.state.mute = false;
     const when = await page.locator(".when").innerText();
     await page.waitForFunction((old) => document.querySelector(".when").innerText !== old, when, LONG);
-    await page.waitForTimeout(5000);
+    await page.waitForTimeout(3000);
+
+    // Rows that are only late make no second hole. This stalls the mock, which runs in this process.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4500);
+    await page.waitForTimeout(3000);
     await page.locator("#chart-cpu").scrollIntoViewIfNeeded();
     await page.waitForTimeout(300);
     assert.equal(await holes(page), 1);
@@ -441,7 +410,10 @@ test("everything a chart draws comes by its one socket", generated, async () =>
       [...new Set(asked)].filter(
         (path) =>
           path.startsWith("/api/") &&
-          !["/api/strobe/v1/hosts", "/api/strobe/v1/bursts", "/api/v1/query_range"].includes(path),
+          !path.startsWith("/api/strobe/v1/alerts") &&
+          !["/api/strobe/v1/whoami", "/api/strobe/v1/hosts", "/api/strobe/v1/bursts", "/api/v1/query_range"].includes(
+            path,
+          ),
       ),
       [],
     );
@@ -536,6 +508,9 @@ test("360 pixels wide, by touch: nothing sticks out and a finger zooms", async (
     async (page) => {
       await rows(page).first().waitFor(LONG);
       assert.ok(await fits(page), "fleet");
+      const network = rows(page).first().locator("[data-label=Network]");
+      const [cell, values] = [await network.boundingBox(), await network.locator(".flow").boundingBox()];
+      assert.equal(values.x, cell.x, "the network's values stand under their label");
       await rows(page).first().tap();
       await page.waitForURL(/#\/host\//);
     },
@@ -671,7 +646,7 @@ test("the cluster page tells of brokers, shards and what is wrong, and goes on b
       await page.getByText("Broker 3 (127.0.0.1:7803) does not answer: its hosts").waitFor(LONG);
       await page.getByRole("link", { name: "Cluster" }).click();
       await page.getByRole("heading", { name: "Broker 3" }).waitFor(LONG);
-      await page.getByText("Broker 3 (127.0.0.1:7803) is not heard of").waitFor(LONG);
+      await page.getByText("Broker 3 (127.0.0.1:7803) is unreachable").waitFor(LONG);
       assert.equal(await page.locator(".shards i").count(), 256);
       assert.equal(
         await page

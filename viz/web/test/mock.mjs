@@ -415,7 +415,7 @@ function cluster(alone) {
     {
       kind: "bad",
       code: "broker-down",
-      why: "broker 3 (127.0.0.1:7803) is not heard of: start it, or `strobe cluster remove 3`",
+      why: "broker 3 (127.0.0.1:7803) is unreachable: start it, or `strobe cluster remove 3`",
       runbook: "docs/runbooks.md#broker-down",
     },
   ];
@@ -466,6 +466,13 @@ export async function start(port = 0) {
       return state.fail
         ? json(503, { status: "error", error: "the store is not ready" })
         : json(200, cluster(state.alone));
+    // Nobody signs in here: access-pages.mjs tries that on the real programs.
+    if (url.pathname === "/api/strobe/v1/whoami") return json(200, { role: "anonymous", identity: null });
+    // Nothing fires here: alert-pages.mjs tries the alert pages on the real programs.
+    if (url.pathname === "/api/strobe/v1/alerts/summary")
+      return json(200, { now_ms: Date.now(), total: 0, counts: { firing: 0 }, severity: "", newest: [], hosts: {} });
+    if (url.pathname === "/api/strobe/v1/alerts/history") return json(200, { total: 0, entries: [] });
+    if (url.pathname === "/api/strobe/v1/alerts") return json(200, { total: 0, groups: [] });
     const asked = (name) => url.searchParams.get(name);
     if (url.pathname === "/api/strobe/v1/bursts") {
       const within = (burst) =>
@@ -500,7 +507,7 @@ export async function start(port = 0) {
       });
     }
     const name = url.pathname === "/" ? "index.html" : url.pathname.slice(1);
-    if (!/^[\w.]+$/.test(name)) return response.writeHead(404).end();
+    if (!/^[\w.-]+$/.test(name)) return response.writeHead(404).end();
     try {
       const bytes = readFileSync(join(dist, name));
       response
@@ -540,6 +547,7 @@ export async function start(port = 0) {
 function serve(ws, sockets, state) {
   let watch = null;
   let timer = 0;
+  let tickedMs = 0;
   sockets.add(ws);
   const send = (message) => ws.readyState === ws.OPEN && ws.send(JSON.stringify(message));
   const snapshot = () => {
@@ -552,9 +560,9 @@ function serve(ws, sockets, state) {
     snapshot();
     tick(true);
   };
-  const tick = (first) => {
+  const tick = (first, now = Date.now()) => {
+    tickedMs = now;
     if (state.mute) return;
-    const now = Date.now();
     if (watch?.fleet) {
       if (state.trouble)
         return send({ type: first ? "fleet" : "fleet_delta", now_ms: now, hosts: [], trouble: state.trouble });
@@ -580,7 +588,12 @@ function serve(ws, sockets, state) {
     if (watch.host) snapshot();
     tick(true);
     if (watch.fleet) snapshot();
-    timer = setInterval(() => tick(false), 1000);
+    timer = setInterval(() => {
+      // On a busy machine this process stalls. The rows of those seconds follow, or the charts would show a hole.
+      const now = Date.now();
+      while (watch.host && tickedMs + 2000 <= now) tick(false, tickedMs + 1000);
+      tick(false, now);
+    }, 1000);
   });
   ws.on("close", () => {
     clearInterval(timer);

@@ -1,8 +1,8 @@
-//! The algorithms of Strobe's own links: TLS 1.3's ciphers, and signatures as its authorities make them.
+//! The cryptographic algorithms of Strobe's own links.
 //!
-//! Every certificate of a link is issued by a Strobe authority, with keys on P-256 (`pki`). What is never
-//! used is left out: RSA, P-384 and Ed25519 are an agent's memory, and one more way in. The simulation
-//! signs with Ed25519, whose signatures are of one length and without a nonce (feature `ed25519`).
+//! Every certificate on a link is issued by a Strobe authority and has a P-256 key ([`crate::pki`]). RSA,
+//! P-384 and Ed25519 are left out, since they would only add to an agent's memory and attack surface. The
+//! simulation does use Ed25519 (feature `ed25519`), whose signatures are deterministic and of fixed length.
 
 use rustls::crypto::ring::cipher_suite::{
     TLS13_AES_128_GCM_SHA256, TLS13_AES_256_GCM_SHA384, TLS13_CHACHA20_POLY1305_SHA256,
@@ -17,7 +17,7 @@ use rustls::{Error, SignatureScheme};
 use rustls_pki_types::{PrivateKeyDer, SignatureVerificationAlgorithm};
 use std::sync::Arc;
 
-/// See the module.
+/// Returns a provider with the TLS 1.3 cipher suites and only those signature algorithms.
 pub(super) fn provider() -> CryptoProvider {
     CryptoProvider {
         cipher_suites: vec![
@@ -27,21 +27,22 @@ pub(super) fn provider() -> CryptoProvider {
         ],
         kx_groups: vec![X25519, SECP256R1],
         signature_verification_algorithms: SIGNATURES,
-        secure_random: &System,
-        key_provider: &System,
+        secure_random: &CryptoBackend,
+        key_provider: &CryptoBackend,
     }
 }
 
+/// Supplies rustls with the system's random numbers, and loads its private keys.
 #[derive(Debug)]
-struct System;
+struct CryptoBackend;
 
-impl SecureRandom for System {
+impl SecureRandom for CryptoBackend {
     fn fill(&self, bytes: &mut [u8]) -> Result<(), GetRandomFailed> {
         getrandom::fill(bytes).map_err(|_| GetRandomFailed)
     }
 }
 
-impl KeyProvider for System {
+impl KeyProvider for CryptoBackend {
     fn load_private_key(&self, key: PrivateKeyDer<'static>) -> Result<Arc<dyn SigningKey>, Error> {
         #[cfg(feature = "ed25519")]
         if let Ok(found) = rustls::crypto::ring::sign::any_eddsa_type(pkcs8(&key)?) {
@@ -57,7 +58,7 @@ fn pkcs8<'k>(
 ) -> Result<&'k rustls_pki_types::PrivatePkcs8KeyDer<'static>, Error> {
     match key {
         PrivateKeyDer::Pkcs8(key) => Ok(key),
-        _ => Err(Error::General("a key as PKCS#8 is wanted".to_owned())),
+        _ => Err(Error::General("expected a key as PKCS#8".to_owned())),
     }
 }
 

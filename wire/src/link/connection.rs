@@ -1,106 +1,85 @@
-//! One connection of a link: its phase, its timer, its turn to transmit, and what it tells.
+//! Operations on one connection of a link, and the bookkeeping of its events, timer and turn to transmit.
 
-use super::admit::{Admitted, Refusal, admit};
-use super::event::clip;
-use super::{Alpn, CODE_CLOSED, ConnId, Event, Link, Side, Traffic, Why, transport};
+use super::admit::{AdmissionRefusal, AdmittedPeer, admit};
+use super::alpn::{self, Alpn};
+use super::config::LinkSide;
+use super::endpoint::QuicLink;
+use super::event::{CODE_CLOSED, CloseReason, LinkEvent, TrafficCounts, sanitize_reason};
+use super::slot::{ConnId, ConnectionPhase, ConnectionSlot, slot_mut};
+use super::transport;
+use crate::pki::fingerprint;
 use bytes::Bytes;
 use quinn_proto::{ConnectionHandle, Dir, StreamEvent, VarInt};
+use rustls_pki_types::CertificateDer;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-pub(super) struct Slot {
-    pub(super) quic: quinn_proto::Connection,
-    pub(super) turn: u32,
-    pub(super) phase: Phase,
-    pub(super) queued: bool,
-    pub(super) wake: Option<Instant>,
-    pub(super) patience: Patience,
-}
-
-/// How long a peer may take to acknowledge what it was sent ([`Link::be_patient`]).
-#[derive(Clone, Copy)]
-pub(super) struct Patience {
-    pub(super) most: Duration,
-    /// From when on there is any: the path has been good for a while by then.
-    pub(super) from: Instant,
-    /// Packets that the path had lost when this was looked at.
-    pub(super) lost: u64,
-    /// Something was written that has not left yet.
-    pub(super) spoken: bool,
-    /// Until when no timer of the connection is looked at.
-    pub(super) until: Option<Instant>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Phase {
-    /// The handshake is under way.
-    Opening,
-    /// `Connected` was told.
-    Open,
-    /// Over for the owner; quinn-proto still says good-bye.
-    Over,
-}
-
-impl Patience {
-    /// Of a new connection.
-    pub(super) fn new(now: Instant) -> Self {
-        Self { most: Duration::ZERO, from: now + NEW, lost: 0, spoken: false, until: None }
-    }
-}
-
-impl Link {
+impl QuicLink {
     /// Closes the connection at once and tells the peer `why`. What was not delivered is dropped,
-    /// and no [`Event::Closed`] follows here.
+    /// and no [`LinkEvent::Closed`] follows here.
     pub fn close(&mut self, now: Instant, conn: ConnId, why: &str) {
         if self.slot(conn).is_some() {
             self.close_at(now, conn.index, why);
         }
     }
 
-    /// Closes all connections ([`Self::close`]). One more `Socket::transmit` carries it out.
+    /// Closes all connections. One more [`super::LinkSocket::transmit`] is needed to notify the peers.
     pub fn close_all(&mut self, now: Instant, why: &str) {
         for index in (0..).take(self.slots.len()) {
-            if self.slot_at(index).is_some_and(|slot| slot.phase != Phase::Over) {
+            if self.slot_at(index).is_some_and(|slot| slot.phase != ConnectionPhase::Closed) {
                 self.close_at(now, index, why);
             }
         }
     }
 
-    /// The peer's address as it is now (it may move).
+    /// Returns the peer's current address, which may change during a connection.
     pub fn remote(&mut self, conn: ConnId) -> Option<SocketAddr> {
         self.slot(conn).map(|slot| slot.quic.remote_address())
     }
 
-    /// The same for people.
+    /// Returns the peer's address as text for logs and messages.
     pub fn remote_text(&mut self, conn: ConnId) -> String {
-        self.remote(conn).map_or_else(|| "somebody who is gone".to_owned(), |at| at.to_string())
+        self.remote(conn).map_or_else(|| "a disconnected peer".to_owned(), |at| at.to_string())
     }
 
-    /// Whether both ends know of the fleet's configuration and of questions; an older one is spoken to as
-    /// before.
-    pub fn is_newest(&mut self, conn: ConnId) -> bool {
-        self.slot(conn).is_some_and(|slot| super::admit::is_newest(&slot.quic))
+    /// Returns whether both ends of an agent's connection know `Configure`, `Ask` and their replies.
+    pub fn knows_fleet_config(&mut self, conn: ConnId) -> bool {
+        self.slot(conn).is_some_and(|slot| alpn::knows_fleet_config(&slot.quic))
     }
 
-    /// Whether both ends know of the host's clocks.
+    /// Returns whether both ends of an agent's connection know the `Clock` message.
     pub fn knows_clocks(&mut self, conn: ConnId) -> bool {
-        self.slot(conn).is_some_and(|slot| super::admit::knows_clocks(&slot.quic))
+        self.slot(conn).is_some_and(|slot| alpn::knows_clocks(&slot.quic))
     }
 
-    /// The round trip as estimated.
+    /// Returns whether both ends of a viz's connection know the `Origin` message. Ask after
+    /// [`LinkEvent::Connected`], and again for each new connection.
+    pub fn knows_origin(&mut self, conn: ConnId) -> bool {
+        self.slot(conn).is_some_and(|slot| alpn::knows_origin(&slot.quic))
+    }
+
+    /// Returns the SHA-256 of the peer's certificate, or `None` for an enrolling client. Two connections
+    /// with the same result hold the same private key.
+    pub fn certificate(&mut self, conn: ConnId) -> Option<[u8; 32]> {
+        let identity = self.slot(conn)?.quic.crypto_session().peer_identity()?;
+        let chain = identity.downcast::<Vec<CertificateDer<'static>>>().ok()?;
+        chain.first().map(|certificate| fingerprint(certificate))
+    }
+
+    /// Returns the estimated round-trip time.
     pub fn rtt(&mut self, conn: ConnId) -> Option<Duration> {
         self.slot(conn).map(|slot| slot.quic.rtt())
     }
 
-    /// From now on the peer has `most` to acknowledge what it is sent: so long after something was
-    /// sent on a stream, no timer of the connection is looked at, and nothing is sent twice. For
-    /// an agent, which acknowledges with a later tick so that it need not wake in between. What
-    /// is lost in spite of that is found when the peer acknowledges something later. A path that
-    /// loses is not relied on: for half a minute from the last loss on, and on a connection's first
-    /// seconds, the transport has its own way.
-    pub fn be_patient(&mut self, conn: ConnId, most: Duration) {
+    /// Allows the peer `most` to acknowledge stream data. For that long after each send, the connection's
+    /// timers are held back and nothing is retransmitted.
+    ///
+    /// This is for agents, which acknowledge with a later tick to avoid waking in between. A loss is still
+    /// detected when the peer acknowledges a later packet. The transport's normal timers apply during a
+    /// connection's first seconds, and for half a minute after any loss.
+    pub fn delay_acks(&mut self, conn: ConnId, most: Duration) {
         if let Some(slot) = self.slot(conn) {
-            slot.patience.most = most;
+            slot.ack_deadline.delay_max = most;
         }
     }
 
@@ -113,23 +92,27 @@ impl Link {
     }
 
     /// Datagrams and packets of the connection so far.
-    pub fn traffic(&mut self, conn: ConnId) -> Option<Traffic> {
+    pub fn traffic(&mut self, conn: ConnId) -> Option<TrafficCounts> {
         let stats = self.slot(conn)?.quic.stats();
-        Some(Traffic {
+        Some(TrafficCounts {
             sent: stats.udp_tx.datagrams,
             received: stats.udp_rx.datagrams,
             lost: stats.path.lost_packets,
         })
     }
 
-    /// After anything that a connection was told: its events, its timer, its turn to transmit.
+    /// Collects a connection's events, schedules its timer and queues it to transmit. Call this after every
+    /// input to the connection.
     pub(super) fn settle(&mut self, now: Instant, index: u32) {
-        self.settle_quiet(now, index);
+        self.drain_events(now, index);
         self.enqueue(index);
     }
 
-    pub(super) fn settle_quiet(&mut self, now: Instant, index: u32) {
+    /// Like [`Self::settle`], but does not queue the connection to transmit.
+    pub(super) fn drain_events(&mut self, now: Instant, index: u32) {
         let handle = ConnectionHandle(index as usize);
+
+        // Handling one event may raise another, of either kind, so poll until both queues are empty.
         loop {
             let Some(slot) = slot_mut(&mut self.slots, index) else { return };
             if let Some(event) = slot.quic.poll_endpoint_events() {
@@ -138,48 +121,57 @@ impl Link {
                     slot.quic.handle_event(answer);
                 }
                 if drained {
-                    // Its last words (why it is over) come after this event.
+                    // The event that says why it closed is still queued, and would be lost with the slot.
                     while let Some(event) =
                         slot_mut(&mut self.slots, index).and_then(|slot| slot.quic.poll())
                     {
-                        self.told(now, index, event);
+                        self.on_connection_event(now, index, event);
                     }
                     return self.remove(index);
                 }
                 continue;
             }
+
             let Some(event) = slot.quic.poll() else { break };
-            self.told(now, index, event);
+            self.on_connection_event(now, index, event);
         }
+
         self.schedule(index);
     }
 
-    fn told(&mut self, now: Instant, index: u32, event: quinn_proto::Event) {
+    fn on_connection_event(&mut self, now: Instant, index: u32, event: quinn_proto::Event) {
         let Some(slot) = slot_mut(&mut self.slots, index) else { return };
-        let conn = ConnId { index, turn: slot.turn };
+        let conn = ConnId { index, generation: slot.generation };
+
+        // quinn-proto may still report events of a connection that was closed or refused here. The checks
+        // of the phase keep those from the owner.
         match event {
-            quinn_proto::Event::Connected if slot.phase == Phase::Opening => {
+            quinn_proto::Event::Connected if slot.phase == ConnectionPhase::Opening => {
                 self.handshaking -= 1;
-                self.connected(now, conn);
+                self.on_connected(now, conn);
             }
             quinn_proto::Event::ConnectionLost { reason } => {
                 let before = slot.phase;
-                slot.phase = Phase::Over;
-                if before == Phase::Opening {
+                slot.phase = ConnectionPhase::Closed;
+                if before == ConnectionPhase::Opening {
                     self.handshaking -= 1;
                 }
+
+                // The owner hears only of connections that it knows: those it dialled or saw `Connected`.
                 match (before, slot.quic.side()) {
-                    (Phase::Over, _) => {}
-                    (Phase::Opening, quinn_proto::Side::Server) => {
+                    (ConnectionPhase::Closed, _) => {}
+                    (ConnectionPhase::Opening, quinn_proto::Side::Server) => {
                         self.counters.handshakes_failed += 1;
                     }
-                    (Phase::Opening, quinn_proto::Side::Client) | (Phase::Open, _) => {
-                        self.events.push_back(Event::Closed { conn, why: Why::of(&reason) });
+                    (ConnectionPhase::Opening, quinn_proto::Side::Client)
+                    | (ConnectionPhase::Open, _) => {
+                        self.events
+                            .push_back(LinkEvent::Closed { conn, why: CloseReason::of(&reason) });
                     }
                 }
             }
-            quinn_proto::Event::Stream(event) if slot.phase == Phase::Open => {
-                self.stream_told(conn, &event);
+            quinn_proto::Event::Stream(event) if slot.phase == ConnectionPhase::Open => {
+                self.on_stream_event(conn, &event);
             }
             quinn_proto::Event::Connected
             | quinn_proto::Event::Stream(_)
@@ -189,47 +181,67 @@ impl Link {
         }
     }
 
-    fn stream_told(&mut self, conn: ConnId, event: &StreamEvent) {
+    fn on_stream_event(&mut self, conn: ConnId, event: &StreamEvent) {
         match *event {
             StreamEvent::Opened { dir: Dir::Bi } => {
+                // One event may stand for several streams, and their first data raises no `Readable` of its
+                // own.
                 while let Some(slot) = slot_mut(&mut self.slots, conn.index)
                     && let Some(stream) = slot.quic.streams().accept(Dir::Bi)
                 {
-                    self.events.push_back(Event::Opened { conn, stream });
-                    self.events.push_back(Event::Readable { conn, stream });
+                    self.events.push_back(LinkEvent::Opened { conn, stream });
+                    self.events.push_back(LinkEvent::Readable { conn, stream });
                 }
             }
             StreamEvent::Readable { id } => {
-                self.events.push_back(Event::Readable { conn, stream: id });
+                self.events.push_back(LinkEvent::Readable { conn, stream: id });
             }
+            // A blocked writer must also wake when the peer stops the stream: `send` then reports it.
             StreamEvent::Writable { id } | StreamEvent::Stopped { id, .. } => {
-                self.events.push_back(Event::Writable { conn, stream: id });
+                self.events.push_back(LinkEvent::Writable { conn, stream: id });
             }
-            StreamEvent::Available { dir: Dir::Bi } => self.events.push_back(Event::Room { conn }),
+            StreamEvent::Available { dir: Dir::Bi } => {
+                self.events.push_back(LinkEvent::Room { conn });
+            }
+            // Unidirectional streams are not allowed, and no owner waits for a stream to be delivered.
             StreamEvent::Opened { dir: Dir::Uni }
             | StreamEvent::Available { dir: Dir::Uni }
             | StreamEvent::Finished { .. } => {}
         }
     }
 
-    fn connected(&mut self, now: Instant, conn: ConnId) {
+    /// Admits or refuses the peer once the handshake is complete.
+    fn on_connected(&mut self, now: Instant, conn: ConnId) {
         let Some(slot) = slot_mut(&mut self.slots, conn.index) else { return };
         match admit(&slot.quic, self.tls.wall_s(), self.tls.grace_s()) {
-            Ok(Admitted { alpn, subject, expires_s }) => {
-                slot.phase = Phase::Open;
-                if self.side == Side::Broker && matches!(alpn, Alpn::Viz | Alpn::Peer) {
+            Ok(AdmittedPeer { alpn, subject, expires_s }) => {
+                slot.phase = ConnectionPhase::Open;
+
+                // A broker's connections start with an agent's small limits, since the ALPN is known only
+                // now.
+                if self.side == LinkSide::Broker && matches!(alpn, Alpn::Viz | Alpn::Peer) {
                     transport::widen(&mut slot.quic);
                 }
+
                 let remote = slot.quic.remote_address();
-                self.events.push_back(Event::Connected { conn, remote, alpn, subject, expires_s });
+                self.events.push_back(LinkEvent::Connected {
+                    conn,
+                    remote,
+                    alpn,
+                    subject,
+                    expires_s,
+                });
             }
-            Err(Refusal { code, why }) => {
+            Err(AdmissionRefusal { code, why }) => {
                 self.counters.refused_role += 1;
-                let client = slot.quic.side().is_client();
+                let is_client = slot.quic.side().is_client();
                 slot.quic.close(now, VarInt::from_u32(code), Bytes::from(why.clone()));
-                slot.phase = Phase::Over;
-                if client {
-                    self.events.push_back(Event::Closed { conn, why: Why::Failed(why) });
+                slot.phase = ConnectionPhase::Closed;
+
+                // A dialling owner waits for the outcome. An accepting one never knew of this connection.
+                if is_client {
+                    self.events
+                        .push_back(LinkEvent::Closed { conn, why: CloseReason::Failed(why) });
                 }
             }
         }
@@ -237,98 +249,75 @@ impl Link {
 
     fn close_at(&mut self, now: Instant, index: u32, why: &str) {
         let Some(slot) = slot_mut(&mut self.slots, index) else { return };
-        if slot.phase == Phase::Opening {
+        if slot.phase == ConnectionPhase::Opening {
             self.handshaking -= 1;
         }
-        slot.phase = Phase::Over;
-        let why = Bytes::copy_from_slice(clip(why).as_bytes());
+
+        slot.phase = ConnectionPhase::Closed;
+        let why = Bytes::copy_from_slice(sanitize_reason(why).as_bytes());
         slot.quic.close(now, VarInt::from_u32(CODE_CLOSED), why);
+
+        // The slot stays until quinn-proto has sent the close frame and reports the connection drained.
         self.settle(now, index);
     }
 
     fn remove(&mut self, index: u32) {
         let Some(slot) = self.slots.get_mut(index as usize).and_then(Option::take) else { return };
-        if let Some(at) = slot.wake {
+
+        // The index will be reused, and the next connection must not inherit this timer.
+        if let Some(at) = slot.wake_at {
             self.timers.remove(&(at, index));
         }
-        if slot.phase == Phase::Opening {
+        if slot.phase == ConnectionPhase::Opening {
             self.handshaking -= 1;
         }
     }
 
-    /// Before the owner sleeps: the first entry may be earlier than its connection needs by now.
-    pub(super) fn defer(&mut self) {
+    /// Moves early timer entries at the front to their real time, so that the owner is not woken for
+    /// nothing.
+    pub(super) fn postpone_early_timers(&mut self) {
         while let Some(&(at, index)) = self.timers.first()
             && let Some(slot) = slot_mut(&mut self.slots, index)
             && slot.due().is_none_or(|wanted| at < wanted)
         {
-            slot.wake = None;
+            slot.wake_at = None;
             self.timers.pop_first();
             self.schedule(index);
         }
     }
 
-    /// An entry that is due too early only looks once too often; that is cheaper than moving it
-    /// with every datagram.
+    /// Ensures that the connection has a timer entry no later than it needs.
     fn schedule(&mut self, index: u32) {
         let Some(slot) = slot_mut(&mut self.slots, index) else { return };
         let Some(at) = slot.due() else { return };
-        if slot.wake.is_some_and(|wake| wake <= at) {
+
+        // An early entry costs one needless check, which is cheaper than moving it with every datagram.
+        if slot.wake_at.is_some_and(|wake| wake <= at) {
             return;
         }
-        if let Some(later) = slot.wake.replace(at) {
+        if let Some(later) = slot.wake_at.replace(at) {
             self.timers.remove(&(later, index));
         }
         self.timers.insert((at, index));
     }
 
+    /// Puts the connection into the transmit queue, unless it is there already.
     pub(super) fn enqueue(&mut self, index: u32) {
         if let Some(slot) = slot_mut(&mut self.slots, index)
             && !slot.queued
         {
             slot.queued = true;
-            self.busy.push_back(index);
+            self.transmit_queue.push_back(index);
         }
     }
 
-    /// The connection, while it is the owner's.
-    pub(super) fn slot(&mut self, conn: ConnId) -> Option<&mut Slot> {
-        self.slot_at(conn.index).filter(|s| s.turn == conn.turn && s.phase != Phase::Over)
+    /// Returns the slot of `conn`, unless the connection is closed or the slot has been reused.
+    pub(super) fn slot(&mut self, conn: ConnId) -> Option<&mut ConnectionSlot> {
+        self.slot_at(conn.index)
+            .filter(|s| s.generation == conn.generation && s.phase != ConnectionPhase::Closed)
     }
 
-    pub(super) fn slot_at(&mut self, index: u32) -> Option<&mut Slot> {
+    pub(super) fn slot_at(&mut self, index: u32) -> Option<&mut ConnectionSlot> {
         slot_mut(&mut self.slots, index)
     }
-}
-
-impl Slot {
-    /// When its timers are to be looked at.
-    pub(super) fn due(&mut self) -> Option<Instant> {
-        let at = self.quic.poll_timeout()?;
-        let until = self.patience.until.filter(|_| self.phase == Phase::Open);
-        Some(until.map_or(at, |until| at.max(until)))
-    }
-
-    /// Something was handed to the socket.
-    pub(super) fn transmitted(&mut self, now: Instant) {
-        let patience = &mut self.patience;
-        if patience.spoken && patience.most != Duration::ZERO {
-            let lost = self.quic.stats().path.lost_packets;
-            if std::mem::replace(&mut patience.lost, lost) != lost {
-                patience.from = now + AFTER_LOSS;
-            }
-            patience.until = (patience.from <= now).then_some(now + patience.most);
-        }
-        patience.spoken = false;
-    }
-}
-
-/// An agent rests after three good ticks.
-const NEW: Duration = Duration::from_secs(3);
-/// As long as an agent does not rest then.
-const AFTER_LOSS: Duration = Duration::from_secs(30);
-
-/// A function, not a method, so that other fields of the link stay free to use.
-pub(super) fn slot_mut(slots: &mut [Option<Box<Slot>>], index: u32) -> Option<&mut Slot> {
-    slots.get_mut(index as usize)?.as_deref_mut()
 }

@@ -1,26 +1,27 @@
-//! What a link says: events, reasons, counters, and the datagrams that go in and out.
+//! The inputs and outputs of a link: events, errors, counters and datagrams.
 
-use super::{Alpn, ConnId, StreamId};
-use super::{CODE_EXPIRED, IDLE_TIMEOUT};
-use crate::pki::{PkiError, Subject};
+use super::alpn::Alpn;
+use super::slot::ConnId;
+use super::transport::IDLE_TIMEOUT;
+use crate::pki::{CertificateSubject, PkiError};
 use bytes::BytesMut;
-use quinn_proto::{ConnectionError, TransportErrorCode, VarInt};
+use quinn_proto::{ConnectionError, StreamId, TransportErrorCode, VarInt};
 use std::net::{IpAddr, SocketAddr};
 
-/// What happened on a link since it was last asked.
+/// Something that happened on a link, as returned by [`super::QuicLink::poll`].
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Event {
-    /// A handshake is complete and the peer is who it must be.
+pub enum LinkEvent {
+    /// A handshake is complete and the peer has been admitted.
     Connected {
         /// The connection.
         conn: ConnId,
         /// The peer's address.
         remote: SocketAddr,
-        /// As what.
+        /// The negotiated protocol.
         alpn: Alpn,
-        /// What the peer's certificate says; `None` only for one that enrols.
-        subject: Option<Subject>,
-        /// A client's certificate is good up to this second; `None` for one that enrols.
+        /// The subject of the peer's certificate; `None` only for an enrolling client.
+        subject: Option<CertificateSubject>,
+        /// The last second in which the peer's certificate is valid; `None` for an enrolling client.
         expires_s: Option<u64>,
     },
     /// The peer opened a bidirectional stream. `Readable` follows if there is something to read.
@@ -37,70 +38,70 @@ pub enum Event {
         /// The stream.
         stream: StreamId,
     },
-    /// A `send` that took less than all may go on, or the peer wants no more (`send` says so).
+    /// A blocked `send` can continue, or the peer has stopped the stream, which `send` then reports.
     Writable {
         /// The connection.
         conn: ConnId,
         /// The stream.
         stream: StreamId,
     },
-    /// After `open` gave `None`: it may give a stream now.
+    /// The peer allows more streams, so an `open` that returned `None` can be retried.
     Room {
         /// The connection.
         conn: ConnId,
     },
-    /// The connection is over, by the peer or the network; not sent for one's own `Link::close`.
+    /// The peer or the network ended the connection. Not raised by [`super::QuicLink::close`].
     /// A client sees it also for a connection that was never `Connected`.
     Closed {
         /// The connection, which is unknown from now on.
         conn: ConnId,
-        /// Why.
-        why: Why,
+        /// The reason.
+        why: CloseReason,
     },
 }
 
 /// Why a connection is over.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum Why {
+pub enum CloseReason {
     /// Nothing was heard for [`IDLE_TIMEOUT`].
     #[error("nothing was heard from the peer for {} s", IDLE_TIMEOUT.as_secs())]
     Silence,
-    /// The peer's application closed it, with these words.
+    /// The peer's application closed it, with this reason.
     #[error("closed by the peer: {0}")]
     Peer(String),
     /// The peer has forgotten it (it restarted).
     #[error("the peer has restarted")]
     Reset,
-    /// A certificate was not believed.
+    /// A certificate was rejected.
     #[error(transparent)]
-    Distrust(#[from] Distrust),
+    Distrust(#[from] DistrustReason),
     /// The handshake or the protocol failed, on this side or the peer's.
     #[error("{0}")]
     Failed(String),
 }
 
-/// Whose certificate was not believed, why, and what to do.
+/// Which certificate was rejected and why. The messages say what to do about it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum Distrust {
-    /// The broker refuses this side's: it is past its end and past the time for renewals.
+pub enum DistrustReason {
+    /// The broker rejects this side's certificate: it has expired, and so has the grace period.
     #[error(
-        "the broker refuses this certificate, which has expired: enrol anew with a token of \
+        "the broker refuses this certificate, which has expired: enrol again with a token of \
          `strobe token create` (--token), or set the clocks right"
     )]
     Expired,
-    /// The broker refuses this side's: another authority signed it, or it was changed.
+    /// The broker rejects this side's certificate: another authority signed it, or it was altered.
     #[error(
         "the broker refuses this certificate, which its authority did not sign: this is another \
-         fleet's broker, or enrol anew with a token of `strobe token create` (--token)"
+         fleet's broker, or enrol again with a token of `strobe token create` (--token)"
     )]
     Foreign,
-    /// The broker's is past its end by this machine's clock.
+    /// The broker's certificate has expired, by this machine's clock.
     #[error(
         "the broker's certificate has expired: set this machine's clock right, or the broker's \
          and restart it"
     )]
     BrokerExpired,
-    /// The broker's was signed by another authority than this side's or the token's.
+    /// The broker's certificate is not signed by this side's authority, or the token's.
     #[error(
         "the broker's certificate is not signed by this fleet's authority: check the address, or \
          enrol with a token of that broker's `strobe token create` (--token)"
@@ -111,10 +112,10 @@ pub enum Distrust {
     NotBroker,
 }
 
-/// How far [`super::Link::recv`] came.
+/// How far [`super::QuicLink::recv`] got.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Received {
-    /// All there was; `Readable` tells of more.
+pub enum ReceiveProgress {
+    /// Everything available was read. Wait for `Readable`.
     Blocked,
     /// There is more: call again when there is time.
     More,
@@ -126,41 +127,41 @@ pub enum Received {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum StreamError {
     /// The connection is over.
-    #[error("the connection is over")]
+    #[error("the connection is closed")]
     Gone,
-    /// The stream is over: finished, reset or stopped, here or there.
-    #[error("the stream is over")]
+    /// The stream was finished, reset or stopped, by either side.
+    #[error("the stream is closed")]
     Closed,
 }
 
-/// Why a link could not be made, or a connection not begun.
+/// Why a link could not be created, or a connection not started.
 #[derive(Debug, thiserror::Error)]
 pub enum LinkError {
-    /// The identity's keys do not fit TLS.
+    /// TLS rejects the identity's key or certificates.
     #[error("the identity cannot be used: {0}")]
     Tls(String),
-    /// Reading a certificate.
+    /// A certificate could not be read.
     #[error(transparent)]
     Pki(#[from] PkiError),
-    /// A server or a client that is not enrolling without an identity.
+    /// There is no identity, which everything except enrolling needs.
     #[error("{0} needs an identity: enrol first")]
     NoIdentity(&'static str),
     /// Too many connections.
-    #[error("{0} connections are open, which is the bound")]
+    #[error("{0} connections are open, which is the limit")]
     Full(usize),
     /// quinn-proto refused to begin.
     #[error("cannot connect to {remote}: {why}")]
     Connect {
-        /// To where.
+        /// The address that was dialled.
         remote: SocketAddr,
-        /// Its words.
+        /// quinn-proto's message.
         why: String,
     },
 }
 
-/// What was refused or failed, since the start.
+/// Counts of refused and failed connections since the link was created.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Counters {
+pub struct LinkCounters {
     /// Connections refused because there were `connections_max`.
     pub refused_full: u64,
     /// Handshakes answered with a demand to prove the address first.
@@ -171,9 +172,9 @@ pub struct Counters {
     pub refused_role: u64,
 }
 
-/// What went over a connection.
+/// Counts of the traffic on one connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Traffic {
+pub struct TrafficCounts {
     /// Datagrams sent.
     pub sent: u64,
     /// Datagrams received.
@@ -184,8 +185,8 @@ pub struct Traffic {
 
 /// A datagram that came in.
 #[derive(Debug)]
-pub struct Datagram {
-    /// From whom.
+pub struct IncomingDatagram {
+    /// The sender's address.
     pub from: SocketAddr,
     /// To which of this machine's addresses, if known.
     pub to: Option<IpAddr>,
@@ -195,10 +196,10 @@ pub struct Datagram {
     pub bytes: BytesMut,
 }
 
-/// Datagrams to send; their bytes are in the buffer given to `Link::transmit`.
+/// Datagrams to send. Their bytes are in the buffer given to [`super::QuicLink::transmit`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Transmit {
-    /// To whom.
+pub struct OutgoingDatagrams {
+    /// The destination address.
     pub to: SocketAddr,
     /// From which of this machine's addresses, if it matters.
     pub from: Option<IpAddr>,
@@ -210,66 +211,77 @@ pub struct Transmit {
     pub segment_bytes: Option<usize>,
 }
 
-impl Why {
+impl CloseReason {
     pub(super) fn of(error: &ConnectionError) -> Self {
         match error {
             ConnectionError::TimedOut => Self::Silence,
             ConnectionError::Reset => Self::Reset,
-            ConnectionError::TransportError(error) if let Some(why) = mine(error.code) => {
+            // A `TransportError` was raised on this side, a `ConnectionClosed` by the peer's transport.
+            ConnectionError::TransportError(error)
+                if let Some(why) = local_distrust(error.code) =>
+            {
                 Self::Distrust(why)
             }
             ConnectionError::ConnectionClosed(close)
-                if let Some(why) = theirs(close.error_code) =>
+                if let Some(why) = remote_distrust(close.error_code) =>
             {
                 Self::Distrust(why)
             }
+            // Expiry that is found after the handshake, as in a resumed session, has no TLS alert.
             ConnectionError::ApplicationClosed(close)
                 if close.error_code == VarInt::from_u32(CODE_EXPIRED) =>
             {
-                Self::Distrust(Distrust::Expired)
+                Self::Distrust(DistrustReason::Expired)
             }
             ConnectionError::ApplicationClosed(close) => {
-                Self::Peer(clip(&String::from_utf8_lossy(&close.reason)))
+                // The peer chose these bytes, and they will end up in a log.
+                Self::Peer(sanitize_reason(&String::from_utf8_lossy(&close.reason)))
             }
             other @ (ConnectionError::VersionMismatch
             | ConnectionError::TransportError(_)
             | ConnectionError::ConnectionClosed(_)
             | ConnectionError::LocallyClosed
-            | ConnectionError::CidsExhausted) => Self::Failed(clip(&other.to_string())),
+            | ConnectionError::CidsExhausted) => Self::Failed(sanitize_reason(&other.to_string())),
         }
     }
 }
 
-/// What this side found wrong with the broker's certificate, by the alert it sent (RFC 8446, 6.2).
-fn mine(code: TransportErrorCode) -> Option<Distrust> {
+/// Interprets the TLS alert with which this side rejected the broker's certificate (RFC 8446, 6.2).
+fn local_distrust(code: TransportErrorCode) -> Option<DistrustReason> {
     match alert(code)? {
-        CERTIFICATE_EXPIRED => Some(Distrust::BrokerExpired),
-        UNKNOWN_CA => Some(Distrust::BrokerForeign),
-        BAD_CERTIFICATE | UNSUPPORTED_CERTIFICATE => Some(Distrust::NotBroker),
+        CERTIFICATE_EXPIRED => Some(DistrustReason::BrokerExpired),
+        UNKNOWN_CA => Some(DistrustReason::BrokerForeign),
+        BAD_CERTIFICATE | UNSUPPORTED_CERTIFICATE => Some(DistrustReason::NotBroker),
         _ => None,
     }
 }
 
-/// What the broker found wrong with this side's, by the alert it sent.
-fn theirs(code: TransportErrorCode) -> Option<Distrust> {
+/// Interprets the TLS alert with which the broker rejected this side's certificate.
+fn remote_distrust(code: TransportErrorCode) -> Option<DistrustReason> {
     match alert(code)? {
-        CERTIFICATE_EXPIRED => Some(Distrust::Expired),
+        CERTIFICATE_EXPIRED => Some(DistrustReason::Expired),
         UNKNOWN_CA | BAD_CERTIFICATE | UNSUPPORTED_CERTIFICATE | DECRYPT_ERROR => {
-            Some(Distrust::Foreign)
+            Some(DistrustReason::Foreign)
         }
         _ => None,
     }
 }
 
-/// QUIC carries TLS alerts as 0x100 and the alert (RFC 9001, 4.8).
+/// Extracts the TLS alert, which QUIC carries as 0x100 plus its number (RFC 9001, 4.8).
 fn alert(code: TransportErrorCode) -> Option<u8> {
     u64::from(code).checked_sub(0x100).and_then(|alert| u8::try_from(alert).ok())
 }
 
-/// A text for a log or a close frame: bounded, one line, nothing that moves a terminal's cursor.
-pub(super) fn clip(text: &str) -> String {
+/// Makes a text safe for a log or a close frame: bounded, and without control characters.
+pub(super) fn sanitize_reason(text: &str) -> String {
     text.chars().filter(|c| !c.is_control()).take(WHY_CHARS_MAX).collect()
 }
+
+// The application error codes with which connections are closed and streams reset.
+pub(super) const CODE_CLOSED: u32 = 0;
+pub(super) const CODE_REFUSED: u32 = 1;
+pub(super) const CODE_RESET: u32 = 2;
+pub(super) const CODE_EXPIRED: u32 = 3;
 
 const BAD_CERTIFICATE: u8 = 42;
 const UNSUPPORTED_CERTIFICATE: u8 = 43;

@@ -1,11 +1,11 @@
-//! A UDP socket for a [`Link`]: batches in and out, with the kernel's segmentation offload (GSO,
+//! A UDP socket for a [`QuicLink`]: batches in and out, with the kernel's segmentation offload (GSO,
 //! GRO) where it has it. Measured on Linux 6.18: 3.6 → 1.1 µs a datagram sent, 0.96 → 0.28
-//! received (DESIGN §2).
+//! received.
 //!
-//! What the kernel refuses to send (an MTU probe that is too long, no route) is dropped and
-//! counted: QUIC sends it again. What it cannot take now is kept and sent first next time.
+//! Datagrams that the kernel rejects (an oversized MTU probe, no route) are dropped and counted, and QUIC
+//! retransmits their content. Those it has no buffer space for are kept and sent first next time.
 
-use super::{Datagram, Link, Transmit};
+use super::{IncomingDatagram, OutgoingDatagrams, QuicLink};
 use bytes::BytesMut;
 use mio::net::UdpSocket;
 use nix::sys::socket::{setsockopt, sockopt};
@@ -15,14 +15,14 @@ use std::io::{self, IoSliceMut};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// What a socket is made of.
+/// The configuration of a link's socket.
 #[derive(Clone, Copy, Debug)]
 pub struct SocketConfig {
     /// Where to listen; port 0 is any.
     pub bind: SocketAddr,
     /// Whether many datagrams may go in one call.
-    pub offload: Offload,
-    /// Calls' worth of receive buffers, 64 KiB each with offload: 1 for an agent, 32 for a broker.
+    pub offload: OffloadMode,
+    /// The number of receive buffers, 64 KiB each with offload: 1 for an agent, 32 for a broker.
     pub batch: usize,
     /// Size asked for the kernel's buffers, each way; 0 leaves them as they are.
     pub kernel_bytes: usize,
@@ -30,100 +30,103 @@ pub struct SocketConfig {
 
 /// Whether to use GSO and GRO.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Offload {
+pub enum OffloadMode {
     /// Where the kernel has them.
     Auto,
     /// Never: one datagram a call, for network drivers that get it wrong.
     Off,
 }
 
-/// How far [`Socket::receive`] or [`Socket::transmit`] came.
+/// How far [`LinkSocket::receive`] or [`LinkSocket::transmit`] got.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Progress {
-    /// All there was: wait for the socket, or for the link.
+pub enum SocketProgress {
+    /// Nothing is left to do: wait for the socket or the link's timeout.
     Idle,
     /// The kernel's send buffer is full: wait until the socket is writable.
     Blocked,
-    /// Enough for one turn: see to the rest of the loop, then call again without waiting.
+    /// The budget of one turn is used up: run the rest of the loop, then call again without waiting.
     More,
 }
 
-/// When datagrams are read, and since when they may have waited.
+/// The clock readings needed to work out when waiting datagrams arrived.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Late {
-    /// Now.
+pub struct ReceiveTime {
+    /// The current monotonic time.
     pub now: Instant,
-    /// When the socket was read before: nothing that is there came earlier.
+    /// When the socket was last read. No waiting datagram arrived before that.
     pub since: Instant,
-    /// Now, on the kernel's wall clock, since 1970.
+    /// The current wall time since 1970, which is the clock of the kernel's timestamps.
     pub wall: Duration,
 }
 
 /// The UDP socket below a link, with its offloads.
-pub struct Socket {
+pub struct LinkSocket {
     io: UdpSocket,
     state: UdpSocketState,
-    offload: Offload,
+    offload: OffloadMode,
     receive: Vec<Vec<u8>>,
     out: Vec<u8>,
-    /// What the kernel could not take, in `out`.
-    waiting: Option<Transmit>,
+    /// Datagrams that the kernel had no room for. Their bytes are in `out`.
+    blocked: Option<OutgoingDatagrams>,
     dropped: u64,
 }
 
-impl Socket {
-    /// Binds.
+impl LinkSocket {
+    /// Binds a UDP socket and sets up its offloads and buffers.
     ///
     /// # Errors
-    /// The system's.
+    /// The socket could not be bound or configured.
     pub fn bind(config: &SocketConfig) -> io::Result<Self> {
         let io = UdpSocket::bind(config.bind)?;
         let state = UdpSocketState::new(UdpSockRef::from(&io))?;
-        if config.offload == Offload::Off {
-            // A kernel without the option refuses, and then it is off already.
+
+        if config.offload == OffloadMode::Off {
+            // This fails on a kernel without GRO, where it is off anyway.
             let _ = setsockopt(&io, sockopt::UdpGroSegment, &false);
         }
         if config.kernel_bytes != 0 {
-            // Only a wish: the kernel clamps it to its own bound.
+            // This is only a request: the kernel clamps it to its own limit.
             let _ = state.set_recv_buffer_size(UdpSockRef::from(&io), config.kernel_bytes);
             let _ = state.set_send_buffer_size(UdpSockRef::from(&io), config.kernel_bytes);
         }
+
+        // With GRO, one buffer receives many datagrams joined together.
         let buffer_bytes = match config.offload {
-            Offload::Auto if 1 < state.gro_segments() => GRO_BYTES,
-            Offload::Auto | Offload::Off => DATAGRAM_BYTES,
+            OffloadMode::Auto if 1 < state.gro_segments() => GRO_BYTES,
+            OffloadMode::Auto | OffloadMode::Off => DATAGRAM_BYTES,
         };
-        // Zeroed by the kernel when it is first used, which most of it never is.
+        // Zeroed pages cost memory only once they are touched, and most of these never are.
         let receive =
             (0..config.batch.clamp(1, BATCH_SIZE)).map(|_| vec![0; buffer_bytes]).collect();
         let offload = config.offload;
-        Ok(Self { io, state, offload, receive, out: Vec::new(), waiting: None, dropped: 0 })
+        Ok(Self { io, state, offload, receive, out: Vec::new(), blocked: None, dropped: 0 })
     }
 
-    /// To register with a `mio::Poll` (readable and writable).
+    /// Returns the socket, to be registered with a `mio::Poll` as readable and writable.
     pub fn source(&mut self) -> &mut UdpSocket {
         &mut self.io
     }
 
-    /// Where it is bound.
+    /// Returns the address that the socket is bound to.
     ///
     /// # Errors
-    /// The system's.
+    /// The system call failed.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         self.io.local_addr()
     }
 
-    /// Whether the kernel never cuts its datagrams in pieces ([`super::LinkConfig`]).
+    /// Returns whether the kernel never fragments datagrams ([`super::LinkConfig::whole_datagrams`]).
     #[must_use]
     pub fn keeps_datagrams_whole(&self) -> bool {
         !self.state.may_fragment()
     }
 
-    /// Datagrams that go in one call at most: 1 without offload.
+    /// Returns the maximum number of datagrams per send call, which is 1 without offload.
     #[must_use]
     pub fn segments(&self) -> usize {
         match self.offload {
-            Offload::Auto => self.state.max_gso_segments().min(SEGMENTS_MAX),
-            Offload::Off => 1,
+            OffloadMode::Auto => self.state.max_gso_segments().min(SEGMENTS_MAX),
+            OffloadMode::Off => 1,
         }
     }
 
@@ -137,65 +140,80 @@ impl Socket {
     ///
     /// # Errors
     /// The socket is broken.
-    pub fn receive(&mut self, now: Instant, link: &mut Link) -> io::Result<Progress> {
-        self.receive_late(Late { now, since: now, wall: Duration::ZERO }, link)
+    pub fn receive(&mut self, now: Instant, link: &mut QuicLink) -> io::Result<SocketProgress> {
+        self.receive_late(ReceiveTime { now, since: now, wall: Duration::ZERO }, link)
     }
 
-    /// [`Self::receive`] for one who looks seldom: `link` is told of each datagram as of when the
-    /// kernel had it, so that round trips are what they are.
+    /// Like [`Self::receive`], for a caller that reads the socket rarely. Each datagram is passed on with
+    /// the time at which the kernel received it, so that round-trip estimates stay accurate.
     ///
     /// # Errors
     /// The socket is broken.
-    pub fn receive_late(&mut self, mut late: Late, link: &mut Link) -> io::Result<Progress> {
+    pub fn receive_late(
+        &mut self,
+        mut late: ReceiveTime,
+        link: &mut QuicLink,
+    ) -> io::Result<SocketProgress> {
         let mut meta = [RecvMeta::default(); BATCH_SIZE];
         for _ in 0..TURN_CALLS {
+            // The slices live in a fixed array, so that no list is allocated for each call.
             let buffers = self.receive.len();
             let mut slices: [IoSliceMut<'_>; BATCH_SIZE] =
                 std::array::from_fn(|_| IoSliceMut::new(&mut []));
             for (slice, buffer) in slices.iter_mut().zip(&mut self.receive) {
                 *slice = IoSliceMut::new(buffer);
             }
+
             let batch = slices.get_mut(..buffers).unwrap_or_default();
             let count = match self.state.recv(UdpSockRef::from(&self.io), batch, &mut meta) {
                 Ok(count) => count,
                 Err(error) => match error.kind() {
-                    io::ErrorKind::WouldBlock => return Ok(Progress::Idle),
-                    // The second is an ICMP answer to something sent before.
+                    io::ErrorKind::WouldBlock => return Ok(SocketProgress::Idle),
+                    // `ConnectionRefused` is the ICMP reply to an earlier datagram; the socket is fine.
                     io::ErrorKind::Interrupted | io::ErrorKind::ConnectionRefused => continue,
                     _ => return Err(error),
                 },
             };
+
             for (meta, buffer) in meta.iter().zip(&self.receive).take(count) {
-                late.since = late.came(meta.timestamp);
+                // Advancing `since` keeps the times that the link sees from going backwards.
+                late.since = late.arrival(meta.timestamp);
                 deliver(late.since, link, meta, buffer);
             }
+
             if count < buffers {
-                // The kernel had no more: asking again would only say so.
-                return Ok(Progress::Idle);
+                // A short batch means that the queue is empty, which saves the call that would say so.
+                return Ok(SocketProgress::Idle);
             }
         }
-        Ok(Progress::More)
+
+        // mio is edge-triggered: datagrams left in the queue raise no new event, so the caller must not
+        // wait.
+        Ok(SocketProgress::More)
     }
 
-    /// Sends what `link` has to send, at most `TURN_CALLS` times `batch` calls.
-    pub fn transmit(&mut self, now: Instant, link: &mut Link) -> Progress {
+    /// Sends what `link` has to send, in at most `TURN_CALLS` times `BATCH_SIZE` calls.
+    pub fn transmit(&mut self, now: Instant, link: &mut QuicLink) -> SocketProgress {
         let segments = self.segments();
         for _ in 0..TURN_CALLS * BATCH_SIZE {
-            if self.waiting.is_none() {
+            // The link already counts blocked datagrams as sent, so they go out before it is asked for
+            // more.
+            if self.blocked.is_none() {
                 self.out.clear();
-                self.waiting = link.transmit(now, segments, &mut self.out);
+                self.blocked = link.transmit(now, segments, &mut self.out);
             }
-            let Some(transmit) = self.waiting else { return Progress::Idle };
+
+            let Some(transmit) = self.blocked else { return SocketProgress::Idle };
             if !self.send(&transmit) {
-                return Progress::Blocked;
+                return SocketProgress::Blocked;
             }
-            self.waiting = None;
+            self.blocked = None;
         }
-        Progress::More
+        SocketProgress::More
     }
 
-    /// Whether the datagrams are off one's hands.
-    fn send(&mut self, transmit: &Transmit) -> bool {
+    /// Returns whether the datagrams were sent or dropped. If not, they have to be tried again.
+    fn send(&mut self, transmit: &OutgoingDatagrams) -> bool {
         let outgoing = quinn_udp::Transmit {
             destination: transmit.to,
             ecn: EcnCodepoint::from_bits(transmit.ecn),
@@ -203,6 +221,7 @@ impl Socket {
             segment_size: transmit.segment_bytes,
             src_ip: transmit.from,
         };
+
         loop {
             match self.state.try_send(UdpSockRef::from(&self.io), &outgoing) {
                 Ok(()) => return true,
@@ -210,6 +229,7 @@ impl Socket {
                     io::ErrorKind::Interrupted => {}
                     io::ErrorKind::WouldBlock => return false,
                     _ => {
+                        // The socket serves all connections, so one unreachable peer must not hold it up.
                         self.dropped += 1;
                         return true;
                     }
@@ -219,16 +239,16 @@ impl Socket {
     }
 }
 
-impl Late {
-    /// When a datagram with this stamp came; a clock that was set leads nowhere but to `since` or
-    /// `now`.
-    fn came(self, stamp: Option<Duration>) -> Instant {
+impl ReceiveTime {
+    /// Converts a kernel timestamp to an arrival time. The result stays between `since` and `now` even if
+    /// the wall clock was stepped.
+    fn arrival(self, stamp: Option<Duration>) -> Instant {
         let waited = stamp.map_or(Duration::ZERO, |stamp| self.wall.saturating_sub(stamp));
         self.now.checked_sub(waited).map_or(self.since, |came| came.max(self.since))
     }
 }
 
-impl fmt::Debug for Socket {
+impl fmt::Debug for LinkSocket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Socket")
             .field("io", &self.io)
@@ -238,15 +258,19 @@ impl fmt::Debug for Socket {
     }
 }
 
-fn deliver(now: Instant, link: &mut Link, meta: &RecvMeta, buffer: &[u8]) {
+/// Splits a buffer that GRO has coalesced, and passes each datagram to `link`.
+fn deliver(now: Instant, link: &mut QuicLink, meta: &RecvMeta, buffer: &[u8]) {
     let mut bytes = buffer.get(..meta.len).unwrap_or(buffer);
-    // A datagram without bytes has a stride of 0, and says nothing.
+
+    // An empty datagram has a stride of 0, with which the loop would never advance.
     while !bytes.is_empty() && meta.stride != 0 {
         let (one, rest) = bytes.split_at_checked(meta.stride).unwrap_or((bytes, &[]));
         bytes = rest;
+
+        // quinn-proto decrypts in place and keeps the bytes, so it gets a copy and the buffer is reused.
         link.handle(
             now,
-            Datagram {
+            IncomingDatagram {
                 from: meta.addr,
                 to: meta.dst_ip,
                 ecn: meta.ecn.map_or(0, |ecn| ecn as u8),

@@ -1,28 +1,32 @@
-//! A connection's streams: opened, written, read, ended.
+//! Opening, writing, reading and ending the streams of a connection.
 
-use super::{CODE_RESET, ConnId, Link, RECV_BYTES, Received, StreamError, StreamId};
-use crate::message::Reader;
+use super::endpoint::QuicLink;
+use super::event::{CODE_RESET, ReceiveProgress, StreamError};
+use super::slot::ConnId;
+use crate::message::MessageReader;
 use bytes::Bytes;
-use quinn_proto::{Dir, FinishError, ReadError, ReadableError, VarInt, WriteError};
+use quinn_proto::{Dir, FinishError, ReadError, ReadableError, StreamId, VarInt, WriteError};
 
-impl Link {
-    /// Opens a bidirectional stream; `None` while the peer allows no more, or it is over. The
-    /// peer learns of it with the first `send`.
+impl QuicLink {
+    /// Opens a bidirectional stream, which the peer learns of with the first `send`. Returns `None` if the
+    /// peer allows no more streams for now, or the connection is closed.
     pub fn open(&mut self, conn: ConnId) -> Option<StreamId> {
         self.slot(conn)?.quic.streams().open(Dir::Bi)
     }
 
-    /// What is sent on the stream goes when the others of its connection have nothing to send.
+    /// Lowers the stream's priority: it sends only when the connection's other streams have nothing to
+    /// send.
     pub fn yield_to_others(&mut self, conn: ConnId, stream: StreamId) {
         if let Some(slot) = self.slot(conn) {
-            // It fails when the stream is over, and then it is no matter.
+            // This fails only for a closed stream, whose priority does not matter.
             let _ = slot.quic.send_stream(stream).set_priority(-1);
         }
     }
 
-    /// Gives the stream as much of `chunks` as it takes, in order, and returns how many bytes that
-    /// was; taken chunks are left empty, one taken in part is advanced. Less than all: wait for
-    /// `Event::Writable`.
+    /// Writes as much of `chunks` as the stream accepts, and returns the number of bytes.
+    ///
+    /// Written chunks are left empty, and a partly written one is advanced. If anything remains, wait for
+    /// [`super::LinkEvent::Writable`].
     ///
     /// # Errors
     /// The stream or its connection is over.
@@ -35,11 +39,12 @@ impl Link {
         let slot = self.slot(conn).ok_or(StreamError::Gone)?;
         let mut to = slot.quic.send_stream(stream);
         let mut taken = 0;
-        // Until all is taken or it blocks: only who was blocked is told of room.
+
+        // A partial write is not enough to stop at: only a writer that saw `Blocked` gets `Writable`.
         loop {
             match to.write_chunks(chunks) {
                 Ok(written) => taken += written.bytes,
-                // While the whole connection is full, this is said of a stream that the peer stopped too.
+                // While the connection's window is full, a stopped stream is reported as `Blocked` too.
                 Err(WriteError::Blocked) if matches!(to.stopped(), Ok(Some(_))) => {
                     return Err(StreamError::Closed);
                 }
@@ -52,13 +57,15 @@ impl Link {
                 break;
             }
         }
-        slot.patience.spoken = true;
+
+        // Nothing leaves before the next transmit, so that is when the acknowledgement deadline starts.
+        slot.ack_deadline.has_unsent_data = true;
         self.enqueue(conn.index);
         Ok(taken)
     }
 
-    /// Moves what has come into `reader`, at most [`RECV_BYTES`] at once. The end is said again to who
-    /// asks again: a stream may be told readable once for each of its datagrams, after all were read.
+    /// Moves up to [`RECV_BYTES`] of received data into `reader`. After the end of the stream, every call
+    /// returns `Finished`.
     ///
     /// # Errors
     /// The stream was reset, or its connection is over.
@@ -66,68 +73,79 @@ impl Link {
         &mut self,
         conn: ConnId,
         stream: StreamId,
-        reader: &mut Reader,
-    ) -> Result<Received, StreamError> {
+        reader: &mut MessageReader,
+    ) -> Result<ReceiveProgress, StreamError> {
         let slot = self.slot(conn).ok_or(StreamError::Gone)?;
         let mut from = slot.quic.recv_stream(stream);
         let mut chunks = match from.read(true) {
             Ok(chunks) => chunks,
-            Err(ReadableError::ClosedStream) => return Ok(Received::Finished),
+            // `Readable` may be raised once per datagram, so it can come after the end has been read.
+            Err(ReadableError::ClosedStream) => return Ok(ReceiveProgress::Finished),
             Err(ReadableError::IllegalOrderedRead) => return Err(StreamError::Closed),
         };
+
+        // The budget keeps one fast sender from taking the whole turn of the loop.
         let mut room = RECV_BYTES;
         let outcome = loop {
+            // Data that is left unread raises no new `Readable`, so the caller is told to come back.
             if room == 0 {
-                break Ok(Received::More);
+                break Ok(ReceiveProgress::More);
             }
             match chunks.next(room) {
                 Ok(Some(chunk)) => {
                     room = room.saturating_sub(chunk.bytes.len());
                     reader.push(&chunk.bytes);
                 }
-                Ok(None) => break Ok(Received::Finished),
-                Err(ReadError::Blocked) => break Ok(Received::Blocked),
+                Ok(None) => break Ok(ReceiveProgress::Finished),
+                Err(ReadError::Blocked) => break Ok(ReceiveProgress::Blocked),
                 Err(ReadError::Reset(_)) => break Err(StreamError::Closed),
             }
         };
+
+        // Reading frees flow-control credit, which the peer may be waiting for.
         if chunks.finalize().should_transmit() {
             self.enqueue(conn.index);
         }
         outcome
     }
 
-    /// What is sent on this stream goes before what waits on others of the connection.
+    /// Raises the stream's priority above that of the connection's other streams.
     pub fn prefer(&mut self, conn: ConnId, stream: StreamId) {
         if let Some(slot) = self.slot(conn) {
-            // It fails when the stream is over, and then nothing is sent on it.
+            // This fails only for a closed stream, whose priority does not matter.
             let _ = slot.quic.send_stream(stream).set_priority(PREFERRED);
         }
     }
 
-    /// Says that nothing will follow on the stream; what was sent still arrives.
+    /// Ends the sending side of the stream. What was written is still delivered.
     pub fn finish(&mut self, conn: ConnId, stream: StreamId) {
         if let Some(slot) = self.slot(conn) {
-            // It fails when the stream is over already, which is what was wanted.
+            // This fails only if the stream has ended already.
             let _ = slot.quic.send_stream(stream).finish();
             self.enqueue(conn.index);
         }
     }
 
-    /// Lets go of a stream that its owner forgets: what was finished still arrives, all else of it is given
-    /// up in both directions. One that is only forgotten counts among the peer's open ones for ever.
+    /// Releases a stream that its owner is done with. If it was finished, its data is still delivered;
+    /// everything else is abandoned in both directions.
+    ///
+    /// A stream that is forgotten without this counts against the peer's limit for ever.
     pub fn release(&mut self, conn: ConnId, stream: StreamId) {
         let Some(slot) = self.slot(conn) else { return };
         let mut to = slot.quic.send_stream(stream);
+
+        // `finish` serves as a test here: `ClosedStream` means that the owner has ended the stream itself.
         if !matches!(to.finish(), Err(FinishError::ClosedStream)) {
             // It cannot fail: the stream was open a moment ago.
             let _ = to.reset(VarInt::from_u32(CODE_RESET));
         }
-        // It fails when all was read, and then it is no matter.
+
+        // This fails if everything was read, and then there is nothing to stop.
         let _ = slot.quic.recv_stream(stream).stop(VarInt::from_u32(CODE_RESET));
         self.enqueue(conn.index);
     }
 
-    /// Gives the stream up in both directions; what was not delivered is dropped.
+    /// Abandons the stream in both directions, dropping what was not delivered.
     pub fn reset(&mut self, conn: ConnId, stream: StreamId) {
         if let Some(slot) = self.slot(conn) {
             // Both fail only when that direction is over already.
@@ -138,5 +156,8 @@ impl Link {
     }
 }
 
-/// Others have 0.
+/// Bytes that one [`QuicLink::recv`] moves at most.
+pub const RECV_BYTES: usize = 64 << 10;
+
+/// The priority of a preferred stream; the default is 0.
 const PREFERRED: i32 = 1;

@@ -2,13 +2,21 @@
 //! and reorders datagrams from a seed.
 
 mod certificates;
+mod secrets;
 mod timers;
+mod versions;
 
+use super::endpoint::RESPONSES_MAX;
 use super::*;
 use crate::ids::HostId;
-use crate::message::{Incoming as Said, Message, Reader, encode, frame_prefix};
-use crate::pki::{Authority, Role, Subject, Token};
+use crate::message::{ControlMessage, IncomingMessage, MessageReader, encode, frame_prefix};
+use crate::pki::{
+    CertificateAuthority, CertificateRole, CertificateSubject, EnrolmentToken, TlsIdentity,
+};
 use bytes::{Bytes, BytesMut};
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
 const NOW_S: u64 = 1_790_000_000;
 const LIFETIME_S: u64 = 3600;
@@ -18,8 +26,8 @@ const GRACE_S: u64 = 1800;
 struct Pair {
     now: Instant,
     start: Instant,
-    server: Link,
-    client: Link,
+    server: QuicLink,
+    client: QuicLink,
     flying: Vec<(Instant, bool, Vec<u8>, u8)>,
     seed: u64,
     loss_percent: u64,
@@ -38,8 +46,8 @@ impl Pair {
         Self {
             now,
             start: now,
-            server: Link::new(server).unwrap(),
-            client: Link::new(client).unwrap(),
+            server: QuicLink::new(server).unwrap(),
+            client: QuicLink::new(client).unwrap(),
             flying: Vec::new(),
             seed: 1,
             loss_percent: 0,
@@ -63,7 +71,7 @@ impl Pair {
         self.seed % below
     }
 
-    fn connect(&mut self, dial: &Dial) -> ConnId {
+    fn connect(&mut self, dial: &DialMode) -> ConnId {
         self.client.connect(self.now, Self::server_addr(), dial).unwrap()
     }
 
@@ -105,7 +113,7 @@ impl Pair {
                 false => (&mut self.client, Self::server_addr()),
             };
             let bytes = BytesMut::from(bytes.as_slice());
-            link.handle(now, Datagram { from, to: None, ecn, bytes });
+            link.handle(now, IncomingDatagram { from, to: None, ecn, bytes });
         }
         for (link, ahead_s) in [(&mut self.server, self.server_ahead_s), (&mut self.client, 0)] {
             link.set_wall_s(wall_s + ahead_s);
@@ -125,16 +133,16 @@ impl Pair {
         }
     }
 
-    fn connected_at_server(&mut self) -> (ConnId, Alpn, Option<Subject>) {
+    fn connected_at_server(&mut self) -> (ConnId, Alpn, Option<CertificateSubject>) {
         self.until(10, |pair| match pair.server.poll()? {
-            Event::Connected { conn, alpn, subject, .. } => Some((conn, alpn, subject)),
+            LinkEvent::Connected { conn, alpn, subject, .. } => Some((conn, alpn, subject)),
             other => panic!("{other:?}"),
         })
     }
 
     fn closed_at_client(&mut self) -> String {
         let why = self.until(30, |pair| match pair.client.poll()? {
-            Event::Closed { why, .. } => Some(why.to_string()),
+            LinkEvent::Closed { why, .. } => Some(why.to_string()),
             _ => None,
         });
         assert_eq!(self.server.poll(), None, "the server's owner must not hear of it");
@@ -142,62 +150,64 @@ impl Pair {
     }
 }
 
-fn subject(role: Role) -> Subject {
-    Subject { role, host: HostId(7) }
+fn subject(role: CertificateRole) -> CertificateSubject {
+    CertificateSubject { role, host: HostId(7) }
 }
 
-fn config(side: Side, identity: Option<Identity>) -> LinkConfig {
+fn config(side: LinkSide, identity: Option<TlsIdentity>) -> LinkConfig {
     LinkConfig {
         identity,
         side,
         connections_max: 4,
         whole_datagrams: true,
         wall_s: NOW_S,
-        seed: Some([u8::from(side == Side::Broker); 32]),
-        accept: (side == Side::Broker).then_some(Accept { secret: [5; 32], grace_s: GRACE_S }),
+        seed: Some([u8::from(side == LinkSide::Broker); 32]),
+        accept: (side == LinkSide::Broker)
+            .then_some(AcceptConfig { secret: [5; 32], grace_s: GRACE_S }),
     }
 }
 
-fn server(ca: &Authority) -> LinkConfig {
-    let identity = ca.issue(&subject(Role::Broker), NOW_S, LIFETIME_S).unwrap();
-    config(Side::Broker, Some(identity))
+fn server(ca: &CertificateAuthority) -> LinkConfig {
+    let identity = ca.issue(&subject(CertificateRole::Broker), NOW_S, LIFETIME_S).unwrap();
+    config(LinkSide::Broker, Some(identity))
 }
 
-fn agent(ca: &Authority) -> LinkConfig {
-    let identity = ca.issue(&subject(Role::Agent), NOW_S, LIFETIME_S).unwrap();
-    config(Side::Agent, Some(identity))
+fn agent(ca: &CertificateAuthority) -> LinkConfig {
+    let identity = ca.issue(&subject(CertificateRole::Agent), NOW_S, LIFETIME_S).unwrap();
+    config(LinkSide::Agent, Some(identity))
 }
 
-fn authority() -> Authority {
-    Authority::create(NOW_S).unwrap()
+fn authority() -> CertificateAuthority {
+    CertificateAuthority::create(NOW_S).unwrap()
 }
 
 /// Sends `frames` frames of 1,000 bytes and an `Ack` back for each; checks order and content.
 fn exchange(pair: &mut Pair, frames: usize) {
-    let conn = pair.connect(&Dial::With(Alpn::Agent));
+    let conn = pair.connect(&DialMode::With(Alpn::Agent));
     let (at_server, alpn, who) = pair.connected_at_server();
-    assert_eq!((alpn, who), (Alpn::Agent, Some(subject(Role::Agent))));
+    assert_eq!((alpn, who), (Alpn::Agent, Some(subject(CertificateRole::Agent))));
     let stream = pair.client.open(conn).unwrap();
     let body = |index: usize| vec![u8::try_from(index % 251).unwrap(); 1000];
     let mut waiting: VecDeque<Bytes> = (0..frames)
         .flat_map(|i| [Bytes::copy_from_slice(&frame_prefix(1000)), body(i).into()])
         .collect();
-    let (mut reader, mut seen, mut acks, mut back) = (Reader::default(), 0, Reader::default(), 0);
+    let (mut reader, mut seen, mut acks, mut back) =
+        (MessageReader::default(), 0, MessageReader::default(), 0);
     pair.until(600, |pair| {
         pair.client.send(conn, stream, waiting.make_contiguous()).unwrap();
         waiting.retain(|chunk| !chunk.is_empty());
         let _ = pair.server.recv(at_server, stream, &mut reader);
         while let Some(said) = reader.pull().unwrap() {
-            assert_eq!(said, Said::Frame(body(seen).into()), "frame {seen}");
+            assert_eq!(said, IncomingMessage::Frame(body(seen).into()), "frame {seen}");
             seen += 1;
-            let ack = encode(&Message::Ack { boot: 1, seq: seen as u64 });
+            let ack = encode(&ControlMessage::Ack { boot: 1, seq: seen as u64 });
             assert_eq!(pair.server.send(at_server, stream, &mut [ack.clone()]), Ok(ack.len()));
         }
         let _ = pair.client.recv(conn, stream, &mut acks).unwrap();
         while let Some(said) = acks.pull().unwrap() {
             back += 1;
-            let wanted = Message::Ack { boot: 1, seq: back };
-            assert_eq!(said, Said::Control(Box::new(wanted)));
+            let wanted = ControlMessage::Ack { boot: 1, seq: back };
+            assert_eq!(said, IncomingMessage::Control(Box::new(wanted)));
         }
         (back == frames as u64).then_some(())
     });
@@ -221,9 +231,10 @@ fn frames_and_acks_arrive_in_order_over_a_network_that_loses_doubles_and_reorder
 
 #[test]
 fn silence_ends_a_connection_and_keep_alives_prevent_it() {
-    for (side, role, alpn) in
-        [(Side::Agent, Role::Agent, Alpn::Agent), (Side::Viz, Role::Viz, Alpn::Viz)]
-    {
+    for (side, role, alpn) in [
+        (LinkSide::Agent, CertificateRole::Agent, Alpn::Agent),
+        (LinkSide::Viz, CertificateRole::Viz, Alpn::Viz),
+    ] {
         let ca = authority();
         let identity = ca.issue(&subject(role), NOW_S, LIFETIME_S).unwrap();
         silence(&mut Pair::new(&server(&ca), &config(side, Some(identity))), alpn);
@@ -231,7 +242,7 @@ fn silence_ends_a_connection_and_keep_alives_prevent_it() {
 }
 
 fn silence(pair: &mut Pair, alpn: Alpn) {
-    pair.connect(&Dial::With(alpn));
+    pair.connect(&DialMode::With(alpn));
     pair.connected_at_server();
     let sent = pair.sent;
     let end = pair.now + Duration::from_secs(100);
@@ -244,10 +255,10 @@ fn silence(pair: &mut Pair, alpn: Alpn) {
     pair.loss_percent = 100;
     let began = pair.now;
     let why = pair.until(60, |pair| match pair.server.poll()? {
-        Event::Closed { why, .. } => Some(why),
+        LinkEvent::Closed { why, .. } => Some(why),
         other => panic!("{other:?}"),
     });
-    assert_eq!(why, Why::Silence);
+    assert_eq!(why, CloseReason::Silence);
     assert!(pair.now - began <= IDLE_TIMEOUT + KEEP_ALIVE + Duration::from_secs(1));
     pair.until(60, |pair| (pair.server.connections() == 0).then_some(()));
     assert!(pair.server.timers.is_empty(), "a dead connection leaves no timer");
@@ -259,10 +270,10 @@ fn a_full_endpoint_refuses_and_counts() {
     let mut pair = Pair::new(&server(&ca), &agent(&ca));
     pair.client.connections_max = 10;
     for _ in 0..4 {
-        pair.connect(&Dial::With(Alpn::Agent));
+        pair.connect(&DialMode::With(Alpn::Agent));
         pair.connected_at_server();
     }
-    pair.connect(&Dial::With(Alpn::Agent));
+    pair.connect(&DialMode::With(Alpn::Agent));
     let why = pair.closed_at_client();
     assert!(why.contains("refused"), "{why}");
     // A client with a session ticket says hello in two datagrams.
@@ -272,15 +283,15 @@ fn a_full_endpoint_refuses_and_counts() {
     pair.client.close_all(now, "enough");
     for _ in 0..4 {
         let why = pair.until(10, |pair| match pair.server.poll()? {
-            Event::Closed { why, .. } => Some(why),
+            LinkEvent::Closed { why, .. } => Some(why),
             other => panic!("{other:?}"),
         });
-        assert_eq!(why, Why::Peer("enough".to_owned()));
+        assert_eq!(why, CloseReason::Peer("enough".to_owned()));
     }
     pair.until(10, |pair| (pair.server.connections() == 0).then_some(()));
     assert_eq!(pair.server.handshaking, 0);
-    let conn = pair.connect(&Dial::With(Alpn::Agent));
-    assert_eq!(conn.turn, 6);
+    let conn = pair.connect(&DialMode::With(Alpn::Agent));
+    assert_eq!(conn.generation, 6);
 }
 
 #[test]
@@ -288,7 +299,7 @@ fn many_handshakes_at_once_must_prove_their_address() {
     let ca = authority();
     let mut pair = Pair::new(&server(&ca), &agent(&ca));
     pair.server.handshaking = HANDSHAKES_BEFORE_RETRY;
-    pair.connect(&Dial::With(Alpn::Agent));
+    pair.connect(&DialMode::With(Alpn::Agent));
     pair.connected_at_server();
     assert_eq!(pair.server.counters().retried, 1);
 }
@@ -301,9 +312,13 @@ fn the_second_connection_resumes_the_session() {
     let mut pair = Pair::new(&small(server(&ca)), &small(agent(&ca)));
     let mut bytes = Vec::new();
     for _ in 0..2 {
-        let conn = pair.connect(&Dial::With(Alpn::Agent));
+        let conn = pair.connect(&DialMode::With(Alpn::Agent));
         let (at_server, _, who) = pair.connected_at_server();
-        assert_eq!(who, Some(subject(Role::Agent)), "a resumed session still says who it is");
+        assert_eq!(
+            who,
+            Some(subject(CertificateRole::Agent)),
+            "a resumed session still says who it is"
+        );
         let end = pair.now + Duration::from_secs(1);
         pair.until(10, |pair| (end <= pair.now).then_some(()));
         bytes.push(pair.server.slot(at_server).unwrap().quic.stats().udp_tx.bytes);
@@ -321,19 +336,19 @@ fn a_restarted_broker_says_so_at_once() {
     let ca = authority();
     let server = server(&ca);
     let mut pair = Pair::new(&server, &agent(&ca));
-    let conn = pair.connect(&Dial::With(Alpn::Agent));
+    let conn = pair.connect(&DialMode::With(Alpn::Agent));
     pair.connected_at_server();
     let end = pair.now + Duration::from_secs(2);
     pair.until(10, |pair| (end <= pair.now).then_some(()));
-    pair.server = Link::new(&LinkConfig { seed: Some([9; 32]), ..server }).unwrap();
+    pair.server = QuicLink::new(&LinkConfig { seed: Some([9; 32]), ..server }).unwrap();
     let stream = pair.client.open(conn).unwrap();
     let began = pair.now;
     pair.client.send(conn, stream, &mut [Bytes::from(vec![1; 1000])]).unwrap();
     let why = pair.until(20, |pair| match pair.client.poll()? {
-        Event::Closed { why, .. } => Some(why),
+        LinkEvent::Closed { why, .. } => Some(why),
         _ => None,
     });
-    assert_eq!(why, Why::Reset);
+    assert_eq!(why, CloseReason::Reset);
     assert!(pair.now - began < Duration::from_secs(1), "{:?}", pair.now - began);
 }
 
@@ -345,7 +360,8 @@ fn garbage_changes_nothing() {
     for length in 0..1500_u32 {
         let bytes: Vec<u8> = (0..length).map(|_| u8::try_from(pair.random(256)).unwrap()).collect();
         let bytes = BytesMut::from(bytes.as_slice());
-        pair.server.handle(now, Datagram { from: Pair::client_addr(), to: None, ecn: 0, bytes });
+        pair.server
+            .handle(now, IncomingDatagram { from: Pair::client_addr(), to: None, ecn: 0, bytes });
     }
     assert!(pair.server.responses.len() <= RESPONSES_MAX);
     while pair.server.transmit(now, 1, &mut Vec::new()).is_some() {}
@@ -354,23 +370,24 @@ fn garbage_changes_nothing() {
 
 #[test]
 fn over_real_sockets_with_and_without_offload() {
-    for (offload, batch) in [(Offload::Auto, 32), (Offload::Off, 1), (Offload::Auto, 1)] {
+    for (offload, batch) in [(OffloadMode::Auto, 32), (OffloadMode::Off, 1), (OffloadMode::Auto, 1)]
+    {
         loopback(offload, batch);
     }
 }
 
 /// 4 MiB from client to server over loopback UDP.
 #[expect(clippy::disallowed_methods, reason = "real sockets run on the real clock")]
-fn loopback(offload: Offload, batch: usize) {
+fn loopback(offload: OffloadMode, batch: usize) {
     const TOTAL: usize = 4 << 20;
     let ca = authority();
     let bind = "127.0.0.1:0".parse().unwrap();
     let socket = SocketConfig { bind, offload, batch, kernel_bytes: 1 << 20 };
-    let mut ends: Vec<(Socket, Link)> = [server(&ca), agent(&ca)]
+    let mut ends: Vec<(LinkSocket, QuicLink)> = [server(&ca), agent(&ca)]
         .into_iter()
-        .map(|config| (Socket::bind(&socket).unwrap(), Link::new(&config).unwrap()))
+        .map(|config| (LinkSocket::bind(&socket).unwrap(), QuicLink::new(&config).unwrap()))
         .collect();
-    assert_eq!(ends[0].0.segments() == 1, offload == Offload::Off);
+    assert_eq!(ends[0].0.segments() == 1, offload == OffloadMode::Off);
     let mut poll = mio::Poll::new().unwrap();
     for (index, (socket, _)) in ends.iter_mut().enumerate() {
         let both = mio::Interest::READABLE | mio::Interest::WRITABLE;
@@ -378,7 +395,7 @@ fn loopback(offload: Offload, batch: usize) {
     }
     let to = ends[0].0.local_addr().unwrap();
     let start = Instant::now();
-    ends[1].1.connect(start, to, &Dial::With(Alpn::Agent)).unwrap();
+    ends[1].1.connect(start, to, &DialMode::With(Alpn::Agent)).unwrap();
     let chunk = Bytes::from(vec![7; 64 << 10]);
     let (mut got, mut sent, mut stream_of) = (0, 0, None);
     let mut events = mio::Events::with_capacity(8);
@@ -387,15 +404,15 @@ fn loopback(offload: Offload, batch: usize) {
         let now = Instant::now();
         let mut more = false;
         for (socket, link) in &mut ends {
-            more |= socket.receive(now, link).unwrap() == Progress::More;
+            more |= socket.receive(now, link).unwrap() == SocketProgress::More;
             link.on_timeout(now);
         }
         while let Some(event) = ends[1].1.poll() {
             match event {
-                Event::Connected { conn, .. } => {
+                LinkEvent::Connected { conn, .. } => {
                     stream_of = ends[1].1.open(conn).map(|stream| (conn, stream));
                 }
-                Event::Closed { why, .. } => panic!("{why}"),
+                LinkEvent::Closed { why, .. } => panic!("{why}"),
                 _ => {}
             }
         }
@@ -407,12 +424,12 @@ fn loopback(offload: Offload, batch: usize) {
             }
         }
         while let Some(event) = ends[0].1.poll() {
-            if let Event::Readable { conn, stream } = event {
+            if let LinkEvent::Readable { conn, stream } = event {
                 got += drain(&mut ends[0].1, conn, stream);
             }
         }
         for (socket, link) in &mut ends {
-            more |= socket.transmit(now, link) == Progress::More;
+            more |= socket.transmit(now, link) == SocketProgress::More;
         }
         let next = ends.iter().filter_map(|(_, link)| link.timeout()).min();
         let wait = next.map_or(Duration::from_millis(50), |at| at.saturating_duration_since(now));
@@ -421,7 +438,7 @@ fn loopback(offload: Offload, batch: usize) {
     assert_eq!(got, TOTAL);
 }
 
-fn drain(link: &mut Link, conn: ConnId, stream: StreamId) -> usize {
+fn drain(link: &mut QuicLink, conn: ConnId, stream: StreamId) -> usize {
     let mut bytes = 0;
     let slot = link.slot(conn).unwrap();
     let mut from = slot.quic.recv_stream(stream);

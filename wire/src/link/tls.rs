@@ -1,24 +1,21 @@
-//! Who is believed: certificates, and what TLS makes of them.
+//! The TLS configurations of a link's server and clients.
 
-use super::transport::{End, transport};
-use super::{Accept, Alpn, Dial, LinkConfig, LinkError};
-use crate::pki::{Identity, Role, Subject, derive, fingerprint};
+use super::alpn::Alpn;
+use super::config::{AcceptConfig, DialMode, LinkConfig};
+use super::event::LinkError;
+use super::transport::{ConnectionEnd, transport_config};
+use super::verify::{ClientVerifier, ServerVerifier, TrustRoot, root_store};
+use crate::pki::{TlsIdentity, derive};
 use quinn_proto::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn_proto::{
     ClientConfig, EndpointConfig, HashedConnectionIdGenerator, ServerConfig, TransportConfig,
 };
 use ring::hmac;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
-use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_signature};
-use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::client::Resumption;
+use rustls::crypto::CryptoProvider;
+use rustls::server::WebPkiClientVerifier;
 use rustls::time_provider::TimeProvider;
-use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
-    SignatureScheme,
-};
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
@@ -27,71 +24,62 @@ use std::time::{Duration, SystemTime};
 pub(super) const SERVER_NAME: &str = "broker.strobe";
 
 /// Everything TLS that a link needs, made once.
-pub(super) struct Tls {
+pub(super) struct TlsContext {
     provider: Arc<CryptoProvider>,
-    wall: Arc<Wall>,
-    identity: Option<Identity>,
-    accept: Option<Accept>,
-    /// Of connections that are accepted, and of those that are dialled.
+    wall: Arc<WallClock>,
+    identity: Option<TlsIdentity>,
+    accept: Option<AcceptConfig>,
+    /// The transport settings of accepted connections.
     accepted: Arc<TransportConfig>,
+    /// The transport settings of dialled connections.
     dialled: Arc<TransportConfig>,
-    /// By ALPN as asked for: configurations keep the session tickets.
-    clients: Vec<(Dial, ClientConfig)>,
+    /// One configuration per dial mode. They are reused because they hold the session tickets.
+    clients: Vec<(DialMode, ClientConfig)>,
 }
 
-/// The wall clock as the link was told. `Relaxed`: a lone number, nothing else is read by it.
+/// The wall time in seconds, as set by the owner. `Relaxed` suffices: it guards no other memory.
 #[derive(Debug)]
-struct Wall(AtomicU64);
+struct WallClock(AtomicU64);
 
-/// Whose certificate a server must have.
-#[derive(Debug)]
-struct Verifier {
-    anchor: Anchor,
-    algorithms: WebPkiSupportedAlgorithms,
+/// An identity in the types that rustls takes.
+struct TlsCredentials {
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
 }
 
-/// Believes certificates for a while after their end: the link tells its owner when that was, and
-/// the owner lets such a client renew and do nothing else.
-#[derive(Debug)]
-struct ClientVerifier {
-    inner: Arc<dyn ClientCertVerifier>,
-    grace: Duration,
-}
-
-#[derive(Debug)]
-enum Anchor {
-    /// Signed by this CA.
-    Ca(RootCertStore),
-    /// Signed by a CA in the server's own chain that has this SHA-256.
-    Fingerprint([u8; 32]),
-}
-
-impl Tls {
+impl TlsContext {
     pub(super) fn new(config: &LinkConfig) -> Result<Self, LinkError> {
+        // Reject a certificate without a Strobe subject now, rather than in every handshake.
         if let Some(identity) = &config.identity {
             identity.subject()?;
         }
+
         Ok(Self {
             provider: Arc::new(super::algorithms::provider()),
-            wall: Arc::new(Wall(AtomicU64::new(config.wall_s))),
+            wall: Arc::new(WallClock(AtomicU64::new(config.wall_s))),
             identity: config.identity.clone(),
             accept: config.accept,
-            accepted: Arc::new(transport(config.side, End::Accepted)),
-            dialled: Arc::new(transport(config.side, End::Dialled)),
+            accepted: Arc::new(transport_config(config.side, ConnectionEnd::Accepted)),
+            dialled: Arc::new(transport_config(config.side, ConnectionEnd::Dialled)),
             clients: Vec::new(),
         })
     }
 
-    /// Keys that a restart does not change, so that peers believe what the next life tells them.
+    /// Returns an endpoint configuration whose keys survive a restart, so that peers accept the stateless
+    /// resets of the next run.
     pub(super) fn endpoint(&self) -> EndpointConfig {
+        // A broker's key changes when its certificate is renewed, so it brings a secret that does not.
         let secret = match (&self.accept, &self.identity) {
             (Some(accept), _) => accept.secret.as_slice(),
             (None, Some(identity)) => &identity.key_der,
             (None, None) => return EndpointConfig::default(),
         };
+
         let derive = |what: &str| derive(secret, what);
         let reset_key = hmac::Key::new(hmac::HMAC_SHA256, &derive("strobe stateless reset"));
         let mut config = EndpointConfig::new(Arc::new(reset_key));
+
+        // Only connection ids that the endpoint recognizes get a reset, so their key must be stable too.
         let [a, b, c, d, e, f, g, h, ..] = derive("strobe connection id");
         let id_key = u64::from_le_bytes([a, b, c, d, e, f, g, h]);
         config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
@@ -99,12 +87,15 @@ impl Tls {
         config
     }
 
-    /// Another certificate for the connections to come; the old one stays if this one is not good.
-    pub(super) fn set_identity(&mut self, identity: Identity) -> Result<(), LinkError> {
+    /// Sets the identity for future connections. If it is unusable, the old one stays.
+    pub(super) fn set_identity(&mut self, identity: TlsIdentity) -> Result<(), LinkError> {
+        // Check that the key matches the certificate before anything is replaced.
         identity.subject()?;
-        let (chain, key) = chain_and_key(&identity)?;
-        rustls::sign::CertifiedKey::from_der(chain, key, &self.provider).map_err(tls)?;
+        let TlsCredentials { chain, key } = credentials(&identity)?;
+        rustls::sign::CertifiedKey::from_der(chain, key, &self.provider).map_err(tls_error)?;
         self.identity = Some(identity);
+
+        // The cached configurations and their session tickets would still present the old certificate.
         self.clients.clear();
         Ok(())
     }
@@ -121,33 +112,48 @@ impl Tls {
         self.wall.0.store(wall_s, Ordering::Relaxed);
     }
 
-    /// Accepts clients with a certificate of the CA, and without one (they may only enrol, which
-    /// the link checks once the ALPN is known).
+    /// Builds the server configuration. It accepts clients with a certificate of the CA, and clients
+    /// without any. The link restricts the latter to enrolling once the ALPN is known.
     pub(super) fn server(&self) -> Result<Arc<ServerConfig>, LinkError> {
+        self.make_server(
+            [Alpn::Agent, Alpn::Viz, Alpn::Peer, Alpn::Enrol].map(Alpn::protocols).concat(),
+        )
+    }
+
+    pub(super) fn make_server(
+        &self,
+        protocols: Vec<Vec<u8>>,
+    ) -> Result<Arc<ServerConfig>, LinkError> {
         let identity = self.identity.as_ref().ok_or(LinkError::NoIdentity("a broker"))?;
-        let roots = Arc::new(roots(&identity.ca_der).map_err(tls)?);
+        let roots = Arc::new(root_store(&identity.ca_der).map_err(tls_error)?);
         let clients =
             WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&self.provider))
                 .allow_unauthenticated()
                 .build()
-                .map_err(tls)?;
+                .map_err(tls_error)?;
         let grace = Duration::from_secs(self.grace_s());
         let clients = Arc::new(ClientVerifier { inner: clients, grace });
+
+        // TLS reads the owner's clock instead of the system's, so that tests can run on virtual time.
         let wall: Arc<dyn TimeProvider> = Arc::clone(&self.wall) as _;
-        let (chain, key) = chain_and_key(identity)?;
+        let TlsCredentials { chain, key } = credentials(identity)?;
         let mut server =
             rustls::ServerConfig::builder_with_details(Arc::clone(&self.provider), wall)
                 .with_protocol_versions(&[&rustls::version::TLS13])
-                .map_err(tls)?
+                .map_err(tls_error)?
                 .with_client_cert_verifier(clients)
                 .with_single_cert(chain, key)
-                .map_err(tls)?;
-        server.alpn_protocols =
-            [Alpn::Agent, Alpn::Viz, Alpn::Peer, Alpn::Enrol].map(Alpn::protocols).concat();
-        // Tickets, not a store: ten thousand agents keep their own session.
-        server.ticketer = rustls::crypto::ring::Ticketer::new().map_err(tls)?;
+                .map_err(tls_error)?;
+
+        // rustls picks the first of these that the client offers, so the newest common version wins.
+        server.alpn_protocols = protocols;
+
+        // With stateless tickets, ten thousand agents each keep their own session and the broker keeps
+        // none.
+        server.ticketer = rustls::crypto::ring::Ticketer::new().map_err(tls_error)?;
         server.send_tls13_tickets = 1;
-        let crypto = QuicServerConfig::try_from(server).map_err(tls)?;
+
+        let crypto = QuicServerConfig::try_from(server).map_err(tls_error)?;
         let mut server = ServerConfig::with_crypto(Arc::new(crypto));
         server.transport_config(Arc::clone(&self.accepted));
         server.time_source(Arc::clone(&self.wall) as _);
@@ -155,211 +161,119 @@ impl Tls {
         Ok(Arc::new(server))
     }
 
-    pub(super) fn client(&mut self, dial: &Dial) -> Result<ClientConfig, LinkError> {
+    /// Returns the client configuration for `dial`, building it on first use.
+    pub(super) fn client(&mut self, dial: &DialMode) -> Result<ClientConfig, LinkError> {
         if let Some((_, config)) = self.clients.iter().find(|(made, _)| made == dial) {
             return Ok(config.clone());
         }
+
+        // An enrolling client has no certificate yet, and knows the CA only by its fingerprint.
         let (alpn, anchor, identity) = match *dial {
-            Dial::Enrol { fingerprint } => (Alpn::Enrol, Anchor::Fingerprint(fingerprint), None),
-            Dial::With(alpn) => {
+            DialMode::Enrol { fingerprint } => {
+                (Alpn::Enrol, TrustRoot::Fingerprint(fingerprint), None)
+            }
+            DialMode::With(alpn) => {
                 let identity =
                     self.identity.as_ref().ok_or(LinkError::NoIdentity("this connection"))?;
-                (alpn, Anchor::Ca(roots(&identity.ca_der).map_err(tls)?), Some(identity))
+                (
+                    alpn,
+                    TrustRoot::Ca(root_store(&identity.ca_der).map_err(tls_error)?),
+                    Some(identity),
+                )
             }
         };
         let config = self.make_client(alpn.protocols(), anchor, identity)?;
-        // A new token replaces the old one's configuration: at most one a kind is kept.
+
+        // A new token's configuration replaces the previous token's, which keeps the cache bounded.
         self.clients.retain(|(made, _)| {
             std::mem::discriminant(made) != std::mem::discriminant(dial)
-                || matches!(made, Dial::With(_))
+                || matches!(made, DialMode::With(_))
         });
         self.clients.push((*dial, config.clone()));
         Ok(config)
     }
 
-    /// A client without an identity that acts as one that has it.
-    #[cfg(test)]
-    pub(super) fn rogue(&self, alpn: Alpn, fingerprint: [u8; 32]) -> ClientConfig {
-        self.make_client(alpn.protocols(), Anchor::Fingerprint(fingerprint), None).unwrap()
-    }
-
-    /// From now on it connects as an agent's program of before did.
-    #[cfg(test)]
-    pub(super) fn be_old(&mut self) {
-        let identity = self.identity.as_ref().unwrap();
-        let anchor = Anchor::Ca(roots(&identity.ca_der).unwrap());
-        let first = vec![crate::message::ALPN_AGENT_FIRST.to_vec()];
-        let config = self.make_client(first, anchor, Some(identity)).unwrap();
-        self.clients.push((Dial::With(Alpn::Agent), config));
-    }
-
     fn make_client(
         &self,
         protocols: Vec<Vec<u8>>,
-        anchor: Anchor,
-        identity: Option<&Identity>,
+        anchor: TrustRoot,
+        identity: Option<&TlsIdentity>,
     ) -> Result<ClientConfig, LinkError> {
         let algorithms = self.provider.signature_verification_algorithms;
         let wall: Arc<dyn TimeProvider> = Arc::clone(&self.wall) as _;
+
+        // The standard verifier matches host names, but a broker's certificate names only its id and role.
         let builder = rustls::ClientConfig::builder_with_details(Arc::clone(&self.provider), wall)
             .with_protocol_versions(&[&rustls::version::TLS13])
-            .map_err(tls)?
+            .map_err(tls_error)?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Verifier { anchor, algorithms }));
+            .with_custom_certificate_verifier(Arc::new(ServerVerifier { anchor, algorithms }));
+
         let mut client = match identity {
             Some(identity) => {
-                let (chain, key) = chain_and_key(identity)?;
-                builder.with_client_auth_cert(chain, key).map_err(tls)?
+                let TlsCredentials { chain, key } = credentials(identity)?;
+                builder.with_client_auth_cert(chain, key).map_err(tls_error)?
             }
             None => builder.with_no_client_auth(),
         };
+
         client.alpn_protocols = protocols;
         client.resumption = Resumption::in_memory_sessions(SESSIONS);
-        let crypto = QuicClientConfig::try_from(client).map_err(tls)?;
+        let crypto = QuicClientConfig::try_from(client).map_err(tls_error)?;
         let mut config = ClientConfig::new(Arc::new(crypto));
         config.transport_config(Arc::clone(&self.dialled));
         Ok(config)
     }
 }
 
-impl TimeProvider for Wall {
+impl TimeProvider for WallClock {
     fn current_time(&self) -> Option<UnixTime> {
         Some(UnixTime::since_unix_epoch(Duration::from_secs(self.0.load(Ordering::Relaxed))))
     }
 }
 
-impl quinn_proto::TimeSource for Wall {
+impl quinn_proto::TimeSource for WallClock {
     fn now(&self) -> SystemTime {
         SystemTime::UNIX_EPOCH + Duration::from_secs(self.0.load(Ordering::Relaxed))
     }
 }
 
-impl ServerCertVerifier for Verifier {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        _server_name: &ServerName<'_>,
-        _ocsp_response: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        let pinned;
-        let roots = match &self.anchor {
-            Anchor::Ca(roots) => roots,
-            Anchor::Fingerprint(wanted) => {
-                let ca = intermediates
-                    .iter()
-                    .find(|der| fingerprint(der) == *wanted)
-                    .ok_or(Error::InvalidCertificate(CertificateError::UnknownIssuer))?;
-                pinned = roots(ca)?;
-                &pinned
-            }
-        };
-        let certificate = ParsedCertificate::try_from(end_entity)?;
-        verify_server_cert_signed_by_trust_anchor(
-            &certificate,
-            roots,
-            intermediates,
-            now,
-            self.algorithms.all,
-        )?;
-        match Subject::of_certificate(end_entity) {
-            Ok(Subject { role: Role::Broker, .. }) => Ok(ServerCertVerified::assertion()),
-            Ok(_) | Err(_) => Err(Error::InvalidCertificate(CertificateError::NotValidForName)),
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        _message: &[u8],
-        _certificate: &CertificateDer<'_>,
-        _signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        Err(Error::General("TLS 1.3 only".to_owned()))
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
-}
-
-impl ClientCertVerifier for ClientVerifier {
-    fn client_auth_mandatory(&self) -> bool {
-        self.inner.client_auth_mandatory()
-    }
-
-    fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.inner.root_hint_subjects()
-    }
-
-    fn verify_client_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
-    ) -> Result<ClientCertVerified, Error> {
-        let then = Duration::from_secs(now.as_secs()).saturating_sub(self.grace);
-        let then = UnixTime::since_unix_epoch(then);
-        self.inner.verify_client_cert(end_entity, intermediates, then)
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        _message: &[u8],
-        _certificate: &CertificateDer<'_>,
-        _signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        Err(Error::General("TLS 1.3 only".to_owned()))
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.inner.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.inner.supported_verify_schemes()
-    }
-}
-
-fn roots(ca_der: &[u8]) -> Result<RootCertStore, Error> {
-    let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from(ca_der.to_vec()))?;
-    Ok(roots)
-}
-
-/// The CA goes with it: one that enrols knows only its SHA-256.
-fn chain_and_key(
-    identity: &Identity,
-) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), LinkError> {
+/// Converts an identity for rustls.
+fn credentials(identity: &TlsIdentity) -> Result<TlsCredentials, LinkError> {
+    // The chain includes the CA's certificate, because an enrolling client knows only its SHA-256.
     let chain = vec![
         CertificateDer::from(identity.certificate_der.clone()),
         CertificateDer::from(identity.ca_der.clone()),
     ];
-    let key = PrivateKeyDer::try_from(identity.key_der.clone()).map_err(tls)?;
-    Ok((chain, key))
+    let key = PrivateKeyDer::try_from(identity.key_der.clone()).map_err(tls_error)?;
+    Ok(TlsCredentials { chain, key })
 }
 
-fn tls(error: impl std::fmt::Display) -> LinkError {
+fn tls_error(error: impl std::fmt::Display) -> LinkError {
     LinkError::Tls(error.to_string())
 }
 
+/// Bytes buffered for one connection before it is accepted, and for all of them together.
 const INCOMING_BYTES: u64 = 16 << 10;
 const INCOMING_BYTES_ALL: u64 = 4 << 20;
 /// Session tickets kept: a client speaks to a handful of brokers at most.
 const SESSIONS: usize = 8;
-/// A thousand a second, which is the rate of handshakes that follow.
+/// Allows a thousand stateless resets a second, and so paces the handshakes that follow them.
 const RESET_INTERVAL: Duration = Duration::from_millis(1);
+
+#[cfg(test)]
+impl TlsContext {
+    /// Builds a client that has no certificate but asks for a protocol that needs one.
+    #[cfg(test)]
+    pub(super) fn rogue(&self, alpn: Alpn, fingerprint: [u8; 32]) -> ClientConfig {
+        self.make_client(alpn.protocols(), TrustRoot::Fingerprint(fingerprint), None).unwrap()
+    }
+
+    /// From now on, offers only `version` when dialling as `alpn`, as an older program does.
+    pub(super) fn offer_only(&mut self, alpn: Alpn, version: &[u8]) {
+        let identity = self.identity.as_ref().unwrap();
+        let anchor = TrustRoot::Ca(root_store(&identity.ca_der).unwrap());
+        let config = self.make_client(vec![version.to_vec()], anchor, Some(identity)).unwrap();
+        self.clients.push((DialMode::With(alpn), config));
+    }
+}

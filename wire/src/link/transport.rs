@@ -1,34 +1,37 @@
-//! How much memory a connection may take, how soon it speaks and for how long it may be silent.
+//! The transport parameters of a connection: its memory, acknowledgement timing and idle timeout.
 
-use super::{IDLE_TIMEOUT, KEEP_ALIVE, Side};
+use super::config::LinkSide;
 use quinn_proto::{AckFrequencyConfig, TransportConfig, VarInt};
 use std::time::Duration;
 
 /// Which end of a connection this is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum End {
+pub(super) enum ConnectionEnd {
     Accepted,
     Dialled,
 }
 
-/// A viz or a peer at a broker: more streams at once and larger bodies than an agent.
+/// Raises a broker's limits for a viz or a peer, which need more streams and larger bodies than an agent.
 pub(super) fn widen(quic: &mut quinn_proto::Connection) {
     quic.set_max_concurrent_streams(quinn_proto::Dir::Bi, VarInt::from_u32(STREAMS_WIDE));
     quic.set_receive_window(VarInt::from_u32(WINDOW_WIDE));
     quic.set_send_window(u64::from(WINDOW_WIDE));
 }
 
-/// The memory that one connection may take is the sum of its receive window, its send window and
-/// about 20 KiB of state (measured, DESIGN §2).
-pub(super) fn transport(side: Side, end: End) -> TransportConfig {
+/// Builds the transport configuration. A connection may use as much memory as its receive window, its send
+/// window and about 20 KiB of state (measured).
+pub(super) fn transport_config(side: LinkSide, end: ConnectionEnd) -> TransportConfig {
+    // Only a broker lets the other side open streams. Agents and viz begin all their conversations.
     let (streams, stream_window, window, send_window) = match side {
         // Receives acknowledgements; sends a second's frames, or its backlog.
-        Side::Agent => (0, 64 << 10, 64 << 10, 512 << 10),
-        Side::Viz => (0, 1 << 20, WINDOW_WIDE, 1 << 20),
-        // As an agent needs it: 10,000 of them at 256 KiB would be 2.5 GiB, but a window fills
+        LinkSide::Agent => (0, 64 << 10, 64 << 10, 512 << 10),
+        LinkSide::Viz => (0, 1 << 20, WINDOW_WIDE, 1 << 20),
+        // Sized for agents: 10,000 of them at 256 KiB would be 2.5 GiB, but a window fills
         // only while the broker does not read, and then the frames wait at the agents.
-        Side::Broker => (STREAMS_NARROW, 256 << 10, 256 << 10, 128 << 10),
+        LinkSide::Broker => (STREAMS_NARROW, 256 << 10, 256 << 10, 128 << 10),
     };
+
+    // Strobe uses neither unidirectional streams nor datagrams, so a peer gets no buffers for them.
     let mut config = TransportConfig::default();
     config
         .max_concurrent_bidi_streams(VarInt::from_u32(streams))
@@ -41,28 +44,36 @@ pub(super) fn transport(side: Side, end: End) -> TransportConfig {
         .crypto_buffer_size(CRYPTO_BYTES)
         .initial_rtt(INITIAL_RTT)
         .max_idle_timeout(IDLE_TIMEOUT.try_into().ok());
-    // Asked of the other side. A broker's acknowledgement of a tick's datagrams waits for the
-    // message that says they are stored, if that comes within 25 ms; an agent's of that message
-    // goes at once, while it is awake. Without this each tick woke the agent twice more.
+
+    // The threshold is a request to the other side. A broker holds back the QUIC acknowledgement of a tick
+    // for up to 25 ms, to send it with the message that the tick is stored. An agent acknowledges that
+    // message at once, while it is awake. Otherwise each tick wakes the agent twice more.
     let mut acks = AckFrequencyConfig::default();
     acks.ack_eliciting_threshold(VarInt::from_u32(match side {
-        Side::Agent => ACK_EVERY_AGENT,
-        Side::Viz => 1,
-        Side::Broker => 0,
+        LinkSide::Agent => ACK_EVERY_AGENT,
+        LinkSide::Viz => 1,
+        LinkSide::Broker => 0,
     }));
     config.ack_frequency_config(Some(acks));
-    // One end is enough to keep both awake, and those who dial are many: they do it.
+
+    // Pings from one end keep both alive, so the work is left to the many clients.
     config.keep_alive_interval(match end {
-        End::Dialled => Some(KEEP_ALIVE),
-        End::Accepted => None,
+        ConnectionEnd::Dialled => Some(KEEP_ALIVE),
+        ConnectionEnd::Accepted => None,
     });
     config
 }
 
+/// A client pings after this much silence, so that both ends and NATs keep the connection.
+pub const KEEP_ALIVE: Duration = Duration::from_secs(5);
+/// A connection is over after a silence of this long: three lost keep-alives.
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+const _: () = assert!(2 * KEEP_ALIVE.as_secs() < IDLE_TIMEOUT.as_secs());
+
 /// A tick is 2 to 4 datagrams; a backlog is acknowledged every eighth.
 const ACK_EVERY_AGENT: u32 = 7;
-/// What is lost of a handshake is sent again after three of it, then six more. At QUIC's 333 ms a
-/// handshake in which two datagrams were lost took three seconds, and was given up after two.
+/// A lost handshake packet is resent after three times this, then after six more. With QUIC's default of
+/// 333 ms, a handshake that loses two datagrams takes three seconds, but is given up after two.
 const INITIAL_RTT: Duration = Duration::from_millis(150);
 const STREAMS_NARROW: u32 = 2;
 const STREAMS_WIDE: u32 = 128;

@@ -1,6 +1,7 @@
 //! Files of keys and certificates: PEM, readable by their owner only, replaced atomically.
 
-use super::PkiError;
+use super::error::PkiError;
+use crate::at_rest;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls_pki_types::pem::PemObject;
@@ -10,7 +11,8 @@ use std::io::Write;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-/// Replaces `dir/file` by `bytes`, readable by its owner only, surviving a crash at any point.
+/// Atomically and durably replaces `dir/file` with `bytes`, readable only by its owner. In a state directory
+/// that has keys, the file is encrypted.
 ///
 /// # Errors
 /// What could not be done, and to which file.
@@ -19,31 +21,40 @@ pub fn write_private(dir: &Path, file: &str, bytes: &[u8]) -> Result<(), PkiErro
         let path = path.to_owned();
         move |source| PkiError::File { what, path, source }
     };
+
     fs::DirBuilder::new()
         .recursive(true)
         .mode(0o700)
         .create(dir)
         .map_err(error("make directory", dir))?;
+
     let path = dir.join(file);
     let new = dir.join(format!("{file}.new"));
-    // A leftover of a crash may have another mode: it is never written through.
+    let bytes = at_rest::encrypt(&path, bytes).map_err(error("encrypt", &path))?;
+
+    // A file left by a crash may have looser permissions, so it is removed rather than reused.
     match fs::remove_file(&new) {
         Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
             return Err(error("remove", &new)(source));
         }
         _ => {}
     }
+
+    // The mode is set at creation, so the key is never readable by others, even briefly.
     let mut out = fs::OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(0o600)
         .open(&new)
         .map_err(error("create", &new))?;
-    out.write_all(bytes).and_then(|()| out.sync_all()).map_err(error("write", &new))?;
+    out.write_all(&bytes).and_then(|()| out.sync_all()).map_err(error("write", &new))?;
+
+    // The content is durable by now. The rename is durable only once the directory is synced.
     fs::rename(&new, &path).map_err(error("replace", &path))?;
     fs::File::open(dir).and_then(|d| d.sync_all()).map_err(error("sync directory", dir))
 }
 
+/// The contents of a PEM file, with its path for error messages.
 pub(super) struct PemFile {
     path: PathBuf,
     text: Vec<u8>,
@@ -56,6 +67,7 @@ impl PemFile {
         Ok(key.secret_der().to_vec())
     }
 
+    /// Returns the file's own certificate for index 0, and its CA's for index 1.
     pub(super) fn certificate(&self, index: usize) -> Result<Vec<u8>, PkiError> {
         CertificateDer::pem_slice_iter(&self.text)
             .nth(index)
@@ -71,16 +83,20 @@ impl PemFile {
 
 pub(super) fn read_pem(dir: &Path, file: &str) -> Result<Option<PemFile>, PkiError> {
     let path = dir.join(file);
-    match fs::read(&path) {
+    match at_rest::read(&path) {
         Ok(text) => Ok(Some(PemFile { path, text })),
         Err(source) if source.kind() == std::io::ErrorKind::NotFound => Ok(None),
         Err(source) => Err(PkiError::File { what: "read", path, source }),
     }
 }
 
-pub(super) fn pem(label: &str, der: &[u8]) -> String {
+/// Encodes a key or a certificate as PEM, under a label such as `CERTIFICATE`.
+#[must_use]
+pub fn pem(label: &str, der: &[u8]) -> String {
     let body = STANDARD.encode(der);
     let mut out = format!("-----BEGIN {label}-----\n");
+
+    // PEM lines are 64 characters long (RFC 7468).
     let mut rest = body.as_str();
     while !rest.is_empty() {
         let (line, after) = rest.split_at_checked(64).unwrap_or((rest, ""));

@@ -1,6 +1,6 @@
 //! Whom a certificate names: a host and its role, as the DNS name `<32 hex digits>.<role>.strobe`.
 
-use super::{PkiError, crypto};
+use super::error::{PkiError, crypto_error};
 use crate::ids::HostId;
 use rustls_pki_types::CertificateDer;
 use std::fmt;
@@ -8,45 +8,45 @@ use std::str::FromStr;
 
 /// What a certificate says of its holder.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Subject {
-    /// What it may do.
-    pub role: Role,
-    /// Which one it is.
+pub struct CertificateSubject {
+    /// What the holder may do.
+    pub role: CertificateRole,
+    /// The holder's id.
     pub host: HostId,
 }
 
 /// What the holder of a certificate may do.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Role {
+pub enum CertificateRole {
     /// Send the frames of its own host.
     Agent,
-    /// Ask and subscribe.
+    /// Send API requests and subscribe to frames.
     Viz,
     /// Serve, and speak with other brokers.
     Broker,
 }
 
-impl Subject {
-    /// The subject that a certificate (DER) names: its first DNS name that is one.
+impl CertificateSubject {
+    /// Reads the subject of a certificate (DER): the first of its DNS names that has Strobe's form.
     ///
     /// # Errors
-    /// [`PkiError::Subject`], or it is no certificate.
+    /// The certificate cannot be parsed, or has no such name.
     pub fn of_certificate(certificate_der: &[u8]) -> Result<Self, PkiError> {
         let der = CertificateDer::from(certificate_der);
         let certificate =
-            webpki::EndEntityCert::try_from(&der).map_err(crypto("read a certificate"))?;
+            webpki::EndEntityCert::try_from(&der).map_err(crypto_error("read a certificate"))?;
         let mut names = certificate.valid_dns_names();
         names.find_map(|name| name.parse().ok()).ok_or(PkiError::Subject)
     }
 }
 
-impl fmt::Display for Subject {
+impl fmt::Display for CertificateSubject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}.strobe", self.host, self.role.word())
     }
 }
 
-impl FromStr for Subject {
+impl FromStr for CertificateSubject {
     type Err = PkiError;
 
     fn from_str(text: &str) -> Result<Self, PkiError> {
@@ -61,8 +61,8 @@ impl FromStr for Subject {
     }
 }
 
-impl Role {
-    /// As it stands in names and messages: `agent`, `viz`, `broker`.
+impl CertificateRole {
+    /// Returns the name used in certificates and messages: `agent`, `viz` or `broker`.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -73,7 +73,7 @@ impl Role {
     }
 }
 
-impl FromStr for Role {
+impl FromStr for CertificateRole {
     type Err = PkiError;
 
     fn from_str(text: &str) -> Result<Self, PkiError> {

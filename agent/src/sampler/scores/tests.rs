@@ -1,24 +1,25 @@
 //! What a host of two hundred columns says of itself, when nothing is wrong and when something is.
 
 use super::*;
+use strobe_wire::schema::Labels;
 
 /// A host of counters, gauges and flat columns with noise from a seed, once a second.
 struct Host {
     columns: Vec<Column>,
-    scores: Scores,
+    scores: ColumnScorers,
     seed: u64,
     values: Vec<u64>,
     valid: Vec<u8>,
-    now: Tick,
+    now: TickTime,
 }
 
 impl Host {
     fn new() -> Self {
         let kinds = [
-            ("node_context_switches_total", Kind::Counter { scale: 0 }),
-            ("node_load1", Kind::Gauge { scale: 2 }),
-            ("node_netstat_Ip_Forwarding", Kind::Gauge { scale: 0 }),
-            ("node_cpu_seconds_total", Kind::Counter { scale: 2 }),
+            ("node_context_switches_total", ColumnKind::Counter { scale: 0 }),
+            ("node_load1", ColumnKind::Gauge { scale: 2 }),
+            ("node_netstat_Ip_Forwarding", ColumnKind::Gauge { scale: 0 }),
+            ("node_cpu_seconds_total", ColumnKind::Counter { scale: 2 }),
         ];
         let column = |index: usize| {
             let (name, kind) = kinds[index % kinds.len()];
@@ -27,11 +28,11 @@ impl Host {
         };
         let columns: Vec<Column> = (0..200).map(column).collect();
         Self {
-            scores: Scores::new(&columns, &mut []),
+            scores: ColumnScorers::new(&columns, &mut []),
             seed: 0x9e37_79b9_7f4a_7c15,
             values: vec![1_000_000; 200],
             valid: vec![255; 25],
-            now: Tick { wall_ns: T0_NS, boottime_ns: SECOND },
+            now: TickTime { wall_ns: T0_NS, boottime_ns: SECOND },
             columns,
         }
     }
@@ -48,7 +49,7 @@ impl Host {
     }
 
     /// A second goes by; `odd` columns do something else.
-    fn step(&mut self, odd: usize) -> Judging {
+    fn step(&mut self, odd: usize) -> ScoringPass {
         self.now.boottime_ns += SECOND;
         self.now.wall_ns += 1_000_000_000;
         for index in 0..200 {
@@ -60,9 +61,9 @@ impl Host {
                 _ => self.values[index] = self.values[index].wrapping_add(more),
             }
         }
-        let mut judging = Judging::new(self.now);
-        self.scores.judge(&self.values, &self.valid, &mut judging);
-        judging
+        let mut pass = ScoringPass::new(self.now);
+        self.scores.score_row(&self.values, &self.valid, &mut pass);
+        pass
     }
 
     /// The highest anomaly rate of so many seconds, in ten thousandths.
@@ -85,6 +86,7 @@ fn columns_that_are_missing_and_come_back_flood_nobody() {
     host.worst(600);
     host.valid.fill(0);
     assert_eq!((host.step(0).rate(), host.step(0).scored), (None, 0));
+
     // Meanwhile the counters go on.
     host.worst(100);
     host.valid.fill(255);
@@ -132,8 +134,8 @@ fn counters_that_fall_and_wrap_say_nothing() {
     for index in 0..200 {
         host.values[index] = if index % 4 == 0 || index % 4 == 3 { 5 } else { host.values[index] };
     }
-    let judging = host.step(0);
-    assert_eq!((judging.scored, judging.odd), (100, 0));
+    let pass = host.step(0);
+    assert_eq!((pass.scored, pass.odd), (100, 0));
     assert!(host.worst(60) <= 100);
 }
 
@@ -141,6 +143,7 @@ fn counters_that_fall_and_wrap_say_nothing() {
 fn a_fault_of_many_columns_is_a_high_rate() {
     let mut host = Host::new();
     host.worst(600);
+
     // A quarter of these 40 never move.
     let rate = host.step(40).rate().unwrap();
     assert!((1400..=1700).contains(&rate), "{rate}");
@@ -151,31 +154,33 @@ fn a_fault_of_many_columns_is_a_high_rate() {
 fn columns_that_stay_keep_their_scorers() {
     let mut host = Host::new();
     host.worst(600);
+
     // The first is gone and all others move up.
     let columns = host.columns.split_off(1);
     let former = std::mem::replace(&mut host.columns, columns);
     let mut all = former;
     all.extend_from_slice(&host.columns);
     let mut old = std::mem::take(&mut host.scores);
-    host.scores = Scores::new(&host.columns, &mut [(&all, &mut old)]);
+    host.scores =
+        ColumnScorers::new(&host.columns, &mut [PreviousPart { columns: &all, scorers: &mut old }]);
     host.values.remove(0);
     host.values[0] += 100_000;
     host.now.boottime_ns += SECOND;
-    let mut judging = Judging::new(host.now);
-    host.scores.judge(&host.values, &host.valid, &mut judging);
-    assert_eq!(judging.scored, 199, "the counters have a row before");
+    let mut pass = ScoringPass::new(host.now);
+    host.scores.score_row(&host.values, &host.valid, &mut pass);
+    assert_eq!(pass.scored, 199, "the counters have a row before");
     assert!(ODD <= host.scores.bits[0], "and it is known what is usual");
 }
 
 #[test]
 fn what_is_not_the_hosts_doing_is_not_scored() {
     for name in ["node_time_seconds", "node_scrape_collector_duration_seconds", "strobe_x"] {
-        let kind = Kind::Gauge { scale: 0 };
+        let kind = ColumnKind::Gauge { scale: 0 };
         let column = Column { name: name.to_owned(), labels: Labels::default(), kind };
-        let mut scores = Scores::new(&[column], &mut []);
-        let mut judging = Judging::new(Tick { wall_ns: T0_NS, boottime_ns: 1 });
-        scores.judge(&[1], &[1], &mut judging);
-        assert_eq!(judging.scored, 0, "{name}");
+        let mut scores = ColumnScorers::new(&[column], &mut []);
+        let mut pass = ScoringPass::new(TickTime { wall_ns: T0_NS, boottime_ns: 1 });
+        scores.score_row(&[1], &[1], &mut pass);
+        assert_eq!(pass.scored, 0, "{name}");
     }
 }
 

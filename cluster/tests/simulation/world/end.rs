@@ -1,8 +1,8 @@
 //! What has to be true at the end of a run.
 
 use super::{Asked, World};
-use strobe_cluster::Node;
-use strobe_cluster::kinds::members::{self, Stage};
+use strobe_cluster::ClusterNode;
+use strobe_cluster::kinds::members::{self, MemberStage};
 use strobe_cluster::kinds::{hosts, shards};
 use strobe_wire::limits::SHARDS;
 use strobe_wire::shard::capacity;
@@ -12,7 +12,7 @@ impl World {
     pub(super) fn check_alive(&mut self) {
         let (leader, _) = self.newest().expect("somebody is there");
         let before = self.tally.applied;
-        self.ask(leader, Asked::Last, hosts::Change::put(1, "the last", "", 1));
+        self.ask(leader, Asked::Last, hosts::HostChange::put(1, "the last", "", 1));
         self.joining.clear();
         for _ in 0..40 {
             let until = self.now + 50;
@@ -32,7 +32,7 @@ impl World {
         let state = state.clone();
         self.oracle.end(&state);
         let known = members::members(&state);
-        let stays = |stage| matches!(stage, Stage::Voter | Stage::Draining);
+        let stays = |stage| matches!(stage, MemberStage::Voter | MemberStage::Draining);
         for member in &known {
             let stays = stays(member.stage()) && self.wiped != Some(member.id);
             let node = self.brokers.get(&member.id).and_then(|broker| broker.node.as_ref());
@@ -42,7 +42,8 @@ impl World {
                 assert!(node.status().leader.is_some(), "broker {} has no leader", member.id);
             }
         }
-        let serving = |member: &&members::Member| member.stage() == Stage::Voter && !member.down;
+        let serving =
+            |member: &&members::Member| member.stage() == MemberStage::Voter && !member.down;
         let serving: Vec<u64> = known.iter().filter(serving).map(|member| member.id).collect();
         for &id in &serving {
             let owned = shards::owned_by(&state, id);
@@ -58,7 +59,7 @@ impl World {
         println!("{leader} leads");
         members::members(state).iter().for_each(|member| println!("{member:?}"));
         for (id, broker) in &self.brokers {
-            let status = broker.node.as_ref().map(Node::status);
+            let status = broker.node.as_ref().map(ClusterNode::status);
             println!("broker {id}, wiped {}: {status:?}", self.wiped == Some(*id));
         }
     }

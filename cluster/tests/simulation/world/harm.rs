@@ -2,7 +2,7 @@
 
 use super::{Asked, CLUSTER, World, database};
 use strobe_cluster::kinds::members;
-use strobe_cluster::{Identity, Store};
+use strobe_cluster::{NodeIdentity, RaftStore};
 
 impl World {
     /// Something goes wrong, or somebody does something.
@@ -75,12 +75,12 @@ impl World {
             Some(wiped) => {
                 self.tally.removals += 1;
                 self.leaving.insert(wiped);
-                members::Change::remove(wiped)
+                members::MemberChange::remove(wiped)
             }
             None if enough && voters.contains(&id) => {
                 self.tally.drains += 1;
                 self.leaving.insert(id);
-                members::Change::drain(id)
+                members::MemberChange::drain(id)
             }
             None => return,
         };
@@ -100,8 +100,8 @@ impl World {
         self.crash(id);
         let (number, disk) = self.new_disk();
         disk.wipe();
-        let identity = Identity { cluster: CLUSTER, broker: id, disk: number };
-        Store::join(&database(&disk).expect("new"), identity).expect("new");
+        let identity = NodeIdentity { cluster: CLUSTER, broker: id, disk: number };
+        RaftStore::join(&database(&disk).expect("new"), identity).expect("new");
         self.broker(id).disk = disk;
     }
 

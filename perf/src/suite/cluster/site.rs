@@ -1,11 +1,11 @@
-//! Brokers and a Redis of one run: started, asked, hurt, ended.
+//! Starts, queries, signals and stops the brokers and the Redis of one run.
 
-use super::{DRAIN, READY, Wanted};
-use crate::broker::{Broker, sealed};
+use super::{ClusterOptions, DRAIN, READY_TIMEOUT};
+use crate::broker::{BrokerProcess, sealed};
 use crate::process::{cpu_ns, pss_kib};
-use crate::rows::{Model, Shape};
+use crate::rows::{HostModel, SectionLayout};
 use crate::run;
-use crate::suite::Bench;
+use crate::suite::BenchPaths;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
@@ -15,65 +15,92 @@ use std::time::{Duration, Instant};
 use strobe_broker::control;
 use strobe_wire::message::ApiRequest;
 
-/// The processes.
-pub(super) struct Site {
-    pub(super) brokers: Vec<Broker>,
-    redis: Option<Redis>,
-    /// Of each broker, KiB.
-    pub(super) peaks: Vec<u64>,
-    /// CPU time of lives that are over.
+/// The processes of a run. They are addressed by index: first the brokers, then Redis.
+pub(crate) struct ClusterSite {
+    pub(crate) brokers: Vec<BrokerProcess>,
+    redis: Option<RedisProcess>,
+    /// The largest PSS that was read for each broker.
+    pub(super) pss_kib_peaks: Vec<u64>,
+    /// The CPU time of broker processes that were killed.
     spent_ns: u64,
 }
 
-/// A server that keeps nothing over its end.
-struct Redis {
+/// A Redis server without persistence.
+struct RedisProcess {
     child: Child,
     port: u16,
     dir: PathBuf,
 }
 
-/// What a broker answers.
+/// The answer to a query whose result is one whole number.
+struct CountAnswer {
+    count: u64,
+    warnings: usize,
+}
+
+/// The ticks that one broker reports.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Counted {
-    /// Moments of all hosts.
+pub(super) struct CountedSamples {
+    /// The ticks of all hosts together.
     pub(super) sum: u64,
-    /// Of the host that has the fewest.
+    /// The ticks of the host that has the fewest.
     pub(super) least: u64,
     pub(super) warnings: usize,
 }
 
-impl Site {
-    pub(super) fn start(bench: &Bench, wanted: &Wanted, scratch: &Path) -> Result<Self, String> {
-        let redis = if wanted.redis { Some(Redis::start(scratch)?) } else { None };
+impl ClusterSite {
+    pub(super) fn start(
+        bench: &BenchPaths,
+        options: &ClusterOptions,
+        scratch: &Path,
+    ) -> Result<Self, String> {
+        let redis = if options.redis { Some(RedisProcess::start(scratch)?) } else { None };
         let store = redis.as_ref().map(|redis| format!("redis://127.0.0.1:{}/0", redis.port));
         let more: Vec<&str> = store.iter().flat_map(|url| ["--store", url.as_str()]).collect();
-        let program = bench.program("strobe-broker")?;
-        let mut brokers = Vec::new();
-        for number in 1..=wanted.brokers {
-            let own = scratch.join(number.to_string());
-            let started = Broker::start_with(&program, &own, &more);
-            brokers.push(started.map_err(|why| why.to_string())?);
-        }
-        let site = Self { brokers, redis, peaks: vec![0; wanted.brokers], spent_ns: 0 };
-        let ask = |at: usize, what: &str, form: &str| {
-            let said = site.brokers[at].operate(&format!("/api/strobe/v1/cluster/{what}"), form);
-            said.map_err(|why| why.to_string())
-        };
-        ask(0, "init", "")?;
-        let seed = site.brokers[0].address;
-        for at in 1..wanted.brokers {
-            let token = ask(0, "token", "lifetime_ms=600000")?;
-            ask(at, "join", &format!("seed={seed}&token={}", token.trim()))?;
-        }
-        site.settle()?;
+
+        let site = Self { redis, ..Self::start_brokers(bench, options.brokers, scratch, &more)? };
+        site.join()?;
         Ok(site)
     }
 
-    /// Waits until all are there and have their share.
-    pub(super) fn settle(&self) -> Result<(), String> {
-        let until = run::now() + READY;
+    /// Starts brokers that do not know each other yet, each with the arguments `more`.
+    pub(crate) fn start_brokers(
+        bench: &BenchPaths,
+        count: usize,
+        scratch: &Path,
+        more: &[&str],
+    ) -> Result<Self, String> {
+        let program = bench.program("strobe-broker")?;
+        let mut brokers = Vec::new();
+        for number in 1..=count {
+            let broker_dir = scratch.join(number.to_string());
+            let started = BrokerProcess::start_with(&program, &broker_dir, more);
+            brokers.push(started.map_err(|why| why.to_string())?);
+        }
+        Ok(Self { brokers, redis: None, pss_kib_peaks: vec![0; count], spent_ns: 0 })
+    }
+
+    /// Makes one cluster of the brokers.
+    pub(crate) fn join(&self) -> Result<(), String> {
+        let ask = |index: usize, what: &str, form: &str| {
+            let answer =
+                self.brokers[index].operate(&format!("/api/strobe/v1/cluster/{what}"), form);
+            answer.map_err(|why| why.to_string())
+        };
+        ask(0, "init", "")?;
+        let seed = self.brokers[0].address;
+        for index in 1..self.brokers.len() {
+            let token = ask(0, "token", "lifetime_ms=600000")?;
+            ask(index, "join", &format!("seed={seed}&token={}", token.trim()))?;
+        }
+        self.wait_until_balanced()
+    }
+
+    /// Waits until all brokers are voters, are up, and have their share of the shards.
+    pub(super) fn wait_until_balanced(&self) -> Result<(), String> {
+        let deadline = run::now() + READY_TIMEOUT;
         while !self.is_balanced() {
-            if until < run::now() {
+            if deadline < run::now() {
                 return Err("the brokers did not become a cluster within a minute".into());
             }
             run::sleep_until(run::now() + Duration::from_millis(200));
@@ -81,9 +108,9 @@ impl Site {
         Ok(())
     }
 
-    /// Which one leads, as this one says.
-    pub(super) fn leader(&self, at: usize) -> Option<usize> {
-        leader_of(&self.brokers[at].dir)
+    /// Returns the index of the leader, according to the broker at `index`.
+    pub(crate) fn leader(&self, index: usize) -> Option<usize> {
+        leader_of(&self.brokers[index].dir)
     }
 
     fn is_balanced(&self) -> bool {
@@ -102,21 +129,21 @@ impl Site {
         self.spent_ns + living.sum::<u64>()
     }
 
-    /// Looks at how much memory they take.
-    pub(super) fn look(&mut self) {
-        for (peak, broker) in self.peaks.iter_mut().zip(&self.brokers) {
+    /// Reads the brokers' memory, and updates their peaks.
+    pub(super) fn read_memory(&mut self) {
+        for (peak, broker) in self.pss_kib_peaks.iter_mut().zip(&self.brokers) {
             *peak = pss_kib(broker.pid()).unwrap_or(0).max(*peak);
         }
     }
 
-    /// Brokers, and then the Redis if there is one.
-    pub(super) fn processes(&self) -> usize {
+    /// Returns the number of processes, including Redis.
+    pub(super) fn process_count(&self) -> usize {
         self.brokers.len() + usize::from(self.redis.is_some())
     }
 
-    /// SIGKILL.
-    pub(super) fn kill(&mut self, at: usize) {
-        if let Some(broker) = self.brokers.get_mut(at) {
+    /// Kills a process with SIGKILL.
+    pub(crate) fn kill(&mut self, index: usize) {
+        if let Some(broker) = self.brokers.get_mut(index) {
             self.spent_ns += cpu_ns(broker.pid()).unwrap_or(0);
             broker.kill();
         } else if let Some(redis) = &mut self.redis {
@@ -124,66 +151,80 @@ impl Site {
         }
     }
 
-    /// Another life.
-    pub(super) fn begin_again(&mut self, at: usize) -> Result<(), String> {
-        match (self.brokers.get_mut(at), &mut self.redis) {
+    /// Starts a killed process again.
+    pub(crate) fn restart(&mut self, index: usize) -> Result<(), String> {
+        match (self.brokers.get_mut(index), &mut self.redis) {
             (Some(broker), _) => broker.begin_again().map_err(|why| why.to_string()),
-            (None, Some(redis)) => redis.begin(),
+            (None, Some(redis)) => redis.restart(),
             (None, None) => Ok(()),
         }
     }
 
-    /// Held still, or let go on.
-    pub(super) fn signal(&self, at: usize, what: Signal) -> Result<(), String> {
-        match (self.brokers.get(at), &self.redis) {
+    /// Sends a signal, to pause or resume a process.
+    pub(crate) fn signal(&self, index: usize, what: Signal) -> Result<(), String> {
+        match (self.brokers.get(index), &self.redis) {
             (Some(broker), _) => signal(broker.pid(), what),
             (None, Some(redis)) => signal(redis.child.id(), what),
             (None, None) => Ok(()),
         }
     }
 
-    /// Moments of every host, as each broker answers when all are there.
-    pub(super) fn counted(&self, wanted: &Wanted, lasted_s: f64) -> Result<Vec<Counted>, String> {
-        let model = Model::new(Shape::Host, wanted.series);
+    /// Asks every broker for the number of ticks, and retries while answers carry warnings.
+    pub(super) fn count_ticks(
+        &self,
+        options: &ClusterOptions,
+        lasted_s: f64,
+    ) -> Result<Vec<CountedSamples>, String> {
+        let model = HostModel::new(SectionLayout::Host, options.series);
         let first = &model.schemas[0].columns[0];
-        // Seconds that any host's first row may be ago, with what came before them.
-        let seconds = (Duration::from_secs_f64(lasted_s) + DRAIN + READY + READY).as_secs();
+        // The window has to reach back to every host's first row, even after all the waits around the run.
+        let seconds =
+            (Duration::from_secs_f64(lasted_s) + DRAIN + READY_TIMEOUT + READY_TIMEOUT).as_secs();
         let expression = format!("sum(count_over_time({}[{seconds}s]))", first.name);
         let least = format!("min(count_over_time({}[{seconds}s]))", first.name);
-        let until = run::now() + READY;
+
+        let deadline = run::now() + READY_TIMEOUT;
         loop {
-            let all: Result<Vec<Counted>, String> = (0..self.brokers.len())
-                .map(|at| {
-                    let (sum, warnings) = self.ask(at, &expression)?;
-                    Ok(Counted { sum, least: self.ask(at, &least)?.0, warnings })
+            let all: Result<Vec<CountedSamples>, String> = (0..self.brokers.len())
+                .map(|index| {
+                    let CountAnswer { count: sum, warnings } =
+                        self.query_count(index, &expression)?;
+                    Ok(CountedSamples {
+                        sum,
+                        least: self.query_count(index, &least)?.count,
+                        warnings,
+                    })
                 })
                 .collect();
-            // A broker that was hurt last may still be on its way back.
+            // The broker that the last fault hit may still be recovering.
             match all {
                 Ok(all) if all.iter().all(|one| one.warnings == 0) => return Ok(all),
-                all if until < run::now() => return all,
+                all if deadline < run::now() => return all,
                 _ => run::sleep_until(run::now() + Duration::from_millis(500)),
             }
         }
     }
 
-    fn ask(&self, at: usize, expression: &str) -> Result<(u64, usize), String> {
-        // Nothing in it would have to be encoded.
+    fn query_count(&self, index: usize, expression: &str) -> Result<CountAnswer, String> {
+        // These expressions have no character that needs URL encoding.
         let query = format!("query={expression}");
-        let body = self.brokers[at].ask("/api/v1/query", &query).map_err(|why| why.to_string())?;
+        let body =
+            self.brokers[index].ask("/api/v1/query", &query).map_err(|why| why.to_string())?;
         let body: Value = serde_json::from_str(&body).map_err(|why| why.to_string())?;
         let value = body["data"]["result"][0]["value"][1].as_str().unwrap_or("0");
-        let value = value.parse().map_err(|_| format!("{value:?} is no whole number"))?;
-        Ok((value, body["warnings"].as_array().map_or(0, Vec::len)))
+        let count = value.parse().map_err(|_| format!("{value:?} is not a whole number"))?;
+        Ok(CountAnswer { count, warnings: body["warnings"].as_array().map_or(0, Vec::len) })
     }
 
-    /// Ends all, and counts the raw samples on their disks.
-    pub(super) fn end(self, from_ms: i64) -> Result<u64, String> {
+    /// Stops all processes, and counts the agents' raw samples on the brokers' disks.
+    pub(super) fn stop_and_count(self, from_ms: i64) -> Result<u64, String> {
         let dirs: Vec<_> = self.brokers.iter().map(|broker| broker.dir.join("store")).collect();
-        let ended: Vec<_> = self.brokers.into_iter().map(Broker::end_and_keep).collect();
+        let ended: Vec<_> = self.brokers.into_iter().map(BrokerProcess::end_and_keep).collect();
         let mut samples = 0;
         for dir in &dirs {
-            samples += sealed(dir, from_ms).map_err(|why| why.to_string())?.raw.samples;
+            let stored = sealed(dir, from_ms).map_err(|why| why.to_string())?;
+            // Brokers write `up` themselves. Counting it would hide as many lost samples.
+            samples += stored.raw.samples - stored.up_samples;
         }
         drop(ended);
         drop(self.redis);
@@ -191,15 +232,16 @@ impl Site {
     }
 }
 
-impl Redis {
+impl RedisProcess {
     fn start(scratch: &Path) -> Result<Self, String> {
         std::fs::create_dir_all(scratch).map_err(|why| why.to_string())?;
         let free = std::net::TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr());
         let port = free.map_err(|why| why.to_string())?.port();
         let redis = Self { child: spawn(port, scratch)?, port, dir: scratch.to_owned() };
-        let until = run::now() + READY;
+
+        let deadline = run::now() + READY_TIMEOUT;
         while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
-            if until < run::now() {
+            if deadline < run::now() {
                 return Err("redis-server does not answer".into());
             }
             run::sleep_until(run::now() + Duration::from_millis(20));
@@ -207,19 +249,19 @@ impl Redis {
         Ok(redis)
     }
 
-    fn begin(&mut self) -> Result<(), String> {
+    fn restart(&mut self) -> Result<(), String> {
         self.child = spawn(self.port, &self.dir)?;
         Ok(())
     }
 
     fn kill(&mut self) {
-        // By its id; it may have ended by itself.
+        // It may have ended already.
         drop(self.child.kill());
         drop(self.child.wait());
     }
 }
 
-impl Drop for Redis {
+impl Drop for RedisProcess {
     fn drop(&mut self) {
         self.kill();
     }
@@ -237,7 +279,7 @@ fn spawn(port: u16, dir: &Path) -> Result<Child, String> {
         .map_err(|why| format!("redis-server cannot be started: {why}"))
 }
 
-/// What a broker says of its cluster; nothing if it does not run.
+/// Returns a broker's cluster status, or null if it is not running.
 fn status(dir: &Path) -> Value {
     let (method, path) = ("POST".to_owned(), "/api/strobe/v1/cluster/status".to_owned());
     let request = ApiRequest { method, path, ..ApiRequest::default() };
@@ -252,13 +294,14 @@ pub(super) fn applied(dir: &Path) -> u64 {
 }
 
 fn leader_of(dir: &Path) -> Option<usize> {
+    // Brokers joined in order and ids begin at 1, so an id is the index plus one.
     let id = status(dir)["leader"].as_u64()?;
     usize::try_from(id).ok()?.checked_sub(1)
 }
 
-/// How long after `killed` a broker of these says that another one than `before` leads.
-pub(super) fn election(dirs: &[PathBuf], before: usize, killed: Instant) -> Option<Duration> {
-    while killed + READY > run::now() {
+/// Waits until one of these brokers reports another leader than `before`. Returns the time since `killed`.
+pub(super) fn time_election(dirs: &[PathBuf], before: usize, killed: Instant) -> Option<Duration> {
+    while killed + READY_TIMEOUT > run::now() {
         let another = |dir: &PathBuf| leader_of(dir).is_some_and(|leader| leader != before);
         if dirs.iter().any(another) {
             return Some(run::now() - killed);
@@ -268,7 +311,7 @@ pub(super) fn election(dirs: &[PathBuf], before: usize, killed: Instant) -> Opti
     None
 }
 
-fn signal(pid: u32, signal: Signal) -> Result<(), String> {
+pub(crate) fn signal(pid: u32, signal: Signal) -> Result<(), String> {
     let pid = i32::try_from(pid).map_err(|why| why.to_string())?;
     kill(Pid::from_raw(pid), signal).map_err(|why| format!("{signal}: {why}"))
 }

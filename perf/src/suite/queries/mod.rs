@@ -1,115 +1,128 @@
-//! The same data into Strobe, victoria-metrics and prometheus, and the same questions to each.
+//! Loads the same data into Strobe, victoria-metrics and prometheus, and times the same queries on each.
 //!
-//! The peers take remote-write; Strobe takes the same samples as it does from a fleet, as rows of
-//! its own agents over QUIC that were spooled meanwhile, or by remote-write too, byte for byte the
-//! same requests at the HTTP door of `strobe up`. Then each question is
-//! asked in turns: every turn has a time of its own, so that no cache of answers helps, and every
-//! system gets the same turns. What is measured is from the first byte sent to the last received.
+//! The peers take remote-write. Strobe takes the samples either as spooled rows of its agents over QUIC, or
+//! as the very same remote-write requests, at the HTTP port of `strobe up`. Then the queries are sent in
+//! turns. Each turn asks about another time, so that no result cache helps, and every system gets the same
+//! turns. A query is timed from the first byte sent to the last one received.
 
 pub mod fleet;
 
 use crate::broker::sealed;
-use crate::http::{Ask, Http};
-use crate::peers::{Kind, Peer, free_port};
-use crate::process::Watch;
-use crate::report::Table;
+use crate::http::{HttpClient, HttpRequest};
+use crate::peers::{PeerKind, PeerProcess, free_port};
+use crate::process::ProcessMeter;
+use crate::report::MarkdownTable;
 use crate::run;
-use crate::suite::{Bench, Found, shown, version_of};
-use fleet::{Fleet, Span, instance};
+use crate::suite::{BenchPaths, Measurement, format_number, version_of};
+use fleet::{QueriedFleet, SampleSpan, instance};
 use serde_json::{Value, json};
 use std::fs;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
-use strobe_wire::pki::Authority;
+use strobe_store::TimeRange;
+use strobe_wire::pki::CertificateAuthority;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_suite_queries::*;
 
 /// What to load, and how often to ask.
 #[derive(Clone, Copy, Debug)]
-pub struct Wanted {
+pub struct QueryOptions {
     /// Hosts of 150 series.
     pub hosts: usize,
-    /// How long the data is.
+    /// The time that the data covers.
     pub minutes: usize,
-    /// Between two samples.
+    /// The time between two samples.
     pub interval_ms: i64,
-    /// Turns of each question.
+    /// How often each query is timed.
     pub turns: usize,
-    /// Strobe only.
+    /// Whether to measure only Strobe.
     pub alone: bool,
     /// How Strobe is loaded.
-    pub by: By,
+    pub by: FeedMethod,
     /// Time between loading and asking.
     pub settle: Duration,
 }
 
 /// How Strobe gets its samples.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum By {
+pub enum FeedMethod {
     /// As rows of agents, over QUIC.
     Agents,
     /// As the peers get them.
     RemoteWrite,
 }
 
-/// One of the systems.
-struct System {
+/// A system under test, and what was measured of it.
+struct MeasuredSystem {
     name: &'static str,
-    runs: Runs,
-    watch: Watch,
+    process: SystemProcess,
+    meter: ProcessMeter,
     /// What it cost to load.
     load: Value,
-    /// Microseconds of each turn, by question.
+    /// For each query, the microseconds of each turn.
     took_us: Vec<Vec<f64>>,
 }
 
-enum Runs {
-    Strobe(Strobe),
-    Peer(Peer),
+enum SystemProcess {
+    Strobe(StrobeProcess),
+    Peer(PeerProcess),
 }
 
-/// `strobe up --no-agent`; ended by its id when dropped.
-struct Strobe {
+/// `strobe up --no-agent`, which is stopped when this is dropped.
+struct StrobeProcess {
     child: Child,
     dir: PathBuf,
     port: u16,
     quic: SocketAddr,
 }
 
-/// A question, of one turn.
-struct Question {
+/// A successful response, and how long it took.
+struct TimedResponse {
+    took: Duration,
+    body: Vec<u8>,
+}
+
+/// One query of one turn.
+struct TimedQuery {
     path: &'static str,
     query: String,
     times: String,
 }
 
-/// Loads, asks, and tells.
+/// Loads the data, times the queries, and reports the results.
 ///
 /// # Errors
 /// A system does not start, does not take the data or does not answer, or two answers differ.
-pub fn measure(bench: &Bench, wanted: &Wanted) -> Result<Found, String> {
+pub fn measure(bench: &BenchPaths, options: &QueryOptions) -> Result<Measurement, String> {
     let scratch = bench.scratch("queries")?;
-    let mut systems = start(bench, wanted, &scratch)?;
-    let interval_ms = wanted.interval_ms;
+    let mut systems = start(bench, options, &scratch)?;
+
+    let interval_ms = options.interval_ms;
     let now_ms = i64::try_from(run::wall_ms()).map_err(|_| "the clock is far off")?;
     let end_ms = (now_ms - END_AGO_MS).div_euclid(interval_ms) * interval_ms;
-    let start_ms = end_ms - i64::try_from(wanted.minutes).unwrap_or(0) * 60_000;
-    let samples = load(&mut systems, wanted, start_ms)?;
-    if wanted.by == By::Agents {
+    let start_ms = end_ms - i64::try_from(options.minutes).unwrap_or(0) * 60_000;
+    let samples = load(&mut systems, options, start_ms)?;
+    if options.by == FeedMethod::Agents {
         for system in &mut systems {
-            system.replay(wanted, start_ms)?;
+            system.replay(options, start_ms)?;
         }
     }
-    run::sleep_until(run::now() + wanted.settle);
+    run::sleep_until(run::now() + options.settle);
     for system in &mut systems {
-        system.loaded(samples)?;
+        system.record_load_cost(samples)?;
     }
-    for turn in 0..wanted.turns + WARM_UP {
-        for (number, question) in questions(wanted, turn, (start_ms, end_ms)).iter().enumerate() {
+
+    for turn in 0..options.turns + WARM_UP_TURNS {
+        for (number, question) in
+            queries_of_turn(options, turn, TimeRange { start_ms, end_ms }).iter().enumerate()
+        {
             let mut answers = Vec::new();
             for system in &mut systems {
-                let (took, body) = system.ask(question)?;
-                if WARM_UP <= turn {
+                let TimedResponse { took, body } = system.ask(question)?;
+                if WARM_UP_TURNS <= turn {
                     system.took_us[number].push(took.as_secs_f64() * 1e6);
                 }
                 answers.push((system.name, body));
@@ -119,139 +132,167 @@ pub fn measure(bench: &Bench, wanted: &Wanted) -> Result<Found, String> {
             }
         }
     }
+
     for system in &mut systems {
         system.load["bytes_per_sample"] = json!(system.stored(samples, start_ms)?);
     }
-    Ok(tell(wanted, &systems, samples))
+    Ok(report(options, &systems, samples))
 }
 
-fn start(bench: &Bench, wanted: &Wanted, scratch: &Path) -> Result<Vec<System>, String> {
-    let system = |name, runs: Runs, pid| {
-        let watch = Watch::begin(pid).ok_or_else(|| format!("{name} has ended"))?;
-        let took_us = vec![Vec::new(); QUESTIONS];
-        Ok::<_, String>(System { name, runs, watch, load: Value::Null, took_us })
+fn start(
+    bench: &BenchPaths,
+    options: &QueryOptions,
+    scratch: &Path,
+) -> Result<Vec<MeasuredSystem>, String> {
+    let system = |name, process: SystemProcess, pid| {
+        let meter = ProcessMeter::begin(pid).ok_or_else(|| format!("{name} has ended"))?;
+        let took_us = vec![Vec::new(); QUERY_COUNT];
+        Ok::<_, String>(MeasuredSystem { name, process, meter, load: Value::Null, took_us })
     };
-    let strobe = Strobe::start(&bench.program("strobe")?, scratch)?;
+
+    let strobe = StrobeProcess::start(&bench.program("strobe")?, scratch)?;
     let pid = strobe.child.id();
-    let mut systems = vec![system("strobe", Runs::Strobe(strobe), pid)?];
-    for kind in Kind::ALL {
-        if wanted.alone || kind.program().is_none() {
+    let mut systems = vec![system("strobe", SystemProcess::Strobe(strobe), pid)?];
+    for kind in PeerKind::ALL {
+        if options.alone || kind.program().is_none() {
             continue;
         }
-        let peer = Peer::start(kind, scratch).map_err(|why| why.to_string())?;
+        let peer = PeerProcess::start(kind, scratch).map_err(|why| why.to_string())?;
         let pid = peer.pid();
-        systems.push(system(kind.name(), Runs::Peer(peer), pid)?);
+        systems.push(system(kind.name(), SystemProcess::Peer(peer), pid)?);
     }
     Ok(systems)
 }
 
-/// Into all that take remote-write.
-fn load(systems: &mut [System], wanted: &Wanted, start_ms: i64) -> Result<u64, String> {
-    let mut fleet = Fleet::new(wanted.hosts);
-    let count = usize::try_from(60_000 / wanted.interval_ms).unwrap_or(1).max(1);
-    let mut doors = systems.iter().map(System::connect).collect::<Result<Vec<_>, _>>()?;
+/// Loads the systems that take remote-write. Returns the number of samples in the data set.
+fn load(
+    systems: &mut [MeasuredSystem],
+    options: &QueryOptions,
+    start_ms: i64,
+) -> Result<u64, String> {
+    let mut fleet = QueriedFleet::new(options.hosts);
+    let count = usize::try_from(60_000 / options.interval_ms).unwrap_or(1).max(1);
+    let mut clients = systems.iter().map(MeasuredSystem::connect).collect::<Result<Vec<_>, _>>()?;
     let mut samples = 0;
-    for minute in 0..wanted.minutes {
+
+    for minute in 0..options.minutes {
         let start_ms = start_ms + i64::try_from(minute).unwrap_or(0) * 60_000;
-        let span = Span { start_ms, step_ms: wanted.interval_ms, count };
+        let span = SampleSpan { start_ms, step_ms: options.interval_ms, count };
         samples += fleet.series() * count;
-        if wanted.alone && wanted.by == By::Agents {
+        if options.alone && options.by == FeedMethod::Agents {
             continue;
         }
-        for first in (0..wanted.hosts).step_by(HOSTS_A_REQUEST) {
+        for first in (0..options.hosts).step_by(HOSTS_A_REQUEST) {
             let body = fleet.request(first, HOSTS_A_REQUEST, span);
-            for (system, door) in systems.iter().zip(&mut doors) {
-                if wanted.by == By::Agents && matches!(system.runs, Runs::Strobe(_)) {
+            for (system, client) in systems.iter().zip(&mut clients) {
+                if options.by == FeedMethod::Agents
+                    && matches!(system.process, SystemProcess::Strobe(_))
+                {
                     continue;
                 }
-                again(door, system, &Peer::write(&body))?;
+                send_with_retry(client, system, &PeerProcess::write(&body))?;
             }
         }
-        systems.iter_mut().for_each(|system| system.watch.look());
+        systems.iter_mut().for_each(|system| system.meter.look());
     }
     u64::try_from(samples).map_err(|why| why.to_string())
 }
 
-/// Asks; on a connection that was closed meanwhile, asks on a new one.
-fn again(door: &mut Http, system: &System, ask: &Ask<'_>) -> Result<(Duration, Vec<u8>), String> {
+/// Sends a request. If that fails, as on a connection that was closed meanwhile, retries once on a new one.
+fn send_with_retry(
+    client: &mut HttpClient,
+    system: &MeasuredSystem,
+    request: &HttpRequest<'_>,
+) -> Result<TimedResponse, String> {
     let failed = |why: std::io::Error| format!("{}: {why}", system.name);
     let since = run::now();
-    if let Ok(answer) = door.ask(ask)
+    if let Ok(answer) = client.ask(request)
         && answer.status / 100 == 2
     {
-        return Ok((run::now() - since, answer.body));
+        return Ok(TimedResponse { took: run::now() - since, body: answer.body });
     }
-    *door = system.connect()?;
+
+    *client = system.connect()?;
     let since = run::now();
-    let body = door.must(ask).map_err(failed)?;
-    Ok((run::now() - since, body))
+    let body = client.must(request).map_err(failed)?;
+    Ok(TimedResponse { took: run::now() - since, body })
 }
 
-impl System {
-    fn connect(&self) -> Result<Http, String> {
-        let port = match &self.runs {
-            Runs::Strobe(strobe) => strobe.port,
-            Runs::Peer(peer) => peer.port,
+impl MeasuredSystem {
+    fn connect(&self) -> Result<HttpClient, String> {
+        let port = match &self.process {
+            SystemProcess::Strobe(strobe) => strobe.port,
+            SystemProcess::Peer(peer) => peer.port,
         };
-        Http::connect(port).map_err(|why| format!("{}: {why}", self.name))
+        HttpClient::connect(port).map_err(|why| format!("{}: {why}", self.name))
     }
 
-    /// Into Strobe, as agents that were away would.
-    fn replay(&mut self, wanted: &Wanted, start_ms: i64) -> Result<(), String> {
-        let Runs::Strobe(strobe) = &self.runs else { return Ok(()) };
+    /// Loads Strobe as agents do that send their spools. Does nothing for a peer.
+    fn replay(&mut self, options: &QueryOptions, start_ms: i64) -> Result<(), String> {
+        let SystemProcess::Strobe(strobe) = &self.process else { return Ok(()) };
         let text = |why: &dyn std::fmt::Display| why.to_string();
-        let authority = Authority::load(&strobe.dir.join("ca")).map_err(|why| text(&why))?;
+        let authority =
+            CertificateAuthority::load(&strobe.dir.join("ca")).map_err(|why| text(&why))?;
         let authority = authority.ok_or("strobe up has no authority")?;
-        let mut fleet = Fleet::new(wanted.hosts);
-        let count = 60_000 / wanted.interval_ms * i64::try_from(wanted.minutes).unwrap_or(0);
+
+        let mut fleet = QueriedFleet::new(options.hosts);
+        let count = 60_000 / options.interval_ms * i64::try_from(options.minutes).unwrap_or(0);
         let count = usize::try_from(count).unwrap_or(0);
-        let span = Span { start_ms, step_ms: wanted.interval_ms, count };
-        for first in (0..wanted.hosts).step_by(HOSTS_A_REPLAY) {
+        let span = SampleSpan { start_ms, step_ms: options.interval_ms, count };
+        for first in (0..options.hosts).step_by(HOSTS_A_REPLAY) {
             let past = fleet.rows(first, HOSTS_A_REPLAY, span);
             let hosts = run::hosts(&authority, past.len()).map_err(|why| text(&why))?;
-            let hosts = hosts.into_iter().zip(past).collect();
-            run::replay(strobe.quic, fleet.schemas(), hosts).map_err(|why| text(&why))?;
-            self.watch.look();
+            let hosts = hosts.into_iter().zip(past);
+            let hosts = hosts.map(|(identity, history)| run::ReplayedHost { identity, history });
+            run::replay_histories(strobe.quic, fleet.schemas(), hosts.collect())
+                .map_err(|why| text(&why))?;
+            self.meter.look();
         }
         Ok(())
     }
 
-    fn loaded(&mut self, samples: u64) -> Result<(), String> {
-        self.watch.look();
-        let per_sample = Duration::from_nanos(self.watch.cpu_ns).as_secs_f64() * 1e6;
+    fn record_load_cost(&mut self, samples: u64) -> Result<(), String> {
+        self.meter.look();
+        let per_sample = Duration::from_nanos(self.meter.cpu_ns).as_secs_f64() * 1e6;
         self.load = json!({
             "cpu_us_per_sample": per_sample / samples as f64,
-            "rss_mib_peak": self.watch.rss_kib_peak as f64 / 1024.0,
+            "rss_mib_peak": self.meter.rss_kib_peak as f64 / 1024.0,
         });
-        // A look at the data, so that the first turn finds what a server that runs has open.
+
+        // One query touches the data, so that the first turn finds open what a long-running server would
+        // have.
         let question =
-            Question { path: "/api/v1/labels", query: String::new(), times: String::new() };
+            TimedQuery { path: "/api/v1/labels", query: String::new(), times: String::new() };
         self.ask(&question).map(|_| ())
     }
 
-    fn ask(&mut self, question: &Question) -> Result<(Duration, Vec<u8>), String> {
-        let Question { path, query, times } = question;
-        let path = format!("{path}?query={}{times}&nocache=1", encoded(query));
-        let mut door = self.connect()?;
-        // The connection is warm when it counts: as a dashboard's is.
-        let hello = Ask { method: "GET", path: "/-/healthy", head: "", body: &[] };
-        drop(door.ask(&hello).map_err(|why| format!("{}: {why}", self.name))?);
-        again(&mut door, self, &Ask { method: "GET", path: &path, head: "", body: &[] })
+    fn ask(&mut self, question: &TimedQuery) -> Result<TimedResponse, String> {
+        let TimedQuery { path, query, times } = question;
+        let path = format!("{path}?query={}{times}&nocache=1", url_encode(query));
+        let mut client = self.connect()?;
+        // The timed request goes over a warm connection, as a dashboard's does.
+        let hello = HttpRequest { method: "GET", path: "/-/healthy", head: "", body: &[] };
+        drop(client.ask(&hello).map_err(|why| format!("{}: {why}", self.name))?);
+        send_with_retry(
+            &mut client,
+            self,
+            &HttpRequest { method: "GET", path: &path, head: "", body: &[] },
+        )
     }
 
-    /// Bytes a sample on the disk; ends the system.
+    /// Stops the system, and returns its disk space per sample.
     fn stored(&mut self, samples: u64, start_ms: i64) -> Result<f64, String> {
-        match &mut self.runs {
-            Runs::Peer(peer) => {
+        match &mut self.process {
+            SystemProcess::Peer(peer) => {
                 let bytes = peer.stored_bytes().map_err(|why| why.to_string())?;
                 Ok(bytes as f64 / samples as f64)
             }
-            Runs::Strobe(strobe) => strobe.bytes_per_sample(start_ms),
+            SystemProcess::Strobe(strobe) => strobe.bytes_per_sample(start_ms),
         }
     }
 }
 
-impl Strobe {
+impl StrobeProcess {
     fn start(program: &Path, scratch: &Path) -> Result<Self, String> {
         let dir = scratch.join("strobe");
         fs::create_dir_all(&dir).map_err(|why| why.to_string())?;
@@ -260,6 +301,7 @@ impl Strobe {
         // A port that was free a moment ago.
         let quic = UdpSocket::bind(("127.0.0.1", 0)).and_then(|socket| socket.local_addr());
         let quic = quic.map_err(|why| why.to_string())?;
+
         let child = Command::new(program)
             .args(["up", "--no-agent", "--broker-listen", &quic.to_string(), "--listen"])
             .arg(format!("127.0.0.1:{port}"))
@@ -271,9 +313,10 @@ impl Strobe {
             .spawn()
             .map_err(|why| format!("starting {}: {why}", program.display()))?;
         let strobe = Self { child, dir, port, quic };
-        let ready = Ask { method: "GET", path: "/-/ready", head: "", body: &[] };
+
+        let ready = HttpRequest { method: "GET", path: "/-/ready", head: "", body: &[] };
         for _ in 0..200 {
-            if Http::connect(port).and_then(|mut http| http.must(&ready)).is_ok() {
+            if HttpClient::connect(port).and_then(|mut http| http.must(&ready)).is_ok() {
                 return Ok(strobe);
             }
             run::sleep_until(run::now() + Duration::from_millis(50));
@@ -281,14 +324,14 @@ impl Strobe {
         Err("strobe up is not ready after 10 s".to_owned())
     }
 
-    /// Of everything, sealed now where it was not yet.
+    /// Stops Strobe, seals what is left, and returns the bytes per sample of all raw segments.
     fn bytes_per_sample(&mut self, start_ms: i64) -> Result<f64, String> {
-        self.end();
+        self.terminate();
         let stored = sealed(&self.dir.join("store"), start_ms).map_err(|why| why.to_string())?;
         Ok(stored.raw.bytes as f64 / stored.raw.samples as f64)
     }
 
-    fn end(&mut self) {
+    fn terminate(&mut self) {
         if let Ok(pid) = i32::try_from(self.child.id()) {
             let pid = nix::unistd::Pid::from_raw(pid);
             // It may have ended already; either way its exit is waited for.
@@ -298,14 +341,18 @@ impl Strobe {
     }
 }
 
-impl Drop for Strobe {
+impl Drop for StrobeProcess {
     fn drop(&mut self) {
-        self.end();
+        self.terminate();
     }
 }
 
-/// The three questions, each turn at other times and of another host.
-fn questions(wanted: &Wanted, turn: usize, (start_ms, end_ms): (i64, i64)) -> Vec<Question> {
+/// Returns the three queries of a turn. Each turn has other times and another host.
+fn queries_of_turn(
+    options: &QueryOptions,
+    turn: usize,
+    TimeRange { start_ms, end_ms }: TimeRange,
+) -> Vec<TimedQuery> {
     let shift = |room_ms: i64| {
         let step = i64::try_from(turn).unwrap_or(0) * 7_919;
         step.rem_euclid(room_ms.max(1))
@@ -316,20 +363,21 @@ fn questions(wanted: &Wanted, turn: usize, (start_ms, end_ms): (i64, i64)) -> Ve
         let start = start_ms + shift(end_ms - start_ms - span_ms);
         format!("&start={}&end={}&step=15", seconds(start), seconds(start + span_ms))
     };
-    let host = instance(turn * 37 % wanted.hosts.max(1));
+
+    let host = instance(turn * 37 % options.hosts.max(1));
     let at = end_ms - 60_000 - shift((end_ms - start_ms) / 2);
     vec![
-        Question {
+        TimedQuery {
             path: "/api/v1/query_range",
             query: format!("node_load1{{instance=\"{host}\"}}"),
             times: range(60),
         },
-        Question {
+        TimedQuery {
             path: "/api/v1/query_range",
             query: "avg(node_load1)".to_owned(),
             times: range(30),
         },
-        Question {
+        TimedQuery {
             path: "/api/v1/query",
             query: "topk(10, sum by (instance) \
                     (rate(node_cpu_seconds_total{mode!=\"idle\"}[1m])))"
@@ -339,9 +387,9 @@ fn questions(wanted: &Wanted, turn: usize, (start_ms, end_ms): (i64, i64)) -> Ve
     ]
 }
 
-/// Strobe's answer has to be Prometheus'; victoria-metrics extrapolates otherwise, so of its
-/// answer only the shape is looked at.
-fn compare(question: &Question, answers: &[(&'static str, Vec<u8>)]) -> Result<(), String> {
+/// Checks that Strobe's answer is not empty, and equals that of Prometheus. victoria-metrics extrapolates
+/// differently, so its answer is not compared.
+fn compare(question: &TimedQuery, answers: &[(&'static str, Vec<u8>)]) -> Result<(), String> {
     let read = |body: &[u8]| -> Result<Value, String> {
         let value: Value = serde_json::from_slice(body).map_err(|why| why.to_string())?;
         Ok(value["data"]["result"].clone())
@@ -352,6 +400,7 @@ fn compare(question: &Question, answers: &[(&'static str, Vec<u8>)]) -> Result<(
     if ours.as_array().is_none_or(Vec::is_empty) {
         return Err(format!("strobe answers nothing to {}", question.query));
     }
+
     if let Some(theirs) = of("prometheus") {
         let theirs = read(theirs)?;
         if !close(&ours, &theirs) {
@@ -363,7 +412,7 @@ fn compare(question: &Question, answers: &[(&'static str, Vec<u8>)]) -> Result<(
     Ok(())
 }
 
-/// Equal but for the last bits of numbers.
+/// Returns whether two values are equal, apart from the last bits of numbers.
 fn close(a: &Value, b: &Value) -> bool {
     match (a, b) {
         (Value::Array(a), Value::Array(b)) => {
@@ -381,45 +430,46 @@ fn close(a: &Value, b: &Value) -> bool {
     }
 }
 
-fn tell(wanted: &Wanted, systems: &[System], samples: u64) -> Found {
+fn report(options: &QueryOptions, systems: &[MeasuredSystem], samples: u64) -> Measurement {
     let mut rows = Vec::new();
     let mut list = Vec::new();
     for system in systems {
         let load = |name: &str| system.load[name].as_f64();
         let mut cells = vec![system.name.to_owned()];
-        let mut asked = Vec::new();
-        for (name, took_us) in NAMES.iter().zip(&system.took_us) {
+        let mut timings = Vec::new();
+        for (name, took_us) in QUERY_NAMES.iter().zip(&system.took_us) {
             let (p50, p99) = (percentile(took_us, 50), percentile(took_us, 99));
-            let ms = |us: Option<f64>| shown(us.map(|us| us / 1000.0), 2);
+            let ms = |us: Option<f64>| format_number(us.map(|us| us / 1000.0), 2);
             cells.push(format!("{} / {}", ms(p50), ms(p99)));
-            asked.push(
+            timings.push(
                 json!({ "query": name, "p50_us": p50, "p99_us": p99, "turns": took_us.len() }),
             );
         }
-        cells.push(shown(load("cpu_us_per_sample"), 2));
-        cells.push(shown(load("rss_mib_peak"), 0));
-        cells.push(shown(load("bytes_per_sample"), 2));
+        cells.push(format_number(load("cpu_us_per_sample"), 2));
+        cells.push(format_number(load("rss_mib_peak"), 0));
+        cells.push(format_number(load("bytes_per_sample"), 2));
         rows.push(cells);
-        list.push(json!({ "name": system.name, "load": system.load, "queries": asked,
+        list.push(json!({ "name": system.name, "load": system.load, "queries": timings,
             "version": version(system) }));
     }
+
     let mut head = vec!["ms, p50 / p99".to_owned()];
-    head.extend(NAMES.map(str::to_owned));
+    head.extend(QUERY_NAMES.map(str::to_owned));
     head.extend(["load: CPU µs a sample", "RSS peak MiB", "bytes a sample"].map(str::to_owned));
-    let value = json!({ "what": "queries", "hosts": wanted.hosts, "samples": samples,
-        "minutes": wanted.minutes, "by": format!("{:?}", wanted.by), "interval_ms": wanted.interval_ms, "turns": wanted.turns,
+    let value = json!({ "what": "queries", "hosts": options.hosts, "samples": samples,
+        "minutes": options.minutes, "by": format!("{:?}", options.by), "interval_ms": options.interval_ms, "turns": options.turns,
         "systems": list });
-    Found { name: "queries".into(), value, table: Table { head, rows }, failed: None }
+    Measurement { name: "queries".into(), value, table: MarkdownTable { head, rows }, failed: None }
 }
 
-fn version(system: &System) -> Option<String> {
-    match &system.runs {
-        Runs::Strobe(_) => None,
-        Runs::Peer(_) => version_of(&Path::new("/usr/bin").join(system.name)),
+fn version(system: &MeasuredSystem) -> Option<String> {
+    match &system.process {
+        SystemProcess::Strobe(_) => None,
+        SystemProcess::Peer(_) => version_of(&Path::new("/usr/bin").join(system.name)),
     }
 }
 
-/// The nearest rank: of 50 turns the 99th percentile is the slowest.
+/// Returns a percentile by nearest rank: of 50 turns, the 99th is the slowest.
 fn percentile(values: &[f64], percent: usize) -> Option<f64> {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
@@ -427,7 +477,7 @@ fn percentile(values: &[f64], percent: usize) -> Option<f64> {
     sorted.get(rank.saturating_sub(1)).copied()
 }
 
-fn encoded(text: &str) -> String {
+fn url_encode(text: &str) -> String {
     let letter = |byte: u8| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'_' | b'-' | b'.' => {
             char::from(byte).to_string()
@@ -437,14 +487,14 @@ fn encoded(text: &str) -> String {
     text.bytes().map(letter).collect()
 }
 
-const QUESTIONS: usize = 3;
-const NAMES: [&str; QUESTIONS] =
+const QUERY_COUNT: usize = 3;
+const QUERY_NAMES: [&str; QUERY_COUNT] =
     ["1 host × 1 metric × 1 h", "avg over hosts × 30 min", "top 10 by 1 min CPU rate"];
 /// 50 hosts × 150 series × 4 samples are about 1.5 MB before snappy.
 const HOSTS_A_REQUEST: usize = 50;
 /// Turns that do not count.
-const WARM_UP: usize = 3;
-/// The data ends so long ago that a window of ten minutes is over.
+const WARM_UP_TURNS: usize = 3;
+/// The data ends this long ago, so that its last ten-minute window is over.
 const END_AGO_MS: i64 = 25 * 60_000;
 /// Hosts that are connected at once.
 const HOSTS_A_REPLAY: usize = 100;
@@ -455,16 +505,17 @@ mod tests {
 
     #[test]
     fn turns_differ_and_lie_inside_the_data() {
-        let wanted = Wanted {
+        let wanted = QueryOptions {
             hosts: 10,
             minutes: 65,
             interval_ms: 15_000,
             turns: 50,
             alone: true,
-            by: By::Agents,
+            by: FeedMethod::Agents,
             settle: Duration::ZERO,
         };
-        let ask = |turn| questions(&wanted, turn, (0, 65 * 60_000));
+        let ask =
+            |turn| queries_of_turn(&wanted, turn, TimeRange { start_ms: 0, end_ms: 65 * 60_000 });
         assert_ne!(ask(1)[0].times, ask(2)[0].times);
         assert_ne!(ask(1)[2].times, ask(2)[2].times);
         for turn in 0..200 {

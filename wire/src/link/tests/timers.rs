@@ -8,7 +8,7 @@ use super::*;
 fn a_timer_that_is_needed_no_more_wakes_nobody() {
     let ca = authority();
     let mut pair = Pair::new(&server(&ca), &agent(&ca));
-    pair.connect(&Dial::With(Alpn::Agent));
+    pair.connect(&DialMode::With(Alpn::Agent));
     pair.connected_at_server();
     let quiet = pair.now + Duration::from_secs(10);
     while pair.now < quiet {
@@ -31,8 +31,8 @@ struct Seldom {
     /// What came for the agent since it looked, and when.
     inbox: Vec<(Instant, Vec<u8>)>,
     looked: Instant,
-    heard: Reader,
-    read: Reader,
+    heard: MessageReader,
+    read: MessageReader,
     rows: usize,
     acks: usize,
 }
@@ -41,11 +41,11 @@ impl Seldom {
     fn new(patience: Option<Duration>) -> Self {
         let ca = authority();
         let mut pair = Pair::new(&server(&ca), &agent(&ca));
-        let conn = pair.connect(&Dial::With(Alpn::Agent));
+        let conn = pair.connect(&DialMode::With(Alpn::Agent));
         let (at_server, ..) = pair.connected_at_server();
         let stream = pair.client.open(conn).unwrap();
         if let Some(patience) = patience {
-            pair.server.be_patient(at_server, patience);
+            pair.server.delay_acks(at_server, patience);
         }
         // The path's MTU is found, and all of that acknowledged.
         let settled = pair.now + Duration::from_secs(3);
@@ -54,11 +54,11 @@ impl Seldom {
         }
         let looked = pair.now;
         let ends = [(conn, stream), (at_server, stream)];
-        let (heard, read) = (Reader::default(), Reader::default());
+        let (heard, read) = (MessageReader::default(), MessageReader::default());
         Self { pair, ends, inbox: Vec::new(), looked, heard, read, rows: 0, acks: 0 }
     }
 
-    fn traffic(&mut self) -> [Traffic; 2] {
+    fn traffic(&mut self) -> [TrafficCounts; 2] {
         let [(conn, _), (at_server, _)] = self.ends;
         [self.pair.client.traffic(conn).unwrap(), self.pair.server.traffic(at_server).unwrap()]
     }
@@ -77,7 +77,7 @@ impl Seldom {
         for (at, bytes) in self.inbox.drain(..) {
             let bytes = BytesMut::from(&*bytes);
             let from = Pair::server_addr();
-            client.handle(at.max(since), Datagram { from, to: None, ecn: 0, bytes });
+            client.handle(at.max(since), IncomingDatagram { from, to: None, ecn: 0, bytes });
         }
         client.on_timeout(now);
         let _ = client.recv(conn, stream, &mut self.heard);
@@ -98,7 +98,10 @@ impl Seldom {
         let arrival = now + Duration::from_millis(10);
         for bytes in arrived.into_iter().filter(|_| arrives) {
             let bytes = BytesMut::from(&*bytes);
-            server.handle(arrival, Datagram { from: Pair::client_addr(), to: None, ecn: 0, bytes });
+            server.handle(
+                arrival,
+                IncomingDatagram { from: Pair::client_addr(), to: None, ecn: 0, bytes },
+            );
         }
         let _ = server.recv(at_server, stream, &mut self.read);
         let mut answer_at = Some(arrival + Duration::from_millis(30));
@@ -109,7 +112,7 @@ impl Seldom {
                 answer_at = None;
                 while self.read.pull().unwrap().is_some() {
                     self.rows += 1;
-                    let ack = encode(&Message::Ack { boot: 1, seq: self.rows as u64 });
+                    let ack = encode(&ControlMessage::Ack { boot: 1, seq: self.rows as u64 });
                     server.send(at_server, stream, &mut [ack]).unwrap();
                 }
             }
@@ -121,7 +124,7 @@ impl Seldom {
     }
 }
 
-fn transmitted(link: &mut Link, now: Instant) -> Vec<Vec<u8>> {
+fn transmitted(link: &mut QuicLink, now: Instant) -> Vec<Vec<u8>> {
     let (mut sent, mut out) = (Vec::new(), Vec::new());
     while let Some(transmit) = link.transmit(now, 1, &mut out) {
         sent.push(out[..transmit.bytes].to_vec());

@@ -1,0 +1,439 @@
+//! The `filesystem` collector, which lists the mounts of /proc/1/mounts and asks how full each is.
+//!
+//! statfs(2) on a dead mount never returns, so the calls are made by a [`StatfsPool`]. One tick requests
+//! them; the first tick at which all have answered, or [`WAIT_NS`] has passed, has the row.
+
+use super::common::{
+    Collector, ColumnValues, CounterRepair, FileRoots, GAUGE, PollContext, PollOutcome,
+    PolledSource, column,
+};
+use crate::kernel::open_file::{FileShape, OpenFile, ReadBuffer};
+use crate::kernel::statfs_pool::{StatfsPool, StatfsResult, StatfsTarget, statfs_space};
+use crate::kernel::text::lines;
+use crate::kernel::uname::Uname;
+use std::collections::{HashMap, HashSet};
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use strobe_wire::schema::Column;
+
+pub(super) const COLLECTOR: Collector =
+    Collector::polled("filesystem", |roots| Box::new(MountTable::new(roots)))
+        .read_order(15)
+        .help("space and inodes of each mount");
+
+/// The list of mounts, and the state of the current round of statfs calls.
+#[derive(Debug)]
+struct MountTable {
+    files: [OpenFile; 2],
+    /// Which of `files` could be read last.
+    file_in_use: usize,
+    /// When the list is read again even if the kernel signals no change.
+    next_list_ns: u64,
+    rootfs: PathBuf,
+    /// The text that `list` was parsed from.
+    last: Vec<u8>,
+    list: Vec<MountEntry>,
+    index_by_key: HashMap<Vec<u8>, usize>,
+    /// Mounts that there is no room for.
+    refused: usize,
+    pool: StatfsPool,
+    interval_ns: u64,
+    /// When the round in progress was started.
+    asked_ns: Option<u64>,
+    next_ns: u64,
+    hung: u64,
+    list_changes: u64,
+}
+
+/// A mount that is reported.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct MountEntry {
+    device: String,
+    /// Where it is mounted, as the host sees it.
+    point: String,
+    /// The mount point's exact bytes, which need not be UTF-8.
+    path: PathBuf,
+    kind: String,
+    readonly: bool,
+    /// Identifies it by device, mount point and type.
+    key: Vec<u8>,
+}
+
+impl PolledSource for MountTable {
+    fn poll(&mut self, tick: &mut PollContext<'_>, out: &mut ColumnValues) -> PollOutcome {
+        let now_ns = tick.boottime_ns;
+        let succeeded = self.request_if_due(now_ns, tick.buffer);
+
+        let has_row = self.is_ready(now_ns);
+        let mut columns_changed = false;
+        if has_row {
+            columns_changed = out.fill(|out| self.put(now_ns, out));
+            self.asked_ns = None;
+        }
+        PollOutcome { columns_changed, has_row, succeeded, mounts_hung: self.hung }
+    }
+
+    fn columns(&self, key: &[u8], _uname: &Uname) -> Vec<Column> {
+        let mount = self.index_by_key.get(key).and_then(|at| self.list.get(*at));
+        mount.map(MountEntry::columns).unwrap_or_default()
+    }
+
+    fn settle(&mut self, now_ns: u64, buffer: &mut ReadBuffer, timeout: Duration) {
+        // The caller wants fresh values, whatever the interval says.
+        self.next_ns = 0;
+        self.request_if_due(now_ns, buffer);
+        self.pool.wait(now_ns, timeout);
+    }
+
+    fn changes(&self) -> u64 {
+        self.list_changes + self.pool.threads()
+    }
+}
+
+impl MountTable {
+    fn new(roots: &FileRoots) -> Self {
+        let open =
+            |name| OpenFile::new(roots.procfs.join(name), FileShape::Records(LINE_BYTES_MAX));
+        Self {
+            // The first process sees the host's mounts even from a container with the host's /proc.
+            files: ["1/mounts", "mounts"].map(open),
+            file_in_use: 0,
+            next_list_ns: 0,
+            rootfs: roots.rootfs.clone(),
+            last: Vec::new(),
+            list: Vec::new(),
+            index_by_key: HashMap::new(),
+            refused: 0,
+            pool: StatfsPool::new(statfs_space),
+            interval_ns: roots.filesystem_interval_ms.saturating_mul(1_000_000),
+            asked_ns: None,
+            next_ns: 0,
+            hung: 0,
+            list_changes: 0,
+        }
+    }
+
+    /// Starts a round of statfs calls if one is due. Returns false if the list of mounts cannot be read.
+    fn request_if_due(&mut self, now_ns: u64, buffer: &mut ReadBuffer) -> bool {
+        if self.asked_ns.is_some() || now_ns < self.next_ns {
+            return true;
+        }
+
+        // The kernel signals most changes of the list, so it need not be read for every round.
+        if self.files.get(self.file_in_use).is_none_or(OpenFile::may_differ) {
+            self.next_list_ns = 0;
+        }
+        if self.next_list_ns <= now_ns {
+            if !self.read_list(buffer) {
+                return false;
+            }
+            self.next_list_ns = now_ns.saturating_add(LIST_NS);
+        }
+
+        self.pool.request_all(now_ns);
+        self.asked_ns = Some(now_ns);
+        self.next_ns = now_ns.saturating_add(self.interval_ns);
+        true
+    }
+
+    /// Reads the list of mounts. Returns false if it cannot be read.
+    fn read_list(&mut self, buffer: &mut ReadBuffer) -> bool {
+        // With `hidepid` the first process cannot be seen, and this process's own mounts have to do.
+        let [first, second] = &mut self.files;
+        let bytes = match first.read(buffer) {
+            Some(_) => {
+                self.file_in_use = 0;
+                first.last(buffer)
+            }
+            None => {
+                self.file_in_use = 1;
+                second.read(buffer)
+            }
+        };
+        let Some(bytes) = bytes else { return false };
+
+        // Parsing allocates, so it is done only when the text has changed.
+        if bytes != self.last {
+            self.list_changes += 1;
+            self.last.clear();
+            self.last.extend_from_slice(bytes);
+            self.list = parse_mounts(bytes);
+            self.refused = truncate_mounts(&mut self.list);
+            for mount in &mut self.list {
+                mount.rebase(&self.rootfs);
+            }
+            let index_by_key = self.list.iter().enumerate();
+            self.index_by_key =
+                index_by_key.map(|(at, mount)| (mount.key().to_owned(), at)).collect();
+
+            let rootfs = &self.rootfs;
+
+            // Labels show the host's paths, but the calls need the paths under which this process sees
+            // them.
+            let target = |mount: &MountEntry| StatfsTarget {
+                path: rootfs.join(mount.path.strip_prefix("/").unwrap_or(&mount.path)),
+                trusted: mount.answers_from_memory(),
+            };
+            self.pool.set_targets(&self.list.iter().map(target).collect::<Vec<_>>());
+        }
+        true
+    }
+
+    fn is_ready(&self, now_ns: u64) -> bool {
+        let Some(asked_ns) = self.asked_ns else { return false };
+        WAIT_NS <= now_ns.saturating_sub(asked_ns) || self.pool.is_settled(now_ns)
+    }
+
+    fn put(&mut self, now_ns: u64, out: &mut ColumnValues) {
+        (0..self.refused).for_each(|_| out.refuse());
+        let (list, mut hung) = (&self.list, 0);
+        let answered = self.pool.answers(now_ns, |index, answer| {
+            // The pool also lists calls that still hang on mounts that are gone.
+            let Some(mount) = list.get(index) else { return };
+            hung += u64::from(answer == StatfsResult::Hung);
+            out.put(0, mount.key(), &mount.values(answer), CounterRepair::None);
+        });
+        if answered {
+            self.hung = hung;
+            return;
+        }
+
+        // A worker holds the pool's lock. The mounts are put without values, so that their columns stay.
+        for mount in list {
+            out.put(0, mount.key(), &mount.values(StatfsResult::Pending), CounterRepair::None);
+        }
+    }
+}
+
+/// Returns the mounts that pass node_exporter's default filters.
+pub(super) fn parse_mounts(bytes: &[u8]) -> Vec<MountEntry> {
+    let (mut mounts, mut known) = (Vec::new(), HashSet::new());
+    for line in lines(bytes) {
+        let mut words = line.split(|byte| *byte == b' ');
+        let mut word = || words.next().map(unescape);
+        let (Some(device), Some(path), Some(kind), Some(options)) =
+            (word(), word(), word(), word())
+        else {
+            continue;
+        };
+
+        let key = key(&device, &path, &kind);
+        let [device, point, kind] = [&device, &path, &kind].map(|bytes| text(bytes));
+        if is_point_ignored(&point) || KINDS_IGNORED.contains(&kind.as_str()) {
+            continue;
+        }
+
+        // Equal mounts would be the same series, so only the first counts.
+        if known.insert(key.clone()) {
+            // Newer kernels leave an ext4 `rw` when it stops writing after an error, and add an option.
+            let mut options = options.split(|byte| *byte == b',');
+            let readonly = options.any(|option| option == b"ro" || option == b"emergency_ro");
+            let path = PathBuf::from(OsStr::from_bytes(&path));
+            mounts.push(MountEntry { device, point, path, kind, readonly, key });
+        }
+    }
+    mounts
+}
+
+impl MountEntry {
+    pub(super) fn key(&self) -> &[u8] {
+        &self.key
+    }
+
+    /// Strips `rootfs`, under which a container sees the host's tree, from the mount point.
+    pub(super) fn rebase(&mut self, rootfs: &Path) {
+        let inner = self.path.strip_prefix(rootfs).ok().filter(|_| rootfs != Path::new("/"));
+        if let Some(path) = inner.map(|inner| Path::new("/").join(inner)) {
+            let bytes = path.as_os_str().as_bytes();
+            self.key = key(self.device.as_bytes(), bytes, self.kind.as_bytes());
+            self.point = text(bytes);
+            self.path = path;
+        }
+    }
+
+    /// Whether statfs on it needs no server and no other process.
+    fn answers_from_memory(&self) -> bool {
+        KINDS_TRUSTED.contains(&self.kind.as_str())
+    }
+
+    /// Returns its values in the order of [`columns`](Self::columns).
+    fn values(&self, answer: StatfsResult) -> [Option<u64>; 7] {
+        match answer {
+            StatfsResult::Pending => [None; 7],
+            StatfsResult::Failed | StatfsResult::Hung => {
+                // Only `node_filesystem_device_error` has a value.
+                [Some(1), None, None, None, None, None, None]
+            }
+            StatfsResult::Space(space) => [
+                Some(0),
+                Some(u64::from(self.readonly)),
+                Some(space.size_bytes),
+                Some(space.free_bytes),
+                Some(space.available_bytes),
+                Some(space.files),
+                Some(space.files_free),
+            ],
+        }
+    }
+
+    pub(super) fn columns(&self) -> Vec<Column> {
+        let labels =
+            [("device", self.device.as_str()), ("fstype", &self.kind), ("mountpoint", &self.point)];
+        [
+            "node_filesystem_device_error",
+            "node_filesystem_readonly",
+            "node_filesystem_size_bytes",
+            "node_filesystem_free_bytes",
+            "node_filesystem_avail_bytes",
+            "node_filesystem_files",
+            "node_filesystem_files_free",
+        ]
+        .map(|name| column(name, &labels, GAUGE))
+        .into()
+    }
+}
+
+/// Builds a mount's key from raw bytes, so that it differs even where two mounts get the same labels.
+fn key(device: &[u8], path: &[u8], kind: &[u8]) -> Vec<u8> {
+    [device, path, kind].join(&0)
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+/// Cuts the list to [`MOUNTS_MAX`]. Returns how many mounts were left out.
+fn truncate_mounts(mounts: &mut Vec<MountEntry>) -> usize {
+    let over = mounts.len().saturating_sub(MOUNTS_MAX);
+    if 0 < over {
+        // In-memory file systems are dropped first: a host of containers has thousands.
+        mounts.sort_by_key(|mount| matches!(&*mount.kind, "tmpfs" | "ramfs"));
+        mounts.truncate(MOUNTS_MAX);
+    }
+    over
+}
+
+/// The kernel writes space, tab, newline and backslash as `\040` and the like.
+fn unescape(word: &[u8]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(word.len());
+    let mut rest = word;
+    while let Some((first, after)) = rest.split_first() {
+        let octal = after.get(..3).filter(|digits| {
+            *first == b'\\' && digits.iter().all(|digit| matches!(digit, b'0'..=b'7'))
+        });
+
+        // Three octal digits may exceed a byte, and are then left as they are.
+        let code = octal.and_then(|digits| {
+            digits.iter().try_fold(0_u8, |sum, digit| sum.checked_mul(8)?.checked_add(digit - b'0'))
+        });
+
+        match code {
+            Some(code) => {
+                out.push(code);
+                rest = after.get(3..).unwrap_or(&[]);
+            }
+            None => {
+                out.push(*first);
+                rest = after;
+            }
+        }
+    }
+    out
+}
+
+/// Matches `^/(dev|proc|run/credentials/.+|sys|var/lib/docker/.+|var/lib/containers/storage/.+)($|/)`.
+fn is_point_ignored(point: &str) -> bool {
+    let under = |root: &str| {
+        point.strip_prefix(root).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    let inside = |root: &str| point.strip_prefix(root).is_some_and(|rest| !rest.is_empty());
+    under("/dev")
+        || under("/proc")
+        || under("/sys")
+        || inside("/run/credentials/")
+        || inside("/var/lib/docker/")
+        || inside("/var/lib/containers/storage/")
+}
+
+/// The kernel signals mounts that come, go and change, but not a file system that it makes read-only
+/// after an error. So the list is read at least this often.
+const LIST_NS: u64 = 30_000_000_000;
+/// How long a row of file systems waits for the slowest of them.
+const WAIT_NS: u64 = 900_000_000;
+/// Two paths, each byte of them escaped, and options.
+const LINE_BYTES_MAX: usize = 64 << 10;
+
+const KINDS_IGNORED: [&str; 24] = [
+    "autofs",
+    "binfmt_misc",
+    "bpf",
+    "cgroup",
+    "cgroup2",
+    "configfs",
+    "debugfs",
+    "devpts",
+    "devtmpfs",
+    "fusectl",
+    "hugetlbfs",
+    "iso9660",
+    "mqueue",
+    "nsfs",
+    "overlay",
+    "proc",
+    "procfs",
+    "pstore",
+    "rpc_pipefs",
+    "securityfs",
+    "selinuxfs",
+    "squashfs",
+    "sysfs",
+    "tracefs",
+];
+const KINDS_TRUSTED: [&str; 10] =
+    ["ext2", "ext3", "ext4", "xfs", "btrfs", "tmpfs", "ramfs", "vfat", "f2fs", "zfs"];
+/// Each mount has seven columns.
+const MOUNTS_MAX: usize = if cfg!(feature = "small") { 512 } else { 4096 };
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A name in Latin-1 is no text: the file system is asked by its bytes.
+    #[test]
+    fn an_ext4_that_stopped_writing_is_read_only() {
+        let table = b"a /a ext4 rw,errors=remount-ro 0 0\nb /b ext4 rw,emergency_ro 0 0\n";
+        let found: Vec<bool> = parse_mounts(table).iter().map(|mount| mount.readonly).collect();
+        assert_eq!(found, [false, true]);
+    }
+
+    #[test]
+    fn a_mount_keeps_the_bytes_of_its_path() {
+        let mounts = parse_mounts(b"/dev/sda /host/srv/B\xfcro\\040PC ext4 rw 0 0\n");
+        let mut mount = mounts.into_iter().next().unwrap();
+        mount.rebase(Path::new("/host"));
+        assert_eq!(mount.path.as_os_str().as_bytes(), b"/srv/B\xfcro PC");
+        assert_eq!(mount.point, "/srv/B\u{fffd}ro PC");
+    }
+
+    #[test]
+    fn mounts_that_count() {
+        let mounts = parse_mounts(
+            b"proc /proc proc rw 0 0\n/dev/vda / ext4 rw,relatime 0 0\n/dev/vda / ext4 ro 0 0\n\
+              //nas/a\\040b /srv/a\\040b cifs ro,nosuid 0 0\ntmpfs /dev/shm tmpfs rw 0 0\n\
+              x /development ext4 rw 0 0\ntorn /half\nx /y\\999\\777 ext4 rw",
+        );
+        let found: Vec<_> =
+            mounts.iter().map(|m| (m.device.as_str(), m.point.as_str(), m.readonly)).collect();
+        assert_eq!(
+            found,
+            [
+                ("/dev/vda", "/", false),
+                ("//nas/a b", "/srv/a b", true),
+                ("x", "/development", false),
+                ("x", "/y\\999\\777", false),
+            ]
+        );
+    }
+}

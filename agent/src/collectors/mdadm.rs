@@ -1,0 +1,132 @@
+//! The `mdadm` collector, which reads /proc/mdstat.
+
+use super::common::{
+    Collector, ColumnValues, CounterRepair, DiscoveredFiles, FileFormat, FileRoots, GAUGE, column,
+};
+use crate::kernel::open_file::FileShape;
+use crate::kernel::text::{lines, number, words};
+use strobe_wire::schema::Column;
+
+pub(super) const COLLECTOR: Collector = Collector::discovered("mdadm", discover)
+    .fails_without_proc("mdstat")
+    .help("disks and state of each software RAID");
+
+pub(super) const FORMAT: FileFormat = FileFormat::new(parse, |entry| columns(entry.key));
+
+fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
+    found.add_table(roots.procfs.join("mdstat"), FileShape::UNTIL_END, FORMAT, "");
+}
+
+/// Parses `md1 : active raid1 sdb1[1] sda1[0](F)`, the line of size and state below it, and any line of
+/// progress.
+fn parse(bytes: &[u8], out: &mut ColumnValues) {
+    let mut lines = lines(bytes).peekable();
+    while let Some(line) = lines.next() {
+        let mut parts = words(line);
+        let (Some(device), Some(b":"), Some(state)) = (parts.next(), parts.next(), parts.next())
+        else {
+            continue;
+        };
+
+        // The first and the last line of the file describe no array.
+        if line.starts_with(b"Personalities") || line.starts_with(b"unused") {
+            continue;
+        }
+
+        let Some(status) = lines.next() else { break };
+
+        // Lines about a bitmap or a recovery may follow, up to the empty line between arrays.
+        let mut progress: &[u8] = b"";
+        while let Some(more) = lines.next_if(|line| !line.trim_ascii().is_empty()) {
+            if ["recovery", "resync", "check"].iter().any(|word| contains(more, word)) {
+                progress = more;
+            }
+        }
+        let values = array_values(line, state, status, progress);
+        out.put(0, device, &values, CounterRepair::None);
+    }
+}
+
+/// Returns the values of one array in the order of [`METRICS`].
+fn array_values(
+    line: &[u8],
+    state: &[u8],
+    status: &[u8],
+    progress: &[u8],
+) -> [Option<u64>; METRICS.len()] {
+    let count = |text: &str| {
+        let found = line.windows(text.len()).filter(|part| *part == text.as_bytes()).count();
+        u64::try_from(found).unwrap_or(u64::MAX)
+    };
+    let size = words(status).next().and_then(number);
+
+    // `[2/1]` gives the required and the active disks. Striped and linear arrays lack it, because they
+    // cannot lose a disk and go on; their members are counted instead.
+    let ratio = words(status).find_map(|word| {
+        let inner = word.strip_prefix(b"[")?.strip_suffix(b"]")?;
+        let slash = inner.iter().position(|byte| *byte == b'/')?;
+        Some((number(inner.get(..slash)?)?, number(inner.get(slash + 1..)?)?))
+    });
+    let (total, active) = match ratio {
+        _ if contains(line, "raid0") || contains(line, "linear") => {
+            (Some(count("[")), Some(count("[")))
+        }
+        _ if state == b"inactive" => (Some(0), Some(0)),
+        Some((total, active)) => (Some(total), Some(active)),
+        None => (None, None),
+    };
+
+    // One line may contain several of these words; the first of them here wins.
+    let recovering = contains(progress, "recovery");
+    let checking = contains(progress, "check") && !recovering;
+    let resyncing = contains(progress, "resync") && !recovering && !checking;
+    let synced = match progress {
+        b"" => size,
+        _ if contains(progress, "PENDING") || contains(progress, "DELAYED") => Some(0),
+        // The progress in blocks stands as `(16775552/1855870912)`.
+        _ => words(progress).find_map(|word| {
+            let inner = word.strip_prefix(b"(")?;
+            let slash = inner.iter().position(|byte| *byte == b'/')?;
+            number(inner.get(..slash)?)
+        }),
+    };
+
+    // At most one state is 1: an array that is being synced does not count as active.
+    let busy = !progress.is_empty();
+    let flag = |truth: bool| Some(u64::from(truth));
+    [
+        total,
+        active,
+        Some(count("(F)")),
+        Some(count("(S)")),
+        flag(state == b"active" && !busy),
+        flag(state == b"inactive" && !busy),
+        flag(recovering),
+        flag(resyncing),
+        flag(checking),
+        size,
+        synced,
+    ]
+}
+
+fn columns(device: &str) -> Vec<Column> {
+    METRICS.map(|(name, state)| column(name, &[("device", device), ("state", state)], GAUGE)).into()
+}
+
+fn contains(line: &[u8], word: &str) -> bool {
+    line.windows(word.len()).any(|part| part == word.as_bytes())
+}
+
+const METRICS: [(&str, &str); 11] = [
+    ("node_md_disks_required", ""),
+    ("node_md_disks", "active"),
+    ("node_md_disks", "failed"),
+    ("node_md_disks", "spare"),
+    ("node_md_state", "active"),
+    ("node_md_state", "inactive"),
+    ("node_md_state", "recovering"),
+    ("node_md_state", "resync"),
+    ("node_md_state", "check"),
+    ("node_md_blocks", ""),
+    ("node_md_blocks_synced", ""),
+];

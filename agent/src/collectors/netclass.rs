@@ -1,0 +1,70 @@
+//! The `netclass` collector, which reads the attributes of every link in /sys/class/net. Links beyond the
+//! budget of columns are left out whole and counted.
+
+use super::common::{
+    Collector, DiscoveredFiles, FileRoots, GAUGE, ValueFileSpec, ValueFormat, column, counter_file,
+    gauge_file, value_file,
+};
+use crate::kernel::sysfs::list_names;
+
+pub(super) const COLLECTOR: Collector = Collector::discovered("netclass", discover)
+    .watches("class/net")
+    .in_section("link")
+    .fails_without_sys("class/net")
+    .help("state and settings of each link");
+
+fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
+    let base = roots.sysfs.join("class/net");
+    for device in list_names(&base) {
+        let dir = base.join(&device);
+
+        // Thousands of links come and go with containers, so those without room are not even looked at.
+        // The two further columns are `up` and `info`.
+        if found.is_full() {
+            found.refused += u64::try_from(ATTRIBUTES.len() + SETTINGS.len()).unwrap_or(0) + 2;
+            continue;
+        }
+
+        // `bonding_masters` is a plain file among the links.
+        if !dir.is_dir() {
+            continue;
+        }
+        let labels = [("device", &*device)];
+
+        // `lo` says `unknown`, and so is not up, as in node_exporter.
+        let up = column("node_network_up", &labels, GAUGE);
+        found.add_value(dir.join("operstate"), ValueFormat::Is("up"), up);
+        found.add_values(&dir, ATTRIBUTES, &labels);
+        found.read_seldom(|found| {
+            found.add_values(&dir, SETTINGS, &labels);
+            let texts = ["address", "broadcast", "duplex", "operstate", "ifalias"];
+            let texts = texts.map(|name| (name, dir.join(name)));
+            found.add_info("node_network_info", &labels, &texts);
+        });
+    }
+}
+
+/// `speed` is in Mbit/s, -1 where the driver does not know.
+const ATTRIBUTES: &[ValueFileSpec] = &[
+    gauge_file("carrier", "node_network_carrier"),
+    counter_file("carrier_changes", "node_network_carrier_changes_total"),
+    counter_file("carrier_up_count", "node_network_carrier_up_changes_total"),
+    counter_file("carrier_down_count", "node_network_carrier_down_changes_total"),
+    gauge_file("dormant", "node_network_dormant"),
+    gauge_file("flags", "node_network_flags"),
+    value_file("speed", "node_network_speed_bytes", GAUGE, ValueFormat::Signed(125_000)),
+    counter_file("statistics/rx_nohandler", "node_network_receive_nohandler_total"),
+];
+/// The attributes that only people change.
+const SETTINGS: &[ValueFileSpec] = &[
+    gauge_file("addr_assign_type", "node_network_address_assign_type"),
+    gauge_file("dev_id", "node_network_device_id"),
+    gauge_file("ifindex", "node_network_iface_id"),
+    gauge_file("iflink", "node_network_iface_link"),
+    gauge_file("link_mode", "node_network_iface_link_mode"),
+    gauge_file("mtu", "node_network_mtu_bytes"),
+    gauge_file("name_assign_type", "node_network_name_assign_type"),
+    gauge_file("netdev_group", "node_network_net_dev_group"),
+    gauge_file("tx_queue_len", "node_network_transmit_queue_length"),
+    gauge_file("type", "node_network_protocol_type"),
+];

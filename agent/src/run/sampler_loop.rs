@@ -1,0 +1,88 @@
+//! The sampler's thread, which reads the host and seals every frame.
+
+use super::error::AgentError;
+use super::network_loop::SamplerHandle;
+use super::reload::ReloadSlot;
+use super::schedule::{TickSchedule, WakeReason, set_timer, wait_for_tick};
+use super::stop::StopHandle;
+use crate::clock;
+#[cfg(feature = "inputs")]
+use crate::inputs::RowOutbox;
+use crate::recorder::BurstShipper;
+use crate::sampler::{Sampler, TickTime};
+use crate::sealer::FrameSealer;
+use crate::spool::SpoolSection;
+use std::sync::Arc;
+use std::time::Instant;
+use strobe_wire::ids::HostId;
+
+/// Everything that the sampler's thread owns.
+pub(super) struct SamplerLoop {
+    pub(super) sampler: Sampler,
+    pub(super) sealer: FrameSealer,
+    /// The host whose disk this one's was copied from. It is reported at every start.
+    pub(super) cloned_from: Option<HostId>,
+    pub(super) shipper: Option<BurstShipper>,
+    pub(super) spool: SpoolSection,
+    pub(super) reload_slot: Arc<ReloadSlot>,
+    /// Rows of other inputs, if there are any.
+    #[cfg(feature = "inputs")]
+    pub(super) inputs: Option<RowOutbox>,
+}
+
+/// Ticks once immediately and then on the schedule, until the agent is stopped.
+#[expect(clippy::disallowed_methods, reason = "this is a loop that reads the clock")]
+pub(super) fn run_sampler(
+    parts: SamplerLoop,
+    mut schedule: TickSchedule,
+    sampler_handle: &SamplerHandle,
+    stop: &StopHandle,
+) -> Result<(), AgentError> {
+    let SamplerLoop { mut sampler, mut sealer, mut shipper, mut spool, reload_slot, .. } = parts;
+    set_timer(&stop.0.timer, schedule)?;
+
+    let tick = || TickTime { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() };
+    sealer.event(tick(), "start", concat!("strobe-agent ", env!("CARGO_PKG_VERSION")));
+    if let Some(host) = parts.cloned_from {
+        sealer.event(tick(), "cloned", &format!("the disk is a copy of host {host}'s"));
+    }
+
+    loop {
+        let now = tick();
+        sealer.begin(now);
+        sampler.tick(now, |row| {
+            sealer.row(now, &row);
+            if let Some(shipper) = &mut shipper {
+                shipper.watch(&row);
+            }
+        });
+
+        // Data from other threads is sealed here too, so that one sequence numbers all frames.
+        spool.tick(|row| sealer.row(now, &row));
+        #[cfg(feature = "inputs")]
+        if let Some(inputs) = &parts.inputs {
+            inputs.drain(|at, row| sealer.row(at, &row));
+        }
+        if let Some(shipper) = &mut shipper {
+            shipper.tick(now, &mut sealer);
+        }
+
+        reload_slot.ticked();
+        sampler_handle.ticked(Instant::now());
+        if wait_for_tick(schedule, stop)? == WakeReason::Stopped {
+            sealer.event(tick(), "stop", "the agent was stopped");
+            return Ok(());
+        }
+
+        // A new configuration takes effect between two ticks, never within one.
+        if let Some(reloaded) = reload_slot.take() {
+            let now = tick();
+
+            // The old sampler ends the series that the new one will not continue.
+            sampler.end_for(&reloaded.sampler, |row| sealer.row(now, &row));
+            (sampler, schedule) = (reloaded.sampler, reloaded.schedule);
+            shipper = reloaded.shipper.unwrap_or(shipper);
+            sealer.event(tick(), "configured", "applied a new configuration");
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The sampler's side of a collector that may hang: when it asks the [`CollectorWorker`] for a reading, and what
+//! it does with the result. An overdue reading counts as failed, and gives no rows until it returns.
+
+use super::interval_collector::{ABSENT_NS, IntervalCollector, SLACK_NS};
+use super::row::SectionRow;
+use super::scores::{ScoringMode, ScoringPass};
+use super::section::SampledSection;
+use super::status::CollectorStatus;
+use super::worker::{CollectorWorker, ReadingStatus};
+use crate::collectors::common::{Collector, FileRoots};
+use crate::schemas::SchemaTableState;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// A collector with a thread and a section of its own.
+#[derive(Debug)]
+pub(super) struct BlockingCollector {
+    pub(super) section: SampledSection,
+    /// A copy from the last finished reading: the collector itself is locked while one runs.
+    pub(super) status: CollectorStatus,
+    /// How many columns had no room at that reading.
+    pub(super) refused: u64,
+    worker: CollectorWorker,
+    /// There is nothing to read while this is empty or missing.
+    directory: PathBuf,
+    interval_ns: u64,
+    next_ns: u64,
+}
+
+impl BlockingCollector {
+    pub(super) fn new(
+        inner: IntervalCollector,
+        directory: PathBuf,
+        scoring: ScoringMode,
+        roots: &FileRoots,
+        clock: fn() -> u64,
+    ) -> Self {
+        let Collector { name, absence, .. } = *inner.collector;
+        Self {
+            section: SampledSection::new(name, scoring),
+            // On a host without its devices it is never read, and this status stays.
+            status: CollectorStatus::new(name, absence.is_fine(roots)),
+            refused: 0,
+            directory,
+            interval_ns: inner.interval_ns,
+            next_ns: 0,
+            worker: CollectorWorker::new(inner, roots.clone(), clock),
+        }
+    }
+
+    /// Requests a reading if one is due, or emits the one that is done. Returns whether the set of columns has
+    /// changed.
+    pub(super) fn tick(
+        &mut self,
+        roots: &FileRoots,
+        table: &SchemaTableState,
+        pass: &mut ScoringPass,
+        sink: &mut impl FnMut(SectionRow<'_>),
+    ) -> bool {
+        let now_ns = pass.now.boottime_ns;
+        match self.worker.status(now_ns) {
+            ReadingStatus::Done => return self.emit_reading(roots, table, pass, sink),
+            ReadingStatus::Hung => self.status.succeeded = false,
+            ReadingStatus::Idle if self.next_ns <= now_ns.saturating_add(SLACK_NS) => {
+                self.request(now_ns);
+            }
+            ReadingStatus::Idle | ReadingStatus::Busy => {}
+        }
+        false
+    }
+
+    /// Requests a reading, due or not, and waits for it.
+    pub(super) fn settle(&mut self, now_ns: u64, timeout: Duration) {
+        self.request(now_ns);
+        self.worker.wait(timeout);
+    }
+
+    /// Returns whether its last row is good and no newer one is waiting.
+    pub(super) fn can_repeat_row(&self, now_ns: u64) -> bool {
+        self.status.succeeded && self.worker.status(now_ns) != ReadingStatus::Done
+    }
+
+    fn request(&mut self, now_ns: u64) {
+        // A class without a device has an empty directory, and needs no thread.
+        let has_any =
+            || std::fs::read_dir(&self.directory).is_ok_and(|mut names| names.next().is_some());
+        if !self.worker.is_started() && !has_any() {
+            self.next_ns = now_ns.saturating_add(ABSENT_NS);
+            return;
+        }
+
+        self.next_ns = now_ns.saturating_add(self.interval_ns);
+        self.worker.request(now_ns);
+    }
+
+    fn emit_reading(
+        &mut self,
+        roots: &FileRoots,
+        table: &SchemaTableState,
+        pass: &mut ScoringPass,
+        sink: &mut impl FnMut(SectionRow<'_>),
+    ) -> bool {
+        let Some(mut job) = self.worker.take() else { return false };
+        let changed = std::mem::take(&mut job.changed);
+        let collector = &job.collector;
+
+        if changed {
+            self.section.rebuild(vec![collector.columns(roots)], table);
+        }
+        self.section.emit(|_, index| collector.found.value(index), pass, sink);
+
+        let status = collector.status();
+        let spent_ns = self.status.spent_ns.saturating_add(status.cost_ns);
+        self.status = CollectorStatus { spent_ns, ..status };
+        self.refused = collector.found.refused();
+        changed
+    }
+}

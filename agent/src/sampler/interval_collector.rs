@@ -1,0 +1,221 @@
+//! One collector that is read on an interval: when its files are discovered again, and when they are read.
+//!
+//! Discovery lists directories and names columns. It runs at first, when the watched directory lists other names,
+//! when a file is gone, and every [`REDISCOVER_NS`] in any case. A collector that found nothing looks again every
+//! [`ABSENT_NS`] and costs nothing in between. Between discoveries a reading allocates nothing.
+
+use super::governor::{CostGovernor, ReadingThread};
+use super::status::CollectorStatus;
+use crate::collectors::common::{
+    AbsencePolicy, AttributeReader, Collector, CollectorSource, DiscoveredFiles, FileRoots,
+};
+use crate::kernel::directory::DirectoryListing;
+use crate::kernel::open_file::ReadBuffer;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::Path;
+use strobe_wire::schema::Column;
+
+/// A collector with the files that it found on this host.
+#[derive(Debug)]
+pub(super) struct IntervalCollector {
+    pub(super) collector: &'static Collector,
+    pub(super) found: DiscoveredFiles,
+    pub(super) interval_ns: u64,
+    watch: Option<DirectoryWatch>,
+    next_discovery_ns: u64,
+    /// 0 if it is read whenever its section is due.
+    next_read_ns: u64,
+    governor: CostGovernor,
+    has_discovered: bool,
+    /// What its [`AbsencePolicy`] said at the last discovery.
+    is_absence_fine: bool,
+    cost_ns: u64,
+    spent_ns: u64,
+}
+
+/// A directory whose names are watched.
+#[derive(Debug)]
+struct DirectoryWatch {
+    dir: DirectoryListing,
+    names_hash: u64,
+}
+
+impl IntervalCollector {
+    pub(super) fn new(collector: &'static Collector, interval_ns: u64, roots: &FileRoots) -> Self {
+        let watched = match collector.source {
+            CollectorSource::Discovered { watched, .. } => watched,
+            CollectorSource::ListedFiles(_) | CollectorSource::Polled(_) => None,
+        };
+        let thread =
+            if collector.may_hang.is_some() { ReadingThread::Own } else { ReadingThread::Sampler };
+
+        Self {
+            collector,
+            found: DiscoveredFiles::default(),
+            interval_ns,
+            watch: watched.map(|path| DirectoryWatch::new(&roots.sysfs.join(path))),
+            next_discovery_ns: 0,
+            next_read_ns: 0,
+            governor: CostGovernor::new(interval_ns, thread),
+            has_discovered: false,
+            is_absence_fine: false,
+            cost_ns: 0,
+            spent_ns: 0,
+        }
+    }
+
+    /// Discovers its files if needed, and reads them if it is time. Returns whether its set of columns may have
+    /// changed.
+    pub(super) fn read(
+        &mut self,
+        roots: &FileRoots,
+        now_ns: u64,
+        clock: fn() -> u64,
+        reader: &mut AttributeReader,
+        buffer: &mut ReadBuffer,
+    ) -> bool {
+        let start_ns = clock();
+        let was_due = self.is_due(now_ns);
+        let planned_discovery_ns = self.next_discovery_ns;
+
+        let mut changed = false;
+        if self.must_discover(now_ns) {
+            changed |= self.discover(roots, now_ns, reader);
+        }
+        if self.is_due(now_ns) && !self.found.is_empty() {
+            changed |= self.read_files(now_ns, reader, buffer);
+        }
+
+        // A call that had nothing to do must not replace the cost of the last real reading.
+        let cost_ns = clock().saturating_sub(start_ns);
+        let involved_discovery = planned_discovery_ns != self.next_discovery_ns;
+        self.spent_ns = self.spent_ns.saturating_add(cost_ns);
+        if was_due || involved_discovery {
+            self.cost_ns = cost_ns;
+        }
+
+        // A longer interval would not make discovery cheaper, so the governor sees plain readings only.
+        if was_due && !involved_discovery && !self.found.is_empty() {
+            self.governor.record(cost_ns);
+        }
+        changed
+    }
+
+    pub(super) fn columns(&self, roots: &FileRoots) -> Vec<Column> {
+        let mut columns = self.found.columns();
+        for file in self.collector.listed_files() {
+            (file.add_labels)(roots, &mut columns);
+        }
+        columns
+    }
+
+    pub(super) fn status(&self) -> CollectorStatus {
+        CollectorStatus {
+            name: self.collector.name,
+            cost_ns: self.cost_ns,
+            spent_ns: self.spent_ns,
+            succeeded: self.succeeds(),
+            stretch: self.governor.stretch(),
+        }
+    }
+
+    fn is_due(&self, now_ns: u64) -> bool {
+        self.next_read_ns <= now_ns.saturating_add(SLACK_NS)
+    }
+
+    fn must_discover(&mut self, now_ns: u64) -> bool {
+        if self.next_discovery_ns <= now_ns || !self.has_discovered {
+            // The watch has to know today's names, or it would cause a second discovery next time.
+            if let Some(watch) = &mut self.watch {
+                watch.changed();
+            }
+            return true;
+        }
+
+        // A collector that found nothing does not even list its directory until the next discovery.
+        !self.found.is_empty() && self.watch.as_mut().is_some_and(DirectoryWatch::changed)
+    }
+
+    /// Returns whether the set of columns may have changed.
+    fn discover(&mut self, roots: &FileRoots, now_ns: u64, reader: &mut AttributeReader) -> bool {
+        // Merely dropping the files would not give them back to the reader's budget of open files.
+        self.found.close(reader);
+        let had_any = !self.found.is_empty();
+        self.found = std::mem::take(&mut self.found).into_next_discovery();
+
+        if let CollectorSource::Discovered { discover, .. } = self.collector.source {
+            discover(roots, &mut self.found);
+        }
+        for file in self.collector.listed_files() {
+            self.found.add_table(roots.procfs.join(file.path), file.shape, file.format, "");
+        }
+        self.is_absence_fine = self.collector.absence.is_fine(roots);
+
+        let pause_ns = if self.found.is_empty() { ABSENT_NS } else { REDISCOVER_NS };
+        self.next_discovery_ns = now_ns.saturating_add(pause_ns);
+
+        // The new files have no values yet, so they are read at once.
+        self.next_read_ns = 0;
+        let is_first = !std::mem::replace(&mut self.has_discovered, true);
+        had_any || !self.found.is_empty() || is_first
+    }
+
+    /// Returns whether the set of columns has changed.
+    fn read_files(
+        &mut self,
+        now_ns: u64,
+        reader: &mut AttributeReader,
+        buffer: &mut ReadBuffer,
+    ) -> bool {
+        // Its section usually sets the pace. It needs a deadline of its own only when it is read less often
+        // than rows are emitted, which then repeat its last values.
+        let skips_rows = ROW_NS_MAX < self.interval_ns || 1 < self.governor.factor();
+        self.next_read_ns =
+            if skips_rows { now_ns.saturating_add(self.governor.wait_ns()) } else { 0 };
+
+        let changes = self.found.read(now_ns, reader, buffer);
+        if changes.gone {
+            self.next_discovery_ns = 0;
+        }
+        changes.relabelled
+    }
+
+    fn succeeds(&self) -> bool {
+        let is_list = self.collector.absence != AbsencePolicy::IsFine;
+        let has_any = self.found.has_any() && !self.found.lacks_needed_file;
+
+        // Without values it succeeds if the host rightly has nothing: an empty list, or no files at all.
+        // Files that exist and give nothing are a failure.
+        has_any || self.is_absence_fine && (is_list || self.found.is_empty())
+    }
+}
+
+impl DirectoryWatch {
+    fn new(path: &Path) -> Self {
+        Self { dir: DirectoryListing::new(path), names_hash: 0 }
+    }
+
+    /// Returns whether the directory lists other names than at the last call.
+    fn changed(&mut self) -> bool {
+        let mut names_hash = 0_u64;
+        self.dir.for_each_name(|name| {
+            let mut hasher = DefaultHasher::new();
+            name.hash(&mut hasher);
+
+            // A sum, because the order of a directory means nothing.
+            names_hash = names_hash.wrapping_add(hasher.finish() | 1);
+        });
+        names_hash != std::mem::replace(&mut self.names_hash, names_hash)
+    }
+}
+
+pub(super) const SECOND_NS: u64 = 1_000_000_000;
+/// A tick this much early still counts as on time.
+pub(super) const SLACK_NS: u64 = 50_000_000;
+/// The longest time between two rows. PromQL drops a series after five minutes without a sample, so what
+/// is read once an hour is still reported once a minute.
+pub(super) const ROW_NS_MAX: u64 = 60 * SECOND_NS;
+/// How long a discovery is trusted if nothing contradicts it.
+const REDISCOVER_NS: u64 = 600 * SECOND_NS;
+/// How long a discovery that found nothing is trusted.
+pub(super) const ABSENT_NS: u64 = 60 * SECOND_NS;

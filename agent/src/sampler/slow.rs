@@ -1,0 +1,253 @@
+//! Schedules the collectors that have an interval, and reports the status of all collectors.
+//!
+//! ```text
+//! group (a section, an interval) ─ due? ─▶ read each member ─▶ one row for each part of the section
+//! ```
+//!
+//! The members of a group are due together, so their rows have no gaps. Groups are staggered by a second each,
+//! so that no tick pays for all of them.
+
+use super::blocking::BlockingCollector;
+use super::config::CollectorChoice;
+use super::interval_collector::{IntervalCollector, ROW_NS_MAX, SECOND_NS, SLACK_NS};
+use super::row::SectionRow;
+use super::scores::{ScoringMode, ScoringPass};
+use super::section::SampledSection;
+use super::status::{CollectorStatus, build_info_column};
+use crate::collectors::CATALOG;
+use crate::collectors::common::{AttributeReader, Collector, FileRoots};
+use crate::kernel::open_file::ReadBuffer;
+use crate::schemas::SchemaTableState;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// All enabled collectors that are not read at every tick.
+#[derive(Debug)]
+pub(super) struct SlowCollectors {
+    roots: FileRoots,
+    clock: fn() -> u64,
+    table: Arc<SchemaTableState>,
+    reader: AttributeReader,
+    groups: Vec<CollectorGroup>,
+    blocking: Vec<BlockingCollector>,
+    /// Covers the collectors of every tick too.
+    status_section: SampledSection,
+    next_status_ns: u64,
+    /// A bit for each collector of every tick that had failed in the last status row.
+    failed: u32,
+    rebuilds: u64,
+    /// Whether sections that are not due repeat their last row.
+    pub(super) emits_all_rows: bool,
+}
+
+/// Collectors that share a section and an interval, and are read on the sampler's thread.
+#[derive(Debug)]
+struct CollectorGroup {
+    section: SampledSection,
+    interval_ns: u64,
+    next_ns: u64,
+    members: Vec<IntervalCollector>,
+}
+
+impl SlowCollectors {
+    pub(super) fn new(
+        roots: FileRoots,
+        choice: &CollectorChoice,
+        clock: fn() -> u64,
+        table: Arc<SchemaTableState>,
+    ) -> Self {
+        let mut this = Self {
+            roots,
+            clock,
+            table,
+            reader: AttributeReader::new(),
+            groups: Vec::new(),
+            blocking: Vec::new(),
+            status_section: SampledSection::new("collectors", ScoringMode::Off),
+            next_status_ns: 0,
+            failed: 0,
+            rebuilds: 0,
+            emits_all_rows: false,
+        };
+
+        for collector in CATALOG {
+            if choice.is_enabled(collector) && !choice.is_read_every_tick(collector) {
+                this.add(collector, choice);
+            }
+        }
+        this
+    }
+
+    fn add(&mut self, collector: &'static Collector, choice: &CollectorChoice) {
+        let interval_ms = choice.interval_ms(collector);
+        let interval_ns = interval_ms.saturating_mul(1_000_000);
+        let scoring = if collector.is_scored { choice.scoring } else { ScoringMode::Off };
+        let member = IntervalCollector::new(collector, interval_ns, &self.roots);
+
+        // Its values come whenever its thread is done, so it cannot share a row.
+        if let Some(directory) = collector.may_hang {
+            if let Some(directory) = directory(&self.roots) {
+                self.blocking.push(BlockingCollector::new(
+                    member,
+                    directory,
+                    scoring,
+                    &self.roots,
+                    self.clock,
+                ));
+            }
+            return;
+        }
+
+        // With a configured interval it is no longer due together with the others of its section.
+        let name =
+            if interval_ms == collector.interval_ms { collector.section } else { collector.name };
+        match self.groups.iter_mut().find(|group| group.section.name == name) {
+            Some(group) => group.members.push(member),
+            None => self.groups.push(CollectorGroup {
+                section: SampledSection::new(name, scoring),
+                interval_ns: interval_ns.min(ROW_NS_MAX),
+                next_ns: 0,
+                members: vec![member],
+            }),
+        }
+    }
+
+    /// Reads what is due and hands out its rows. `every_tick` is the status of the other collectors.
+    pub(super) fn tick(
+        &mut self,
+        pass: &mut ScoringPass,
+        buffer: &mut ReadBuffer,
+        every_tick: &[CollectorStatus],
+        sink: &mut impl FnMut(SectionRow<'_>),
+    ) {
+        let now_ns = pass.now.boottime_ns;
+        for (index, group) in self.groups.iter_mut().enumerate() {
+            if now_ns.saturating_add(SLACK_NS) < group.next_ns {
+                if self.emits_all_rows {
+                    group.section.repeat(sink);
+                }
+                continue;
+            }
+
+            group.schedule_next(index, now_ns);
+
+            for member in &mut group.members {
+                let (roots, reader) = (&self.roots, &mut self.reader);
+                group.section.changed |= member.read(roots, now_ns, self.clock, reader, buffer);
+            }
+
+            if group.section.changed {
+                let columns = group.members.iter().map(|member| member.columns(&self.roots));
+                group.section.rebuild(columns.collect(), &self.table);
+                self.rebuilds += 1;
+            }
+
+            let members = &group.members;
+            let value = |member: usize, index: usize| members.get(member)?.found.value(index);
+            group.section.emit(value, pass, sink);
+        }
+
+        for collector in &mut self.blocking {
+            if self.emits_all_rows && collector.can_repeat_row(now_ns) {
+                collector.section.repeat(sink);
+            }
+            self.rebuilds += u64::from(collector.tick(&self.roots, &self.table, pass, sink));
+        }
+
+        self.emit_statuses(pass, every_tick, sink);
+    }
+
+    /// Starts a reading of each collector that has its own thread, and waits for it.
+    pub(super) fn settle(&mut self, now_ns: u64, timeout: Duration) {
+        for collector in &mut self.blocking {
+            collector.settle(now_ns, timeout);
+        }
+    }
+
+    /// Returns whether the regular status row is due in this tick.
+    pub(super) fn is_status_due(&self, now_ns: u64) -> bool {
+        self.emits_all_rows || self.next_status_ns <= now_ns.saturating_add(SLACK_NS)
+    }
+
+    pub(super) fn statuses(&self) -> impl Iterator<Item = CollectorStatus> {
+        statuses(&self.groups, &self.blocking)
+    }
+
+    pub(super) fn sections(&mut self) -> impl Iterator<Item = &mut SampledSection> {
+        let groups = self.groups.iter_mut().map(|group| &mut group.section);
+        groups.chain(self.blocking.iter_mut().map(|collector| &mut collector.section))
+    }
+
+    pub(super) fn section_names(&self) -> impl Iterator<Item = &'static str> {
+        let groups = self.groups.iter().map(|group| group.section.name);
+        groups.chain(self.blocking.iter().map(|collector| collector.section.name))
+    }
+
+    /// Counts how often a section got new columns.
+    pub(super) fn changes(&self) -> u64 {
+        self.rebuilds
+    }
+
+    /// Columns left out because there were too many, by section and collector.
+    pub(super) fn refused(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        let sections = self.groups.iter().map(|group| &group.section);
+        let sections = sections.chain(self.blocking.iter().map(|collector| &collector.section));
+        let members = self.groups.iter().flat_map(|group| &group.members);
+        let members = members.map(|member| (member.collector.name, member.found.refused()));
+        let blocking =
+            self.blocking.iter().map(|collector| (collector.status.name, collector.refused));
+        sections.map(|section| (section.name, section.refused)).chain(members).chain(blocking)
+    }
+
+    /// Emits the status row once a minute, and at once when a collector of every tick fails or recovers.
+    fn emit_statuses(
+        &mut self,
+        pass: &mut ScoringPass,
+        every_tick: &[CollectorStatus],
+        sink: &mut impl FnMut(SectionRow<'_>),
+    ) {
+        let now_ns = pass.now.boottime_ns;
+        let failed =
+            every_tick.iter().fold(0, |bits, status| bits << 1 | u32::from(!status.succeeded));
+        if !self.is_status_due(now_ns) && failed == self.failed {
+            return;
+        }
+        self.failed = failed;
+        self.next_status_ns = now_ns.saturating_add(ROW_NS_MAX);
+
+        // A sampler's set of collectors is fixed, so this section is built only once.
+        let all = || every_tick.iter().copied().chain(statuses(&self.groups, &self.blocking));
+        if self.status_section.changed {
+            let columns = all().map(CollectorStatus::columns).chain([vec![build_info_column()]]);
+            self.status_section.rebuild(columns.collect(), &self.table);
+            self.rebuilds += 1;
+        }
+
+        // The member after the last collector is the build info, which is always 1.
+        let value = |member, index| all().nth(member).map_or(Some(1), |status| status.value(index));
+        self.status_section.emit(value, pass, sink);
+    }
+}
+
+impl CollectorGroup {
+    /// Sets when it is due again. `index` is its place among the groups.
+    fn schedule_next(&mut self, index: usize, now_ns: u64) {
+        // Only the first wait is shortened, which shifts the group against the others for good.
+        let stagger = if self.next_ns == 0 { index } else { 0 };
+        let stagger_ns = u64::try_from(stagger).unwrap_or(0).saturating_mul(SECOND_NS);
+        let wait_ns = self.interval_ns - stagger_ns % self.interval_ns.max(1);
+
+        // Counting from when it was due lets a late tick delay only itself. After a longer gap it
+        // starts from now, instead of catching up.
+        let from_ns = if self.next_ns + SECOND_NS < now_ns { now_ns } else { self.next_ns };
+        self.next_ns = from_ns.saturating_add(wait_ns);
+    }
+}
+
+fn statuses(
+    groups: &[CollectorGroup],
+    blocking: &[BlockingCollector],
+) -> impl Iterator<Item = CollectorStatus> {
+    let members = groups.iter().flat_map(|group| &group.members);
+    members.map(IntervalCollector::status).chain(blocking.iter().map(|collector| collector.status))
+}

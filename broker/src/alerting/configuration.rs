@@ -1,0 +1,131 @@
+//! Everything that alerting is configured by, put together from the settings and the agreed documents.
+
+use super::documents::{DocumentTable, StoredDocument};
+use super::files::{NamedText, RoutingFiles};
+use crate::config::alerts::{AlertSettings, RULES_TEXT_KEY};
+use std::sync::Arc;
+use strobe_rules::routing::RoutingConfig;
+
+/// The configuration at one moment.
+#[derive(Default)]
+pub(crate) struct AlertDocuments {
+    /// Grows whenever the settings, the rule files or the routing change.
+    pub(crate) generation: u64,
+    pub(crate) settings: AlertSettings,
+    /// Without the default rules.
+    pub(crate) rule_files: Vec<RuleDocument>,
+    /// `None` if there is no `alertmanager.yml`.
+    pub(crate) routing: Option<Arc<LoadedRouting>>,
+    /// Whether the state comes from a backup, and sending has not been resumed.
+    pub(crate) is_restored: bool,
+    /// Whether the agreed routing does not parse here.
+    pub(crate) is_routing_unreadable: bool,
+    /// The routing that tells nobody. There is only one, so that it never looks like a change.
+    no_routing: Arc<RoutingConfig>,
+}
+
+/// The text of a rule file.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct RuleDocument {
+    /// Its path, or the name under which it was applied.
+    pub(crate) name: String,
+    pub(crate) text: Arc<str>,
+    pub(crate) source: DocumentSource,
+}
+
+/// Where a rule file comes from, and therefore where it is changed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum DocumentSource {
+    /// The key `broker.alerts.rules`.
+    File,
+    /// The key `broker.alerts.rules_text`.
+    Fleet,
+    /// The page, or `strobe rules apply`.
+    Applied,
+}
+
+/// An `alertmanager.yml`, as written and as parsed.
+pub(crate) struct LoadedRouting {
+    files: RoutingFiles,
+    pub(crate) config: Arc<RoutingConfig>,
+}
+
+impl AlertDocuments {
+    /// Returns the configuration of a broker that has not read the agreed state yet.
+    pub(crate) fn of_settings(settings: AlertSettings) -> Self {
+        Self { settings, ..Self::default() }
+    }
+
+    /// Returns the configuration that follows this one.
+    pub(crate) fn updated(&self, settings: AlertSettings, table: &DocumentTable) -> Self {
+        let mut rule_files: Vec<_> = table.rule_files().into_iter().map(RuleDocument::of).collect();
+        if !settings.rules_text.is_empty() {
+            let (name, text) = (RULES_TEXT_KEY.to_owned(), settings.rules_text.as_str().into());
+            rule_files.push(RuleDocument { name, text, source: DocumentSource::Fleet });
+        }
+
+        // What a broker of a later version has accepted may not parse here. The last good routing then stays.
+        let loaded = table.routing().map(|stored| self.load_routing(stored.content)).transpose();
+        let is_routing_unreadable =
+            loaded.as_ref().inspect_err(|why| log::error!("{why}")).is_err();
+        let routing = loaded.unwrap_or_else(|_| self.routing.clone());
+
+        // An unchanged routing keeps its allocation, so comparing addresses is enough.
+        let is_same = settings == self.settings
+            && rule_files == self.rule_files
+            && routing.as_ref().map(Arc::as_ptr) == self.routing.as_ref().map(Arc::as_ptr);
+        Self {
+            generation: self.generation + u64::from(!is_same),
+            settings,
+            rule_files,
+            routing,
+            is_restored: table.is_restored(),
+            is_routing_unreadable,
+            no_routing: Arc::clone(&self.no_routing),
+        }
+    }
+
+    /// Returns the routing as it is configured, whether or not sending is on.
+    pub(crate) fn routing_config(&self) -> Arc<RoutingConfig> {
+        Arc::clone(self.routing.as_ref().map_or(&self.no_routing, |routing| &routing.config))
+    }
+
+    /// Returns the routing by which notifications are sent.
+    pub(crate) fn sending_config(&self) -> Arc<RoutingConfig> {
+        match self.settings.send && !self.is_restored {
+            true => self.routing_config(),
+            false => Arc::clone(&self.no_routing),
+        }
+    }
+
+    fn load_routing(&self, files: RoutingFiles) -> Result<Arc<LoadedRouting>, String> {
+        // The dispatcher groups all alerts anew for a new routing, which the edit of a rule should not cause.
+        match self.routing.as_ref().filter(|loaded| loaded.files == files) {
+            Some(loaded) => Ok(Arc::clone(loaded)),
+            None => Ok(Arc::new(LoadedRouting { config: files.parse()?, files })),
+        }
+    }
+}
+
+impl LoadedRouting {
+    /// Returns the text of the file, secrets included.
+    pub(crate) fn text(&self) -> &str {
+        &self.files.config.text
+    }
+}
+
+impl RuleDocument {
+    fn of(StoredDocument { content, stamp }: StoredDocument<NamedText>) -> Self {
+        let source = stamp.broker.map_or(DocumentSource::Applied, |_| DocumentSource::File);
+        Self { name: content.name, text: content.text.into(), source }
+    }
+}
+
+// The routing holds secrets.
+impl std::fmt::Debug for AlertDocuments {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("AlertDocuments")
+            .field("generation", &self.generation)
+            .finish_non_exhaustive()
+    }
+}

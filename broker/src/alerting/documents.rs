@@ -1,0 +1,249 @@
+//! Rule files and routing as they are kept in the agreed state, where every broker finds them.
+//!
+//! ```text
+//!  rules/NAME                     a rule file, as JSON
+//!  routing                        alertmanager.yml with its templates, as JSON
+//!  seen/rules/B, seen/routing/B   a digest of the files that broker B has last read
+//!  restored                       present from a restore until sending is resumed
+//! ```
+//!
+//! The last change wins. The digests tell a change from a mere restart, so a broker that comes back with its
+//! old files does not undo what was loaded or applied meanwhile.
+
+use super::files::{LocalFiles, NamedText, RoutingFiles};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
+use strobe_cluster::AgreedState;
+use strobe_cluster::kinds::{EncodedCommand, RecordView, RecordWrite, documents};
+
+/// A copy of all documents, and the changes that have been made to it.
+pub(crate) struct DocumentTable {
+    revision: u64,
+    records: BTreeMap<String, Vec<u8>>,
+    changes: BTreeMap<String, Option<Vec<u8>>>,
+}
+
+/// A document, and where it came from.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StoredDocument<T> {
+    pub(crate) content: T,
+    pub(crate) stamp: DocumentStamp,
+}
+
+/// Who has stored a document, and when.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct DocumentStamp {
+    /// The broker from whose disk it was read. `None` if it was applied.
+    pub(crate) broker: Option<u64>,
+    pub(crate) author: String,
+    pub(crate) changed_ms: i64,
+}
+
+/// Which of a broker's files replace what is agreed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum ReloadScope {
+    /// Its rules, or its routing, if they differ from what it has read before.
+    Changed,
+    All,
+}
+
+impl DocumentTable {
+    pub(crate) fn of(state: &AgreedState) -> Self {
+        let copy =
+            |RecordView { key, value }| (String::from_utf8_lossy(key).into(), value.to_vec());
+        let records = documents::records(state).into_iter().map(copy).collect();
+        Self { revision: documents::revision(state), records, changes: BTreeMap::new() }
+    }
+
+    pub(crate) fn rule_files(&self) -> Vec<StoredDocument<NamedText>> {
+        let keys = self.records.keys().filter(|key| key.starts_with(RULES));
+        keys.filter_map(|key| self.load(key)).collect()
+    }
+
+    pub(crate) fn rule_file(&self, name: &str) -> Option<StoredDocument<NamedText>> {
+        self.load(&format!("{RULES}{name}"))
+    }
+
+    pub(crate) fn routing(&self) -> Option<StoredDocument<RoutingFiles>> {
+        self.load(ROUTING)
+    }
+
+    pub(crate) fn is_restored(&self) -> bool {
+        self.records.contains_key(RESTORED)
+    }
+
+    /// Returns the text of each rule file, and which routing is in force.
+    pub(crate) fn audited_state(&self) -> Value {
+        let rules =
+            self.rule_files().into_iter().map(|file| (file.content.name, file.content.text));
+
+        // The routing holds passwords, which even a digest of its text would let somebody guess.
+        let routing = self.routing().map(|StoredDocument { content, stamp }| {
+            json!({ "file": content.config.name, "by": stamp.author, "changed_ms": stamp.changed_ms })
+        });
+        json!({ "rules": rules.collect::<Value>(), "routing": routing, "paused": self.is_restored() })
+    }
+
+    pub(crate) fn set_rule_file(
+        &mut self,
+        name: &str,
+        text: Option<String>,
+        stamp: &DocumentStamp,
+    ) {
+        let content = text.map(|text| NamedText { name: name.to_owned(), text });
+        self.store(&format!("{RULES}{name}"), content, stamp);
+    }
+
+    pub(crate) fn set_routing(&mut self, files: Option<RoutingFiles>, stamp: &DocumentStamp) {
+        self.store(ROUTING, files, stamp);
+    }
+
+    pub(crate) fn set_restored(&mut self, is_restored: bool) {
+        self.set(RESTORED, is_restored.then(Vec::new));
+    }
+
+    /// Replaces the documents that came from files by those of the broker in `stamp`.
+    pub(crate) fn publish(
+        &mut self,
+        files: &LocalFiles,
+        stamp: &DocumentStamp,
+        scope: ReloadScope,
+    ) {
+        let broker = stamp.broker.unwrap_or_default();
+        let rules = (!files.rules.is_empty()).then_some(&files.rules);
+        if self.note_digest("rules", broker, rules) || scope == ReloadScope::All {
+            // A broker without files takes back its own, and leaves those of the others alone.
+            for old in self.rule_files() {
+                if old.stamp.broker.is_some_and(|from| rules.is_some() || from == broker) {
+                    self.set_rule_file(&old.content.name, None, stamp);
+                }
+            }
+            for NamedText { name, text } in &files.rules {
+                self.set_rule_file(name, Some(text.clone()), stamp);
+            }
+        }
+
+        if self.note_digest(ROUTING, broker, files.routing.as_ref()) || scope == ReloadScope::All {
+            // A broker without a routing file must not remove one that came from elsewhere.
+            let is_own = self.routing().is_some_and(|old| old.stamp.broker == stamp.broker);
+            if files.routing.is_some() || is_own {
+                self.set_routing(files.routing.clone(), stamp);
+            }
+        }
+    }
+
+    pub(crate) fn is_changed(&self) -> bool {
+        !self.changes.is_empty()
+    }
+
+    /// Returns the commands that make the changes, which are refused if another change has come first.
+    pub(crate) fn into_commands(self) -> Vec<EncodedCommand> {
+        let writes =
+            self.changes.into_iter().map(|(key, value)| RecordWrite { key: key.into(), value });
+        documents::change(self.revision, writes.collect())
+    }
+
+    /// Records what a broker has read. Returns whether that is news.
+    fn note_digest(&mut self, what: &str, broker: u64, files: Option<&impl Serialize>) -> bool {
+        let digest = files.map(|files| Sha256::digest(encode(files)).to_vec());
+        let key = format!("seen/{what}/{broker}");
+
+        // A new member that was set up like the others brings no change either.
+        let is_news = match (self.records.get(&key), &digest) {
+            (None, Some(digest)) => self.records.values().all(|other| other != digest),
+            (before, digest) => before != digest.as_ref(),
+        };
+        self.set(&key, digest);
+        is_news
+    }
+
+    fn store<T>(&mut self, key: &str, content: Option<T>, stamp: &DocumentStamp)
+    where
+        T: Serialize + DeserializeOwned + PartialEq,
+    {
+        // An unchanged document is not sent through the log again for the sake of a new time.
+        let is_same = |old: StoredDocument<T>| {
+            old.stamp.broker == stamp.broker && Some(&old.content) == content.as_ref()
+        };
+        if self.load(key).is_some_and(is_same) {
+            // `publish` may have queued its removal just before.
+            self.changes.remove(key);
+            return;
+        }
+        self.set(
+            key,
+            content.map(|content| encode(&StoredDocument { content, stamp: stamp.clone() })),
+        );
+    }
+
+    fn set(&mut self, key: &str, value: Option<Vec<u8>>) {
+        if self.records.get(key) != value.as_ref() {
+            self.changes.insert(key.to_owned(), value);
+        }
+    }
+
+    fn load<T: DeserializeOwned>(&self, key: &str) -> Option<StoredDocument<T>> {
+        // The parser's message is left out, since it may quote a secret.
+        let document = serde_json::from_slice(self.records.get(key)?);
+        document.inspect_err(|_| log::error!("the stored document {key:?} cannot be read")).ok()
+    }
+}
+
+/// Keeps a state that comes from a backup from sending. Returns whether it had anybody to send to.
+pub(crate) fn mark_restored(state: &mut AgreedState) -> bool {
+    let mut table = DocumentTable::of(state);
+    table.set_restored(true);
+    table.routing().is_some() && table.into_commands().iter().all(|part| state.run(part).is_ok())
+}
+
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("documents hold only texts and integers")
+}
+
+const RULES: &str = "rules/";
+const ROUTING: &str = "routing";
+const RESTORED: &str = "restored";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ReloadScope::{All, Changed};
+
+    #[test]
+    fn the_last_change_wins_and_a_restart_is_none() {
+        let mut state = AgreedState::default();
+        let mut publish = |broker, names: &str, scope| {
+            let file = |name: char| NamedText { name: name.into(), text: String::new() };
+            let files = LocalFiles { rules: names.chars().map(file).collect(), routing: None };
+            let stamp =
+                DocumentStamp { broker: Some(broker), author: String::new(), changed_ms: 0 };
+            let mut table = DocumentTable::of(&state);
+            table.publish(&files, &stamp, scope);
+            assert!(table.into_commands().iter().all(|part| state.run(part).is_ok()));
+
+            let stored = DocumentTable::of(&state).rule_files();
+            stored.into_iter().map(|file| file.content.name).collect::<String>()
+        };
+
+        assert_eq!(publish(1, "ab", Changed), "ab");
+        assert_eq!(publish(2, "", All), "ab", "a broker without files");
+        assert_eq!(publish(2, "bc", Changed), "bc");
+        assert_eq!(publish(1, "ab", Changed), "bc", "a restart with the old files");
+        assert_eq!(publish(3, "ab", Changed), "bc", "a new member with the old files");
+        assert_eq!(publish(1, "ab", All), "ab");
+        assert_eq!(publish(1, "a", Changed), "a");
+        assert_eq!(publish(1, "", Changed), "", "the flag is gone");
+    }
+
+    #[test]
+    fn the_first_stored_form_stays_readable() {
+        let json = r#"{"content":{"config":{"name":"/a.yml","text":"x"},"templates":[{"name":"/t","text":"y"}]},
+            "stamp":{"broker":null,"author":"root","changed_ms":5}}"#;
+        let mut table = DocumentTable::of(&AgreedState::default());
+        table.records.insert("routing".to_owned(), json.into());
+        assert_eq!(table.routing().unwrap().content.templates[0].text, "y");
+    }
+}

@@ -1,0 +1,194 @@
+//! Reads rule files, and `alertmanager.yml` with its templates, from this machine's disk.
+
+use crate::config::alerts::AlertSettings;
+use crate::rules::heap_release::HeapRelease;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use strobe_cluster::kinds::documents::BYTES_MAX;
+use strobe_rules::routing::RoutingConfig;
+use strobe_rules::rule_file::RuleFile;
+use strobe_wire::text_file;
+
+/// The decoded text of a file, under its absolute path.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NamedText {
+    pub(crate) name: String,
+    pub(crate) text: String,
+}
+
+/// An `alertmanager.yml` and its templates. It holds secrets, and so has no `Debug`.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RoutingFiles {
+    pub(crate) config: NamedText,
+    pub(crate) templates: Vec<NamedText>,
+}
+
+/// The files that a broker's settings name.
+pub(crate) struct LocalFiles {
+    pub(crate) rules: Vec<NamedText>,
+    pub(crate) routing: Option<RoutingFiles>,
+}
+
+/// Reads an `alertmanager.yml` and its templates, as the body for `POST /api/strobe/v1/alerts/apply`.
+///
+/// # Errors
+/// A file cannot be read, or is not valid.
+pub fn routing_request_body(path: &Path) -> Result<String, String> {
+    serde_json::to_string(&RoutingFiles::read(path)?).map_err(|why| why.to_string())
+}
+
+/// Reads and parses an `alertmanager.yml` and its templates, as a broker does.
+///
+/// # Errors
+/// A file cannot be read, or is not valid.
+pub fn read_routing(path: &Path) -> Result<Arc<RoutingConfig>, String> {
+    RoutingFiles::read(path)?.parse()
+}
+
+impl LocalFiles {
+    pub(crate) fn read(settings: &AlertSettings) -> Result<Self, String> {
+        // A file that several patterns match must be loaded only once.
+        let mut paths = BTreeSet::new();
+        for pattern in &settings.rule_patterns {
+            paths.extend(rule_paths(pattern)?);
+        }
+
+        let routing =
+            settings.alertmanager_config.as_deref().map(RoutingFiles::read).transpose()?;
+        Ok(Self { rules: read_all(paths)?, routing })
+    }
+
+    /// Parses every file. Returns the warnings.
+    pub(crate) fn check(&self) -> Result<Vec<String>, String> {
+        let mut warnings = Vec::new();
+        for NamedText { name, text } in &self.rules {
+            let _release = HeapRelease::after_parsing(text);
+            let file = RuleFile::parse(name, text.as_bytes()).map_err(|why| why.to_string())?;
+            warnings.extend(file.warnings);
+        }
+        if let Some(routing) = &self.routing {
+            warnings.extend(routing.check()?);
+        }
+        Ok(warnings)
+    }
+}
+
+impl RoutingFiles {
+    fn read(path: &Path) -> Result<Self, String> {
+        let mut files = Self { config: read_text(path)?, templates: Vec::new() };
+
+        // Patterns start at the file's folder, whose own name is no pattern.
+        let folder = PathBuf::from(glob::Pattern::escape(&files.folder().to_string_lossy()));
+        let mut paths = Vec::new();
+        for pattern in &files.parse()?.channels.template_patterns {
+            paths.extend(matching_files(&folder.join(pattern).to_string_lossy())?);
+        }
+        files.templates = read_all(paths)?;
+        Ok(files)
+    }
+
+    pub(crate) fn parse(&self) -> Result<Arc<RoutingConfig>, String> {
+        let NamedText { name, text } = &self.config;
+        let mut config =
+            RoutingConfig::parse(name, text.as_bytes()).map_err(|why| why.to_string())?;
+        config.channels.set_directory(self.folder());
+        for NamedText { name, text } in &self.templates {
+            config
+                .channels
+                .add_template_file(name, text.as_bytes())
+                .map_err(|why| why.to_string())?;
+        }
+        Ok(Arc::new(config))
+    }
+
+    /// Parses the files. Returns the warnings.
+    pub(crate) fn check(&self) -> Result<Vec<String>, String> {
+        let config = self.parse()?;
+        let warnings = config.warnings.iter().map(ToString::to_string);
+        Ok(warnings.chain(config.channels.template_warnings()).collect())
+    }
+
+    fn folder(&self) -> &Path {
+        Path::new(&self.config.name).parent().unwrap_or_else(|| Path::new("/"))
+    }
+}
+
+/// Returns a warning for each pattern of rule files that matches nothing.
+pub(crate) fn unmatched_patterns(settings: &AlertSettings) -> Vec<String> {
+    let is_unmatched = |pattern: &&String| rule_paths(pattern).is_ok_and(|paths| paths.is_empty());
+    let unmatched = settings.rule_patterns.iter().filter(is_unmatched);
+    unmatched.map(|pattern| format!("no rule file matches {pattern:?}")).collect()
+}
+
+/// Returns the files that a path, a folder or a pattern stands for.
+fn rule_paths(pattern: &str) -> Result<Vec<PathBuf>, String> {
+    let path = std::path::absolute(pattern).map_err(|why| format!("{pattern}: {why}"))?;
+    if path.is_dir() {
+        let mut paths = matching_files(&format!("{}/*", glob::Pattern::escape(pattern)))?;
+        paths.retain(|path| path.extension().is_some_and(|end| end == "yml" || end == "yaml"));
+        return Ok(paths);
+    }
+
+    // A pattern may match nothing yet, but a plain name that is missing has to be an error.
+    if path.exists() || !pattern.contains(['*', '?', '[']) {
+        return Ok(vec![path]);
+    }
+    matching_files(pattern)
+}
+
+fn matching_files(pattern: &str) -> Result<Vec<PathBuf>, String> {
+    let mut paths = Vec::new();
+    for found in
+        glob::glob(pattern).map_err(|why| format!("{pattern:?} is no pattern: {}", why.msg))?
+    {
+        let path = found.map_err(|why| why.to_string())?;
+
+        // Editors leave hidden lock and swap files beside the ones that they have open.
+        let is_hidden =
+            path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
+        if !is_hidden && !path.is_dir() {
+            paths.push(std::path::absolute(&path).unwrap_or(path));
+        }
+    }
+    Ok(paths)
+}
+
+fn read_all(paths: impl IntoIterator<Item = PathBuf>) -> Result<Vec<NamedText>, String> {
+    let (mut files, mut bytes) = (Vec::new(), 0);
+    for path in paths {
+        let file = read_text(&path)?;
+        bytes += file.name.len() + file.text.len();
+        if BYTES_MAX < bytes {
+            return Err(format!("{}: {}", file.name, too_large()));
+        }
+        files.push(file);
+    }
+    Ok(files)
+}
+
+fn read_text(path: &Path) -> Result<NamedText, String> {
+    let name = std::path::absolute(path).as_deref().unwrap_or(path).display().to_string();
+    let fail = |why: &dyn std::fmt::Display| format!("cannot read {name}: {why}");
+
+    // A pipe would block the reader, and be empty at the next reload.
+    if !std::fs::metadata(path).map_err(|why| fail(&why))?.is_file() {
+        return Err(fail(&"it is not a regular file"));
+    }
+    let mut bytes = Vec::new();
+    let file = std::fs::File::open(path).map_err(|why| fail(&why))?;
+    // The extra byte tells a file that is too large from one that just fits.
+    file.take(BYTES_MAX as u64 + 1).read_to_end(&mut bytes).map_err(|why| fail(&why))?;
+    if BYTES_MAX < bytes.len() {
+        return Err(fail(&too_large()));
+    }
+
+    let text = text_file::decode(bytes).map_err(|why| fail(&why))?;
+    Ok(NamedText { name, text })
+}
+
+pub(crate) fn too_large() -> String {
+    format!("rule files, routing and templates may have {} MiB together", BYTES_MAX >> 20)
+}

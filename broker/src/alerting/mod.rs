@@ -1,0 +1,23 @@
+//! Which broker sends notifications, and how it comes to send each one once.
+//!
+//! ```text
+//!  rules, API ─► AlertDispatcher ─ step ─► RecordWriter ─ commands ─► agreed state
+//!                      ▲                        │ once they are applied
+//!                      └── outcome ── sender ◄──┘
+//! ```
+//!
+//! [`coordinator`] owns both for as long as this broker holds the epoch, and [`outage`] speaks up when no broker
+//! does. These are state machines: `run/alerts.rs` and `run/alert_watch.rs` drive them, and so does the
+//! simulation. [`files`] reads the configuration, and [`documents`] is its form in the agreed state.
+
+pub(crate) mod configuration;
+pub(crate) mod coordinator;
+pub(crate) mod documents;
+pub(crate) mod files;
+pub(crate) mod outage;
+pub(crate) mod record_writer;
+mod send_queue;
+pub(crate) mod view;
+
+#[cfg(test)]
+mod simulation_tests;

@@ -1,0 +1,75 @@
+//! Evaluates and formats PromQL expressions.
+
+use crate::api::call::QueryCall;
+use crate::api::error::ApiError;
+use crate::api::form::FormParams;
+use crate::api::json::{self, JsonBody};
+use crate::api::param::RouteParam;
+use crate::api::time;
+use strobe_promql::{Deadline, QueryError, parse};
+use strobe_store::TimeRange;
+use strobe_wire::message::ApiResponse;
+
+pub(crate) const INSTANT_PARAMS: &[RouteParam] =
+    &[QUERY, RouteParam::text("time", "Unix seconds or RFC 3339. Default: now."), TIMEOUT];
+
+pub(crate) fn instant(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
+    let QueryCall { query, form, .. } = call;
+    refuse_unsupported(form)?;
+    let deadline = deadline(call)?;
+    let at_ms = time::optional_time(form, "time")?.unwrap_or(query.now_ms);
+
+    let output = query.engine.instant(form.required("query")?, at_ms, query.limits, deadline)?;
+    call.respond(json::output(&output, query.limits.output_bytes_max))
+}
+
+pub(crate) const RANGE_PARAMS: &[RouteParam] = &[
+    QUERY,
+    RouteParam::text("start", "The first time: Unix seconds or RFC 3339.").required(),
+    RouteParam::text("end", "The last time: Unix seconds or RFC 3339.").required(),
+    RouteParam::text("step", "The distance of points: seconds, or like `1h30m`.").required(),
+    TIMEOUT,
+];
+
+pub(crate) fn range(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
+    let QueryCall { query, form, .. } = call;
+    refuse_unsupported(form)?;
+    let deadline = deadline(call)?;
+    let start_ms = time::parse_time("start", form.required("start")?)?;
+    let end_ms = time::parse_time("end", form.required("end")?)?;
+    let step_ms = time::parse_duration("step", form.required("step")?)?;
+
+    // The engine checks the range and the step against each other and against the limits.
+    let (promql, range) = (form.required("query")?, TimeRange { start_ms, end_ms });
+    let output = query.engine.range(promql, range, step_ms, query.limits, deadline)?;
+    call.respond(json::output(&output, query.limits.output_bytes_max))
+}
+
+pub(crate) const FORMAT_PARAMS: &[RouteParam] = &[QUERY];
+
+pub(crate) fn format(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
+    let expr = parse(call.form.required("query")?)?;
+    let mut body = JsonBody::success(usize::MAX);
+    body.text(&expr.prettify());
+    call.respond(body)
+}
+
+/// Returns the query's deadline, which the parameter `timeout` can only bring forward.
+fn deadline<'a>(call: &QueryCall<'a>) -> Result<Deadline<'a>, ApiError> {
+    let Some(timeout) = call.form.optional("timeout") else { return Ok(call.query.deadline) };
+    // A negative timeout has passed already.
+    let ms = u64::try_from(time::parse_duration("timeout", timeout)?).unwrap_or(0);
+    Ok(call.query.deadline.within(ms))
+}
+
+fn refuse_unsupported(form: &FormParams) -> Result<(), ApiError> {
+    // Other unknown parameters are ignored, but this one would change the numbers.
+    match form.optional("lookback_delta") {
+        Some(_) => Err(QueryError::Unsupported("the parameter lookback_delta".to_owned()).into()),
+        None => Ok(()),
+    }
+}
+
+const QUERY: RouteParam = RouteParam::text("query", "The PromQL expression.").required();
+const TIMEOUT: RouteParam =
+    RouteParam::text("timeout", "Shortens the broker's time limit: seconds, or like `500ms`.");

@@ -1,0 +1,126 @@
+//! Walks every route with every role, at both kinds of listener.
+
+use super::dispatch::no_such_path;
+use super::requester::RequesterRole;
+use super::route::ROUTES;
+use super::route_entry::{RouteEntry, RouteScope};
+use super::route_tests::TestBroker;
+use super::test_accounts::{stranger, with_key};
+use crate::auth::counts::AuthEvent;
+use strobe_wire::message::RequestOrigin;
+
+/// Who may call what over HTTP; `open` is anybody at an open listener. It is stated apart from the table, so that
+/// opening a route takes two deliberate changes. A name stands for all methods unless it is listed with one.
+const RIGHTS: &[[&str; 2]] = &[
+    [
+        "stranger open viewer writer operator administrator",
+        "/-/healthy /-/ready whoami sign-in sign-out setup alerts/link hosts/register
+         sso/start sso/callback",
+    ],
+    [
+        "open viewer operator administrator",
+        "/api/v1/query /api/v1/query_range /api/v1/series /api/v1/labels /api/v1/label/{name}/values
+         /api/v1/format_query /api/v1/metadata /api/v1/status/buildinfo /api/v1/rules /api/v1/alerts
+         /api/v2/status /api/v2/receivers GET:/api/v2/alerts /api/v2/alerts/groups
+         GET:/api/v2/silences GET:/api/v2/silence/{id} /metrics
+         alerts alerts/summary alerts/history GET:silences channels channels/log oncall openapi.json
+         live/grant hosts cluster history bursts rules rules/file rules/compile rules/rehearse",
+    ],
+    ["open writer operator administrator", "/api/v1/write"],
+    [
+        "open operator administrator",
+        "POST:/api/v2/alerts POST:/api/v2/silences DELETE:/api/v2/silence/{id} /-/reload
+         alerts/ack alerts/unack POST:silences silences/expire channels/test rules/save rules/delete",
+    ],
+    ["viewer writer operator administrator", "password sessions sessions/end"],
+    ["operator administrator", "hosts/add hosts/remove hosts/retire hosts/find revoke ask"],
+    [
+        "administrator",
+        "users users/add users/set users/remove keys keys/create keys/revoke tokens tokens/revoke
+         users/certificate audit audit/entries",
+    ],
+];
+
+/// Returns the status with which `who` is to be kept from the handler, if any.
+fn wanted_refusal(route: &RouteEntry, method: &str, who: &str) -> Option<u16> {
+    let name = route.path.trim_start_matches("/api/strobe/v1/");
+    let is_named = |word: &str| word == name || word == format!("{method}:{name}");
+    match RIGHTS.iter().find(|[_, names]| names.split_whitespace().any(is_named)) {
+        Some([roles, _]) if roles.split(' ').any(|role| role == who) => None,
+        Some(_) if who == "stranger" || who == "bad key" => Some(401),
+        Some(_) if who != "open" => Some(403),
+        _ => Some(404),
+    }
+}
+
+/// Calls every route. `origin` is asked anew after signing out.
+fn walk(broker: &TestBroker, who: &str, is_limited: bool, origin: impl Fn() -> RequestOrigin) {
+    // A handler may refuse for reasons of its own, which these counters leave out.
+    let counts = &broker.0.services.auth.counts;
+    let refusals = || counts.total(AuthEvent::Unauthorized) + counts.total(AuthEvent::Forbidden);
+
+    let mut from = origin();
+    for route in ROUTES {
+        for method in route.methods.documented() {
+            let before = refusals();
+            let response = broker.http(&from, &format!("{method} {}", route.path)).response;
+            let is_refused = before < refusals() || response == no_such_path(route.path);
+
+            let for_scope = (is_limited && route.scope == RouteScope::Refused).then_some(403);
+            let wanted = wanted_refusal(route, method, who).or(for_scope);
+            let found = is_refused.then_some(response.status);
+            assert_eq!(found, wanted, "{who}: {method} {}", route.path);
+            assert_ne!(response.status, 405, "{who}: {method} {}", route.path);
+        }
+        if route.path.ends_with("/sign-out") {
+            from = origin();
+        }
+    }
+}
+
+#[test]
+fn every_route_admits_only_its_roles() {
+    let broker = &TestBroker::start_with("roles", &[]);
+    walk(broker, "stranger", false, stranger);
+    walk(broker, "open", false, RequestOrigin::default);
+
+    for role in ["viewer", "writer", "operator", "administrator"] {
+        broker.add_user(role, role);
+        walk(broker, role, false, || broker.sign_in(role));
+        let key = broker.create_key(&format!("name={role}&role={role}"));
+        walk(broker, role, false, || key.clone());
+        walk(broker, role, false, || RequestOrigin { asks_sign_in: false, ..key.clone() });
+    }
+
+    let limited = broker.create_key("name=shop&role=operator&only=team=\"shop\"");
+    walk(broker, "operator", true, || limited.clone());
+    let bad = with_key(&format!("strobe_{:064}", 0));
+    walk(broker, "bad key", false, || RequestOrigin { asks_sign_in: false, ..bad.clone() });
+}
+
+#[test]
+fn the_owner_and_the_peers_have_no_route_in_common() {
+    let broker = TestBroker::start_with("doors", &[]);
+    for route in ROUTES {
+        for method in ["GET", "POST", "DELETE"] {
+            let is_hidden = |role| broker.ask(role, method, route.path) == no_such_path(route.path);
+            let is_for_peers = route.path.starts_with("/peer/");
+            assert_eq!(is_hidden(RequesterRole::Owner), is_for_peers, "{}", route.path);
+            assert_eq!(is_hidden(RequesterRole::Peer), !is_for_peers, "{}", route.path);
+        }
+    }
+}
+
+/// The owner's routes were released without a check of the method, and a link makes a browser send a GET.
+#[test]
+fn over_http_no_link_changes_anything_and_nobody_sets_a_script() {
+    let broker = TestBroker::start_with("methods", &[]);
+    let key = broker.create_key("name=all&role=administrator");
+    for request in ["GET hosts/remove?host=a", "HEAD tokens?lifetime_ms=60000", "GET sign-out"] {
+        assert_eq!(broker.status(&key, request), 405, "{request}");
+    }
+
+    let add = "POST hosts/add?host=a&address=127.0.0.1";
+    assert_eq!(broker.status(&key, &format!("{add}&check=script:a")), 403);
+    assert_eq!(broker.status(&key, add), 200);
+}

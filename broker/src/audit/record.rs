@@ -1,0 +1,152 @@
+//! What an entry of the audit log says, and how it is kept short and free of secrets.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use strobe_wire::secret_url::without_secrets;
+
+/// One audited request.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct AuditEntry {
+    /// Its position in the log, from 1.
+    pub n: u64,
+    /// Its wall time.
+    pub at_ms: i64,
+    /// The system user who made the request.
+    pub who: String,
+    /// What was asked.
+    pub what: String,
+    /// The host, broker or version concerned, if any.
+    pub on: String,
+    /// What came of it.
+    pub outcome: String,
+    /// The hash over the previous hash and this entry.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub hash: String,
+}
+
+/// A whole line of the log: the fields of [`AuditEntry`], and those that only some entries have.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct AuditRecord {
+    pub(crate) n: u64,
+    pub(crate) at_ms: i64,
+    pub(crate) who: String,
+    pub(crate) what: String,
+    pub(crate) on: String,
+    pub(crate) outcome: String,
+    /// The client's IP address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) from: Option<String>,
+    /// How the requester was recognised.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) via: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) role: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) before: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) after: Option<Value>,
+    /// How many calls the entry stands for, if it is a sum.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) count: Option<u64>,
+    /// This stays the last field: it covers the text before it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) hash: String,
+}
+
+impl AuditRecord {
+    pub(crate) fn has_failed(&self) -> bool {
+        !self.outcome.starts_with("done") && !self.outcome.starts_with("answered")
+    }
+
+    /// Hides keys, and the passwords and tokens of URLs.
+    pub(crate) fn hide_secrets(&mut self) {
+        self.on = redact(&self.on);
+        self.outcome = redact(&self.outcome);
+        self.before.iter_mut().chain(&mut self.after).for_each(hide_secrets_in);
+    }
+
+    /// Cuts what is too long, which keeps every line within the length that a scan reads.
+    pub(crate) fn shorten(&mut self) {
+        for text in [&mut self.who, &mut self.what, &mut self.on, &mut self.outcome] {
+            cut(text, TEXT_MAX);
+        }
+
+        // Half a JSON value is not JSON, so the beginning of a long one is kept as text.
+        for value in self.before.iter_mut().chain(&mut self.after) {
+            let mut text = value.to_string();
+            if cut(&mut text, STATE_MAX) {
+                *value = Value::String(text);
+            }
+        }
+    }
+}
+
+impl From<AuditEntry> for AuditRecord {
+    fn from(AuditEntry { n, at_ms, who, what, on, outcome, hash }: AuditEntry) -> Self {
+        Self { n, at_ms, who, what, on, outcome, hash, ..Self::default() }
+    }
+}
+
+/// Limits a text to `count_max` characters, of which the last marks the cut. Returns whether it was longer.
+pub(crate) fn cut(text: &mut String, count_max: usize) -> bool {
+    let is_longer = text.chars().nth(count_max).is_some();
+    if is_longer {
+        *text = text.chars().take(count_max - 1).chain(['…']).collect();
+    }
+    is_longer
+}
+
+/// Removes the fields that are equal in both objects, and the equal first and last lines of texts.
+pub(crate) fn keep_differences(before: &mut Value, after: &mut Value) {
+    match (before, after) {
+        (Value::Object(before), Value::Object(after)) => before.retain(|name, old| {
+            match after.get_mut(name) {
+                Some(new) if new == old => return after.remove(name).is_none(),
+                Some(new) => keep_differences(old, new),
+                None => {}
+            }
+            true
+        }),
+        (Value::String(before), Value::String(after)) => {
+            let (old, new): (Vec<_>, Vec<_>) = (before.lines().collect(), after.lines().collect());
+            let first = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
+            let ends = old[first..].iter().rev().zip(new[first..].iter().rev());
+            let last = ends.take_while(|(a, b)| a == b).count();
+
+            // The lines just above a change usually say which rule it belongs to.
+            let start = first.saturating_sub(CONTEXT_LINES);
+            let middle = |lines: &[&str]| lines[start..lines.len() - last].join("\n");
+            (*before, *after) = (middle(&old), middle(&new));
+        }
+        _ => {}
+    }
+}
+
+fn redact(text: &str) -> String {
+    // A key is easily pasted where its name belongs. Metrics begin alike, but not with so many hex digits.
+    let parts = text.split(KEY_PREFIX).enumerate().map(|(index, part)| {
+        let rest = part.trim_start_matches(|letter: char| letter.is_ascii_hexdigit());
+        if 0 < index && rest.len() + 32 <= part.len() {
+            format!("***{rest}")
+        } else {
+            part.to_owned()
+        }
+    });
+    without_secrets(&parts.collect::<Vec<_>>().join(KEY_PREFIX))
+}
+
+fn hide_secrets_in(value: &mut Value) {
+    match value {
+        Value::String(text) => *text = redact(text),
+        Value::Array(items) => items.iter_mut().for_each(hide_secrets_in),
+        Value::Object(fields) => fields.values_mut().for_each(hide_secrets_in),
+        _ => {}
+    }
+}
+
+/// Characters kept of each text of an entry.
+const TEXT_MAX: usize = 500;
+/// Characters kept of the state before a change, and of that after it.
+const STATE_MAX: usize = 8_000;
+const CONTEXT_LINES: usize = 3;
+const KEY_PREFIX: &str = "strobe_";

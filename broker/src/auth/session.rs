@@ -1,0 +1,108 @@
+//! What the token of a session says, and which sessions have ended.
+//!
+//! A session lasts while its token is valid, its user has the stamp that it names, and no list says that it has
+//! ended. This broker's own news count at once, and wait in the [`SessionBook`] until the brokers have agreed on them.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use strobe_cluster::kinds::sign_ins::{SignInList, SignInRecord};
+
+/// The payload of a session's JWT. It names no rights: they are looked up for each request.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct SessionClaims {
+    /// The user's name.
+    pub(crate) sub: String,
+    /// When this token was made and when it expires, in seconds since 1970.
+    pub(crate) iat: i64,
+    pub(crate) exp: i64,
+    pub(crate) session: SessionKey,
+}
+
+/// What stays the same when a token is renewed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct SessionKey {
+    pub(crate) stamp: u64,
+    pub(crate) id: u64,
+    pub(crate) started_ms: i64,
+    pub(crate) ends_ms: i64,
+}
+
+/// The lists of sessions, by the stamp of their user.
+#[derive(Debug, Default)]
+pub(crate) struct SessionBook {
+    pub(crate) agreed: BTreeMap<u64, SignInList>,
+    unreported: BTreeMap<u64, SignInList>,
+}
+
+impl SessionKey {
+    pub(crate) fn of(stamp: u64, record: &SignInRecord) -> Self {
+        Self { stamp, id: record.id, started_ms: record.started_ms, ends_ms: record.ends_ms }
+    }
+
+    pub(crate) fn record(self) -> SignInRecord {
+        let mut record = SignInRecord::default();
+        (record.id, record.started_ms, record.ends_ms) = (self.id, self.started_ms, self.ends_ms);
+        record
+    }
+
+    /// Returns the id as the API shows it.
+    pub(crate) fn id_text(self) -> String {
+        format!("{:016x}", self.id)
+    }
+}
+
+impl SessionBook {
+    pub(crate) fn has_ended(&self, session: SessionKey) -> bool {
+        self.lists(session.stamp).any(|list| list.has_ended(session.id, session.started_ms))
+    }
+
+    /// Returns when the session's newest token was made, if the session is listed.
+    pub(crate) fn seen_ms(&self, session: SessionKey) -> Option<i64> {
+        let records = self.lists(session.stamp).flat_map(SignInList::sessions);
+        records.filter(|record| record.id == session.id).map(|record| record.seen_ms).max()
+    }
+
+    /// Returns the sessions of a user that nobody has ended. Some may have expired.
+    pub(crate) fn sessions(&self, stamp: u64) -> Vec<SignInRecord> {
+        let mut all = SignInList::default();
+        self.lists(stamp).for_each(|list| all.merge(list));
+        all.sessions().iter().filter(|session| !session.is_ended).cloned().collect()
+    }
+
+    /// Notes a session that has begun, been renewed or ended here.
+    pub(crate) fn note(&mut self, stamp: u64, record: SignInRecord) {
+        let news = SignInList::of(stamp, record);
+        self.unreported.entry(stamp).and_modify(|list| list.merge(&news)).or_insert(news);
+    }
+
+    pub(crate) fn end(&mut self, session: SessionKey) {
+        let mut record = session.record();
+        record.is_ended = true;
+        self.note(session.stamp, record);
+    }
+
+    pub(crate) fn unreported(&self) -> Vec<SignInList> {
+        self.unreported.values().cloned().collect()
+    }
+
+    /// Returns the sessions of whose end only this broker knows.
+    pub(crate) fn unreported_ends(&self) -> Vec<SessionKey> {
+        let ends = self.unreported.values().flat_map(|list| {
+            let ended = list.sessions().iter().filter(|session| session.is_ended);
+            ended.map(|session| SessionKey::of(list.stamp(), session))
+        });
+        ends.collect()
+    }
+
+    /// Forgets a list that `agreed` now includes.
+    pub(crate) fn on_reported(&mut self, list: &SignInList) {
+        // If more has happened meanwhile, the whole list is reported again, which does no harm.
+        if self.unreported.get(&list.stamp()) == Some(list) {
+            self.unreported.remove(&list.stamp());
+        }
+    }
+
+    fn lists(&self, stamp: u64) -> impl Iterator<Item = &SignInList> {
+        self.agreed.get(&stamp).into_iter().chain(self.unreported.get(&stamp))
+    }
+}

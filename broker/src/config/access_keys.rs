@@ -1,0 +1,118 @@
+//! The keys for signing in: the last part of the table in `keys.rs`.
+
+use strobe_wire::settings::SettingKey;
+
+pub(super) const ACCESS_KEYS: &[SettingKey] = &[
+    SettingKey {
+        name: "broker.auth.session_idle",
+        flag: "session-idle",
+        env: "STROBE_SESSION_IDLE",
+        default: "1h",
+        help: "How long a session's token is valid. Use renews it, so this is how long a session may lie unused.",
+    },
+    SettingKey {
+        name: "broker.auth.session_max",
+        flag: "session-max",
+        env: "STROBE_SESSION_MAX",
+        default: "30d",
+        help: "How long after signing in a session ends, even if it is in use.",
+    },
+    SettingKey {
+        name: "broker.auth.key_rate",
+        flag: "key-rate",
+        env: "STROBE_KEY_RATE",
+        default: "5000",
+        help: "Requests a second that one key may send to this broker; 0 for no limit.",
+    },
+    SettingKey {
+        name: "broker.auth.user_rate",
+        flag: "user-rate",
+        env: "STROBE_USER_RATE",
+        default: "500",
+        help: "Requests a second that one person may send to this broker; 0 for no limit.",
+    },
+    SettingKey {
+        name: "broker.auth.address_rate",
+        flag: "address-rate",
+        env: "STROBE_ADDRESS_RATE",
+        default: "100",
+        help: "Requests a second that one address may send without signing in, where that is asked for; 0 for no limit.",
+    },
+    SettingKey {
+        name: "broker.auth.proxy_role",
+        flag: "proxy-role",
+        env: "STROBE_PROXY_ROLE",
+        default: "",
+        help: "The role of a trusted proxy's user who has no account. Without one, such a user is refused.",
+    },
+    SettingKey {
+        name: "broker.oidc.issuer",
+        flag: "oidc-issuer",
+        env: "STROBE_OIDC_ISSUER",
+        default: "",
+        help: "The URL of an OpenID Connect provider. Setting it turns single sign-on on.",
+    },
+    SettingKey {
+        name: "broker.oidc.client_id",
+        flag: "oidc-client-id",
+        env: "STROBE_OIDC_CLIENT_ID",
+        default: "",
+        help: "The id under which Strobe is registered at the provider.",
+    },
+    SettingKey {
+        name: "broker.oidc.client_secret_file",
+        flag: "oidc-client-secret-file",
+        env: "STROBE_OIDC_CLIENT_SECRET_FILE",
+        default: "",
+        help: "Where the client's secret is: a path, env:NAME or credential:NAME. A public client has none.",
+    },
+    SettingKey {
+        name: "broker.oidc.roles",
+        flag: "oidc-roles",
+        env: "STROBE_OIDC_ROLES",
+        default: "",
+        help: "Who may come in: GROUP -> ROLE [LABELS], separated by line ends or semicolons.",
+    },
+    SettingKey {
+        name: "broker.oidc.scopes",
+        flag: "oidc-scopes",
+        env: "STROBE_OIDC_SCOPES",
+        default: "openid email profile",
+        help: "The scopes that the provider is asked for.",
+    },
+    SettingKey {
+        name: "broker.oidc.name_claim",
+        flag: "oidc-name-claim",
+        env: "STROBE_OIDC_NAME_CLAIM",
+        default: "email",
+        help: "The claim that becomes a person's name.",
+    },
+    SettingKey {
+        name: "broker.oidc.groups_claim",
+        flag: "oidc-groups-claim",
+        env: "STROBE_OIDC_GROUPS_CLAIM",
+        default: "groups",
+        help: "The claim with a person's groups, or several with commas between them.",
+    },
+    SettingKey {
+        name: "broker.oidc.label",
+        flag: "oidc-label",
+        env: "STROBE_OIDC_LABEL",
+        default: "",
+        help: "The provider's name on the sign-in page. Without one, its host.",
+    },
+    SettingKey {
+        name: "broker.oidc.ca_file",
+        flag: "oidc-ca-file",
+        env: "STROBE_OIDC_CA_FILE",
+        default: "",
+        help: "PEM file of the authority that signed the provider's certificate. Without one, the system's.",
+    },
+    SettingKey {
+        name: "broker.oidc.dashboard_url",
+        flag: "oidc-dashboard-url",
+        env: "STROBE_OIDC_DASHBOARD_URL",
+        default: "",
+        help: "Where people return to from the provider. Without one, the address that their browser used.",
+    },
+];

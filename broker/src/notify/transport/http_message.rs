@@ -1,0 +1,91 @@
+//! A request to a service, and its answer.
+
+use crate::http_client::encode_component;
+use crate::notify::attempt::{deferred, rejected};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use strobe_rules::notification::DeliveryOutcome;
+use ureq::http::StatusCode;
+
+pub(in crate::notify) struct ServiceRequest {
+    pub method: String,
+    pub url: String,
+    /// By their names in small letters.
+    pub headers: BTreeMap<String, String>,
+    pub body: String,
+}
+
+pub(in crate::notify) struct ServiceAnswer {
+    pub status: StatusCode,
+    pub retry_after_ms: Option<i64>,
+    pub body: String,
+}
+
+impl ServiceRequest {
+    pub(in crate::notify) fn post(url: &str, content_type: &'static str, body: String) -> Self {
+        let request =
+            Self { method: "POST".to_owned(), url: url.to_owned(), headers: BTreeMap::new(), body };
+        request.with_header("content-type", content_type.to_owned())
+    }
+
+    pub(in crate::notify) fn json(url: &str, body: &Value) -> Self {
+        Self::post(url, "application/json", body.to_string())
+    }
+
+    pub(in crate::notify) fn form(url: &str, fields: &Value) -> Self {
+        Self::post(url, "application/x-www-form-urlencoded", encode_form(fields))
+    }
+
+    pub(in crate::notify) fn with_header(mut self, name: &str, value: String) -> Self {
+        self.headers.insert(name.to_ascii_lowercase(), value);
+        self
+    }
+}
+
+impl ServiceAnswer {
+    /// Returns the body as JSON, or null.
+    pub(in crate::notify) fn json(&self) -> Value {
+        serde_json::from_str(&self.body).unwrap_or_default()
+    }
+
+    pub(in crate::notify) fn text(&self) -> String {
+        format!("HTTP {} {}", self.status, self.body)
+    }
+
+    /// Judges the answer by its status.
+    pub(in crate::notify) fn verdict(&self) -> Result<String, DeliveryOutcome> {
+        match self.status.as_u16() {
+            // Services answer with the whole message and its recipient, which the log has no use for.
+            200..300 => Ok(format!("HTTP {}", self.status)),
+            300..400 => {
+                Err(rejected(format!("HTTP {}; configure the URL that it leads to", self.status)))
+            }
+            408 | 425 | 429 | 500.. => {
+                let retry_after_ms = self.retry_after_ms.map(|ms| ms.clamp(0, RETRY_AFTER_MS_MAX));
+                Err(DeliveryOutcome { retry_after_ms, ..deferred(self.text()) })
+            }
+            _ => Err(rejected(self.text())),
+        }
+    }
+}
+
+/// Writes an object as the body of a form, or as a query.
+pub(in crate::notify) fn encode_form(fields: &Value) -> String {
+    let pairs = fields.as_object().into_iter().flatten().map(|(name, value)| {
+        let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        format!("{}={}", encode_component(name), encode_component(&value))
+    });
+    pairs.collect::<Vec<_>>().join("&")
+}
+
+/// Drops the fields that are null, false or empty. Services refuse some of them, such as an empty URL.
+pub(in crate::notify) fn without_empty(mut object: Value) -> Value {
+    let empty = [Value::Null, false.into(), "".into(), Value::Array(Vec::new())];
+    if let Some(fields) = object.as_object_mut() {
+        fields.retain(|_, value| !empty.contains(value));
+    }
+    object
+}
+
+/// A service cannot put an alert off for longer than this.
+const RETRY_AFTER_MS_MAX: i64 = 3_600_000;

@@ -1,0 +1,276 @@
+//! Sends requests to other brokers through the network loop, and hands each answer to the thread that waits for it.
+
+use super::host_list::decode_hosts;
+use super::protocol::{HOSTS_PATH, LIST_TIMEOUT_MS, VITALS_PATH};
+use super::query::PeerQuery;
+use super::round::{DeliveredAnswer, RequestRound};
+use crate::vitals::{BrokerVitals, VitalsReport};
+use mio::Waker;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Sender, SyncSender};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use strobe_promql::{Deadline, PeerSelector, PeerStores};
+use strobe_wire::message::{ApiRequest, ApiResponse, HostInfo};
+
+/// Asks the other members; clones share it. A broker by itself has nobody to ask.
+#[derive(Clone, Debug)]
+pub struct PeerClient {
+    state: Arc<Mutex<PeerClientState>>,
+    requests: SyncSender<PeerRequest>,
+    waker: Arc<Waker>,
+    /// How often a member did not answer. Relaxed: it is only a count.
+    silent: Arc<AtomicU64>,
+}
+
+/// What a [`PeerClient`] wants the network loop to do.
+#[derive(Debug)]
+pub enum PeerRequest {
+    /// Send a request to a member, and pass its answer to [`PeerClient::deliver`].
+    Ask {
+        /// The id of the broker to ask.
+        to: u64,
+        /// The number under which the answer is to be delivered.
+        ticket: u64,
+        /// The request to send.
+        request: ApiRequest,
+    },
+    /// Nobody waits for the answer with this ticket any more.
+    Forget(u64),
+}
+
+/// The successful answer of one broker.
+#[derive(Debug)]
+pub struct BrokerAnswer {
+    /// The id of the broker that answered.
+    pub broker: u64,
+    /// The body of its response.
+    pub body: Vec<u8>,
+}
+
+#[derive(Debug, Default)]
+struct PeerClientState {
+    /// The addresses of the other members, by id.
+    members: BTreeMap<u64, String>,
+    /// Where each outstanding answer goes, by ticket.
+    waiting: BTreeMap<u64, Sender<DeliveredAnswer>>,
+    next_ticket: u64,
+    /// The hosts that each member listed last.
+    hosts: BTreeMap<u64, Vec<HostInfo>>,
+}
+
+impl PeerClient {
+    /// Makes a client that has nobody to ask until [`Self::set_members`] is called.
+    #[must_use]
+    pub fn new(requests: SyncSender<PeerRequest>, waker: Arc<Waker>) -> Self {
+        Self { state: Arc::default(), requests, waker, silent: Arc::default() }
+    }
+
+    /// Sets the ids and addresses of all members. `me` is this broker's id.
+    pub fn set_members(&self, me: u64, all: &[(u64, String)]) {
+        let others = all.iter().filter(|(id, _)| *id != me).cloned().collect();
+        let PeerClientState { members, hosts, .. } = &mut *self.lock();
+        *members = others;
+        // A former member would otherwise count as silent, and its last list be shown for ever.
+        hosts.retain(|id, _| members.contains_key(id));
+    }
+
+    /// Hands an answer to whoever waits for it. `None` says that the member is not connected.
+    pub fn deliver(&self, ticket: u64, answer: Option<ApiResponse>) {
+        let waiting = self.lock().waiting.remove(&ticket);
+        if let Some(reply) = waiting {
+            // The asker may have given up.
+            drop(reply.send(DeliveredAnswer { ticket, response: answer }));
+        }
+    }
+
+    /// Returns how often a member did not answer.
+    #[must_use]
+    pub fn silent(&self) -> u64 {
+        self.silent.load(Ordering::Relaxed)
+    }
+
+    /// Begins the requests of one query. Returns `None` if there is nobody to ask.
+    #[must_use]
+    pub fn reach(&self) -> Option<PeerQuery> {
+        let is_alone = self.lock().members.is_empty();
+        (!is_alone).then(|| PeerQuery::new(self.clone()))
+    }
+
+    /// Returns the hosts that the other brokers know. A host may stand in it more than once.
+    pub fn hosts(&self, deadline: Deadline<'_>) -> Vec<HostInfo> {
+        let Some(query) = self.reach() else { return Vec::new() };
+        let mut listed: BTreeMap<u64, Vec<HostInfo>> = BTreeMap::new();
+        let mut on_answer = |broker: u64, body: &[u8]| {
+            listed.insert(broker, decode_hosts(body)?);
+            Ok(None)
+        };
+        // When the time is over, the lists that have come are used.
+        drop(query.ask_members(HOSTS_PATH, &[], deadline, &mut |_, _| {}, &mut on_answer));
+
+        // The hosts of a silent broker must not vanish, so its last list stands in, marked as disconnected.
+        let mut state = self.lock();
+        let mut all: Vec<HostInfo> = listed.values().flatten().cloned().collect();
+        for (_, old) in state.hosts.iter().filter(|(id, _)| !listed.contains_key(id)) {
+            all.extend(old.iter().cloned().map(|info| HostInfo { connected: false, ..info }));
+        }
+        state.hosts.extend(listed);
+        all
+    }
+
+    /// Returns the vitals of the other brokers that answer, by id.
+    pub fn vitals(&self, deadline: Deadline<'_>) -> BTreeMap<u64, BrokerVitals> {
+        self.vitals_reports(deadline).into_iter().map(|(id, report)| (id, report.vitals)).collect()
+    }
+
+    pub(crate) fn vitals_reports(&self, deadline: Deadline<'_>) -> BTreeMap<u64, VitalsReport> {
+        self.ask_all(VITALS_PATH, &[], deadline)
+            .into_iter()
+            .filter_map(|answer| Some((answer.broker, serde_json::from_slice(&answer.body).ok()?)))
+            .collect()
+    }
+
+    /// Sends `body` to `path` at every other broker. Those that fail or stay silent are left out of the result.
+    pub fn ask_all(
+        &self,
+        path: &'static str,
+        body: &[u8],
+        deadline: Deadline<'_>,
+    ) -> Vec<BrokerAnswer> {
+        let Some(query) = self.reach() else { return Vec::new() };
+        let mut answers = Vec::new();
+        let mut on_answer = |broker: u64, body: &[u8]| {
+            answers.push(BrokerAnswer { broker, body: body.to_vec() });
+            Ok(None)
+        };
+
+        // When the time is over, the answers that have come are used.
+        drop(query.ask_members(path, body, deadline, &mut |_, _| {}, &mut on_answer));
+        answers
+    }
+
+    /// Asks every other broker at a path that it may not know. Returns the responses of any status, by id.
+    pub(crate) fn probe_all(&self, path: &'static str) -> BTreeMap<u64, ApiResponse> {
+        let mut round = RequestRound::new(self, path);
+        for id in self.members().into_keys() {
+            round.ask(id, Vec::new(), 0);
+        }
+
+        let mut responses = BTreeMap::new();
+        while !round.is_done()
+            && let Some(reply) = round.receive(Duration::from_millis(LIST_TIMEOUT_MS))
+        {
+            responses.extend(reply.response.map(|response| (reply.broker, response)));
+        }
+        responses
+    }
+
+    /// Sends `body` to `path` at one member, and returns the body of its answer.
+    ///
+    /// # Errors
+    /// The member's own error, or that it does not answer.
+    pub fn ask_one(&self, to: u64, path: &'static str, body: Vec<u8>) -> Result<Vec<u8>, String> {
+        self.ask_while(to, path, body, || true)
+    }
+
+    /// Like [`Self::ask_one`], but gives up as soon as the answer is no longer wanted.
+    pub(crate) fn ask_while(
+        &self,
+        to: u64,
+        path: &'static str,
+        body: Vec<u8>,
+        is_wanted: impl Fn() -> bool,
+    ) -> Result<Vec<u8>, String> {
+        // The time of asking does not matter here, because the wait below has its own limit.
+        let mut round = RequestRound::new(self, path);
+        if !round.ask(to, body, 0) {
+            return Err(format!("broker {to} could not be asked: too many requests are waiting"));
+        }
+
+        let mut waits = (0..ASK_ONE_WAITS).take_while(|_| is_wanted());
+        let reply = waits
+            .find_map(|_| round.receive(ASK_ONE_TIMEOUT / ASK_ONE_WAITS))
+            .ok_or_else(|| format!("broker {to} does not answer"))?;
+        match reply.response {
+            Some(ApiResponse { status: 200, body, .. }) => Ok(body),
+            Some(ApiResponse { body, .. }) => Err(String::from_utf8_lossy(&body).trim().to_owned()),
+            None => Err(format!("broker {to} is not connected")),
+        }
+    }
+
+    /// Like [`Self::ask_one`], with JSON in both directions.
+    pub(crate) fn ask_json<T: DeserializeOwned>(
+        &self,
+        to: u64,
+        path: &'static str,
+        request: &impl Serialize,
+    ) -> Result<T, String> {
+        let body = serde_json::to_vec(request).map_err(|why| why.to_string())?;
+        serde_json::from_slice(&self.ask_one(to, path, body)?).map_err(|why| why.to_string())
+    }
+
+    /// Returns the addresses of the other members, by id.
+    pub(crate) fn members(&self) -> BTreeMap<u64, String> {
+        self.lock().members.clone()
+    }
+
+    pub(super) fn count_silent(&self) {
+        self.silent.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Queues a request whose answer goes to `reply`. Returns its ticket, or `None` if the queue is full.
+    pub(super) fn send(
+        &self,
+        to: u64,
+        request: ApiRequest,
+        reply: Sender<DeliveredAnswer>,
+    ) -> Option<u64> {
+        // The ticket is registered first, because the answer may come before this function returns.
+        let mut state = self.lock();
+        let ticket = state.next_ticket;
+        state.next_ticket += 1;
+        state.waiting.insert(ticket, reply);
+        drop(state);
+
+        if self.requests.try_send(PeerRequest::Ask { to, ticket, request }).is_err() {
+            self.lock().waiting.remove(&ticket);
+            return None;
+        }
+        self.wake();
+        Some(ticket)
+    }
+
+    /// Gives up a request, so that the other broker can stop working on it.
+    pub(super) fn forget(&self, ticket: u64) {
+        self.lock().waiting.remove(&ticket);
+        // If the queue is full, the answer is dropped when it comes.
+        drop(self.requests.try_send(PeerRequest::Forget(ticket)));
+        self.wake();
+    }
+
+    fn wake(&self) {
+        if let Err(why) = self.waker.wake() {
+            log::error!("cannot wake the network loop: {why}");
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, PeerClientState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl PeerStores for PeerClient {
+    fn begin_query(&self) -> Option<Arc<dyn PeerSelector>> {
+        Some(Arc::new(self.reach()?))
+    }
+}
+
+/// How many [`PeerRequest`]s may wait for the network loop. With a full queue, a member counts as silent.
+pub const LETTERS_MAX: usize = 1024;
+/// A broker may have to open a thousand files for what it alone is asked.
+const ASK_ONE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Into how many waits that time is divided.
+const ASK_ONE_WAITS: u32 = 300;

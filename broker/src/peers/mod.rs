@@ -1,0 +1,30 @@
+//! Asks the other brokers of the cluster, over the connections that the control plane has anyway.
+//!
+//! ```text
+//!  query's thread --PeerRequest (bounded)--> network loop --a stream of the peer's connection--> that broker
+//!        ^                                        |                                                  |
+//!        +------- its own channel, a page --------+<---------- ApiResponse, about 1 MiB -------------+
+//! ```
+//!
+//! Every member is asked at once, for one page at a time. The asker requests each next page, so what is in flight is
+//! bounded by the numbers of members and queries. A member answers from its own store, on threads that do not run
+//! queries of their own, so two brokers cannot wait for each other. A member that is not connected, or silent for
+//! 2 s, is left out, and the answer's warnings name it.
+
+mod client;
+pub(crate) mod host_list;
+mod protocol;
+mod query;
+mod round;
+
+pub use client::{BrokerAnswer, LETTERS_MAX, PeerClient, PeerRequest};
+pub(crate) use host_list::{decode_hosts, encode_hosts, newest};
+pub use protocol::{
+    ADOPT_PATH, ASK_PATH, HOSTS_PATH, OFFER_PATH, PATH, PIECE_PATH, READS_PATH, SEGMENTS_PATH,
+    SHARE_PATH, VERSIONS_PATH, VITALS_PATH,
+};
+pub(crate) use protocol::{ALERTING_PATH, AUDIT_PATH, FORWARD_PATH, LIST_TIMEOUT_MS, PageQuestion};
+pub use query::PeerQuery;
+
+#[doc(hidden)]
+pub use crate::deprecated::names::in_peers::*;

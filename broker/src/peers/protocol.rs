@@ -1,0 +1,49 @@
+//! The paths at which brokers ask each other. `api/peer/` has their handlers.
+
+use serde::{Deserialize, Serialize};
+use strobe_store::{LabelQuestion, PageRequest};
+
+/// The body of a request to [`PATH`].
+#[derive(Serialize, Deserialize)]
+pub(crate) struct PageQuestion {
+    #[serde(flatten)]
+    pub(crate) wanted: PageRequest,
+    /// Asks only for label names or values. An older broker ignores this, and returns all series.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) labels: Option<LabelQuestion>,
+    /// Asks for the values of a rule's selector instead. An older broker ignores this, and returns a page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) standing: Option<String>,
+}
+
+/// Asks a broker for a page of what it has of a selection.
+pub const PATH: &str = "/peer/v1/page";
+/// Asks a broker for the hosts that it knows.
+pub const HOSTS_PATH: &str = "/peer/v1/hosts";
+/// Asks a broker for its vitals.
+pub const VITALS_PATH: &str = "/peer/v1/vitals";
+/// Asks a broker which configuration it and its hosts run.
+pub const VERSIONS_PATH: &str = "/peer/v1/versions";
+/// Asks a broker to pass a question on to one of its hosts.
+pub const ASK_PATH: &str = "/peer/v1/ask";
+/// Asks a broker to attach the Redis that an operator gives to all.
+pub const SHARE_PATH: &str = "/peer/v1/share";
+/// Asks a broker whether it reads what a store has written to Redis.
+pub const READS_PATH: &str = "/peer/v1/reads";
+/// Asks a broker to take over the asker's segments.
+pub const OFFER_PATH: &str = "/peer/v1/offer";
+/// Asks a leaving broker for the list of its segments.
+pub const SEGMENTS_PATH: &str = "/peer/v1/segments";
+/// Asks a leaving broker for a piece of a segment.
+pub const PIECE_PATH: &str = "/peer/v1/piece";
+/// Tells a broker that it has all of the asker's segments, and is to answer queries from them.
+pub const ADOPT_PATH: &str = "/peer/v1/adopt";
+/// Asks a broker whether it supports alerting, and whether it sees a leader.
+pub(crate) const ALERTING_PATH: &str = "/peer/v1/alerting-status";
+/// Where a broker searches its audit log.
+pub(crate) const AUDIT_PATH: &str = "/peer/v1/audit";
+/// Passes a request on to the broker that does the alerting.
+pub(crate) const FORWARD_PATH: &str = "/peer/v1/forward";
+
+/// Lists of hosts, vitals and versions are not waited for as long as samples are.
+pub(crate) const LIST_TIMEOUT_MS: u64 = 1_000;

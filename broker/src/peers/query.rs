@@ -1,0 +1,210 @@
+//! Fetches, page by page, what the other brokers have of a query's selection.
+
+use super::client::PeerClient;
+use super::protocol::{PATH, PageQuestion};
+use super::round::{MemberReply, RequestRound, SILENCE_MS};
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use strobe_promql::{
+    Deadline, PeerSelection, PeerSelectionResult, PeerSelector, QueryError, QueryLimits,
+};
+use strobe_store::{
+    LabelMatcher, MatchOp, PageDepth, PageRequest, PeerParts, Store, TimeRange, newest_page,
+};
+use strobe_wire::message::ApiResponse;
+
+/// Asks the other brokers on behalf of one query.
+#[derive(Debug)]
+pub struct PeerQuery {
+    client: PeerClient,
+    /// The members that have failed to answer this query.
+    silent: Mutex<BTreeSet<u64>>,
+}
+
+/// What one pass over all members has brought.
+struct SelectionAttempt {
+    result: PeerSelectionResult,
+    /// Whether a member sent some of its pages and then fell silent.
+    has_partial_member: bool,
+}
+
+impl PeerSelector for PeerQuery {
+    fn select(
+        &self,
+        selection: PeerSelection<'_>,
+        store: &Store,
+        deadline: Deadline<'_>,
+    ) -> Result<PeerSelectionResult, QueryError> {
+        loop {
+            let attempt = self.select_once(selection, store, deadline)?;
+
+            // Rows of rollups are added up, so a part of a member's rows would give wrong sums. All rows are then
+            // fetched again, without that member. Raw samples count once anyway.
+            if !(attempt.has_partial_member && matches!(selection.depth, PageDepth::Rolled(_))) {
+                return Ok(attempt.result);
+            }
+        }
+    }
+
+    fn ask_standing(
+        &self,
+        question: &str,
+        store: &Store,
+        deadline: Deadline<'_>,
+        on_answer: &mut dyn FnMut(&[u8]) -> Option<String>,
+    ) -> Result<Option<usize>, QueryError> {
+        let mut finished = 0;
+        let mut on_body = |_, body: &[u8]| {
+            let next = on_answer(body);
+            finished += usize::from(next.is_none());
+            Ok(next.map(standing_request))
+        };
+        let mut on_failure = |id, why| store.note(format!("{why}: {}", store.missing_of(id)));
+
+        let request = standing_request(question.to_owned());
+        self.ask_members(PATH, &request, deadline, &mut on_failure, &mut on_body)?;
+        Ok(Some(finished))
+    }
+}
+
+impl PeerQuery {
+    pub(super) fn new(client: PeerClient) -> Self {
+        Self { client, silent: Mutex::default() }
+    }
+
+    fn select_once(
+        &self,
+        selection: PeerSelection<'_>,
+        store: &Store,
+        deadline: Deadline<'_>,
+    ) -> Result<SelectionAttempt, QueryError> {
+        let PeerSelection { matchers, range, depth, limits, labels } = selection;
+        let matchers = matchers.to_vec();
+        let (version, shares) = (newest_page(), store.redis_store_id().is_some());
+        let wanted = PageRequest { matchers, range, depth, limits, next: None, version, shares };
+        let mut question = PageQuestion { wanted, labels: labels.cloned(), standing: None };
+        let encode = |question: &PageQuestion| serde_json::to_vec(question).unwrap_or_default();
+        let first_request = encode(&question);
+
+        let parts = PeerParts::new(range, matches!(depth, PageDepth::Rolled(_)));
+        let addresses = self.client.members();
+        let (mut unfinished, mut coarser_ms) = (BTreeSet::new(), None);
+        let mut on_page = |from: u64, body: &[u8]| {
+            let page = parts.take(body)?;
+            let address = addresses.get(&from).map_or("", String::as_str);
+            for note in page.notes {
+                store.note(format!("broker {from} ({address}): {note}"));
+            }
+            coarser_ms = coarser_ms.max(page.coarser_ms);
+
+            // The member keeps nothing between pages. It is asked the same again, with the position that it gave.
+            question.wanted.next = page.next;
+            if question.wanted.next.is_none() {
+                unfinished.remove(&from);
+                return Ok(None);
+            }
+            unfinished.insert(from);
+            Ok(Some(encode(&question)))
+        };
+
+        // A missing member does not fail the query. It becomes a warning in the answer.
+        let mut failed = Vec::new();
+        let mut on_failure = |id, why: String| {
+            store.note(format!("{why}: {}", store.missing_of(id)));
+            failed.push(id);
+        };
+        self.ask_members(PATH, &first_request, deadline, &mut on_failure, &mut on_page)?;
+
+        Ok(SelectionAttempt {
+            result: coarser_ms
+                .map_or(PeerSelectionResult::All(parts), PeerSelectionResult::Coarser),
+            has_partial_member: failed.iter().any(|id| unfinished.contains(id)),
+        })
+    }
+
+    /// Sends `first_request` to every member. Where `on_answer` returns another request, that member is asked again.
+    #[expect(clippy::type_complexity, reason = "two callbacks: read once, here")]
+    pub(super) fn ask_members(
+        &self,
+        path: &'static str,
+        first_request: &[u8],
+        deadline: Deadline<'_>,
+        on_failure: &mut dyn FnMut(u64, String),
+        on_answer: &mut dyn FnMut(u64, &[u8]) -> Result<Option<Vec<u8>>, String>,
+    ) -> Result<(), QueryError> {
+        let members = self.client.members();
+        let mut round = RequestRound::new(&self.client, path);
+        let mut fail = |id: u64, why: &str| {
+            self.silent().insert(id);
+            self.client.count_silent();
+            let address = members.get(&id).map_or("", String::as_str);
+            on_failure(id, format!("broker {id} ({address}) {why}"));
+        };
+
+        // A member that has failed once is skipped, or every selector of the query would wait for it again.
+        let asked_ms = deadline.elapsed_ms()?;
+        for &id in members.keys() {
+            let has_failed = self.silent().contains(&id);
+            if !has_failed && !round.ask(id, first_request.to_vec(), asked_ms) {
+                fail(id, "could not be asked: too many requests are waiting");
+            }
+        }
+
+        while !round.is_done() {
+            // The wait is short, so that a passed deadline or a caller who hung up is noticed soon.
+            let reply = round.receive(CHECK_DEADLINE_EVERY);
+            let now_ms = deadline.elapsed_ms()?;
+
+            if let Some(MemberReply { broker: id, response }) = reply {
+                match response {
+                    None => fail(id, "is not connected"),
+                    Some(ApiResponse { status: 200, body, .. }) => match on_answer(id, &body) {
+                        Ok(Some(next)) => {
+                            if !round.ask(id, next, now_ms) {
+                                fail(id, "could not be asked for more");
+                            }
+                        }
+                        Ok(None) => {}
+                        Err(why) => fail(id, &format!("sent an invalid answer, {why}")),
+                    },
+                    Some(ApiResponse { status, body, .. }) => {
+                        let why = String::from_utf8_lossy(&body);
+                        fail(id, &format!("could not answer ({status}: {})", why.trim()));
+                    }
+                }
+            }
+
+            for id in round.expire(now_ms) {
+                fail(id, &format!("did not answer within {} s", SILENCE_MS / 1000));
+            }
+        }
+        Ok(())
+    }
+
+    fn silent(&self) -> MutexGuard<'_, BTreeSet<u64>> {
+        self.silent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn standing_request(question: String) -> Vec<u8> {
+    // An older broker answers this selection instead. It matches nothing, so that costs little.
+    let equal = |value: &str| LabelMatcher {
+        name: "instance".into(),
+        op: MatchOp::Equal,
+        value: value.into(),
+    };
+    let wanted = PageRequest {
+        matchers: vec![equal("a"), equal("b")],
+        range: TimeRange { start_ms: 0, end_ms: 0 },
+        depth: PageDepth::Names,
+        limits: QueryLimits::usual().store(),
+        next: None,
+        version: newest_page(),
+        shares: true,
+    };
+    serde_json::to_vec(&PageQuestion { wanted, labels: None, standing: Some(question) })
+        .unwrap_or_default()
+}
+
+const CHECK_DEADLINE_EVERY: Duration = Duration::from_millis(50);

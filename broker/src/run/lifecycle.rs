@@ -1,0 +1,242 @@
+//! Starts a broker and stops it, each in the order that loses nothing.
+
+use super::clock::{monotonic, wall_ms, wall_s};
+use super::error::BrokerError;
+use super::network::{NetworkLoop, NetworkSocket};
+use super::plane::PlaneHandle;
+use super::requests::{self, RequestPools};
+use super::threads::{join, lock, spawn, wake};
+use super::{alert_watch, alerts, drain, host_checks, liveness, rules, writer};
+use crate::audit::AuditLog;
+use crate::certificates::CertificateIssuer;
+use crate::config::{BrokerConfig, trusted_dashboards};
+use crate::ingest::Ingest;
+use crate::live_feed::LiveFeed;
+use crate::live_settings::{LiveSettings, SettingsApplier, store_config};
+use crate::peers::{LETTERS_MAX, PeerClient};
+use crate::registry::{HostRegistry, LoadedRegistry, SavedWindow};
+use crate::services::checks::{CheckMessage, CheckService};
+use crate::services::writes::WRITES_MAX;
+use crate::services::{BrokerParts, Services, redis};
+use crate::sessions::{SessionParts, SessionServer, TURNS_MAX};
+use crate::state_dir::{self, StateDir};
+use crate::writer::WriteCommand;
+use crate::{backup, control};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, channel, sync_channel};
+use strobe_store::{OpenedStore, Store, StoreWriter};
+use strobe_wire::ids::Seq;
+use strobe_wire::link::{AcceptConfig, LinkConfig, LinkSide, LinkSocket, QuicLink};
+use strobe_wire::pki::TlsIdentity;
+
+/// A broker whose threads have been started.
+#[derive(Debug)]
+pub(crate) struct RunningBroker {
+    pub(crate) parts: BrokerParts,
+    pub(crate) services: Arc<Services>,
+    pub(crate) live_feed: LiveFeed,
+}
+
+/// What an earlier run left in the state directory.
+struct RecoveredState {
+    registry: HostRegistry,
+    store: Store,
+    store_writer: StoreWriter,
+    ingest: Ingest,
+}
+
+impl RunningBroker {
+    /// Opens the state directory, builds the services and starts every thread.
+    pub(crate) fn start(config: BrokerConfig) -> Result<Self, BrokerError> {
+        let (now_ms, now_s) = (wall_ms(), wall_s());
+        alert_watch::check_files(&config).map_err(BrokerError::Agreed)?;
+
+        // The directory is locked before anything in it is touched.
+        let state_dir = StateDir::open(&config.dir)?;
+        unlock(&config)?;
+        // A crash during a backup leaves its links behind.
+        backup::clear(&config.dir);
+        let authority = Arc::new(state_dir::authority(&config.dir, now_s)?);
+        let RecoveredState { registry, store, store_writer, ingest } = recover(&config, now_ms)?;
+
+        let NetworkSocket { socket, address, poll, waker } = NetworkSocket::bind(config.listen)?;
+        let mut certificates =
+            CertificateIssuer::new(Arc::clone(&authority), config.certificate_life_s);
+        let link = open_link(&config, &socket, certificates.own(now_s).transpose()?, now_s)?;
+
+        // Services hold the sending ends of the queues. Each receiving end goes to its thread below.
+        let (write_commands, write_queue) = sync_channel(WRITE_COMMANDS_MAX);
+        let (peer_sender, peer_requests) = sync_channel(LETTERS_MAX);
+        let (check_sender, check_messages) = channel();
+        let (plane_senders, plane_receivers) = super::plane::queues(Arc::clone(&waker));
+        let parts = BrokerParts {
+            settings: LiveSettings::new(&config),
+            plane: Arc::new(PlaneHandle::new(&config, address, authority, plane_senders)),
+            peers: PeerClient::new(peer_sender, Arc::clone(&waker)),
+            config: Arc::new(config),
+            threads: Arc::default(),
+            store,
+            registry,
+            write_commands,
+            waker,
+        };
+        let settings = SettingsApplier::new(&parts.config, &parts.store, &parts.settings);
+        let audit_log =
+            AuditLog::open(&parts.config.dir).map_err(BrokerError::io("open the audit log"))?;
+        let services = Arc::new(Services::new(&parts, audit_log, CheckService::new(check_sender)));
+        let redis_loops = services.redis.open_mirror(now_ms)?;
+
+        let live_feed = LiveFeed::default();
+        let registry = parts.registry.clone();
+        let session_parts =
+            SessionParts { link, ingest, registry, hub: live_feed.clone(), certificates };
+        let mut sessions = SessionServer::new(session_parts, monotonic());
+        sessions.begin_at(store_writer.synced());
+        sessions.trust_dashboards(trusted_dashboards(&parts.config.settings).unwrap_or_default());
+
+        let confirmed = services.redis.confirmed.clone();
+        let pools = RequestPools::start(&parts, &services)?;
+        let write_events = writer::start(&parts, store_writer, confirmed.clone(), write_queue)?;
+        let control_socket = requests::start_control_socket(&parts, &services)?;
+        if let Some(loops) = redis_loops {
+            loops.start(&parts.threads)?;
+        }
+
+        // The background loops read the agreed state from their first turn on.
+        parts.plane.resume()?;
+        start_background(&parts, &services, check_messages)?;
+
+        // The network loop comes last, so no agent is let in before everything behind it runs.
+        let network = NetworkLoop {
+            poll,
+            socket,
+            sessions,
+            write_commands: parts.write_commands.clone(),
+            write_events,
+            pools,
+            plane: plane_receivers,
+            peers: parts.peers.clone(),
+            peer_requests,
+            settings,
+            epochs: Arc::clone(&services.redis.epochs),
+            confirmed,
+            health: Arc::clone(&services.health),
+            stopping: parts.threads.stop_flag(),
+        };
+        let network_thread = spawn("strobe-net", move || network.run())?;
+
+        let mut handles = lock(&parts.threads.handles);
+        handles.network = Some(network_thread);
+        handles.control_socket = Some(control_socket);
+        handles.state_dir = Some(state_dir);
+        drop(handles);
+        Ok(Self { parts, services, live_feed })
+    }
+
+    /// Stops every thread, and waits until all that was taken in is on disk.
+    pub(crate) fn stop(&self) {
+        // A second call finds no handles, and so has nothing to wait for.
+        let handles = std::mem::take(&mut *lock(&self.parts.threads.handles));
+
+        // Recording what came of the last messages needs the control plane and the network.
+        self.services.alerts.finish_sending();
+
+        // Each loop waits in its own way: in a poll, on a queue, or parked.
+        self.parts.threads.stop_flag().set();
+        wake(&self.parts.waker);
+        self.services.alerts.work.raise();
+        self.services.session_reports.work.raise();
+        self.services.checks.send(CheckMessage::Stop);
+        handles.others.iter().for_each(|thread| thread.thread().unpark());
+        join(handles.network);
+        self.parts.plane.stop();
+
+        // The network loop has ended, so its last batch stands before this in the writer's queue.
+        let sent = self.parts.write_commands.send(WriteCommand::Stop);
+        debug_assert!(sent.is_ok() || handles.others.is_empty(), "the writer ended by itself");
+        if let Some(listener) = handles.control_socket {
+            control::close(&listener);
+        }
+        for thread in handles.others {
+            thread.thread().unpark();
+            join(Some(thread));
+        }
+        self.live_feed.close();
+        self.services.audit.write_sums();
+
+        // Only now may another broker open the directory.
+        drop(handles.state_dir);
+    }
+}
+
+fn start_background(
+    parts: &BrokerParts,
+    services: &Arc<Services>,
+    check_messages: Receiver<CheckMessage>,
+) -> Result<(), BrokerError> {
+    super::auth::start(parts, services)?;
+    host_checks::start(parts, services, check_messages)?;
+    super::findings::start(parts, services)?;
+    super::audit::start(parts, services)?;
+    liveness::start(parts, services)?;
+    drain::start(parts, services)?;
+    super::key_watch::start(parts, services)?;
+
+    // The watch loads the files that alerting begins with.
+    alert_watch::start(parts, services)?;
+    alerts::start(parts, services)?;
+    rules::start(parts, services)?;
+    Ok(())
+}
+
+fn unlock(config: &BrokerConfig) -> Result<(), BrokerError> {
+    let unlocked = crate::encryption::unlock(config).map_err(std::io::Error::other);
+    unlocked.map_err(BrokerError::io("unlock the state directory"))
+}
+
+fn recover(config: &BrokerConfig, now_ms: i64) -> Result<RecoveredState, BrokerError> {
+    let LoadedRegistry { registry, windows } = HostRegistry::load(&config.dir)?;
+    let OpenedStore { store, writer: mut store_writer, mut recovery } =
+        OpenedStore::open(store_config(config), now_ms)?;
+    redis::restore_log(config, &mut store_writer, &mut recovery, now_ms)?;
+    for damage in &recovery.damage {
+        log::warn!("skipped damaged data: {damage}");
+    }
+
+    // Agents will resend what was not acknowledged. To store nothing twice, ingest has to know which frames are
+    // here: those of the registry's last checkpoint, and those that reached the log after it.
+    let mut ingest = Ingest::default();
+    for SavedWindow { host, boot, window } in windows {
+        ingest.restore(host, boot, window);
+    }
+    for seen in &recovery.seen {
+        for (first, last) in &seen.ranges {
+            ingest.replay(seen.host, seen.boot, Seq(*first), Seq(*last));
+        }
+    }
+    Ok(RecoveredState { registry, store, store_writer, ingest })
+}
+
+fn open_link(
+    config: &BrokerConfig,
+    socket: &LinkSocket,
+    identity: Option<TlsIdentity>,
+    now_s: u64,
+) -> Result<QuicLink, BrokerError> {
+    let secret = state_dir::link_secret(&config.dir)?;
+
+    Ok(QuicLink::new(&LinkConfig {
+        identity,
+        side: LinkSide::Broker,
+        connections_max: CONNECTIONS_MAX,
+        whole_datagrams: socket.keeps_datagrams_whole(),
+        wall_s: now_s,
+        seed: None,
+        accept: Some(AcceptConfig { secret, grace_s: config.certificate_life_s }),
+    })?)
+}
+
+/// Connections at once: ten thousand agents, and as many in their handshake.
+const CONNECTIONS_MAX: usize = 20_000;
+/// Commands that may wait for the writer: turns in flight, remote writes, and checkpoints of sequence windows.
+const WRITE_COMMANDS_MAX: usize = TURNS_MAX + WRITES_MAX + 64;

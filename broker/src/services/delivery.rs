@@ -1,0 +1,85 @@
+//! Sends one notification, with its links and its chart.
+
+use super::documents::DocumentService;
+use super::queries::QueryService;
+use crate::alert_links::LinkSigner;
+use crate::api::json;
+use crate::notify::{self, ChartData, ChartQuery, SendRequest};
+use crate::run::clock::wall_ms;
+use crate::run::plane::PlaneHandle;
+use std::sync::{Arc, Mutex};
+use strobe_promql::CallerHandle;
+use strobe_rules::message_template::MessageLinks;
+use strobe_rules::notification::{DeliveryOutcome, DeliveryStatus, Notification};
+use strobe_rules::routing::RoutingConfig;
+use strobe_store::TimeRange;
+
+/// Gives the channels what they need from the rest of the broker.
+#[derive(Debug)]
+pub(crate) struct DeliveryService {
+    pub(super) documents: Arc<DocumentService>,
+    pub(super) queries: Arc<QueryService>,
+    pub(super) plane: Arc<PlaneHandle>,
+    /// Held while a chart is queried: a storm of mails must not take the memory of as many queries.
+    pub(super) charting: Mutex<()>,
+}
+
+/// Whether a message gets links that acknowledge and silence its alerts.
+#[derive(Clone, Copy)]
+pub(crate) enum LinkChoice {
+    With,
+    /// Its alerts are not in the agreed state, so there is nothing to act on.
+    Without,
+}
+
+impl DeliveryService {
+    /// Returns a secret that all brokers share.
+    pub(super) fn link_key(&self) -> [u8; 32] {
+        self.plane.authority().derive("alert links")
+    }
+
+    /// Makes one attempt, which ends within the channel's timeout.
+    pub(crate) fn send(
+        &self,
+        config: &RoutingConfig,
+        notification: &Notification,
+        links: LinkChoice,
+    ) -> DeliveryOutcome {
+        let (channels, external_url) =
+            (&config.channels, &self.documents.current().settings.external_url);
+        let links = &match links {
+            LinkChoice::With => LinkSigner::new(&self.link_key()).links(external_url, notification),
+            LinkChoice::Without => MessageLinks::default(),
+        };
+
+        // The message matters more than its picture, and goes without one if the query fails or is slow.
+        let chart =
+            notify::chart_query(channels, notification).and_then(|query| self.chart(&query));
+        let (chart, now_ms) = (chart.as_ref(), wall_ms());
+        notify::send(&SendRequest { channels, notification, external_url, links, chart, now_ms })
+    }
+
+    fn chart(&self, chart: &ChartQuery) -> Option<ChartData> {
+        let range = TimeRange { start_ms: chart.start_ms, end_ms: chart.end_ms };
+        let answer = self.queries.run(&CallerHandle::default(), |query| {
+            // The wait for the lock counts towards the deadline.
+            let _charting = self.charting.lock();
+            let deadline = query.deadline.within(CHART_TIMEOUT_MS);
+            let output =
+                query.engine.range(&chart.expression, range, chart.step_ms, query.limits, deadline);
+            json::output(&output.ok()?, query.limits.output_bytes_max).finish()
+        });
+        chart.chart(answer?.as_bytes())
+    }
+}
+
+/// Returns the outcome of an attempt that has failed within this broker, and is to be made again.
+pub(crate) fn not_sent(why: &str) -> DeliveryOutcome {
+    DeliveryOutcome {
+        status: DeliveryStatus::Deferred,
+        answer: why.to_owned(),
+        retry_after_ms: None,
+    }
+}
+
+const CHART_TIMEOUT_MS: u64 = 1_000;

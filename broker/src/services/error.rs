@@ -1,0 +1,63 @@
+//! Why a service did not do what was asked.
+
+/// A refusal or failure, in the classes of Prometheus's HTTP API.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub(crate) struct ServiceError {
+    /// The HTTP status of the response.
+    pub(crate) status: u16,
+    /// The `errorType` of the response.
+    pub(crate) kind: &'static str,
+    /// A sentence for the person who asked.
+    pub(crate) message: String,
+    /// The value of the response's `Retry-After` header.
+    pub(crate) retry_after_s: Option<u64>,
+}
+
+impl ServiceError {
+    /// The request itself is wrong.
+    pub(crate) fn invalid(message: impl ToString) -> Self {
+        Self::new(400, "bad_data", message)
+    }
+
+    /// The requester has to sign in, or to send a valid key.
+    pub(crate) fn unauthorized(message: impl ToString) -> Self {
+        Self::new(401, "unauthorized", message)
+    }
+
+    /// The requester has asked too often.
+    pub(crate) fn rate_limited(why: &str, retry_after_s: u64) -> Self {
+        let message = format!("{why}; try again in {retry_after_s} s");
+        Self { retry_after_s: Some(retry_after_s), ..Self::new(429, "rate_limited", message) }
+    }
+
+    /// The requester lacks a right or a token that it needs.
+    pub(crate) fn forbidden(message: impl ToString) -> Self {
+        Self::new(403, "forbidden", message)
+    }
+
+    /// What the request names does not exist.
+    pub(crate) fn not_found(message: impl ToString) -> Self {
+        Self::new(404, "not_found", message)
+    }
+
+    /// The request is well formed, but cannot be carried out as things stand.
+    pub(crate) fn refused(message: impl ToString) -> Self {
+        Self::new(422, "execution", message)
+    }
+
+    /// Something that the request depends on does not answer. A later attempt may succeed.
+    pub(crate) fn unavailable(message: impl ToString) -> Self {
+        Self::new(503, "unavailable", message)
+    }
+
+    /// Whether a later attempt may succeed without anybody changing anything.
+    pub(crate) fn is_temporary(&self) -> bool {
+        self.status == 503
+    }
+
+    #[expect(clippy::needless_pass_by_value, reason = "the constructors are passed to `map_err`")]
+    fn new(status: u16, kind: &'static str, message: impl ToString) -> Self {
+        Self { status, kind, message: message.to_string(), retry_after_s: None }
+    }
+}

@@ -1,0 +1,88 @@
+//! The way to the writer thread for everything but agents' frames, which the network loop submits itself.
+
+use crate::live_settings::LiveSettings;
+use crate::writer::{HandoverCommand, WriteCommand};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::time::Duration;
+use strobe_store::{Durability, HostSample, RemoteSeries, StoreError};
+
+/// Sends commands to the writer thread, and waits for their results.
+#[derive(Debug)]
+pub(crate) struct WriteService {
+    pub(super) commands: SyncSender<WriteCommand>,
+    pub(super) settings: LiveSettings,
+    /// Calls of [`Self::store`] in progress. Relaxed: the counter guards nothing but itself.
+    pub(super) waiting: AtomicUsize,
+}
+
+impl WriteService {
+    /// Stores samples. They are on disk when this returns `Ok`.
+    pub(crate) fn store(&self, series: Vec<RemoteSeries>) -> Result<(), String> {
+        // The rest of the writer's queue is kept for the network loop, which must never wait for room.
+        if WRITES_MAX <= self.waiting.fetch_add(1, Ordering::Relaxed) {
+            self.waiting.fetch_sub(1, Ordering::Relaxed);
+            return Err("too many writes are waiting; send again later".to_owned());
+        }
+
+        // These samples come from no agent, so no host's own durability class applies.
+        let class = self.settings.classes().usual;
+        let (reply, answer) = sync_channel(1);
+        let outcome = match self.commands.try_send(WriteCommand::Samples(series, class, reply)) {
+            Ok(()) => match answer.recv_timeout(WRITE_TIMEOUT) {
+                Ok(stored) => stored.map_err(|why| why.to_string()),
+                Err(_) => Err("the store does not answer; send again later".to_owned()),
+            },
+            Err(_) => Err("the store is behind; send again later".to_owned()),
+        };
+
+        self.waiting.fetch_sub(1, Ordering::Relaxed);
+        outcome
+    }
+
+    /// Submits the broker's samples about hosts without waiting. Returns where the result will arrive.
+    pub(crate) fn submit_host_samples(
+        &self,
+        samples: Vec<HostSample>,
+    ) -> Receiver<Result<(), StoreError>> {
+        let (reply, answer) = sync_channel(1);
+        // A full queue drops `reply`, which the caller sees as a disconnected channel.
+        drop(self.commands.try_send(WriteCommand::HostSamples(samples, reply)));
+        answer
+    }
+
+    /// Submits samples about the brokers without waiting. Returns where the result will arrive.
+    pub(crate) fn submit_findings(
+        &self,
+        series: Vec<RemoteSeries>,
+    ) -> Receiver<Result<(), StoreError>> {
+        // Such a write must not wait for Redis, which may be just what the samples report as away.
+        let (reply, answer) = sync_channel(1);
+        drop(self.commands.try_send(WriteCommand::Samples(series, Durability::Wal, reply)));
+        answer
+    }
+
+    /// Has the writer hard-link the store's files into `folder`, for a backup.
+    pub(crate) fn link_files(&self, folder: PathBuf) -> Result<(), String> {
+        let (reply, answer) = sync_channel(1);
+        let sent = self.commands.try_send(WriteCommand::Link(folder, reply));
+        sent.map_err(|_| "the store is behind; try again later")?;
+        answer
+            .recv_timeout(LINK_TIMEOUT)
+            .map_err(|_| "the store does not answer; try again later")?
+    }
+
+    /// Has the writer do one step of a handover between brokers, however long that takes.
+    pub(crate) fn hand_over(&self, step: HandoverCommand) -> Result<(), String> {
+        let (reply, answer) = sync_channel(1);
+        let ended = "the writer has ended";
+        self.commands.send(WriteCommand::Handover(step, reply)).map_err(|_| ended)?;
+        answer.recv().map_err(|_| ended)?
+    }
+}
+
+/// Calls of [`WriteService::store`] that may wait at once. One more is refused.
+pub(crate) const WRITES_MAX: usize = 64;
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+const LINK_TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,0 +1,387 @@
+//! The connections to the other brokers of the cluster. Every broker dials every other one, and one stream
+//! of each connection carries the control plane's messages in both directions.
+//!
+//! ```text
+//!  Waiting --due--> Opening --Connected, the right broker--> Open
+//!     ^                |  late, refused, another broker        |  closed, or written to and not heard
+//!     +----------------+---------------------------------------+
+//! ```
+//!
+//! The control plane's messages are best effort. Once [`SEND_QUEUE_MAX`] wait for a peer, further ones are
+//! dropped, counted and reported to the plane. Nothing here waits for the plane either: a command that
+//! finds its queue full is dropped and counted.
+
+use super::connections::ConnectionTable;
+use super::stream::{StreamAddress, StreamRole, StreamState};
+use crate::cluster::{PeerMessage, PlaneCommand, ShardMap};
+use bytes::{BufMut, Bytes, BytesMut};
+use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::mpsc::SyncSender;
+use std::time::{Duration, Instant};
+use strobe_wire::ids::HostId;
+use strobe_wire::link::{Alpn, ConnId, DialMode, QuicLink};
+use strobe_wire::message::{ControlMessage, Hello, frame_prefix};
+use strobe_wire::pki::{CertificateAuthority, CertificateRole, CertificateSubject};
+
+/// What the network side needs to act as a member of a cluster.
+#[derive(Debug)]
+pub struct ClusterLinkParts {
+    /// The cluster's certificate authority.
+    pub authority: Arc<CertificateAuthority>,
+    /// The cluster's id.
+    pub cluster: u128,
+    /// This broker's id in the cluster.
+    pub me: u64,
+    /// The queue to the control plane.
+    pub orders: SyncSender<PlaneCommand>,
+}
+
+#[derive(Debug)]
+pub(super) struct ClusterLink {
+    authority: Arc<CertificateAuthority>,
+    cluster: u128,
+    plane: SyncSender<PlaneCommand>,
+    /// The connections that this broker dials, by broker id.
+    peers: BTreeMap<u64, PeerConnection>,
+    /// The newest control stream that each peer has dialled.
+    accepted: BTreeMap<u64, StreamAddress>,
+    check_at: Instant,
+    dropped_commands: u64,
+}
+
+#[derive(Debug)]
+struct PeerConnection {
+    /// Every address that its name resolves to. The first is dialled, and moves to the back if that fails.
+    remotes: VecDeque<SocketAddr>,
+    state: PeerState,
+    /// The transport's count at the last check.
+    datagrams_received: u64,
+    /// When a sign of life was last noticed.
+    heard_at: Option<Instant>,
+    /// Since when a message or a ping has gone without any sign of life.
+    unanswered_since: Option<Instant>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum PeerState {
+    Waiting { until: Instant },
+    Opening { conn: ConnId, until: Instant },
+    Open { address: StreamAddress },
+}
+
+impl ClusterLink {
+    pub(super) fn new(parts: ClusterLinkParts, now: Instant) -> Self {
+        Self {
+            authority: parts.authority,
+            cluster: parts.cluster,
+            plane: parts.orders,
+            peers: BTreeMap::new(),
+            accepted: BTreeMap::new(),
+            check_at: now,
+            dropped_commands: 0,
+        }
+    }
+
+    /// Updates which brokers are dialled, and where.
+    pub(super) fn set_members(&mut self, map: &ShardMap, now: Instant) {
+        self.peers.retain(|id, _| map.peers.iter().any(|(known, _)| known == id));
+
+        for (id, address) in &map.addresses {
+            // This broker itself has no resolved address in the map, nor has a name whose lookup failed.
+            let remotes = map.peers.iter().filter(|(known, _)| known == id);
+            let remotes: VecDeque<SocketAddr> = remotes.map(|(_, remote)| *remote).collect();
+            if remotes.is_empty() {
+                continue;
+            }
+
+            // Unless an address is new, a known peer keeps the order in which its addresses are tried.
+            let peer =
+                self.peers.entry(*id).or_insert_with(|| PeerConnection::new(remotes.clone(), now));
+            if !remotes.iter().all(|remote| peer.remotes.contains(remote)) {
+                log::debug!("broker {id} is at {address} now");
+                peer.remotes = remotes;
+            }
+        }
+
+        // New members are dialled in the next turn.
+        self.check_at = now;
+    }
+
+    /// Returns when [`Self::check_peers`] is due.
+    pub(super) fn timeout(&self) -> Instant {
+        self.check_at
+    }
+
+    /// Dials and pings the peers for which it is time. Returns the connections that have gone silent; close
+    /// each, then call [`Self::on_closed`].
+    pub(super) fn check_peers(&mut self, link: &mut QuicLink, now: Instant) -> Vec<ConnId> {
+        self.check_at = now + CHECK_EVERY;
+
+        let mut silent = Vec::new();
+        for (id, peer) in &mut self.peers {
+            if let Some(conn) = peer.check(link, *id, now) {
+                log::debug!("broker {id} does not answer");
+                silent.push(conn);
+            }
+        }
+        silent
+    }
+
+    /// Opens the control stream of a new connection. Returns false if this broker did not dial it.
+    pub(super) fn on_connected(
+        &mut self,
+        link: &mut QuicLink,
+        connections: &mut ConnectionTable,
+        conn: ConnId,
+        subject: Option<CertificateSubject>,
+        now: Instant,
+    ) -> bool {
+        let Some(id) = self.dialled_broker(conn) else { return false };
+
+        // An address proves nothing: another broker of the same cluster may be listening there by now.
+        let expected =
+            CertificateSubject { role: CertificateRole::Broker, host: HostId(id.into()) };
+        let stream = if subject == Some(expected) { link.open(conn) } else { None };
+        let Some(stream) = stream else {
+            log::warn!("a different broker answers at the address of broker {id}");
+            link.close(now, conn, "expected another broker");
+            self.on_closed(conn, now);
+            return true;
+        };
+
+        let address = StreamAddress { conn, stream };
+        connections.add(conn, Alpn::Peer, subject, None);
+        connections.add_stream(address, StreamState::new(StreamRole::Unassigned));
+
+        // Query results and live rows share the connection, and an election must not wait behind them.
+        link.prefer(conn, stream);
+
+        if let Some(peer) = self.peers.get_mut(&id) {
+            peer.state = PeerState::Open { address };
+            peer.unanswered_since = None;
+            let remote = peer.remotes.front().map_or_else(String::new, ToString::to_string);
+            log::info!("connected to broker {id} at {remote}");
+        }
+        true
+    }
+
+    /// Forgets a connection. If it was dialled to a peer, that peer is dialled again soon.
+    pub(super) fn on_closed(&mut self, conn: ConnId, now: Instant) {
+        self.accepted.retain(|_, address| address.conn != conn);
+        let Some(id) = self.dialled_broker(conn) else { return };
+
+        if let Some(peer) = self.peers.get_mut(&id) {
+            // An address that has worked is tried again; one that never connected makes way for the next.
+            if matches!(peer.state, PeerState::Opening { .. }) {
+                peer.remotes.rotate_left(1);
+            }
+            peer.state = PeerState::Waiting { until: now + REDIAL_AFTER };
+        }
+        self.send_to_plane(PlaneCommand::Unreachable(id));
+    }
+
+    /// Queues a message of the control plane for a peer. Returns the stream to flush.
+    pub(super) fn queue_for_peer(
+        &mut self,
+        connections: &mut ConnectionTable,
+        message: PeerMessage,
+        now: Instant,
+    ) -> Option<StreamAddress> {
+        let PeerMessage { to, bytes } = message;
+
+        // A broker that has just joined does not know the others yet, and replies on the streams they dial.
+        let dialled = self.control_stream(to);
+        let address = dialled.or_else(|| self.accepted.get(&to).copied());
+        let stream = address.and_then(|address| connections.stream_mut(address).ok());
+        let Some(stream) = stream.filter(|stream| stream.send_queue.len() < SEND_QUEUE_MAX) else {
+            // Only a full queue counts as a drop. That a peer is not connected shows in other numbers.
+            if address.is_some() {
+                self.send_to_plane(PlaneCommand::Dropped);
+            }
+            self.send_to_plane(PlaneCommand::Unreachable(to));
+            return None;
+        };
+
+        let mut framed = BytesMut::with_capacity(bytes.len() + 8);
+        framed.put_slice(&frame_prefix(bytes.len()));
+        framed.put_slice(&bytes);
+        stream.send_queue.push_back(framed.freeze());
+
+        // Each broker watches only the connections that it has dialled for silence.
+        if let Some(peer) = self.peers.get_mut(&to).filter(|_| dialled.is_some()) {
+            peer.unanswered_since.get_or_insert(now);
+        }
+        address
+    }
+
+    /// Passes a message of broker `from` to the control plane.
+    pub(super) fn on_plane_bytes(
+        &mut self,
+        link: &mut QuicLink,
+        address: StreamAddress,
+        from: u64,
+        bytes: Bytes,
+        now: Instant,
+    ) {
+        // On a connection that the peer dialled, such a message is what identifies the control stream.
+        if self.dialled_broker(address.conn).is_none() && self.accepted.len() < ACCEPTED_MAX {
+            self.accepted.insert(from, address);
+            link.prefer(address.conn, address.stream);
+        }
+
+        if let Some(peer) = self.peers.get_mut(&from) {
+            peer.heard_at = Some(now);
+        }
+        self.send_to_plane(PlaneCommand::Heard { from, bytes });
+    }
+
+    /// Queues a command for the control plane. Returns false if it had to be dropped.
+    pub(super) fn send_to_plane(&mut self, command: PlaneCommand) -> bool {
+        let is_sent = self.plane.try_send(command).is_ok();
+        self.dropped_commands += u64::from(!is_sent);
+        is_sent
+    }
+
+    /// Asks the control plane to record a host in the agreed state.
+    pub(super) fn register_host(&mut self, hello: &Hello, now_ms: i64) {
+        let labels = hello.labels.iter().map(|(name, value)| format!("{name}={value}"));
+        let tags = labels.collect::<Vec<_>>().join(",");
+        let instance = hello.instance.clone();
+        self.send_to_plane(PlaneCommand::Host { host: hello.host, instance, tags, now_ms });
+    }
+
+    /// Returns the answer to a broker that has been added as a member.
+    pub(super) fn joined_message(&self, broker: u64) -> ControlMessage {
+        // Every member signs certificates, so the new one gets the authority's private key.
+        let key = self.authority.key_der().to_vec();
+        let ca = self.authority.certificate_der().to_vec();
+        ControlMessage::Joined { cluster: self.cluster, broker, key, ca }
+    }
+
+    /// Opens another stream on the connection that was dialled to a broker, if that is up.
+    pub(super) fn open_stream(&self, link: &mut QuicLink, broker: u64) -> Option<StreamAddress> {
+        let conn = self.control_stream(broker)?.conn;
+        Some(StreamAddress { conn, stream: link.open(conn)? })
+    }
+
+    /// Asks a broker's transport for a sign of life.
+    pub(super) fn ping(&mut self, link: &mut QuicLink, broker: u64, now: Instant) {
+        // Datagrams that arrived earlier must not be mistaken for the reply.
+        self.observe(link, broker, now);
+        if let Some(address) = self.control_stream(broker) {
+            link.ping(address.conn);
+        }
+    }
+
+    /// Brings [`Self::heard_at`] up to date.
+    pub(super) fn observe(&mut self, link: &mut QuicLink, broker: u64, now: Instant) {
+        if let Some(peer) = self.peers.get_mut(&broker)
+            && let Some(address) = peer.control_stream()
+        {
+            peer.observe(link, address.conn, now);
+        }
+    }
+
+    /// Returns when a sign of life from a broker was last noticed.
+    pub(super) fn heard_at(&self, broker: u64) -> Option<Instant> {
+        self.peers.get(&broker)?.heard_at
+    }
+
+    /// Returns the brokers to which a dialled connection is up.
+    pub(super) fn connected(&self) -> impl Iterator<Item = u64> {
+        self.peers.iter().filter(|(_, peer)| peer.control_stream().is_some()).map(|(id, _)| *id)
+    }
+
+    pub(super) fn dropped_commands(&self) -> u64 {
+        self.dropped_commands
+    }
+
+    fn control_stream(&self, broker: u64) -> Option<StreamAddress> {
+        self.peers.get(&broker)?.control_stream()
+    }
+
+    fn dialled_broker(&self, conn: ConnId) -> Option<u64> {
+        self.peers.iter().find(|(_, peer)| peer.conn() == Some(conn)).map(|(id, _)| *id)
+    }
+}
+
+impl PeerConnection {
+    fn new(remotes: VecDeque<SocketAddr>, now: Instant) -> Self {
+        let state = PeerState::Waiting { until: now };
+        Self { remotes, state, datagrams_received: 0, heard_at: None, unanswered_since: None }
+    }
+
+    /// Dials or pings if it is time. Returns the connection if it has to be given up.
+    fn check(&mut self, link: &mut QuicLink, id: u64, now: Instant) -> Option<ConnId> {
+        match self.state {
+            PeerState::Waiting { until } if until <= now => self.dial(link, id, now),
+            PeerState::Opening { conn, until } if until <= now => return Some(conn),
+            PeerState::Open { address } => {
+                if self.observe(link, address.conn, now) {
+                    return None;
+                }
+                if let Some(since) = self.unanswered_since {
+                    return (since + SILENCE_MAX <= now).then_some(address.conn);
+                }
+
+                // Followers send each other nothing until they have to elect a leader, and that is too late
+                // to find out that the connection is dead.
+                self.unanswered_since = Some(now);
+                link.ping(address.conn);
+            }
+            PeerState::Waiting { .. } | PeerState::Opening { .. } => {}
+        }
+        None
+    }
+
+    fn dial(&mut self, link: &mut QuicLink, id: u64, now: Instant) {
+        let Some(remote) = self.remotes.front() else { return };
+        self.state = match link.connect(now, *remote, &DialMode::With(Alpn::Peer)) {
+            Ok(conn) => PeerState::Opening { conn, until: now + HANDSHAKE_MAX },
+            Err(why) => {
+                log::debug!("broker {id} cannot be dialled: {why}");
+                self.remotes.rotate_left(1);
+                PeerState::Waiting { until: now + REDIAL_AFTER }
+            }
+        };
+    }
+
+    /// Returns whether any datagram has arrived since the last call, and notes it as a sign of life.
+    fn observe(&mut self, link: &mut QuicLink, conn: ConnId, now: Instant) -> bool {
+        let received = link.traffic(conn).map_or(0, |traffic| traffic.received);
+        let is_heard = std::mem::replace(&mut self.datagrams_received, received) != received;
+        if is_heard {
+            self.heard_at = Some(now);
+            self.unanswered_since = None;
+        }
+        is_heard
+    }
+
+    fn control_stream(&self) -> Option<StreamAddress> {
+        match self.state {
+            PeerState::Open { address } => Some(address),
+            PeerState::Waiting { .. } | PeerState::Opening { .. } => None,
+        }
+    }
+
+    fn conn(&self) -> Option<ConnId> {
+        match self.state {
+            PeerState::Waiting { .. } => None,
+            PeerState::Opening { conn, .. } => Some(conn),
+            PeerState::Open { address } => Some(address.conn),
+        }
+    }
+}
+
+/// Messages that may wait for one peer.
+const SEND_QUEUE_MAX: usize = 256;
+/// Twice the number of members that a cluster may have.
+const ACCEPTED_MAX: usize = 256;
+const CHECK_EVERY: Duration = Duration::from_millis(250);
+const REDIAL_AFTER: Duration = Duration::from_millis(200);
+/// A handshake takes a round trip or two.
+const HANDSHAKE_MAX: Duration = Duration::from_millis(1500);
+/// The transport acknowledges what is written within a round trip plus 25 ms.
+const SILENCE_MAX: Duration = Duration::from_millis(1500);

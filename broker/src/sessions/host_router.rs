@@ -1,0 +1,281 @@
+//! Sends each agent to the broker that owns its host's shard: at its hello, and when the shard moves.
+//!
+//! ```text
+//!  hello --owned here--> welcomed ------ the shard moves ------> leaving: no longer read; what was
+//!    |  owned by another: Redirect                               accepted is stored and acknowledged,
+//!    |  no owner, or the agent found the owner silent            then Redirect
+//!    +--> waits for a new map, at most WAIT_MAX; Redirect as soon as the owner is heard from here
+//! ```
+//!
+//! So only the owner accepts a host's frames, and no frame is stored by two brokers because its shard moved.
+//! Frames that another broker has acknowledged leave no hole here: the agent reports them in `Resume`.
+//!
+//! Outside a cluster the router is never asked to route, and stays empty.
+
+use super::agents::AgentSessions;
+use super::cluster_link::ClusterLink;
+use super::connections::ConnectionTable;
+use super::pending_acks::PendingAcks;
+use super::stream::{StreamAddress, StreamRole};
+use super::write_pipeline::WritePipeline;
+use crate::cluster::ShardMap;
+use crate::ingest::SessionId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use strobe_wire::ids::HostId;
+use strobe_wire::link::{ConnId, QuicLink};
+use strobe_wire::message::{ControlMessage, Hello};
+
+#[derive(Debug, Default)]
+pub(super) struct HostRouter {
+    map: Arc<ShardMap>,
+    waiting: BTreeMap<StreamAddress, WaitingHello>,
+    /// Live sessions whose shard has moved to another broker.
+    leaving: BTreeMap<SessionId, StreamAddress>,
+    /// The live streams of agents that were sent after their shard, until they hang up.
+    dismissed: BTreeMap<ConnId, StreamAddress>,
+    redirects: u64,
+}
+
+/// What to do with a hello.
+#[derive(Debug)]
+pub(super) enum HelloRoute {
+    Accept(Hello),
+    /// Send the agent to the broker at this address.
+    Redirect(String),
+    /// The router keeps the hello. The owner that the agent found silent, if any, has to be pinged.
+    Wait {
+        suspect: Option<u64>,
+    },
+}
+
+#[derive(Debug)]
+pub(super) struct WaitingHello {
+    pub(super) hello: Hello,
+    pub(super) deadline: Instant,
+    /// The owner that the agent found silent.
+    suspect: Option<u64>,
+    /// Only a sign of life after this moment clears the suspect.
+    since: Instant,
+}
+
+/// An agent that has to leave this broker now.
+#[derive(Debug)]
+pub(super) struct AgentDismissal {
+    pub(super) address: StreamAddress,
+    /// The address of its shard's owner, or why it cannot be sent anywhere.
+    pub(super) owner: Result<String, &'static str>,
+}
+
+/// Where a host belongs according to the map.
+enum HostPlacement {
+    Here,
+    At { owner: u64, address: String },
+    Unknown,
+}
+
+impl HostRouter {
+    /// Routes a hello. `silent_broker` is the address that the agent left for lack of an answer.
+    pub(super) fn route(
+        &mut self,
+        stream: StreamAddress,
+        hello: Hello,
+        silent_broker: &str,
+        now: Instant,
+    ) -> HelloRoute {
+        let suspect = match self.placement(HostId(hello.host)) {
+            HostPlacement::Here => return HelloRoute::Accept(hello),
+            HostPlacement::At { address, .. } if address != silent_broker => {
+                return HelloRoute::Redirect(address);
+            }
+            // Either the owner is down and a new map will come, or the agent only lost a few datagrams. In
+            // that case it is sent back at the owner's first sign of life.
+            HostPlacement::At { owner, .. } => Some(owner),
+            HostPlacement::Unknown => None,
+        };
+
+        self.waiting
+            .insert(stream, WaitingHello { hello, deadline: now + WAIT_MAX, suspect, since: now });
+        HelloRoute::Wait { suspect }
+    }
+
+    /// Installs a map and marks the sessions that have to leave. Returns whether the list of brokers has
+    /// changed. The hellos of [`Self::take_waiting`] have to be routed again afterwards.
+    pub(super) fn set_map(
+        &mut self,
+        map: Arc<ShardMap>,
+        agents: &AgentSessions,
+        connections: &mut ConnectionTable,
+    ) -> bool {
+        let brokers_changed = self.map.addresses != map.addresses;
+        self.map = map;
+
+        for (session, address) in agents.live() {
+            let Some(host) = agents.host(*session) else { continue };
+            match self.placement(host) {
+                HostPlacement::At { .. } => drop(self.leaving.insert(*session, *address)),
+                HostPlacement::Here => {
+                    // If the shard came back before the agent left, what it sent meanwhile is still unread.
+                    if let Some(address) = self.leaving.remove(session) {
+                        connections.mark_readable(address);
+                    }
+                }
+                // There is nowhere to send the agent, and ingest never waits for the control plane.
+                HostPlacement::Unknown => {}
+            }
+        }
+        brokers_changed
+    }
+
+    pub(super) fn take_waiting(&mut self) -> BTreeMap<StreamAddress, WaitingHello> {
+        std::mem::take(&mut self.waiting)
+    }
+
+    /// Sets the deadline of a hello, if it is waiting.
+    pub(super) fn set_deadline(&mut self, address: StreamAddress, deadline: Instant) {
+        if let Some(waiting) = self.waiting.get_mut(&address) {
+            waiting.deadline = deadline;
+        }
+    }
+
+    /// Removes the hellos whose deadline has passed, or whose owner has proved to be alive.
+    pub(super) fn dismiss_waiting(
+        &mut self,
+        link: &mut QuicLink,
+        cluster: &mut ClusterLink,
+        now: Instant,
+    ) -> Vec<AgentDismissal> {
+        // The reply to a ping raises no event: it only shows in the transport's counters.
+        let suspects: BTreeSet<u64> =
+            self.waiting.values().filter_map(|waiting| waiting.suspect).collect();
+        suspects.into_iter().for_each(|owner| cluster.observe(link, owner, now));
+
+        let over = self.waiting.iter().filter(|(_, waiting)| waiting.is_over(cluster, now));
+        let over: Vec<StreamAddress> = over.map(|(address, _)| *address).collect();
+
+        let mut dismissals = Vec::new();
+        for address in over {
+            let Some(waiting) = self.waiting.remove(&address) else { continue };
+            let owner = self.remote_owner(HostId(waiting.hello.host)).ok_or(NO_OWNER);
+            dismissals.push(AgentDismissal { address, owner });
+        }
+        dismissals
+    }
+
+    /// Removes the leaving sessions whose accepted frames have all been acknowledged.
+    pub(super) fn dismiss_settled(
+        &mut self,
+        agents: &AgentSessions,
+        pipeline: &WritePipeline,
+        pending_acks: &PendingAcks,
+    ) -> Vec<AgentDismissal> {
+        // Sessions are compared by connection, because a replay's frames have to be acknowledged too.
+        let conn = |session| agents.address(session).map(|address| address.conn);
+        let is_settled = |session: &SessionId| {
+            let mut unsettled = pipeline.unsettled_sessions().chain(pending_acks.sessions());
+            !unsettled.any(|other| other == *session || conn(other) == conn(*session))
+        };
+        let settled: Vec<SessionId> = self.leaving.keys().copied().filter(is_settled).collect();
+
+        let mut dismissals = Vec::new();
+        for session in settled {
+            let Some(address) = self.leaving.remove(&session) else { continue };
+            if let Some(owner) = agents.host(session).and_then(|host| self.remote_owner(host)) {
+                self.dismissed.insert(address.conn, address);
+                dismissals.push(AgentDismissal { address, owner: Ok(owner) });
+            }
+        }
+        dismissals
+    }
+
+    /// Returns whether a stream must not be read because its host now belongs to another broker.
+    pub(super) fn is_leaving(&self, connections: &ConnectionTable, address: StreamAddress) -> bool {
+        // Frames may cross the redirect. The agent sends those to the new owner, even if the shard comes back.
+        if self.dismissed.contains_key(&address.conn) {
+            return true;
+        }
+
+        // This is asked before every message, and usually nobody is leaving.
+        if self.leaving.is_empty() {
+            return false;
+        }
+
+        match connections.stream(address).map(|stream| &stream.role) {
+            Ok(StreamRole::Agent(session)) => self.leaving.contains_key(session),
+            Ok(StreamRole::Replay(_)) => {
+                self.leaving.values().any(|live| live.conn == address.conn)
+            }
+            _ => false,
+        }
+    }
+
+    pub(super) fn forget(&mut self, address: StreamAddress) {
+        self.waiting.remove(&address);
+        if self.dismissed.get(&address.conn) == Some(&address) {
+            self.dismissed.remove(&address.conn);
+        }
+        self.leaving.retain(|_, leaving| *leaving != address);
+    }
+
+    /// Counts a redirect and returns its message.
+    pub(super) fn redirect(&mut self, broker: String) -> ControlMessage {
+        self.redirects += 1;
+        ControlMessage::Redirect { broker }
+    }
+
+    /// Returns the message that gives an agent the addresses of all brokers.
+    pub(super) fn brokers_message(&self) -> ControlMessage {
+        ControlMessage::Brokers(
+            self.map.addresses.iter().map(|(_, address)| address.clone()).collect(),
+        )
+    }
+
+    /// Returns the earliest deadline of a waiting hello.
+    pub(super) fn timeout(&self) -> Option<Instant> {
+        self.waiting.values().map(|waiting| waiting.deadline).min()
+    }
+
+    pub(super) fn redirects(&self) -> u64 {
+        self.redirects
+    }
+
+    pub(super) fn owned_shards(&self) -> usize {
+        self.map.owned().filter(|(_, owner)| owner.broker == self.map.me).count()
+    }
+
+    /// Returns the address of the host's owner, if that is another broker.
+    fn remote_owner(&self, host: HostId) -> Option<String> {
+        match self.placement(host) {
+            HostPlacement::At { address, .. } => Some(address),
+            HostPlacement::Here | HostPlacement::Unknown => None,
+        }
+    }
+
+    fn placement(&self, host: HostId) -> HostPlacement {
+        let map = &self.map;
+        match map.owner(host) {
+            Some(owner) if owner.broker == map.me => HostPlacement::Here,
+            Some(owner) => map.address(owner.broker).map_or(HostPlacement::Unknown, |address| {
+                HostPlacement::At { owner: owner.broker, address: address.to_owned() }
+            }),
+            // A cluster of one that has not assigned its shards yet can have no other owner.
+            None if map.me != 0 && map.addresses.len() == 1 && map.address(map.me).is_some() => {
+                HostPlacement::Here
+            }
+            None => HostPlacement::Unknown,
+        }
+    }
+}
+
+impl WaitingHello {
+    fn is_over(&self, cluster: &ClusterLink, now: Instant) -> bool {
+        let heard_at = self.suspect.and_then(|owner| cluster.heard_at(owner));
+        self.deadline <= now || heard_at.is_some_and(|at| self.since < at)
+    }
+}
+
+/// How long a hello waits for an owner that answers: three heartbeats, an election and a margin.
+const WAIT_MAX: Duration = Duration::from_secs(4);
+const NO_OWNER: &str = "this host's shard has no owner now: the brokers of the cluster do not agree \
+    on one, or have just started";

@@ -1,0 +1,62 @@
+//! The network side of the broker: agents' sessions, dashboards' requests and subscriptions, enrolments,
+//! and the connections to other brokers.
+//!
+//! [`SessionServer`] is a state machine. It reads no clock, and its only I/O goes through the registry.
+//!
+//! ```text
+//! agent stream ──frames──▶ ingest ──batch──▶ writer ──WriteEvent──▶ Ack (`wal+redis`: once Redis has it)
+//! viz stream ──ApiRequest──▶ query pool ──answer──▶ same stream, finished
+//! viz stream ──Subscribe──▶ live feed ──updates──▶ same stream
+//! enrol stream ──Enrol──▶ registry (token), certificates ──▶ Enrolled
+//! agent, viz ◀──RenewDue── certificates ◀──Renew── ──▶ Enrolled
+//! peer stream ◀──control plane's bytes──▶ control plane
+//! peer stream ◀──ApiRequest, ApiResponse──▶ queries across the cluster
+//! peer stream ──Subscribe──▶ live feed, local frames only ──▶ the peer's live feed
+//! ```
+//!
+//! The server only dispatches. The state, and the decisions, are with its parts:
+//!
+//! | module | owns |
+//! |---|---|
+//! | `connections`, `stream` | open connections and streams, their buffers, the order of reading |
+//! | `agents` | agents' sessions, and the checks of their frames (`Ingest`) |
+//! | `write_pipeline` | the next batch, and the batches that are with the writer |
+//! | `pending_acks` | durability classes, and acknowledgements that wait for Redis |
+//! | `enrolment` | issuing, renewing and revoking certificates |
+//! | `agreements` | enrolments and joins that wait for the cluster |
+//! | `config_rollout` | which version of the configuration each host runs, and is offered |
+//! | `host_router` | which broker a host belongs to |
+//! | `cluster_link` | connections to other brokers, and the queue to the control plane |
+//! | `peer_questions` | requests sent to other brokers |
+//! | `feeds` | subscribers of the live feed, and subscriptions at other brokers |
+//!
+//! **Parts do not send.** They queue or return a message, and the server sends it. Any send may find its
+//! stream closed, and every part has to forget that stream before the next step; only the server knows
+//! them all.
+//!
+//! **Backpressure.** While the writer is behind or the disk is full, agents' streams are not read. QUIC's
+//! flow control then stops the agents, which keep their frames. Dashboards are still answered.
+
+mod ack_latencies;
+mod agents;
+mod agreements;
+mod clocks;
+mod cluster_link;
+mod config_rollout;
+mod connections;
+mod counts;
+mod enrolment;
+mod feeds;
+mod host_router;
+mod peer_questions;
+mod pending_acks;
+mod server;
+mod stream;
+mod write_pipeline;
+
+pub use cluster_link::ClusterLinkParts;
+pub use counts::{PeerCounts, SessionCounts};
+pub use peer_questions::PeerAnswer;
+pub use server::{IncomingRequest, SessionParts, SessionServer};
+pub use stream::StreamAddress;
+pub use write_pipeline::TURNS_MAX;

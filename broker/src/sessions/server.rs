@@ -1,0 +1,386 @@
+//! The dispatcher: it passes each event to the part that it concerns, and sends what the parts return.
+//!
+//! This file has the steps of a turn and the way from the writer's reports to acknowledgements. `receive`
+//! dispatches what arrives on streams, `cluster` what concerns other brokers, and `send` writes to streams
+//! and tears them down.
+
+mod cluster;
+mod dashboards;
+mod receive;
+mod send;
+
+use super::agents::AgentSessions;
+use super::agreements::PendingAgreements;
+use super::cluster_link::ClusterLink;
+use super::config_rollout::ConfigRollout;
+use super::connections::ConnectionTable;
+use super::counts::{PeerCounts, SessionCounts};
+use super::enrolment::EnrolmentService;
+use super::feeds::FeedStreams;
+use super::host_router::HostRouter;
+use super::peer_questions::PeerQuestions;
+use super::pending_acks::PendingAcks;
+use super::stream::{StreamAddress, StreamState};
+use super::write_pipeline::{BootProgress, WritePipeline};
+use crate::certificates::{CertificateIssuer, DueRenewal, RenewalAction, seconds};
+use crate::durability::DurabilityClasses;
+use crate::ingest::Ingest;
+use crate::live_feed::LiveFeed;
+use crate::registry::HostRegistry;
+use crate::remote_config::HostQuestion;
+use crate::trust::REVOKED;
+use crate::writer::{WindowCheckpoint, WriteCommand, WriteEvent};
+use std::fmt;
+use std::sync::Arc;
+use std::time::Instant;
+use strobe_journal::JournalPosition;
+use strobe_promql::CallerHandle;
+use strobe_wire::link::{DistrustReason, QuicLink};
+use strobe_wire::message::{
+    ApiRequest, ApiResponse, ControlMessage, HostQuestionKind, HttpAnswer, RequestOrigin,
+};
+
+/// The network side of the broker.
+///
+/// In each turn its driver:
+/// 1. feeds datagrams to [`Self::link`], and passes on what other threads have produced
+///    ([`Self::on_report`], [`Self::answer`], [`Self::on_plane_event`], [`Self::send_peer_message`]);
+/// 2. calls [`Self::advance`], then [`Self::finish_turn`];
+/// 3. transmits the link's datagrams;
+/// 4. waits until [`Self::timeout`], unless the server [is busy](Self::is_busy).
+pub struct SessionServer {
+    /// The QUIC endpoint, which takes and produces datagrams.
+    pub link: QuicLink,
+    registry: HostRegistry,
+    connections: ConnectionTable,
+    agents: AgentSessions,
+    pipeline: WritePipeline,
+    pending_acks: PendingAcks,
+    enrolment: EnrolmentService,
+    dashboards: dashboards::DashboardTrust,
+    rollout: ConfigRollout,
+    feeds: FeedStreams,
+    /// `None` outside a cluster. The parts below then stay idle.
+    cluster: Option<ClusterLink>,
+    router: HostRouter,
+    agreements: PendingAgreements,
+    questions: PeerQuestions,
+}
+
+/// What a [`SessionServer`] is built from.
+#[derive(Debug)]
+pub struct SessionParts {
+    /// The broker's QUIC endpoint.
+    pub link: QuicLink,
+    /// Ingest, with the windows of the registry and the log already restored.
+    pub ingest: Ingest,
+    /// The registry of hosts and tokens.
+    pub registry: HostRegistry,
+    /// The feed that accepted frames are published to.
+    pub hub: LiveFeed,
+    /// Signs the certificates of clients and of this broker.
+    pub certificates: CertificateIssuer<StreamAddress>,
+}
+
+/// A request that the driver has to answer with [`SessionServer::answer`], unless the caller leaves first.
+#[derive(Debug)]
+pub enum IncomingRequest {
+    /// A dashboard's request.
+    Api(StreamAddress, ApiRequest, CallerHandle),
+    /// Another broker's request. It is answered from local data, by a thread that waits for no peer.
+    Peer(StreamAddress, ApiRequest, CallerHandle),
+}
+
+impl SessionServer {
+    /// Creates a server without connections, outside any cluster.
+    #[must_use]
+    pub fn new(parts: SessionParts, now: Instant) -> Self {
+        let SessionParts { link, ingest, registry, hub: live_feed, certificates } = parts;
+
+        Self {
+            link,
+            connections: ConnectionTable::default(),
+            pipeline: WritePipeline::new(&ingest, registry.clone(), live_feed.clone(), now),
+            agents: AgentSessions::new(ingest, registry.clone(), live_feed.clone()),
+            pending_acks: PendingAcks::default(),
+            enrolment: EnrolmentService::new(certificates, registry.clone()),
+            dashboards: dashboards::DashboardTrust::default(),
+            rollout: ConfigRollout::default(),
+            feeds: FeedStreams::new(live_feed, registry.clone()),
+            cluster: None,
+            router: HostRouter::default(),
+            agreements: PendingAgreements::default(),
+            questions: PeerQuestions::default(),
+            registry,
+        }
+    }
+
+    /// Sets the log's end at start. Hosts of class `wal+redis` are not told that earlier frames are stored
+    /// until Redis has them. After this call, no agent is read until [`Self::set_classes`] is called.
+    pub fn begin_at(&mut self, synced_through: JournalPosition) {
+        self.pending_acks.begin_at(synced_through);
+    }
+
+    /// Sets the durability classes, and sends the acknowledgements that no longer have to wait for Redis.
+    pub fn set_classes(&mut self, classes: Arc<DurabilityClasses>) {
+        if !self.pending_acks.set_classes(classes) {
+            return;
+        }
+
+        for session in self.agents.ids() {
+            let released =
+                self.pending_acks.reclassify(&self.agents, &mut self.connections, session);
+            released.into_iter().flatten().for_each(|progress| self.acknowledge(progress));
+        }
+
+        // Agents may have been parked because the classes were unknown, or because of their old class.
+        self.connections.unpark_all();
+    }
+
+    /// Returns when the next turn is due if nothing arrives before.
+    #[must_use]
+    pub fn timeout(&self) -> Instant {
+        let cluster = self.cluster.as_ref().map(ClusterLink::timeout);
+        let timeouts =
+            [self.link.timeout(), cluster, self.router.timeout(), self.rollout.timeout()];
+        timeouts.into_iter().flatten().fold(self.pipeline.timeout(), Instant::min)
+    }
+
+    /// Returns whether streams are left to read, so that the next turn should follow at once.
+    #[must_use]
+    pub fn is_busy(&self) -> bool {
+        0 < self.connections.readable_count()
+    }
+
+    /// Runs the timers, handles the link's events and reads the readable streams.
+    pub fn advance(
+        &mut self,
+        now: Instant,
+        now_ms: i64,
+        on_request: &mut dyn FnMut(IncomingRequest),
+    ) {
+        // Certificates are checked before reading, so that nothing more is accepted from a revoked client.
+        self.link.on_timeout(now);
+        self.check_certificates(now, seconds(now_ms));
+        self.check_peers(now);
+
+        while let Some(event) = self.link.poll() {
+            self.on_link_event(event, now);
+        }
+
+        // A stream that has more to read queues up again. Fixing the count keeps it from prolonging the turn.
+        for _ in 0..self.connections.readable_count() {
+            let Some(address) = self.connections.next_readable() else { break };
+            self.read(address, now, now_ms, on_request);
+        }
+
+        // A question that cannot be sent is answered at once, so the operator does not wait for a timeout.
+        for question in self.registry.managed().asked() {
+            if let Err(why) = self.ask_host(question) {
+                self.registry.managed().answer(question.id, Err(why));
+            }
+        }
+
+        self.rollout.on_timeout(now);
+        while let Some(offer) = self.rollout.poll_offer(&self.agents, self.cluster.is_some(), now) {
+            // This only fails if the stream is gone, and then so is the session.
+            drop(self.send(offer.address, &offer.message));
+        }
+    }
+
+    /// Takes what a dashboard has said of who asks on a stream. An older dashboard says nothing.
+    pub fn take_origin(&mut self, address: StreamAddress) -> Option<RequestOrigin> {
+        let mut origin = *self.connections.stream_mut(address).ok()?.origin.take()?;
+
+        // The broker checks keys and cookies itself. For these two it has only the dashboard's word.
+        if self.check_dashboard(address).is_err() {
+            origin.certificate = None;
+            origin.proxy_user.clear();
+        }
+        Some(origin)
+    }
+
+    /// Ends a turn: passes what it accepted to `submit`, for the writer, and to subscribers.
+    pub fn finish_turn(&mut self, now: Instant, now_ms: i64, submit: &mut dyn FnMut(WriteCommand)) {
+        self.agents.apply_renames(&mut self.pipeline, now_ms);
+        if let Some(batch) = self.pipeline.take_batch(self.agents.ingest(), now, now_ms) {
+            submit(WriteCommand::Batch(batch));
+        }
+
+        // The checkpoint has to follow the batch, whose frames its windows already contain.
+        if let Some(checkpoint) = self.pipeline.poll_checkpoint(self.agents.ingest(), now) {
+            submit(WriteCommand::Windows(checkpoint));
+        }
+
+        self.dismiss_agents(now);
+
+        // The list is copied because a flush may remove its subscriber.
+        for address in self.feeds.subscribers().collect::<Vec<_>>() {
+            while self.connections.stream_mut(address).is_ok_and(StreamState::queue_feed_updates) {
+                self.flush(address);
+            }
+        }
+    }
+
+    /// Takes the sequence windows of the hosts that have changed since the last checkpoint, for the writer to
+    /// save. Returns `None` while accepted frames have not been passed to the writer, and after a failed
+    /// commit, until the writer has said which frames were affected.
+    pub fn windows(&mut self) -> Option<WindowCheckpoint> {
+        self.pipeline.take_checkpoint(self.agents.ingest())
+    }
+
+    /// Handles an event of the writer. Events must be passed in the order in which it produced them.
+    pub fn on_report(&mut self, event: WriteEvent, now: Instant) {
+        match event {
+            WriteEvent::Stored { turn, at } => self.on_stored(turn, at, now),
+            WriteEvent::Copied { through } => {
+                for progress in self.pending_acks.release(through) {
+                    self.acknowledge(progress);
+                }
+            }
+            WriteEvent::Known(recovered) => {
+                self.agents.on_recovered(&mut self.pipeline, &recovered);
+            }
+            WriteEvent::Failed { turn, failures, frames, why } => {
+                self.agents.on_unstored(&frames);
+
+                // When the agents reconnect, they resend everything after what is stored.
+                for progress in self.pipeline.on_failed(turn, failures) {
+                    if let Some(address) = self.agents.address(progress.session) {
+                        self.disconnect(address.conn, &why, now);
+                    }
+                }
+            }
+            WriteEvent::Unkept { unkept, hosts } => {
+                self.pipeline.on_checkpoint_unsaved(unkept, hosts);
+            }
+            WriteEvent::Stopped => self.pipeline.set_storing(false),
+            WriteEvent::Resumed => self.pipeline.set_storing(true),
+        }
+
+        // A stream that still may not be read is simply parked again.
+        if self.pipeline.writer_has_room() {
+            self.connections.unpark_all();
+        }
+    }
+
+    /// Sends the response to an [`IncomingRequest`] and finishes its stream.
+    pub fn answer(&mut self, address: StreamAddress, response: ApiResponse) {
+        let response = self.connections.limit_response(address.conn, response);
+
+        // The caller may have left while the query ran.
+        drop(self.send_last(address, &ControlMessage::ApiResponse(response)));
+    }
+
+    /// Like [`Self::answer`], with headers for the dashboard to pass on.
+    pub fn answer_http(&mut self, address: StreamAddress, answer: HttpAnswer) {
+        // An older dashboard would end its connection on a message that it does not know.
+        if !answer.headers.is_empty() && self.link.knows_origin(address.conn) {
+            drop(self.send(address, &ControlMessage::Headers(answer.headers)));
+        }
+        self.answer(address, answer.response);
+    }
+
+    /// Returns the counters and gauges for `/metrics`.
+    #[must_use]
+    pub fn counts(&self) -> SessionCounts {
+        let link = self.link.counters();
+        let cluster = self.cluster.as_ref().map(|cluster| PeerCounts {
+            connected: cluster.connected().count(),
+            dropped: cluster.dropped_commands(),
+            redirects: self.router.redirects(),
+            shards: self.router.owned_shards(),
+        });
+
+        SessionCounts {
+            ingest: self.agents.ingest().counts().clone(),
+            sessions: self.agents.ingest().sessions(),
+            connections: self.connections.len(),
+            subscribers: self.feeds.subscribers().len(),
+            frames_in_flight: self.pipeline.frames_in_flight(),
+            acks: self.agents.acks_sent(),
+            acks_waiting: self.pending_acks.len(),
+            ack_ms_p99: self.pipeline.latency_ms_p99(),
+            certificates: self.enrolment.issuer.counts(),
+            handshakes_failed: link.handshakes_failed,
+            connections_refused: link.refused_full + link.refused_role,
+            storing: self.pipeline.is_storing(),
+            cluster,
+            turned_at: None,
+        }
+    }
+
+    /// Acknowledges the batches up to `turn`, or holds the acknowledgements until Redis is at `position`.
+    fn on_stored(&mut self, turn: u64, position: JournalPosition, now: Instant) {
+        // If no host needs Redis, no session's class has to be looked up.
+        let any_needs_redis = self.pending_acks.classes().any_is_copied();
+        let default_class = self.pending_acks.classes().usual;
+
+        for progress in self.pipeline.on_stored(turn, now) {
+            let class =
+                || self.agents.class(&self.connections, progress.session).unwrap_or(default_class);
+            if any_needs_redis && self.pending_acks.must_wait(class(), position) {
+                self.pending_acks.hold(position, progress);
+            } else {
+                self.acknowledge(progress);
+            }
+        }
+    }
+
+    fn acknowledge(&mut self, progress: BootProgress) {
+        if let Some(address) = self.agents.acknowledge(&mut self.connections, progress) {
+            self.flush(address);
+        }
+    }
+
+    /// Asks for the renewals that are due, and disconnects clients with expired or revoked certificates.
+    fn check_certificates(&mut self, now: Instant, now_s: u64) {
+        self.enrolment.renew_own(&mut self.link, now_s);
+
+        while let Some(DueRenewal { holder, action }) = self.enrolment.issuer.poll_due(now_s) {
+            let sent = match action {
+                RenewalAction::Ask => self.send(holder, &ControlMessage::RenewDue),
+                RenewalAction::Close => Err(DistrustReason::Expired.to_string()),
+            };
+            if let Err(why) = sent {
+                self.disconnect(holder.conn, &why, now);
+            }
+        }
+
+        // Revocations are rare, so the connections are only gone through after a new one.
+        if self.enrolment.poll_revocations() {
+            for conn in self.connections.ids() {
+                if self.enrolment.check_revoked(&self.connections, conn) {
+                    self.disconnect(conn, REVOKED, now);
+                }
+            }
+        }
+    }
+
+    /// Sends an operator's question to a host's agent.
+    fn ask_host(&mut self, question: HostQuestion) -> Result<(), String> {
+        let HostQuestion { host, id, what } = question;
+        let address =
+            self.agents.address_of_host(host).ok_or("the host is not connected to this broker")?;
+        if self.link.knows_fleet_config(address.conn) {
+            return self.send(address, &ControlMessage::Ask { id, what });
+        }
+
+        // The older protocol only has the request for a burst, and no reply to it.
+        if what != HostQuestionKind::Burst {
+            return Err("its agent is too old to be asked".to_owned());
+        }
+        let sent = self.send(address, &ControlMessage::Burst);
+        self.registry.managed().answer(id, Ok(OLD_AGENT_BURST_ANSWER.to_owned()));
+        sent
+    }
+}
+
+impl fmt::Debug for SessionServer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SessionServer").field("link", &self.link).finish_non_exhaustive()
+    }
+}
+
+const OLD_AGENT_BURST_ANSWER: &str = "asked for the last minute and the next ten seconds, which it has if its \
+    flight recorder is on";

@@ -1,0 +1,399 @@
+//! Dispatches what arrives: the link's events, and messages by the kind of their connection.
+//!
+//! ```text
+//! read ──▶ on_frame ────▶ agents │ feeds │ control plane
+//!      └─▶ on_control ──▶ on_agent_message │ on_viz_message │ on_peer_message │ on_enrol_message
+//! ```
+//!
+//! An error from a handler closes the connection, and its text is the reason that the other end sees.
+
+use super::{IncomingRequest, SessionServer};
+use crate::api::response;
+use crate::certificates::{EnrolmentRequest, seconds};
+use crate::ingest::HostClock;
+use crate::remote_config::RunningConfig;
+use crate::sessions::agreements::JoiningBroker;
+use crate::sessions::stream::{StreamAddress, StreamEnd, StreamRole, StreamState};
+use crate::trust::REVOKED;
+use bytes::Bytes;
+use std::time::Instant;
+use strobe_wire::ids::HostId;
+use strobe_wire::link::{Alpn, DistrustReason, LinkEvent, ReceiveProgress};
+use strobe_wire::message::{ControlMessage, Hello, IncomingMessage};
+
+impl SessionServer {
+    pub(super) fn on_link_event(&mut self, event: LinkEvent, now: Instant) {
+        match event {
+            LinkEvent::Connected { conn, alpn, subject, expires_s, remote } => {
+                if let Some(cluster) = &mut self.cluster
+                    && cluster.on_connected(
+                        &mut self.link,
+                        &mut self.connections,
+                        conn,
+                        subject,
+                        now,
+                    )
+                {
+                    return;
+                }
+
+                // The TLS handshake knows nothing of revocations.
+                self.connections.add(conn, alpn, subject, expires_s);
+                if self.enrolment.check_revoked(&self.connections, conn) {
+                    self.disconnect(conn, REVOKED, now);
+                }
+
+                self.connections.set_source(conn, remote.ip());
+                self.refuse_untrusted_dashboard(conn, now);
+            }
+            LinkEvent::Opened { conn, stream } => {
+                // An earlier event of this turn may have closed the connection.
+                if self.connections.connection(conn).is_ok() {
+                    let state = StreamState::new(StreamRole::Unassigned);
+                    self.connections.add_stream(StreamAddress { conn, stream }, state);
+                }
+            }
+            LinkEvent::Readable { conn, stream } => {
+                self.connections.mark_readable(StreamAddress { conn, stream });
+            }
+            LinkEvent::Writable { conn, stream } => self.flush(StreamAddress { conn, stream }),
+            LinkEvent::Room { .. } => {}
+            LinkEvent::Closed { conn, why } => {
+                self.agents.on_connection_closed(&self.connections, conn, &why);
+                self.forget_connection(conn);
+                if let Some(cluster) = &mut self.cluster {
+                    cluster.on_closed(conn, now);
+                }
+            }
+        }
+    }
+
+    /// Reads a bounded amount from a stream, and handles every complete message.
+    pub(super) fn read(
+        &mut self,
+        address: StreamAddress,
+        now: Instant,
+        now_ms: i64,
+        on_request: &mut dyn FnMut(IncomingRequest),
+    ) {
+        // Bytes that are left in the transport use up the agent's flow control credit, which stops it.
+        let Ok(connection) = self.connections.connection(address.conn) else { return };
+        let is_blocked =
+            self.pipeline.is_full() || self.pending_acks.blocks(&self.connections, address);
+        if is_blocked && connection.alpn == Alpn::Agent {
+            return self.connections.park(address);
+        }
+        if self.router.is_leaving(&self.connections, address) {
+            return;
+        }
+
+        let Ok(stream) = self.connections.stream_mut(address) else { return };
+        let received = self.link.recv(address.conn, address.stream, &mut stream.reader);
+
+        // Handling a message may close the stream, or make it the replay of a host that is leaving.
+        while !self.router.is_leaving(&self.connections, address) {
+            let Ok(stream) = self.connections.stream_mut(address) else { return };
+            let handled = match stream.reader.pull() {
+                Ok(Some(IncomingMessage::Frame(bytes))) => {
+                    self.on_frame(address, bytes, now, now_ms)
+                }
+                Ok(Some(IncomingMessage::Control(message))) => {
+                    self.on_control(address, *message, now, now_ms, on_request)
+                }
+                Ok(None) => break,
+                Err(why) => Err(why.to_string()),
+            };
+            if let Err(why) = handled {
+                return self.on_bad_message(address, &why, now);
+            }
+        }
+
+        // The end of a stream is acted on only now, after the messages that came before it.
+        match received {
+            Ok(ReceiveProgress::More) => self.connections.mark_readable(address),
+            Ok(ReceiveProgress::Blocked) => {}
+            Ok(ReceiveProgress::Finished) => self.on_finished(address),
+            Err(_) => self.forget_stream(address),
+        }
+    }
+
+    fn on_frame(
+        &mut self,
+        address: StreamAddress,
+        bytes: Bytes,
+        now: Instant,
+        now_ms: i64,
+    ) -> Result<(), String> {
+        let connection = self.connections.connection(address.conn)?;
+        let stream = self.connections.stream(address)?;
+        if connection.alpn != Alpn::Peer {
+            return self.agents.on_frame(&mut self.pipeline, stream, bytes, now_ms);
+        }
+
+        if matches!(stream.role, StreamRole::PeerFeed { .. }) {
+            self.feeds.on_peer_frame(bytes);
+            return Ok(());
+        }
+
+        // On a peer's other streams, the same framing carries the control plane's messages. The sender is
+        // taken from the certificate, in which a broker outside any cluster has the id 0.
+        let from = connection.subject.and_then(|subject| u64::try_from(subject.host.0).ok());
+        let from = from
+            .filter(|&id| id != 0)
+            .ok_or("this broker's certificate names no broker of a cluster")?;
+        let cluster = self.cluster.as_mut().ok_or("this broker belongs to no cluster")?;
+        cluster.on_plane_bytes(&mut self.link, address, from, bytes, now);
+        Ok(())
+    }
+
+    fn on_control(
+        &mut self,
+        address: StreamAddress,
+        message: ControlMessage,
+        now: Instant,
+        now_ms: i64,
+        on_request: &mut dyn FnMut(IncomingRequest),
+    ) -> Result<(), String> {
+        let now_s = seconds(now_ms);
+        let connection = self.connections.connection(address.conn)?;
+        let alpn = connection.alpn;
+        let is_expired = connection.expires_s < now_s;
+
+        // These two begin a long-lived stream, on which the client is asked to renew its certificate.
+        let is_long_lived = matches!(
+            (alpn, &message),
+            (Alpn::Agent, ControlMessage::Hello(_)) | (Alpn::Viz, ControlMessage::Subscribe)
+        );
+        if is_long_lived {
+            self.enrolment.watch(connection, address, now_s)?;
+        }
+
+        match (alpn, message) {
+            (Alpn::Agent | Alpn::Viz, ControlMessage::Renew { csr }) => {
+                let signed = self.enrolment.renew(connection, address, &csr, now_s)?;
+                self.send(address, &signed)
+            }
+
+            // A client whose certificate has expired may wait to be asked to renew it, and nothing else.
+            _ if is_expired && is_long_lived => Ok(()),
+            (Alpn::Viz, ControlMessage::Origin(_)) if is_expired => Ok(()),
+            (Alpn::Viz, ControlMessage::ApiRequest(_)) if is_expired => {
+                let why = DistrustReason::Expired.to_string();
+                self.answer(address, response::error(503, "unavailable", &why));
+                Ok(())
+            }
+            (Alpn::Agent | Alpn::Viz, _) if is_expired => Err(DistrustReason::Expired.to_string()),
+
+            (Alpn::Agent, message) => self.on_agent_message(address, message, now, now_ms),
+            (Alpn::Viz, message) => self.on_viz_message(address, message, on_request),
+            (Alpn::Peer, message) => self.on_peer_message(address, message, on_request),
+            (Alpn::Enrol, message) => self.on_enrol_message(address, message, now_ms),
+        }
+    }
+
+    fn on_agent_message(
+        &mut self,
+        address: StreamAddress,
+        message: ControlMessage,
+        now: Instant,
+        now_ms: i64,
+    ) -> Result<(), String> {
+        let stream = self.connections.stream_mut(address)?;
+
+        match message {
+            // These three precede the hello, and are kept with the stream until there is a session.
+            ControlMessage::Resume { acknowledged_seq, silent } => {
+                stream.resume.acknowledged_seq = acknowledged_seq;
+                stream.resume.silent_broker = silent;
+            }
+            ControlMessage::Spooled { first_seq, last_seq } => {
+                stream.resume.spooled = Some(first_seq..=last_seq);
+            }
+            ControlMessage::Clock { wall_ns, boottime_ns } => {
+                let broker_ns = now_ms.saturating_mul(1_000_000);
+                stream.resume.clock = Some(HostClock { wall_ns, boottime_ns, broker_ns });
+            }
+
+            ControlMessage::Hello(hello) => self.route_hello(address, hello, now, now_ms)?,
+            ControlMessage::Replay => {
+                let default_class = self.pending_acks.classes().usual;
+                self.agents.begin_replay(&mut self.connections, address, default_class)?;
+            }
+            ControlMessage::Schema(schema) => {
+                self.agents.on_schema(&mut self.pipeline, stream.session()?, schema)?;
+            }
+            ControlMessage::Configured {
+                running: version,
+                proven,
+                refused,
+                why,
+                locked,
+                digest,
+            } => {
+                let session = stream.session()?;
+                let sender = self.agents.ingest().sender(session).ok_or("no session")?;
+                let report = RunningConfig { managed: true, version, proven, refused, why, locked };
+
+                self.rollout.on_configured(session, &report, digest, now);
+                self.rollout.judge_trial(&self.registry, sender, &report);
+                self.registry.managed().tell(sender.host, report);
+            }
+            ControlMessage::Answer { id, good, text } => {
+                let host = self.connections.subject(address.conn).ok_or("no certificate")?.host;
+                let answer = if good { Ok(text) } else { Err(text) };
+                self.registry.managed().answer_from(host, id, answer);
+            }
+            _ => return Err(MISPLACED.to_owned()),
+        }
+        Ok(())
+    }
+
+    /// Opens the live session of a host that belongs to this broker, and sends `Welcome`.
+    pub(super) fn welcome(
+        &mut self,
+        address: StreamAddress,
+        hello: &Hello,
+        now: Instant,
+        now_ms: i64,
+    ) -> Result<(), String> {
+        let admitted =
+            self.agents.admit(&mut self.link, &self.connections, address.conn, hello, now_ms)?;
+        if let Some(conn) = admitted.displaced {
+            self.disconnect(conn, "another session of this host took its place", now);
+        }
+
+        let class = self.pending_acks.classes().of(hello);
+        self.agents.register(&mut self.pipeline, admitted.session, address, hello, now_ms);
+        let stream = self.connections.stream_mut(address)?;
+        stream.role = StreamRole::Agent(admitted.session);
+        stream.class = class;
+        self.agents.resume(admitted.session, &stream.resume, self.cluster.is_some());
+
+        // An agent of the older protocol will never report its configuration, so it is listed as unmanaged.
+        if !self.link.knows_fleet_config(address.conn) {
+            self.registry.managed().tell(HostId(hello.host), RunningConfig::default());
+        }
+
+        let stored_seq = self.pending_acks.reportable_seq(class, admitted.stored_seq);
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        self.send(address, &ControlMessage::Welcome { stored_seq, version })
+    }
+
+    fn on_viz_message(
+        &mut self,
+        address: StreamAddress,
+        message: ControlMessage,
+        on_request: &mut dyn FnMut(IncomingRequest),
+    ) -> Result<(), String> {
+        let stream = self.connections.stream_mut(address)?;
+
+        match message {
+            ControlMessage::Origin(origin) => stream.origin = Some(origin),
+            ControlMessage::ApiRequest(request) => {
+                on_request(IncomingRequest::Api(address, request, stream.begin_request()?));
+            }
+            ControlMessage::Subscribe => self.feeds.add_dashboard(address, stream),
+            _ => return Err(MISPLACED.to_owned()),
+        }
+        Ok(())
+    }
+
+    fn on_peer_message(
+        &mut self,
+        address: StreamAddress,
+        message: ControlMessage,
+        on_request: &mut dyn FnMut(IncomingRequest),
+    ) -> Result<(), String> {
+        let stream = self.connections.stream_mut(address)?;
+
+        match (message, &stream.role) {
+            (ControlMessage::ApiRequest(request), _) => {
+                on_request(IncomingRequest::Peer(address, request, stream.begin_request()?));
+            }
+            (ControlMessage::ApiResponse(response), _) => {
+                self.questions.on_response(stream, response)?;
+            }
+            (ControlMessage::Subscribe, StreamRole::Unassigned) => {
+                self.feeds.add_peer(address, stream);
+            }
+            (ControlMessage::Schema(schema), StreamRole::PeerFeed { .. }) => {
+                self.feeds.on_peer_schema(schema);
+            }
+            (ControlMessage::Host(info), &StreamRole::PeerFeed { broker }) => {
+                self.feeds.on_peer_host(broker, info);
+            }
+            _ => return Err("this message is not for another broker".to_owned()),
+        }
+        Ok(())
+    }
+
+    fn on_enrol_message(
+        &mut self,
+        address: StreamAddress,
+        message: ControlMessage,
+        now_ms: i64,
+    ) -> Result<(), String> {
+        match message {
+            ControlMessage::Enrol { secret, host, role, csr } => {
+                let request = EnrolmentRequest { secret, host: HostId(host), role, csr };
+
+                // In a cluster, the local registry only has the tokens from before the cluster was formed.
+                if let Some(cluster) = &mut self.cluster
+                    && !self.registry.knows_token(&request.secret)
+                {
+                    return self.agreements.enrol(cluster, address, request, now_ms);
+                }
+
+                let answer = self.enrolment.enrol(&mut self.link, address.conn, &request, now_ms);
+                self.send_last(address, &answer)
+            }
+            ControlMessage::Join { secret, address: broker_address, disk } => {
+                let Some(cluster) = &mut self.cluster else {
+                    let why = NO_CLUSTER_TO_JOIN.to_owned();
+                    return self.send_last(address, &ControlMessage::Refused { why });
+                };
+
+                let broker = JoiningBroker { address: broker_address, disk };
+                self.agreements.join(cluster, address, &secret, broker, now_ms)
+            }
+            _ => Err(MISPLACED.to_owned()),
+        }
+    }
+
+    fn on_bad_message(&mut self, address: StreamAddress, why: &str, now: Instant) {
+        let remote = self.link.remote_text(address.conn);
+
+        // A bad spool must not interrupt the host's live frames, so only its stream is given up.
+        if self.connections.stream(address).is_ok_and(StreamState::is_replay) {
+            log::warn!("a spool from {remote} is refused: {why}");
+            self.reset_stream(address);
+        } else {
+            log::warn!("connection from {remote} closed: {why}");
+            self.disconnect(address.conn, why, now);
+        }
+    }
+
+    /// Handles the other end's finishing its half of a stream.
+    fn on_finished(&mut self, address: StreamAddress) {
+        let Ok(stream) = self.connections.stream_mut(address) else { return };
+
+        match stream.role {
+            // A request is one message, and its answer is still to come.
+            StreamRole::Request(_) => {}
+            StreamRole::Unassigned if stream.send_queue.is_empty() => self.forget_stream(address),
+            StreamRole::Unassigned => stream.end = StreamEnd::Close,
+            StreamRole::PeerQuestion { .. } | StreamRole::PeerFeed { .. } => {
+                self.forget_stream(address);
+            }
+            StreamRole::Agent(_) | StreamRole::Replay(_) | StreamRole::Subscriber(_) => {
+                // Releasing an unfinished stream resets it, which would drop what is still under way.
+                self.link.finish(address.conn, address.stream);
+                self.forget_stream(address);
+            }
+        }
+    }
+}
+
+const MISPLACED: &str = "this message is not for this kind of connection";
+const NO_CLUSTER_TO_JOIN: &str =
+    "that broker belongs to no cluster: run `strobe cluster init` there first";

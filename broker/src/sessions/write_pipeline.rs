@@ -1,0 +1,353 @@
+//! Frames on their way to the disk, as the network loop sees them.
+//!
+//! ```text
+//! push, note_activity ──▶ next batch ──take_batch──▶ submitted ──on_stored──▶ may be acknowledged
+//!                                                        └──────on_failed──▶ the agent sends it again
+//! ```
+//!
+//! What may be acknowledged is fixed when a batch is made, not when it is reported: by then ingest has
+//! accepted more frames, which are not on disk.
+
+use super::ack_latencies::AckLatencies;
+use crate::ingest::{HostBoot, Ingest, SessionId};
+use crate::live_feed::{FeedUpdate, LiveFeed};
+use crate::registry::{BootRecord, HostRegistry};
+use crate::writer::{WindowCheckpoint, WriteBatch, WriteItem};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::{Duration, Instant};
+use strobe_wire::ids::{BootId, HostId};
+
+#[derive(Debug)]
+pub(super) struct WritePipeline {
+    registry: HostRegistry,
+    live_feed: LiveFeed,
+
+    /// The next batch.
+    items: Vec<WriteItem>,
+    /// The indexes of the `items` that came from a spool.
+    replayed: BTreeSet<usize>,
+    /// Who has sent a frame since the last batch, and so is owed an acknowledgement.
+    active: BTreeSet<(HostBoot, SessionId)>,
+
+    /// Batches that the writer has not reported on, oldest first.
+    submitted: VecDeque<SubmittedTurn>,
+    last_turn: u64,
+    frames_in_flight: usize,
+    /// The writer's count of failed commits, as last reported.
+    failures: u64,
+    is_storing: bool,
+    latencies: AckLatencies,
+
+    /// Hosts whose sequence windows belong in the next checkpoint.
+    changed_hosts: BTreeSet<HostId>,
+    /// The writer's count of checkpoints that it did not save, as last reported.
+    unsaved_checkpoints: u64,
+    checkpoint_at: Instant,
+}
+
+/// What is remembered of a batch while the writer has it.
+#[derive(Debug)]
+struct SubmittedTurn {
+    number: u64,
+    submitted_at: Instant,
+    /// The writer's count of failed commits, as it was known when the batch was made.
+    failures: u64,
+    frames: usize,
+    progress: Vec<BootProgress>,
+}
+
+/// How far the frames of one boot are on disk once a batch is.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BootProgress {
+    pub(super) host: HostId,
+    pub(super) boot: BootId,
+    pub(super) session: SessionId,
+    /// The last sequence number without a hole since the boot's first frame.
+    pub(super) through: u64,
+    /// The same since the session's first frame. This is what the agent is told.
+    pub(super) acknowledged: u64,
+}
+
+impl WritePipeline {
+    pub(super) fn new(
+        ingest: &Ingest,
+        registry: HostRegistry,
+        live_feed: LiveFeed,
+        now: Instant,
+    ) -> Self {
+        // Windows that were rebuilt from the log have to be saved before that log is deleted.
+        let changed_hosts = ingest.windows().map(|(host, ..)| host).collect();
+
+        Self {
+            registry,
+            live_feed,
+            items: Vec::new(),
+            replayed: BTreeSet::new(),
+            active: BTreeSet::new(),
+            submitted: VecDeque::new(),
+            last_turn: 0,
+            frames_in_flight: 0,
+            failures: 0,
+            is_storing: true,
+            latencies: AckLatencies::new(now),
+            changed_hosts,
+            unsaved_checkpoints: 0,
+            checkpoint_at: now + CHECKPOINT_EVERY,
+        }
+    }
+
+    /// Adds an item to the next batch.
+    pub(super) fn push(&mut self, item: WriteItem) {
+        self.items.push(item);
+    }
+
+    /// Adds a frame from a spool, which is stored but not shown live.
+    pub(super) fn push_replayed(&mut self, item: WriteItem) {
+        self.replayed.insert(self.items.len());
+        self.items.push(item);
+    }
+
+    /// Notes that a session is to be acknowledged when the next batch is stored.
+    pub(super) fn note_activity(&mut self, sender: HostBoot, session: SessionId) {
+        self.active.insert((sender, session));
+    }
+
+    /// Returns the hosts that have sent a frame since the last batch.
+    pub(super) fn active_hosts(&self) -> impl Iterator<Item = HostId> {
+        self.active.iter().map(|(sender, _)| sender.host)
+    }
+
+    /// Returns the sessions with frames that are not known to be on disk, some of them repeatedly.
+    pub(super) fn unsettled_sessions(&self) -> impl Iterator<Item = SessionId> {
+        let submitted = self.submitted.iter().flat_map(|turn| &turn.progress);
+        self.active
+            .iter()
+            .map(|(_, session)| *session)
+            .chain(submitted.map(|progress| progress.session))
+    }
+
+    /// Closes the next batch and shows it to subscribers. Call it once a turn.
+    pub(super) fn take_batch(
+        &mut self,
+        ingest: &Ingest,
+        now: Instant,
+        now_ms: i64,
+    ) -> Option<WriteBatch> {
+        self.latencies.rotate(now);
+
+        // Items that are held back here go with a later batch.
+        let is_empty = self.items.is_empty() && self.active.is_empty();
+        if is_empty || TURNS_MAX <= self.submitted.len() || self.awaits_failure_reports() {
+            return None;
+        }
+
+        // Every frame in the windows is now in this batch or in an earlier one, so what they say now may
+        // be acknowledged when this batch is stored.
+        let active = std::mem::take(&mut self.active);
+        let mut progress = Vec::with_capacity(active.len());
+        for (HostBoot { host, boot }, session) in active {
+            self.registry.seen(host, now_ms);
+            self.changed_hosts.insert(host);
+            let through = ingest.through(host, boot);
+            let acknowledged = ingest.through_of(session, host, boot);
+            progress.push(BootProgress { host, boot, session, through, acknowledged });
+        }
+
+        // Subscribers see frames before they are on disk: a live view promises nothing, and a commit's
+        // 20 ms would be most of its delay. A frame that fails to be stored is sent, and seen, again.
+        let items = std::mem::take(&mut self.items);
+        let replayed = std::mem::take(&mut self.replayed);
+        self.publish(&items, &replayed);
+
+        let frames = items.iter().filter_map(WriteItem::frame_bytes).count();
+        self.frames_in_flight += frames;
+        self.last_turn += 1;
+        let (number, failures) = (self.last_turn, self.failures);
+        self.submitted.push_back(SubmittedTurn {
+            number,
+            submitted_at: now,
+            failures,
+            frames,
+            progress,
+        });
+        Some(WriteBatch { turn: number, failures, items })
+    }
+
+    /// Retires every batch up to `turn`. Returns what may be acknowledged as far as the disk is concerned.
+    pub(super) fn on_stored(
+        &mut self,
+        turn: u64,
+        now: Instant,
+    ) -> impl Iterator<Item = BootProgress> + use<> {
+        // Acknowledgements are cumulative, so a later batch's progress replaces an earlier one's.
+        let mut newest = BTreeMap::new();
+        while let Some(stored) = self.submitted.front().filter(|oldest| oldest.number <= turn) {
+            self.frames_in_flight -= stored.frames;
+            self.latencies.add(stored.submitted_at, now, stored.frames);
+            newest.extend(
+                stored
+                    .progress
+                    .iter()
+                    .map(|progress| ((progress.session, progress.boot), *progress)),
+            );
+            self.submitted.pop_front();
+        }
+
+        newest.into_values()
+    }
+
+    /// Retires a batch that was not stored. Returns the progress that it would have made.
+    pub(super) fn on_failed(&mut self, turn: u64, failures: u64) -> Vec<BootProgress> {
+        self.failures = failures;
+
+        let index = self.submitted.iter().position(|submitted| submitted.number == turn);
+        let Some(failed) = index.and_then(|index| self.submitted.remove(index)) else {
+            return Vec::new();
+        };
+        self.frames_in_flight -= failed.frames;
+        failed.progress
+    }
+
+    /// Includes the host's windows in the next checkpoint.
+    pub(super) fn mark_changed(&mut self, host: HostId) {
+        self.changed_hosts.insert(host);
+    }
+
+    /// Returns when the next checkpoint is due.
+    pub(super) fn timeout(&self) -> Instant {
+        self.checkpoint_at
+    }
+
+    /// Returns a checkpoint if one is due. Call it after [`Self::take_batch`].
+    pub(super) fn poll_checkpoint(
+        &mut self,
+        ingest: &Ingest,
+        now: Instant,
+    ) -> Option<WindowCheckpoint> {
+        if now < self.checkpoint_at {
+            return None;
+        }
+
+        self.checkpoint_at = now + CHECKPOINT_EVERY;
+        self.take_checkpoint(ingest)
+    }
+
+    pub(super) fn take_checkpoint(&mut self, ingest: &Ingest) -> Option<WindowCheckpoint> {
+        // The windows include frames that `take_batch` has held back. Saved ahead of those, they would make
+        // them count as stored after a crash.
+        if !self.items.is_empty() || self.awaits_failure_reports() {
+            return None;
+        }
+
+        // The registry replaces a host's record as a whole, so all of its boots are included.
+        let changed = std::mem::take(&mut self.changed_hosts);
+        let mut hosts: BTreeMap<HostId, Vec<BootRecord>> = BTreeMap::new();
+        for (host, boot, window) in ingest.windows() {
+            if changed.contains(&host) {
+                hosts.entry(host).or_default().push(BootRecord::of(boot, window));
+            }
+        }
+
+        let hosts = hosts.into_iter().collect();
+        Some(WindowCheckpoint { failures: self.failures, unkept: self.unsaved_checkpoints, hosts })
+    }
+
+    /// Puts the hosts of a checkpoint that was not saved into the next one.
+    pub(super) fn on_checkpoint_unsaved(&mut self, unsaved_checkpoints: u64, hosts: Vec<HostId>) {
+        self.unsaved_checkpoints = unsaved_checkpoints;
+        self.changed_hosts.extend(hosts);
+    }
+
+    pub(super) fn set_storing(&mut self, is_storing: bool) {
+        self.is_storing = is_storing;
+    }
+
+    pub(super) fn is_storing(&self) -> bool {
+        self.is_storing
+    }
+
+    /// Returns whether agents must not be read for now.
+    pub(super) fn is_full(&self) -> bool {
+        !self.is_storing || FRAMES_IN_FLIGHT_MAX <= self.frames_in_flight + self.items.len()
+    }
+
+    /// Returns whether the writer could take more, whatever waits in the next batch.
+    pub(super) fn writer_has_room(&self) -> bool {
+        self.is_storing && self.frames_in_flight < FRAMES_IN_FLIGHT_MAX
+    }
+
+    pub(super) fn frames_in_flight(&self) -> usize {
+        self.frames_in_flight
+    }
+
+    pub(super) fn latency_ms_p99(&self) -> Option<u64> {
+        self.latencies.p99_ms()
+    }
+
+    /// Returns whether batches from before the last failure are still unreported. All of them fail, and
+    /// until the writer has named their frames, the windows claim frames that are not stored.
+    fn awaits_failure_reports(&self) -> bool {
+        self.submitted.front().is_some_and(|turn| turn.failures != self.failures)
+    }
+
+    fn publish(&self, items: &[WriteItem], replayed: &BTreeSet<usize>) {
+        let has_subscribers = self.live_feed.is_heard();
+        let mut updates = Vec::new();
+        for (index, item) in items.iter().enumerate() {
+            match item {
+                // The feed keeps schemas for later subscribers, and announces each before its first row.
+                WriteItem::Schema(schema) => _ = self.live_feed.schema(schema),
+                // Frames from a spool are history, which dashboards get by a query.
+                WriteItem::Frame(..) | WriteItem::Opened(..)
+                    if has_subscribers && !replayed.contains(&index) =>
+                {
+                    updates.extend(item.frame_bytes().cloned().map(FeedUpdate::Frame));
+                }
+                WriteItem::Host(_) | WriteItem::Frame(..) | WriteItem::Opened(..) => {}
+            }
+        }
+
+        if !updates.is_empty() {
+            self.live_feed.publish(&updates);
+        }
+    }
+}
+
+/// The most batches that the writer may have at once. Further turns are gathered into one batch.
+pub const TURNS_MAX: usize = 1024;
+/// Frames with the writer and not on disk: 64 MiB at 1 KiB each. Beyond this, agents are not read.
+const FRAMES_IN_FLIGHT_MAX: usize = 65_536;
+const CHECKPOINT_EVERY: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::durability::Durability;
+    use crate::run::clock::monotonic;
+    use bytes::Bytes;
+
+    /// A checkpoint once overtook frames that were held back. After a crash they counted as stored.
+    #[test]
+    fn no_checkpoint_overtakes_frames_that_are_held_back() {
+        let dir = std::env::temp_dir().join(format!("strobe-pipeline-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).unwrap();
+        let registry = HostRegistry::load(&dir).unwrap().registry;
+        let (mut ingest, now) = (Ingest::default(), monotonic());
+        let mut pipeline = WritePipeline::new(&ingest, registry, LiveFeed::default(), now);
+        let sender = HostBoot { host: HostId(7), boot: BootId(1) };
+
+        for (seq, outstanding) in (1..).zip(0..=TURNS_MAX) {
+            ingest.known(sender.host, sender.boot, seq, seq);
+            pipeline.note_activity(sender, SessionId(1));
+            pipeline.push(WriteItem::Frame(Bytes::new(), Durability::Wal));
+            assert_eq!(pipeline.take_batch(&ingest, now, 0).is_some(), outstanding < TURNS_MAX);
+        }
+        let early = pipeline.take_checkpoint(&ingest);
+        assert!(early.is_none(), "{early:?}");
+
+        assert_eq!(pipeline.on_stored(1, now).count(), 1);
+        assert!(pipeline.take_batch(&ingest, now, 0).is_some());
+        assert_eq!(pipeline.take_checkpoint(&ingest).unwrap().hosts.len(), 1);
+        std::fs::remove_dir_all(dir).unwrap();
+    }
+}

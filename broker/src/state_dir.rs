@@ -1,0 +1,209 @@
+//! Creates and locks the state directory, checks its version, and loads its secrets.
+//!
+//! ```text
+//! lock            held (flock) while a broker runs
+//! version         what wrote this directory
+//! keyring         the wrapped data keys, if the directory is encrypted
+//! ca/             the fleet's certificate authority
+//! link.secret     survives restarts, so that peers learn of a restart at once
+//! registry.redb   hosts, windows, tokens
+//! cluster.redb    what this broker promised to its cluster, if it is in one
+//! store/          log and segments
+//! control.sock    the socket for the operator's commands
+//! ```
+
+use nix::fcntl::{Flock, FlockArg};
+use std::fs::{DirBuilder, File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use strobe_wire::at_rest;
+use strobe_wire::pki::{CertificateAuthority, PkiError, write_private};
+
+/// The lock on a state directory, held until this is dropped.
+#[derive(Debug)]
+pub(crate) struct StateDir {
+    _lock: Flock<File>,
+}
+
+/// Why a state directory cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum DirError {
+    /// A file operation failed.
+    #[error("cannot {doing} {}: {source}; is the directory writable by this user?", path.display())]
+    Io {
+        /// What was being done.
+        doing: &'static str,
+        /// The file or folder concerned.
+        path: PathBuf,
+        /// The system's error.
+        source: io::Error,
+    },
+    /// Another process holds the lock.
+    #[error(
+        "{} is in use by another broker (or `strobe up`); stop it, or choose another --dir",
+        path.display()
+    )]
+    Locked {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// Another version wrote it.
+    #[error(
+        "{} was written by {found:?}, and this is {VERSION:?}; use the version that wrote it, or \
+         another --dir",
+        path.display()
+    )]
+    Version {
+        /// The directory.
+        path: PathBuf,
+        /// What its version file says.
+        found: String,
+    },
+    /// The certificate authority cannot be loaded or saved.
+    #[error(transparent)]
+    Pki(#[from] PkiError),
+}
+
+impl StateDir {
+    /// Makes and locks `dir`.
+    pub(crate) fn open(dir: &Path) -> Result<Self, DirError> {
+        let fail = |doing, path: &Path, source| DirError::Io { doing, path: path.into(), source };
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(dir)
+            .map_err(|e| fail("make", dir, e))?;
+
+        // The kernel releases a flock when its process dies, so a crash leaves no stale lock.
+        let path = dir.join("lock");
+        let file = OpenOptions::new()
+            .create(true)
+            .truncate(false)
+            .write(true)
+            .open(&path)
+            .map_err(|e| fail("open", &path, e))?;
+        let lock = Flock::lock(file, FlockArg::LockExclusiveNonblock)
+            .map_err(|_| DirError::Locked { path: dir.into() })?;
+
+        let path = dir.join("version");
+        match std::fs::read_to_string(&path) {
+            Ok(text) if [VERSION, ENCRYPTED_VERSION].contains(&text.trim_end()) => {}
+            // A mere prefix is left by a first start that ran out of disk or lost power, and is written
+            // again.
+            Ok(text) if !VERSION.starts_with(&text) => {
+                let found = text.trim_end().chars().take(80).collect();
+                return Err(DirError::Version { path: dir.into(), found });
+            }
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(fail("read", &path, error));
+            }
+            _ => {
+                let mut file = File::create(&path).map_err(|e| fail("make", &path, e))?;
+                file.write_all(format!("{VERSION}\n").as_bytes())
+                    .and_then(|()| file.sync_all())
+                    .map_err(|e| fail("write", &path, e))?;
+            }
+        }
+        Ok(Self { _lock: lock })
+    }
+}
+
+/// Returns whether the version file says that the directory is encrypted.
+pub(crate) fn is_encrypted(dir: &Path) -> bool {
+    std::fs::read_to_string(dir.join("version"))
+        .is_ok_and(|text| text.trim_end() == ENCRYPTED_VERSION)
+}
+
+/// Changes the version file, so that programs which know no encryption refuse the directory.
+pub(crate) fn mark_encrypted(dir: &Path) -> io::Result<()> {
+    let new = dir.join("version.new");
+    let mut file = File::create(&new)?;
+    writeln!(file, "{ENCRYPTED_VERSION}")?;
+    file.sync_all()?;
+    std::fs::rename(new, dir.join("version"))?;
+    File::open(dir)?.sync_all()
+}
+
+/// Returns the secret from which the link derives its own, creating it at the first start.
+///
+/// It is not derived from the authority's key, which changes when the broker joins a cluster. Peers would
+/// then not accept the stateless resets that it sends after its next restart.
+pub(crate) fn link_secret(dir: &Path) -> Result<[u8; 32], DirError> {
+    let path = dir.join(LINK_SECRET);
+    match at_rest::read(&path) {
+        Ok(bytes) => {
+            if let Ok(secret) = bytes.try_into() {
+                return Ok(secret);
+            }
+        }
+        Err(source)
+            if matches!(source.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => {}
+        Err(source) => return Err(DirError::Io { doing: "read", path, source }),
+    }
+
+    // A damaged file is replaced like a missing one.
+    let mut secret = [0; 32];
+    getrandom::fill(&mut secret).map_err(|why| DirError::Io {
+        doing: "make",
+        path,
+        source: io::Error::other(why.to_string()),
+    })?;
+    write_private(dir, LINK_SECRET, &secret)?;
+    Ok(secret)
+}
+
+/// Loads the certificate authority in `dir`, creating it at the first start.
+pub(crate) fn authority(dir: &Path, now_s: u64) -> Result<CertificateAuthority, DirError> {
+    let dir = dir.join("ca");
+    if let Some(authority) = CertificateAuthority::load(&dir)? {
+        return Ok(authority);
+    }
+
+    let authority = CertificateAuthority::create(now_s)?;
+    authority.save(&dir)?;
+    Ok(authority)
+}
+
+const VERSION: &str = "strobe state 2";
+const ENCRYPTED_VERSION: &str = "strobe state 2, encrypted";
+const LINK_SECRET: &str = "link.secret";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn dir(name: &str) -> PathBuf {
+        let dir = std::env::temp_dir().join(format!("strobe-dir-{name}-{}", std::process::id()));
+        drop(std::fs::remove_dir_all(&dir));
+        dir
+    }
+
+    #[test]
+    fn a_directory_belongs_to_one() {
+        let dir = dir("lock");
+        let first = StateDir::open(&dir).unwrap();
+        assert!(matches!(StateDir::open(&dir), Err(DirError::Locked { .. })));
+        drop(first);
+        assert!(StateDir::open(&dir).is_ok());
+        std::fs::remove_dir_all(dir).unwrap();
+    }
+
+    #[test]
+    fn another_version_is_refused_by_name() {
+        let dir = dir("version");
+        drop(StateDir::open(&dir).unwrap());
+        std::fs::write(dir.join("version"), "strobe state 9\n").unwrap();
+        let said = StateDir::open(&dir).unwrap_err().to_string();
+        assert!(said.contains("strobe state 9") && said.contains("strobe state 2"), "{said}");
+        std::fs::remove_dir_all(dir).unwrap();
+    }
+
+    #[test]
+    fn the_authority_stays_the_same() {
+        let dir = dir("ca");
+        let first = authority(&dir, 1_800_000_000).unwrap().fingerprint();
+        assert_eq!(authority(&dir, 1_900_000_000).unwrap().fingerprint(), first);
+        std::fs::remove_dir_all(dir).unwrap();
+    }
+}

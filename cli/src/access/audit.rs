@@ -1,0 +1,177 @@
+//! `strobe audit`: prints this broker's log, searches those of all brokers, or verifies the chain.
+
+use crate::ask::LocalBroker;
+use crate::client::{BrokerRequest, cell, items, parse_answer, time_cell};
+use crate::output::{complain, print, table};
+use serde_json::Value;
+use std::process::ExitCode;
+use strobe_broker::api::moment_ms;
+use strobe_wire::settings::duration_ms;
+
+/// The audit log.
+#[derive(Debug, clap::Args)]
+pub(crate) struct AuditArgs {
+    #[command(flatten)]
+    to: LocalBroker,
+    /// Check that nothing in it was changed or cut off; exit code 1 if it was.
+    #[arg(long, conflicts_with = "AuditFilters")]
+    verify: bool,
+    /// So many of the last entries.
+    #[arg(long, value_name = "COUNT", default_value_t = 100)]
+    last: usize,
+    #[command(flatten)]
+    filters: AuditFilters,
+}
+
+#[derive(Debug, Default, PartialEq, clap::Args)]
+#[command(next_help_heading = "Search all brokers, newest first")]
+struct AuditFilters {
+    /// A user's name, or key:NAME.
+    #[arg(long, value_name = "NAME")]
+    who: Option<String>,
+    /// The beginning of an action, such as users or sign-in.
+    #[arg(long, value_name = "ACTION")]
+    what: Option<String>,
+    /// A text that any field contains.
+    #[arg(long, value_name = "TEXT")]
+    search: Option<String>,
+    /// Only what was refused or has failed.
+    #[arg(long)]
+    failed: bool,
+    /// From this time on: 7d, 2024-02-29 or 2024-02-29T12:30:00Z.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    since: Option<String>,
+    /// Up to this time.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    until: Option<String>,
+    /// Every entry that matches, not only the last ones.
+    #[arg(long, conflicts_with = "last")]
+    all: bool,
+    /// How to print them; by default as lines of JSON.
+    #[arg(long)]
+    format: Option<AuditFormat>,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug, clap::ValueEnum)]
+enum AuditFormat {
+    Json,
+    Table,
+    Csv,
+}
+
+/// What is left to know of a page that has been printed.
+#[derive(Default)]
+struct PrintedPage {
+    count: usize,
+    next: Option<String>,
+    warnings: Vec<String>,
+}
+
+pub(crate) fn run(args: &AuditArgs) -> Result<ExitCode, String> {
+    if args.verify {
+        return verify(&args.to);
+    }
+    if args.filters != AuditFilters::default() {
+        search(args)?;
+    } else {
+        print(&args.to.call("GET", LOCAL_LOG, &format!("last={}", args.last))?);
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn search(AuditArgs { to, last, filters, .. }: &AuditArgs) -> Result<(), String> {
+    let format = filters.format.unwrap_or(AuditFormat::Json);
+    let (mut left, mut cursor) = (if filters.all { usize::MAX } else { *last }, None);
+
+    // Each page is printed as it comes, so an export of any length takes little memory.
+    while 0 < left {
+        let text = BrokerRequest::to("audit/entries")
+            .with("who", &filters.who)
+            .with("what", &filters.what)
+            .with("search", &filters.search)
+            .with("failed", filters.failed.then_some(1))
+            .with("since", &filters.since)
+            .with("until", &filters.until)
+            .with("format", (format == AuditFormat::Csv).then_some("csv"))
+            .with("limit", [left.min(PAGE_ENTRIES)])
+            .with("cursor", &cursor)
+            .text(&to.target()?)?;
+        let page = match format {
+            // Only the first page's header is wanted.
+            AuditFormat::Csv => print_csv(&text, usize::from(cursor.is_some())),
+            _ => print_entries(&parse_answer(&text)?, format),
+        };
+
+        page.warnings.iter().for_each(|warning| complain(warning));
+        (left, cursor) = (left.saturating_sub(page.count), page.next);
+        if cursor.is_none() {
+            return Ok(());
+        }
+    }
+    complain("there are older entries; --all or --last shows more");
+    Ok(())
+}
+
+fn print_entries(answer: &Value, format: AuditFormat) -> PrintedPage {
+    let row = |entry: &Value| {
+        let [who, from, what, on, outcome] =
+            ["who", "from", "what", "on", "outcome"].map(|field| cell(&entry[field]));
+        let times = entry["count"].as_u64().map(|count| format!("{count} × ")).unwrap_or_default();
+        vec![time_cell(&entry["at_ms"]), who, from, what, on, times + &outcome]
+    };
+
+    let entries = items(&answer["entries"]);
+    if format == AuditFormat::Table {
+        let rows: Vec<_> = entries.iter().map(row).collect();
+        print(&table(&["TIME", "WHO", "FROM", "WHAT", "ON", "OUTCOME"], &rows));
+    } else {
+        entries.iter().for_each(|entry| print(&entry.to_string()));
+    }
+    PrintedPage {
+        count: entries.len(),
+        next: answer["next"].as_str().map(str::to_owned),
+        warnings: items(&answer["warnings"]).iter().map(cell).collect(),
+    }
+}
+
+fn print_csv(text: &str, lines_to_skip: usize) -> PrintedPage {
+    // The broker writes each row on one line, and only its notes about the export have no time.
+    let mut page = PrintedPage::default();
+    for (index, line) in text.lines().enumerate().skip(lines_to_skip) {
+        let note = line.trim_matches(',');
+        if let Some(rest) = note.strip_prefix("export/next,") {
+            page.next = rest.split(',').next().map(str::to_owned);
+        } else if let Some(warning) = note.strip_prefix("export/warning,,") {
+            page.warnings.push(warning.to_owned());
+        } else {
+            print(line);
+            page.count = index;
+        }
+    }
+    page
+}
+
+fn verify(to: &LocalBroker) -> Result<ExitCode, String> {
+    let answer = parse_answer(&to.call("GET", LOCAL_LOG, "verify=1")?)?;
+    let broken = items(&answer["broken"]);
+    broken.iter().for_each(|why| complain(&cell(why)));
+
+    let [entries, agreed] = ["entries", "agreed"].map(|field| answer[field].as_u64().unwrap_or(0));
+    if !broken.is_empty() {
+        print(&format!("{entries} entries, and {} places are wrong.", broken.len()));
+        return Ok(ExitCode::FAILURE);
+    }
+    print(&format!("{entries} entries, each as it was written; the brokers agreed on {agreed}."));
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Turns a time, a day in UTC or an age into Unix seconds.
+fn parse_time(text: &str) -> Result<String, &'static str> {
+    let ago = || crate::up::wall_ms().checked_sub_unsigned(duration_ms(text).ok()?);
+    let time_ms = moment_ms(text).or_else(|| moment_ms(&format!("{text}T00:00:00Z"))).or_else(ago);
+    let time_ms = time_ms.ok_or("expected 7d, 2024-02-29 or 2024-02-29T12:30:00Z")?.max(0);
+    Ok(format!("{}.{:03}", time_ms / 1000, time_ms % 1000))
+}
+
+const LOCAL_LOG: &str = "/api/strobe/v1/audit";
+const PAGE_ENTRIES: usize = 1_000;

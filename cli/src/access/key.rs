@@ -1,0 +1,80 @@
+//! `strobe key`: the keys by which programs are let in.
+
+use super::rights::{RightsArgs, describe};
+use crate::ask::BrokerTarget;
+use crate::client::{BrokerRequest, ListingArgs, cell, items, time_cell};
+use crate::output::{complain, table};
+use clap::builder::NonEmptyStringValueParser;
+use serde_json::Value;
+
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum KeyCommand {
+    /// Create a key and print it. It cannot be shown again.
+    Create {
+        /// What it is for, as in grafana.
+        name: String,
+        #[command(flatten)]
+        rights: RightsArgs,
+        /// How long it is good, as in 90d. Without this, until it is revoked.
+        #[arg(long = "for", value_name = "DURATION", value_parser = NonEmptyStringValueParser::new())]
+        lifetime: Option<String>,
+        #[command(flatten)]
+        to: BrokerTarget,
+    },
+    /// List the keys.
+    List(ListingArgs),
+    /// Take a key back at once.
+    Revoke {
+        /// As `strobe key list` shows it.
+        name: String,
+        #[command(flatten)]
+        to: BrokerTarget,
+    },
+}
+
+/// Runs the command. Returns the text to print.
+pub(crate) fn run(command: &KeyCommand) -> Result<String, String> {
+    match command {
+        KeyCommand::Create { name, rights, lifetime, to } => {
+            let answer = BrokerRequest::to("keys/create")
+                .with("name", [name])
+                .with("role", [&rights.role])
+                .with("only", &rights.only)
+                .with("for", lifetime)
+                .post(to)?;
+
+            // Standard output gets only the key, so that it can go straight into a file or a variable.
+            let (key, end) = (describe(&answer["key"]), expiry(&answer["key"]));
+            complain(&format!("created {key}; expires: {end}. The key is shown only this once."));
+            Ok(cell(&answer["secret"]))
+        }
+        KeyCommand::List(args) => BrokerRequest::to("keys").list(args, format_keys),
+        KeyCommand::Revoke { name, to } => {
+            BrokerRequest::to("keys/revoke").with("name", [name]).post(to)?;
+            Ok(format!("Revoked {name}."))
+        }
+    }
+}
+
+fn format_keys(answer: &Value) -> String {
+    let row = |key: &Value| {
+        let [name, role, only, by] =
+            ["name", "role", "only", "created_by"].map(|field| cell(&key[field]));
+        let [used, created] = ["used_ms", "created_ms"].map(|field| time_cell(&key[field]));
+        vec![name, role, only, expiry(key), used, created, by]
+    };
+
+    let rows: Vec<_> = items(&answer["keys"]).iter().map(row).collect();
+    if rows.is_empty() {
+        return "There are no keys. Run `strobe key create NAME --role viewer`.".to_owned();
+    }
+    table(&["NAME", "ROLE", "ONLY", "EXPIRES", "USED HERE", "CREATED", "BY"], &rows)
+}
+
+fn expiry(key: &Value) -> String {
+    match &key["expires_ms"] {
+        Value::Null => "never".to_owned(),
+        _ if key["is_expired"] == true => "expired".to_owned(),
+        time_ms => time_cell(time_ms),
+    }
+}

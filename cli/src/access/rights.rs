@@ -1,0 +1,41 @@
+//! The flags that give a user or a key its rights.
+
+use crate::client::cell;
+use clap::builder::{PossibleValue, PossibleValuesParser};
+use serde_json::Value;
+use strobe_wire::foreign;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct RightsArgs {
+    /// What is allowed.
+    #[arg(long, value_parser = role_parser())]
+    pub(super) role: String,
+    /// Allow only the series, hosts and alerts with these labels, as in 'team="shop"'.
+    #[arg(long, value_name = "MATCHERS", value_parser = parse_only)]
+    pub(super) only: Option<String>,
+}
+
+pub(super) fn role_parser() -> PossibleValuesParser {
+    PossibleValuesParser::new([
+        PossibleValue::new("viewer").help("Reads dashboards, queries and alerts"),
+        PossibleValue::new("writer").help("Sends samples by remote-write, and nothing else"),
+        PossibleValue::new("operator").help("Also silences alerts, edits rules and manages hosts"),
+        PossibleValue::new("administrator").help("Also manages users and keys"),
+    ])
+}
+
+pub(super) fn parse_only(text: &str) -> Result<String, &'static str> {
+    // The API takes an empty value for no limit, so `--only "$UNSET"` would allow everything.
+    if text.trim().is_empty() {
+        return Err("expected matchers, as in 'team=\"shop\"'");
+    }
+    Ok(text.to_owned())
+}
+
+/// Returns the name and the rights of a user or key, as the broker has recorded them.
+pub(super) fn describe(account: &Value) -> String {
+    let only = account["only"].as_str().map(|only| format!(", only {only}")).unwrap_or_default();
+    let state = if account["disabled"] == true { ", disabled" } else { "" };
+    let text = format!("{} ({}{only}{state})", cell(&account["name"]), cell(&account["role"]));
+    foreign::line(&text).into_owned()
+}

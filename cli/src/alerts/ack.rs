@@ -1,0 +1,52 @@
+//! `strobe ack`: says who looks after an alert, or takes that back.
+
+use crate::ask::BrokerTarget;
+use crate::client::{BrokerRequest, alert_count, author};
+
+/// `strobe ack`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct AckArgs {
+    #[command(flatten)]
+    to: BrokerTarget,
+    /// Ids as `strobe alerts` lists them, or a name and labels, as in HostLost instance=web1.
+    #[arg(value_name = "ALERT", required = true)]
+    alerts: Vec<String>,
+    /// What you are doing about it.
+    #[arg(long, short, value_name = "TEXT")]
+    comment: Option<String>,
+    /// How long it holds, as in 4h. Without it, until the alert ends.
+    #[arg(long = "for", value_name = "DURATION")]
+    duration: Option<String>,
+    /// Send a reminder if the alert still fires after this long.
+    #[arg(long, value_name = "DURATION")]
+    remind: Option<String>,
+    /// Who is on it. Without it, your user name.
+    #[arg(long, value_name = "NAME")]
+    by: Option<String>,
+    /// Take the acknowledgement back.
+    #[arg(long, conflicts_with_all = ["comment", "duration", "remind"])]
+    undo: bool,
+}
+
+/// Runs the command. Returns the text to print.
+pub(crate) fn run(args: &AckArgs) -> Result<String, String> {
+    let is_id =
+        |word: &String| word.len() == 16 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let (ids, matchers): (Vec<_>, Vec<_>) = args.alerts.iter().cloned().partition(is_id);
+
+    let answer = BrokerRequest::to(if args.undo { "alerts/unack" } else { "alerts/ack" })
+        .with("fingerprint", ids)
+        .with_matchers(&matchers)
+        .with("by", author(args.by.as_deref()))
+        .with("comment", &args.comment)
+        .with("duration", &args.duration)
+        .with("remind", &args.remind)
+        .post(&args.to)?;
+
+    Ok(match args.undo {
+        true => {
+            format!("Took back the acknowledgement of {}.", alert_count(&answer["unacknowledged"]))
+        }
+        false => format!("Acknowledged {}.", alert_count(&answer["acknowledged"])),
+    })
+}

@@ -1,0 +1,28 @@
+//! `strobe alerts apply|reload|resume`: change the routing and the rule files of a running broker.
+
+use crate::ask::LocalBroker;
+use std::path::PathBuf;
+
+/// `strobe alerts apply`.
+#[derive(Debug, clap::Args)]
+pub(super) struct RoutingApplyArgs {
+    /// An alertmanager.yml. The templates that it names are sent along.
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    #[command(flatten)]
+    broker: LocalBroker,
+}
+
+pub(super) fn apply(args: &RoutingApplyArgs) -> Result<String, String> {
+    // The files are read here, since the broker's user may not be allowed to.
+    let body = strobe_broker::routing_request_body(&args.file)?;
+    args.broker.call_with_body("POST", "/api/strobe/v1/alerts/apply", "", &body)
+}
+
+pub(super) fn reload(broker: &LocalBroker) -> Result<String, String> {
+    broker.call("POST", "/api/strobe/v1/alerts/reload", "")
+}
+
+pub(super) fn resume(broker: &LocalBroker) -> Result<String, String> {
+    broker.call("POST", "/api/strobe/v1/alerts/resume", "")
+}

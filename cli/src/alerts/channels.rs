@@ -1,0 +1,106 @@
+//! `strobe alerts channels`, `log`, `test` and `oncall`: who is told, and whether the messages arrive.
+
+use crate::ask::BrokerTarget;
+use crate::client::{
+    BrokerRequest, ListingArgs, NOBODY_IS_TOLD, cell, items, labels_cell, partial_table, time_cell,
+};
+use crate::output::table;
+use serde_json::Value;
+use strobe_wire::foreign;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct DeliveryLogArgs {
+    #[command(flatten)]
+    listing: ListingArgs,
+    /// Only this channel, as in ops/email/0.
+    channel: Option<String>,
+    /// The most attempts to list.
+    #[arg(long, value_name = "COUNT", default_value_t = 100)]
+    limit: usize,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct ChannelTestArgs {
+    #[command(flatten)]
+    to: BrokerTarget,
+    /// The channel, as in ops/email/0, or a receiver that has only one.
+    channel: String,
+}
+
+pub(super) fn list(args: &ListingArgs) -> Result<String, String> {
+    let row = |channel: &Value| {
+        let last = &channel["last"];
+        let settings = ["id", "destination", "queued"].map(|key| cell(&channel[key]));
+        [settings, [time_cell(&last["at_ms"]), cell(&last["status"]), cell(&last["answer"])]]
+            .concat()
+    };
+
+    BrokerRequest::to("channels").list(args, |answer| {
+        let rows: Vec<_> = items(&answer["channels"]).iter().map(row).collect();
+        match rows.is_empty() {
+            true if answer["has_routing"] == false => NOBODY_IS_TOLD.to_owned(),
+            true => "No receiver has a channel, so nobody is told of alerts.".to_owned(),
+            false => table(&["CHANNEL", "TO", "QUEUED", "LAST ATTEMPT", "STATUS", "ANSWER"], &rows),
+        }
+    })
+}
+
+pub(super) fn log(args: &DeliveryLogArgs) -> Result<String, String> {
+    let head = ["TIME", "CHANNEL", "GROUP", "FIRING", "RESOLVED", "ATTEMPT", "STATUS", "ANSWER"];
+    let row = |entry: &Value| {
+        let mut row = vec![
+            time_cell(&entry["at_ms"]),
+            cell(&entry["channel"]),
+            labels_cell(&entry["group_labels"], &[]),
+        ];
+        row.extend(
+            ["firing", "resolved", "attempt", "status", "answer"].map(|key| cell(&entry[key])),
+        );
+        row
+    };
+
+    let request = BrokerRequest::to("channels/log")
+        .with("channel", &args.channel)
+        .with("limit", [args.limit]);
+    request.list(&args.listing, |answer| {
+        let rows: Vec<_> = items(&answer["entries"]).iter().map(row).collect();
+        match answer["total"] == 0 {
+            true => "The log is empty.".to_owned(),
+            false => partial_table(&head, &rows, &answer["total"]),
+        }
+    })
+}
+
+pub(super) fn test(args: &ChannelTestArgs) -> Result<String, String> {
+    let outcome =
+        BrokerRequest::to("channels/test").with("channel", [&args.channel]).post(&args.to)?;
+
+    // The answer is another server's text, which must not steer the terminal.
+    let answer = foreign::line(&cell(&outcome["answer"])).into_owned();
+    match outcome["status"].as_str() {
+        Some("delivered") => Ok(format!("The test message was delivered: {answer}")),
+        Some("unanswered") => {
+            Err(format!("the test message was sent, and may not have arrived: {answer}"))
+        }
+        _ => Err(format!("the test message was not delivered: {answer}")),
+    }
+}
+
+pub(super) fn on_call(args: &ListingArgs) -> Result<String, String> {
+    let row = |rota: &Value| {
+        vec![
+            cell(&rota["name"]),
+            cell(&rota["receiver"]),
+            time_cell(&rota["until_ms"]),
+            cell(&rota["next"]),
+        ]
+    };
+
+    BrokerRequest::to("oncall").list(args, |answer| {
+        let rows: Vec<_> = items(&answer["rotas"]).iter().map(row).collect();
+        match rows.is_empty() {
+            true => "No rota is configured.".to_owned(),
+            false => table(&["ROTA", "ON CALL", "UNTIL", "NEXT"], &rows),
+        }
+    })
+}

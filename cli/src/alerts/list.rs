@@ -1,0 +1,125 @@
+//! `strobe alerts` and `strobe alerts history`: the alerts that fire, and those that have fired.
+
+use crate::client::{
+    BrokerRequest, ListingArgs, NOBODY_IS_TOLD, cell, has_operator, items, labels_cell,
+    partial_table, time_cell,
+};
+use serde_json::Value;
+use strobe_wire::foreign;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct AlertListArgs {
+    #[command(flatten)]
+    listing: ListingArgs,
+    /// Only alerts with these labels, as in severity=critical or 'instance=~"web.*"'.
+    #[arg(value_name = "MATCHER", value_parser = parse_matcher)]
+    matchers: Vec<String>,
+    /// Only alerts in this state.
+    #[arg(long, value_parser = ["firing", "acknowledged", "silenced", "inhibited"])]
+    state: Option<String>,
+    /// The most alert names to list, and the most alerts of each name.
+    #[arg(long, value_name = "COUNT", default_value_t = 100)]
+    limit: usize,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct AlertHistoryArgs {
+    #[command(flatten)]
+    listing: ListingArgs,
+    /// Only alerts with this name or these labels, as in HostLost or instance=web1.
+    #[arg(value_name = "MATCHER")]
+    matchers: Vec<String>,
+    /// The most alerts to list.
+    #[arg(long, value_name = "COUNT", default_value_t = 100)]
+    limit: usize,
+}
+
+pub(super) fn firing(args: &AlertListArgs) -> Result<String, String> {
+    let request = BrokerRequest::to("alerts")
+        .with_matchers(&args.matchers)
+        .with("state", &args.state)
+        .with("limit", [args.limit])
+        .with("alerts_limit", [args.limit]);
+
+    request.list(&args.listing, |answer| {
+        let alerts = items(&answer["groups"]).iter().flat_map(|group| items(&group["alerts"]));
+        let rows: Vec<_> = alerts.map(alert_row).collect();
+        let is_filtered = !args.matchers.is_empty() || args.state.is_some();
+        let mut lines = vec![match answer["total"] == 0 {
+            true if is_filtered => "No alert matches.".to_owned(),
+            true => "No alert fires.".to_owned(),
+            false => partial_table(&ALERTS_HEAD, &rows, &answer["total"]),
+        }];
+
+        // An empty list is good news only if alerting works.
+        lines.extend((answer["has_routing"] == false).then(|| NOBODY_IS_TOLD.to_owned()));
+        let warnings = items(&answer["warnings"]).iter();
+        lines.extend(warnings.map(|warning| format!("Warning: {}", foreign::line(&cell(warning)))));
+        lines.join("\n")
+    })
+}
+
+pub(super) fn history(args: &AlertHistoryArgs) -> Result<String, String> {
+    let row = |entry: &Value| {
+        let end = if entry["ends_ms"].is_null() {
+            "still firing".to_owned()
+        } else {
+            time_cell(&entry["ends_ms"])
+        };
+        let labels = labels_cell(&entry["labels"], &OWN_COLUMNS);
+        vec![
+            time_cell(&entry["starts_ms"]),
+            end,
+            cell(&entry["name"]),
+            cell(&entry["severity"]),
+            labels,
+        ]
+    };
+
+    let request = BrokerRequest::to("alerts/history")
+        .with_matchers(&args.matchers)
+        .with("limit", [args.limit]);
+    request.list(&args.listing, |answer| {
+        let rows: Vec<_> = items(&answer["entries"]).iter().map(row).collect();
+        match answer["total"] == 0 {
+            true if args.matchers.is_empty() => "The history is empty.".to_owned(),
+            true => "No alert in the history matches.".to_owned(),
+            false => partial_table(
+                &["FROM", "UNTIL", "ALERT", "SEVERITY", "LABELS"],
+                &rows,
+                &answer["total"],
+            ),
+        }
+    })
+}
+
+fn alert_row(alert: &Value) -> Vec<String> {
+    let mut state = cell(&alert["state"]);
+    if state == "acknowledged" {
+        state += &format!(" by {}", cell(&alert["ack"]["by"]));
+    }
+    if !alert["unknown_reason"].is_null() {
+        state += ", now unknown";
+    }
+
+    vec![
+        cell(&alert["fingerprint"]),
+        cell(&alert["name"]),
+        cell(&alert["severity"]),
+        state,
+        time_cell(&alert["starts_ms"]),
+        labels_cell(&alert["labels"], &OWN_COLUMNS),
+        cell(&alert["annotations"]["summary"]),
+    ]
+}
+
+/// Refuses a bare word, so that a mistyped command does not pass as a search that has found nothing.
+fn parse_matcher(word: &str) -> Result<String, String> {
+    match has_operator(word) {
+        true => Ok(word.to_owned()),
+        false => Err("it is neither a command nor a matcher such as alertname=HostLost".to_owned()),
+    }
+}
+
+const ALERTS_HEAD: [&str; 7] = ["ID", "ALERT", "SEVERITY", "STATE", "SINCE", "LABELS", "SUMMARY"];
+const OWN_COLUMNS: [&str; 2] = ["alertname", "severity"];

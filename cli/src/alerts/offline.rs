@@ -1,0 +1,52 @@
+//! `strobe alerts check|route`: what an `alertmanager.yml` means. Given a file, they need no broker.
+
+use crate::ask::{LocalBroker, percent_encode};
+use crate::up::wall_ms;
+use std::path::PathBuf;
+use strobe_broker::read_routing;
+use strobe_rules::matcher::parse_labels;
+
+/// `strobe alerts check`.
+#[derive(Debug, clap::Args)]
+pub(super) struct RoutingCheckArgs {
+    /// An alertmanager.yml. The templates that it names are checked too.
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+}
+
+/// `strobe alerts route`.
+#[derive(Debug, clap::Args)]
+pub(super) struct RouteLookupArgs {
+    /// The labels of the alert, as in alertname=HostLost severity=critical.
+    #[arg(value_name = "LABEL=VALUE", required = true)]
+    labels: Vec<String>,
+    /// Use this alertmanager.yml instead of the running broker's.
+    #[arg(long, alias = "alertmanager-config", value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    broker: LocalBroker,
+}
+
+pub(super) fn check(args: &RoutingCheckArgs) -> Result<String, String> {
+    let config = read_routing(&args.file)?;
+    let mut text = format!("{}\n{} is valid.", config.describe(wall_ms()), args.file.display());
+
+    // Warnings come last, where a long list of routes does not push them off the screen.
+    let warnings = config.warnings.iter().map(ToString::to_string);
+    for warning in warnings.chain(config.channels.template_warnings()) {
+        text += &format!("\nwarning: {}", warning.replace(char::is_control, " "));
+    }
+    Ok(text)
+}
+
+pub(super) fn route(args: &RouteLookupArgs) -> Result<String, String> {
+    let labels = parse_labels(&args.labels)?;
+    if let Some(path) = &args.config {
+        return Ok(read_routing(path)?.explain(&labels, wall_ms()).trim_end().to_owned());
+    }
+
+    let query =
+        Vec::from_iter(args.labels.iter().map(|word| format!("label={}", percent_encode(word))));
+    let answer = args.broker.call("GET", "/api/strobe/v1/alerts/route", &query.join("&"));
+    answer.map_err(|why| format!("{why} (to ask about a file, add --config FILE)"))
+}

@@ -1,0 +1,118 @@
+//! What the commands for alerting and access share: requests to the broker, and the cells of their tables.
+
+use crate::ask::{BrokerTarget, call, percent_encode, post_form};
+use serde_json::Value;
+use std::fmt::Display;
+
+/// Whom a command asks for a list, and how it prints it.
+#[derive(Debug, clap::Args)]
+pub(crate) struct ListingArgs {
+    #[command(flatten)]
+    to: BrokerTarget,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// A request to a route below `/api/strobe/v1/`.
+pub(crate) struct BrokerRequest {
+    path: String,
+    params: Vec<String>,
+}
+
+impl BrokerRequest {
+    pub(crate) fn to(route: &str) -> Self {
+        Self { path: format!("/api/strobe/v1/{route}"), params: Vec::new() }
+    }
+
+    /// Adds a parameter once for each of `values`.
+    pub(crate) fn with(mut self, name: &str, values: impl IntoIterator<Item: Display>) -> Self {
+        let values = values.into_iter().map(|value| percent_encode(&value.to_string()));
+        self.params.extend(values.map(|value| format!("{name}={value}")));
+        self
+    }
+
+    /// Adds matchers. A word without an operator is the name of an alert.
+    pub(crate) fn with_matchers(self, words: &[String]) -> Self {
+        let matchers = words.iter().map(|word| match has_operator(word) {
+            true => word.clone(),
+            false => format!("alertname={}", Value::from(word.as_str())),
+        });
+        self.with("filter", matchers)
+    }
+
+    /// Returns the text to print: the JSON itself if that was asked for, or else what `format` makes of it.
+    pub(crate) fn list(
+        &self,
+        args: &ListingArgs,
+        format: impl FnOnce(&Value) -> String,
+    ) -> Result<String, String> {
+        let answer = parse_answer(&self.text(&args.to)?)?;
+        Ok(if args.json { answer.to_string() } else { format(&answer) })
+    }
+
+    pub(crate) fn post(&self, to: &BrokerTarget) -> Result<Value, String> {
+        parse_answer(&post_form(to, &self.path, self.params.join("&"))?)
+    }
+
+    /// Returns the answer to a GET as it came.
+    pub(crate) fn text(&self, to: &BrokerTarget) -> Result<String, String> {
+        call(to, "GET", &self.path, &self.params.join("&"))
+    }
+}
+
+pub(crate) fn parse_answer(body: &str) -> Result<Value, String> {
+    serde_json::from_str(body).map_err(|why| format!("the answer is not JSON: {why}"))
+}
+
+pub(crate) fn has_operator(word: &str) -> bool {
+    word.contains('=') || word.contains("!~")
+}
+
+/// Returns the name given by `--by`, or else that of the person at the terminal.
+pub(crate) fn author(named: Option<&str>) -> Option<String> {
+    // The state directory often belongs to root, and "root" does not say who is on it.
+    let account = || Some(nix::unistd::User::from_uid(nix::unistd::getuid()).ok()??.name);
+    named.map(str::to_owned).or_else(|| std::env::var("SUDO_USER").ok()).or_else(account)
+}
+
+pub(crate) fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Formats a text or a number; `null` is empty.
+pub(crate) fn cell(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    }
+}
+
+/// Formats a time in ms since 1970; `null` is empty.
+pub(crate) fn time_cell(time_ms: &Value) -> String {
+    time_ms.as_i64().map(strobe_broker::api::moment).unwrap_or_default()
+}
+
+/// Formats labels, but for those that have columns of their own.
+pub(crate) fn labels_cell(labels: &Value, shown_elsewhere: &[&str]) -> String {
+    let labels = labels.as_object().into_iter().flatten();
+    let others = labels.filter(|(name, _)| !shown_elsewhere.contains(&name.as_str()));
+    others.map(|(name, value)| format!("{name}={}", cell(value))).collect::<Vec<_>>().join(" ")
+}
+
+/// Formats the first rows of a list of `total` entries, and says so if there are more.
+pub(crate) fn partial_table(head: &[&str], rows: &[Vec<String>], total: &Value) -> String {
+    let table = crate::output::table(head, rows);
+    match *total == rows.len() {
+        true => table,
+        false => format!("{table}\n{} of {total} are shown; --limit shows more.", rows.len()),
+    }
+}
+
+/// Returns `1 alert` or `2 alerts`.
+pub(crate) fn alert_count(count: &Value) -> String {
+    format!("{count} {}", if *count == 1 { "alert" } else { "alerts" })
+}
+
+pub(crate) const NOBODY_IS_TOLD: &str = "Nobody is told of alerts, as no routes are configured. Run `strobe alerts apply alertmanager.yml`.";

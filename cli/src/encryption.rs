@@ -1,0 +1,254 @@
+//! `strobe encryption`: makes and changes the key file, and gives offline commands their keys.
+
+use crate::ask::LocalBroker;
+use crate::output;
+use serde::Deserialize;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use strobe_store::encryption::{DirectoryKeys, KeyAccess, MasterKeys};
+use strobe_wire::secret_source::SecretSource;
+use strobe_wire::{at_rest, text_file};
+
+/// What to do about the keys.
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum EncryptionCommand {
+    /// Write a new key file, for --encryption-key-file.
+    Create {
+        /// Outside the state directory, and best on another disk.
+        file: PathBuf,
+    },
+    /// Say which keys the running broker uses; exit code 1 while anything is not encrypted.
+    Status(LocalBroker),
+    /// Add a new key to the running broker's key file.
+    Rotate(LocalBroker),
+    /// Move all but the newest key from the key file to FILE.retired, if only backups still need them.
+    Retire(LocalBroker),
+    /// Print a text file of an encrypted state directory or backup, such as audit.log.
+    Read {
+        /// The encrypted file.
+        file: PathBuf,
+        #[command(flatten)]
+        keys: KeyFileArgs,
+    },
+}
+
+/// The keys for a command that reads a state directory or a backup itself.
+#[derive(Debug, clap::Args)]
+pub(crate) struct KeyFileArgs {
+    /// The key file, if the data is encrypted.
+    #[arg(long, value_name = "FILE", env = "STROBE_ENCRYPTION_KEY_FILE")]
+    encryption_key_file: Option<String>,
+}
+
+/// The broker's answer.
+#[derive(Debug, Deserialize)]
+struct EncryptionReport {
+    keys: Vec<String>,
+    key_file: Option<PathBuf>,
+    problem: Option<String>,
+    older_keys_needed: Option<String>,
+    plain: Vec<String>,
+}
+
+/// Runs a subcommand.
+pub(crate) fn run(command: &EncryptionCommand) -> Result<ExitCode, String> {
+    output::print(&match command {
+        EncryptionCommand::Create { file } => create(file)?,
+        EncryptionCommand::Status(broker) => return status(broker),
+        EncryptionCommand::Rotate(broker) => rotate(broker)?,
+        EncryptionCommand::Retire(broker) => retire(broker)?,
+        EncryptionCommand::Read { file, keys } => read(file, keys)?,
+    });
+    Ok(ExitCode::SUCCESS)
+}
+
+impl KeyFileArgs {
+    /// Makes `dir` readable for this process, if it is encrypted.
+    pub(crate) fn unlock(&self, dir: &Path) -> Result<(), String> {
+        if !DirectoryKeys::exist_in(dir) {
+            return Ok(());
+        }
+
+        let source =
+            self.encryption_key_file.as_deref().map(SecretSource::parse).ok_or_else(|| {
+                format!(
+                    "{} is encrypted; name its key file with --encryption-key-file",
+                    dir.display()
+                )
+            })?;
+        let unlocked = DirectoryKeys::unlock(dir, MasterKeys::read(&source)?, KeyAccess::Use);
+        unlocked.map(drop).map_err(at(dir))
+    }
+}
+
+impl EncryptionReport {
+    /// Has the broker read its key file. A problem with that is an error.
+    fn ask(broker: &LocalBroker, method: &str, path: &str) -> Result<Self, String> {
+        let report: Self = serde_json::from_str(&broker.call(method, path, "")?)
+            .map_err(|why| format!("the broker's answer cannot be read: {why}"))?;
+        match &report.problem {
+            Some(why) => {
+                Err(format!("{why}. The broker still has its keys, but a restart would fail"))
+            }
+            None => Ok(report),
+        }
+    }
+
+    fn key_file(&self) -> Result<&Path, &'static str> {
+        self.key_file.as_deref().ok_or(
+            "the broker's keys come from the environment or from systemd; change them there, and restart it",
+        )
+    }
+
+    fn newest(&self) -> &str {
+        self.keys.last().map_or("", String::as_str)
+    }
+}
+
+fn create(file: &Path) -> Result<String, String> {
+    let name = file.display();
+    let line = MasterKeys::generate_line().map_err(at(file))?;
+
+    // Overwriting a key file would lose all that it opens.
+    match write_new(file, &line).and_then(|_| sync_folder(file)) {
+        Err(why) if why.kind() == io::ErrorKind::AlreadyExists => {
+            Err(format!("{name} exists already; `strobe encryption rotate` adds a key to it"))
+        }
+        Err(why) => Err(at(file)(why)),
+        Ok(()) => Ok(format!(
+            "A new key is in {name}. Start the broker with --encryption-key-file {name}.\n\
+             Keep a copy elsewhere: without it, neither the data nor a backup can be read."
+        )),
+    }
+}
+
+fn status(broker: &LocalBroker) -> Result<ExitCode, String> {
+    let report = EncryptionReport::ask(broker, "GET", STATUS)?;
+    output::print(&format!("The key in use is {}.", report.newest()));
+
+    if let [older @ .., _] = &report.keys[..]
+        && !older.is_empty()
+    {
+        let older = older.join(", ");
+        output::print(&match &report.older_keys_needed {
+            Some(why) => format!("Older keys ({older}) are still needed: {why}."),
+            None => format!("Older keys ({older}) can go: run `strobe encryption retire`."),
+        });
+    }
+
+    if report.plain.is_empty() {
+        output::print("All stored data is encrypted.");
+        return Ok(ExitCode::SUCCESS);
+    }
+    output::print(&format!("Not encrypted yet:\n  {}", report.plain.join("\n  ")));
+    Ok(ExitCode::FAILURE)
+}
+
+fn rotate(broker: &LocalBroker) -> Result<String, String> {
+    let report = EncryptionReport::ask(broker, "GET", STATUS)?;
+    let file = report.key_file()?;
+    let line = MasterKeys::generate_line().map_err(at(file))?;
+    let text = format!("{}\n{line}", text_file::read(file).map_err(at(file))?.trim_end());
+
+    // One key too many would keep the broker from starting.
+    MasterKeys::parse(&text).map_err(at(file))?;
+    replace(file, &text).map_err(at(file))?;
+    Ok(format!(
+        "Key {} was added to {}, and the broker uses it.\n\
+         Copy the file to your safe place and to any other brokers, then run `strobe encryption retire`.",
+        EncryptionReport::ask(broker, "POST", RELOAD)?.newest(),
+        file.display()
+    ))
+}
+
+fn retire(broker: &LocalBroker) -> Result<String, String> {
+    let report = EncryptionReport::ask(broker, "GET", STATUS)?;
+    let (file, newest) = (report.key_file()?, report.newest());
+    if report.keys.len() == 1 {
+        return Ok(format!("{newest} is the only key; `strobe encryption rotate` adds one."));
+    }
+    if let Some(why) = &report.older_keys_needed {
+        return Err(format!("the older keys are still needed: {why}"));
+    }
+
+    // Only keys that the broker has named go. Comments stay, and so does a key that was added just now.
+    let is_older = |line: &&str| {
+        let ids = MasterKeys::parse(line).map(|keys| keys.ids()).unwrap_or_default();
+        ids.iter().map(ToString::to_string).any(|id| id != newest && report.keys.contains(&id))
+    };
+    let text = text_file::read(file).map_err(at(file))?;
+    let (older, kept): (Vec<&str>, Vec<&str>) = text.lines().partition(is_older);
+
+    // They are durable in their new place first, since older backups need them.
+    let retired = file.with_added_extension("retired");
+    append(&retired, &format!("\n{}\n", older.join("\n"))).map_err(at(&retired))?;
+    replace(file, &(kept.join("\n") + "\n")).map_err(at(file))?;
+    EncryptionReport::ask(broker, "POST", RELOAD)?;
+    Ok(format!(
+        "Only key {newest} opens this broker's data now.\n\
+         The older keys are in {}: keep that file as long as the backups from before the rotation.",
+        retired.display()
+    ))
+}
+
+fn read(file: &Path, keys: &KeyFileArgs) -> Result<String, String> {
+    let file = &file.canonicalize().map_err(at(file))?;
+    let dir = file.ancestors().find(|dir| DirectoryKeys::exist_in(dir));
+    keys.unlock(dir.ok_or_else(|| at(file)("it is in no encrypted directory"))?)?;
+
+    if file.extension().is_some_and(|extension| extension == "redb" || extension == "seg") {
+        return Err(at(file)("it is no text file; `strobe store check` verifies a store"));
+    }
+
+    // A small file is one message. The audit log has one in each line.
+    let text = at_rest::read_text(file)
+        .map_err(|why| at(file)(format!("it is no intact text file ({why})")))?;
+    let lines = (1..).zip(text.lines()).map(|(number, line)| {
+        match at_rest::decrypt_line(file, line.as_bytes()) {
+            Ok(plain) => String::from_utf8_lossy(&plain).into_owned(),
+            Err(why) => format!("line {number}: {why}"),
+        }
+    });
+    Ok(lines.collect::<Vec<_>>().join("\n"))
+}
+
+/// Replaces the key file atomically, so that the broker never reads half of it.
+fn replace(path: &Path, text: &str) -> io::Result<()> {
+    let (old, new) = (path.metadata()?, path.with_added_extension(std::process::id().to_string()));
+    let file = write_new(&new, text)?;
+
+    // Root may run this for a broker that has a user of its own.
+    fchown(&file, Some(old.uid()), Some(old.gid()))
+        .and_then(|()| file.set_permissions(old.permissions()))
+        .and_then(|()| fs::rename(&new, path))
+        .inspect_err(|_| drop(fs::remove_file(&new)))?;
+    sync_folder(path)
+}
+
+fn write_new(path: &Path, text: &str) -> io::Result<File> {
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all().map(|()| file)
+}
+
+fn append(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = OpenOptions::new().append(true).create(true).mode(0o600).open(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    sync_folder(path)
+}
+
+fn sync_folder(file: &Path) -> io::Result<()> {
+    File::open(file.with_file_name("."))?.sync_all()
+}
+
+/// Returns a function for `map_err` that names the file.
+fn at<E: std::fmt::Display>(path: &Path) -> impl Fn(E) -> String {
+    move |why| format!("{}: {why}", path.display())
+}
+
+const STATUS: &str = "/api/strobe/v1/encryption";
+const RELOAD: &str = "/api/strobe/v1/encryption/reload";

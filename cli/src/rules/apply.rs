@@ -1,0 +1,120 @@
+//! `strobe rules apply`, `show` and `remove`: the rule files that brokers keep.
+
+use super::check::{CheckedRuleFile, contents, read_all};
+use crate::ask::{BrokerTarget, call, call_with_body, percent_encode};
+use crate::output::{complain, print};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use strobe_wire::foreign;
+
+/// `strobe rules apply`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct RuleApplyArgs {
+    #[command(flatten)]
+    to: BrokerTarget,
+    /// Rule files, folders of them, or patterns. Each file is kept under its name, without the folder.
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Keep the one file under this name instead.
+    #[arg(long)]
+    name: Option<String>,
+    /// Apply even a rule that would have fired more than three times a day.
+    #[arg(long, short)]
+    yes: bool,
+}
+
+/// `strobe rules show` and `strobe rules remove`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct StoredFileArgs {
+    #[command(flatten)]
+    to: BrokerTarget,
+    /// The file's name, as `strobe rules list` shows it.
+    name: String,
+}
+
+pub(super) fn run(args: &RuleApplyArgs) -> Result<(), String> {
+    // All files are checked and rehearsed before the first is applied.
+    let mut files = BTreeMap::new();
+    for file in read_all(&args.files)? {
+        let own_name = || file.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let name = args.name.clone().unwrap_or_else(own_name);
+        // A file replaces the one of the same name, so the first of the two would be lost.
+        if files.insert(name.clone(), file).is_some() {
+            return Err(format!(
+                "two files would be kept as {name:?}; apply them one by one, with --name"
+            ));
+        }
+    }
+
+    let mut noisy_count = 0;
+    for file in files.values() {
+        // With --yes the rehearsal decides nothing, so its failure does not stop the command.
+        match rehearse(&args.to, file) {
+            Ok(count) => noisy_count += count,
+            Err(_) if args.yes => {}
+            Err(why) => return Err(why),
+        }
+    }
+    if 0 < noisy_count && !args.yes {
+        return Err(
+            "nothing was applied; see `strobe rules rehearse FILE`, or apply it anyway with --yes"
+                .to_owned(),
+        );
+    }
+
+    for (name, file) in &files {
+        let answer = post(&args.to, "save", &json!({ "name": name, "yaml": file.text }))?;
+        print_warnings(&answer["warnings"]);
+        print(&format!("Applied {}: {}.", foreign::line(name), contents(&file.parsed)));
+    }
+    Ok(())
+}
+
+pub(super) fn show(args: &StoredFileArgs) -> Result<String, String> {
+    let query = format!("name={}", percent_encode(&args.name));
+    let answer = parse_answer(&call(&args.to, "GET", "/api/strobe/v1/rules/file", &query)?)?;
+    let text = answer["yaml"].as_str().unwrap_or_default().replace("\r\n", "\n");
+    // Somebody else may have written the file, and its text must not steer the terminal.
+    Ok(foreign::lines(text.trim_end()).into_owned())
+}
+
+pub(super) fn remove(args: &StoredFileArgs) -> Result<String, String> {
+    post(&args.to, "delete", &json!({ "name": args.name }))?;
+    Ok(format!("Removed {}.", foreign::line(&args.name)))
+}
+
+/// Prints a list of sentences from the broker, and returns how many there were.
+pub(super) fn print_warnings(warnings: &Value) -> usize {
+    let warnings = warnings.as_array().map_or(&[][..], Vec::as_slice);
+    for warning in warnings.iter().filter_map(Value::as_str) {
+        complain(&format!("warning: {}", foreign::line(warning)));
+    }
+    warnings.len()
+}
+
+pub(super) fn parse_answer(body: &str) -> Result<Value, String> {
+    serde_json::from_str(body).map_err(|why| format!("the answer is not JSON: {why}"))
+}
+
+/// Tries the new and changed rules on the past. Names those that fire too often, and returns how many do.
+fn rehearse(to: &BrokerTarget, file: &CheckedRuleFile) -> Result<usize, String> {
+    let request = json!({ "yaml": file.text, "only_changed": true, "budget": "15s" });
+    let answer = post(to, "rehearse", &request)?;
+
+    // No warning means less if only a part of the week was looked at.
+    if answer["is_shortened"] == true {
+        print_warnings(&answer["notes"]);
+    }
+    Ok(print_warnings(&answer["warnings"]))
+}
+
+fn post(to: &BrokerTarget, action: &str, body: &Value) -> Result<Value, String> {
+    parse_answer(&call_with_body(
+        to,
+        "POST",
+        &format!("/api/strobe/v1/rules/{action}"),
+        "",
+        &body.to_string(),
+    )?)
+}

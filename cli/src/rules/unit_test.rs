@@ -1,0 +1,76 @@
+//! `strobe rules test`: runs the unit tests of rules, without a broker.
+
+use super::check::{expand, read_all};
+use crate::output::{complain, print};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use strobe_rules::rule_file::RuleFile;
+use strobe_rules::unit_test::{RuleTestFile, RuleTestOutcome};
+use strobe_wire::foreign;
+
+/// `strobe rules test`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct RuleTestArgs {
+    /// Test files, folders of them, or patterns such as 'tests/*.yml'.
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Run only the tests whose names contain a match of this. It can be repeated.
+    #[arg(long, value_name = "REGEX")]
+    run: Vec<String>,
+}
+
+pub(super) fn run(args: &RuleTestArgs) -> Result<(), String> {
+    // Patterns of labels match a whole text, and promtool's a part of it.
+    let chosen = strobe_store::compile_pattern(&format!("(?s).*(?:{}).*", args.run.join("|")));
+    let chosen = chosen.map_err(|why| format!("--run: {why}"))?;
+    let paths = args.files.iter().map(|it| expand(it)).collect::<Result<Vec<_>, _>>()?.concat();
+
+    let (mut failed_files, mut passed_checks) = (0, 0);
+    for path in &paths {
+        let name = foreign::line(&path.to_string_lossy()).into_owned();
+        let Ok(outcome) =
+            run_file(path, &|test| chosen.is_match(test)).inspect_err(|why| complain(why))
+        else {
+            failed_files += 1;
+            continue;
+        };
+
+        outcome.warnings.iter().for_each(|warning| complain(&format!("warning: {warning}")));
+        outcome.failures.iter().for_each(|failure| print(failure));
+        print(&format!("{name}: {} passed, {} failed", outcome.passed, outcome.failures.len()));
+        failed_files += usize::from(!outcome.failures.is_empty());
+        passed_checks += outcome.passed;
+    }
+
+    match failed_files {
+        // An empty file or a misspelt name must not look like a success.
+        0 if passed_checks == 0 => {
+            Err("no check was run: the files have none, or --run matches no test".to_owned())
+        }
+        0 => Ok(()),
+        _ => Err(format!("{failed_files} of {} test files failed", paths.len())),
+    }
+}
+
+fn run_file(path: &Path, is_chosen: &dyn Fn(&str) -> bool) -> Result<RuleTestOutcome, String> {
+    let (name, mut bytes) = (path.to_string_lossy(), Vec::new());
+    let in_file = |why: String| format!("{}: {why}", foreign::line(&name));
+    let read = std::fs::File::open(path)
+        .and_then(|file| file.take(READ_BYTES_MAX).read_to_end(&mut bytes));
+    read.map_err(|why| in_file(why.to_string()))?;
+    let tests = RuleTestFile::parse(&name, &bytes).map_err(|why| why.to_string())?;
+
+    // Groups run in the order of their files, so the patterns are read one by one.
+    let mut rules: Vec<RuleFile> = Vec::new();
+    for pattern in tests.rule_files() {
+        for file in read_all(&[path.with_file_name(pattern)]).map_err(in_file)? {
+            if rules.iter().all(|known| known.name != file.parsed.name) {
+                rules.push(file.parsed);
+            }
+        }
+    }
+    Ok(tests.run(&rules, is_chosen))
+}
+
+/// More than the YAML reader takes, so that it is the one to name its limit.
+const READ_BYTES_MAX: u64 = 128 << 20;

@@ -1,0 +1,19 @@
+//! The decoder for the Prometheus text format 0.0.4 and for OpenMetrics.
+//!
+//! ```text
+//! name{label="value",…} value [timestamp] [# {exemplar} …]
+//! ```
+//!
+//! Split the text with [`exposition_lines`], classify each line with [`TextLine::parse`], and decode name
+//! and labels with [`parse_series`]. Only the last step allocates, so a reader can skip it for a series
+//! whose text it has seen before.
+//!
+//! [`TextLine`] drops timestamps and exemplars, because a row has one time, that of the reading. A reader
+//! that has to refuse them, or to say what is wrong with a line, uses [`TextSample::parse`].
+//! [`TextMetadata::parse`] reads `# HELP` and `# TYPE`.
+
+mod line;
+mod series;
+
+pub use line::{TextLine, TextMetadata, TextSample, exposition_lines};
+pub use series::{SeriesName, parse_series, rename_reserved_labels};

@@ -1,0 +1,87 @@
+//! Alerting, beside prometheus and alertmanager with the same rules and the same routing.
+
+mod cost;
+mod failover;
+pub(super) mod figures;
+mod fleet;
+mod latency;
+pub(super) mod programs;
+mod receiver;
+mod rule_mix;
+mod storm;
+
+use super::{BenchPaths, Measurement};
+use clap::Subcommand;
+use clap::builder::RangedU64ValueParser;
+
+/// One measurement of alerting, and its size.
+#[derive(Subcommand, Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum AlertScenario {
+    /// The time from a fault on a host to the webhook.
+    #[non_exhaustive]
+    Latency {
+        /// Faults, five a second.
+        #[arg(long, default_value_t = 200, value_parser = up_to(240))]
+        faults: usize,
+    },
+    /// The CPU time of many rules over many hosts.
+    #[non_exhaustive]
+    Cost {
+        /// Rules, in groups of twenty.
+        #[arg(long, default_value_t = 1000, value_parser = up_to(100_000))]
+        rules: usize,
+        /// Simulated hosts, sampled each second.
+        #[arg(long, default_value_t = 1000, value_parser = up_to(100_000))]
+        hosts: usize,
+        /// Rounds of 15 s that are measured.
+        #[arg(long, default_value_t = 4, value_parser = up_to(10_000))]
+        rounds: usize,
+        /// Brokers; more than one form a cluster.
+        #[arg(long, default_value_t = 1, value_parser = up_to(15))]
+        brokers: usize,
+    },
+    /// Many alerts at once; fails unless each group gets one message with all of its alerts.
+    #[non_exhaustive]
+    Storm {
+        /// Alerts, in groups of a hundred.
+        #[arg(long, default_value_t = 10_000, value_parser = up_to(100_000))]
+        alerts: usize,
+    },
+    /// Leaders are killed while alerts change; fails if a change is not told, or told twice.
+    #[non_exhaustive]
+    Failover {
+        /// Kills in all clusters together.
+        #[arg(long, default_value_t = 200, value_parser = up_to(100_000))]
+        kills: usize,
+        /// Clusters of three brokers that run at once.
+        #[arg(long, default_value_t = 6, value_parser = up_to(50))]
+        clusters: usize,
+    },
+}
+
+impl AlertScenario {
+    /// Runs the scenario, for Strobe alone unless `with_peers` is set.
+    ///
+    /// # Errors
+    /// A program cannot be started, or does not answer.
+    pub fn measure(self, bench: &BenchPaths, with_peers: bool) -> Result<Measurement, String> {
+        let measured = match self {
+            Self::Latency { faults } => latency::measure(bench, faults, with_peers),
+            Self::Cost { rules, hosts, rounds, brokers } => cost::measure(
+                bench,
+                cost::CostOptions { rules, hosts, rounds, brokers },
+                with_peers,
+            ),
+            Self::Storm { alerts } => storm::measure(bench, alerts, with_peers),
+            Self::Failover { kills, clusters } => {
+                failover::measure(bench, failover::FailoverOptions { kills, clusters }, with_peers)
+            }
+        };
+        measured.map_err(|why| why.to_string())
+    }
+}
+
+fn up_to(max: u64) -> RangedU64ValueParser<usize> {
+    RangedU64ValueParser::new().range(1..=max)
+}

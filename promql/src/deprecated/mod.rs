@@ -1,0 +1,3 @@
+//! Names and signatures of released versions, kept for the programs that use them. Nothing in Strobe does.
+
+pub(crate) mod functions;

@@ -1,0 +1,415 @@
+//! The entry point: instant queries, range queries and label lookups.
+//!
+//! A broker builds one [`QueryEngine`]. For each request it calls `for_query`, then `instant` or `range` on
+//! the result, and last collects `notes` and the store's warnings.
+
+use crate::context::{Evaluation, QueryAudience};
+use crate::deadline::{Deadline, WorkMeter};
+use crate::error::QueryError;
+use crate::limits::QueryLimits;
+use crate::memory::QueryMemory;
+use crate::notes::QueryNotes;
+use crate::options::ReadOptions;
+use crate::parse::parse;
+use crate::peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores};
+use crate::rollup_plan::ReadPlan;
+use crate::scope::LabelScope;
+use crate::standing::{SharedWork, StandingQuery, StandingRound, answer_peer};
+use crate::syntax::{matchers, millis, without_parens};
+use crate::value::{
+    ExpressionValue, RawSeries, Sample, SeriesLabels, StepGrid, StepSeries, drop_empty,
+};
+use promql_parser::parser::Expr;
+use promql_parser::parser::value::ValueType;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use strobe_store::{LabelMatcher, LabelQuestion, PageDepth, Store, TimeRange};
+
+/// Answers queries from a store. Cheap to clone; several threads may ask at once.
+#[derive(Clone, Debug)]
+pub struct QueryEngine {
+    store: Store,
+    peers: Option<Arc<dyn PeerStores>>,
+    /// The way to the peers for one query; set by [`Self::for_query`].
+    peer_selector: Option<Arc<dyn PeerSelector>>,
+    options: ReadOptions,
+    scope: LabelScope,
+    standing: Arc<SharedWork>,
+    notes: QueryNotes,
+    audience: QueryAudience,
+    /// Accessed with relaxed ordering, since no other data is published through it.
+    peak_bytes: Arc<AtomicUsize>,
+}
+
+/// A query's result.
+#[derive(Clone, PartialEq, Debug)]
+pub enum QueryOutput {
+    /// A number.
+    Scalar(Sample),
+    /// A text and the time it was asked for.
+    Text(i64, String),
+    /// Series at one moment.
+    Vector(Vec<(SeriesLabels, Sample)>),
+    /// Series over time.
+    Matrix(Vec<RawSeries>),
+}
+
+/// The result of a [`StandingQuery`].
+#[derive(Clone, PartialEq, Debug)]
+pub struct StandingAnswer {
+    pub output: QueryOutput,
+    /// What could not be read. If there is anything, `output` rests on a part of the data.
+    pub warnings: Vec<String>,
+}
+
+impl QueryEngine {
+    /// Creates an engine that reads only `store`.
+    #[must_use]
+    pub fn new(store: Store) -> Self {
+        let notes = QueryNotes::default();
+        let (audience, peak_bytes) = (QueryAudience::PrometheusClient, Arc::default());
+        let (options, standing) = (ReadOptions::default(), Arc::default());
+        Self {
+            store,
+            peers: None,
+            peer_selector: None,
+            options,
+            scope: LabelScope::default(),
+            standing,
+            notes,
+            audience,
+            peak_bytes,
+        }
+    }
+
+    /// Makes queries read the stores of other brokers as well.
+    #[must_use]
+    pub fn with_peers(self, peers: impl PeerStores + 'static) -> Self {
+        Self { peers: Some(Arc::new(peers)), ..self }
+    }
+
+    /// Changes how this engine, and those made from it, read.
+    #[must_use]
+    pub fn with_options(self, options: ReadOptions) -> Self {
+        Self { options, ..self }
+    }
+
+    /// Limits which stored series this engine, and those made from it, can select. An overlay that is
+    /// given afterwards is not limited, and neither is [`Self::store`].
+    #[must_use]
+    pub fn with_scope(mut self, scope: LabelScope) -> Self {
+        // The present overlay was filled without the limit, so the store answers in its place.
+        if scope.is_limited() {
+            self.options.overlay = None;
+        }
+        Self { scope, ..self }
+    }
+
+    /// Returns which series this engine can select.
+    #[must_use]
+    pub fn scope(&self) -> &LabelScope {
+        &self.scope
+    }
+
+    /// Returns an engine for one query. Afterwards, [`Store::warnings`] of its store tell what the answer
+    /// lacks, and [`Self::notes`] what else the user should know.
+    #[must_use]
+    pub fn for_query(&self) -> Self {
+        let peer_selector = self.peers.as_ref().and_then(|peers| peers.begin_query());
+
+        // The peak is shared by all queries; notes and warnings belong to this one.
+        let peak_bytes = Arc::clone(&self.peak_bytes);
+        let notes = QueryNotes::default();
+        let (store, audience) = (self.store.for_query(), self.audience);
+        let (options, standing) = (self.options.clone(), Arc::clone(&self.standing));
+        Self {
+            store,
+            peers: None,
+            peer_selector,
+            options,
+            scope: self.scope.clone(),
+            standing,
+            notes,
+            audience,
+            peak_bytes,
+        }
+    }
+
+    /// Returns an engine for charts: the rate of a host that appeared in the middle of a window is taken
+    /// over the time since then.
+    #[must_use]
+    pub fn for_charts(&self) -> Self {
+        Self { audience: QueryAudience::Chart, ..self.clone() }
+    }
+
+    /// Returns the remarks on the result, which Prometheus calls infos.
+    #[must_use]
+    pub fn notes(&self) -> Vec<String> {
+        self.notes.all()
+    }
+
+    /// Returns the store that this engine reads.
+    #[must_use]
+    pub fn store(&self) -> &Store {
+        &self.store
+    }
+
+    /// Returns the store, extended by what other brokers have of the selected series.
+    ///
+    /// # Errors
+    /// The query timed out, or the matchers reach beyond the scope: see [`LabelScope::narrow`].
+    pub fn store_with_peers(
+        &self,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+        depth: PageDepth,
+        limits: &QueryLimits,
+        deadline: Deadline<'_>,
+    ) -> Result<Store, QueryError> {
+        // The caller selects with the same matchers next, so adding the scope only here would not be enough.
+        if !self.scope.covers(matchers) {
+            return Err(QueryError::Internal("a selection reaches beyond its label scope"));
+        }
+
+        let limits = limits.store();
+        self.select_at_peers(
+            PeerSelection { matchers, range, depth, limits, labels: None },
+            deadline,
+        )
+    }
+
+    /// Returns the sorted label names, or values of one label, of series here and at other brokers.
+    ///
+    /// # Errors
+    /// The query timed out, or the answer is too large.
+    pub fn label_names_or_values(
+        &self,
+        question: &LabelQuestion,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+        limits: &QueryLimits,
+        deadline: Deadline<'_>,
+    ) -> Result<Vec<String>, QueryError> {
+        let matchers = &*self.scope.narrow(matchers);
+        let (depth, limits, labels) = (PageDepth::Names, limits.store(), Some(question));
+        let selection = PeerSelection { matchers, range, depth, limits, labels };
+        let store = self.select_at_peers(selection, deadline)?;
+        Ok(store.label_texts(question, matchers, range)?)
+    }
+
+    fn select_at_peers(
+        &self,
+        selection: PeerSelection<'_>,
+        deadline: Deadline<'_>,
+    ) -> Result<Store, QueryError> {
+        let Some(peer_selector) = &self.peer_selector else { return Ok(self.store.clone()) };
+        Ok(match peer_selector.select(selection, &self.store, deadline)? {
+            PeerSelectionResult::All(peer_parts) => self.store.with(peer_parts),
+            PeerSelectionResult::Coarser(_) => self.store.clone(),
+        })
+    }
+
+    /// Returns the most bytes that any query held since the last call.
+    #[must_use]
+    pub fn take_peak_bytes(&self) -> usize {
+        self.peak_bytes.swap(0, Ordering::Relaxed)
+    }
+
+    fn evaluation<'a>(
+        &'a self,
+        range: TimeRange,
+        limits: &'a QueryLimits,
+        deadline: Deadline<'a>,
+    ) -> Result<Evaluation<'a>, QueryError> {
+        // The clock has run since the query arrived, so it may be late before any work is done.
+        deadline.check()?;
+
+        let memory = QueryMemory::new(limits.memory_max, Arc::clone(&self.peak_bytes));
+        Ok(Evaluation {
+            store: &self.store,
+            peer_selector: self.peer_selector.as_deref(),
+            options: &self.options,
+            scope: &self.scope,
+            limits,
+            meter: WorkMeter::new(deadline, limits.values_max).with_memory(memory),
+            range,
+            samples_scanned: AtomicU64::new(0),
+            notes: &self.notes,
+            audience: self.audience,
+            shortcut: None,
+        })
+    }
+
+    /// Evaluates a query at one moment.
+    ///
+    /// # Errors
+    /// See [`QueryError`].
+    pub fn instant(
+        &self,
+        text: &str,
+        at_ms: i64,
+        limits: &QueryLimits,
+        deadline: Deadline<'_>,
+    ) -> Result<QueryOutput, QueryError> {
+        let (expr, range) = (parse(text)?, TimeRange { start_ms: at_ms, end_ms: at_ms });
+        Self::instant_parsed(&expr, &self.evaluation(range, limits, deadline)?)
+    }
+
+    /// Evaluates a query that is asked repeatedly, with the result of [`Self::instant`] up to the order of
+    /// unsorted series and the rounding of sums. An agent's row that arrives after a first query for
+    /// `at_ms` may count only for later times. The engine must come from [`Self::for_query`].
+    ///
+    /// # Errors
+    /// See [`QueryError`].
+    pub fn standing(
+        &self,
+        query: &StandingQuery,
+        at_ms: i64,
+        limits: &QueryLimits,
+        deadline: Deadline<'_>,
+    ) -> Result<StandingAnswer, QueryError> {
+        let round = StandingRound::new(&self.standing, query.interval_ms);
+        let range = TimeRange { start_ms: at_ms, end_ms: at_ms };
+        let mut evaluation = self.evaluation(range, limits, deadline)?;
+
+        // Summaries give Prometheus' functions, not the charts' variants. They are shared by all queries, and
+        // so know nothing of a scope.
+        if self.audience == QueryAudience::PrometheusClient && !self.scope.is_limited() {
+            evaluation.shortcut = Some(&round);
+        }
+        let output = Self::instant_parsed(&query.expr, &evaluation);
+
+        query.keep(round.finish(), output.is_ok());
+        self.standing.expire(at_ms);
+        Ok(StandingAnswer { output: output?, warnings: self.store.warnings() })
+    }
+
+    /// Answers a question that [`PeerSelector::ask_standing`] has brought from another broker. If the
+    /// deadline passes, the answer has it ask again, and the work goes on from there.
+    #[must_use]
+    pub fn answer_standing(
+        &self,
+        question: &str,
+        limits: &QueryLimits,
+        deadline: Deadline<'_>,
+    ) -> Vec<u8> {
+        // The question has its own times.
+        let evaluation = self.evaluation(TimeRange { start_ms: 0, end_ms: 0 }, limits, deadline);
+        evaluation.map(|it| answer_peer(&self.standing, question, &it)).unwrap_or_default()
+    }
+
+    /// Returns about how many bytes are kept for standing queries: at most twice [`QueryLimits::memory_max`].
+    #[must_use]
+    pub fn standing_bytes(&self) -> usize {
+        self.standing.bytes()
+    }
+
+    fn instant_parsed(expr: &Expr, evaluation: &Evaluation<'_>) -> Result<QueryOutput, QueryError> {
+        let at_ms = evaluation.range.end_ms;
+        let steps = StepGrid::once(at_ms);
+
+        // A range vector is no value of an expression, but it may be the result of a whole instant query.
+        match without_parens(expr) {
+            Expr::MatrixSelector(matrix) => {
+                let (at, offset) = (matrix.vs.at.as_ref(), matrix.vs.offset.as_ref());
+                let range = evaluation.timing(steps, at, offset)?.span(millis(matrix.range)?);
+                if let Some(series) = evaluation.read_overlay_raw(&matrix.vs, range)? {
+                    return Ok(QueryOutput::Matrix(series));
+                }
+                let parts =
+                    evaluation.select(&matchers(&matrix.vs)?, &mut ReadPlan::samples(range))?;
+                return Ok(QueryOutput::Matrix(evaluation.scan_raw(&parts, range)?));
+            }
+            Expr::Subquery(subquery) => {
+                return Ok(QueryOutput::Matrix(evaluation.subquery(subquery, steps)?));
+            }
+            _ => {}
+        }
+
+        Ok(match evaluation.eval(expr, steps)? {
+            ExpressionValue::Scalar(values) => QueryOutput::Scalar(only_sample(at_ms, &values)),
+            ExpressionValue::Text(text) => QueryOutput::Text(at_ms, text),
+            ExpressionValue::Vector(vector) => {
+                // The series are not sorted here: `sort` and `topk` have put them in the order that was
+                // asked for.
+                let vector = drop_empty(vector).into_iter();
+                QueryOutput::Vector(
+                    vector.map(|s| (s.labels, only_sample(at_ms, &s.values))).collect(),
+                )
+            }
+        })
+    }
+
+    /// Evaluates a query every `step_ms` from the start of `range` to its end.
+    ///
+    /// # Errors
+    /// See [`QueryError`].
+    pub fn range(
+        &self,
+        text: &str,
+        range: TimeRange,
+        step_ms: i64,
+        limits: &QueryLimits,
+        deadline: Deadline<'_>,
+    ) -> Result<QueryOutput, QueryError> {
+        let expr = parse(text)?;
+        let steps = range_steps(range, step_ms, limits)?;
+        if !matches!(expr.value_type(), ValueType::Scalar | ValueType::Vector) {
+            let wanted = "must be Scalar or instant Vector";
+            let found = expr.value_type();
+            return Err(QueryError::Parse(format!(
+                "invalid expression type {found:?} for range query, {wanted}"
+            )));
+        }
+
+        let evaluation = self.evaluation(range, limits, deadline)?;
+        let vector = match evaluation.eval(&expr, steps)? {
+            ExpressionValue::Scalar(values) => {
+                // The result is always a matrix, so a scalar becomes one series without labels.
+                vec![StepSeries { labels: SeriesLabels::default(), values }]
+            }
+            ExpressionValue::Vector(vector) => vector,
+            ExpressionValue::Text(_) => {
+                return Err(QueryError::Internal("a text from a vector expression"));
+            }
+        };
+
+        // Prometheus sorts the result of a range query by labels, whatever `sort` or `topk` did.
+        let mut series = evaluation.matrix(steps, vector)?;
+        series.sort_by(|a, b| a.labels.cmp(&b.labels));
+        Ok(QueryOutput::Matrix(series))
+    }
+}
+
+/// Validates the parameters of a range query, with Prometheus' error messages.
+fn range_steps(
+    range: TimeRange,
+    step_ms: i64,
+    limits: &QueryLimits,
+) -> Result<StepGrid, QueryError> {
+    if range.end_ms < range.start_ms {
+        return Err(QueryError::Parse("end timestamp must not be before start time".to_owned()));
+    }
+    if step_ms < 1 {
+        return Err(QueryError::Parse(
+            "zero or negative query resolution step widths are not accepted. Try a positive integer"
+                .to_owned(),
+        ));
+    }
+
+    // As in Prometheus, the limit applies to the intervals; there is one more step than that.
+    let count = range.end_ms.saturating_sub(range.start_ms) / step_ms;
+    let count = usize::try_from(count).unwrap_or(usize::MAX);
+    if limits.steps_max < count {
+        return Err(QueryError::Parse(format!(
+            "exceeded maximum resolution of {} points per timeseries. Try decreasing the query \
+             resolution (?step=XX)",
+            limits.steps_max
+        )));
+    }
+    Ok(StepGrid { start_ms: range.start_ms, step_ms, count: count + 1 })
+}
+
+fn only_sample(at_ms: i64, values: &[f64]) -> Sample {
+    Sample { at_ms, value: values.first().copied().unwrap_or(f64::NAN) }
+}

@@ -1,0 +1,246 @@
+//! Walks a syntax tree and evaluates it over all steps at once.
+
+use crate::aggregate::{Aggregation, aggregate, count_values};
+use crate::binary::{self, BinaryOperator, ComparisonMode};
+use crate::context::Evaluation;
+use crate::error::QueryError;
+use crate::memory::HeldBytes;
+use crate::reduce::StepReducer;
+use crate::syntax::{millis, without_parens};
+use crate::value::{
+    ExpressionValue, RawSeries, StepGrid, StepSeries, Vector, drop_empty, drop_names, is_absent,
+    is_label_name, map_samples,
+};
+use promql_parser::parser::token::{T_COUNT_VALUES, T_LAND, T_LOR, T_LUNLESS};
+use promql_parser::parser::{AggregateExpr, BinaryExpr, Expr, SubqueryExpr};
+use strobe_store::TimeRange;
+
+impl Evaluation<'_> {
+    /// Evaluates an expression. Afterwards only its value counts against the query's memory.
+    pub(crate) fn eval(&self, expr: &Expr, steps: StepGrid) -> Result<ExpressionValue, QueryError> {
+        let before = self.meter.memory.held();
+        let value = self.value_of(expr, steps)?;
+        self.meter.memory.settle(before, value.bytes())?;
+        Ok(value)
+    }
+
+    fn value_of(&self, expr: &Expr, steps: StepGrid) -> Result<ExpressionValue, QueryError> {
+        if let Some(shortcut) = self.shortcut_for(steps)
+            && let Some(vector) = shortcut.expression(self, expr)?
+        {
+            return Ok(ExpressionValue::Vector(vector));
+        }
+
+        Ok(match expr {
+            Expr::Paren(paren) => self.eval(&paren.expr, steps)?,
+            Expr::NumberLiteral(number) => ExpressionValue::Scalar(vec![number.val; steps.count]),
+            Expr::StringLiteral(text) => ExpressionValue::Text(text.val.clone()),
+            Expr::VectorSelector(selector) => {
+                ExpressionValue::Vector(self.read_leaf(selector, steps, StepReducer::Newest)?)
+            }
+            Expr::Unary(unary) => self.negate(&unary.expr, steps)?,
+            Expr::Binary(binary) => self.binary(binary, steps)?,
+            Expr::Aggregate(aggregate) => {
+                ExpressionValue::Vector(self.aggregate(aggregate, steps)?)
+            }
+            Expr::Call(call) => self.call(call, steps)?,
+            Expr::MatrixSelector(_) | Expr::Subquery(_) => {
+                // Range functions and `QueryEngine::instant` read these themselves, without coming here.
+                return Err(QueryError::Parse("a range vector can only be an argument".to_owned()));
+            }
+            Expr::Extension(_) => return Err(QueryError::Unsupported("an extension".to_owned())),
+        })
+    }
+
+    pub(crate) fn vector(&self, expr: &Expr, steps: StepGrid) -> Result<Vector, QueryError> {
+        match self.eval(expr, steps)? {
+            ExpressionValue::Vector(vector) => Ok(vector),
+            _ => Err(QueryError::Parse("expected an instant vector".to_owned())),
+        }
+    }
+
+    pub(crate) fn scalar(&self, expr: &Expr, steps: StepGrid) -> Result<Vec<f64>, QueryError> {
+        match self.eval(expr, steps)? {
+            ExpressionValue::Scalar(values) => Ok(values),
+            _ => Err(QueryError::Parse("expected a scalar".to_owned())),
+        }
+    }
+
+    fn negate(&self, expr: &Expr, steps: StepGrid) -> Result<ExpressionValue, QueryError> {
+        Ok(match self.eval(expr, steps)? {
+            ExpressionValue::Scalar(values) => {
+                ExpressionValue::Scalar(values.into_iter().map(|v| -v).collect())
+            }
+            ExpressionValue::Vector(vector) => {
+                let negated = map_samples(vector, |value, _| -value);
+                ExpressionValue::Vector(binary::merge_equal_labels(drop_names(negated))?)
+            }
+            ExpressionValue::Text(_) => {
+                return Err(QueryError::Parse("a string cannot be negated".to_owned()));
+            }
+        })
+    }
+
+    fn binary(&self, expr: &BinaryExpr, steps: StepGrid) -> Result<ExpressionValue, QueryError> {
+        let token = expr.op.id();
+        let modifier = expr.modifier.as_ref();
+
+        // The parser accepts this modifier, and ignoring it would give a wrong answer.
+        if modifier.is_some_and(|m| m.fill_values.lhs.is_some() || m.fill_values.rhs.is_some()) {
+            return Err(QueryError::Unsupported("the `fill` modifier".to_owned()));
+        }
+
+        // The side that needs more memory goes first, while the value of the other is not held yet.
+        let (left, right) = if held_at_once(&expr.lhs) < held_at_once(&expr.rhs) {
+            let right = self.eval(&expr.rhs, steps)?;
+            (self.eval(&expr.lhs, steps)?, right)
+        } else {
+            (self.eval(&expr.lhs, steps)?, self.eval(&expr.rhs, steps)?)
+        };
+        self.meter.spend(left.size() + right.size())?;
+
+        if matches!(token, T_LAND | T_LOR | T_LUNLESS) {
+            let (ExpressionValue::Vector(left), ExpressionValue::Vector(right)) = (left, right)
+            else {
+                return Err(QueryError::Parse("set operators take instant vectors".to_owned()));
+            };
+            return binary::sets(token, left, right, modifier).map(ExpressionValue::Vector);
+        }
+
+        let compare =
+            if expr.return_bool() { ComparisonMode::Bool } else { ComparisonMode::Filter };
+        let Some(operator) = BinaryOperator::from_token(token) else {
+            return Err(QueryError::Unsupported(format!("the operator {}", expr.op)));
+        };
+
+        let vector = match (left, right) {
+            (ExpressionValue::Scalar(left), ExpressionValue::Scalar(right)) => {
+                return Ok(ExpressionValue::Scalar(binary::scalars(operator, &left, &right)));
+            }
+            (ExpressionValue::Vector(vector), ExpressionValue::Scalar(number)) => {
+                let order = binary::OperandOrder::VectorFirst;
+                binary::with_scalar(operator, vector, &number, order, compare)
+            }
+            (ExpressionValue::Scalar(number), ExpressionValue::Vector(vector)) => {
+                let order = binary::OperandOrder::ScalarFirst;
+                binary::with_scalar(operator, vector, &number, order, compare)
+            }
+            (ExpressionValue::Vector(left), ExpressionValue::Vector(right)) => {
+                binary::vectors(operator, &left, &right, modifier, &self.meter)?
+            }
+            _ => return Err(QueryError::Parse("a string is not an operand".to_owned())),
+        };
+
+        // A filter may have emptied a series, and dropping the metric name may have made two equal.
+        Ok(ExpressionValue::Vector(binary::merge_equal_labels(drop_empty(vector))?))
+    }
+
+    fn aggregate(&self, expr: &AggregateExpr, steps: StepGrid) -> Result<Vector, QueryError> {
+        let modifier = expr.modifier.as_ref();
+
+        // This is the only aggregation whose parameter is a string.
+        if expr.op.id() == T_COUNT_VALUES {
+            let Some(Expr::StringLiteral(name)) = expr.param.as_deref().map(without_parens) else {
+                return Err(QueryError::Parse("count_values needs a label name".to_owned()));
+            };
+            if !is_label_name(&name.val) {
+                return Err(QueryError::Execution(format!("invalid label name {:?}", name.val)));
+            }
+            let vector = self.vector(&expr.expr, steps)?;
+            return count_values(&name.val, &vector, modifier, &self.meter);
+        }
+
+        let Some(aggregation) = Aggregation::from_token(expr.op.id()) else {
+            return Err(QueryError::Unsupported(format!("the aggregation {}", expr.op)));
+        };
+        let parameter = match &expr.param {
+            Some(parameter) => self.scalar(parameter, steps)?,
+            None => Vec::new(),
+        };
+
+        // Directly over stored series there is a faster way, which does not build the labels of each.
+        if let Some(vector) = self.scan_aggregated(aggregation, expr, steps, &parameter)? {
+            return Ok(drop_empty(vector));
+        }
+        let vector = self.vector(&expr.expr, steps)?;
+        Ok(drop_empty(aggregate(aggregation, vector, modifier, &parameter, &self.meter)?))
+    }
+
+    /// Evaluates the inner expression at every step that the windows of the `outer` steps need.
+    pub(crate) fn subquery(
+        &self,
+        subquery: &SubqueryExpr,
+        outer: StepGrid,
+    ) -> Result<Vec<RawSeries>, QueryError> {
+        let timing = self.timing(outer, subquery.at.as_ref(), subquery.offset.as_ref())?;
+        let TimeRange { start_ms: first, end_ms: last } = timing.span(millis(subquery.range)?);
+        let default_step_ms = self.options.subquery_step_ms.unwrap_or(SUBQUERY_STEP_MS);
+        let step_ms = subquery.step.map_or(Ok(default_step_ms), millis)?;
+        if step_ms < 1 {
+            return Err(QueryError::Parse("a subquery's step must be positive".to_owned()));
+        }
+
+        // As in Prometheus, the inner steps lie on multiples of the step, whenever the query starts.
+        let start_ms = first.saturating_add((-first).rem_euclid(step_ms));
+
+        // A range shorter than the step may contain no multiple of it.
+        let count = if last < start_ms { 0 } else { (last - start_ms) / step_ms + 1 };
+        let count = usize::try_from(count).unwrap_or(usize::MAX);
+        let steps = StepGrid { start_ms, step_ms, count };
+
+        // The limit on a query's steps does not cover subqueries, and even a number takes a value for each
+        // step.
+        self.meter.check_vector_size(1, count)?;
+        self.matrix(steps, self.vector(&subquery.expr, steps)?)
+    }
+
+    /// Converts columns of steps into lists of points, and leaves out series that have none.
+    pub(crate) fn matrix(
+        &self,
+        steps: StepGrid,
+        vector: Vector,
+    ) -> Result<Vec<RawSeries>, QueryError> {
+        // A point is twice as large as a value, since it has a time too. Each column is freed once it is
+        // converted, so only the difference is charged.
+        self.meter
+            .memory
+            .charge(vector.iter().map(|series| size_of_val(&series.values[..])).sum())?;
+
+        let series = vector.into_iter().map(|series| to_points(series, steps));
+        Ok(series.filter(|raw| !raw.times.is_empty()).collect())
+    }
+}
+
+fn to_points(series: StepSeries, steps: StepGrid) -> RawSeries {
+    let points = || series.values.iter().enumerate().filter(|(_, value)| !is_absent(**value));
+
+    // Counting first gives exact capacities; a growing vector could take more memory than was charged.
+    let count = points().count();
+    let (mut times, mut values) = (Vec::with_capacity(count), Vec::with_capacity(count));
+    times.extend(points().map(|(step, _)| steps.at(step)));
+    values.extend(points().map(|(_, value)| *value));
+    RawSeries { labels: series.labels, times, values }
+}
+
+/// Returns how many vectors have to be held at once, at least, to evaluate an expression.
+fn held_at_once(expr: &Expr) -> usize {
+    let operands = match expr {
+        Expr::NumberLiteral(_) | Expr::StringLiteral(_) => return 0,
+        Expr::Binary(it) => {
+            // The first side's result is held while the second is evaluated. With the costlier side first,
+            // that adds to the peak only if both cost the same (Sethi-Ullman numbering).
+            let (left, right) = (held_at_once(&it.lhs), held_at_once(&it.rhs));
+            left.max(right) + usize::from(left == right)
+        }
+        Expr::Paren(it) => held_at_once(&it.expr),
+        Expr::Unary(it) => held_at_once(&it.expr),
+        Expr::Aggregate(it) => held_at_once(&it.expr),
+        Expr::Subquery(it) => held_at_once(&it.expr),
+        Expr::Call(it) => it.args.args.iter().map(|arg| held_at_once(arg)).max().unwrap_or(1),
+        Expr::VectorSelector(_) | Expr::MatrixSelector(_) | Expr::Extension(_) => 1,
+    };
+    operands.max(1)
+}
+
+/// Prometheus' default for `[range:]`: its evaluation interval.
+const SUBQUERY_STEP_MS: i64 = 60_000;

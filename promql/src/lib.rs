@@ -1,0 +1,81 @@
+//! PromQL: parsed by `promql-parser`, evaluated over columns of steps.
+//!
+//! ```text
+//! text ──parse──► syntax tree ──eval──► Vector (series × steps) ──► QueryOutput
+//!                     │ leaves                    ▲
+//!                     └─► store.select, store.scan: one pass a series, one value a step kept
+//! ```
+//!
+//! Semantics are those of Prometheus 2.42, the release this is tested against: range windows are
+//! closed at both ends (`t - range ≤ ts ≤ t`; version 3 leaves the start out), an instant
+//! selector looks back five minutes, both ends included, and ends at a stale marker.
+//!
+//! What is not supported (native histograms, most experimental functions) is an error that says so.
+//! Everything is bounded by [`QueryLimits`]; an error names the limit.
+//!
+//! A function is one entry in `functions.rs`, or in `range_functions.rs` if it takes a range vector.
+
+// The entry point, and what it takes and returns.
+mod engine;
+mod error;
+mod limits;
+mod options;
+mod overlay;
+mod peers;
+mod scope;
+mod scope_text;
+mod value;
+
+// From text to a syntax tree.
+mod error_position;
+mod parse;
+mod patterns;
+mod syntax;
+mod tokens;
+
+// Walking the tree, and the operators.
+mod aggregate;
+mod binary;
+mod call;
+mod context;
+mod eval;
+
+// The two tables of functions, and what their entries compute with.
+mod absent;
+mod calendar;
+mod functions;
+mod histogram;
+mod range_functions;
+mod statistics;
+mod summaries;
+mod windows;
+
+// Reading the store.
+mod aggregate_scan;
+mod overlay_scan;
+mod reduce;
+mod rollup_plan;
+mod selector;
+
+// Queries that are asked repeatedly.
+mod standing;
+
+// What is tracked while a query runs.
+mod deadline;
+mod memory;
+mod notes;
+
+mod deprecated;
+
+pub use calendar::CivilDate;
+pub use deadline::{CallerHandle, ClockReading, Deadline};
+pub use engine::{QueryEngine, QueryOutput, StandingAnswer};
+pub use error::QueryError;
+pub use limits::QueryLimits;
+pub use options::ReadOptions;
+pub use overlay::SeriesOverlay;
+pub use parse::{parse, selector};
+pub use peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores};
+pub use scope::LabelScope;
+pub use standing::StandingQuery;
+pub use value::{NAME, RawSeries, Sample, SeriesLabels, number};

@@ -1,0 +1,108 @@
+//! Regular expressions in a query: they are written for Go, and promql-parser compiles them as Rust's.
+
+use crate::tokens::{Token, TokenKind, first_token, unquote};
+use promql_parser::label::MatchOp;
+use promql_parser::parser::Expr;
+use promql_parser::util::escape_string;
+use std::collections::HashMap;
+use strobe_formats::go_regex;
+
+/// Parses a query. The parser is given translated patterns. The original ones are then put back into the
+/// tree, because the store does its own translation.
+pub(crate) fn parse_with_patterns(text: &str) -> Result<Expr, String> {
+    let (mut translated, mut copied_through, mut originals) = (String::new(), 0, HashMap::new());
+    let (mut at, mut is_pattern) = (0, false);
+
+    while let Some(rest) = text.get(at..).filter(|rest| !rest.is_empty()) {
+        let Token { kind, length } = first_token(rest);
+        let word = rest.get(..length).unwrap_or_default();
+
+        // A pattern that cannot be unquoted or translated goes to the parser as it is.
+        if is_pattern
+            && kind == Some(TokenKind::Text)
+            && let Some(pattern) = unquote(word)
+            && let Ok(rust_pattern) = go_regex::translate(&pattern)
+            && rust_pattern != pattern
+        {
+            translated += text.get(copied_through..at).unwrap_or_default();
+            translated += &format!("\"{}\"", escape_string(&rust_pattern));
+            copied_through = at + length;
+            originals.insert(rust_pattern, pattern);
+        }
+
+        // White space and comments may stand between the operator and its pattern.
+        is_pattern = matches!(word, "=~" | "!~") || is_pattern && kind.is_none();
+        at += length;
+    }
+
+    if originals.is_empty() {
+        return promql_parser::parser::parse(text);
+    }
+
+    translated += text.get(copied_through..).unwrap_or_default();
+    let mut expr = promql_parser::parser::parse(&translated)?;
+    restore_patterns(&mut expr, &originals);
+    Ok(expr)
+}
+
+fn restore_patterns(expr: &mut Expr, originals: &HashMap<String, String>) {
+    let selector = match expr {
+        Expr::VectorSelector(selector) => selector,
+        Expr::MatrixSelector(matrix) => &mut matrix.vs,
+        Expr::Aggregate(it) => {
+            it.param.iter_mut().for_each(|param| restore_patterns(param, originals));
+            return restore_patterns(&mut it.expr, originals);
+        }
+        Expr::Unary(it) => return restore_patterns(&mut it.expr, originals),
+        Expr::Paren(it) => return restore_patterns(&mut it.expr, originals),
+        Expr::Subquery(it) => return restore_patterns(&mut it.expr, originals),
+        Expr::Binary(it) => {
+            restore_patterns(&mut it.lhs, originals);
+            return restore_patterns(&mut it.rhs, originals);
+        }
+        Expr::Call(it) => {
+            return it.args.args.iter_mut().for_each(|arg| restore_patterns(arg, originals));
+        }
+        _ => return,
+    };
+
+    for matcher in &mut selector.matchers.matchers {
+        // An `=` matcher may happen to have the text of a translated pattern, and has to keep it.
+        let is_pattern = matches!(matcher.op, MatchOp::Re(_) | MatchOp::NotRe(_));
+        if let Some(pattern) = originals.get(&matcher.value).filter(|_| is_pattern) {
+            matcher.value.clone_from(pattern);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// As Go reads them; a tree has each as it was written.
+    #[test]
+    fn patterns_are_gos() {
+        for (text, wanted) in [
+            (r#"up{path=~"/api/{id}"}"#, "/api/{id}"),
+            (r"up{path=~`/api/{id}`}", "/api/{id}"),
+            (
+                r"sum(rate(up{path !~ # why not
+                 `a\_b`}[5m]))",
+                r"a\_b",
+            ),
+            (r#"up{path=~"(?i)web\\d"}"#, r"(?i)web\d"),
+        ] {
+            let printed =
+                parse_with_patterns(text).unwrap_or_else(|why| panic!("{text}: {why}")).to_string();
+            assert!(printed.contains(&escape_string(wanted)), "{printed}");
+        }
+        assert!(parse_with_patterns(r#"up{a=~"\\q"}"#).is_err());
+    }
+
+    /// One query with such a pattern ended the broker.
+    #[test]
+    fn a_backslash_before_a_letter_of_several_bytes_is_an_error() {
+        assert!(parse_with_patterns(r#"up{a=~"\é"}"#).unwrap_err().contains("escape"));
+        assert!(parse_with_patterns(r#"up{a=~"\\\\é"}"#).is_ok());
+    }
+}

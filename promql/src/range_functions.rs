@@ -1,0 +1,491 @@
+//! Functions over a range vector: `rate`, `avg_over_time` and their family.
+//!
+//! To add one, add an entry to [`RANGE_FUNCTIONS`]; no other file knows any of them by name. An entry gives
+//! the name, how rollups can answer the function, and how it is computed from a [`SampleWindow`]. The
+//! builder methods of [`RangeFunction`] state what else is special about it.
+
+use crate::absent::absent;
+use crate::error::QueryError;
+use crate::statistics::{CompensatedSum, differ, largest, mean, quantile, smallest, sum, variance};
+use crate::summaries::SummaryUse::{self, Change, Extremes, Jumps, Moments, Tail, Total};
+use crate::summaries::{ChangeSummary, MomentsSummary, TailSummary};
+use crate::value::{ABSENT, Sample, Vector, count, is_absent, seconds};
+use crate::windows::{SampleWindow, SeriesWindows};
+use RollupUse::{FoldsRows, NeedsEverySample, TakesRowLastsAsSamples};
+use promql_parser::parser::Expr;
+use promql_parser::parser::value::ValueType;
+use std::num::NonZeroUsize;
+
+/// Every function over a range vector, in alphabetical order.
+pub(crate) const RANGE_FUNCTIONS: &[RangeFunction] = &[
+    entry("absent_over_time", FoldsRows(|_| 1.0), |windows| windows.map_values(|_| 1.0))
+        .with_summary(Extremes(|_, _| Some(1.0)))
+        .with_output(RangeOutput::Combined(absent)),
+    entry("avg_over_time", FoldsRows(mean_of_rows), |windows| windows.map_values(mean))
+        .with_summary(Total(|total, _| Some(total.sum.value() / count(total.count.get())))),
+    entry("changes", NeedsEverySample, |windows| windows.map_values(changes))
+        .with_summary(Jumps(|jumps, _| Some(count(jumps.changes)))),
+    entry("count_over_time", FoldsRows(|rows| rows.sample_count), |windows| {
+        windows.map_values(|values| count(values.len()))
+    })
+    .with_summary(Total(|total, _| Some(count(total.count.get())))),
+    entry("delta", TakesRowLastsAsSamples, |windows| windows.map(delta))
+        .with_summary(Change(|change, window| extrapolated(change, window, MetricKind::Gauge))),
+    entry("deriv", TakesRowLastsAsSamples, |windows| windows.map(deriv))
+        .with_summary(Moments(|moments, _| slope(moments))),
+    entry("double_exponential_smoothing", NeedsEverySample, |windows| windows.map(holt_winters))
+        .with_parameter_check(check_smoothing_factor),
+    // Prometheus 2's name for the function above. The parser knows only the newer one.
+    entry("holt_winters", NeedsEverySample, |windows| windows.map(holt_winters))
+        .with_parameter_check(check_smoothing_factor)
+        .with_signature(&[ValueType::Matrix, ValueType::Scalar, ValueType::Scalar]),
+    entry("idelta", NeedsEverySample, |windows| windows.map(idelta))
+        .with_summary(Tail(|tail, window| of_last_two(tail, window, idelta))),
+    entry("increase", TakesRowLastsAsSamples, |windows| windows.map(increase))
+        .with_summary(Change(|change, window| extrapolated(change, window, MetricKind::Counter))),
+    entry("irate", NeedsEverySample, |windows| windows.map(irate))
+        .with_summary(Tail(|tail, window| of_last_two(tail, window, irate))),
+    entry("last_over_time", FoldsRows(last_of_rows), |windows| windows.map(last))
+        .with_summary(Tail(|tail, _| Some(tail.last.value)))
+        .with_output(RangeOutput::KeepsName),
+    entry("max_over_time", FoldsRows(|rows| largest(rows.max)), |windows| {
+        windows.map_values(largest)
+    })
+    .with_summary(Extremes(|extremes, _| Some(extremes.max))),
+    entry("min_over_time", FoldsRows(|rows| smallest(rows.min)), |windows| {
+        windows.map_values(smallest)
+    })
+    .with_summary(Extremes(|extremes, _| Some(extremes.min))),
+    entry("predict_linear", TakesRowLastsAsSamples, |windows| windows.map(predict_linear))
+        .with_summary(Moments(predict_from_moments)),
+    entry("present_over_time", FoldsRows(|_| 1.0), |windows| windows.map_values(|_| 1.0))
+        .with_summary(Extremes(|_, _| Some(1.0))),
+    entry("quantile_over_time", NeedsEverySample, |windows| windows.map(quantile_over_time)),
+    entry("rate", TakesRowLastsAsSamples, |windows| windows.map(rate))
+        .with_summary(Change(rate_of_change))
+        .with_chart_variant(|windows| windows.map(covered_rate)),
+    entry("resets", NeedsEverySample, |windows| windows.map_values(resets))
+        .with_summary(Jumps(|jumps, _| Some(count(jumps.resets)))),
+    entry("stddev_over_time", NeedsEverySample, |windows| {
+        windows.map_values(|values| variance(values).sqrt())
+    })
+    .with_summary(Moments(|moments, _| Some((moments.value_squares / moments.count).sqrt()))),
+    entry("stdvar_over_time", NeedsEverySample, |windows| windows.map_values(variance))
+        .with_summary(Moments(|moments, _| Some(moments.value_squares / moments.count))),
+    entry("sum_over_time", FoldsRows(|rows| sum(rows.sum)), |windows| windows.map_values(sum))
+        .with_summary(Total(|total, _| Some(total.sum.value()))),
+];
+
+/// All there is to know about one function over a range vector.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RangeFunction {
+    pub(crate) name: &'static str,
+    pub(crate) rollups: RollupUse,
+    /// Computes one series' value at every step.
+    pub(crate) compute: fn(&SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
+    compute_for_charts: fn(&SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
+    /// `None` if a rule has to read all samples of the window in every round.
+    pub(crate) summary: Option<SummaryUse>,
+    pub(crate) output: RangeOutput,
+    pub(crate) check_parameter: fn(f64) -> Result<(), QueryError>,
+    /// The types of the arguments, if promql-parser does not know the function.
+    pub(crate) signature: Option<&'static [ValueType]>,
+}
+
+/// How a function is answered for a time of which only rollups are left.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RollupUse {
+    /// It is not: such windows have no value, and the answer carries a warning.
+    NeedsEverySample,
+    /// It is computed as usual over the last sample of each row, as if scraped at the rollup's step.
+    TakesRowLastsAsSamples,
+    /// This computes it from the rows in the window.
+    FoldsRows(fn(&RollupWindow<'_>) -> f64),
+}
+
+/// The rollup rows in one window. Each slice has one value for each row.
+pub(crate) struct RollupWindow<'a> {
+    pub(crate) min: &'a [f64],
+    pub(crate) max: &'a [f64],
+    pub(crate) sum: &'a [f64],
+    /// The last sample of each row, which may be a stale marker.
+    pub(crate) last: &'a [f64],
+    /// How many samples the rows stand for together; at least 1.
+    pub(crate) sample_count: f64,
+}
+
+/// What becomes of the series once their values are computed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RangeOutput {
+    /// Each loses its metric name. This is PromQL's rule, and the default.
+    DropsName,
+    /// Each keeps all its labels, because its values are still samples of that metric.
+    KeepsName,
+    /// This makes the result from all of them, given the range argument and the number of steps.
+    Combined(fn(&Vector, &Expr, usize) -> Result<Vector, QueryError>),
+}
+
+/// Whether a fall of the value is a reset (counter) or a real change (gauge).
+#[derive(Clone, Copy)]
+enum MetricKind {
+    Counter,
+    Gauge,
+}
+
+/// A straight line fitted to the samples of a window.
+struct FittedLine {
+    slope_per_second: f64,
+    value_at_origin: f64,
+}
+
+const fn entry(
+    name: &'static str,
+    rollups: RollupUse,
+    compute: fn(&SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
+) -> RangeFunction {
+    RangeFunction {
+        name,
+        rollups,
+        compute,
+        compute_for_charts: compute,
+        summary: None,
+        output: RangeOutput::DropsName,
+        check_parameter: |_| Ok(()),
+        signature: None,
+    }
+}
+
+impl RangeFunction {
+    const fn with_output(self, output: RangeOutput) -> Self {
+        Self { output, ..self }
+    }
+
+    /// Lets rules compute it from a summary of the samples, which they keep from round to round.
+    const fn with_summary(self, summary: SummaryUse) -> Self {
+        Self { summary: Some(summary), ..self }
+    }
+
+    /// Has every value of every scalar argument checked before any sample is read.
+    const fn with_parameter_check(self, check: fn(f64) -> Result<(), QueryError>) -> Self {
+        Self { check_parameter: check, ..self }
+    }
+
+    /// Gives the dashboard's charts another computation than Prometheus has.
+    const fn with_chart_variant(
+        self,
+        compute: fn(&SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
+    ) -> Self {
+        Self { compute_for_charts: compute, ..self }
+    }
+
+    /// Declares the arguments of a function that promql-parser does not know.
+    const fn with_signature(self, arguments: &'static [ValueType]) -> Self {
+        Self { signature: Some(arguments), ..self }
+    }
+
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        RANGE_FUNCTIONS.iter().find(|function| function.name == name).copied()
+    }
+
+    /// Returns the function as the dashboard's charts compute it.
+    pub(crate) fn for_charts(self) -> Self {
+        Self { compute: self.compute_for_charts, ..self }
+    }
+
+    pub(crate) fn keeps_name(&self) -> bool {
+        matches!(self.output, RangeOutput::KeepsName)
+    }
+
+    pub(crate) fn rollups_can_answer(&self) -> bool {
+        match self.rollups {
+            NeedsEverySample => false,
+            TakesRowLastsAsSamples | FoldsRows(_) => true,
+        }
+    }
+}
+
+fn rate(window: &SampleWindow<'_>) -> Option<f64> {
+    rate_of_change(&change_in(window, MetricKind::Counter)?, window)
+}
+
+fn rate_of_change(change: &ChangeSummary, window: &SampleWindow<'_>) -> Option<f64> {
+    let increase = extrapolated(change, window, MetricKind::Counter)?;
+    Some(increase / seconds(window.end_ms - window.start_ms))
+}
+
+fn increase(window: &SampleWindow<'_>) -> Option<f64> {
+    extrapolated(&change_in(window, MetricKind::Counter)?, window, MetricKind::Counter)
+}
+
+fn delta(window: &SampleWindow<'_>) -> Option<f64> {
+    extrapolated(&change_in(window, MetricKind::Gauge)?, window, MetricKind::Gauge)
+}
+
+/// Computes the rate over the time that the samples cover. Unlike `rate`, it does not treat a host that
+/// appeared in the middle of the window as idle before, so a chart's line begins at its true height.
+fn covered_rate(window: &SampleWindow<'_>) -> Option<f64> {
+    let ([first_ms, .., last_ms], [first, .., last]) = (window.times, window.values) else {
+        return None;
+    };
+    Some((last - first + lost_in_resets(window.values)) / seconds(last_ms - first_ms))
+}
+
+fn change_in(window: &SampleWindow<'_>, kind: MetricKind) -> Option<ChangeSummary> {
+    let SampleWindow { times, values, .. } = *window;
+    Some(ChangeSummary {
+        count: NonZeroUsize::new(values.len())?,
+        first: Sample { at_ms: *times.first()?, value: *values.first()? },
+        last: Sample { at_ms: *times.last()?, value: *values.last()? },
+        lost_in_resets: match kind {
+            MetricKind::Counter => lost_in_resets(values),
+            MetricKind::Gauge => 0.0,
+        },
+    })
+}
+
+/// Computes the change over the whole window. Samples rarely lie on its ends, so the change between the
+/// first and the last sample is extrapolated.
+fn extrapolated(
+    samples: &ChangeSummary,
+    window: &SampleWindow<'_>,
+    kind: MetricKind,
+) -> Option<f64> {
+    let gaps = NonZeroUsize::new(samples.count.get() - 1)?;
+    let Sample { at_ms: first_ms, value: first } = samples.first;
+    let Sample { at_ms: last_ms, value: last } = samples.last;
+
+    let is_counter = matches!(kind, MetricKind::Counter);
+    let mut change = last - first;
+    if is_counter {
+        change += samples.lost_in_resets;
+    }
+
+    let covered = seconds(last_ms - first_ms);
+    let distance = covered / count(gaps.get());
+    let mut to_start = seconds(first_ms - window.start_ms);
+    let to_end = seconds(window.end_ms - last_ms);
+
+    // A counter is never extrapolated back beyond the time at which it would have been zero.
+    if is_counter && 0.0 < change && 0.0 <= first {
+        to_start = to_start.min(covered * (first / change));
+    }
+
+    // A gap of about one sample distance means that the series goes on beyond the window. A longer one
+    // means that it begins or ends inside, which is taken to be half a distance from the outermost sample.
+    let near = distance * 1.1;
+    let stretch = |gap: f64| if gap < near { gap } else { distance / 2.0 };
+    Some(change * ((covered + stretch(to_start) + stretch(to_end)) / covered))
+}
+
+/// Sums the values that a counter had reached before each of its resets.
+fn lost_in_resets(values: &[f64]) -> f64 {
+    pairs(values).filter(|(before, after)| after < before).map(|(before, _)| before).sum()
+}
+
+fn irate(window: &SampleWindow<'_>) -> Option<f64> {
+    let ([.., before_ms, last_ms], [.., before, last]) = (window.times, window.values) else {
+        return None;
+    };
+
+    // A counter that fell was reset, and has counted up from zero since.
+    let change = if last < before { *last } else { last - before };
+    Some(change / seconds(last_ms - before_ms))
+}
+
+fn idelta(window: &SampleWindow<'_>) -> Option<f64> {
+    let [.., before, last] = window.values else { return None };
+    Some(last - before)
+}
+
+fn of_last_two(
+    tail: &TailSummary,
+    window: &SampleWindow<'_>,
+    function: fn(&SampleWindow<'_>) -> Option<f64>,
+) -> Option<f64> {
+    let samples = [tail.before?, tail.last];
+    let (times, values) = (&samples.map(|it| it.at_ms), &samples.map(|it| it.value));
+    function(&SampleWindow { times, values, ..*window })
+}
+
+fn slope(moments: &MomentsSummary) -> Option<f64> {
+    (2.0 <= moments.count).then(|| moments.products / moments.time_squares)
+}
+
+fn predict_from_moments(moments: &MomentsSummary, window: &SampleWindow<'_>) -> Option<f64> {
+    // The fitted line goes through the mean of the samples.
+    let [seconds_ahead, _] = window.parameters;
+    let since_mean = seconds(window.step_at_ms - moments.first.at_ms) - moments.mean_time;
+    Some(
+        moments.first.value + (moments.mean_value + slope(moments)? * (since_mean + seconds_ahead)),
+    )
+}
+
+fn deriv(window: &SampleWindow<'_>) -> Option<f64> {
+    Some(regression(window, *window.times.first()?)?.slope_per_second)
+}
+
+fn predict_linear(window: &SampleWindow<'_>) -> Option<f64> {
+    // The prediction counts from the step's own time, even if `offset` or `@` moved the window.
+    let line = regression(window, window.step_at_ms)?;
+    let [seconds_ahead, _] = window.parameters;
+    Some(line.slope_per_second * seconds_ahead + line.value_at_origin)
+}
+
+/// Fits a line by least squares. Returns `None` for fewer than two samples.
+fn regression(window: &SampleWindow<'_>, origin_ms: i64) -> Option<FittedLine> {
+    let [first, _, ..] = *window.values else { return None };
+    #[expect(clippy::float_cmp, reason = "a constant series has slope 0 exactly")]
+    if window.values.iter().all(|&value| value == first) {
+        return Some(if first.is_infinite() {
+            FittedLine { slope_per_second: f64::NAN, value_at_origin: f64::NAN }
+        } else {
+            FittedLine { slope_per_second: 0.0, value_at_origin: first }
+        });
+    }
+
+    // Times count from an origin near the window: squares of seconds since 1970 would lose precision.
+    let mut sums = [CompensatedSum::default(); 4];
+    let [x, y, xy, xx] = &mut sums;
+    for (&at, &value) in window.times.iter().zip(window.values) {
+        let since = seconds(at - origin_ms);
+        x.add(since);
+        y.add(value);
+        xy.add(since * value);
+        xx.add(since * since);
+    }
+
+    let n = count(window.values.len());
+    let [x, y, xy, xx] = sums.map(|sum| sum.value());
+    let slope = (xy - x * y / n) / (xx - x * x / n);
+    Some(FittedLine { slope_per_second: slope, value_at_origin: y / n - slope * x / n })
+}
+
+/// Double exponential smoothing: a level and a trend, each an exponential average.
+fn holt_winters(window: &SampleWindow<'_>) -> Option<f64> {
+    let SampleWindow { values, parameters: [level_weight, trend_weight], .. } = *window;
+    let [first, second, ..] = values else { return None };
+    let (mut level_before, mut level, mut trend) = (0.0, *first, second - first);
+
+    for (index, &value) in values.iter().enumerate().skip(1) {
+        // The first round has no earlier level yet, and uses the difference of the first two samples.
+        if 1 < index {
+            trend = trend_weight * (level - level_before) + (1.0 - trend_weight) * trend;
+        }
+        level_before = level;
+        level = level_weight * value + (1.0 - level_weight) * (level + trend);
+    }
+    Some(level)
+}
+
+fn check_smoothing_factor(factor: f64) -> Result<(), QueryError> {
+    if 0.0 < factor && factor < 1.0 {
+        return Ok(());
+    }
+    Err(QueryError::Execution(format!(
+        "invalid smoothing or trend factor. Expected: 0 < factor < 1, got: {factor}"
+    )))
+}
+
+fn quantile_over_time(window: &SampleWindow<'_>) -> Option<f64> {
+    // The values are sorted in a copy, because the next window needs them in order of time.
+    let [phi, _] = window.parameters;
+    Some(quantile(phi, &mut window.values.to_vec()))
+}
+
+fn last(window: &SampleWindow<'_>) -> Option<f64> {
+    window.values.last().copied()
+}
+
+fn last_of_rows(rows: &RollupWindow<'_>) -> f64 {
+    rows.last.iter().copied().rfind(|last| !is_absent(*last)).unwrap_or(ABSENT)
+}
+
+fn mean_of_rows(rows: &RollupWindow<'_>) -> f64 {
+    sum(rows.sum) / rows.sample_count
+}
+
+fn changes(values: &[f64]) -> f64 {
+    count(pairs(values).filter(|&(before, after)| differ(before, after)).count())
+}
+
+fn resets(values: &[f64]) -> f64 {
+    count(pairs(values).filter(|(before, after)| after < before).count())
+}
+
+/// Returns each value together with the next one.
+fn pairs(values: &[f64]) -> impl Iterator<Item = (f64, f64)> {
+    values.iter().copied().zip(values.iter().copied().skip(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::deadline::{Deadline, WorkMeter};
+    use crate::value::StepGrid;
+    use crate::windows::LeafTiming;
+
+    fn named(name: &str) -> RangeFunction {
+        RangeFunction::named(name).unwrap()
+    }
+
+    fn check(function: RangeFunction, samples: &[(i64, f64)], wanted: Option<f64>) {
+        let times: Vec<i64> = samples.iter().map(|sample| sample.0 * 1000).collect();
+        let values: Vec<f64> = samples.iter().map(|sample| sample.1).collect();
+        let windows = SeriesWindows {
+            times: &times,
+            values: &values,
+            timing: LeafTiming { steps: StepGrid::once(60_000), at_ms: None, offset_ms: 0 },
+            range_ms: 60_000,
+            parameters: &[vec![0.5], vec![0.5]],
+            meter: &WorkMeter::new(Deadline::never(), 10),
+        };
+        let got = Some((function.compute)(&windows).unwrap()[0]).filter(|value| !is_absent(*value));
+        let close = match (got, wanted) {
+            (Some(a), Some(b)) => (a - b).abs() <= 1e-12 * b.abs() || a.is_nan() && b.is_nan(),
+            (a, b) => a == b,
+        };
+        assert!(close, "{} of {samples:?}: {got:?}, not {wanted:?}", function.name);
+    }
+
+    #[test]
+    fn functions_of_one_window() {
+        let counter = [(0, 0.0), (15, 15.0), (30, 30.0), (45, 5.0), (60, 20.0)];
+        check(named("increase"), &counter, Some(50.0));
+        check(named("rate"), &counter, Some(50.0 / 60.0));
+        check(named("rate").for_charts(), &counter, Some(50.0 / 60.0));
+        check(named("rate").for_charts(), &[(50, 7.0), (55, 17.0), (60, 27.0)], Some(2.0));
+        check(named("delta"), &counter, Some(20.0));
+        check(named("irate"), &counter, Some(1.0));
+        check(named("idelta"), &counter, Some(15.0));
+        check(named("resets"), &counter, Some(1.0));
+        check(named("changes"), &counter, Some(4.0));
+        // 10 s to the start are under 1.1 distances of 20 s; 10 s to the end likewise.
+        check(named("delta"), &[(10, 1.0), (30, 2.0), (50, 3.0)], Some(3.0));
+        // 25 s to the start are over 1.1 distances of 5 s: half a distance.
+        check(named("delta"), &[(25, 1.0), (30, 2.0), (35, 3.0)], Some(3.0));
+        // 15 s are 1.5 distances of 10 s: half a distance at both ends.
+        check(named("delta"), &[(15, 1.0), (25, 2.0), (35, 3.0), (45, 4.0)], Some(4.0));
+        // A counter from 1 was 0 a third of the way back.
+        check(named("increase"), &[(10, 0.0), (30, 2.0), (50, 4.0)], Some(5.0));
+        for single in [
+            named("rate"),
+            named("rate").for_charts(),
+            named("irate"),
+            named("delta"),
+            named("deriv"),
+            named("predict_linear"),
+            named("holt_winters"),
+        ] {
+            check(single, &[(5, 1.0)], None);
+        }
+        check(named("deriv"), &[(0, 1.0), (10, 21.0)], Some(2.0));
+        check(named("predict_linear"), &[(40, 1.0), (50, 21.0)], Some(42.0));
+        check(named("avg_over_time"), &[(1, 1.0), (2, 4.0)], Some(2.5));
+        check(named("quantile_over_time"), &[(1, 4.0), (2, 1.0)], Some(2.5));
+        check(named("stdvar_over_time"), &[(1, 4.0), (2, 2.0)], Some(1.0));
+        check(named("min_over_time"), &[(1, f64::NAN), (2, 2.0)], Some(2.0));
+        check(named("max_over_time"), &[(1, f64::NAN)], Some(f64::NAN));
+        check(named("avg_over_time"), &[(1, f64::MAX), (2, f64::MAX)], Some(f64::MAX));
+        check(named("count_over_time"), &[], None);
+    }
+}

@@ -1,0 +1,174 @@
+//! Reduces the samples of one series to one value for each step.
+//!
+//! An instant selector takes the newest sample, looks back at most five minutes, and stops at a stale marker.
+//! A range function is computed over the window that ends at the step.
+
+use crate::deadline::WorkMeter;
+use crate::error::QueryError;
+use crate::range_functions::RangeFunction;
+use crate::value::{ABSENT, Sample, is_absent, seconds};
+use crate::windows::{LeafTiming, SeriesWindows, advance};
+use strobe_store::TimeRange;
+
+/// When and how a leaf of the expression, a selector or a subquery, looks at its samples.
+#[derive(Debug)]
+pub(crate) struct LeafReduction {
+    pub(crate) timing: LeafTiming,
+    pub(crate) reducer: StepReducer,
+}
+
+/// How the value of a step is found.
+#[derive(Debug)]
+pub(crate) enum StepReducer {
+    /// The value of the newest sample within [`LOOKBACK_MS`].
+    Newest,
+    /// The time of that sample, in seconds.
+    NewestTime,
+    /// A function over the window of `range_ms` that ends at the step.
+    Window {
+        function: RangeFunction,
+        range_ms: i64,
+        /// The function's scalar arguments, each with one value for each step.
+        parameters: Vec<Vec<f64>>,
+    },
+}
+
+/// The samples of a series without its stale markers.
+pub(crate) struct CleanColumn {
+    pub(crate) times: Vec<i64>,
+    pub(crate) values: Vec<f64>,
+}
+
+impl LeafReduction {
+    /// Returns the time range of the samples that can affect the result.
+    pub(crate) fn time_range(&self) -> TimeRange {
+        self.timing.span(match self.reducer {
+            StepReducer::Newest | StepReducer::NewestTime => LOOKBACK_MS,
+            StepReducer::Window { range_ms, .. } => range_ms,
+        })
+    }
+
+    /// Like [`Self::reduce`], for samples from the store, which may have stale markers among them.
+    pub(crate) fn reduce_stored(
+        &self,
+        times: &[i64],
+        values: &[f64],
+        meter: &WorkMeter<'_>,
+    ) -> Result<Option<Vec<f64>>, QueryError> {
+        // An instant selector has to see the markers, since they end a series, but a window must not.
+        // Most columns have none, and are not copied.
+        let is_window = matches!(self.reducer, StepReducer::Window { .. });
+        if is_window && values.iter().copied().any(is_absent) {
+            let clean = without_stale(times, values);
+            return self.reduce(&clean.times, &clean.values, meter);
+        }
+
+        self.reduce(times, values, meter)
+    }
+
+    /// Returns one value for each step, or `None` if no step has one. `times` must ascend.
+    ///
+    /// # Errors
+    /// The query timed out or was abandoned.
+    pub(crate) fn reduce(
+        &self,
+        times: &[i64],
+        values: &[f64],
+        meter: &WorkMeter<'_>,
+    ) -> Result<Option<Vec<f64>>, QueryError> {
+        let timing = self.timing;
+        meter.spend(times.len() + timing.steps.count)?;
+
+        Ok(unless_all_absent(match self.reducer {
+            StepReducer::Newest => self.map_newest(times, values, |sample| sample.value),
+            StepReducer::NewestTime => {
+                self.map_newest(times, values, |sample| seconds(sample.at_ms))
+            }
+            StepReducer::Window { ref function, range_ms, ref parameters } => {
+                let windows = SeriesWindows { times, values, timing, range_ms, parameters, meter };
+                (function.compute)(&windows)?
+            }
+        }))
+    }
+
+    fn map_newest(&self, times: &[i64], values: &[f64], pick: impl Fn(Sample) -> f64) -> Vec<f64> {
+        let mut end = 0;
+        let by_step = (0..self.timing.steps.count).map(|step| {
+            let reference_ms = self.timing.reference_ms(step);
+            end += advance(times.get(end..).unwrap_or(&[]), |time| time <= reference_ms);
+            newest_sample(times, values, end, reference_ms).map_or(ABSENT, &pick)
+        });
+        by_step.collect()
+    }
+}
+
+pub(crate) fn unless_all_absent(values: Vec<f64>) -> Option<Vec<f64>> {
+    values.iter().any(|value| !is_absent(*value)).then_some(values)
+}
+
+pub(crate) fn without_stale(times: &[i64], values: &[f64]) -> CleanColumn {
+    let samples = times.iter().copied().zip(values.iter().copied());
+    let (times, values) = samples.filter(|(_, value)| !is_absent(*value)).unzip();
+    CleanColumn { times, values }
+}
+
+/// Returns the sample before index `end`, if it still counts at `reference_ms`.
+fn newest_sample(times: &[i64], values: &[f64], end: usize, reference_ms: i64) -> Option<Sample> {
+    let last = end.checked_sub(1)?;
+    let (at_ms, value) = (*times.get(last)?, *values.get(last)?);
+
+    // A stale marker says that the series has ended, so the samples before it do not count either.
+    let fresh = reference_ms.saturating_sub(LOOKBACK_MS) <= at_ms;
+    (fresh && !is_absent(value)).then_some(Sample { at_ms, value })
+}
+
+/// How far an instant selector looks back.
+pub(crate) const LOOKBACK_MS: i64 = 5 * 60 * 1000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::deadline::Deadline;
+    use crate::value::StepGrid;
+
+    fn leaf(reducer: StepReducer) -> LeafReduction {
+        let steps = StepGrid { start_ms: 100_000, step_ms: 100_000, count: 5 };
+        LeafReduction { timing: LeafTiming { steps, at_ms: None, offset_ms: 0 }, reducer }
+    }
+
+    #[test]
+    fn newest_looks_back_five_minutes_and_stops_at_stale_markers() {
+        let got = |times: &[i64], values: &[f64]| {
+            let meter = WorkMeter::new(Deadline::never(), 10);
+            let values = leaf(StepReducer::Newest).reduce(times, values, &meter).unwrap()?;
+            Some(values.into_iter().map(|v| (!is_absent(v)).then_some(v)).collect::<Vec<_>>())
+        };
+        assert_eq!(got(&[], &[]), None);
+        let (one, two) = (Some(1.0), Some(2.0));
+        // Exactly five minutes old still counts.
+        assert_eq!(got(&[100_000], &[1.0]), Some(vec![one, one, one, one, None]));
+        assert_eq!(got(&[100_001], &[1.0]), Some(vec![None, one, one, one, None]));
+        let (times, values) = ([100_000, 150_000, 350_000], [1.0, ABSENT, 2.0]);
+        assert_eq!(got(&times, &values), Some(vec![one, None, None, two, two]));
+        // `timestamp` sees them too: the marker's own time is nobody's.
+        let meter = WorkMeter::new(Deadline::never(), 10);
+        let shown = leaf(StepReducer::NewestTime).reduce(&times, &values, &meter).unwrap().unwrap();
+        let shown: Vec<_> = shown.into_iter().map(|v| (!is_absent(v)).then_some(v)).collect();
+        assert_eq!(shown, [Some(100.0), None, None, Some(350.0), Some(350.0)]);
+    }
+
+    #[test]
+    fn windows_are_closed_at_both_ends() {
+        let reduce = StepReducer::Window {
+            function: RangeFunction::named("count_over_time").unwrap(),
+            range_ms: 100_000,
+            parameters: Vec::new(),
+        };
+        let times = [0, 50_000, 100_000, 200_000];
+        let got =
+            leaf(reduce).reduce(&times, &[1.0; 4], &WorkMeter::new(Deadline::never(), 10)).unwrap();
+        let [a, b, c, d, e] = got.unwrap()[..] else { panic!("five steps") };
+        assert_eq!([a, b, c].map(f64::to_bits), [3.0, 2.0, 1.0].map(f64::to_bits));
+        assert!(is_absent(d) && is_absent(e));
+    }
+}

@@ -1,0 +1,212 @@
+//! A limit on which series somebody may see: label matchers, all of which must hold.
+//!
+//! An engine with a scope adds its matchers to every selection, here and at the peers. Operators and functions
+//! never meet another series, so no result, count or error text can depend on one.
+
+use crate::error::QueryError;
+use crate::scope_text::{read_matchers, write_matchers};
+use crate::value::NAME;
+use regex::Regex;
+use std::borrow::Cow;
+use std::fmt;
+use std::sync::Arc;
+use strobe_store::{LabelMatcher, MatchOp, compile_pattern};
+use strobe_wire::message::Hello;
+use strobe_wire::schema::Column;
+
+/// The series that somebody may see. The default is all of them. Clones are cheap.
+#[derive(Clone, Default)]
+pub struct LabelScope {
+    limit: Option<Arc<ScopeLimit>>,
+}
+
+struct ScopeLimit {
+    text: String,
+    matchers: Vec<LabelMatcher>,
+    /// For each matcher, its pattern if it has one.
+    patterns: Vec<Option<Regex>>,
+}
+
+impl LabelScope {
+    /// Parses matchers such as `team="shop", env=~"prod|test"`, with or without braces.
+    ///
+    /// # Errors
+    /// The text is malformed or too long. A blank one is an error too, so that an unset variable in a script
+    /// does not grant everything.
+    pub fn parse(text: &str) -> Result<Self, QueryError> {
+        read_matchers(text).and_then(Self::compile).map_err(|why| {
+            QueryError::Parse(format!("{why}; write matchers such as team=\"shop\", env!=\"test\""))
+        })
+    }
+
+    /// Reads what [`Self::as_str`] has returned.
+    ///
+    /// # Errors
+    /// As [`Self::parse`], except that the empty text stands for all series.
+    pub fn from_stored(text: &str) -> Result<Self, QueryError> {
+        if text.is_empty() { Ok(Self::default()) } else { Self::parse(text) }
+    }
+
+    /// Returns the matchers as text, which is empty if there is no limit.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        self.limit.as_ref().map_or("", |limit| &limit.text)
+    }
+
+    /// Returns whether there is a limit.
+    #[must_use]
+    pub fn is_limited(&self) -> bool {
+        self.limit.is_some()
+    }
+
+    /// Returns the matchers, sorted by label.
+    #[must_use]
+    pub fn matchers(&self) -> &[LabelMatcher] {
+        self.limit.as_ref().map_or(&[], |limit| &limit.matchers)
+    }
+
+    /// Returns whether something is in the scope. `label` looks up its labels; an absent one counts as empty.
+    pub fn allows<'a>(&self, label: impl Fn(&str) -> Option<&'a str>) -> bool {
+        (0..self.matchers().len()).all(|index| self.holds(index, &label))
+    }
+
+    /// Returns whether a host is in the scope, by its `instance`, its `job` and the labels of its agent.
+    #[must_use]
+    pub fn allows_host(&self, host: &Hello) -> bool {
+        // A host that has not said hello has no labels yet, and so would pass any negation.
+        !self.is_limited()
+            || !host.instance.is_empty() && self.allows(|name| host_label(host, name))
+    }
+
+    /// Returns whether one series of a host is in the scope.
+    #[must_use]
+    pub fn allows_column(&self, host: &Hello, column: &Column) -> bool {
+        // As in the store, a series' own label overrides that of its host.
+        self.allows(|name| match name {
+            NAME => Some(&column.name),
+            _ => column.labels.value(name).or_else(|| host_label(host, name)),
+        })
+    }
+
+    /// Returns `matchers` together with those of the scope.
+    #[must_use]
+    pub fn narrow<'a>(&self, matchers: &'a [LabelMatcher]) -> Cow<'a, [LabelMatcher]> {
+        match self.matchers() {
+            [] => Cow::Borrowed(matchers),
+            required => Cow::Owned([matchers, required].concat()),
+        }
+    }
+
+    /// Returns whether `matchers` can only match what is in the scope. Patterns are compared as text, so the
+    /// answer may be a needless no.
+    #[must_use]
+    pub fn covers(&self, matchers: &[LabelMatcher]) -> bool {
+        self.missing_from(matchers).next().is_none()
+    }
+
+    /// Returns the matchers of the scope that `matchers` need in addition to stay within it.
+    pub fn missing_from<'a>(
+        &'a self,
+        matchers: &'a [LabelMatcher],
+    ) -> impl Iterator<Item = &'a LabelMatcher> {
+        let missing = self.matchers().iter().enumerate().filter(|(index, required)| {
+            // `team="a"` is within `team=~"a|b"`, since it leaves only one value to test.
+            let implies = |given: &LabelMatcher| {
+                let is_fixed = given.name == required.name && given.op == MatchOp::Equal;
+                given == *required || is_fixed && self.holds(*index, |_| Some(&given.value))
+            };
+            !matchers.iter().any(implies)
+        });
+        missing.map(|(_, required)| required)
+    }
+
+    /// Returns the scope that has exactly what is in either, if matchers can express that.
+    #[must_use]
+    pub fn union(&self, other: &Self) -> Option<Self> {
+        if self.covers(other.matchers()) {
+            return Some(self.clone());
+        }
+        if other.covers(self.matchers()) {
+            return Some(other.clone());
+        }
+
+        // If they differed in two labels, merging each would also grant the mixed combinations.
+        let (mut common, ours): (Vec<_>, Vec<_>) =
+            self.matchers().iter().cloned().partition(|it| other.matchers().contains(it));
+        let theirs: Vec<_> = other.matchers().iter().filter(|it| !common.contains(it)).collect();
+        let ([ours], [theirs]) = (ours.as_slice(), theirs.as_slice()) else { return None };
+        if ours.name != theirs.name {
+            return None;
+        }
+
+        let value = format!("{}|{}", as_alternative(ours)?, as_alternative(theirs)?);
+        common.push(LabelMatcher { name: ours.name.clone(), op: MatchOp::Regex, value });
+        Self::compile(common).ok()
+    }
+
+    fn compile(mut matchers: Vec<LabelMatcher>) -> Result<Self, String> {
+        // Scopes are compared by their text, which should not depend on the order of the labels.
+        matchers.sort_by(|a, b| a.name.cmp(&b.name));
+        matchers.dedup();
+        let text = write_matchers(&matchers)?;
+
+        let compile = |matcher: &LabelMatcher| match matcher.op {
+            MatchOp::Equal | MatchOp::NotEqual => Ok(None),
+            MatchOp::Regex | MatchOp::NotRegex => compile_pattern(&matcher.value)
+                .map(Some)
+                .map_err(|why| format!("{:?} is not a regular expression: {why}", matcher.value)),
+        };
+        let patterns = matchers.iter().map(compile).collect::<Result<_, _>>()?;
+        Ok(Self { limit: Some(Arc::new(ScopeLimit { text, matchers, patterns })) })
+    }
+
+    /// Tests the matcher at `index`.
+    fn holds<'a>(&self, index: usize, label: impl Fn(&str) -> Option<&'a str>) -> bool {
+        let Some(limit) = &self.limit else { return true };
+        let (matcher, pattern) = (&limit.matchers[index], &limit.patterns[index]);
+
+        let value = label(&matcher.name).unwrap_or("");
+        let fits = pattern.as_ref().map_or(value == matcher.value, |it| it.is_match(value));
+        fits == matches!(matcher.op, MatchOp::Equal | MatchOp::Regex)
+    }
+}
+
+fn host_label<'a>(host: &'a Hello, name: &str) -> Option<&'a str> {
+    match name {
+        "instance" => Some(&host.instance),
+        "job" => Some(&host.job),
+        _ => host.labels.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str()),
+    }
+}
+
+/// Returns a pattern for the values that a matcher accepts, which can stand beside a `|`.
+fn as_alternative(matcher: &LabelMatcher) -> Option<String> {
+    match matcher.op {
+        MatchOp::Equal => Some(regex::escape(&matcher.value)),
+        // A flag such as `(?i)` would reach into the next alternative, and so would a quotation by `\Q`.
+        MatchOp::Regex if matcher.value.contains("\\Q") => None,
+        MatchOp::Regex if matcher.value.contains("(?") => Some(format!("(?:{})", matcher.value)),
+        MatchOp::Regex => Some(matcher.value.clone()),
+        MatchOp::NotEqual | MatchOp::NotRegex => None,
+    }
+}
+
+impl PartialEq for LabelScope {
+    fn eq(&self, other: &Self) -> bool {
+        self.as_str() == other.as_str()
+    }
+}
+
+impl Eq for LabelScope {}
+
+impl fmt::Display for LabelScope {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(self.as_str())
+    }
+}
+
+impl fmt::Debug for LabelScope {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "LabelScope({self})")
+    }
+}

@@ -1,0 +1,287 @@
+//! What an expression evaluates to: whole columns of steps, not one step at a time.
+//!
+//! A [`Vector`] is a list of series, each with one `f64` a step. A step without a sample holds
+//! [`ABSENT`], the bit pattern of a stale marker: arithmetic never makes it (it is a signalling
+//! NaN, results are quiet ones), and stale samples never get this far.
+
+use std::fmt;
+
+/// The labels of one series, sorted by name, no name twice, no value empty.
+#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Debug)]
+pub struct SeriesLabels {
+    pairs: Vec<(String, String)>,
+}
+
+/// The steps an expression is evaluated at.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct StepGrid {
+    /// The time of the first step, in ms since 1970.
+    pub start_ms: i64,
+    /// The distance between steps; at least 1.
+    pub step_ms: i64,
+    pub count: usize,
+}
+
+/// One series over all steps.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct StepSeries {
+    /// Its labels, `__name__` among them unless it was dropped.
+    pub labels: SeriesLabels,
+    /// One value a step, [`ABSENT`] where there is none.
+    pub values: Vec<f64>,
+}
+
+/// Raw samples of one series.
+#[derive(Clone, PartialEq, Debug)]
+pub struct RawSeries {
+    pub labels: SeriesLabels,
+    /// Milliseconds since 1970, ascending.
+    pub times: Vec<i64>,
+    /// One value for each time.
+    pub values: Vec<f64>,
+}
+
+/// One point of a result.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct Sample {
+    /// Milliseconds since 1970.
+    pub at_ms: i64,
+    pub value: f64,
+}
+
+/// Instant vectors over all steps.
+pub(crate) type Vector = Vec<StepSeries>;
+
+/// A value of one of PromQL's types; range vectors exist only as arguments and as final results.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) enum ExpressionValue {
+    /// One number a step.
+    Scalar(Vec<f64>),
+    /// Any number of series.
+    Vector(Vector),
+    /// A string literal.
+    Text(String),
+}
+
+/// The metric name's label.
+pub const NAME: &str = "__name__";
+/// No sample at this step; Prometheus' stale marker.
+pub(crate) const ABSENT: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
+
+/// Whether a step holds no sample (or a stored sample is a stale marker).
+#[must_use]
+pub(crate) fn is_absent(value: f64) -> bool {
+    value.to_bits() == ABSENT.to_bits()
+}
+
+/// Formats a number as Prometheus does in labels: in the shortest form, never with an exponent.
+#[must_use]
+pub fn number(value: f64) -> String {
+    if value.is_nan() {
+        "NaN".to_owned()
+    } else if value == f64::INFINITY {
+        "+Inf".to_owned()
+    } else if value == f64::NEG_INFINITY {
+        "-Inf".to_owned()
+    } else {
+        format!("{value}")
+    }
+}
+
+/// Returns whether `name` is a valid label name.
+#[must_use]
+pub(crate) fn is_label_name(name: &str) -> bool {
+    let mut letters = name.chars();
+    letters.next().is_some_and(|first| first.is_ascii_alphabetic() || first == '_')
+        && letters.all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
+}
+
+/// Removes the series that have no sample at any step.
+#[must_use]
+pub(crate) fn drop_empty(mut vector: Vector) -> Vector {
+    vector.retain(|series| !series.values.iter().copied().all(is_absent));
+    vector
+}
+
+/// Removes the metric name from every series, which can leave two with equal labels.
+#[must_use]
+pub(crate) fn drop_names(mut vector: Vector) -> Vector {
+    for series in &mut vector {
+        series.labels.set(NAME, String::new());
+    }
+    vector
+}
+
+/// Replaces every sample by `function(value, step index)`. A result of [`ABSENT`] removes the sample.
+#[must_use]
+pub(crate) fn map_samples(mut vector: Vector, function: impl Fn(f64, usize) -> f64) -> Vector {
+    for series in &mut vector {
+        for (step, value) in series.values.iter_mut().enumerate() {
+            if !is_absent(*value) {
+                *value = function(*value, step);
+            }
+        }
+    }
+    drop_empty(vector)
+}
+
+impl ExpressionValue {
+    /// Returns how many values it holds.
+    #[must_use]
+    pub(crate) fn size(&self) -> usize {
+        match self {
+            Self::Scalar(values) => values.len(),
+            Self::Vector(vector) => vector.iter().map(|series| series.values.len()).sum(),
+            Self::Text(_) => 1,
+        }
+    }
+}
+
+impl SeriesLabels {
+    /// Builds labels from pairs in any order. Empty values are left out, and the last pair of a name wins.
+    #[must_use]
+    pub fn from_pairs(pairs: impl IntoIterator<Item = (String, String)>) -> Self {
+        let pairs: Vec<_> = pairs.into_iter().collect();
+
+        // Labels from the store are in this form already, and need not be inserted one by one.
+        if pairs.is_sorted_by(|a, b| a.0 < b.0) && pairs.iter().all(|pair| !pair.1.is_empty()) {
+            return Self { pairs };
+        }
+
+        let mut labels = Self::default();
+        for (name, value) in pairs {
+            labels.set(&name, value);
+        }
+        labels
+    }
+
+    /// Returns all pairs, sorted by name.
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &str)> {
+        self.pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    /// Returns the value of a label, or `""` if it is missing: PromQL does not tell the two apart.
+    #[must_use]
+    pub fn value(&self, name: &str) -> &str {
+        self.position(name).ok().and_then(|at| self.pairs.get(at)).map_or("", |pair| &pair.1)
+    }
+
+    /// Sets a label; an empty value removes it.
+    pub fn set(&mut self, name: &str, value: String) {
+        match (self.position(name), value.is_empty()) {
+            (Ok(at), true) => drop(self.pairs.remove(at)),
+            (Ok(at), false) => {
+                if let Some(pair) = self.pairs.get_mut(at) {
+                    pair.1 = value;
+                }
+            }
+            (Err(_), true) => {}
+            (Err(at), false) => self.pairs.insert(at, (name.to_owned(), value)),
+        }
+    }
+
+    /// Returns only the labels in `names`.
+    #[must_use]
+    pub fn only(&self, names: &[String]) -> Self {
+        let pairs = self.pairs.iter().filter(|(name, _)| names.contains(name));
+        Self { pairs: pairs.cloned().collect() }
+    }
+
+    /// Returns all labels except the metric name and those in `names`.
+    #[must_use]
+    pub fn without(&self, names: &[String]) -> Self {
+        let pairs = self.pairs.iter().filter(|(name, _)| name != NAME && !names.contains(name));
+        Self { pairs: pairs.cloned().collect() }
+    }
+
+    /// Returns all labels except the metric name.
+    #[must_use]
+    pub fn without_name(&self) -> Self {
+        self.without(&[])
+    }
+
+    fn position(&self, name: &str) -> Result<usize, usize> {
+        self.pairs.binary_search_by(|pair| pair.0.as_str().cmp(name))
+    }
+}
+
+/// As PromQL writes a series: `name{a="b"}`.
+impl fmt::Display for SeriesLabels {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(self.value(NAME))?;
+        out.write_str("{")?;
+        let mut comma = "";
+        for (name, value) in self.iter().filter(|(name, _)| *name != NAME) {
+            write!(out, "{comma}{name}={value:?}")?;
+            comma = ", ";
+        }
+        out.write_str("}")
+    }
+}
+
+impl StepGrid {
+    /// Returns the grid of an instant query: a single step.
+    #[must_use]
+    pub(crate) fn once(at_ms: i64) -> Self {
+        Self { start_ms: at_ms, step_ms: 1, count: 1 }
+    }
+
+    /// The time of a step.
+    #[must_use]
+    pub(crate) fn at(&self, index: usize) -> i64 {
+        let index = i64::try_from(index).unwrap_or(i64::MAX);
+        self.start_ms.saturating_add(self.step_ms.saturating_mul(index))
+    }
+
+    /// All times, in seconds.
+    #[must_use]
+    pub(crate) fn seconds(&self) -> Vec<f64> {
+        (0..self.count).map(|index| seconds(self.at(index))).collect()
+    }
+}
+
+/// Converts milliseconds to seconds. Exact below 2^53 ms, which is the year 287396.
+#[must_use]
+#[expect(clippy::cast_precision_loss, reason = "times are far below 2^53 ms")]
+pub(crate) fn seconds(ms: i64) -> f64 {
+    ms as f64 / 1000.0
+}
+
+/// Converts a count to a sample value.
+#[must_use]
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+pub(crate) fn count(n: usize) -> f64 {
+    n as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_stay_sorted_and_drop_empty_values() {
+        let pair = |a: &str, b: &str| (a.to_owned(), b.to_owned());
+        let mut labels = SeriesLabels::from_pairs([
+            pair("z", "1"),
+            pair("a", "2"),
+            pair("m", ""),
+            pair(NAME, "up"),
+        ]);
+        assert_eq!(labels.to_string(), r#"up{a="2", z="1"}"#);
+        labels.set("a", String::new());
+        labels.set("b", "x".to_owned());
+        assert_eq!(labels.without_name().to_string(), r#"{b="x", z="1"}"#);
+        assert_eq!(labels.only(&["z".to_owned()]).to_string(), r#"{z="1"}"#);
+        assert_eq!(labels.value("nope"), "");
+    }
+
+    #[test]
+    fn numbers_print_as_prometheus_does() {
+        for (value, wanted) in
+            [(0.5, "0.5"), (1e21, "1000000000000000000000"), (f64::INFINITY, "+Inf"), (-0.0, "-0")]
+        {
+            assert_eq!(number(value), wanted);
+        }
+        assert!(is_absent(ABSENT) && !is_absent(f64::NAN));
+    }
+}

@@ -1,0 +1,15 @@
+//! Queries over a real store whose data was rolled up, or came from another store.
+
+#![cfg(test)]
+
+#[expect(dead_code, reason = "the store's own tests use the rest")]
+#[path = "../../../store/src/test_fixtures.rs"]
+mod fixtures;
+mod handover;
+mod rollups;
+mod scopes;
+mod standing;
+mod standing_world;
+
+use strobe_store::*;
+use strobe_wire::schema::Labels;

@@ -1,0 +1,20 @@
+//! Where notifications go: the sections `global`, `receivers` and `templates` of `alertmanager.yml`.
+//!
+//! Each kind of channel is an entry in `kinds.rs` that lists its keys, their types and their defaults. One
+//! reader checks all kinds against these lists. The broker's `notify/` does the sending.
+
+mod set;
+
+mod config;
+mod kinds;
+mod more_kinds;
+mod reader;
+mod schema;
+mod settings;
+
+#[cfg(test)]
+mod tests;
+
+pub use config::{ChannelConfig, RateLimit};
+pub use set::ChannelSet;
+pub use settings::ChannelSettings;

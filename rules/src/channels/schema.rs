@@ -1,0 +1,147 @@
+//! How the keys of a channel are described, and the sections that several kinds share.
+
+use KeyType::{Count, Duration, Flag, Map, Secret, Section, Text, Texts, Unsupported, Url};
+
+/// A kind of channel: what stands under `NAME_configs`.
+pub(super) struct KindSchema {
+    pub name: &'static str,
+    pub sends_resolved: bool,
+    pub keys: &'static [KeyGroup],
+    /// Separated by spaces. `a|b` asks for either.
+    pub required: &'static str,
+    /// The keys that `global` can give, under the name that begins with `global_prefix`.
+    pub inherited: &'static str,
+    pub global_prefix: &'static str,
+    pub defaults: &'static [(&'static str, &'static str)],
+}
+
+/// Keys of one type, separated by spaces.
+#[derive(Clone, Copy)]
+pub(super) struct KeyGroup(pub KeyType, pub &'static str);
+
+#[derive(Clone, Copy)]
+pub(super) enum KeyType {
+    Text,
+    Texts,
+    Template,
+    /// Text that may also come from the file that `KEY_file` names.
+    Secret,
+    Url,
+    SecretUrl,
+    HostPort,
+    Choice(&'static [&'static str]),
+    Flag,
+    Count,
+    Duration,
+    /// Any YAML, whose texts are templates.
+    Tree,
+    Section(&'static [KeyGroup]),
+    List(&'static Self),
+    /// A map whose keys the user chooses.
+    Map(&'static Self),
+    /// Alertmanager's, but without effect here. The warning ends with this text.
+    Unsupported(&'static str),
+}
+
+impl KindSchema {
+    /// Returns what stands before the name of an inherited key in `global`.
+    pub(super) fn prefix_of(&self, key: &str) -> &'static str {
+        // This is the one key that Alertmanager names irregularly.
+        if key == "corp_id" { "wechat_api_" } else { self.global_prefix }
+    }
+}
+
+/// What holds for a kind unless it says otherwise.
+pub(super) const BASE: KindSchema = KindSchema {
+    name: "",
+    sends_resolved: true,
+    keys: &[],
+    required: "",
+    inherited: "",
+    global_prefix: "",
+    defaults: &[],
+};
+
+pub(super) const COMMON_KEYS: &[KeyGroup] = &[
+    KeyGroup(Flag, "send_resolved allow_markup"),
+    KeyGroup(Duration, "timeout failing_after"),
+    KeyGroup(Text, "fallback_receiver"),
+    KeyGroup(Section(&[KeyGroup(Count, "messages"), KeyGroup(Duration, "per")]), "rate_limit"),
+];
+
+pub(super) const GLOBAL_KEYS: &[KeyGroup] = &[
+    HTTP_CONFIG,
+    KeyGroup(Duration, "resolve_timeout"),
+    KeyGroup(KeyType::HostPort, "smtp_smarthost"),
+    KeyGroup(KeyType::Template, "smtp_from"),
+    KeyGroup(Text, "smtp_hello smtp_auth_username smtp_auth_identity"),
+    KeyGroup(Flag, "smtp_require_tls smtp_force_implicit_tls"),
+    KeyGroup(MAIL_TLS, "smtp_tls_config"),
+    KeyGroup(NO_CRAM_MD5, "smtp_auth_secret smtp_auth_secret_file"),
+    KeyGroup(Secret, "smtp_auth_password slack_app_token opsgenie_api_key telegram_bot_token"),
+    KeyGroup(KeyType::SecretUrl, "slack_api_url"),
+    KeyGroup(Url, "slack_app_url pagerduty_url opsgenie_api_url telegram_api_url"),
+    KeyGroup(Url, "victorops_api_url rocketchat_api_url wechat_api_url webex_api_url"),
+    KeyGroup(Secret, "victorops_api_key rocketchat_token rocketchat_token_id wechat_api_secret"),
+    KeyGroup(KeyType::SecretUrl, "mattermost_webhook_url"),
+    KeyGroup(Text, "wechat_api_corp_id"),
+    KeyGroup(Unsupported("Strobe cannot send to this service"), "jira_api_url"),
+];
+
+/// The small table in an attachment of Slack, and of the chats that follow it.
+pub(super) const ATTACHMENT_FIELDS: KeyGroup = KeyGroup(
+    KeyType::List(&Section(&[KeyGroup(KeyType::Template, "title value"), KeyGroup(Flag, "short")])),
+    "fields",
+);
+
+pub(super) const HTTP_CONFIG: KeyGroup = KeyGroup(
+    Section(&[
+        KeyGroup(Section(&[KeyGroup(Secret, "username password")]), "basic_auth"),
+        KeyGroup(
+            Section(&[KeyGroup(Text, "type"), KeyGroup(Secret, "credentials")]),
+            "authorization",
+        ),
+        KeyGroup(Secret, "bearer_token"),
+        KeyGroup(OAUTH2, "oauth2"),
+        KeyGroup(Map(&Section(&[KeyGroup(Texts, "values secrets files")])), "http_headers"),
+        KeyGroup(Flag, "follow_redirects enable_http2 proxy_from_environment"),
+        KeyGroup(Url, "proxy_url"),
+        KeyGroup(Text, "no_proxy"),
+        PROXY_HEADERS,
+        KeyGroup(HTTP_TLS, "tls_config"),
+    ]),
+    "http_config",
+);
+
+pub(super) const MAIL_TLS: KeyType = Section(&[
+    KeyGroup(Secret, "ca cert key"),
+    KeyGroup(Flag, "insecure_skip_verify"),
+    KeyGroup(Text, "server_name"),
+    TLS_VERSIONS,
+]);
+
+pub(super) const NO_CRAM_MD5: KeyType =
+    Unsupported("Strobe logs in by PLAIN or LOGIN, not CRAM-MD5; give a password");
+
+const OAUTH2: KeyType = Section(&[
+    KeyGroup(Text, "client_id no_proxy"),
+    KeyGroup(Secret, "client_secret"),
+    KeyGroup(Url, "token_url proxy_url"),
+    KeyGroup(Texts, "scopes"),
+    KeyGroup(Map(&Text), "endpoint_params"),
+    KeyGroup(Flag, "proxy_from_environment"),
+    PROXY_HEADERS,
+    KeyGroup(HTTP_TLS, "tls_config"),
+]);
+
+const HTTP_TLS: KeyType = Section(&[
+    KeyGroup(Secret, "ca cert key"),
+    KeyGroup(Flag, "insecure_skip_verify"),
+    KeyGroup(Unsupported("the certificate must name the host of the URL"), "server_name"),
+    TLS_VERSIONS,
+]);
+
+const TLS_VERSIONS: KeyGroup =
+    KeyGroup(Unsupported("Strobe speaks TLS 1.2 and 1.3"), "min_version max_version");
+const PROXY_HEADERS: KeyGroup =
+    KeyGroup(Unsupported("put a user and password into `proxy_url`"), "proxy_connect_header");

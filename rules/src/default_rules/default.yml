@@ -1,0 +1,275 @@
+# The rules that are on from the start. Each means that a person has to do something.
+# No window over a host's series is longer than three minutes: the past is read with `offset`, which costs
+# the same however far back it looks.
+groups:
+  - name: strobe-reachability
+    interval: 15s
+    rules:
+      - alert: HostLost
+        # A reboot is over before this fires, and a host that comes and goes stays one alert.
+        expr: up == 0
+        for: 2m
+        keep_firing_for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} is down or cannot be reached'
+          description: 'Check its power, its network and its agent. If it is gone on purpose, retire it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=HostLost'
+
+      - alert: CheckFailing
+        # Without its own job, a check belongs to the host of its name, and is held back while that is lost. With
+        # the strikes before it, the minute outlasts a reboot.
+        expr: max without (job) (strobe_check_down) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The check {{ $labels.check }} of {{ $labels.instance }} fails'
+          description: 'Check the service. The log of the leading broker has the reason.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CheckFailing'
+
+      - alert: CommandFailing
+        # A Nagios plugin exits with 2 for critical and 3 for unknown.
+        expr: strobe_exec_status >= 2 or strobe_exec_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The command {{ $labels.command }} on {{ $labels.instance }} fails'
+          description: 'Run it there as the user of the agent, and read what it prints.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CommandFailing'
+
+  - name: strobe-capacity
+    interval: 1m
+    rules:
+      - alert: DiskFullSoon
+        # Losing a fifth of the free space in an hour leaves four more hours. It must still be shrinking, which a
+        # finished backup is not. `topk` keeps one of the bind mounts of a device.
+        expr: |-
+          node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} / node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < 0.1
+          and 5 * node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < 4 * node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 1h
+          and node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 10m
+          and topk by (instance, device) (1, 0 * node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"})
+        for: 15m
+        keep_firing_for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} will be full within four hours'
+          description: '{{ $value | humanizePercentage }} is free. Find what is writing, and free or add space.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFullSoon'
+
+      - alert: DiskFull
+        # One per cent of a large archive is still plenty of room.
+        expr: |-
+          (
+            (node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} / node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < 0.01
+              and node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < 5e9)
+            or node_filesystem_files_free{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} / node_filesystem_files{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < 0.01
+          )
+          and topk by (instance, device) (1, node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} == 0)
+        for: 3m
+        keep_firing_for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} is out of space or inodes'
+          description: '{{ $value | humanizePercentage }} is left. Free or add space now.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFull'
+
+      - alert: FilesystemReadOnly
+        # Only a change counts, so mounts that are read-only by design stay quiet, also if an update has opened
+        # them for a moment. The alert then holds itself until the mount is writable.
+        expr: |-
+          topk by (instance, device) (1,
+            node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} == 1
+            and on (instance, device, mountpoint) (
+              (node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 15m == 0
+                unless node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 2h == 1)
+              or last_over_time(ALERTS{alertname="FilesystemReadOnly", alertstate="firing"}[1h])
+            )
+          )
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} has turned read-only'
+          description: 'The kernel does this after an error. Read dmesg before you mount it again.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FilesystemReadOnly'
+
+      - alert: MemoryExhausted
+        # A container at its own limit stalls and is killed too, while the host has memory to spare.
+        expr: |-
+          min_over_time(node_memory_MemAvailable_bytes[3m]) / node_memory_MemTotal_bytes < 0.1
+          and (rate(node_pressure_memory_stalled_seconds_total[3m]) > 0.2 or increase(node_vmstat_oom_kill[3m]) > 0)
+        keep_firing_for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} is out of memory: processes stall or are killed'
+          description: 'Find the process that grew, and restart or limit it. dmesg names what was killed.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=MemoryExhausted'
+
+      - alert: ServiceCertificateEnding
+        # Automatic renewal begins weeks before the end, so in the last week it has failed. An end of 0 is that
+        # of a certificate which has not been issued.
+        expr: |-
+          (
+            probe_ssl_earliest_cert_expiry > 0
+            or ssl_verified_cert_not_after{chain_no="0"} > 0
+            or certmanager_certificate_expiration_timestamp_seconds > 0
+          ) - time() < 7 * 86400
+        for: 10m
+        keep_firing_for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The certificate of {{ or $labels.name $labels.instance }} {{ if gt $value 0.0 }}ends in {{ $value | humanizeDuration }}{{ else }}has ended{{ end }}'
+          description: 'Renew it, and have the service load the new one.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ServiceCertificateEnding'
+
+  - name: strobe-hardware
+    interval: 2m
+    rules:
+      - alert: SwapStorm
+        # Pages that only go out are housekeeping, and swap that nobody waits for (zram) does no harm.
+        expr: |-
+          rate(node_vmstat_pswpin[2m]) > 250 and rate(node_vmstat_pswpout[2m]) > 250
+          unless rate(node_pressure_memory_waiting_seconds_total[2m]) < 0.1
+        for: 10m
+        keep_firing_for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} keeps swapping in and out'
+          description: 'Its programs need more memory than it has. Stop or move one.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=SwapStorm'
+
+      - alert: RaidDegraded
+        # A scrub leaves all disks active.
+        expr: |-
+          node_md_disks_required - ignoring (state) node_md_disks{state="active"} > 0
+          or max without (state) (node_zfs_zpool_state{state=~"degraded|faulted|unavail"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The array {{ $labels.device }}{{ $labels.zpool }} on {{ $labels.instance }} has lost a disk'
+          description: 'Make sure of the backup, then replace the disk.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RaidDegraded'
+
+      - alert: DiskFailing
+        # A disk that is merely busy completes requests; fstrim completes only discards. SMART needs root, so it
+        # counts where an exporter or a text file provides it.
+        expr: |-
+          (
+            rate(node_disk_io_time_seconds_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m]) > 0.9
+            and rate(node_disk_reads_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m])
+              + rate(node_disk_writes_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m]) < 1
+            unless rate(node_disk_discards_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m]) > 0
+          )
+          or node_nvme_info{state="dead"}
+          or smartctl_device_smart_status == 0
+          or smartmon_device_smart_healthy == 0
+        for: 4m
+        keep_firing_for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The disk {{ $labels.device }}{{ $labels.disk }} on {{ $labels.instance }} hangs or reports failure'
+          description: 'Read dmesg and smartctl, make sure of the backup, and replace it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFailing'
+
+      - alert: LinkErrors
+        # Drops are ordinary, errors are not. The 100 keeps a few errors on an idle link from counting.
+        expr: |-
+          rate(node_network_receive_errs_total{device=~"(en|eth|em|ib).*"}[2m])
+            / (rate(node_network_receive_packets_total{device=~"(en|eth|em|ib).*"}[2m]) + 100) > 0.01
+          or rate(node_network_transmit_errs_total{device=~"(en|eth|em|ib).*"}[2m])
+            / (rate(node_network_transmit_packets_total{device=~"(en|eth|em|ib).*"}[2m]) + 100) > 0.01
+        for: 10m
+        keep_firing_for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The link {{ $labels.device }} of {{ $labels.instance }} damages packets'
+          description: 'Check its cable, its transceiver and the port of the switch.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=LinkErrors'
+
+      - alert: ClockOff
+        # The broker dates a host's samples by its own clock once the two differ by a minute.
+        expr: abs(node_time_seconds - timestamp(node_time_seconds)) > 55
+        for: 10m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}'
+          description: 'Repair its time synchronisation. If all hosts have this alert, that of the broker.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ClockOff'
+
+  - name: strobe-brokers
+    interval: 15s
+    rules:
+      - alert: BrokerDown
+        # A restart or an upgrade takes less.
+        expr: strobe_finding{code="broker-down"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} is down'
+          description: 'Start it. If it is lost for good, remove it from the cluster.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=broker-down'
+
+      - alert: BrokerDiskFull
+        expr: strobe_finding{code="store-refuses"} == 1
+        for: 15s
+        keep_firing_for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} stores nothing: its disk is full or failing'
+          description: 'Free space now. Until then, no other rule sees new data of its hosts.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=store-refuses'
+
+      - alert: ShardsWithoutOwner
+        expr: strobe_finding{code="shards-without-owner"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Some hosts have no broker to send to'
+          description: 'Bring a voting broker back.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=shards-without-owner'
+
+      - alert: RedisAway
+        expr: strobe_finding{code="redis-away"} == 1
+        for: 5m
+        keep_firing_for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} cannot write to Redis'
+          description: 'Repair Redis. The log of the broker says what fails.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=redis-away'
+
+      - alert: RowsLost
+        expr: strobe_finding{code="frames-lost"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} has recorded rows that are lost for good'
+          description: 'Read the reason in strobe_broker_frames_lost_total of its /metrics, and remove the cause.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=frames-lost'
+
+      - alert: DataDamaged
+        expr: strobe_finding{code="damage-found"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} has read damaged data'
+          description: 'Check its disk. Its log names the file.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=damage-found'
+
+      - alert: BrokerClockOff
+        expr: strobe_finding{code="clocks-differ"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} and the leader disagree about the time'
+          description: 'Repair the time synchronisation of whichever is wrong.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=clocks-differ'
+
+      - alert: CertificateEnding
+        # The series of a host exists only while its renewal is overdue.
+        expr: strobe_finding{code="a-certificate-ends"} == 1
+        for: 10m
+        keep_unknown_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The certificate of {{ with $labels.instance }}{{ . }}{{ else }}broker {{ $labels.broker }}{{ end }} ends soon and is not being renewed'
+          description: 'Read its log for why the renewal fails.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=a-certificate-ends'

@@ -1,0 +1,164 @@
+//! The default rules over a simulated week, and the things that each of them has to have.
+
+mod server;
+mod week;
+
+use super::*;
+use crate::rehearsal::test_store::{DAY_MS, MINUTE_MS, START_MS, TestStore, file_of};
+use crate::rehearsal::{RehearsalRequest, RehearsedRule, rehearse};
+use crate::rule_file::RuleFile;
+use server::{ServerMinute, store_server};
+use strobe_store::TimeRange;
+use week::{DAY, PlantedFault, SERVERS, WEEK, ordinary_work, planted_faults};
+
+fn parsed(text: &str) -> RuleFile {
+    let file = RuleFile::parse(DEFAULT_RULES_NAME, text.as_bytes()).unwrap();
+    assert!(file.warnings.is_empty(), "{:?}", file.warnings);
+    file
+}
+
+fn simulate_week(name: &str, faults: &[PlantedFault]) -> TestStore {
+    let mut store = TestStore::new(name, 30 * DAY_MS);
+    let work = ordinary_work();
+    for (seed, server) in (0..).zip(SERVERS) {
+        let minutes = (0..WEEK).map(|minute| {
+            let mut state = ServerMinute::quiet(seed, minute);
+            let events = work.iter().chain(faults.iter().map(|fault| &fault.event));
+            events.for_each(|event| event.apply(server, minute, &mut state));
+            state
+        });
+        store_server(&mut store, server, minutes);
+    }
+
+    // A broker is restarted for an upgrade, and so is Redis.
+    for (code, away) in [("broker-down", DAY..DAY + 1), ("redis-away", 3 * DAY..3 * DAY + 3)] {
+        let values = (0..WEEK).map(|minute| Some(away.contains(&minute).into()));
+        store.put(&format!("strobe_finding{{broker='2',code='{code}'}}"), MINUTE_MS, values);
+    }
+    store
+}
+
+/// Runs each rule at its own interval.
+fn run_week(file: &RuleFile, store: &TestStore) -> Vec<RehearsedRule> {
+    let mut request = RehearsalRequest::new(
+        file,
+        &store.engine,
+        TimeRange { start_ms: START_MS, end_ms: START_MS + 7 * DAY_MS },
+    );
+    (request.step_ms, request.interval_ms) = (Some(1_000), MINUTE_MS);
+    let report = rehearse(&request).unwrap();
+
+    assert!(report.notes.is_empty(), "{:?}", report.notes);
+    report.rules.iter().for_each(|rule| assert_eq!(rule.error, None));
+    report.rules
+}
+
+#[test]
+fn nothing_fires_in_an_ordinary_week_that_plain_thresholds_find_alarming() {
+    let store = simulate_week("ordinary", &[]);
+    for rule in run_week(&parsed(DEFAULT_RULES), &store) {
+        assert_eq!(rule.firings, [], "{}", rule.summary);
+    }
+
+    // Silence proves little unless the week has something to be wrong about.
+    let plain = file_of(&[
+        "alert: CPU above 90 %, expr: 'rate(node_cpu_seconds_total[2m]) < 0.1', for: 5m",
+        "alert: memory above 90 %, expr: node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes < 0.1",
+        "alert: disk above 90 %, expr: node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.1, for: 5m",
+        "alert: disk busy, expr: 'rate(node_disk_io_time_seconds_total[2m]) > 0.9', for: 5m",
+        "alert: any read-only mount, expr: node_filesystem_readonly == 1",
+        "alert: any OOM kill, expr: 'increase(node_vmstat_oom_kill[2m]) > 0'",
+    ]);
+    let rules = run_week(&plain, &store);
+    let rows: Vec<_> =
+        rules.iter().map(|rule| format!("| {} | {} |\n", rule.name, rule.firing_count)).collect();
+    assert!(rules.iter().all(|rule| 0 < rule.firing_count), "{rows:?}");
+    assert_documented(&rows.concat());
+}
+
+#[test]
+fn each_planted_fault_fires_once_and_nothing_else_does() {
+    let faults = planted_faults();
+    let rules = run_week(&parsed(DEFAULT_RULES), &simulate_week("faults", &faults));
+    let mut firings: Vec<_> = rules.iter().flat_map(|rule| &rule.firings).collect();
+
+    let mut rows = Vec::new();
+    for PlantedFault { what, alert, event } in &faults {
+        let position = firings.iter().position(|it| {
+            ["alertname", "instance"].map(|name| it.labels.value(name)) == [*alert, event.server]
+        });
+        let firing = firings.remove(position.unwrap_or_else(|| panic!("{what}: no {alert}")));
+
+        // It lasts as long as its cause, and ends within the hour after.
+        let minutes_in = |at_ms: i64| (at_ms - START_MS) / MINUTE_MS - i64::from(event.start);
+        let (began, ended) = (minutes_in(firing.starts_ms), minutes_in(firing.ends_ms.unwrap()));
+        let length = i64::from(event.length);
+        assert!(
+            (0..length).contains(&began) && (length..length + 60).contains(&ended),
+            "{what}: {began}..{ended}"
+        );
+        rows.push(format!("| {what} | `{alert}` | {began} |\n"));
+    }
+    assert!(firings.is_empty(), "without a cause: {firings:#?}");
+    assert_documented(&rows.concat());
+}
+
+#[test]
+fn a_services_certificate_fires_from_its_last_week_until_it_is_renewed() {
+    let mut store = TestStore::new("certificates", 30 * DAY_MS);
+    let day_s = |day: i64| ((START_MS + day * DAY_MS) / 1000) as f64;
+    for (series, end_s) in [
+        ("probe_ssl_earliest_cert_expiry{instance='late'}", day_s(8)),
+        ("probe_ssl_earliest_cert_expiry{instance='in time'}", day_s(32)),
+        ("ssl_verified_cert_not_after{chain_no='0',instance='late'}", day_s(8)),
+        ("certmanager_certificate_expiration_timestamp_seconds{name='late'}", day_s(8)),
+        ("certmanager_certificate_expiration_timestamp_seconds{name='not issued'}", 0.0),
+    ] {
+        // Each is renewed after two days.
+        let ends = (0..WEEK).map(|minute| Some(if minute < 2 * DAY { end_s } else { day_s(92) }));
+        store.put(series, MINUTE_MS, ends);
+    }
+
+    let mut others = Vec::from_iter(default_rule_names().into_iter().map(str::to_owned));
+    others.retain(|name| name != "ServiceCertificateEnding");
+    let rules = run_week(&parsed(&default_rule_file(&others)), &store);
+    let hour = |at_ms: i64| (at_ms - START_MS) / (60 * MINUTE_MS);
+    let spans = rules[0].firings.iter().map(|it| [it.starts_ms, it.ends_ms.unwrap()].map(hour));
+    assert_eq!(Vec::from_iter(spans), [[24, 48]; 3]);
+}
+
+#[test]
+fn every_rule_is_documented_and_links_to_a_runbook_that_says_what_to_do() {
+    let runbooks = include_str!("../../../../docs/runbooks.md");
+    let groups =
+        [DEFAULT_RULES, heartbeat_rule_file()].into_iter().flat_map(|text| parsed(text).groups);
+    for rule in groups.flat_map(|group| group.rules) {
+        let (_, heading) = rule.annotations.value("runbook_url").split_once("?name=").unwrap();
+        let (_, rest) = runbooks.split_once(&format!("## {heading}\n")).expect(heading);
+        assert!(rest.split("\n#").next().unwrap().contains("*Do:*"), "{heading}");
+        assert_documented(&format!("`{}`", rule.name));
+    }
+}
+
+#[test]
+fn any_rules_can_be_left_out() {
+    let all: Vec<String> = default_rule_names().into_iter().map(str::to_owned).collect();
+    assert_eq!(default_rule_file(&[]), DEFAULT_RULES);
+    for count in 0..=all.len() {
+        let (kept, disabled) = all.split_at(count);
+        let file =
+            RuleFile::parse(DEFAULT_RULES_NAME, default_rule_file(disabled).as_bytes()).unwrap();
+        let left: Vec<_> = file
+            .groups
+            .iter()
+            .flat_map(|group| &group.rules)
+            .map(|rule| rule.name.clone())
+            .collect();
+        assert_eq!(left, kept);
+    }
+}
+
+fn assert_documented(text: &str) {
+    let page = include_str!("../../../../docs/default-rules.md");
+    assert!(page.contains(text), "docs/default-rules.md lacks:\n{text}");
+}

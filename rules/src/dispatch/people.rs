@@ -1,0 +1,183 @@
+//! What people do about alerts: silence them, acknowledge them, and follow the links in messages.
+
+use super::alert_table::AlertAck;
+use super::dispatcher::AlertDispatcher;
+use super::error::{DispatchError, require, require_times};
+use super::record::{RecordTable, hash_key};
+use super::silence::{AlertSilence, SilenceState};
+use crate::duration::DAY_MS;
+use crate::labels::LabelFingerprint;
+
+impl AlertDispatcher {
+    /// Adds a silence, or edits the one with its id, and returns the id. As in Alertmanager, an edit of the
+    /// matchers or of a start in the past ends the old silence and adds a new one.
+    ///
+    /// # Errors
+    /// The silence is invalid, its id is unknown, or there are too many.
+    pub fn set_silence(
+        &mut self,
+        mut silence: AlertSilence,
+        now_ms: i64,
+    ) -> Result<String, DispatchError> {
+        let now_ms = self.advance(now_ms);
+        silence.check(now_ms)?;
+        let old = (!silence.id.is_empty()).then(|| self.find_silence(&silence.id)).transpose()?;
+        let kept = old.as_ref().filter(|old| old.can_become(&silence, now_ms));
+
+        // An edit that adds no text must work even when the table is full.
+        let needs_room = kept.is_none_or(|old| old.text_bytes() < silence.text_bytes());
+        if needs_room && !self.silences.make_room(&silence, &mut self.changes, now_ms) {
+            let count = self.silences.entries.len();
+            return Err(DispatchError::Full(format!(
+                "there is no room for more than these {count} silences; expire some"
+            )));
+        }
+
+        if kept.is_none() {
+            silence.id = self.new_id();
+            // A new silence has muted nothing in the past, and must not claim so.
+            silence.starts_ms = silence.starts_ms.max(now_ms);
+            if let Some(old) = old {
+                self.end_silence(old);
+            }
+        }
+        let id = silence.id.clone();
+        self.store_silence(silence);
+        Ok(id)
+    }
+
+    /// Ends a silence now, unless it has ended already.
+    ///
+    /// # Errors
+    /// The id is unknown.
+    pub fn expire_silence(&mut self, id: &str, now_ms: i64) -> Result<(), DispatchError> {
+        self.advance(now_ms);
+        self.end_silence(self.find_silence(id)?);
+        Ok(())
+    }
+
+    /// Acknowledges an alert as of now, replacing an earlier acknowledgement.
+    ///
+    /// # Errors
+    /// The acknowledgement is invalid, or the alert does not fire.
+    pub fn acknowledge(
+        &mut self,
+        fingerprint: LabelFingerprint,
+        ack: AlertAck,
+        now_ms: i64,
+    ) -> Result<(), DispatchError> {
+        let now_ms = self.advance(now_ms);
+        require_times(ack.until_ms.into_iter().chain(ack.remind_ms))?;
+        require(
+            ack.until_ms.is_none_or(|until_ms| now_ms < until_ms),
+            "the end of the acknowledgement is in the past",
+        )?;
+        require(
+            ack.remind_ms.is_none_or(|every_ms| 1000 <= every_ms),
+            "reminders must be at least 1s apart",
+        )?;
+        require(
+            ack.by.len() + ack.comment.len() <= ACK_BYTES_MAX,
+            &format!("an acknowledgement has at most {} KiB of text", ACK_BYTES_MAX >> 10),
+        )?;
+        if self.alerts.firing(fingerprint).is_none() {
+            return Err(DispatchError::NotFound(format!(
+                "no alert with the fingerprint {fingerprint} is firing"
+            )));
+        }
+
+        // Escalation stops and reminders start now, not at the next tick.
+        let tracked = self.alerts.held_mut(fingerprint);
+        tracked.ack = Some(AlertAck { at_ms: now_ms, ..ack });
+        for id in &tracked.groups {
+            self.group_timers.set_no_later(*id, now_ms);
+        }
+        self.on_alert_change(fingerprint);
+        Ok(())
+    }
+
+    /// Takes an acknowledgement back, so that repeats and escalation go on. Returns whether there was one.
+    pub fn unacknowledge(&mut self, fingerprint: LabelFingerprint, now_ms: i64) -> bool {
+        self.advance(now_ms);
+        let had_ack = self
+            .alerts
+            .entries
+            .get_mut(&fingerprint)
+            .is_some_and(|tracked| tracked.ack.take().is_some());
+        if had_ack {
+            self.on_alert_change(fingerprint);
+        }
+        had_ack
+    }
+
+    /// Uses up the token of a link, which is valid until `expires_ms`.
+    ///
+    /// # Errors
+    /// It was used before, or too many were.
+    pub fn use_token(
+        &mut self,
+        id: &str,
+        expires_ms: i64,
+        now_ms: i64,
+    ) -> Result<(), DispatchError> {
+        self.advance(now_ms);
+        require(!self.is_token_used(id), "this link has been used already")?;
+        if TOKENS_MAX <= self.used_tokens.len() {
+            return Err(DispatchError::Full(
+                "too many links have been used lately; use the alerts page".to_owned(),
+            ));
+        }
+
+        // A successor whose clock is behind would take a forgotten token for a valid one.
+        let key = hash_key([id]);
+        self.used_tokens.set(key, Some(expires_ms.saturating_add(DAY_MS)));
+        self.changes.mark(RecordTable::Tokens, key);
+        Ok(())
+    }
+
+    /// Returns whether the token of a link has been used.
+    #[must_use]
+    pub fn is_token_used(&self, id: &str) -> bool {
+        self.used_tokens.deadline_ms(hash_key([id])).is_some()
+    }
+
+    /// Removes an acknowledgement whose time is over, and has the alert told again.
+    pub(super) fn lapse_ack(&mut self, fingerprint: LabelFingerprint) {
+        let tracked = self.alerts.held_mut(fingerprint);
+        let by = tracked.ack.take().map(|ack| ack.by);
+        for id in &tracked.groups {
+            self.groups.entry(*id).and_modify(|group| group.progress.lapsed_ack_by.clone_from(&by));
+            self.changes.mark(RecordTable::Groups, id.0);
+        }
+        self.on_alert_change(fingerprint);
+    }
+
+    fn find_silence(&self, id: &str) -> Result<AlertSilence, DispatchError> {
+        self.silence(id).cloned().ok_or_else(|| {
+            DispatchError::NotFound(format!("there is no silence with the id {id:?}"))
+        })
+    }
+
+    fn end_silence(&mut self, silence: AlertSilence) {
+        if silence.state(self.now_ms) != SilenceState::Expired {
+            // A pending silence has its start moved too, or it would end before it begins.
+            self.store_silence(AlertSilence {
+                starts_ms: silence.starts_ms.min(self.now_ms),
+                ends_ms: self.now_ms,
+                ..silence
+            });
+        }
+    }
+
+    fn store_silence(&mut self, silence: AlertSilence) {
+        self.changes.mark(RecordTable::Silences, hash_key([silence.id.as_str()]));
+        self.silences.put(
+            AlertSilence { updated_ms: self.now_ms, ..silence },
+            &mut self.alerts,
+            self.now_ms,
+        );
+    }
+}
+
+const ACK_BYTES_MAX: usize = 8 << 10;
+const TOKENS_MAX: usize = 100_000;

@@ -1,0 +1,94 @@
+//! A silence: the alerts that match it are in no message for a time.
+
+use super::error::{DispatchError, require, require_times};
+use crate::labels::LabelSet;
+use crate::matcher::{LabelMatcher, MATCHERS_MAX, MatcherSet};
+use serde::{Deserialize, Serialize};
+
+/// Mutes the alerts that match, from `starts_ms` until `ends_ms`.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct AlertSilence {
+    /// A UUID, given by the dispatcher.
+    pub id: String,
+    pub matchers: MatcherSet,
+    pub starts_ms: i64,
+    pub ends_ms: i64,
+    pub updated_ms: i64,
+    pub by: String,
+    pub comment: String,
+}
+
+/// Whether a silence is still to come, applies, or is over.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SilenceState {
+    Pending,
+    Active,
+    Expired,
+}
+
+impl AlertSilence {
+    /// Returns its state at a time.
+    #[must_use]
+    pub fn state(&self, now_ms: i64) -> SilenceState {
+        // A clock that is set back must not undo that somebody has begun or ended it.
+        match now_ms.max(self.updated_ms) {
+            at_ms if self.ends_ms <= at_ms => SilenceState::Expired,
+            at_ms if at_ms < self.starts_ms => SilenceState::Pending,
+            _ => SilenceState::Active,
+        }
+    }
+
+    pub(super) fn check(&self, now_ms: i64) -> Result<(), DispatchError> {
+        require_times([self.starts_ms, self.ends_ms])?;
+        require(self.starts_ms < self.ends_ms, "a silence must end after it starts")?;
+        require(now_ms < self.ends_ms, "the end of the silence is in the past")?;
+        require(
+            self.matchers.0.len() <= MATCHERS_MAX,
+            &format!("a silence has at most {MATCHERS_MAX} matchers"),
+        )?;
+        require(
+            self.text_bytes() <= TEXT_BYTES_MAX,
+            &format!("a silence has at most {} KiB of text", TEXT_BYTES_MAX >> 10),
+        )?;
+
+        // This is Alertmanager's guard against silencing everything by accident. It lets `!=` and `!~` pass.
+        let selects = |matcher: &LabelMatcher| {
+            !matcher.is_positive() || !matcher.matches(&LabelSet::default())
+        };
+        require(
+            self.matchers.0.iter().any(selects),
+            "a silence needs a matcher that an empty label does not match; to silence everything, write alertname=~\".+\"",
+        )
+    }
+
+    /// Returns whether `edited` may keep this id: it must not change what was silenced in the past.
+    pub(super) fn can_become(&self, edited: &Self, now_ms: i64) -> bool {
+        self.matchers == edited.matchers
+            && match self.state(now_ms) {
+                SilenceState::Pending => now_ms <= edited.starts_ms,
+                // Some clients send the start back without its milliseconds.
+                SilenceState::Active => self.starts_ms / 1000 == edited.starts_ms / 1000,
+                SilenceState::Expired => false,
+            }
+    }
+
+    pub(super) fn text_bytes(&self) -> usize {
+        let matchers =
+            self.matchers.0.iter().map(|matcher| matcher.name().len() + matcher.value().len());
+        matchers.sum::<usize>() + self.by.len() + self.comment.len()
+    }
+}
+
+impl SilenceState {
+    /// Returns the name that Alertmanager's API gives the state.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Pending => "pending",
+            Self::Active => "active",
+            Self::Expired => "expired",
+        }
+    }
+}
+
+const TEXT_BYTES_MAX: usize = 64 << 10;

@@ -1,0 +1,103 @@
+//! The default message as text for a chat or an SMS. What does not fit is left out whole, so markup stays valid.
+
+use super::markup::{MarkupKind, TextLimit};
+use super::summary::MessageSummary;
+
+/// How much of a summary is written.
+struct TextLayout {
+    markup: MarkupKind,
+    entry_count: usize,
+    line_chars_max: usize,
+    link_count: usize,
+}
+
+/// Writes as much of `summary` as fits.
+pub(super) fn fitted_text(
+    summary: &MessageSummary,
+    notices: &[String],
+    markup: MarkupKind,
+    limit: TextLimit,
+) -> String {
+    let mut layout = TextLayout {
+        markup,
+        entry_count: summary.entries.len().min(ENTRIES_MAX),
+        line_chars_max: LINE_CHARS_MAX,
+        link_count: summary.links.len(),
+    };
+    loop {
+        let text = layout.write(summary, notices);
+        if limit.admits(&text) || !layout.shrink() {
+            return text;
+        }
+    }
+}
+
+/// Writes the few lines of an SMS, which is paid for by its length.
+pub(super) fn short_text(summary: &MessageSummary, notices: &[String]) -> String {
+    // Among several alerts, the headline says which one the time and the value belong to.
+    let first = summary.entries.first();
+    let headline = first.filter(|_| 1 < summary.firing_count).map(|entry| &entry.headline);
+    let facts = first.map(|entry| &entry.facts);
+    let lines = [&summary.title].into_iter().chain(headline).chain(facts).chain([&summary.action]);
+
+    // One character outside the GSM alphabet, such as the ellipsis, doubles the number of parts.
+    let lines = lines.map(|line| TextLimit::Chars(160).cut(line).replace('…', "..."));
+    let link = summary.links.first().filter(|_| 0 < summary.firing_count);
+    let link = link.map(|link| MarkupKind::Plain.link(link));
+    join_filled(lines.chain(notices.iter().cloned()).chain(link), "\n")
+}
+
+impl TextLayout {
+    /// Gives up the least important part that is left. Returns false if there is none.
+    fn shrink(&mut self) -> bool {
+        if 1 < self.entry_count {
+            self.entry_count -= 1;
+        } else if LINE_CHARS_MIN < self.line_chars_max {
+            self.line_chars_max /= 2;
+        } else if 0 < self.link_count {
+            self.link_count -= 1;
+        } else {
+            return false;
+        }
+        true
+    }
+
+    fn write(&self, summary: &MessageSummary, notices: &[String]) -> String {
+        let markup = self.markup;
+        let line = |text: &str| markup.escape(&TextLimit::Chars(self.line_chars_max).cut(text));
+        let action = |text: &str| match text {
+            "" => String::new(),
+            _ => format!("{} {}", markup.bold("What to do:"), line(text)),
+        };
+
+        let mut paragraphs: Vec<_> = notices.iter().map(|notice| markup.escape(notice)).collect();
+        for entry in summary.entries.iter().take(self.entry_count) {
+            let lines = [
+                markup.bold(&entry.headline),
+                line(&entry.facts),
+                line(&entry.description),
+                action(&entry.action),
+                entry.runbook.iter().take(self.link_count).map(|link| markup.link(link)).collect(),
+                line(&entry.details),
+            ];
+            paragraphs.push(join_filled(lines, markup.line_break()));
+        }
+        paragraphs.push(line(&summary.rest_after(self.entry_count)));
+        paragraphs.push(line(&summary.description));
+        paragraphs.push(action(&summary.action));
+
+        // A bare URL needs a line of its own to be tapped.
+        let is_bare = matches!(markup, MarkupKind::Plain | MarkupKind::TaggedText);
+        let links = summary.links.iter().take(self.link_count).map(|link| markup.link(link));
+        paragraphs.push(join_filled(links, if is_bare { "\n" } else { " · " }));
+        join_filled(paragraphs, "\n\n")
+    }
+}
+
+fn join_filled(parts: impl IntoIterator<Item = String>, separator: &str) -> String {
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(separator)
+}
+
+const ENTRIES_MAX: usize = 10;
+const LINE_CHARS_MAX: usize = 2048;
+const LINE_CHARS_MIN: usize = 128;

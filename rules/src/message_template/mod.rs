@@ -1,0 +1,35 @@
+//! What a notification says: Alertmanager's templates with their data, and Strobe's default message.
+//!
+//! ```text
+//! Notification ─┬─► data ─────────────────────────────────┬─► library (rewrite, values, functions) ─► text
+//!               └─► summary ─► default_text, default_html ┘
+//! ```
+//!
+//! [`MessageRenderer`] is the way in. A template that fails is replaced by the default one, and the message
+//! tells its reader so.
+
+mod renderer;
+
+mod chat_marks;
+mod data;
+mod markup;
+
+mod default_html;
+mod default_names;
+mod default_text;
+mod summary;
+
+mod functions;
+pub(crate) mod go_time;
+mod library;
+mod rewrite;
+mod values;
+
+#[cfg(test)]
+mod tests;
+
+pub use data::{MessageInput, MessageLinks};
+pub(crate) use library::{TemplateLibrary, TemplateSource};
+pub use markup::{MarkupKind, NamedLink, TextLimit};
+pub use renderer::{MessageRenderer, TemplateField};
+pub use summary::reading_order;

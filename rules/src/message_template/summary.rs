@@ -1,0 +1,270 @@
+//! What the default message says, in no markup yet: what, where, since when, what to do.
+//!
+//! Its reader has just been woken and holds a phone. The worst and newest alerts come first, and what all of
+//! them share is said once.
+
+use super::data::MessageInput;
+use super::go_time::GoTime;
+use super::markup::{NamedLink, TextLimit};
+use crate::alert::ReportedAlert;
+use crate::labels::{ALERT_NAME, LabelSet};
+use crate::notification::Notification;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+pub(super) struct MessageSummary {
+    /// One line that is enough on a locked screen.
+    pub title: String,
+    /// The title as Alertmanager writes it.
+    pub label_title: String,
+    /// What and where: `DiskFull on db-1`.
+    pub subject: String,
+    /// That of the worst firing alert.
+    pub severity: String,
+    pub firing_count: usize,
+    pub resolved_count: usize,
+    pub entries: Vec<SummaryEntry>,
+    /// The description and the action that all entries share.
+    pub description: String,
+    pub action: String,
+    pub links: Vec<NamedLink>,
+}
+
+/// One alert. Its description, action and runbook are empty if the message has them once for all.
+pub(super) struct SummaryEntry {
+    pub is_firing: bool,
+    pub headline: String,
+    /// Since when, and the value.
+    pub facts: String,
+    pub description: String,
+    pub action: String,
+    pub runbook: Option<NamedLink>,
+    /// The labels and annotations that nothing else shows.
+    pub details: String,
+}
+
+impl MessageSummary {
+    pub(super) fn new(input: &MessageInput<'_>) -> Self {
+        let (resolved, firing): (Vec<_>, Vec<_>) = reading_order(input.notification)
+            .into_iter()
+            .partition(|alert| input.is_resolved(alert));
+
+        // While anything fires, the title is about that alone.
+        let leading = if firing.is_empty() { &resolved } else { &firing };
+        let subject = subject_of(leading);
+        let mut title = format!("{} {subject}", input.status_tag());
+        let summary = shared(&firing, |alert| alert.annotations.value("summary"));
+        if !summary.is_empty() {
+            title = format!("{title}: {}", one_line(summary));
+        }
+
+        let mut message = Self {
+            title: TITLE_LIMIT.cut(&title),
+            label_title: input.label_title(),
+            subject,
+            severity: one_line(firing.first().map_or("", |alert| alert.labels.value("severity"))),
+            firing_count: firing.len(),
+            resolved_count: resolved.len(),
+            entries: Vec::new(),
+            description: PARAGRAPH_LIMIT.cut(shared(&firing, description_of)),
+            action: PARAGRAPH_LIMIT.cut(shared(&firing, action_of)),
+            links: links_of(input, &firing),
+        };
+        let shown = firing.iter().take(ENTRIES_MAX).chain(resolved.iter().take(ENTRIES_MAX));
+        message.entries = shown.map(|alert| message.entry(input, alert)).collect();
+        message
+    }
+
+    /// Returns the sentence that counts the alerts after the first `shown_count`. Empty if there are none.
+    pub(super) fn rest_after(&self, shown_count: usize) -> String {
+        let firing = self.entries.iter().take(shown_count).filter(|entry| entry.is_firing).count();
+        match (self.firing_count - firing, self.resolved_count - (shown_count - firing)) {
+            (0, 0) => String::new(),
+            (firing, 0) => format!("Not shown: {firing} firing."),
+            (0, resolved) => format!("Not shown: {resolved} resolved."),
+            (firing, resolved) => format!("Not shown: {firing} firing, {resolved} resolved."),
+        }
+    }
+
+    fn entry(&self, input: &MessageInput<'_>, alert: &ReportedAlert) -> SummaryEntry {
+        let is_firing = !input.is_resolved(alert);
+        let place = place_of(alert);
+        let headline = match alert.annotations.value("summary").trim() {
+            "" => subject_of(&[alert]),
+            summary if summary.contains(place) => one_line(summary),
+            summary => one_line(&format!("{place}: {summary}")),
+        };
+
+        // Nothing is left to do about a resolved alert.
+        let unless_shared = |text: &str, shared: &str| {
+            PARAGRAPH_LIMIT.cut(if is_firing && shared.is_empty() { text } else { "" })
+        };
+        let runbook = runbook_link(input, runbook_of(alert));
+        SummaryEntry {
+            is_firing,
+            headline: if is_firing { headline } else { format!("Resolved: {headline}") },
+            facts: facts_of(input, alert),
+            description: unless_shared(description_of(alert), &self.description),
+            action: unless_shared(action_of(alert), &self.action),
+            details: self.details_of(alert, runbook.is_some()),
+            runbook: runbook.filter(|link| is_firing && !self.links.contains(link)),
+        }
+    }
+
+    fn details_of(&self, alert: &ReportedAlert, has_runbook: bool) -> String {
+        let labels = alert.labels.0.iter().filter(|(name, value)| match name.as_str() {
+            ALERT_NAME => self.subject.split(" on ").next() != Some(value),
+            name => !(PLACE_LABELS.contains(&name) && *value == place_of(alert)),
+        });
+
+        // A runbook that is no web address may still be the instructions themselves.
+        let runbook = if has_runbook { runbook_of(alert) } else { "" };
+        let said = ["", description_of(alert), action_of(alert), runbook];
+        let annotations = alert.annotations.0.iter();
+        let annotations =
+            annotations.filter(|(name, value)| *name != "summary" && !said.contains(&value.trim()));
+
+        let pairs: Vec<_> =
+            labels.chain(annotations).map(|(name, value)| format!("{name}={value}")).collect();
+        PARAGRAPH_LIMIT.cut(&pairs.join(", "))
+    }
+}
+
+/// Returns the alerts as the default message lists them: firing before resolved, the worst and newest first.
+#[must_use]
+pub fn reading_order(notification: &Notification) -> Vec<&ReportedAlert> {
+    let mut alerts: Vec<_> = notification.alerts.iter().collect();
+    alerts.sort_by_cached_key(|alert| {
+        (alert.is_resolved(notification.decided_ms), severity_rank(alert), Reverse(alert.starts_ms))
+    });
+    alerts
+}
+
+fn links_of(input: &MessageInput<'_>, firing: &[&ReportedAlert]) -> Vec<NamedLink> {
+    let page = match firing {
+        [] => format!("{}/#/alerts/history", input.external_url),
+        [alert] => format!("{}/#/alerts?alert={}", input.external_url, alert.labels.fingerprint()),
+        // A fallback or an escalation tells a receiver that the alerts are not routed to.
+        _ if !input.notification.notices.is_empty() => format!("{}/#/alerts", input.external_url),
+        _ => input.alerts_url(),
+    };
+
+    // A text that is too long loses its links from the end.
+    let links = [
+        NamedLink::new("Acknowledge", &input.links.acknowledge),
+        runbook_link(input, shared(firing, runbook_of)),
+        NamedLink::new("Silence", &input.links.silence),
+        NamedLink::new("Open", &page),
+    ];
+    links.into_iter().flatten().collect()
+}
+
+fn runbook_link(input: &MessageInput<'_>, address: &str) -> Option<NamedLink> {
+    // A bare path is of no use outside the dashboard, so it gets the dashboard's address.
+    let base = if address.starts_with('/') { input.external_url } else { "" };
+    NamedLink::new("Runbook", &format!("{base}{address}"))
+}
+
+fn subject_of(alerts: &[&ReportedAlert]) -> String {
+    let names = name_some(alerts, |alert| alert.labels.value(ALERT_NAME));
+    let names = if names.is_empty() { "Alert" } else { &names };
+    match name_some(alerts, place_of).as_str() {
+        "" => one_line(names),
+        places => one_line(&format!("{names} on {places}")),
+    }
+}
+
+/// Returns `a, b and 7 more`.
+fn name_some(alerts: &[&ReportedAlert], read: fn(&ReportedAlert) -> &str) -> String {
+    let names = alerts.iter().map(|alert| read(alert));
+    // The empty name counts as seen, so that an alert without one adds nothing.
+    let mut seen = BTreeSet::from([""]);
+    match names.filter(|name| seen.insert(name)).collect::<Vec<_>>().as_slice() {
+        [first, second, rest @ ..] if 1 < rest.len() => {
+            format!("{first}, {second} and {} more", rest.len())
+        }
+        all => all.join(", "),
+    }
+}
+
+fn facts_of(input: &MessageInput<'_>, alert: &ReportedAlert) -> String {
+    let time = |at_ms| GoTime::from_ms(at_ms).in_zone(&input.zone).format("15:04 MST, 2 Jan");
+    let age = |until_ms: i64| rough_duration(until_ms.saturating_sub(alert.starts_ms));
+    if let Some(ends_ms) = alert.ends_ms.filter(|_| input.is_resolved(alert)) {
+        return format!("Ended {}, after {}.", time(ends_ms), age(ends_ms));
+    }
+
+    let since = format!("Since {} ({}).", time(alert.starts_ms), age(input.now_ms));
+    let Some(origin) = &alert.origin else { return since };
+    match (&origin.unknown_reason, origin.value.parse(), origin.threshold) {
+        (Some(reason), ..) => format!("{since} Its state is unknown now: {}", one_line(reason)),
+        // Without a threshold the value is mostly the 0 or 1 of a condition, which tells the reader nothing.
+        (None, Ok(value), Some(threshold)) if threshold.total_cmp(&value).is_ne() => {
+            format!("{since} Value {}, threshold {}.", rough_number(value), rough_number(threshold))
+        }
+        _ => since,
+    }
+}
+
+fn rough_duration(span_ms: i64) -> String {
+    match span_ms.max(0) / 1000 {
+        seconds @ ..60 => format!("{seconds} s"),
+        seconds @ ..3600 => format!("{} min", seconds / 60),
+        seconds @ ..172_800 => format!("{} h {} min", seconds / 3600, seconds / 60 % 60),
+        seconds => format!("{} days", seconds / 86_400),
+    }
+}
+
+/// Rounds to four digits, with a suffix for millions and more.
+fn rough_number(value: f64) -> String {
+    let units = [(1e12, "T"), (1e9, "G"), (1e6, "M")];
+    let unit = units.into_iter().find(|(unit, _)| value.is_finite() && *unit <= value.abs());
+    let (unit, suffix) = unit.unwrap_or((1.0, ""));
+    let rounded: f64 = format!("{:.3e}", value / unit).parse().unwrap_or(value);
+    format!("{}{suffix}", format!("{rounded:?}").trim_end_matches(".0"))
+}
+
+fn shared<'a>(alerts: &[&'a ReportedAlert], read: fn(&ReportedAlert) -> &str) -> &'a str {
+    let first = alerts.first().map_or("", |alert| read(alert));
+    if alerts.iter().all(|alert| read(alert) == first) { first } else { "" }
+}
+
+fn place_of(alert: &ReportedAlert) -> &str {
+    first_of(&alert.labels, &PLACE_LABELS)
+}
+
+fn description_of(alert: &ReportedAlert) -> &str {
+    first_of(&alert.annotations, &["description", "message"])
+}
+
+fn action_of(alert: &ReportedAlert) -> &str {
+    first_of(&alert.annotations, &["action"])
+}
+
+fn runbook_of(alert: &ReportedAlert) -> &str {
+    first_of(&alert.annotations, &["runbook_url", "runbook"])
+}
+
+fn first_of<'a>(labels: &'a LabelSet, names: &[&str]) -> &'a str {
+    names.iter().map(|name| labels.value(name).trim()).find(|value| !value.is_empty()).unwrap_or("")
+}
+
+fn severity_rank(alert: &ReportedAlert) -> u8 {
+    match alert.labels.value("severity") {
+        "critical" | "page" => 0,
+        "warning" => 2,
+        "info" | "none" => 3,
+        _ => 1,
+    }
+}
+
+fn one_line(text: &str) -> String {
+    let words = text.split(|next: char| next.is_whitespace() || next.is_control());
+    TITLE_LIMIT.cut(&words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" "))
+}
+
+const PLACE_LABELS: [&str; 5] = ["host", "pod", "node", "instance", "broker"];
+/// Of firing and of resolved alerts each. The rest is counted, and is on the page.
+const ENTRIES_MAX: usize = 25;
+const TITLE_LIMIT: TextLimit = TextLimit::Chars(240);
+const PARAGRAPH_LIMIT: TextLimit = TextLimit::Chars(2000);

@@ -1,0 +1,272 @@
+//! The default message, markup, failures and bounds. The broker's tests compare with the real Alertmanager.
+
+use super::go_time::GoTime;
+use super::{MarkupKind, MessageInput, MessageLinks, TemplateField, TextLimit};
+use crate::alert::{ReportedAlert, RuleOrigin};
+use crate::channels::ChannelSet;
+use crate::labels::LabelSet;
+use crate::notification::Notification;
+use expect_test::expect;
+use jiff::tz::TimeZone;
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+
+struct MessageFixture {
+    channels: ChannelSet,
+    notification: Notification,
+    markup: MarkupKind,
+    limit: TextLimit,
+}
+
+impl MessageFixture {
+    fn of(hosts: &[&str]) -> Self {
+        let alert = |host: &&str| ReportedAlert {
+            labels: LabelSet::from_iter([
+                ("alertname", "DiskFull"),
+                ("host", host),
+                ("severity", "warning"),
+            ]),
+            annotations: LabelSet::from_iter([
+                ("summary", "/var is full"),
+                ("action", "Delete old logs."),
+                ("runbook_url", "/disk (full)"),
+            ]),
+            starts_ms: NOW_MS - 754_000,
+            origin: Some(RuleOrigin {
+                value: "9.31234e+01".to_owned(),
+                threshold: Some(90.0),
+                ..RuleOrigin::default()
+            }),
+            ..ReportedAlert::default()
+        };
+        let notification = Notification {
+            alerts: hosts.iter().map(alert).collect(),
+            decided_ms: NOW_MS,
+            ..Notification::default()
+        };
+        Self {
+            channels: ChannelSet::default(),
+            notification,
+            markup: MarkupKind::Plain,
+            limit: TextLimit::NONE,
+        }
+    }
+
+    fn render(&self, text: &str) -> String {
+        let links = MessageLinks {
+            acknowledge: "http://s/ack".to_owned(),
+            silence: "http://s/silence".to_owned(),
+        };
+        let renderer = self.channels.renderer(MessageInput {
+            notification: &self.notification,
+            external_url: "http://s",
+            links: &links,
+            chart_url: "",
+            zone: TimeZone::get("Europe/Berlin").unwrap(),
+            now_ms: NOW_MS,
+        });
+        renderer.body(
+            TemplateField { key: "text", text, default: DEFAULT },
+            self.markup,
+            self.limit,
+        )
+    }
+}
+
+#[test]
+fn the_default_message_begins_with_the_worst_and_says_shared_things_once() {
+    let mut fixture = MessageFixture::of(&["db-1", "db-2", "db-3"]);
+    let alerts = &mut fixture.notification.alerts;
+    alerts[0].ends_ms = Some(NOW_MS - 1000);
+    alerts[1].origin.as_mut().unwrap().unknown_reason = Some("no data".to_owned());
+    alerts[2].labels.set("severity", "critical");
+    expect![[r#"
+        [FIRING:2] DiskFull on db-3, db-2: /var is full
+        db-3: /var is full
+        Since 23:00 CET, 14 Nov (12 min). Value 93.12, threshold 90.
+        severity=critical
+
+        db-2: /var is full
+        Since 23:00 CET, 14 Nov (12 min). Its state is unknown now: no data
+        severity=warning
+
+        Resolved: db-1: /var is full
+        Ended 23:13 CET, 14 Nov, after 12 min.
+        severity=warning
+
+        What to do: Delete old logs.
+
+        Acknowledge: http://s/ack
+        Runbook: http://s/disk%20%28full%29
+        Silence: http://s/silence
+        Open: http://s/#/alerts?receiver="#]]
+    .assert_eq(&fixture.render("{{ .DefaultTitle }}\n{{ .DefaultText }}"));
+    expect![[r#"
+        [FIRING:2] DiskFull on db-3, db-2: /var is full
+        db-3: /var is full
+        Since 23:00 CET, 14 Nov (12 min). Value 93.12, threshold 90.
+        Delete old logs.
+        Acknowledge: http://s/ack"#]]
+    .assert_eq(&fixture.render("{{ .DefaultShortText }}"));
+}
+
+#[test]
+fn labels_make_no_links_tags_or_mentions() {
+    use MarkupKind::{InlineHtml, Markdown, Slack, TelegramMarkdownV2};
+    let mut fixture = MessageFixture::of(&["<!here> @everyone [a](b) *c*"]);
+    let lines = [Slack, Markdown, TelegramMarkdownV2, InlineHtml].map(|markup| {
+        fixture.markup = markup;
+        fixture
+            .render("<b>{{ .CommonLabels.host }}</b>\n{{ .DefaultHeading }}")
+            .replace('\u{200b}', "¦")
+    });
+    expect![[r#"
+        <b>&lt;!here&gt; @¦everyone [a](b) ∗c∗</b>
+        *[FIRING:1] DiskFull on &lt;!here&gt; @¦everyone [a](b) ∗c∗*
+        <b><¦!here> @¦everyone [a]¦(b) ∗c∗</b>
+        **\[FIRING:1\] DiskFull on <¦!here\> @¦everyone \[a\]¦(b) \*c\***
+        <b><¦!here> @¦everyone [a]¦(b) ∗c∗</b>
+        *\[FIRING:1\] DiskFull on <¦\!here\> @¦everyone \[a\]¦\(b\) \*c\**
+        <b>&lt;!here&gt; @everyone [a](b) *c*</b>
+        <b>[FIRING:1] DiskFull on &lt;!here&gt; @everyone [a](b) *c*</b>"#]]
+    .assert_eq(&lines.join("\n"));
+
+    fixture.markup = MarkupKind::MailHtml;
+    fixture.notification.alerts[0].annotations.set("runbook_url", "javascript:a");
+    let html = fixture.render(DEFAULT);
+    assert!(
+        html.contains("&lt;!here&gt;")
+            && !html.contains("<!here")
+            && !html.contains("\"javascript")
+    );
+}
+
+#[test]
+fn labels_make_no_emphasis_in_any_chat_and_ordinary_ones_stay_as_they_are() {
+    use MarkupKind::{BasicMarkdown, Markdown, Slack, Teams, TelegramMarkdown, TelegramMarkdownV2};
+    let ordinary = "node_disk_io a * b * c *.example.org ops@example.org #7 http://a/b_c_d/@e";
+    for markup in [Slack, Markdown, BasicMarkdown, Teams, TelegramMarkdown, TelegramMarkdownV2] {
+        for (label, expected) in [
+            ("*a* __b__ ~c~ `d", "∗a∗ ˍˍbˍˍ ∼c∼ ˋd"),
+            ("## a\n@all", "\u{ad}## a\n@\u{200b}all"),
+            ("http://a/_b_ _c_", "http://a/%5Fb%5F ˍcˍ"),
+            (ordinary, ordinary),
+        ] {
+            let mut fixture = MessageFixture { markup, ..MessageFixture::of(&["db-1"]) };
+            fixture.notification.alerts[0].labels.set("__x__", label);
+            assert_eq!(fixture.render("{{ .CommonLabels.__x__ }}"), expected, "{markup:?}");
+        }
+    }
+
+    // In the default message, one star would end the bold heading.
+    let fixture = MessageFixture { markup: Slack, ..MessageFixture::of(&["a* b"]) };
+    assert_eq!(fixture.render("{{ .DefaultHeading }}"), "*[FIRING:1] DiskFull on a∗ b*");
+}
+
+#[test]
+fn functions_of_newer_alertmanagers_work() {
+    let mut fixture = MessageFixture::of(&["db-1", "db-2"]);
+    fixture.notification.alerts[0].ends_ms = Some(NOW_MS);
+    for (action, expected) in [
+        (".Labels.host", "db-2"),
+        (".StartsAt | tz `America/St_Johns` | date `15:04 -07:00 MST`", "18:30 -03:30 NST"),
+        (".StartsAt.Local", "2023-11-14 23:00:46 +0100 CET"),
+        (".StartsAt | since | humanizeDuration", "12m 34s"),
+        ("gt (now.Sub .StartsAt).Minutes 12.5", "true"),
+        (".Labels.Names.Join `+`", "alertname+host+severity"),
+        ("dict `a` (append (list 1) .StartsAt) | toJson", r#"{"a":[1,"2023-11-14T22:00:46Z"]}"#),
+        ("toJson . | match `\"generatorURL\":\"\"`", "true"),
+        ("urlUnescape `+%C3%A9+` | trimSpace | base64encode | base64decode", "é"),
+    ] {
+        assert_eq!(
+            fixture.render(&["{{ range .Alerts.Firing }}{{ ", action, " }}{{ end }}"].concat()),
+            expected
+        );
+    }
+}
+
+#[test]
+fn a_failing_template_still_tells_of_the_alert() {
+    let mut fixture = MessageFixture::of(&["db-1"]);
+    let file = "{{ define `slack.default.text` }}\n{{ .Labels.host }}{{ end }}
+        {{ define `loop` }}{{ template `loop` . }}{{ end }}
+        {{ define `twice` }}{{ if . }}{{ template `twice` slice . 1 }}{{ template `twice` slice . 1 }}{{ end }}{{ end }}";
+    fixture.channels.add_template_file("my.tmpl", file.as_bytes()).unwrap();
+    let templates = [
+        DEFAULT,
+        "{{ template `absent` }}",
+        "{{ .Status",
+        "{{ index .Alerts 5 }}",
+        "{{ match `(` `a` }}",
+        "{{ template `loop` }}",
+        "{{ template `twice` printf `%60s` `` }}",
+        "{{ range 999999999999 }}{{ end }}",
+        "{{ range 9999 }}{{ printf `%9999s` `` }}{{ end }}",
+        "{{ $a := `a` }}{{ range 99 }}{{ $a = print $a $a }}{{ end }}",
+        "{{ $a := 1 }}{{ range 99999 }}{{ $a = list $a }}{{ end }}",
+    ];
+    let first_lines = templates.map(|template| {
+        let text = fixture.render(template);
+        assert!(text.contains("db-1: /var is full"), "{text}");
+        text.lines().next().unwrap().to_owned()
+    });
+    expect![[r#"
+        The template of `text` failed: my.tmpl:2: there is no field .Labels here
+        The template of `text` failed: undefined template: absent
+        The template of `text` failed: template: text:1:11: unclosed action
+        The template of `text` failed: index out of range: 5
+        The template of `text` failed: "(" is no regular expression
+        The template of `text` failed: recursion limit exceeded
+        The template of `text` failed: it does too much work
+        The template of `text` failed: range iteration budget exhausted
+        The template of `text` failed: it prints over 16777216 bytes
+        The template of `text` failed: it does too much work
+        The template of `text` failed: values are nested more than 32 deep"#]]
+    .assert_eq(&first_lines.join("\n"));
+}
+
+#[test]
+fn the_bounds_leave_room_for_ten_thousand_alerts() {
+    let fixture = MessageFixture::of(&vec!["db-1"; 10_000]);
+    let template =
+        "{{ range .Alerts.Firing }}{{ range .Labels.SortedPairs }}{{ .Value }}\n{{ end }}{{ end }}";
+    assert_eq!(fixture.render(template).lines().count(), 30_000);
+}
+
+#[test]
+fn a_template_file_reads_the_same_however_it_was_saved() {
+    let windows = "\u{feff}{{ define `__subject` }}é\r\n{{ .Status }}{{ end }}\r\n";
+    let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for saved in [windows.as_bytes(), &utf16] {
+        let mut fixture = MessageFixture::of(&["db-1"]);
+        fixture.channels.add_template_file("my.tmpl", saved).unwrap();
+        assert_eq!(fixture.render("{{ template `email.default.subject` . }}"), "é\nfiring");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn times_survive_printing_and_any_layout(
+        at_ms in prop_oneof![0..4 * NOW_MS, -70_000_000_000_000..260_000_000_000_000i64, any::<i64>()],
+        layout in "[-0-9.,:_ZJanMoSTPé]{0,24}",
+    ) {
+        let time = GoTime::from_ms(at_ms);
+        let printed = time.format(&format!("<{layout}>"));
+        prop_assert!(printed.starts_with('<') && printed.ends_with('>'));
+        prop_assert_eq!(GoTime::parse(&time.to_value().to_string()), Some(time));
+    }
+
+    #[test]
+    fn a_shortened_default_message_is_whole_markup(host in "[a<&é\n]{0,400}", count in 1..30usize, chars_max in 4000..6000usize) {
+        let mut fixture = MessageFixture::of(&vec![host.as_str(); count]);
+        (fixture.markup, fixture.limit) = (MarkupKind::InlineHtml, TextLimit::Chars(chars_max));
+        let text = fixture.render("{{ template `telegram.default.message` . }}");
+        prop_assert!(text.chars().count() <= chars_max && text.ends_with("Open</a>"));
+        prop_assert_eq!(text.matches('<').count(), 2 * text.matches("</").count());
+    }
+}
+
+const NOW_MS: i64 = 1_700_000_000_000;
+const DEFAULT: &str = "{{ template `slack.default.text` . }}";

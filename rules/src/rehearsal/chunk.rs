@@ -1,0 +1,159 @@
+//! Evaluates an expression for many steps at a time, and hands out its answers one step at a time.
+//!
+//! A range query reads each sample once, where instant queries would read it for every step that sees it.
+//! Chunks grow while an expression is asked often, and shrink when one exceeds the limits of a query.
+
+use super::request::QueryFailure;
+use crate::rule_state::RecordedSample;
+use strobe_promql::{
+    Deadline, QueryEngine, QueryError, QueryLimits, QueryOutput, RawSeries, SeriesLabels,
+};
+use strobe_store::TimeRange;
+
+/// What the queries of one replay are run with.
+#[derive(Debug)]
+pub(super) struct QueryRunner<'a> {
+    pub(super) engine: QueryEngine,
+    pub(super) limits: QueryLimits,
+    pub(super) deadline: Deadline<'a>,
+    /// No chunk reaches beyond this time.
+    pub(super) end_ms: i64,
+}
+
+/// An expression, and its answers for the steps from `start_ms` on.
+#[derive(Debug)]
+pub(super) struct ChunkedQuery {
+    expression: String,
+    pub(super) step_ms: i64,
+    start_ms: i64,
+    steps: i64,
+    /// The most steps that the limits are thought to allow.
+    steps_max: i64,
+    labels: Vec<SeriesLabels>,
+    /// For each step: indices into `labels`, with values.
+    rows: Vec<Vec<(usize, f64)>>,
+    /// How many values `rows` has.
+    pub(super) values: usize,
+}
+
+impl ChunkedQuery {
+    pub(super) fn new(expression: String, step_ms: i64) -> Self {
+        let (labels, rows) = (Vec::new(), Vec::new());
+        Self {
+            expression,
+            step_ms,
+            start_ms: i64::MIN,
+            steps: 0,
+            steps_max: STEPS_MAX,
+            labels,
+            rows,
+            values: 0,
+        }
+    }
+
+    /// Returns what an instant query at `at_ms` would.
+    pub(super) fn samples_at(
+        &mut self,
+        at_ms: i64,
+        runner: &QueryRunner<'_>,
+    ) -> Result<Vec<RecordedSample>, QueryFailure> {
+        if self.row(at_ms).is_none() {
+            (self.labels, self.rows, self.values) = (Vec::new(), Vec::new(), 0);
+            let all = self.evaluate_from(at_ms, runner)?;
+            self.keep_by_step(all);
+        }
+        let row = self.row(at_ms).unwrap_or_default().iter();
+        Ok(row
+            .map(|&(series, value)| RecordedSample { labels: self.labels[series].clone(), value })
+            .collect())
+    }
+
+    /// Returns the number of series at `at_ms`, if the steps before and after it are known to have the same ones.
+    pub(super) fn steady_count(&self, at_ms: i64) -> Option<usize> {
+        let series = |at_ms| Some(self.row(at_ms)?.iter().map(|(series, _)| *series));
+        let now = series(at_ms)?;
+        let is_steady = now.clone().eq(series(at_ms - self.step_ms)?)
+            && now.clone().eq(series(at_ms + self.step_ms)?);
+        is_steady.then_some(now.len())
+    }
+
+    /// Returns the first step after the last chunk.
+    pub(super) fn next_ms(&self) -> i64 {
+        self.start_ms + self.steps * self.step_ms
+    }
+
+    /// Evaluates the chunk that begins at `start_ms`.
+    pub(super) fn evaluate_from(
+        &mut self,
+        start_ms: i64,
+        runner: &QueryRunner<'_>,
+    ) -> Result<Vec<RawSeries>, QueryFailure> {
+        // What is asked only when an alert begins or ends gets small chunks, unless that is often.
+        let is_frequent =
+            start_ms.saturating_sub(self.next_ms()) <= GROWTH * STEPS_MIN * self.step_ms;
+        let wanted = if is_frequent { self.steps * GROWTH } else { STEPS_MIN };
+        let left = (runner.end_ms - start_ms) / self.step_ms + 1;
+        (self.start_ms, self.steps) = (start_ms, wanted.min(self.steps_max).min(left).max(1));
+
+        loop {
+            let range = TimeRange { start_ms, end_ms: self.next_ms() - self.step_ms };
+            let error = match runner.engine.range(
+                &self.expression,
+                range,
+                self.step_ms,
+                &runner.limits,
+                runner.deadline,
+            ) {
+                Ok(QueryOutput::Matrix(series)) => return Ok(series),
+                Ok(_) => QueryError::Internal("a range query gave no matrix"),
+                Err(error) => error,
+            };
+
+            // Only what fails for a single step would have failed for the rule.
+            if self.steps == 1
+                || matches!(error, QueryError::Timeout { .. } | QueryError::Abandoned)
+            {
+                return Err(error.into());
+            }
+            self.steps = (self.steps / GROWTH).max(1);
+            // A fault of the evaluation says nothing about size, so later chunks may grow again.
+            if !matches!(error, QueryError::Execution(_)) {
+                self.steps_max = self.steps;
+            }
+        }
+    }
+
+    fn keep_by_step(&mut self, all: Vec<RawSeries>) {
+        self.rows = (0..self.steps).map(|_| Vec::new()).collect();
+        for RawSeries { labels, times, values } in all {
+            self.values += values.len();
+            for (time_ms, value) in times.into_iter().zip(values) {
+                if let Some(row) =
+                    self.row_index(time_ms).and_then(|index| self.rows.get_mut(index))
+                {
+                    row.push((self.labels.len(), value));
+                }
+            }
+            self.labels.push(labels);
+        }
+
+        // The chunks of all rules are held at once, so a wide answer stops growing.
+        if GROWING_VALUES_MAX < self.values {
+            self.steps_max = self.steps;
+        }
+    }
+
+    fn row_index(&self, at_ms: i64) -> Option<usize> {
+        let after_ms = at_ms.checked_sub(self.start_ms).filter(|ms| ms % self.step_ms == 0)?;
+        usize::try_from(after_ms / self.step_ms).ok()
+    }
+
+    fn row(&self, at_ms: i64) -> Option<&[(usize, f64)]> {
+        self.rows.get(self.row_index(at_ms)?).map(Vec::as_slice)
+    }
+}
+
+const STEPS_MIN: i64 = 16;
+const STEPS_MAX: i64 = 2_048;
+const GROWTH: i64 = 4;
+const GROWING_VALUES_MAX: usize = 250_000;

@@ -1,0 +1,138 @@
+//! The whole of `alertmanager.yml`, with every name that it refers to checked.
+
+use super::inhibit_rule::InhibitRule;
+use super::rota::{OnCallShift, WeeklyRota};
+use super::route_tree::{AlertRoute, DefinedNames, RouteTree};
+use super::time_interval::TimeInterval;
+use crate::channels::ChannelSet;
+use crate::yaml::{self, FileProblem, YamlNode};
+use std::collections::BTreeMap;
+
+/// A parsed `alertmanager.yml`. The default stands for having none: alerts are grouped, and nobody is told.
+#[derive(Clone, Debug, Default)]
+pub struct RoutingConfig {
+    pub channels: ChannelSet,
+    /// What loads, but has no effect or is probably a mistake.
+    pub warnings: Vec<FileProblem>,
+    pub(crate) tree: RouteTree,
+    pub(crate) inhibit_rules: Vec<InhibitRule>,
+    pub(super) intervals: BTreeMap<String, TimeInterval>,
+    pub(super) rotas: BTreeMap<String, WeeklyRota>,
+}
+
+impl RoutingConfig {
+    /// Parses the file. The caller then adds the template files to `channels`.
+    ///
+    /// # Errors
+    /// Returns the first problem, with its line.
+    pub fn parse(file: &str, bytes: &[u8]) -> Result<Self, FileProblem> {
+        let root = yaml::parse(file, bytes)?;
+        // This comes first, because "unknown key" would not tell that the wrong file was given.
+        check_kind_of_file(&root)?;
+        root.check_keys("Alertmanager's configuration", &KEYS)?;
+
+        let mut warnings = Vec::new();
+        for key in ["tracing", "event_recorder"] {
+            warnings.extend(
+                root.field(key)
+                    .map(|node| node.problem(format!("`{key}` has no effect in Strobe"))),
+            );
+        }
+        let channels = ChannelSet::read(&root, &mut warnings)?;
+
+        // `mute_time_intervals` is the older name of the same list.
+        let mut intervals = BTreeMap::new();
+        for node in root.list("mute_time_intervals")?.iter().chain(root.list("time_intervals")?) {
+            let interval = TimeInterval::read(node)?;
+            let name = node.required("name")?.text()?;
+            if intervals.insert(name.to_owned(), interval).is_some() {
+                return Err(
+                    node.problem(format!("there is already a time interval named `{name}`"))
+                );
+            }
+        }
+
+        // A rota consists of receivers only, and a route may name either.
+        let mut names = DefinedNames {
+            receivers: channels.receivers().collect(),
+            intervals: intervals.keys().map(String::as_str).collect(),
+        };
+        let mut rotas = BTreeMap::new();
+        for node in root.list("rotas")? {
+            let rota = WeeklyRota::read(node, &names)?;
+            let name = node.required("name")?.text()?;
+            if channels.has_receiver(name) || rotas.insert(name.to_owned(), rota).is_some() {
+                return Err(
+                    node.problem(format!("there is already a receiver or rota named `{name}`"))
+                );
+            }
+        }
+        names.receivers.extend(rotas.keys().map(String::as_str));
+
+        let tree = RouteTree::read(root.required("route")?, &names, &mut warnings)?;
+        let inhibit_rules = InhibitRule::read_all(root.list("inhibit_rules")?, &mut warnings)?;
+        // The sections were not read in the order in which the user sees them.
+        warnings.sort_by_key(|warning| warning.line);
+        Ok(Self { channels, warnings, tree, inhibit_rules, intervals, rotas })
+    }
+
+    /// Returns whether this comes from a file.
+    #[must_use]
+    pub fn has_routes(&self) -> bool {
+        self.channels.receivers().next().is_some()
+    }
+
+    /// Returns who is on call in each rota.
+    #[must_use]
+    pub fn on_call(&self, now_ms: i64) -> Vec<OnCallShift> {
+        self.rotas.iter().map(|(name, rota)| rota.shift(name, now_ms)).collect()
+    }
+
+    pub(crate) fn is_rota(&self, name: &str) -> bool {
+        self.rotas.contains_key(name)
+    }
+
+    /// Returns who is on call if `name` is a rota, and otherwise `name`.
+    pub(crate) fn receiver_at<'a>(&'a self, name: &'a str, now_ms: i64) -> &'a str {
+        self.rotas.get(name).map_or(name, |rota| rota.receiver_at(now_ms))
+    }
+
+    /// Returns the time intervals because of which a route sends nothing now.
+    pub(crate) fn muted_by<'a>(&self, route: &'a AlertRoute, now_ms: i64) -> Vec<&'a str> {
+        let is_now = |name: &String| {
+            self.intervals.get(name).is_some_and(|interval| interval.contains(now_ms))
+        };
+        if !route.active_intervals.is_empty() && !route.active_intervals.iter().any(is_now) {
+            return route.active_intervals.iter().map(String::as_str).collect();
+        }
+        route.mute_intervals.iter().filter(|name| is_now(name)).map(String::as_str).collect()
+    }
+}
+
+/// Recognises the files that are easily given in place of this one.
+fn check_kind_of_file(root: &YamlNode) -> Result<(), FileProblem> {
+    let others = [
+        ("groups", "a rule file"),
+        ("scrape_configs", "Prometheus' configuration"),
+        ("apiVersion", "a Kubernetes manifest"),
+    ];
+    match others.into_iter().find(|(key, _)| root.field(key).is_some()) {
+        Some((_, kind)) if root.field("route").is_none() => Err(root.problem(format!(
+            "this looks like {kind}; Alertmanager's configuration has `route` and `receivers` at the top"
+        ))),
+        _ => Ok(()),
+    }
+}
+
+const KEYS: [&str; 10] = [
+    "global",
+    "route",
+    "receivers",
+    "templates",
+    "inhibit_rules",
+    "time_intervals",
+    "mute_time_intervals",
+    "rotas",
+    "tracing",
+    "event_recorder",
+];

@@ -1,0 +1,299 @@
+//! The tree of routes. An alert goes to the deepest routes that match it; among siblings the first match
+//! ends the search, unless it has `continue`.
+
+use super::matcher_keys::read_matchers;
+use crate::duration::{HOUR_MS, MINUTE_MS};
+use crate::labels::{ALERT_NAME, LabelSet};
+use crate::matcher::MatcherSet;
+use crate::yaml::{FileProblem, YamlNode, suggestion};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// All routes in the order of the file, so the root is the first.
+#[derive(Clone, Debug)]
+pub(crate) struct RouteTree {
+    pub(crate) routes: Vec<AlertRoute>,
+}
+
+/// A route, with what it inherits filled in.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AlertRoute {
+    /// The matchers from the root to here: the first half of a group key.
+    pub(crate) key: String,
+    /// Tells routes with equal key and receiver apart. Unlike an index, it survives edits of other routes.
+    pub(crate) twin_number: usize,
+    /// A receiver or a rota.
+    pub(crate) receiver: String,
+    pub(crate) group_wait_ms: i64,
+    pub(crate) group_interval_ms: i64,
+    pub(crate) repeat_interval_ms: i64,
+    pub(crate) escalation: Vec<EscalationStep>,
+    pub(super) group_by: BTreeSet<String>,
+    pub(super) mute_intervals: Vec<String>,
+    pub(super) active_intervals: Vec<String>,
+    pub(super) matchers: MatcherSet,
+    pub(super) continues: bool,
+    pub(super) line: usize,
+    pub(super) depth: usize,
+    children: Vec<usize>,
+}
+
+/// Who is told too if nobody has acknowledged `after_ms` after the step before.
+#[derive(Clone, Debug)]
+pub(crate) struct EscalationStep {
+    pub(crate) after_ms: i64,
+    pub(crate) receiver: String,
+}
+
+/// The names that a route may refer to.
+pub(super) struct DefinedNames<'a> {
+    pub(super) receivers: BTreeSet<&'a str>,
+    pub(super) intervals: BTreeSet<&'a str>,
+}
+
+impl RouteTree {
+    pub(super) fn read(
+        node: &YamlNode,
+        names: &DefinedNames<'_>,
+        warnings: &mut Vec<FileProblem>,
+    ) -> Result<Self, FileProblem> {
+        let mut root = AlertRoute::with_default_timers().read_child(node, names, warnings)?;
+        if root.receiver.is_empty() {
+            return Err(node.problem(
+                "the top route needs a `receiver`, for alerts that no other route takes",
+            ));
+        }
+        let has_intervals = !(root.mute_intervals.is_empty() && root.active_intervals.is_empty());
+        if !root.matchers.0.is_empty() || root.continues || has_intervals {
+            return Err(node.problem(
+                "the top route takes every alert; move matchers, time intervals and `continue` to one of its `routes`",
+            ));
+        }
+        // The root was read as a child of the defaults, which has put a slash before its key.
+        root.key = ROOT_KEY.to_owned();
+
+        let mut tree = Self { routes: vec![root] };
+        tree.read_children(node, names, warnings)?;
+
+        // Routes with equal key and receiver would otherwise share their groups.
+        let mut twins = BTreeMap::new();
+        for route in &mut tree.routes {
+            let count = twins.entry((route.key.clone(), route.receiver.clone())).or_insert(0);
+            route.twin_number = *count;
+            *count += 1;
+        }
+        Ok(tree)
+    }
+
+    /// Returns the indexes of the routes that take an alert: at least one.
+    pub(crate) fn find(&self, labels: &LabelSet) -> Vec<usize> {
+        let mut found = Vec::new();
+        self.descend(0, labels, &mut found);
+        found
+    }
+
+    fn descend(&self, index: usize, labels: &LabelSet, found: &mut Vec<usize>) {
+        let count_before = found.len();
+        for &child in &self.routes[index].children {
+            if self.routes[child].matchers.matches(labels) {
+                self.descend(child, labels, found);
+                if !self.routes[child].continues {
+                    break;
+                }
+            }
+        }
+
+        // The deepest match wins, so a route takes only what none of its children has taken.
+        if found.len() == count_before {
+            found.push(index);
+        }
+    }
+
+    /// Reads the routes below the one that was added last.
+    fn read_children(
+        &mut self,
+        node: &YamlNode,
+        names: &DefinedNames<'_>,
+        warnings: &mut Vec<FileProblem>,
+    ) -> Result<(), FileProblem> {
+        let parent = self.routes.len() - 1;
+        let mut final_lines: BTreeMap<String, usize> = BTreeMap::new();
+        for child in node.list("routes")? {
+            let index = self.routes.len();
+            if index == ROUTES_MAX {
+                return Err(child.problem(format!("there are more than {ROUTES_MAX} routes")));
+            }
+            let route = self.routes[parent].read_child(child, names, warnings)?;
+
+            // A forgotten `continue` shows only when somebody is not told.
+            let matchers = route.matchers.to_string();
+            // A sibling without matchers prints like the root's key, and takes every alert.
+            if let Some(line) = final_lines.get(ROOT_KEY).or_else(|| final_lines.get(&matchers)) {
+                warnings.push(child.problem(format!(
+                    "no alert reaches this route: the one in line {line} takes them first, and has no `continue: true`"
+                )));
+            } else if !route.continues {
+                final_lines.insert(matchers, route.line);
+            }
+
+            self.routes[parent].children.push(index);
+            self.routes.push(route);
+            self.read_children(child, names, warnings)?;
+        }
+        Ok(())
+    }
+}
+
+impl Default for RouteTree {
+    fn default() -> Self {
+        let root = AlertRoute {
+            key: ROOT_KEY.to_owned(),
+            receiver: "nobody".to_owned(),
+            group_by: [ALERT_NAME.to_owned()].into(),
+            ..AlertRoute::with_default_timers()
+        };
+        Self { routes: vec![root] }
+    }
+}
+
+impl AlertRoute {
+    /// Returns the labels that an alert shares with the others of its group.
+    pub(crate) fn group_labels(&self, labels: &LabelSet) -> LabelSet {
+        let takes_all = self.group_by.contains(ALL_LABELS);
+        labels.0.iter().filter(|(name, _)| takes_all || self.group_by.contains(*name)).collect()
+    }
+
+    fn with_default_timers() -> Self {
+        Self {
+            group_wait_ms: 30_000,
+            group_interval_ms: 5 * MINUTE_MS,
+            repeat_interval_ms: 4 * HOUR_MS,
+            ..Self::default()
+        }
+    }
+
+    fn read_child(
+        &self,
+        node: &YamlNode,
+        names: &DefinedNames<'_>,
+        warnings: &mut Vec<FileProblem>,
+    ) -> Result<Self, FileProblem> {
+        // A stray `-` would be a route that takes every alert.
+        if node.is_null() {
+            return Err(node.problem("this route is empty; remove its `-`"));
+        }
+        node.check_keys("a route", &[ROUTE_TEXT_KEYS, OTHER_KEYS].concat())?;
+        warnings.extend(
+            node.field("labels")
+                .map(|labels| labels.problem("the `labels` of a route have no effect in Strobe")),
+        );
+
+        // Escalation belongs to the receiver: a route that sends noise to an empty one must wake nobody.
+        let receiver = node.field("receiver").filter(|name| name.text() != Ok(""));
+        let receiver = receiver.map(|name| names.receiver(name)).transpose()?;
+        let escalation = match node.optional("escalation", YamlNode::items)? {
+            Some(steps) => {
+                steps.iter().map(|step| read_step(step, names)).collect::<Result<_, _>>()?
+            }
+            None if receiver.as_ref().is_none_or(|name| *name == self.receiver) => {
+                self.escalation.clone()
+            }
+            None => Vec::new(),
+        };
+
+        let matchers = read_matchers(node, "", warnings)?;
+        Ok(Self {
+            key: format!("{}/{matchers}", self.key),
+            twin_number: 0,
+            receiver: receiver.unwrap_or_else(|| self.receiver.clone()),
+            group_wait_ms: node
+                .optional("group_wait", YamlNode::duration_ms)?
+                .unwrap_or(self.group_wait_ms),
+            group_interval_ms: node
+                .optional("group_interval", positive_ms)?
+                .unwrap_or(self.group_interval_ms),
+            repeat_interval_ms: node
+                .optional("repeat_interval", positive_ms)?
+                .unwrap_or(self.repeat_interval_ms),
+            escalation,
+            group_by: node
+                .optional("group_by", read_group_by)?
+                .unwrap_or_else(|| self.group_by.clone()),
+            // As in Alertmanager, time intervals are not inherited.
+            mute_intervals: names.intervals(node.list("mute_time_intervals")?)?,
+            active_intervals: names.intervals(node.list("active_time_intervals")?)?,
+            matchers,
+            continues: node.optional("continue", YamlNode::boolean)?.unwrap_or(false),
+            line: node.line(),
+            depth: self.depth + 1,
+            children: Vec::new(),
+        })
+    }
+}
+
+impl DefinedNames<'_> {
+    pub(super) fn receiver(&self, node: &YamlNode) -> Result<String, FileProblem> {
+        read_name(node, "receivers", &self.receivers)
+    }
+
+    fn intervals(&self, nodes: &[YamlNode]) -> Result<Vec<String>, FileProblem> {
+        nodes.iter().map(|node| read_name(node, "time_intervals", &self.intervals)).collect()
+    }
+}
+
+fn read_name(node: &YamlNode, list: &str, defined: &BTreeSet<&str>) -> Result<String, FileProblem> {
+    let name = node.text()?;
+    if !defined.contains(name) {
+        let advice = suggestion(name, defined.iter().copied());
+        return Err(node.problem(format!("`{name:.100}` is not defined under `{list}`{advice}")));
+    }
+    Ok(name.to_owned())
+}
+
+fn read_step(node: &YamlNode, names: &DefinedNames<'_>) -> Result<EscalationStep, FileProblem> {
+    node.check_keys("a step of an escalation", &["after", "receiver"])?;
+    Ok(EscalationStep {
+        after_ms: positive_ms(node.required("after")?)?,
+        receiver: names.receiver(node.required("receiver")?)?,
+    })
+}
+
+fn read_group_by(node: &YamlNode) -> Result<BTreeSet<String>, FileProblem> {
+    let mut names = BTreeSet::new();
+    for item in node.items()? {
+        let name = item.text()?;
+        if name.is_empty() || !names.insert(name.to_owned()) {
+            return Err(
+                item.problem(format!("the label `{name:.100}` in `group_by` is empty or repeated"))
+            );
+        }
+    }
+
+    if 1 < names.len() && names.contains(ALL_LABELS) {
+        return Err(node.problem("`...` means all labels, so it must stand alone in `group_by`"));
+    }
+    Ok(names)
+}
+
+fn positive_ms(node: &YamlNode) -> Result<i64, FileProblem> {
+    Some(node.duration_ms()?)
+        .filter(|ms| 0 < *ms)
+        .ok_or_else(|| node.problem("this duration must be longer than zero"))
+}
+
+const ROOT_KEY: &str = "{}";
+const ALL_LABELS: &str = "...";
+const ROUTES_MAX: usize = 50_000;
+/// The keys of a route that `amtool` knows, and that hold nothing but texts.
+pub(crate) const ROUTE_TEXT_KEYS: &[&str] = &[
+    "receiver",
+    "matchers",
+    "match",
+    "match_re",
+    "group_by",
+    "group_wait",
+    "group_interval",
+    "repeat_interval",
+    "mute_time_intervals",
+    "active_time_intervals",
+];
+const OTHER_KEYS: &[&str] = &["continue", "routes", "escalation", "labels"];

@@ -1,0 +1,90 @@
+//! What shows only when files are seen together: cycles of recording rules, and groups of one name.
+//!
+//! Prometheus runs both, so they are warnings. A cycle cannot loop: each rule runs once a round, and reads what
+//! the others recorded last.
+
+use super::definition::{RuleDefinition, RuleKind};
+use super::file::RuleFile;
+use crate::yaml::FileProblem;
+use std::collections::{BTreeMap, HashMap};
+
+/// The rules that record one metric, and the place of the first.
+struct RecordedMetric<'a> {
+    file: &'a str,
+    line: usize,
+    rules: Vec<&'a RuleDefinition>,
+}
+
+/// Returns warnings about cycles of recording rules, and about groups of one name in different files.
+#[must_use]
+pub fn check_together(files: &[RuleFile]) -> Vec<String> {
+    let mut first_files = HashMap::new();
+    let repeated = files.iter().flat_map(|file| &file.groups).filter_map(|group| {
+        let first = *first_files.entry(&group.name).or_insert(&group.file);
+        let message = format!("the group `{}` is also in {first}; both are evaluated", group.name);
+        (*first != group.file).then(|| FileProblem::new(&group.file, message).to_string())
+    });
+    recording_cycles(files).into_iter().chain(repeated.take(WARNINGS_MAX)).collect()
+}
+
+/// Returns a sentence for each of the first cycles of recording rules.
+#[must_use]
+pub fn recording_cycles(files: &[RuleFile]) -> Vec<String> {
+    let mut metrics = BTreeMap::new();
+    for file in files {
+        for rule in file.rules().filter(|rule| rule.kind == RuleKind::Recording) {
+            let first = || RecordedMetric { file: &file.name, line: rule.line, rules: Vec::new() };
+            metrics.entry(rule.name.as_str()).or_insert_with(first).rules.push(rule);
+        }
+    }
+
+    // A depth-first search with a stack of its own, since a chain may be as long as a file. A metric's depth is
+    // `None` once the search has left it.
+    let mut depths = HashMap::<&str, Option<usize>>::new();
+    let (mut path, mut cycles) = (Vec::<&str>::new(), Vec::new());
+    let mut unvisited = vec![metrics.keys().rev().copied().collect::<Vec<_>>()];
+    while let Some(inputs) = unvisited.last_mut().filter(|_| cycles.len() < WARNINGS_MAX) {
+        let Some(name) = inputs.pop() else {
+            unvisited.pop();
+            depths.extend(path.pop().map(|left| (left, None)));
+            continue;
+        };
+
+        match (metrics.get(name), depths.get(name)) {
+            (Some(metric), None) => {
+                depths.insert(name, Some(path.len()));
+                path.push(name);
+                unvisited.push(metric.inputs());
+            }
+            (Some(metric), Some(Some(depth))) => {
+                let chain = path[*depth..].join(" reads ");
+                let message = format!(
+                    "recording rules form a cycle, and read old values: {chain:.500} reads {name}"
+                );
+                cycles.push(
+                    FileProblem { line: metric.line, ..FileProblem::new(metric.file, message) }
+                        .to_string(),
+                );
+            }
+            _ => {}
+        }
+    }
+    cycles
+}
+
+impl<'a> RecordedMetric<'a> {
+    fn inputs(&self) -> Vec<&'a str> {
+        // A rule that sets labels and reads its own name builds on other series of that name.
+        let of_rule = |rule: &'a RuleDefinition| {
+            rule.facts.metrics.iter().filter(|name| **name != rule.name || rule.labels.0.is_empty())
+        };
+        let mut inputs: Vec<_> =
+            self.rules.iter().copied().flat_map(of_rule).map(String::as_str).collect();
+        // An input that is listed twice would report its cycle twice.
+        inputs.sort_unstable();
+        inputs.dedup();
+        inputs
+    }
+}
+
+const WARNINGS_MAX: usize = 50;

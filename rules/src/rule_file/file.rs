@@ -1,0 +1,241 @@
+//! Reads a file's groups. It goes on after a faulty rule, so that one run shows all that has to be mended.
+
+use super::definition::{NAME_BYTES_MAX, RuleDefinition, RuleKind};
+use crate::labels::{LabelFingerprint, LabelSet};
+use crate::yaml::{self, FileProblem, YamlNode};
+use std::collections::HashMap;
+use std::fmt;
+use std::sync::Arc;
+
+/// A rule file without faults.
+#[derive(Clone, Debug)]
+pub struct RuleFile {
+    pub name: String,
+    pub groups: Vec<RuleGroup>,
+    /// What is allowed but probably not meant, each with its place.
+    pub warnings: Vec<String>,
+}
+
+/// Rules that are evaluated one after the other, for the same moment.
+#[derive(Clone, Debug)]
+pub struct RuleGroup {
+    pub file: String,
+    pub name: String,
+    /// `None` leaves it to the installation.
+    pub interval_ms: Option<i64>,
+    pub query_offset_ms: i64,
+    /// The most series that one rule may yield; 0 is no limit of the group's own.
+    pub limit: usize,
+    pub rules: Vec<Arc<RuleDefinition>>,
+}
+
+/// The faults of a rule file. Printed one a line.
+#[derive(Clone, Debug, thiserror::Error)]
+pub struct RuleFileError {
+    problems: Vec<FileProblem>,
+}
+
+#[derive(Default)]
+struct FileReader {
+    problems: Vec<FileProblem>,
+    warnings: Vec<String>,
+    group_lines: HashMap<String, usize>,
+    /// How many rules so far had each identity.
+    namesake_counts: HashMap<LabelFingerprint, u64>,
+    rule_count: usize,
+    text_bytes: usize,
+}
+
+impl RuleFile {
+    /// Parses a file, in any encoding that editors save. `name` appears in errors, and is part of its rules' ids.
+    ///
+    /// # Errors
+    /// Each fault, with its line and column.
+    pub fn parse(name: &str, bytes: &[u8]) -> Result<Self, RuleFileError> {
+        let mut reader = FileReader::default();
+        match reader.read_groups(name, bytes) {
+            Ok(groups) if reader.problems.is_empty() => {
+                return Ok(Self { name: name.to_owned(), groups, warnings: reader.warnings });
+            }
+            Ok(_) => {}
+            Err(problem) => reader.problems.push(problem),
+        }
+        Err(RuleFileError { problems: reader.problems })
+    }
+
+    /// Returns the rules of all groups.
+    pub fn rules(&self) -> impl Iterator<Item = &RuleDefinition> {
+        self.groups.iter().flat_map(|group| &group.rules).map(|rule| &**rule)
+    }
+}
+
+impl FileReader {
+    fn read_groups(&mut self, file: &str, bytes: &[u8]) -> Result<Vec<RuleGroup>, FileProblem> {
+        if FILE_BYTES_MAX < bytes.len() {
+            return Err(FileProblem::new(
+                file,
+                format!("the file is larger than {} MiB; split it", FILE_BYTES_MAX >> 20),
+            ));
+        }
+
+        // Kubernetes' operator keeps the same groups inside a resource.
+        let document = yaml::parse(file, bytes)?;
+        let is_resource =
+            document.field("kind").is_some_and(|kind| kind.text() == Ok("PrometheusRule"));
+        let root = if is_resource { document.required("spec")? } else { &document };
+        if root.is_list() || root.field("alert").is_some() {
+            return Err(root.problem(
+                "a rule file begins with `groups:`; each group has a `name` and its `rules`",
+            ));
+        }
+        root.check_keys("a rule file", &["groups"])?;
+
+        let mut groups = Vec::new();
+        for node in root.list("groups")? {
+            match self.read_group(file, node) {
+                Ok(mut group) => {
+                    self.read_rules(node, &mut group)?;
+                    groups.push(group);
+                }
+                Err(problem) => self.note(problem)?,
+            }
+        }
+        Ok(groups)
+    }
+
+    fn read_group(&mut self, file: &str, node: &YamlNode) -> Result<RuleGroup, FileProblem> {
+        node.check_keys(
+            "a group",
+            &["name", "interval", "limit", "query_offset", "labels", "rules"],
+        )?;
+        let name = node.required("name")?.string()?;
+        if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
+            return Err(
+                node.problem(format!("the name of a group must have 1 to {NAME_BYTES_MAX} bytes"))
+            );
+        }
+        if let Some(line) = self.group_lines.insert(name.clone(), node.line()) {
+            return Err(node.problem(format!(
+                "the group `{name}` is already in line {line}; rename or merge them"
+            )));
+        }
+
+        // For Prometheus an interval of 0 is the default, and a negative limit is none.
+        let interval_ms = node.optional("interval", YamlNode::duration_ms)?.filter(|ms| 0 < *ms);
+        let limit =
+            usize::try_from(node.optional("limit", YamlNode::integer)?.unwrap_or(0)).unwrap_or(0);
+        if interval_ms.is_some_and(|ms| ms < INTERVAL_MS_MIN) {
+            self.warn(
+                node,
+                &format!("`{name}` is evaluated every {INTERVAL_MS_MIN}ms, the shortest interval"),
+            );
+        }
+
+        Ok(RuleGroup {
+            file: file.to_owned(),
+            name,
+            interval_ms: interval_ms.map(|ms| ms.max(INTERVAL_MS_MIN)),
+            query_offset_ms: node.optional("query_offset", YamlNode::duration_ms)?.unwrap_or(0),
+            limit,
+            rules: Vec::new(),
+        })
+    }
+
+    /// An error ends the reading of the file.
+    fn read_rules(
+        &mut self,
+        group_node: &YamlNode,
+        group: &mut RuleGroup,
+    ) -> Result<(), FileProblem> {
+        for node in group_node.list("rules")? {
+            let mut rule = match RuleDefinition::read(node, group_node) {
+                Ok(rule) => rule,
+                Err(problem) => {
+                    self.note(problem)?;
+                    continue;
+                }
+            };
+
+            // Aliases and a group's labels make the rules larger than their file.
+            let texts = rule.labels.0.iter().chain(&rule.annotations.0);
+            self.text_bytes += rule.expression.len()
+                + texts.map(|(name, text)| name.len() + text.len()).sum::<usize>();
+            self.rule_count += 1;
+            if RULES_MAX < self.rule_count || 2 * FILE_BYTES_MAX < self.text_bytes {
+                let mebibytes = (2 * FILE_BYTES_MAX) >> 20;
+                return Err(node.problem(format!(
+                    "a file may have {RULES_MAX} rules with {mebibytes} MiB of text; split it"
+                )));
+            }
+
+            // A value that only chooses between fixed texts makes few alerts, and needs no warning.
+            let prints_value = |text: &String| text.contains("$value") && !text.contains("if ");
+            if rule.kind == RuleKind::Alerting && rule.labels.0.values().any(prints_value) {
+                self.warn(node, "$value in a label makes a new alert of each new value; move it to an annotation");
+            }
+            rule.id = self.identify(&rule, group);
+            group.rules.push(Arc::new(rule));
+        }
+        Ok(())
+    }
+
+    fn identify(&mut self, rule: &RuleDefinition, group: &RuleGroup) -> String {
+        // The expression is left out, so that alerts outlast a change of their threshold.
+        let labels = rule.labels.fingerprint().to_string();
+        let kind = if rule.kind == RuleKind::Alerting { "alert" } else { "record" };
+        let parts = [
+            ("file", &group.file),
+            ("group", &group.name),
+            (kind, &rule.name),
+            ("labels", &labels),
+        ];
+        let mut identity = LabelSet::from_iter(parts);
+
+        // Rules may agree in all of these parts, so their order tells them apart.
+        let count = self.namesake_counts.entry(identity.fingerprint()).or_default();
+        *count += 1;
+        identity.set("count", &count.to_string());
+        identity.fingerprint().to_string()
+    }
+
+    fn note(&mut self, problem: FileProblem) -> Result<(), FileProblem> {
+        if PROBLEMS_MAX <= self.problems.len() {
+            return Err(FileProblem {
+                message: "there are more faults from here on".to_owned(),
+                ..problem
+            });
+        }
+        self.problems.push(problem);
+        Ok(())
+    }
+
+    fn warn(&mut self, node: &YamlNode, message: &str) {
+        let is_last = self.warnings.len() == PROBLEMS_MAX;
+        if self.warnings.len() <= PROBLEMS_MAX {
+            self.warnings.push(
+                node.problem(if is_last {
+                    "there are more warnings from here on"
+                } else {
+                    message
+                })
+                .to_string(),
+            );
+        }
+    }
+}
+
+impl fmt::Display for RuleFileError {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(
+            &self.problems.iter().map(FileProblem::to_string).collect::<Vec<_>>().join("\n"),
+        )
+    }
+}
+
+/// The interval of a group for which neither its file nor the installation sets one.
+pub const DEFAULT_INTERVAL_MS: i64 = 15_000;
+/// The size of the largest rule file.
+pub const FILE_BYTES_MAX: usize = 16 << 20;
+const INTERVAL_MS_MIN: i64 = 100;
+const RULES_MAX: usize = 200_000;
+const PROBLEMS_MAX: usize = 50;

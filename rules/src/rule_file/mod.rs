@@ -1,0 +1,15 @@
+//! Prometheus' rule files, with Strobe's short forms of conditions. A file is taken whole or not at all.
+
+mod analysis;
+mod definition;
+mod dependencies;
+mod file;
+mod form;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use analysis::ALERTS;
+pub use definition::{RuleDefinition, RuleKind};
+pub use dependencies::{check_together, recording_cycles};
+pub use file::{DEFAULT_INTERVAL_MS, FILE_BYTES_MAX, RuleFile, RuleFileError, RuleGroup};
+pub use form::form_to_yaml;

@@ -1,0 +1,158 @@
+//! One pending or firing alert, and the forms in which it leaves its rule: as a report and as series.
+
+use super::source::{RecordedSample, RuleSettings};
+use crate::alert::{ReportedAlert, RuleOrigin};
+use crate::labels::LabelSet;
+use crate::rule_file::{ALERTS, RuleDefinition};
+use strobe_promql::{NAME, SeriesLabels, number};
+
+/// An alert that is pending or firing.
+#[derive(Clone, Debug, Default)]
+pub struct ActiveAlert {
+    /// Its identity, without the external labels.
+    pub labels: LabelSet,
+    pub annotations: LabelSet,
+    /// The labels that the expression returned.
+    pub series: SeriesLabels,
+    pub value: f64,
+    /// When the expression first held.
+    pub active_ms: i64,
+    /// When it began to fire; `None` while it is pending.
+    pub fired_ms: Option<i64>,
+    /// When the expression ceased to hold, while `keep_firing_for` keeps the alert.
+    pub cleared_ms: Option<i64>,
+    /// When the expression is last known to have held.
+    pub(super) held_ms: i64,
+    pub(super) doubt: Option<AlertDoubt>,
+    pub(super) provenance: AlertProvenance,
+}
+
+/// Why it is unknown whether an alert holds.
+#[derive(Clone, Debug)]
+pub(super) struct AlertDoubt {
+    pub(super) cause: DoubtCause,
+    pub(super) reason: String,
+    /// When the alert became unknown, for whichever cause.
+    pub(super) since_ms: i64,
+    pub(super) cause_since_ms: i64,
+}
+
+/// The causes differ in how long data is waited for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum DoubtCause {
+    /// Something is known to be broken, and has an alert of its own: the host, a broker or the rule.
+    Outage,
+    /// Nothing comes from the source of the series, and nothing tells why.
+    SilentSource,
+    /// The source sends other series but not this one, as after a disk was unmounted.
+    EndedSeries,
+}
+
+/// Where an alert has come from, until its rule sees it in a result.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(super) enum AlertProvenance {
+    #[default]
+    Evaluated,
+    /// It fired before a restart, or at another broker.
+    Restored,
+    /// Another expression raised it, whose series may have had other labels.
+    Edited,
+}
+
+impl ActiveAlert {
+    /// Returns why the rule cannot tell whether the alert holds.
+    #[must_use]
+    pub fn unknown_reason(&self) -> Option<&str> {
+        self.doubt.as_ref().map(|doubt| doubt.reason.as_str())
+    }
+
+    /// Returns `pending` or `firing`, as Prometheus names the states.
+    #[must_use]
+    pub fn state_name(&self) -> &'static str {
+        if self.fired_ms.is_some() { "firing" } else { "pending" }
+    }
+
+    pub(super) fn mark_unknown(&mut self, cause: DoubtCause, reason: String, now_ms: i64) {
+        // A new cause has its own time: a host that is back after a day needs a moment to fill a rate's window.
+        let before = self.doubt.as_ref();
+        let since_ms = before.map_or(now_ms, |doubt| doubt.since_ms);
+        let cause_since_ms = before
+            .filter(|doubt| doubt.cause == cause)
+            .map_or(now_ms, |doubt| doubt.cause_since_ms);
+        self.doubt = Some(AlertDoubt { cause, reason, since_ms, cause_since_ms });
+    }
+
+    /// Returns whether the alert has been unknown for as long as its rule allows.
+    pub(super) fn is_unknown_too_long(&self, rule: &RuleDefinition, now_ms: i64) -> bool {
+        let Some(doubt) = &self.doubt else { return false };
+        let cause_ms_max = match doubt.cause {
+            DoubtCause::Outage => UNKNOWN_MS_MAX,
+            DoubtCause::SilentSource => rule.keep_unknown_for_ms.unwrap_or(SILENT_SOURCE_MS),
+            DoubtCause::EndedSeries => rule.keep_unknown_for_ms.unwrap_or(ENDED_SERIES_MS),
+        };
+
+        // The second limit ends an alert whose causes take turns.
+        cause_ms_max <= now_ms - doubt.cause_since_ms
+            || UNKNOWN_MS_MAX.max(cause_ms_max) <= now_ms - doubt.since_ms
+    }
+
+    /// Returns whether a report of this alert would say the same as one of `before`.
+    pub(super) fn reports_same_as(&self, before: &Self) -> bool {
+        self.fired_ms == before.fired_ms
+            && self.value.to_bits() == before.value.to_bits()
+            && self.annotations == before.annotations
+            && self.unknown_reason() == before.unknown_reason()
+    }
+
+    /// Returns the alert for routing, unless it is pending.
+    pub(super) fn report(
+        &self,
+        rule: &RuleDefinition,
+        settings: &RuleSettings,
+    ) -> Option<ReportedAlert> {
+        let starts_ms = self.fired_ms?;
+        let mut labels = settings.external_labels.clone();
+        // The alert's own labels come last, so that they win over the external ones.
+        labels.0.extend(self.labels.0.clone());
+
+        let origin = RuleOrigin {
+            rule_id: rule.id.clone(),
+            active_ms: self.active_ms,
+            value: number(self.value),
+            series: self.series.iter().collect(),
+            chart_expression: rule.chart_expression.clone(),
+            threshold: rule.threshold,
+            unknown_reason: self.unknown_reason().map(str::to_owned),
+        };
+        Some(ReportedAlert {
+            labels,
+            annotations: self.annotations.clone(),
+            starts_ms,
+            ends_ms: None,
+            generator_url: format!("{}/#/alerts/rules?rule={}", settings.external_url, rule.id),
+            origin: Some(origin),
+        })
+    }
+
+    /// Returns its samples of `ALERTS` and `ALERTS_FOR_STATE`.
+    pub(super) fn samples(&self) -> [RecordedSample; 2] {
+        let mut for_state = SeriesLabels::from_pairs(self.labels.0.clone());
+        let mut state = for_state.clone();
+        for_state.set(NAME, ALERTS_FOR_STATE.to_owned());
+        state.set(NAME, ALERTS.to_owned());
+        state.set("alertstate", self.state_name().to_owned());
+
+        let active_seconds = self.active_ms.div_euclid(1000) as f64;
+        [
+            RecordedSample { labels: state, value: 1.0 },
+            RecordedSample { labels: for_state, value: active_seconds },
+        ]
+    }
+}
+
+/// The series whose value is the time, in seconds, since which an alert's expression has held.
+pub(super) const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
+/// Outlasts a restart of an agent, and the time that a broker takes to notice a lost host.
+const ENDED_SERIES_MS: i64 = 60_000;
+const SILENT_SOURCE_MS: i64 = 3_600_000;
+const UNKNOWN_MS_MAX: i64 = 7 * 86_400_000;

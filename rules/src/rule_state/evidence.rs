@@ -1,0 +1,301 @@
+//! Decides what it means that a series has left a rule's result, or has entered it, when data may be missing.
+//!
+//! The questions are asked only when an alert begins or ends, and each at most once for a rule and round.
+
+use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause};
+use super::round::{EvaluationRound, INSTANCE, SourceLiveness, UP, labels_agree};
+use super::source::RecordedSample;
+use crate::rule_file::RuleDefinition;
+use std::collections::HashMap;
+use strobe_promql::SeriesLabels;
+
+/// Gathers evidence about the alerts of one rule in one round.
+pub(super) struct EvidenceGatherer<'a> {
+    rule: &'a RuleDefinition,
+    gap: Option<&'a DataGap>,
+    answers: HashMap<String, Result<SeriesIndex, String>>,
+}
+
+/// A time during which a rule's answers have been partial.
+#[derive(Clone, Debug)]
+pub(super) struct DataGap {
+    pub(super) since_ms: i64,
+    pub(super) reason: String,
+}
+
+/// Why a firing alert is not in the result.
+pub(super) enum AbsenceVerdict {
+    /// Its condition has ended.
+    Cleared,
+    /// Its host was taken out of use.
+    Retired,
+    Unknown(DoubtCause, String),
+}
+
+/// The values of an answer, for looking up many alerts.
+#[derive(Default)]
+struct SeriesIndex {
+    /// Keyed without the metric's name, which a comparison keeps and `bool` drops.
+    by_labels: HashMap<SeriesLabels, f64>,
+    largest_by_instance: HashMap<String, f64>,
+}
+
+impl<'a> EvidenceGatherer<'a> {
+    pub(super) fn new(rule: &'a RuleDefinition, gap: Option<&'a DataGap>) -> Self {
+        Self { rule, gap, answers: HashMap::new() }
+    }
+
+    /// Returns why an alert that is due to fire must wait, if it may be only an effect of missing data.
+    pub(super) fn reason_to_wait(
+        &self,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<String> {
+        if round.follows_prometheus() {
+            return None;
+        }
+
+        // A count or an increase is too small if some of its samples are out of reach.
+        let facts = &self.rule.facts;
+        let can_shrink = self.spans_hosts(alert) || 0 < facts.window_ms;
+        if let Some(gap) = self.gap
+            && (facts.tests_absence || facts.tests_for_less && can_shrink)
+            && round.now_ms - gap.since_ms < SETTLE_MS
+        {
+            return Some(gap.reason.clone());
+        }
+
+        // If `up` cannot be read the alert fires: one too many is better than one too few.
+        let instance = alert.series.value(INSTANCE);
+        // A rule that reads `up` is about lost hosts, so their loss must not hold it back.
+        if instance.is_empty() || self.rule.reads(UP) {
+            return None;
+        }
+        match round.liveness().ok()?.of(&alert.series) {
+            SourceLiveness::Down => {}
+            // Retiring a lost host must not set off all that was held back for it.
+            SourceLiveness::Unlisted
+                if alert.doubt.is_some() && round.source.is_retired(instance) =>
+            {
+                return Some(RETIRED.to_owned());
+            }
+            _ => return None,
+        }
+
+        // The rule about lost hosts may not have had its turn. If there is none, this alert is the only word.
+        let waited_ms = alert.doubt.as_ref().map_or(0, |doubt| round.now_ms - doubt.since_ms);
+        (waited_ms < LOSS_REPORT_MS || round.source.is_loss_reported(instance))
+            .then(|| lost(instance))
+    }
+
+    /// Finds out why a firing alert is not in the result.
+    pub(super) fn judge_absence(
+        &mut self,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> AbsenceVerdict {
+        if round.follows_prometheus() {
+            return AbsenceVerdict::Cleared;
+        }
+
+        // Without its filters an expression can be too large or ambiguous for good, so this wait is short.
+        self.try_to_judge(alert, round).unwrap_or_else(|why| {
+            AbsenceVerdict::Unknown(
+                DoubtCause::EndedSeries,
+                format!("its data cannot be checked: {why}"),
+            )
+        })
+    }
+
+    fn try_to_judge(
+        &mut self,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> Result<AbsenceVerdict, String> {
+        let instance = alert.series.value(INSTANCE);
+        let liveness = match instance {
+            "" => SourceLiveness::Unlisted,
+            _ => round.liveness()?.of(&alert.series),
+        };
+        let outage = |reason| Ok(AbsenceVerdict::Unknown(DoubtCause::Outage, reason));
+
+        // This comes before a look at the data: the rate of a lost host is still there, and falls to nothing.
+        if liveness == SourceLiveness::Down && !self.rule.reads(UP) {
+            return outage(lost(instance));
+        }
+        if liveness == SourceLiveness::Unlisted
+            && !instance.is_empty()
+            && round.source.is_retired(instance)
+        {
+            return Ok(AbsenceVerdict::Retired);
+        }
+        if let Some(gap) = self.gap
+            && !self.can_see_past(gap, alert, round)
+        {
+            return outage(gap.reason.clone());
+        }
+        if let Some(instance) = self.lost_contributor(alert, round)? {
+            return outage(lost(&instance));
+        }
+        self.judge_presence(alert, liveness, round)
+    }
+
+    fn judge_presence(
+        &mut self,
+        alert: &ActiveAlert,
+        liveness: SourceLiveness,
+        round: &mut EvaluationRound<'_>,
+    ) -> Result<AbsenceVerdict, String> {
+        use AbsenceVerdict::{Cleared, Unknown};
+        let (rule, gap, instance) = (self.rule, self.gap, alert.series.value(INSTANCE));
+        // The new expression may never yield the old labels, so their absence is no sign of missing data.
+        if alert.provenance == AlertProvenance::Edited {
+            return Ok(Cleared);
+        }
+
+        let Some(query) = &rule.facts.presence_query else {
+            // After a restart, agents take some time to come back, and recording rules to run.
+            let is_early = alert.provenance == AlertProvenance::Restored
+                && !rule.facts.tests_absence
+                && rule.facts.first_selector.is_some();
+            return Ok(match liveness {
+                SourceLiveness::HostDown => Unknown(DoubtCause::Outage, lost(instance)),
+                _ if is_early => Unknown(DoubtCause::EndedSeries, SERIES_GONE.to_owned()),
+                _ => Cleared,
+            });
+        };
+        let (present, series) = (self.ask(query, round)?, alert.series.without_name());
+        if present.by_labels.contains_key(&series) {
+            // Data that was missing may have arrived only after the rule's own query.
+            let was_missing =
+                alert.doubt.is_some() || alert.provenance == AlertProvenance::Restored;
+            let holds =
+                was_missing && self.ask(rule.query(), round)?.by_labels.contains_key(&series);
+            return Ok(if holds {
+                Unknown(DoubtCause::EndedSeries, "its data has just come back".to_owned())
+            } else {
+                Cleared
+            });
+        }
+
+        let is_sending =
+            liveness == SourceLiveness::Up || present.largest_by_instance.contains_key(instance);
+        Ok(match (liveness, gap) {
+            (SourceLiveness::HostDown | SourceLiveness::Down, _) => {
+                Unknown(DoubtCause::Outage, lost(instance))
+            }
+            (SourceLiveness::Unlisted, Some(gap)) => {
+                Unknown(DoubtCause::Outage, gap.reason.clone())
+            }
+            _ if is_sending => Unknown(DoubtCause::EndedSeries, SERIES_GONE.to_owned()),
+            _ => Unknown(DoubtCause::SilentSource, "no data arrives for it".to_owned()),
+        })
+    }
+
+    /// Returns whether the data within reach is enough for this alert. A broker may be away for days, while its
+    /// hosts have long been sending to the others.
+    fn can_see_past(
+        &mut self,
+        gap: &DataGap,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> bool {
+        let facts = &self.rule.facts;
+        let past_window_ms = round.now_ms - gap.since_ms - facts.window_ms.min(WINDOW_WAIT_MS_MAX);
+        if SETTLE_MS <= past_window_ms {
+            return true;
+        }
+        if past_window_ms < 0 || self.spans_hosts(alert) {
+            return false;
+        }
+
+        // The newest sample within reach may be older than the one that made the alert fire.
+        let Some(selector) = &facts.first_selector else { return true };
+        let Ok(times) = self.ask(&format!("timestamp({selector})"), round) else { return false };
+        let instance = alert.series.value(INSTANCE);
+        let of_host = times.largest_by_instance.get(instance).filter(|_| !instance.is_empty());
+        let seconds = times.by_labels.get(&alert.series.without_name()).or(of_host);
+        // Samples are read at the query's time, which lags by the group's `query_offset`.
+        let held_ms = alert.held_ms - (round.now_ms - round.query_ms);
+        seconds.is_some_and(|seconds| (held_ms - ARRIVAL_MS) as f64 <= seconds * 1000.0)
+    }
+
+    /// Returns a host that fed an aggregate until it was lost just now. `max(temperature) > 90` also ceases to
+    /// hold when the hot host dies.
+    fn lost_contributor(
+        &mut self,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> Result<Option<String>, String> {
+        let facts = &self.rule.facts;
+        let Some(selector) = &facts.first_selector else { return Ok(None) };
+
+        // In a large fleet some host has always just been lost, so the wait is counted from the alert.
+        let range_ms = facts.window_ms.min(WINDOW_WAIT_MS_MAX) + SETTLE_MS;
+        let is_recent =
+            alert.doubt.as_ref().is_none_or(|doubt| round.now_ms - doubt.since_ms < SETTLE_MS);
+        if !is_recent
+            || !self.spans_hosts(alert)
+            || self.rule.reads(UP)
+            || !round.liveness()?.has_lost_hosts
+        {
+            return Ok(None);
+        }
+
+        let query =
+            format!("last_over_time({selector}[{range_ms}ms]) and on (instance, job) (up == 0)");
+        let lost_series = self.ask(&query, round)?.by_labels.keys().take(LOST_SERIES_MAX);
+        let contributing = lost_series.filter(|series| labels_agree(&alert.series, series));
+        Ok(contributing.map(|series| series.value(INSTANCE)).min().map(str::to_owned))
+    }
+
+    fn spans_hosts(&self, alert: &ActiveAlert) -> bool {
+        self.rule.facts.has_aggregation && alert.series.value(INSTANCE).is_empty()
+    }
+
+    fn ask(
+        &mut self,
+        query: &str,
+        round: &mut EvaluationRound<'_>,
+    ) -> Result<&SeriesIndex, String> {
+        let read = || round.query(query).map(|answer| SeriesIndex::new(answer.samples));
+        self.answers.entry(query.to_owned()).or_insert_with(read).as_ref().map_err(String::clone)
+    }
+}
+
+impl SeriesIndex {
+    fn new(samples: Vec<RecordedSample>) -> Self {
+        let mut index = Self::default();
+        for RecordedSample { mut labels, value } in samples {
+            let largest =
+                index.largest_by_instance.entry(labels.value(INSTANCE).to_owned()).or_insert(value);
+            *largest = largest.max(value);
+            labels.set(strobe_promql::NAME, String::new());
+            index.by_labels.insert(labels, value);
+        }
+        index
+    }
+}
+
+/// Returns whether an alert was held back for a lost host that is up again.
+pub(super) fn has_host_returned(alert: &ActiveAlert, round: &mut EvaluationRound<'_>) -> bool {
+    alert.unknown_reason().is_some_and(|reason| reason == lost(alert.series.value(INSTANCE)))
+        && round.liveness().is_ok_and(|table| table.of(&alert.series) == SourceLiveness::Up)
+}
+
+fn lost(instance: &str) -> String {
+    format!("{instance} is down")
+}
+
+pub(super) const RETIRED: &str = "its host was taken out of use";
+const SERIES_GONE: &str = "its series is gone";
+/// A query's look-back. After it, no sample from before an outage is taken for a current one.
+const SETTLE_MS: i64 = 300_000;
+/// A window of days is trusted before all of it lies behind an outage.
+const WINDOW_WAIT_MS_MAX: i64 = 3_600_000;
+/// A sample that is dated a little before an evaluation may have arrived after it.
+const ARRIVAL_MS: i64 = 2_000;
+/// How long a rule about lost hosts is given to notice one.
+const LOSS_REPORT_MS: i64 = 60_000;
+/// The series of lost hosts that each alert over several hosts is compared with.
+const LOST_SERIES_MAX: usize = 10_000;

@@ -1,0 +1,27 @@
+//! From the results of queries to alerts: the state of a group of rules.
+//!
+//! ```text
+//!            in the result          for `for`           not in the result: why?
+//! inactive ───────────────► pending ─────────► firing ──┬─ its data is there ──► `keep_firing_for` ──► ended
+//!     ▲───── not in it ────────┘                 ▲      └─ its data is not ────► unknown ── too long ──► ended
+//!                                                └───────── in the result again ────┘
+//! ```
+//!
+//! The caller keeps the schedule and answers the queries, so a broker, a rehearsal and a unit test run the same
+//! code. It calls `new`, perhaps `InheritedState::distribute`, and then `evaluate` once an interval.
+
+mod active_alert;
+mod evidence;
+mod group;
+mod restore;
+mod round;
+mod rule;
+mod source;
+#[cfg(test)]
+mod tests;
+
+pub use active_alert::ActiveAlert;
+pub use group::RuleGroupState;
+pub use restore::InheritedState;
+pub use rule::RuleState;
+pub use source::{MissingDataPolicy, QueryAnswer, RecordedSample, RuleDataSource, RuleSettings};

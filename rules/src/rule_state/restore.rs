@@ -1,0 +1,177 @@
+//! Carries alerts over to new groups: after a reload from the old groups, and after a restart or a failover
+//! from what was reported and recorded. No alert ends or fires anew only because of that.
+
+use super::active_alert::{ALERTS_FOR_STATE, ActiveAlert, AlertProvenance, DoubtCause};
+use super::group::RuleGroupState;
+use super::rule::{RESOLUTION, RuleState, stale_marker};
+use super::source::{RecordedSample, RuleDataSource, RuleSettings};
+use crate::alert::ReportedAlert;
+use crate::labels::{ALERT_NAME, LabelSet};
+use crate::rule_file::{RuleDefinition, RuleKind};
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use strobe_promql::{NAME, SeriesLabels};
+
+/// Alerts and series on their way to new groups.
+#[derive(Debug, Default)]
+pub struct InheritedState {
+    alerts: Vec<InheritedAlert>,
+    rules: Vec<RuleState>,
+}
+
+#[derive(Debug)]
+struct InheritedAlert {
+    alert: ActiveAlert,
+    rule_id: String,
+    /// What routing knows of it; `None` if it is pending.
+    report: Option<ReportedAlert>,
+}
+
+impl InheritedState {
+    /// Takes over from a group that is being replaced.
+    pub fn add_group(&mut self, group: &RuleGroupState) {
+        for rule in &group.rules {
+            self.rules.push(rule.clone());
+            self.alerts.extend(rule.alerts().map(|alert| InheritedAlert {
+                alert: alert.clone(),
+                rule_id: rule.definition.id.clone(),
+                report: alert.report(&rule.definition, &group.settings),
+            }));
+        }
+    }
+
+    /// Takes over the alerts that were last reported as firing, and the pending ones in `ALERTS_FOR_STATE`.
+    pub fn restore(
+        firing: Vec<ReportedAlert>,
+        now_ms: i64,
+        source: &mut dyn RuleDataSource,
+    ) -> Self {
+        let mut alerts: Vec<_> =
+            firing.into_iter().filter_map(|it| InheritedAlert::firing(it, now_ms)).collect();
+
+        // If this fails, or the outage was longer than a query looks back, `for` only begins again.
+        let recorded = source.query(ALERTS_FOR_STATE, now_ms).unwrap_or_default();
+        alerts.extend(recorded.samples.iter().filter_map(InheritedAlert::pending));
+        Self { alerts, rules: Vec::new() }
+    }
+
+    /// Gives each alert to its rule among `groups`, and ends the series that no rule continues. Returns the
+    /// alerts that have ended because no rule would raise them any more.
+    pub fn distribute(
+        self,
+        groups: &mut [RuleGroupState],
+        now_ms: i64,
+        source: &mut dyn RuleDataSource,
+    ) -> Vec<ReportedAlert> {
+        let mut by_name = HashMap::<String, Vec<(&mut RuleState, &RuleSettings)>>::new();
+        for RuleGroupState { rules, settings, .. } in groups {
+            for rule in rules {
+                by_name.entry(rule.definition.name.clone()).or_default().push((rule, settings));
+            }
+        }
+
+        let mut ended_series = BTreeSet::new();
+        for old in self.rules {
+            let mut namesakes = by_name.get_mut(&old.definition.name).into_iter().flatten();
+            match namesakes.find(|(rule, _)| rule.definition.id == old.definition.id) {
+                Some((rule, _)) => (rule.written, rule.gap) = (old.written, old.gap),
+                None => ended_series.extend(old.written.iter().cloned()),
+            }
+        }
+
+        let mut ended = Vec::new();
+        for mut inherited in self.alerts {
+            // A rule that has moved to another file or group has a new id, and is known by name and labels.
+            let namesakes =
+                by_name.get_mut(inherited.alert.labels.value(ALERT_NAME)).into_iter().flatten();
+            let fitting = namesakes
+                .filter(|(rule, _)| could_raise(&rule.definition, &inherited.alert.labels));
+            let heir = fitting.min_by_key(|(rule, _)| rule.definition.id != inherited.rule_id);
+            let Some((rule, settings)) = heir else {
+                ended.extend(inherited.report.map(|report| end(report, now_ms)));
+                continue;
+            };
+
+            // With other external labels it is another alert to routing, and the old one has to end there.
+            inherited.adapt(&rule.definition);
+            let labels =
+                inherited.alert.report(&rule.definition, settings).map(|report| report.labels);
+            let outdated =
+                inherited.report.filter(|report| Some(&report.labels) != labels.as_ref());
+            ended.extend(outdated.map(|report| end(report, now_ms)));
+
+            // Firing alerts come first, so their own `ALERTS_FOR_STATE` does not make them pending.
+            let key = inherited.alert.labels.fingerprint();
+            for sample in
+                Arc::make_mut(&mut rule.alerts).entry(key).or_insert(inherited.alert).samples()
+            {
+                // The heir continues this series, so it must not get a stale marker.
+                ended_series.remove(&sample.labels);
+                Arc::make_mut(&mut rule.written).insert(sample.labels);
+            }
+        }
+
+        // Without their markers these series still end, when a query no longer looks back to them.
+        if !ended_series.is_empty() {
+            drop(source.record(ended_series.into_iter().map(stale_marker).collect(), now_ms));
+        }
+        ended
+    }
+}
+
+impl InheritedAlert {
+    fn firing(report: ReportedAlert, now_ms: i64) -> Option<Self> {
+        let origin = report.origin.clone()?;
+        let mut alert = ActiveAlert {
+            labels: report.labels.clone(),
+            annotations: report.annotations.clone(),
+            series: SeriesLabels::from_pairs(origin.series.0),
+            value: origin.value.parse().unwrap_or(f64::NAN),
+            active_ms: origin.active_ms,
+            fired_ms: Some(report.starts_ms),
+            held_ms: report.starts_ms,
+            provenance: AlertProvenance::Restored,
+            ..ActiveAlert::default()
+        };
+        if let Some(reason) = origin.unknown_reason {
+            alert.mark_unknown(DoubtCause::Outage, reason, now_ms);
+        }
+        Some(Self { alert, rule_id: origin.rule_id, report: Some(report) })
+    }
+
+    fn pending(sample: &RecordedSample) -> Option<Self> {
+        // Anybody can write a series of this name, so its value may be no time at all.
+        let active = std::time::Duration::try_from_secs_f64(sample.value).ok()?;
+        let active_ms = i64::try_from(active.as_millis()).ok()?;
+        let labels = sample.labels.iter().filter(|(name, _)| *name != NAME).collect();
+        let alert = ActiveAlert { labels, active_ms, ..ActiveAlert::default() };
+        Some(Self { alert, rule_id: String::new(), report: None })
+    }
+
+    fn adapt(&mut self, rule: &RuleDefinition) {
+        let Some(origin) = self.report.as_ref().and_then(|report| report.origin.as_ref()) else {
+            return;
+        };
+        // The chart's expression leaves out the threshold, whose change keeps the series the same.
+        if origin.chart_expression != rule.chart_expression {
+            self.alert.provenance = AlertProvenance::Edited;
+        }
+
+        // What comes neither from the series nor from the rule is an external label.
+        let is_own =
+            |name: &String| origin.series.0.contains_key(name) || rule.labels.0.contains_key(name);
+        self.alert.labels.0.retain(|name, _| name == ALERT_NAME || is_own(name));
+    }
+}
+
+fn could_raise(rule: &RuleDefinition, labels: &LabelSet) -> bool {
+    let mut fixed =
+        rule.labels.0.iter().filter(|(name, value)| *name != ALERT_NAME && !value.contains("{{"));
+    rule.kind == RuleKind::Alerting && fixed.all(|(name, value)| labels.value(name) == value)
+}
+
+fn end(mut report: ReportedAlert, now_ms: i64) -> ReportedAlert {
+    report.ends_ms = Some(now_ms);
+    report.annotations.set(RESOLUTION, "Ended because its rule was changed or removed.");
+    report
+}

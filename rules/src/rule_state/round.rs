@@ -1,0 +1,91 @@
+//! What the rules of a group share in one evaluation: the time, the source, and which hosts are up.
+
+use super::source::{MissingDataPolicy, QueryAnswer, RecordedSample, RuleDataSource, RuleSettings};
+use crate::alert::ReportedAlert;
+use std::collections::HashMap;
+use strobe_promql::SeriesLabels;
+
+/// One evaluation of a group.
+pub(super) struct EvaluationRound<'a> {
+    pub(super) now_ms: i64,
+    /// The time of queries and of recorded samples: `now_ms` less the group's `query_offset`.
+    pub(super) query_ms: i64,
+    /// The group's `limit`; 0 is none.
+    pub(super) limit: usize,
+    pub(super) settings: &'a RuleSettings,
+    pub(super) source: &'a mut dyn RuleDataSource,
+    /// Read when it is first needed, which in most rounds is never.
+    pub(super) liveness: Option<Result<LivenessTable, String>>,
+    pub(super) changes: Vec<ReportedAlert>,
+}
+
+/// The series `up`, by instance.
+pub(super) struct LivenessTable {
+    by_instance: HashMap<String, Vec<RecordedSample>>,
+    pub(super) has_lost_hosts: bool,
+}
+
+/// What `up` says about the host or scrape target that a series comes from.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum SourceLiveness {
+    Up,
+    Down,
+    /// The source has no `up` of its own at present, and the host that it is named after is down.
+    HostDown,
+    Unlisted,
+}
+
+impl EvaluationRound<'_> {
+    pub(super) fn query(&mut self, expression: &str) -> Result<QueryAnswer, String> {
+        self.source.query(expression, self.query_ms)
+    }
+
+    pub(super) fn liveness(&mut self) -> Result<&LivenessTable, String> {
+        let read = || self.source.query(UP, self.query_ms).map(LivenessTable::new);
+        self.liveness.get_or_insert_with(read).as_ref().map_err(String::clone)
+    }
+
+    pub(super) fn follows_prometheus(&self) -> bool {
+        self.settings.missing_data == MissingDataPolicy::Resolve
+    }
+}
+
+impl LivenessTable {
+    fn new(answer: QueryAnswer) -> Self {
+        let has_lost_hosts = answer.samples.iter().any(|up| up.value == 0.0);
+        let mut by_instance = HashMap::<_, Vec<_>>::new();
+        for up in answer.samples.into_iter().filter(|up| !up.labels.value(INSTANCE).is_empty()) {
+            by_instance.entry(up.labels.value(INSTANCE).to_owned()).or_default().push(up);
+        }
+        Self { by_instance, has_lost_hosts }
+    }
+
+    pub(super) fn of(&self, series: &SeriesLabels) -> SourceLiveness {
+        let listed = |instance: &str| self.by_instance.get(instance).into_iter().flatten();
+        let instance = series.value(INSTANCE);
+
+        // Several jobs, or sites, may use one instance name. Any of them that fits and is up may be the source.
+        let own = listed(instance).filter(|up| labels_agree(&up.labels, series));
+        if let Some(is_up) = own.map(|up| up.value != 0.0).max() {
+            return if is_up { SourceLiveness::Up } else { SourceLiveness::Down };
+        }
+
+        // What an agent scrapes at `db1:9104` vanishes with `db1`, together with its own `up`.
+        let host = instance.rsplit_once(':').map_or(instance, |(host, _)| host);
+        match listed(host).map(|up| up.value != 0.0).max() {
+            Some(true) => SourceLiveness::Up,
+            Some(false) => SourceLiveness::HostDown,
+            None => SourceLiveness::Unlisted,
+        }
+    }
+}
+
+/// Returns whether two series have equal values in all labels that both have, apart from the metric's name.
+pub(super) fn labels_agree(one: &SeriesLabels, other: &SeriesLabels) -> bool {
+    one.iter().all(|(name, value)| {
+        name == strobe_promql::NAME || [value, ""].contains(&other.value(name))
+    })
+}
+
+pub(super) const UP: &str = "up";
+pub(super) const INSTANCE: &str = "instance";

@@ -1,0 +1,327 @@
+//! One evaluation of one rule: from its query's result to changed alerts and samples to record.
+
+use super::active_alert::{ActiveAlert, DoubtCause};
+use super::evidence::{AbsenceVerdict, DataGap, EvidenceGatherer, RETIRED, has_host_returned};
+use super::round::{EvaluationRound, INSTANCE, UP};
+use super::source::RecordedSample;
+use crate::labels::{ALERT_NAME, LabelFingerprint, LabelSet};
+use crate::rule_file::{RuleDefinition, RuleKind};
+use crate::rule_template::{TemplateContext, sample_value};
+use gotmpl::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use strobe_promql::{NAME, SeriesLabels};
+use strobe_wire::schema::STALE;
+
+/// A rule with its alerts. A clone is cheap, and serves as a snapshot.
+#[derive(Clone, Debug)]
+pub struct RuleState {
+    pub(super) definition: Arc<RuleDefinition>,
+    pub(super) alerts: Arc<BTreeMap<LabelFingerprint, ActiveAlert>>,
+    pub(super) last_error: Option<String>,
+    pub(super) gap: Option<DataGap>,
+    /// The series that were last recorded, and need a stale marker when they end.
+    pub(super) written: Arc<BTreeSet<SeriesLabels>>,
+    /// When the alerts were last recorded; `None` if their states have changed since.
+    pub(super) written_ms: Option<i64>,
+}
+
+impl RuleState {
+    pub(super) fn new(definition: Arc<RuleDefinition>) -> Self {
+        let (alerts, written) = (Arc::default(), Arc::default());
+        Self { definition, alerts, last_error: None, gap: None, written, written_ms: None }
+    }
+
+    /// Returns the rule as it was loaded.
+    #[must_use]
+    pub fn definition(&self) -> &Arc<RuleDefinition> {
+        &self.definition
+    }
+
+    /// Returns the pending and firing alerts.
+    pub fn alerts(&self) -> impl Iterator<Item = &ActiveAlert> {
+        self.alerts.values()
+    }
+
+    /// Returns why the last evaluation failed.
+    #[must_use]
+    pub fn last_error(&self) -> Option<&str> {
+        self.last_error.as_deref()
+    }
+
+    /// Returns what the data of the last evaluation lacked.
+    #[must_use]
+    pub fn partial_reason(&self) -> Option<&str> {
+        self.gap.as_ref().map(|gap| gap.reason.as_str())
+    }
+
+    /// Returns the hosts that this rule has an alert about, if it is a rule about lost hosts.
+    pub fn lost_instances(&self) -> impl Iterator<Item = &str> {
+        let alerts = self.definition.reads(UP).then(|| self.alerts());
+        alerts.into_iter().flatten().map(|alert| alert.series.value(INSTANCE))
+    }
+
+    /// Evaluates the rule, adds its changed alerts to the round, and returns the samples to record.
+    pub(super) fn evaluate(&mut self, round: &mut EvaluationRound<'_>) -> Vec<RecordedSample> {
+        let result = self.query(round);
+        if self.definition.kind == RuleKind::Recording {
+            let samples = result.and_then(|samples| self.rename(samples, round));
+            self.last_error = samples.as_ref().err().cloned();
+            return samples.map_or_else(|_| Vec::new(), |samples| self.with_stale_markers(samples));
+        }
+
+        let holding = result.and_then(|samples| self.expand(samples, round));
+        self.last_error = holding.as_ref().err().cloned();
+        // A failed rule moves its alerts on too, so that they are marked as unknown.
+        self.advance(holding.unwrap_or_default(), round);
+
+        // A group that runs ten times a second need not write to the disk as often.
+        let is_fresh =
+            self.written_ms.is_some_and(|at_ms| (0..REWRITE_MS).contains(&(round.now_ms - at_ms)));
+        if is_fresh && !round.follows_prometheus() {
+            return Vec::new();
+        }
+        self.written_ms = Some(round.now_ms);
+        self.with_stale_markers(self.alerts().flat_map(ActiveAlert::samples).collect())
+    }
+
+    fn query(&mut self, round: &mut EvaluationRound<'_>) -> Result<Vec<RecordedSample>, String> {
+        let answer = round.query(self.definition.query())?;
+        // A gap keeps its first time, since the waits for missing data are counted from it.
+        let since_ms = self.gap.as_ref().map_or(round.now_ms, |gap| gap.since_ms.min(round.now_ms));
+        self.gap = answer
+            .partial_reason
+            .map(|why| DataGap { since_ms, reason: format!("the data is partial: {why}") });
+        Ok(answer.samples)
+    }
+
+    /// Gives the result of a recording rule its name and labels.
+    fn rename(
+        &self,
+        mut samples: Vec<RecordedSample>,
+        round: &EvaluationRound<'_>,
+    ) -> Result<Vec<RecordedSample>, String> {
+        check_count(samples.len(), RECORDED_SERIES_MAX, round)?;
+        for sample in &mut samples {
+            sample.labels.set(NAME, self.definition.name.clone());
+            for (name, value) in &self.definition.labels.0 {
+                sample.labels.set(name, value.clone());
+            }
+        }
+
+        let mut seen = BTreeSet::new();
+        match samples.iter().find(|sample| !seen.insert(&sample.labels)) {
+            Some(twice) => Err(same_labels(&twice.labels)),
+            None => Ok(samples),
+        }
+    }
+
+    /// Makes an alert of each series for which the condition holds.
+    fn expand(
+        &self,
+        mut samples: Vec<RecordedSample>,
+        round: &mut EvaluationRound<'_>,
+    ) -> Result<BTreeMap<LabelFingerprint, ActiveAlert>, String> {
+        let rule = &*self.definition;
+        if let Some(hysteresis) = &rule.hysteresis {
+            // Between the two thresholds, only what fires already holds.
+            let firing = self.alerts().filter(|alert| alert.fired_ms.is_some());
+            let firing: BTreeSet<_> = firing.map(|alert| &alert.series).collect();
+            samples.retain(|sample| {
+                hysteresis.fires_at(sample.value) || firing.contains(&sample.labels)
+            });
+        }
+        check_count(samples.len(), ALERTS_PER_RULE_MAX, round)?;
+
+        let EvaluationRound { now_ms, settings, .. } = *round;
+        let mut query = |text: &str| {
+            let samples = round.query(text)?.samples;
+            Ok(Value::List(
+                samples.iter().map(|sample| sample_value(&sample.labels, sample.value)).collect(),
+            ))
+        };
+        let mut context = TemplateContext::new(
+            &settings.external_url,
+            &settings.external_labels,
+            now_ms,
+            &mut query,
+        );
+
+        let mut alerts = BTreeMap::new();
+        for RecordedSample { labels: series, value } in samples {
+            context.select_series(&series, value);
+            let mut labels: LabelSet = series.iter().filter(|(name, _)| *name != NAME).collect();
+            for (name, template) in &rule.label_templates {
+                labels.set(name, &context.expand(template));
+            }
+            // The name is set last, so that no label of the series or the rule replaces it.
+            labels.set(ALERT_NAME, &rule.name);
+            let annotations = rule.annotation_templates.iter();
+            let annotations =
+                annotations.map(|(name, template)| (name, context.expand(template))).collect();
+
+            let (active_ms, held_ms) = (now_ms, now_ms);
+            let alert = ActiveAlert {
+                labels,
+                annotations,
+                series,
+                value,
+                active_ms,
+                held_ms,
+                ..ActiveAlert::default()
+            };
+            if let Some(twice) = alerts.insert(alert.labels.fingerprint(), alert) {
+                return Err(same_labels(&SeriesLabels::from_pairs(twice.labels.0)));
+            }
+        }
+        Ok(alerts)
+    }
+
+    /// Moves every alert on, given those whose condition holds now.
+    fn advance(
+        &mut self,
+        mut alerts: BTreeMap<LabelFingerprint, ActiveAlert>,
+        round: &mut EvaluationRound<'_>,
+    ) {
+        let (rule, now_ms) = (&*self.definition, round.now_ms);
+        let mut evidence = EvidenceGatherer::new(rule, self.gap.as_ref());
+
+        for (key, alert) in &mut alerts {
+            if let Some(before) = self.alerts.get(key) {
+                // A clock that was set back must not keep an alert pending until it has caught up.
+                alert.active_ms = before.active_ms.min(now_ms);
+                (alert.fired_ms, alert.doubt) = (before.fired_ms, before.doubt.clone());
+            }
+
+            // The time without a host does not count towards `for`.
+            if alert.fired_ms.is_none() && has_host_returned(alert, round) {
+                alert.active_ms = now_ms;
+            }
+
+            let is_due = alert.fired_ms.is_none() && rule.for_ms <= now_ms - alert.active_ms;
+            match is_due.then(|| evidence.reason_to_wait(alert, round)) {
+                Some(Some(reason)) => alert.mark_unknown(DoubtCause::Outage, reason, now_ms),
+                Some(None) => (alert.fired_ms, alert.doubt) = (Some(now_ms), None),
+                None => alert.doubt = None,
+            }
+        }
+
+        for (key, before) in self.alerts.iter() {
+            if alerts.contains_key(key) {
+                continue;
+            }
+            let mut alert = before.clone();
+
+            // Series that keep changing their labels must not pile up as unknown alerts.
+            if self.outlasts_absence(&mut alert, &mut evidence, round)
+                && alerts.len() < 2 * ALERTS_PER_RULE_MAX
+            {
+                alerts.insert(*key, alert);
+                continue;
+            }
+            // Without this note, the reader would take the end of the alert for a recovery.
+            if let Some(doubt) = alert.doubt.take() {
+                alert.annotations.set(
+                    RESOLUTION,
+                    &format!("Ended without a sign of recovery: {}.", doubt.reason),
+                );
+            }
+            if let Some(mut report) = alert.report(rule, round.settings) {
+                report.ends_ms = Some(now_ms);
+                round.changes.push(report);
+            }
+            self.written_ms = None;
+        }
+
+        for (key, alert) in &alerts {
+            let before = self.alerts.get(key);
+            if !before.is_some_and(|before| alert.reports_same_as(before)) {
+                round.changes.extend(alert.report(rule, round.settings));
+            }
+            // A new state has to show in `ALERTS` at once, not at the next regular write.
+            if before.is_none_or(|before| before.fired_ms != alert.fired_ms) {
+                self.written_ms = None;
+            }
+        }
+        self.alerts = Arc::new(alerts);
+    }
+
+    /// Updates an alert that is not in the result, and returns whether it stays.
+    fn outlasts_absence(
+        &self,
+        alert: &mut ActiveAlert,
+        evidence: &mut EvidenceGatherer<'_>,
+        round: &mut EvaluationRound<'_>,
+    ) -> bool {
+        let verdict = match &self.last_error {
+            Some(why) => {
+                AbsenceVerdict::Unknown(DoubtCause::Outage, format!("the rule fails: {why}"))
+            }
+            // Nobody was told of a pending alert, and `for` asks that the condition is seen without a break.
+            None if alert.fired_ms.is_none() => return false,
+            None => evidence.judge_absence(alert, round),
+        };
+
+        let now_ms = round.now_ms;
+        let is_kept =
+            |since_ms: i64| (now_ms - since_ms).max(0) < self.definition.keep_firing_for_ms;
+        match verdict {
+            AbsenceVerdict::Cleared => {
+                alert.doubt = None;
+                is_kept(*alert.cleared_ms.get_or_insert(now_ms))
+            }
+            AbsenceVerdict::Retired => {
+                alert.mark_unknown(DoubtCause::EndedSeries, RETIRED.to_owned(), now_ms);
+                false
+            }
+            AbsenceVerdict::Unknown(cause, reason) => {
+                // The rule's author has said that a series which vanishes is this rule's way to recover.
+                if cause != DoubtCause::Outage && self.definition.keep_unknown_for_ms == Some(0) {
+                    alert.doubt = None;
+                    return is_kept(*alert.cleared_ms.get_or_insert(now_ms));
+                }
+                alert.mark_unknown(cause, reason, now_ms);
+                !alert.is_unknown_too_long(&self.definition, now_ms) || is_kept(alert.held_ms)
+            }
+        }
+    }
+
+    fn with_stale_markers(&mut self, mut samples: Vec<RecordedSample>) -> Vec<RecordedSample> {
+        // Nearly always the series are the same as last time, and their labels need not be copied.
+        let is_same = samples.len() == self.written.len()
+            && samples.iter().all(|it| self.written.contains(&it.labels));
+        if !is_same {
+            let current: BTreeSet<_> = samples.iter().map(|sample| sample.labels.clone()).collect();
+            samples.extend(self.written.difference(&current).cloned().map(stale_marker));
+            self.written = Arc::new(current);
+        }
+        samples
+    }
+}
+
+pub(super) fn stale_marker(labels: SeriesLabels) -> RecordedSample {
+    RecordedSample { labels, value: f64::from_bits(STALE) }
+}
+
+fn check_count(count: usize, count_max: usize, round: &EvaluationRound<'_>) -> Result<(), String> {
+    if 0 < round.limit && round.limit < count {
+        return Err(format!("{count} series exceed the group's limit of {}", round.limit));
+    }
+    if count_max < count {
+        return Err(format!(
+            "{count} series exceed the limit of {count_max} for one rule; aggregate or select fewer"
+        ));
+    }
+    Ok(())
+}
+
+fn same_labels(labels: &SeriesLabels) -> String {
+    format!("two series of the result both become {labels}; keep a label that tells them apart")
+}
+
+/// The annotation that says why an alert has ended, if not because its condition has.
+pub(super) const RESOLUTION: &str = "resolution";
+const ALERTS_PER_RULE_MAX: usize = 50_000;
+const RECORDED_SERIES_MAX: usize = 200_000;
+/// How often `ALERTS` is written while no alert changes its state.
+const REWRITE_MS: i64 = 10_000;

@@ -1,0 +1,87 @@
+//! What rules are evaluated with: a source of data, and the settings of the installation.
+
+use crate::labels::LabelSet;
+use strobe_promql::{QueryOutput, SeriesLabels};
+
+/// Answers the queries of rules, and keeps what they record.
+pub trait RuleDataSource {
+    /// Evaluates an expression at one moment. Apart from those of templates, a rule asks only a few fixed ones.
+    ///
+    /// # Errors
+    /// Why there is no answer, as a sentence for the user.
+    fn query(&mut self, expression: &str, at_ms: i64) -> Result<QueryAnswer, String>;
+
+    /// Stores samples and stale markers, so that later queries see them.
+    ///
+    /// # Errors
+    /// Why they were not stored.
+    fn record(&mut self, samples: Vec<RecordedSample>, at_ms: i64) -> Result<(), String>;
+
+    /// Returns whether an operator has said that this host will not send again.
+    fn is_retired(&mut self, _instance: &str) -> bool {
+        false
+    }
+
+    /// Returns whether some rule has an alert about the loss of this host.
+    fn is_loss_reported(&mut self, _instance: &str) -> bool {
+        true
+    }
+
+    /// Is called after each rule of a group, in their order, for a source that times them.
+    fn finish_rule(&mut self) {}
+}
+
+/// The result of an instant query.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct QueryAnswer {
+    pub samples: Vec<RecordedSample>,
+    /// What the answer lacks, if some of the data could not be read.
+    pub partial_reason: Option<String>,
+}
+
+/// The value of one series at the time of an evaluation.
+#[derive(Clone, PartialEq, Debug)]
+pub struct RecordedSample {
+    pub labels: SeriesLabels,
+    pub value: f64,
+}
+
+/// What all rules of an installation share.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct RuleSettings {
+    /// The address of the dashboard, without a slash at its end.
+    pub external_url: String,
+    /// Added to every reported alert that lacks them.
+    pub external_labels: LabelSet,
+    pub missing_data: MissingDataPolicy,
+}
+
+/// What becomes of an alert whose data is missing.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum MissingDataPolicy {
+    /// It keeps firing, and says why its state is unknown.
+    #[default]
+    Unknown,
+    /// It ends, as in Prometheus. Unit tests that were written for promtool expect this.
+    Resolve,
+}
+
+impl QueryAnswer {
+    /// Takes the samples of a complete result. A number is one series without labels.
+    ///
+    /// # Errors
+    /// The result is a string or a range vector.
+    pub fn from_output(output: QueryOutput) -> Result<Self, String> {
+        let series = match output {
+            QueryOutput::Vector(series) => series,
+            QueryOutput::Scalar(sample) => vec![(SeriesLabels::default(), sample)],
+            QueryOutput::Text(..) | QueryOutput::Matrix(_) => {
+                return Err("the result is neither an instant vector nor a number".to_owned());
+            }
+        };
+        let samples = series
+            .into_iter()
+            .map(|(labels, sample)| RecordedSample { labels, value: sample.value });
+        Ok(Self { samples: samples.collect(), partial_reason: None })
+    }
+}

@@ -1,0 +1,17 @@
+//! The Go templates in the labels and annotations of alerting rules, with Prometheus' functions.
+//!
+//! `gotmpl` parses them and provides Go's built-in functions. The tree is walked here, because the library's
+//! executor has no bound on work or memory, cannot lend a function the data source that `query` needs, and
+//! differs from Go where every rule looks: a missing label is empty, and a million is `1e+06`.
+
+mod budget;
+mod executor;
+mod functions;
+mod go_format;
+pub(crate) mod humanize;
+mod syntax;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use executor::{TemplateContext, sample_value};
+pub(crate) use syntax::RuleTemplate;

@@ -1,0 +1,17 @@
+//! Unit tests of rules, in the format of `promtool test rules`.
+//!
+//! ```text
+//! RuleTestFile::parse ─► the caller reads its rule_files ─► RuleTestFile::run ─► failed checks
+//! ```
+//!
+//! The input series are held in memory, and the rules run on a virtual clock.
+
+mod file;
+mod notation;
+mod run;
+
+pub use file::RuleTestFile;
+pub use run::RuleTestOutcome;
+
+#[cfg(test)]
+mod tests;

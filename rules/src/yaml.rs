@@ -1,0 +1,16 @@
+//! Reads YAML into a tree whose nodes know their place in the file.
+//!
+//! A scalar stays text until its reader asks for a type, as in Prometheus: `010` and `no` are good label
+//! values. Errors quote keys but not values, which may be secrets.
+
+mod node;
+mod problem;
+mod tree_builder;
+
+#[cfg(test)]
+mod tests;
+
+pub(crate) use node::YamlNode;
+pub use problem::FileProblem;
+pub(crate) use problem::{printable, suggestion};
+pub(crate) use tree_builder::parse;

@@ -1,0 +1,12 @@
+//! `alertmanager.yml` and the dispatcher, on a virtual clock.
+
+mod stand_ins;
+mod world;
+
+mod config;
+mod delivery;
+mod grouping;
+mod muting;
+mod people;
+mod recovery;
+mod scale;

@@ -1,0 +1,18 @@
+//! The simulated world: its time, its machines and the network between them.
+//!
+//! [`World::new`] builds it from a plan, and [`World::run`] shows the phases of a run in their order.
+
+mod drain;
+mod faults;
+mod final_checks;
+mod history;
+mod kills;
+mod operators;
+mod outage;
+mod run;
+mod setup;
+mod shared_redis;
+mod state;
+
+pub use outage::OutageRecovery;
+pub(crate) use state::{HOSTS, World};

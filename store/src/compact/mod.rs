@@ -1,0 +1,14 @@
+//! What happens to data as it ages: [`maintenance`] schedules seals, [`rollup`] and [`retention`].
+
+pub(crate) mod bucket;
+mod conversion;
+pub(crate) mod coverage;
+pub(crate) mod coverage_file;
+pub(crate) mod horizon;
+pub(crate) mod level;
+pub(crate) mod limit_changes;
+pub(crate) mod maintenance;
+pub(crate) mod retention;
+mod rollup;
+mod rollup_rows;
+pub(crate) mod schedule;

@@ -1,0 +1,167 @@
+//! Removes segments by age and by size, and frees the memory that old data occupies.
+
+use super::horizon::RetentionHorizon;
+use super::level::{HOURS, MINUTES, RollupLevel, step_end};
+use crate::error::io_error;
+use crate::segment::Segment;
+use crate::state::{StoreState, measure_head};
+use crate::write::head::SourceState;
+use crate::{StoreError, StoreWriter};
+use std::collections::HashSet;
+use std::sync::Arc;
+use strobe_journal::disk;
+
+/// Removes segments by age, then the oldest by size, and forgets sections without samples.
+pub(super) fn apply_retention(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError> {
+    // An earlier removal may have had no room to save the horizon.
+    match writer.shared.raise_horizon(writer.shared.horizon()) {
+        Err(why) if !why.is_full() => return Err(why),
+        _ => {}
+    }
+
+    let config = writer.shared.config();
+    let segments = writer.shared.segments();
+    let mut bytes: u64 = segments.iter().map(|segment| segment.bytes).sum();
+
+    // A WAL that cannot be released counts for at most half the cap, so it cannot displace all history.
+    bytes = bytes.saturating_add(writer.journal.bytes().min(config.bytes_max / 2));
+    bytes = bytes.saturating_add(writer.shared.schemas.file_bytes());
+
+    let through = |level: RollupLevel| {
+        let rollups = segments.iter().filter(|segment| segment.step_ms == level.step_ms);
+        rollups.map(|segment| segment.through).max().unwrap_or(0)
+    };
+
+    // Segments are sorted by time, so the size cap takes the oldest, of whichever level.
+    let mut removed = false;
+    for segment in segments.iter() {
+        let expired = segment.last_ms < now_ms.saturating_sub(config.retention_ms(segment.step_ms));
+        let over = config.bytes_max < bytes;
+        let next = if segment.step_ms == 0 { MINUTES } else { HOURS };
+
+        // Age removes only what is rolled up. A segment of late rows is newer than the rollup of their
+        // time, and waits for the next. Adopted segments came with their rollups.
+        let is_rolled_up = segment.step_ms == HOURS.step_ms
+            || segment.origin != 0
+            || segment.last_ms <= writer.shared.rolled_ms(next) && segment.number <= through(next);
+        if !(over || expired && is_rolled_up) {
+            continue;
+        }
+
+        remove(&writer.shared, segment)?;
+        bytes = bytes.saturating_sub(segment.bytes);
+        removed = true;
+        writer.shared.update_counts(|counts| {
+            if expired {
+                counts.segments_expired += 1;
+            } else {
+                counts.segments_capped += 1;
+            }
+        });
+    }
+
+    if removed {
+        forget_expired_sections(&writer.shared, now_ms);
+    }
+    unload(&segments, LOADED_MAX, LOADED_BYTES_MAX);
+    if writer.maintenance.rest_due_ms <= now_ms {
+        writer.maintenance.rest_due_ms = now_ms + REST_EVERY_MS;
+        rest_idle_sections(&writer.shared, now_ms);
+    }
+    measure_head(&writer.shared);
+    Ok(())
+}
+
+/// Removes a segment, and saves the new horizon.
+fn remove(shared: &StoreState, segment: &Segment) -> Result<(), StoreError> {
+    // The horizon is saved first. On a completely full disk that only works after the removal.
+    let noted = shared.raise_horizon(horizon_without(shared, segment));
+    let is_late = noted.as_ref().is_err_and(StoreError::is_full);
+    if !is_late {
+        noted?;
+    }
+
+    // It leaves the list before the disk. A query that has it open can still read the unlinked file.
+    shared.remove_segment(&segment.path);
+    disk::remove(&segment.path).map_err(io_error("remove", &segment.path))?;
+
+    if is_late { shared.raise_horizon(shared.horizon()) } else { Ok(()) }
+}
+
+/// Returns the horizon that holds once `segment` is removed.
+pub(super) fn horizon_without(shared: &StoreState, segment: &Segment) -> RetentionHorizon {
+    let mut horizon = shared.horizon();
+    let (floor, next, step) = match segment.step_ms {
+        0 => (&mut horizon.raw_ms, MINUTES, MINUTES.step_ms),
+        step if step == MINUTES.step_ms => (&mut horizon.minutes_ms, HOURS, HOURS.step_ms),
+        _ => return horizon,
+    };
+
+    // The horizon only advances as far as the next level has been rolled up.
+    let gone_ms = step_end(segment.last_ms, i64::from(step)).min(shared.rolled_ms(next));
+    if gone_ms != i64::MIN {
+        *floor = (*floor).max(gone_ms + 1);
+    }
+    horizon
+}
+
+/// Closes the oldest segments beyond `files_max` files or `bytes_max` bytes of indexes. With 10,000 hosts
+/// each index takes megabytes.
+pub(crate) fn unload(segments: &[Arc<Segment>], files_max: usize, bytes_max: usize) {
+    let (mut files, mut bytes) = (0, 0);
+    for segment in segments.iter().rev() {
+        let Some(held) = segment.index_bytes() else { continue };
+        files += 1;
+        bytes += held;
+        if files_max < files || bytes_max < bytes {
+            segment.unload();
+        }
+    }
+}
+
+/// Forgets sections that end before everything that is stored, here or in Redis.
+fn forget_expired_sections(shared: &Arc<StoreState>, now_ms: i64) {
+    let segments = shared.segments();
+    // A rollup's row has the time of its step's end, which is later than the samples in it.
+    let oldest = segments.iter().map(|segment| segment.first_ms - i64::from(segment.step_ms));
+    let archived = shared.archive.get().map(|archive| archive.oldest_ms(&shared.config(), now_ms));
+    let oldest = oldest.chain(archived).min();
+
+    let mut used = HashSet::new();
+    for source in shared.sources() {
+        let mut state = source.write();
+        let SourceState { sections, resting, remote, .. } = &mut *state;
+        let is_stored = |last_ms: i64| oldest.is_some_and(|oldest| oldest <= last_ms);
+
+        // A section with unsealed rows stays however old they are, as the head has their only readable
+        // copy.
+        sections.retain(|_, section| {
+            0 < section.rows.len() || !section.young.is_empty() || is_stored(section.span.end_ms)
+        });
+        resting.retain(|_, section| is_stored(section.span.end_ms));
+        remote.forget_missing_homes(sections);
+        used.extend(sections.keys().chain(resting.keys()).copied());
+    }
+    shared.schemas.forget_unused(&used);
+}
+
+/// Moves the schemas of ended series to the disk. They are read back when a query asks for their time.
+fn rest_idle_sections(shared: &StoreState, now_ms: i64) {
+    for source in shared.sources() {
+        source.write().rest_idle_sections(now_ms.saturating_sub(REST_AFTER_MS), &shared.schemas);
+    }
+    shared.forget_scores();
+    if MANY_SCHEMAS <= shared.schemas.evict_unreferenced() {
+        hugepage_config::resident::give_back_heap();
+    }
+}
+
+const REST_EVERY_MS: i64 = 60_000;
+/// So many evicted schemas free megabytes, which are worth returning to the system.
+const MANY_SCHEMAS: usize = 256;
+/// Most queries are about the last hour.
+const REST_AFTER_MS: i64 = 3_600_000;
+/// Segments whose files and indexes stay open.
+const LOADED_MAX: usize = 128;
+/// Bytes of their indexes.
+const LOADED_BYTES_MAX: usize = 32 << 20;

@@ -1,0 +1,85 @@
+//! Stores samples. One [`StoreWriter`] writes them and any number of [`Store`] handles read them;
+//! [`OpenedStore::open`] returns both.
+//!
+//! ```text
+//! frame, samples ──► WAL (journal) ──commit: fdatasync──► head rows ──30 rows──► young blocks
+//!                                        (in a nameless file)  600 s │ seal
+//!                                     segment files of HB1 blocks ◄──┴──► 1 min, 1 h rollups
+//! ```
+//!
+//! | folder | what it does |
+//! |---|---|
+//! | `wal/` | the records of the write-ahead log, and their replay at start |
+//! | `write/` | the writer, the head (committed rows that are in no segment yet), and sealing |
+//! | `block/` | HB1, the compressed form of one section's samples |
+//! | `segment/` | the immutable files that hold blocks and schemas |
+//! | `compact/` | maintenance: when to seal, rollups, retention |
+//! | `read/` | the reader's handle: selects series and scans them, also for other brokers |
+//! | `encryption/` | keys, and the encrypted form of all of this |
+//! | [`redis`] | an optional copy of the blocks and of the WAL in Redis |
+//!
+//! `state.rs` holds what the writer and the readers share, and `directory.rs` names the files.
+//!
+//! A *source* is a host, or one (job, instance) of remote-write. A *schema* lists series as columns, and
+//! a *section* is one source's rows of one schema.
+//!
+//! Invariants:
+//! - Nothing is visible to a reader before [`StoreWriter::commit`] made it durable.
+//! - A WAL file is removed only after every row in it lies in a synced segment.
+//! - Same rows, same bytes: sealing depends on nothing but the rows.
+//! - When free space is below its minimum, [`StoreWriter::commit`] returns [`StoreError::Full`]; reads
+//!   still work.
+
+mod config;
+mod counts;
+mod directory;
+mod error;
+mod labels;
+mod open;
+mod state;
+mod time_range;
+
+mod block;
+mod compact;
+#[doc(hidden)]
+pub mod encryption;
+mod read;
+pub mod redis;
+mod segment;
+mod wal;
+mod write;
+
+mod deprecated;
+#[cfg(any(fuzzing, feature = "fuzz"))]
+pub mod fuzz;
+
+pub use compact::limit_changes::RemovalEstimate;
+pub use config::StoreConfig;
+pub use counts::{SegmentSummary, StoreCounts};
+pub use error::StoreError;
+pub use open::OpenedStore;
+pub use read::handle::Store;
+pub use read::matching::{LabelMatcher, MatchOp, compile_pattern};
+pub use read::names::LabelQuestion;
+pub use read::page::{PageDepth, PageRequest};
+pub use read::page_format::{PageCursor, newest as newest_page};
+pub use read::peer_parts::{PageSummary, PeerParts};
+pub use read::rollup_scan::{Resolution, RollupSeries};
+pub use read::scan_buffers::{ScanBuffers, ScanLimits};
+pub use read::selected_part::SelectedPart;
+#[doc(hidden)]
+pub use read::{follow::FollowedSelection, followed_part::FollowedPart};
+pub use segment::check::{CheckReport, SegmentReport, check};
+pub use segment::handover::{
+    HiddenSegments, IncomingSegment, SegmentId, SegmentListing, SentSegment, WholeFrom,
+};
+pub use time_range::TimeRange;
+pub use wal::durability::Durability;
+pub use wal::report::{DurableFrames, RecoveryReport};
+pub use write::samples::{HostSample, RemoteSeries};
+pub use write::writer::StoreWriter;
+
+#[cfg(test)]
+mod test_fixtures;
+#[cfg(test)]
+mod tests;

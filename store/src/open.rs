@@ -1,0 +1,82 @@
+//! Opens a store: replays what is on the disk, and hands out the reader's handle and the writer.
+
+use crate::compact::horizon::RetentionHorizon;
+use crate::compact::maintenance::count_plain_wal;
+use crate::compact::schedule::Maintenance;
+use crate::directory::{SEGMENTS_DIR, WAL_DIR};
+use crate::encryption::DirectoryKeys;
+use crate::error::io_error;
+use crate::state::StoreState;
+use crate::wal::pack::{RecordPacker, RecordUnpacker};
+use crate::wal::replay::{ReplayOutcome, WalReplay};
+use crate::write::writer::LoggedDefinitions;
+use crate::{RecoveryReport, Store, StoreConfig, StoreError, StoreWriter};
+use std::fs;
+use std::sync::Arc;
+use strobe_journal::{Journal, RecoveredJournal, free_bytes};
+
+/// A store that has just been opened.
+#[derive(Debug)]
+pub struct OpenedStore {
+    /// The handle for reading; clone it for each reader.
+    pub store: Store,
+    /// The store's only writer.
+    pub writer: StoreWriter,
+    /// What the replay of the WAL found.
+    pub recovery: RecoveryReport,
+}
+
+impl OpenedStore {
+    /// Opens or creates the store in `config.dir` and replays its WAL.
+    ///
+    /// # Errors
+    /// The directory or the WAL cannot be opened, or another process has them open.
+    pub fn open(config: StoreConfig, now_ms: i64) -> Result<Self, StoreError> {
+        let dir = config.dir.join(SEGMENTS_DIR);
+        fs::create_dir_all(&dir).map_err(io_error("make the directory", &dir))?;
+        let shared = Arc::new(StoreState::new(config, RetentionHorizon::read(&dir)));
+        shared.note_free_space(free_bytes(&shared.config().dir)?);
+
+        // Nothing may be removed before the journal's lock is held, so the replay loads the segments only
+        // with its first record.
+        let mut replay = WalReplay::new(Arc::clone(&shared));
+        let wal_dir = shared.config().dir.join(WAL_DIR);
+        let (mut unpacker, mut replayed) = (RecordUnpacker::new(&wal_dir), Ok(()));
+        let journal = Journal::recover(&wal_dir, &mut |number, stored| {
+            // Going on without a key could seal a segment that claims to cover the unread records.
+            if replayed.is_ok() {
+                replayed = replay.replay_stored(number, stored, &mut unpacker);
+            }
+        });
+        let RecoveredJournal { journal, damage } = journal?;
+        replayed.map_err(io_error("replay", &wal_dir))?;
+
+        let is_encrypted = DirectoryKeys::of(&wal_dir).is_some();
+        let plain_through = replay.plain_through.filter(|_| is_encrypted);
+
+        // The replay knows in which file the `wal+redis` records begin, but not where they end.
+        shared.note_synced(journal.synced());
+        shared.copied.set_end(journal.synced());
+        let ReplayOutcome { recovery, labels, wal_last_ms } = replay.finish(&damage);
+
+        let mut maintenance = Maintenance::new(&shared, now_ms);
+        maintenance.plain_wal_through = plain_through;
+        maintenance.conversion_due_ms = is_encrypted.then_some(now_ms);
+        let writer = StoreWriter {
+            shared: Arc::clone(&shared),
+            journal,
+            packer: RecordPacker::new(wal_dir),
+            labels,
+            pending: Vec::new(),
+            pending_bytes: 0,
+            logged: LoggedDefinitions::default(),
+            maintenance,
+            wal_last_ms,
+            has_pending_copies: false,
+        };
+        count_plain_wal(&writer);
+
+        let store = Store { shared, query: None, peer_parts: None };
+        Ok(Self { store, writer, recovery })
+    }
+}

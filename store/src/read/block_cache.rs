@@ -1,0 +1,220 @@
+//! A cache of decompressed column groups. A dashboard asks for the same ones every few seconds, and for the
+//! last half hour of a thousand hosts, opening blocks is nine tenths of the work.
+//!
+//! There are two generations, and a group that is used moves to the young one. When that holds half of the
+//! bytes it becomes the old one, and the old one is dropped. Blocks never change, so nothing needs
+//! invalidating. Errors are not cached.
+//!
+//! A repeated query that is larger than the cache would evict each group just before it is needed, and
+//! never hit. So evicted keys are remembered for a few generations, and only every sixteenth that returns
+//! is admitted again. A group that was never cached is admitted at once.
+
+use crate::block::DecodedGroup;
+use std::collections::{HashMap, HashSet};
+use std::mem;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The cache, divided into shards with a lock each.
+#[derive(Debug)]
+pub(crate) struct BlockCache {
+    shards: [Mutex<CacheShard>; SHARDS],
+    /// The bound of one generation of one shard.
+    bytes_max: usize,
+    /// Relaxed, like `misses`: they are only statistics.
+    hits: AtomicU64,
+    misses: AtomicU64,
+}
+
+/// Which group of which block.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) struct GroupKey {
+    pub(crate) block: BlockLocation,
+    pub(crate) group: usize,
+}
+
+/// Where a block lies.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) enum BlockLocation {
+    /// A segment's number, which is never reused, and an offset in it.
+    Segment(u64, u64),
+    /// A young block's number.
+    Young(u64),
+}
+
+/// How many groups were found in the cache, and how many had to be read.
+pub(crate) struct CacheCounts {
+    pub(crate) hits: u64,
+    pub(crate) misses: u64,
+}
+
+#[derive(Debug, Default)]
+struct CacheShard {
+    young: HashMap<GroupKey, Arc<DecodedGroup>>,
+    young_bytes: usize,
+    old: HashMap<GroupKey, Arc<DecodedGroup>>,
+    /// The keys of the most recently dropped generations.
+    evicted: [HashSet<GroupKey>; EVICTED_GENERATIONS],
+    /// How often an evicted key was asked for again.
+    returns: usize,
+}
+
+impl BlockCache {
+    /// Returns an empty cache that holds at most about `bytes_max` bytes.
+    pub(crate) fn new(bytes_max: usize) -> Self {
+        let (hits, misses) = (AtomicU64::new(0), AtomicU64::new(0));
+        Self { shards: Default::default(), bytes_max: bytes_max / 2 / SHARDS, hits, misses }
+    }
+
+    /// Returns a group from the cache, or from `read`.
+    pub(crate) fn find_or_read(
+        &self,
+        key: GroupKey,
+        read: impl FnOnce() -> Result<DecodedGroup, String>,
+    ) -> Result<Arc<DecodedGroup>, String> {
+        let (BlockLocation::Segment(_, number) | BlockLocation::Young(number)) = key.block;
+        // Offsets of blocks share their low bits at most by chance.
+        let shard = usize::try_from(number ^ number >> 9).unwrap_or(0) % SHARDS;
+        let Some(shard) = self.shards.get(shard) else { return read().map(Arc::new) };
+        let lock = || shard.lock().unwrap_or_else(PoisonError::into_inner);
+
+        if let Some(group) = lock().find(&key, self.bytes_max) {
+            self.hits.fetch_add(1, Ordering::Relaxed);
+            return Ok(group);
+        }
+
+        // The shard is not locked during the read. At worst two threads read the same group.
+        self.misses.fetch_add(1, Ordering::Relaxed);
+        let group = Arc::new(read()?);
+        lock().admit(key, Arc::clone(&group), self.bytes_max);
+        Ok(group)
+    }
+
+    pub(crate) fn counts(&self) -> CacheCounts {
+        CacheCounts {
+            hits: self.hits.load(Ordering::Relaxed),
+            misses: self.misses.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Empties the cache.
+    #[cfg(test)]
+    pub(crate) fn clear(&self) {
+        for shard in &self.shards {
+            *shard.lock().unwrap_or_else(PoisonError::into_inner) = CacheShard::default();
+        }
+    }
+
+    #[cfg(test)]
+    fn bytes(&self) -> usize {
+        let of = |shard: &Mutex<CacheShard>| {
+            let shard = shard.lock().unwrap();
+            shard.young.values().chain(shard.old.values()).map(|group| group.bytes()).sum::<usize>()
+        };
+        self.shards.iter().map(of).sum()
+    }
+}
+
+impl CacheShard {
+    fn find(&mut self, key: &GroupKey, bytes_max: usize) -> Option<Arc<DecodedGroup>> {
+        if let Some(group) = self.young.get(key) {
+            return Some(Arc::clone(group));
+        }
+        let group = self.old.remove(key)?;
+        self.insert(*key, Arc::clone(&group), bytes_max);
+        Some(group)
+    }
+
+    /// Caches a group that was just read, unless it was evicted recently.
+    fn admit(&mut self, key: GroupKey, group: Arc<DecodedGroup>, bytes_max: usize) {
+        if !self.old.is_empty() && self.evicted.iter().any(|evicted| evicted.contains(&key)) {
+            self.returns += 1;
+            if !self.returns.is_multiple_of(READMIT_EVERY) {
+                return;
+            }
+        }
+        self.insert(key, group, bytes_max);
+    }
+
+    fn insert(&mut self, key: GroupKey, group: Arc<DecodedGroup>, bytes_max: usize) {
+        // A group larger than a whole generation would evict everything and still break the bound.
+        let bytes = group.bytes();
+        if bytes_max < bytes {
+            return;
+        }
+
+        if bytes_max < self.young_bytes + bytes {
+            let evicted = mem::replace(&mut self.old, mem::take(&mut self.young));
+            self.young_bytes = 0;
+            if !evicted.is_empty() {
+                self.evicted.rotate_right(1);
+                self.evicted[0] = evicted.into_keys().collect();
+            }
+        }
+        self.young_bytes += bytes;
+        self.young.insert(key, group);
+    }
+}
+
+/// Enough that a few queries with two threads each seldom contend.
+const SHARDS: usize = 16;
+/// Enough to recognise a repeated query of four times the cache's size.
+const EVICTED_GENERATIONS: usize = 8;
+/// Some evicted groups are admitted again, so that the cache can follow a changing workload.
+const READMIT_EVERY: usize = 16;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A fleet's half hour that does not fit, asked for every few seconds: nothing was ever found.
+    #[test]
+    fn a_question_larger_than_this_finds_what_fits() {
+        let pieces = BlockCache::new(256 << 10);
+        let ask = |numbers: std::ops::Range<u64>| {
+            let before = pieces.counts();
+            for number in numbers {
+                let key = GroupKey { block: BlockLocation::Young(number), group: 0 };
+                pieces.find_or_read(key, || Ok(DecodedGroup::of_bytes(400))).unwrap();
+            }
+            let after = pieces.counts();
+            let (found, read) = (after.hits - before.hits, after.misses - before.misses);
+            found * 100 / (found + read)
+        };
+        let whole = u64::try_from((256 << 10) / DecodedGroup::of_bytes(400).bytes()).unwrap();
+        let shares: Vec<u64> = (0..12).map(|_| ask(0..whole * 2)).collect();
+        assert_eq!(shares[0], 0);
+        assert!(11 * 20 < shares[1..].iter().sum::<u64>(), "{shares:?}");
+        // Another question, which fits, is at home at once.
+        ask(100_000..100_000 + whole / 4);
+        assert_eq!(ask(100_000..100_000 + whole / 4), 100);
+        assert!(pieces.bytes() <= 256 << 10, "{}", pieces.bytes());
+    }
+
+    #[test]
+    fn what_is_used_stays_and_the_bound_holds() {
+        let pieces = BlockCache::new(64 << 10);
+        let key = |number| GroupKey { block: BlockLocation::Young(number), group: 0 };
+        let mut read = 0;
+        for number in 0..2_000 {
+            for wanted in [0, number] {
+                let piece = pieces.find_or_read(key(wanted), || {
+                    read += 1;
+                    Ok(DecodedGroup::of_bytes(100 + usize::try_from(wanted).unwrap()))
+                });
+                assert_eq!(
+                    piece.unwrap().bytes(),
+                    DecodedGroup::of_bytes(0).bytes() + 100 + usize::try_from(wanted).unwrap()
+                );
+            }
+        }
+        assert_eq!(read, 2_000, "the first is used always, the others once");
+        assert!(pieces.bytes() <= 64 << 10, "{}", pieces.bytes());
+        assert!(32 << 10 < pieces.bytes() * 2, "{}", pieces.bytes());
+        assert!(pieces.find_or_read(key(5_000), || Err("broken".into())).is_err());
+        assert!(
+            pieces.find_or_read(key(5_000), || Ok(DecodedGroup::of_bytes(1))).is_ok(),
+            "an error is not kept"
+        );
+    }
+}

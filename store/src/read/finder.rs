@@ -1,0 +1,417 @@
+//! Finds the series of a source that satisfy all matchers, as column numbers.
+//!
+//! ```text
+//! source ──find──► SourceMatch ──count──► more than are allowed: refused, and nothing was made
+//!                       │       └─list───► locations of each series, to scan them
+//!                       └───────► names and values of labels, without a list of series
+//! ```
+//!
+//! Matchers on `job` and `instance` are evaluated once per source, except for guests ([`crate::labels`]).
+//! The others are evaluated once per schema, unless the source has a label of the same name. So a thousand
+//! hosts with one schema cost one evaluation and share its result. No text is copied: a series is
+//! identified by its column.
+
+use super::matching::CompiledMatcher;
+use crate::block::GROUP_COLUMNS;
+use crate::labels::is_source_identity;
+use crate::segment::schema_catalog::SchemaCatalog;
+use crate::write::head::{SeriesSource, SourceState};
+use crate::{StoreError, TimeRange};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
+
+/// Finds series for one selection, and caches its results by schema.
+#[derive(Debug)]
+pub(crate) struct SeriesFinder<'a> {
+    schemas: &'a SchemaCatalog,
+    matchers: &'a [CompiledMatcher],
+    range: TimeRange,
+    /// Takes the place of `range` for sections that do not rest.
+    active_range: TimeRange,
+    series_max: usize,
+    keeps_names: bool,
+    /// How many series count against `series_max` so far.
+    counted: usize,
+    /// What matches, by schema.
+    known: HashMap<u64, MatchingColumns>,
+    /// The number of distinct series, by the list of schemas with matches.
+    counts: HashMap<Vec<u64>, usize>,
+    /// The locations of those series, by the same key.
+    lists: HashMap<Vec<u64>, Arc<Vec<SeriesLocation>>>,
+}
+
+/// The series of one source that satisfy all matchers.
+#[derive(Debug)]
+pub(crate) struct SourceMatch {
+    pub(crate) source: Arc<SeriesSource>,
+    /// The labels that all series of the source have.
+    pub(crate) source_labels: Arc<Labels>,
+    /// The sections with at least one match.
+    pub(crate) sections: Vec<SectionMatch>,
+    /// Whether every section's result is independent of the source.
+    is_shared: bool,
+}
+
+/// The matching columns of one section; at least one.
+#[derive(Debug)]
+pub(crate) struct SectionMatch {
+    /// The schema's id. `None` for staged remote-write series that have no section yet.
+    pub(crate) id: Option<u64>,
+    found: MatchingColumns,
+    /// The source's labels played no part, so the same columns match in other sources with this schema.
+    pub(crate) is_shared: bool,
+}
+
+/// Receives a source's labels and the matches in one of its sections.
+type VisitSection<'v> = dyn FnMut(&Arc<Labels>, SectionMatch) -> Result<(), StoreError> + 'v;
+
+/// What satisfies all matchers in a schema.
+#[derive(Clone, Debug)]
+struct MatchingColumns {
+    /// For a resting section this is trimmed to the matches: a month's query of one process holds
+    /// thousands.
+    schema: Arc<Schema>,
+    is_trimmed: bool,
+    /// Ascending indexes into the untrimmed schema.
+    columns: Arc<[usize]>,
+}
+
+/// A section with samples in the range that is asked for.
+struct CandidateSection {
+    id: u64,
+    /// `None` if the section rests.
+    schema: Option<Arc<Schema>>,
+    has_guests: bool,
+}
+
+/// Where one series is stored. It can be in several schemas, since sets of columns change.
+#[derive(Clone, Debug)]
+pub(crate) struct SeriesLocation {
+    /// With `column`, the source of the series' name and labels.
+    schema: Arc<Schema>,
+    column: usize,
+    /// The schema id and the column of each occurrence.
+    pub(crate) sections: Vec<(u64, usize)>,
+}
+
+impl<'a> SeriesFinder<'a> {
+    /// Prepares a search for up to `series_max` series that match and may have samples in `range`.
+    pub(crate) fn new(
+        schemas: &'a SchemaCatalog,
+        matchers: &'a [CompiledMatcher],
+        range: TimeRange,
+        series_max: usize,
+    ) -> Self {
+        let (known, counts, lists) = Default::default();
+        let (keeps_names, counted) = (true, 0);
+        Self {
+            schemas,
+            matchers,
+            range,
+            active_range: range,
+            series_max,
+            keeps_names,
+            counted,
+            known,
+            counts,
+            lists,
+        }
+    }
+
+    /// Also finds the series of active sections that have no samples in the range yet.
+    pub(crate) fn with_all_active_sections(self) -> Self {
+        Self { active_range: TimeRange::new(i64::MIN, i64::MAX), ..self }
+    }
+
+    /// Stops caching schemas that come from the disk, for callers that drop each section after its visit.
+    pub(crate) fn without_keeping_names(self) -> Self {
+        Self { keeps_names: false, ..self }
+    }
+
+    /// Returns the sources that have matches, and counts their series against the limit.
+    pub(crate) fn find_and_count(
+        &mut self,
+        sources: Vec<Arc<SeriesSource>>,
+    ) -> Result<Vec<SourceMatch>, StoreError> {
+        let mut all = Vec::new();
+        for source in sources {
+            let found = self.find(&source)?;
+            self.count(&found)?;
+            if !found.sections.is_empty() {
+                all.push(found);
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns the matches in one source.
+    ///
+    /// # Errors
+    /// Its staged series alone exceed the limit.
+    fn find(&mut self, source: &Arc<SeriesSource>) -> Result<SourceMatch, StoreError> {
+        let mut sections = Vec::new();
+        let source_labels = self.visit(source, &mut |_, section| {
+            sections.push(section);
+            Ok(())
+        })?;
+        let is_shared = sections.iter().all(|section| section.is_shared);
+        Ok(SourceMatch { source: Arc::clone(source), source_labels, sections, is_shared })
+    }
+
+    /// Calls `visit` for each section with matches, and returns the source's labels.
+    ///
+    /// # Errors
+    /// Its staged series alone exceed the limit, or `visit` failed.
+    pub(crate) fn visit(
+        &mut self,
+        source: &Arc<SeriesSource>,
+        visit: &mut VisitSection<'_>,
+    ) -> Result<Arc<Labels>, StoreError> {
+        let matchers = self.matchers;
+        let state = source.read();
+        let source_labels = Arc::clone(&state.labels);
+
+        // A source with the wrong `job` or `instance` may still have guests that match.
+        let refuses = |matcher: &CompiledMatcher| {
+            is_source_identity(&matcher.name, &source_labels)
+                && !matcher.matches(source_labels.value(&matcher.name).unwrap_or(""))
+        };
+        let is_refused = matchers.iter().any(refuses);
+        let rest: Vec<&CompiledMatcher> = matchers
+            .iter()
+            .filter(|matcher| !is_source_identity(&matcher.name, &source_labels))
+            .collect();
+
+        // The remaining matchers depend on the schema alone, unless the source has a label that they test
+        // or lacks `job` or `instance`.
+        let is_shared = rest.iter().all(|matcher| source_labels.value(&matcher.name).is_none())
+            && source_labels.value("job").is_some()
+            && source_labels.value("instance").is_some();
+
+        let candidates = candidates(&state, self, is_refused);
+        let homeless = state.remote.homeless(self.active_range.end_ms).filter(|name| {
+            !is_refused
+                && rest
+                    .iter()
+                    .all(|matcher| matcher.matches_series(&name.name, &name.labels, &source_labels))
+        });
+        let column = |(name, labels): (&String, &Labels)| Column {
+            name: name.clone(),
+            labels: labels.clone(),
+            kind: ColumnKind::Float,
+        };
+        let mut homeless: Vec<_> = homeless.map(|series| (&series.name, &series.labels)).collect();
+        self.check_limit(homeless.len())?;
+
+        // They come from a hash map, and paging needs the same order each time.
+        homeless.sort_unstable();
+        let homeless: Vec<Column> = homeless.into_iter().map(column).collect();
+
+        // Resting schemas are read from the disk below, which must not block the writer.
+        drop(state);
+
+        if !homeless.is_empty() {
+            // Staged series have no schema yet. A temporary one lets them be treated like a section.
+            let columns = (0..homeless.len()).collect();
+            let schema = Arc::new(Schema { section: String::new(), columns: homeless });
+            let found = MatchingColumns { schema, is_trimmed: false, columns };
+            visit(&source_labels, SectionMatch { id: None, found, is_shared: false })?;
+        }
+
+        for CandidateSection { id, schema, has_guests } in candidates {
+            // Guests are tested against all matchers, with the source's labels as a fallback, so their
+            // result cannot be reused for another source.
+            let is_shared = is_shared && !has_guests;
+            let resting = schema.is_none();
+            let found = match self.known.get(&id).filter(|_| is_shared) {
+                Some(found) => found.clone(),
+                None => {
+                    let Some(schema) = schema.or_else(|| self.schemas.get(id)) else { continue };
+                    let all: Vec<&CompiledMatcher> = matchers.iter().collect();
+                    let columns =
+                        matching(&schema, if has_guests { &all } else { &rest }, &source_labels);
+                    let found = MatchingColumns { schema, is_trimmed: false, columns };
+                    if resting { found.trimmed() } else { found }
+                }
+            };
+
+            if is_shared && (self.keeps_names || !resting || found.columns.is_empty()) {
+                self.known.entry(id).or_insert_with(|| found.clone());
+            }
+            if !found.columns.is_empty() {
+                visit(&source_labels, SectionMatch { id: Some(id), found, is_shared })?;
+            }
+        }
+        Ok(source_labels)
+    }
+
+    /// Counts these series against the limit.
+    ///
+    /// # Errors
+    /// The total so far exceeds it.
+    fn count(&mut self, found: &SourceMatch) -> Result<(), StoreError> {
+        // One series can be in several sections, so their columns cannot just be added up.
+        let distinct = || distinct(&found.sections, self.series_max - self.counted);
+        let count = match &found.sections[..] {
+            [] => 0,
+            [only] => only.found.columns.len(),
+            _ if !found.is_shared => distinct(),
+            _ => *self.counts.entry(found.schemas()).or_insert_with(distinct),
+        };
+
+        self.check_limit(count)?;
+        self.counted += count;
+        Ok(())
+    }
+
+    fn check_limit(&self, more: usize) -> Result<(), StoreError> {
+        let max = self.series_max;
+        if max - self.counted < more { Err(StoreError::SeriesMax { max }) } else { Ok(()) }
+    }
+
+    /// Returns the locations of the matches. Sources with the same schemas share one list.
+    pub(crate) fn list(&mut self, found: &SourceMatch) -> Arc<Vec<SeriesLocation>> {
+        let new = || Arc::new(locate(&found.sections));
+        if !found.is_shared {
+            return new();
+        }
+        Arc::clone(self.lists.entry(found.schemas()).or_insert_with(new))
+    }
+}
+
+impl SourceMatch {
+    fn schemas(&self) -> Vec<u64> {
+        self.sections.iter().filter_map(|section| section.id).collect()
+    }
+}
+
+impl MatchingColumns {
+    /// Drops the names of the columns that do not match.
+    fn trimmed(self) -> Self {
+        if self.columns.len() == self.schema.columns.len() {
+            return self;
+        }
+        let column = |index: &usize| self.schema.columns.get(*index).cloned();
+        let columns = self.columns.iter().filter_map(column).collect();
+        let schema = Schema { section: self.schema.section.clone(), columns };
+        Self { schema: Arc::new(schema), is_trimmed: true, columns: self.columns }
+    }
+}
+
+impl SectionMatch {
+    /// Each column with its number.
+    pub(crate) fn columns(&self) -> impl Iterator<Item = (usize, &Column)> {
+        let columns = &self.found.schema.columns;
+        let place = |(at, index): (usize, &usize)| if self.found.is_trimmed { at } else { *index };
+        let all = self.found.columns.iter().enumerate();
+        all.filter_map(move |(at, index)| Some((*index, columns.get(place((at, index)))?)))
+    }
+
+    /// Returns the location of one matching column.
+    pub(crate) fn series(&self, column: usize) -> SeriesLocation {
+        let sections = self.id.map(|id| (id, column)).into_iter().collect();
+        let MatchingColumns { schema, is_trimmed, columns } = &self.found;
+        let place =
+            if *is_trimmed { columns.binary_search(&column).unwrap_or(column) } else { column };
+        SeriesLocation { schema: Arc::clone(schema), column: place, sections }
+    }
+}
+
+impl SeriesLocation {
+    /// The metric's name.
+    pub(crate) fn name(&self) -> &str {
+        self.column().map_or("", |column| &column.name)
+    }
+
+    /// The labels of the series itself, without its source's.
+    pub(crate) fn labels(&self) -> &Labels {
+        const NONE: &Labels = &Labels(Vec::new());
+        self.column().map_or(NONE, |column| &column.labels)
+    }
+
+    pub(crate) fn column(&self) -> Option<&Column> {
+        self.schema.columns.get(self.column)
+    }
+
+    /// Returns whether two series are in the same column group.
+    pub(super) fn shares_group_with(&self, other: &Self) -> bool {
+        let group =
+            |location: &Self| location.sections.first().map(|(s, c)| (*s, c / GROUP_COLUMNS));
+        group(self) == group(other)
+    }
+}
+
+/// Returns the sections with samples in the finder's range. Of a refused source, only those with guests.
+fn candidates(
+    state: &SourceState,
+    finder: &SeriesFinder<'_>,
+    is_refused: bool,
+) -> Vec<CandidateSection> {
+    let overlaps = |range: TimeRange, span: TimeRange| range.overlaps(span.start_ms, span.end_ms);
+    let mut all = Vec::new();
+    for (&id, section) in &state.sections {
+        if overlaps(finder.active_range, section.span) && (section.has_guests || !is_refused) {
+            let schema = Some(Arc::clone(&section.schema));
+            all.push(CandidateSection { id, schema, has_guests: section.has_guests });
+        }
+    }
+
+    let in_use = all.len();
+    for (&id, resting) in &state.resting {
+        if overlaps(finder.range, resting.span) && (resting.has_guests || !is_refused) {
+            all.push(CandidateSection { id, schema: None, has_guests: resting.has_guests });
+        }
+    }
+
+    // Paging needs the same order even if a section goes to rest between two pages.
+    if in_use < all.len() {
+        all.sort_unstable_by_key(|candidate| candidate.id);
+    }
+    all
+}
+
+fn matching(
+    schema: &Schema,
+    matchers: &[&CompiledMatcher],
+    source_labels: &Labels,
+) -> Arc<[usize]> {
+    let holds = |column: &Column| {
+        matchers
+            .iter()
+            .all(|matcher| matcher.matches_series(&column.name, &column.labels, source_labels))
+    };
+    let columns = schema.columns.iter().enumerate();
+    columns.filter(|(_, column)| holds(column)).map(|(index, _)| index).collect()
+}
+
+/// Counts distinct series, and stops once there are more than `enough`.
+fn distinct(sections: &[SectionMatch], enough: usize) -> usize {
+    let mut series = HashSet::new();
+    for (_, column) in sections.iter().flat_map(SectionMatch::columns) {
+        series.insert((&column.name, &column.labels));
+        if enough < series.len() {
+            break;
+        }
+    }
+    series.len()
+}
+
+/// Lists each series once, in section order, so that the series of a column group are adjacent.
+fn locate(sections: &[SectionMatch]) -> Vec<SeriesLocation> {
+    let count = sections.iter().map(|section| section.found.columns.len()).sum();
+    let mut all: Vec<SeriesLocation> = Vec::with_capacity(count);
+    let mut known: HashMap<(&str, &Labels), usize> = HashMap::with_capacity(count);
+
+    for section in sections {
+        for (index, column) in section.columns() {
+            // A new series gets the index just past the end, so the lookup below tells new from known.
+            let at = *known.entry((&column.name, &column.labels)).or_insert(all.len());
+            match all.get_mut(at) {
+                Some(place) => place.sections.extend(section.id.map(|id| (id, index))),
+                None => all.push(section.series(index)),
+            }
+        }
+    }
+    all
+}

@@ -1,0 +1,186 @@
+//! The reader's handle, and what all reads share: the choice of segments, and a query's warnings.
+
+use super::block_cache::CacheCounts;
+use super::peer_parts::PeerParts;
+use crate::compact::horizon::{ResolutionFloors, RetentionHorizon};
+use crate::compact::level::MINUTES;
+use crate::counts::SegmentSummary;
+use crate::labels::host_labels;
+use crate::redis::{ArchiveListing, QueryStats};
+use crate::segment::{OpenSegment, Segment};
+use crate::state::StoreState;
+use crate::{StoreConfig, StoreCounts, StoreError, TimeRange};
+use std::cmp::Reverse;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use strobe_formats::remote_write::WriteTally;
+use strobe_wire::message::Hello;
+
+/// A reader's handle; clones are cheap and several threads may use them at once.
+#[derive(Clone, Debug)]
+pub struct Store {
+    pub(crate) shared: Arc<StoreState>,
+    /// The warnings and the Redis time of the query that owns this handle.
+    pub(crate) query: Option<Arc<QueryStats>>,
+    /// What other brokers sent for that query.
+    pub(crate) peer_parts: Option<Arc<PeerParts>>,
+}
+
+/// A segment, and the part of a query's range that it answers.
+pub(crate) struct SegmentSlice {
+    pub(crate) segment: Arc<Segment>,
+    pub(crate) bounds: TimeRange,
+}
+
+impl Store {
+    /// Returns a store that has no samples and no files.
+    #[must_use]
+    pub fn empty() -> Self {
+        // Files are only made by a writer, and this store has none.
+        let horizon = RetentionHorizon { raw_ms: i64::MIN, minutes_ms: i64::MIN };
+        let shared = Arc::new(StoreState::new(StoreConfig::at(PathBuf::new()), horizon));
+        Self { shared, query: None, peer_parts: None }
+    }
+
+    /// Returns a snapshot of the store's counters.
+    #[must_use]
+    pub fn counts(&self) -> StoreCounts {
+        let CacheCounts { hits, misses } = self.shared.block_cache.counts();
+        StoreCounts { groups_found: hits, groups_read: misses, ..self.shared.counts() }
+    }
+
+    /// Counts remote-write samples that were refused.
+    pub fn count_refused(&self, tally: &WriteTally) {
+        self.shared.update_counts(|counts| {
+            for (reason, samples) in tally.refused() {
+                counts.samples_refused += samples;
+                if let Some(count) = counts.writes_refused.get_mut(reason as usize) {
+                    *count += samples;
+                }
+            }
+        });
+    }
+
+    /// Returns from when a source has raw samples and minutes, locally or in Redis.
+    pub(crate) fn floors(&self, archived: Option<&ArchiveListing>) -> ResolutionFloors {
+        let segments = self.shared.segments();
+        let first = |step: u32| {
+            let of_step = segments.iter().filter(|segment| segment.step_ms == step);
+            of_step.map(|segment| segment.first_ms).min().unwrap_or(i64::MAX)
+        };
+        let in_redis = archived
+            .map_or(ResolutionFloors { raw_ms: i64::MAX, minutes_ms: i64::MAX }, |f| f.floors);
+
+        // Until retention has set a horizon, a level reaches back to its oldest segment.
+        let horizon = self.shared.horizon();
+        let known = |ms: i64| Some(ms).filter(|ms| *ms != i64::MIN);
+        let raw_ms = known(horizon.raw_ms).unwrap_or_else(|| first(0)).min(in_redis.raw_ms);
+        let minutes_ms = known(horizon.minutes_ms).unwrap_or_else(|| first(MINUTES.step_ms));
+
+        // Minutes start no later than raw samples, or hours would answer for times that raw samples do.
+        ResolutionFloors { raw_ms, minutes_ms: minutes_ms.min(in_redis.minutes_ms).min(raw_ms) }
+    }
+
+    /// Returns the segments to read for a range.
+    pub(crate) fn segments_for(
+        &self,
+        bounds: TimeRange,
+        floors: ResolutionFloors,
+    ) -> Vec<SegmentSlice> {
+        let segments = self.shared.segments();
+
+        let mut out = Vec::new();
+        for segment in segments.iter() {
+            let part = floors.clip(segment.step_ms, bounds);
+            if !part.is_empty() && part.overlaps(segment.first_ms, segment.last_ms) {
+                out.push(SegmentSlice { segment: Arc::clone(segment), bounds: part });
+            }
+        }
+
+        // The first sample of a time wins, and of two rollup rows the newer file's is right. Raw segments
+        // all get key 0 and keep their order.
+        out.sort_by_key(|SegmentSlice { segment, .. }| {
+            Reverse(segment.number * u64::from(segment.step_ms.min(1)))
+        });
+        out
+    }
+
+    /// Counts an unreadable block, logs it, and adds a warning to the query.
+    pub(crate) fn report_corrupt(&self, path: &Path, offset: u64, why: &str) {
+        let counts = self.shared.update_counts(|counts| counts.blocks_corrupt += 1);
+        let text = format!("{} at byte {offset}: {why}; the block is left out", path.display());
+        if counts.blocks_corrupt < LOG_MAX {
+            log::error!("{text}");
+        }
+
+        self.note(text);
+    }
+
+    /// Opens a segment for reading. An unreadable one gives a warning and does not fail the query.
+    pub(crate) fn open_segment(&self, segment: &Segment) -> Option<Arc<OpenSegment>> {
+        match segment.loaded() {
+            Ok(loaded) => {
+                loaded.damage.iter().for_each(|place| self.note(place.clone()));
+                Some(loaded)
+            }
+            // Retention removed it after the query took its list of segments.
+            Err(StoreError::Io { source, .. }) if source.kind() == ErrorKind::NotFound => None,
+            Err(error) => {
+                self.report_corrupt(&segment.path, 0, &error.to_string());
+                None
+            }
+        }
+    }
+
+    /// Returns whether the host is stored under other labels than its hello gives.
+    #[must_use]
+    pub fn has_other_labels(&self, hello: &Hello) -> bool {
+        let Some(known) = self.shared.known_source(hello.host) else { return false };
+        *known.read().labels != host_labels(&hello.job, &hello.instance, &hello.labels)
+    }
+
+    /// Returns a handle for one query, which collects its [`Store::warnings`] and may read from Redis.
+    #[must_use]
+    pub fn for_query(&self) -> Self {
+        Self { shared: Arc::clone(&self.shared), query: Some(Arc::default()), peer_parts: None }
+    }
+
+    /// Returns a handle for another broker's query. If it `shares` this Redis, it reads other stores'
+    /// blocks itself.
+    #[must_use]
+    pub fn for_peer(&self, shares: bool) -> Self {
+        let query = if shares { QueryStats::for_peer() } else { QueryStats::default() };
+        Self { shared: Arc::clone(&self.shared), query: Some(Arc::new(query)), peer_parts: None }
+    }
+
+    /// Adds a warning to this handle's query.
+    pub fn note(&self, text: String) {
+        if let Some(query) = &self.query {
+            query.warn(text);
+        }
+    }
+
+    /// Returns the warnings that were collected since [`Store::for_query`].
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        self.query.as_ref().map(|query| query.warnings()).unwrap_or_default()
+    }
+
+    /// Returns the newest segment's number, and how many segments there are.
+    #[must_use]
+    pub fn segment_summary(&self) -> SegmentSummary {
+        let segments = self.shared.segments();
+        let newest = segments.iter().filter_map(|segment| segment.number()).max();
+        SegmentSummary { newest: newest.unwrap_or(0), count: segments.len() }
+    }
+
+    /// Returns the longest retention of any level. An older sample would not be kept.
+    pub fn age_max_ms(&self) -> i64 {
+        let config = self.shared.config();
+        config.raw_retention_ms.max(config.minute_retention_ms).max(config.hour_retention_ms)
+    }
+}
+
+/// Damaged blocks beyond this many are counted but not logged.
+const LOG_MAX: u64 = 100;

@@ -1,0 +1,109 @@
+//! Label matchers, and their compiled form.
+
+use crate::StoreError;
+use crate::labels::METRIC_NAME;
+use regex::{Regex, RegexBuilder};
+use serde::{Deserialize, Serialize};
+use strobe_formats::go_regex;
+use strobe_wire::schema::Labels;
+
+/// One condition on a label.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct LabelMatcher {
+    /// The label; `__name__` is the metric.
+    pub name: String,
+    /// How it is compared.
+    pub op: MatchOp,
+    /// The value or pattern. An absent label counts as an empty value.
+    pub value: String,
+}
+
+/// How a [`LabelMatcher`] compares.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub enum MatchOp {
+    /// `=`
+    Equal,
+    /// `!=`
+    NotEqual,
+    /// `=~`, anchored at both ends.
+    Regex,
+    /// `!~`, anchored at both ends.
+    NotRegex,
+}
+
+/// A compiled [`LabelMatcher`].
+#[derive(Debug)]
+pub(crate) struct CompiledMatcher {
+    pub(crate) name: String,
+    predicate: LabelPredicate,
+}
+
+#[derive(Debug)]
+enum LabelPredicate {
+    Equal(String),
+    NotEqual(String),
+    Regex(Regex),
+    NotRegex(Regex),
+}
+
+impl CompiledMatcher {
+    pub(crate) fn new(matcher: &LabelMatcher) -> Result<Self, StoreError> {
+        let regex = || {
+            compile_pattern(&matcher.value).map_err(|why| StoreError::Pattern {
+                name: matcher.name.clone(),
+                value: matcher.value.clone(),
+                why,
+            })
+        };
+
+        let predicate = match matcher.op {
+            MatchOp::Equal => LabelPredicate::Equal(matcher.value.clone()),
+            MatchOp::NotEqual => LabelPredicate::NotEqual(matcher.value.clone()),
+            MatchOp::Regex => LabelPredicate::Regex(regex()?),
+            MatchOp::NotRegex => LabelPredicate::NotRegex(regex()?),
+        };
+        Ok(Self { name: matcher.name.clone(), predicate })
+    }
+
+    /// Returns the value if this matcher is `name="value"` with a value that is not empty.
+    pub(crate) fn required_value(&self, name: &str) -> Option<&str> {
+        match &self.predicate {
+            LabelPredicate::Equal(value) if self.name == name && !value.is_empty() => Some(value),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn matches(&self, value: &str) -> bool {
+        match &self.predicate {
+            LabelPredicate::Equal(wanted) => wanted == value,
+            LabelPredicate::NotEqual(wanted) => wanted != value,
+            LabelPredicate::Regex(pattern) => pattern.is_match(value),
+            LabelPredicate::NotRegex(pattern) => !pattern.is_match(value),
+        }
+    }
+
+    /// Tests a series by its own label, or else by its source's.
+    pub(crate) fn matches_series(&self, name: &str, labels: &Labels, source: &Labels) -> bool {
+        let value = if self.name == METRIC_NAME {
+            name
+        } else {
+            labels.value(&self.name).or_else(|| source.value(&self.name)).unwrap_or("")
+        };
+        self.matches(value)
+    }
+}
+
+/// Compiles a pattern as Prometheus does: in Go's syntax, and anchored at both ends.
+///
+/// # Errors
+/// The pattern is invalid or too large.
+pub fn compile_pattern(pattern: &str) -> Result<Regex, String> {
+    // The group keeps an alternation inside the anchors, and its `s` lets `.` match a newline.
+    let translated = go_regex::translate(pattern)?;
+    let whole =
+        RegexBuilder::new(&format!("^(?s:{translated})$")).size_limit(PATTERN_BYTES_MAX).build();
+    whole.map_err(|error| error.to_string())
+}
+
+/// The bound on a compiled pattern. Prometheus' RE2 has one of the same order.
+const PATTERN_BYTES_MAX: usize = 1 << 20;

@@ -1,0 +1,21 @@
+//! The read path: [`select`] finds series, and [`scan`] or [`rollup_scan`] reads them.
+//!
+//! In a cluster each broker answers the others with a [`page`] at a time. The one that asked collects them
+//! in [`peer_parts`], and reads them together with its own data.
+
+pub(crate) mod block_cache;
+mod finder;
+pub(crate) mod follow;
+pub(crate) mod followed_part;
+pub(crate) mod handle;
+pub(crate) mod matching;
+pub(crate) mod names;
+pub(crate) mod page;
+pub(crate) mod page_format;
+pub(crate) mod peer_parts;
+pub(crate) mod rollup_merge;
+pub(crate) mod rollup_scan;
+mod scan;
+pub(crate) mod scan_buffers;
+mod select;
+pub(crate) mod selected_part;

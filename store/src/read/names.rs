@@ -1,0 +1,379 @@
+//! Answers which label names and label values exist.
+//!
+//! The schemas serve as the index. Each is visited once, however many hosts have it, and no list of series
+//! is built. So the cost grows with a fleet's labels, not with its series.
+
+use super::finder::{SectionMatch, SeriesFinder};
+use super::matching::CompiledMatcher;
+use super::selected_part::SelectedPart;
+use crate::labels::METRIC_NAME;
+use crate::segment::schema_catalog::SchemaCatalog;
+use crate::write::head::SeriesSource;
+use crate::{LabelMatcher, ScanLimits, Store, StoreError, TimeRange};
+use serde::{Deserialize, Serialize};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use strobe_wire::schema::Labels;
+
+/// What is asked about the labels of series.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct LabelQuestion {
+    /// The label whose values are wanted, or `None` for the names of all labels.
+    pub values_of: Option<String>,
+    /// Bytes that the answer may have.
+    pub bytes_max: usize,
+}
+
+/// The names or values found so far, each once.
+struct LabelTexts<'a> {
+    question: &'a LabelQuestion,
+    found: HashSet<String>,
+    bytes: usize,
+    /// For each visited schema, a column that inherits the wanted label from its source.
+    visited: HashMap<u64, Option<usize>>,
+}
+
+/// A series in which a name or value was seen for the first time.
+struct ExampleSeries<'s> {
+    source: &'s Arc<SeriesSource>,
+    source_labels: &'s Arc<Labels>,
+    section: &'s SectionMatch,
+    column: usize,
+}
+
+impl Store {
+    /// Label names, or values of one label, of the series that satisfy all matchers; sorted.
+    ///
+    /// # Errors
+    /// A pattern is invalid, or the answer exceeds `bytes_max`.
+    pub fn label_texts(
+        &self,
+        question: &LabelQuestion,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+    ) -> Result<Vec<String>, StoreError> {
+        self.warn_if_catalog_unread(range.start_ms);
+        let mut texts = LabelTexts::new(question);
+        let sources = |compiled: &_| [self.sources_for(compiled), self.peer_sources()].concat();
+        let schemas = &self.shared.schemas;
+        texts.search(schemas, matchers, range, sources, &mut |_| {})?;
+
+        let mut found: Vec<String> = texts.found.into_iter().collect();
+        found.sort_unstable();
+        Ok(found)
+    }
+
+    /// Selects just enough local series to contain every name or value of the answer.
+    pub fn select_showing(
+        &self,
+        question: &LabelQuestion,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+    ) -> Result<Vec<SelectedPart>, StoreError> {
+        self.warn_if_catalog_unread(range.start_ms);
+        let mut parts: Vec<SelectedPart> = Vec::new();
+        let mut show = |example: ExampleSeries<'_>| {
+            let ExampleSeries { source, source_labels, section, column } = example;
+            let location = section.series(column);
+
+            // Sources are visited one after the other, so only the last part can be this source's.
+            match parts.last_mut().filter(|part| part.source.id == source.id) {
+                Some(part) => Arc::make_mut(&mut part.locations).push(location),
+                None => {
+                    parts.push(SelectedPart::new(source, source_labels, Arc::new(vec![location])));
+                }
+            }
+        };
+
+        let sources = |compiled: &_| self.sources_for(compiled);
+        let schemas = &self.shared.schemas;
+        LabelTexts::new(question).search(schemas, matchers, range, sources, &mut show)?;
+        Ok(parts)
+    }
+
+    /// Label names of the series that satisfy all matchers, sorted.
+    ///
+    /// # Errors
+    /// As [`Store::label_texts`].
+    pub fn label_names(
+        &self,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+        _limits: &ScanLimits,
+    ) -> Result<Vec<String>, StoreError> {
+        let question = LabelQuestion { values_of: None, bytes_max: usize::MAX };
+        self.label_texts(&question, matchers, range)
+    }
+
+    /// Values of one label among the series that satisfy all matchers, sorted.
+    ///
+    /// # Errors
+    /// As [`Store::label_texts`].
+    pub fn label_values(
+        &self,
+        name: &str,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+        _limits: &ScanLimits,
+    ) -> Result<Vec<String>, StoreError> {
+        let question = LabelQuestion { values_of: Some(name.to_owned()), bytes_max: usize::MAX };
+        self.label_texts(&question, matchers, range)
+    }
+
+    /// Labels of the series that satisfy all matchers.
+    ///
+    /// # Errors
+    /// As [`Store::select`].
+    pub fn series(
+        &self,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+        limits: &ScanLimits,
+    ) -> Result<Vec<Labels>, StoreError> {
+        let parts = self.select(matchers, range, limits)?;
+        Ok(parts.iter().flat_map(|part| (0..part.len()).map(|at| part.labels(at))).collect())
+    }
+}
+
+impl<'a> LabelTexts<'a> {
+    fn new(question: &'a LabelQuestion) -> Self {
+        Self { question, found: HashSet::new(), bytes: 0, visited: HashMap::new() }
+    }
+
+    /// Collects the names or values, and calls `show` for each series that adds a new one.
+    fn search(
+        &mut self,
+        schemas: &SchemaCatalog,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+        sources: impl FnOnce(&[CompiledMatcher]) -> Vec<Arc<SeriesSource>>,
+        show: &mut dyn FnMut(ExampleSeries<'_>),
+    ) -> Result<(), StoreError> {
+        let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
+        let mut finder =
+            SeriesFinder::new(schemas, &compiled, range, usize::MAX).without_keeping_names();
+
+        for source in sources(&compiled) {
+            finder.visit(&source, &mut |source_labels, section| {
+                let mut show = |column| {
+                    show(ExampleSeries {
+                        source: &source,
+                        source_labels,
+                        section: &section,
+                        column,
+                    });
+                };
+                let schema = section.id.filter(|_| section.is_shared);
+
+                // The columns' own labels were collected at the first source with this schema.
+                let inheriting = match schema.and_then(|schema| self.visited.get(&schema)) {
+                    Some(inheriting) => *inheriting,
+                    None => self.add_columns(&section, &mut show)?,
+                };
+                if let Some(schema) = schema {
+                    self.visited.insert(schema, inheriting);
+                }
+
+                // A source's label counts only if some matching series does not override it.
+                if let Some(column) = inheriting
+                    && self.add_labels(source_labels)?
+                {
+                    show(column);
+                }
+                Ok(())
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Collects the columns' own labels. Returns a column that inherits the wanted label from its source.
+    fn add_columns(
+        &mut self,
+        section: &SectionMatch,
+        show: &mut dyn FnMut(usize),
+    ) -> Result<Option<usize>, StoreError> {
+        let mut inheriting = None;
+        for (index, column) in section.columns() {
+            let is_new = match self.question.values_of.as_deref() {
+                Some(METRIC_NAME) => self.add(&column.name)?,
+                None => {
+                    inheriting = inheriting.or(Some(index));
+                    // `|` does not short-circuit: the labels are needed even when `__name__` was new.
+                    self.add(METRIC_NAME)? | self.add_labels(&column.labels)?
+                }
+                Some(name) => match column.labels.value(name) {
+                    Some(value) => self.add(value)?,
+                    None => {
+                        inheriting = inheriting.or(Some(index));
+                        false
+                    }
+                },
+            };
+            if is_new {
+                show(index);
+            }
+        }
+        Ok(inheriting)
+    }
+
+    /// Returns whether any of them was new.
+    fn add_labels(&mut self, labels: &Labels) -> Result<bool, StoreError> {
+        let question = self.question;
+        match &question.values_of {
+            Some(name) => labels.value(name).map_or(Ok(false), |value| self.add(value)),
+            None => labels.0.iter().try_fold(false, |new, (name, _)| Ok(new | self.add(name)?)),
+        }
+    }
+
+    fn add(&mut self, text: &str) -> Result<bool, StoreError> {
+        if self.found.contains(text) {
+            return Ok(false);
+        }
+
+        self.bytes = self.bytes.saturating_add(text.len() + SEPARATORS);
+        if self.question.bytes_max < self.bytes {
+            return Err(StoreError::LabelBytesMax { max: self.question.bytes_max });
+        }
+        self.found.insert(text.to_owned());
+        Ok(true)
+    }
+}
+
+/// In an answer a text has two quotes and a comma.
+const SEPARATORS: usize = 3;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{Place, T0, row};
+    use crate::{
+        MatchOp, PageDepth, PageRequest, PeerParts, RemoteSeries, StoreWriter, newest_page,
+    };
+    use std::collections::BTreeSet;
+    use strobe_wire::ids::HostId;
+    use strobe_wire::schema::{Column, ColumnKind, Schema};
+
+    const ALL: TimeRange = TimeRange { start_ms: T0, end_ms: T0 + 10_000_000 };
+    const LIMITS: ScanLimits = ScanLimits { series_max: 1000, samples_max: 1000 };
+
+    /// A host with a row of these series.
+    fn host(
+        writer: &mut StoreWriter,
+        id: u128,
+        labels: &Labels,
+        series: &[(&str, &[(&str, &str)])],
+    ) {
+        let column = |(name, labels): &(&str, &[(&str, &str)])| Column {
+            name: (*name).to_owned(),
+            labels: Labels::of(labels),
+            kind: ColumnKind::Float,
+        };
+        let columns = series.iter().map(column).collect();
+        let schema = Schema { section: "s".to_owned(), columns };
+        writer.schema(&schema).unwrap();
+        writer.host(HostId(id), "node", &format!("h{id}"), labels).unwrap();
+        let values = vec![1; series.len()];
+        writer.frame(&row(&schema, HostId(id), 1, T0, &values)).unwrap();
+        writer.commit(T0).unwrap();
+    }
+
+    /// Hosts that are alike, one with a label more, one that scrapes a guest, and remote-write.
+    fn fill(writer: &mut StoreWriter, first: u128) {
+        let alike: &[(&str, &[(&str, &str)])] = &[("up", &[]), ("disk", &[("device", "sda")])];
+        host(writer, first, &Labels::default(), alike);
+        host(writer, first + 1, &Labels::default(), alike);
+        host(writer, first + 2, &Labels::of(&[("device", "none"), ("dc", "x")]), alike);
+        let guest = &[("job", "db"), ("instance", "guest"), ("table", "t1")];
+        host(writer, first + 3, &Labels::default(), &[("up", &[]), ("rows", guest)]);
+        let labels = [("__name__", "sent"), ("job", "batch"), ("zone", "z"), ("dc", "y")];
+        let samples = vec![(T0, 1.0)];
+        writer.samples(&[RemoteSeries { labels: Labels::of(&labels), samples }]).unwrap();
+        writer.commit(T0).unwrap();
+    }
+
+    fn questions() -> Vec<(Vec<LabelMatcher>, Option<&'static str>)> {
+        let matcher = |name: &str, op, value: &str| {
+            vec![LabelMatcher { name: name.to_owned(), op, value: value.to_owned() }]
+        };
+        let selections = [
+            vec![],
+            matcher("instance", MatchOp::Equal, "h2"),
+            matcher("instance", MatchOp::Equal, "guest"),
+            matcher("job", MatchOp::NotEqual, "node"),
+            matcher("device", MatchOp::Regex, "s.+"),
+            matcher("device", MatchOp::Equal, ""),
+            matcher("dc", MatchOp::NotEqual, ""),
+            matcher("__name__", MatchOp::Equal, "disk"),
+            matcher("__name__", MatchOp::Equal, "nothing"),
+        ];
+        let of = [None, Some("__name__"), Some("instance"), Some("device"), Some("dc"), Some("no")];
+        let with = |matchers: &Vec<LabelMatcher>| of.map(|of| (matchers.clone(), of));
+        selections.iter().flat_map(with).collect()
+    }
+
+    /// The same from the labels of every series.
+    fn by_series(store: &Store, matchers: &[LabelMatcher], of: Option<&str>) -> Vec<String> {
+        let series = store.series(matchers, ALL, &LIMITS).unwrap();
+        let pairs = series.into_iter().flat_map(|labels| labels.0);
+        let texts: BTreeSet<String> = match of {
+            None => pairs.map(|(name, _)| name).collect(),
+            Some(of) => pairs.filter(|(name, _)| name == of).map(|(_, value)| value).collect(),
+        };
+        texts.into_iter().collect()
+    }
+
+    #[test]
+    fn labels_are_those_of_the_series() {
+        let place = Place::new("labels");
+        let (store, mut writer, _) = place.open();
+        fill(&mut writer, 1);
+        for (matchers, of) in questions() {
+            let question =
+                LabelQuestion { values_of: of.map(str::to_owned), bytes_max: usize::MAX };
+            let found = store.label_texts(&question, &matchers, ALL).unwrap();
+            assert_eq!(found, by_series(&store, &matchers, of), "{of:?} of {matchers:?}");
+            let bytes = found.iter().map(|text| text.len() + SEPARATORS).sum();
+            let fits = LabelQuestion { bytes_max: bytes, ..question };
+            assert_eq!(store.label_texts(&fits, &matchers, ALL).unwrap(), found);
+            if let Some(bytes_max) = bytes.checked_sub(1) {
+                let refused =
+                    store.label_texts(&LabelQuestion { bytes_max, ..fits }, &matchers, ALL);
+                assert!(matches!(refused, Err(StoreError::LabelBytesMax { .. })));
+            }
+        }
+    }
+
+    /// A broker tells another no series but those that show something.
+    #[test]
+    fn labels_of_two_brokers_are_those_of_all_series() {
+        let places = [Place::new("labels-a"), Place::new("labels-b"), Place::new("labels-all")];
+        let [mut here, mut there, mut all] = places.each_ref().map(Place::open);
+        fill(&mut here.1, 1);
+        fill(&mut there.1, 5);
+        fill(&mut all.1, 1);
+        fill(&mut all.1, 5);
+        for (matchers, of) in questions() {
+            let question =
+                LabelQuestion { values_of: of.map(str::to_owned), bytes_max: usize::MAX };
+            let wanted = PageRequest {
+                matchers: matchers.clone(),
+                range: ALL,
+                depth: PageDepth::Names,
+                // Series are not counted.
+                limits: ScanLimits { series_max: 0, samples_max: 0 },
+                next: None,
+                version: newest_page(),
+                shares: false,
+            };
+            let page = there.0.page_of_labels(&wanted, &question, &|| false).unwrap();
+            let elsewhere = PeerParts::new(ALL, false);
+            assert_eq!(elsewhere.take(&page).unwrap().next, None);
+            let both = here.0.for_query().with(elsewhere);
+            let found = both.label_texts(&question, &matchers, ALL).unwrap();
+            assert_eq!(found, by_series(&all.0, &matchers, of), "{of:?} of {matchers:?}");
+        }
+        let names = LabelQuestion { values_of: None, bytes_max: usize::MAX };
+        let shown = there.0.select_showing(&names, &[], ALL).unwrap();
+        assert!(shown.iter().map(SelectedPart::len).sum::<usize>() <= 6, "{shown:?}");
+    }
+}

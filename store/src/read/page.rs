@@ -1,0 +1,354 @@
+//! Answers another broker's query with this store's part of a selection, one page per request.
+//!
+//! A page has about [`PAGE_BYTES`] at most, and its [`PageCursor`] says where the next one starts. No state
+//! is kept between requests. [`super::page_format`] describes the bytes.
+
+use super::names::LabelQuestion;
+use super::page_format::{PageCursor, PeerPage, newest, put_text};
+use super::rollup_scan::{Resolution, RollupSeries};
+use super::scan_buffers::ScanBuffers;
+use super::selected_part::SelectedPart;
+use crate::block::codec::put_varint;
+use crate::block::encode::{BlockContent, LEVEL_YOUNG, encode};
+use crate::block::{BlockMeta, TimedColumn};
+use crate::segment::schema_codec::put_schema;
+use crate::{LabelMatcher, ScanLimits, Store, StoreError, TimeRange};
+use serde::{Deserialize, Serialize};
+use strobe_wire::limits::{MESSAGE_BYTES_MAX, SECTION_COLUMNS_MAX};
+use strobe_wire::schema::{Column, ColumnKind, Schema};
+
+/// A request for one page of a selection.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct PageRequest {
+    /// Which series.
+    pub matchers: Vec<LabelMatcher>,
+    /// The time range to read.
+    pub range: TimeRange,
+    /// Whether names, samples or rollups are wanted.
+    pub depth: PageDepth,
+    /// What it may touch.
+    pub limits: ScanLimits,
+    /// Where the last page ended.
+    pub next: Option<PageCursor>,
+    /// The newest page version that the requester can read.
+    #[serde(default = "first_version")]
+    pub version: u8,
+    /// Whether the requester reads other stores' blocks in Redis itself.
+    #[serde(default)]
+    pub shares: bool,
+}
+
+/// What a page contains of each series.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum PageDepth {
+    /// Only its labels.
+    Names,
+    /// Its samples. The query's window in ms, if it has one, lets the answer propose rollups instead.
+    Samples(Option<i64>),
+    /// Its rollup rows of this step, in ms.
+    Rolled(i64),
+}
+
+/// Sections of one source being written.
+#[derive(Default)]
+struct PageSections {
+    columns: Vec<Column>,
+    data: Vec<TimedColumn>,
+    samples: usize,
+    count: u64,
+    out: Vec<u8>,
+}
+
+/// As much of one source as fits on a page.
+struct EncodedPart {
+    sections: PageSections,
+    /// The first series that did not fit.
+    end: usize,
+}
+
+impl Store {
+    /// Returns the next page of this store's own data. Stops early once `is_abandoned` returns `true`.
+    ///
+    /// # Errors
+    /// As [`Store::select`].
+    pub fn page(
+        &self,
+        request: &PageRequest,
+        is_abandoned: &dyn Fn() -> bool,
+    ) -> Result<Vec<u8>, StoreError> {
+        self.page_within(request, PAGE_BYTES, is_abandoned)
+    }
+
+    /// Returns a page of just enough series to answer a question about labels.
+    ///
+    /// # Errors
+    /// As [`Store::label_texts`].
+    pub fn page_of_labels(
+        &self,
+        request: &PageRequest,
+        question: &LabelQuestion,
+        is_abandoned: &dyn Fn() -> bool,
+    ) -> Result<Vec<u8>, StoreError> {
+        let parts = self.select_showing(question, &request.matchers, request.range)?;
+        let page = PeerPage { store: self.redis_store_id(), ..PeerPage::default() };
+        self.fill_page(page, parts, request, PAGE_BYTES, is_abandoned)
+    }
+
+    pub(crate) fn page_within(
+        &self,
+        request: &PageRequest,
+        bytes_max: usize,
+        is_abandoned: &dyn Fn() -> bool,
+    ) -> Result<Vec<u8>, StoreError> {
+        let mut page = PeerPage { store: self.redis_store_id(), ..PeerPage::default() };
+        let version = request.version.min(newest());
+
+        // If raw samples do not reach back far enough, the requester has to ask again for rollups.
+        if let PageDepth::Samples(Some(window_ms)) = request.depth {
+            match self.resolution(request.range.start_ms, window_ms) {
+                Resolution::Rolled { step_ms } => {
+                    page.coarser_ms = Some(step_ms);
+                    return Ok(page.write(version, 0, &[]));
+                }
+                Resolution::RawFrom { from_ms } => page.notes.push(format!(
+                    "samples before {} s are kept as rollups there, which cannot answer this",
+                    from_ms / 1000
+                )),
+                Resolution::Raw => {}
+            }
+        }
+
+        let parts = self.select(&request.matchers, request.range, &request.limits)?;
+        self.fill_page(page, parts, request, bytes_max, is_abandoned)
+    }
+
+    /// Puts series on a page, from where the last one ended, until it is full.
+    fn fill_page(
+        &self,
+        mut page: PeerPage,
+        parts: Vec<SelectedPart>,
+        request: &PageRequest,
+        bytes_max: usize,
+        is_abandoned: &dyn Fn() -> bool,
+    ) -> Result<Vec<u8>, StoreError> {
+        let version = request.version.min(newest());
+        let cursor = request.next.as_ref();
+        let cursor = cursor.map(|n| (u128::from_str_radix(&n.source, 16).unwrap_or(0), n));
+        let (mut body, mut count) = (Vec::new(), 0);
+
+        // Parts are sorted by source id, so those before the cursor were on earlier pages.
+        for part in parts {
+            let (id, series_count) = (part.source.id, part.len());
+            let first = match cursor {
+                Some((source, _)) if id < source => continue,
+                Some((source, next)) if id == source => {
+                    // Each page selects anew. If the count has changed, the cursor's index may point
+                    // elsewhere.
+                    if next.of != series_count {
+                        page.notes.push(CHANGED.to_owned());
+                    }
+                    next.series
+                }
+                _ => 0,
+            };
+            if is_abandoned() {
+                break;
+            }
+
+            let room = bytes_max.saturating_sub(body.len());
+            let EncodedPart { sections, end } = self.encode_part(&part, first, request, room)?;
+
+            // A series can match by its section's span and still have no samples in the range.
+            if 0 < sections.count {
+                put_source(&mut body, &part, &sections);
+                count += 1;
+            }
+            if end < series_count || bytes_max <= body.len() {
+                page.next = Some(PageCursor {
+                    source: format!("{id:032x}"),
+                    series: end,
+                    of: series_count,
+                });
+                break;
+            }
+        }
+
+        // Damage and Redis failures on this side become warnings of the requester's query.
+        page.notes.extend(self.warnings());
+        Ok(page.write(version, count, &body))
+    }
+
+    /// Encodes a part's series from `first` on, until they fill `room` bytes.
+    fn encode_part(
+        &self,
+        part: &SelectedPart,
+        first: usize,
+        request: &PageRequest,
+        room: usize,
+    ) -> Result<EncodedPart, StoreError> {
+        let rest = part.starting_at(first);
+        let (mut sections, mut end) = (PageSections::default(), part.len());
+        let mut buffers = ScanBuffers::new(&request.limits);
+        let id = part.source.id;
+
+        // A visitor can only end a scan with an error, which is filtered out again below.
+        let is_full = |sections: &PageSections| room <= sections.bytes();
+        let stop = || Err(StoreError::Visitor(String::new()));
+        let scanned = match request.depth {
+            PageDepth::Names => (0..rest.len()).try_for_each(|at| {
+                sections.add_name(id, rest.column(at));
+                if is_full(&sections) {
+                    end = first + at + 1;
+                    return stop();
+                }
+                Ok(())
+            }),
+            PageDepth::Samples(_) => {
+                self.scan_numbered(&rest, request.range, &mut buffers, &mut |at, times, values| {
+                    sections.samples(id, rest.column(at), times, values);
+                    if is_full(&sections) {
+                        end = first + at + 1;
+                        return stop();
+                    }
+                    Ok(())
+                })
+            }
+            PageDepth::Rolled(step_ms) => {
+                let visit = &mut |at, rows: &RollupSeries| {
+                    sections.add_rollups(id, step_ms, rest.column(at), rows);
+                    if is_full(&sections) {
+                        end = first + at + 1;
+                        return stop();
+                    }
+                    Ok(())
+                };
+
+                // Before version 3 the requester adds up all rows, and cannot use their tags.
+                if request.version.min(newest()) < 3 {
+                    self.scan_rolled(&rest, request.range, step_ms, &mut buffers, visit)
+                } else {
+                    self.scan_tagged(&rest, request.range, step_ms, &mut buffers, visit)
+                }
+            }
+        };
+        match scanned {
+            Ok(()) => {}
+            Err(StoreError::Visitor(_)) if end < part.len() || is_full(&sections) => {}
+            Err(why) => return Err(why),
+        }
+
+        let step_ms = if let PageDepth::Rolled(step_ms) = request.depth { step_ms } else { 0 };
+        sections.close_section(id, step_ms);
+        Ok(EncodedPart { sections, end })
+    }
+}
+
+impl PageSections {
+    /// Estimates the encoded size, including the open section.
+    fn bytes(&self) -> usize {
+        self.out.len() + self.samples * SAMPLE_BYTES + self.columns.len() * NAME_BYTES
+    }
+
+    fn add_name(&mut self, id: u128, name: Option<&Column>) {
+        self.add_column(name);
+        if SECTION_COLUMNS_MAX <= self.columns.len() {
+            self.close_section(id, 0);
+        }
+    }
+
+    fn samples(&mut self, id: u128, name: Option<&Column>, times: &[i64], values: &[f64]) {
+        // A long series is repeated in several sections, so that each block stays bounded.
+        for (times, values) in times.chunks(SAMPLES_MAX).zip(values.chunks(SAMPLES_MAX)) {
+            self.add_column(name);
+            let values = values.iter().map(|value| value.to_bits()).collect();
+            self.data.push(TimedColumn { times: times.to_vec(), values });
+            self.samples += times.len();
+            if SECTION_COLUMNS_MAX <= self.columns.len() || SAMPLES_MAX <= self.samples {
+                self.close_section(id, 0);
+            }
+        }
+    }
+
+    fn add_rollups(&mut self, id: u128, step_ms: i64, name: Option<&Column>, rows: &RollupSeries) {
+        self.add_column(name);
+
+        // The order is that of a bucket's fields, by which the receiver finds the columns.
+        for field in [&rows.min, &rows.max, &rows.sum, &rows.count, &rows.last] {
+            let (times, values) = (rows.times.clone(), field.iter().map(|v| v.to_bits()).collect());
+            self.data.push(TimedColumn { times, values });
+            self.samples += rows.times.len();
+        }
+        if !rows.steps.is_empty() {
+            let (times, values) = (rows.times.clone(), rows.steps.iter().map(|v| v.to_bits()));
+            self.data.push(TimedColumn { times, values: values.collect() });
+        }
+
+        if SECTION_COLUMNS_MAX <= self.columns.len() || SAMPLES_MAX <= self.samples {
+            self.close_section(id, step_ms);
+        }
+    }
+
+    fn add_column(&mut self, name: Option<&Column>) {
+        let Some(Column { name, labels, .. }) = name else { return };
+        let (name, labels) = (name.clone(), labels.clone());
+        self.columns.push(Column { name, labels, kind: ColumnKind::Float });
+    }
+
+    /// Encodes the open section, if it has any columns.
+    fn close_section(&mut self, source: u128, step_ms: i64) {
+        if self.columns.is_empty() {
+            return;
+        }
+        let columns = std::mem::take(&mut self.columns);
+        let schema = Schema { section: PEER_SECTION.to_owned(), columns };
+        let bytes = put_schema(&schema);
+        put_varint(&mut self.out, bytes.len() as u64);
+        self.out.extend(bytes);
+
+        // The block is read once and dropped, so it gets the fast encoding of young blocks.
+        let data = std::mem::take(&mut self.data);
+        let block = if data.is_empty() {
+            Vec::new()
+        } else {
+            let step_ms = u32::try_from(step_ms).unwrap_or(0);
+            let meta = BlockMeta { source, schema: schema.id().0, step_ms };
+            encode(
+                &meta,
+                BlockContent::OwnTimes(&data),
+                &vec![ColumnKind::Float; data.len()],
+                LEVEL_YOUNG,
+            )
+        };
+        put_varint(&mut self.out, block.len() as u64);
+        self.out.extend(block);
+        self.samples = 0;
+        self.count += 1;
+    }
+}
+
+fn put_source(out: &mut Vec<u8>, part: &SelectedPart, sections: &PageSections) {
+    out.extend(part.source.id.to_le_bytes());
+    put_varint(out, part.source_labels.0.len() as u64);
+    for (name, value) in &part.source_labels.0 {
+        put_text(out, name);
+        put_text(out, value);
+    }
+    put_varint(out, sections.count);
+    out.extend(&sections.out);
+}
+
+fn first_version() -> u8 {
+    1
+}
+
+/// The target size of a page, which it may exceed by one block.
+const PAGE_BYTES: usize = 1 << 20;
+/// The samples of one block, which takes at most 4 MiB.
+const SAMPLES_MAX: usize = 1 << 17;
+/// An estimate: a fleet's compressed samples take 1 to 6 bytes.
+const SAMPLE_BYTES: usize = 4;
+const NAME_BYTES: usize = 8;
+/// The name of every section on a page. No agent's section can have it.
+pub(crate) const PEER_SECTION: &str = "another-broker";
+const CHANGED: &str = "a host's series changed while they were read: some may be missing";
+const _: () = assert!(PAGE_BYTES + SAMPLES_MAX * 2 * 24 <= MESSAGE_BYTES_MAX);

@@ -1,0 +1,123 @@
+//! Holds the pages of other brokers as sources that live for one query.
+//!
+//! A host that moved has left rows behind. Its local source and the one made from pages become one
+//! [`crate::SelectedPart`], whose samples are merged by time. So a row that two brokers logged, because it
+//! was in flight when one of them died, counts once. The same holds for rollups ([`super::rollup_merge`]).
+
+use super::page_format::{PageCursor, PeerPage};
+use crate::TimeRange;
+use crate::block::{Block, BlockData};
+use crate::write::head::{SeriesSource, SourceOrigin};
+use crate::write::section::{HeadSection, YoungBlock};
+use crate::write::spill::BlockBytes;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// What other brokers sent for one selection.
+#[derive(Debug)]
+pub struct PeerParts {
+    origin: SourceOrigin,
+    range: TimeRange,
+    sources: Mutex<BTreeMap<u128, Arc<SeriesSource>>>,
+    bytes: Mutex<usize>,
+    /// The stores whose brokers have answered completely. Their blocks are not fetched from Redis.
+    answered: Mutex<BTreeSet<u64>>,
+}
+
+/// What a page said besides samples.
+#[derive(Debug)]
+pub struct PageSummary {
+    /// Where the next page starts; `None` after the last.
+    pub next: Option<PageCursor>,
+    /// The peer asks to be queried for rollups of this step instead.
+    pub coarser_ms: Option<i64>,
+    /// Warnings about missing data.
+    pub notes: Vec<String>,
+}
+
+impl PeerParts {
+    /// Prepares to collect samples of `range`, or rollup rows if `rolled` is set.
+    #[must_use]
+    pub fn new(range: TimeRange, rolled: bool) -> Self {
+        let origin = if rolled { SourceOrigin::PeerRollups } else { SourceOrigin::PeerSamples };
+        let (sources, bytes) = Default::default();
+        Self { origin, range, sources, bytes, answered: Mutex::default() }
+    }
+
+    /// Decodes a page and adds its series.
+    ///
+    /// # Errors
+    /// The page is damaged, or the pages together are too large.
+    pub fn take(&self, bytes: &[u8]) -> Result<PageSummary, String> {
+        let page = PeerPage::read(bytes)?;
+        let mut held = self.bytes.lock().unwrap_or_else(PoisonError::into_inner);
+        *held = held.saturating_add(bytes.len());
+        if BYTES_MAX < *held {
+            return Err(format!("more than {} MiB came from other brokers", BYTES_MAX >> 20));
+        }
+        drop(held);
+
+        let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        for sent in page.sources {
+            let new = || Arc::new(SeriesSource::from_peer(sent.id, sent.labels, self.origin));
+            let source = sources.entry(sent.id).or_insert_with(new);
+            let mut state = source.write();
+            for (schema, bytes) in sent.sections {
+                let schema = Arc::new(schema);
+                let section = state.section(schema.id().0, &schema);
+                if bytes.is_empty() {
+                    // A page of names has no times, yet the selection has to find these series.
+                    section.widen(self.range.start_ms, self.range.end_ms);
+                } else {
+                    add_block(section, bytes)?;
+                }
+            }
+        }
+
+        // Only a peer's last page shows that it has sent everything.
+        if page.next.is_none() && page.coarser_ms.is_none() {
+            self.answered.lock().unwrap_or_else(PoisonError::into_inner).extend(page.store);
+        }
+        Ok(PageSummary { next: page.next, coarser_ms: page.coarser_ms, notes: page.notes })
+    }
+
+    /// Returns how many bytes have arrived.
+    pub fn bytes(&self) -> usize {
+        *self.bytes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn answered(&self) -> BTreeSet<u64> {
+        self.answered.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn sources(&self) -> Vec<Arc<SeriesSource>> {
+        self.sources.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+    }
+}
+
+fn add_block(section: &mut HeadSection, bytes: Arc<Vec<u8>>) -> Result<(), String> {
+    // The block is decoded in full now, so that damage rejects the page instead of showing mid-scan.
+    let block = Block::open(BlockData::Memory(&bytes))?;
+    block.check()?;
+
+    // As a young block, a peer's data is read by the same code as the local head.
+    let (first_ms, last_ms) = (block.first_ms, block.last_ms);
+    section.widen(first_ms, last_ms);
+    let (number, body) = (YoungBlock::next_number(), BlockBytes::Memory(bytes));
+    section.young.push(YoungBlock {
+        number,
+        first_ms,
+        last_ms,
+        rows: 0,
+        seals_begun: 0,
+        is_sealed: true,
+        body,
+    });
+    Ok(())
+}
+
+/// The bound on the compressed pages of one selection.
+const BYTES_MAX: usize = 256 << 20;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,212 @@
+//! Merges the rollup rows of several stores. Each row is tagged with the step that it covers, so that every
+//! sample counts once.
+//!
+//! ```text
+//! tag of a row at T      it covers
+//!  60,000 / 3,600,000    (T - step, T], whole: its store has all frames of that time
+//!  1                     the sample at T, of a minute that is not known to be whole
+//!  0 (plain, untagged)   (T - the block's step, T], coverage unknown (remote-write; older versions)
+//! ```
+//!
+//! When a host moves, several stores have rows of it. A whole row replaces all finer rows of its time in
+//! other stores. Of two whole rows the one with more samples wins, and samples of equal time count once.
+//! Plain rows are added up, so there a sample that two stores have counts twice.
+
+use crate::TimeRange;
+use crate::block::{Block, GROUP_COLUMNS};
+use crate::compact::bucket::{COUNT, LAST, ROLLUP_FIELDS, RollupBucket, decode_step};
+use crate::compact::level::step_end;
+use std::collections::BTreeMap;
+
+/// The rows of one series. Add one store's rows, [`Self::fold`] them, then [`Self::join`] other stores.
+#[derive(Clone, Debug)]
+pub(crate) struct RollupMerge {
+    /// The requested step, which is also the step of plain rows.
+    asked_ms: i64,
+    /// Tagged rows, by step and time.
+    steps: BTreeMap<i64, BTreeMap<i64, RollupBucket>>,
+    plain: BTreeMap<i64, RollupBucket>,
+}
+
+impl RollupMerge {
+    pub(crate) fn new(asked_ms: i64) -> Self {
+        Self { asked_ms, steps: BTreeMap::new(), plain: BTreeMap::new() }
+    }
+
+    pub(crate) fn asked_ms(&self) -> i64 {
+        self.asked_ms
+    }
+
+    /// Returns the bucket for a tag and a time, creating it if necessary.
+    pub(crate) fn row(&mut self, step_ms: i64, time_ms: i64) -> &mut RollupBucket {
+        let (rows, time_ms) = if step_ms == 0 {
+            (&mut self.plain, step_end(time_ms, self.asked_ms))
+        } else {
+            (self.steps.entry(step_ms).or_default(), time_ms)
+        };
+        rows.entry(time_ms).or_insert(RollupBucket::EMPTY)
+    }
+
+    /// Adds a block's rows of one series, which is the `column`th of `columns`.
+    pub(crate) fn add_block(
+        &mut self,
+        block: &Block<'_>,
+        column: usize,
+        columns: usize,
+        bounds: TimeRange,
+    ) -> Result<(), String> {
+        let (times, valid) = (block.times()?, block.validity()?);
+
+        // A page has a column of tags after each series' fields. A stored block has one for all series.
+        let own = columns * (ROLLUP_FIELDS + 1);
+        let (stride, steps) = match block.columns {
+            all if all == own => {
+                (ROLLUP_FIELDS + 1, Some(column * (ROLLUP_FIELDS + 1) + ROLLUP_FIELDS))
+            }
+            all => (
+                ROLLUP_FIELDS,
+                (all == columns * ROLLUP_FIELDS + 1).then_some(columns * ROLLUP_FIELDS),
+            ),
+        };
+
+        let mut tags = BTreeMap::new();
+        let read = |column: usize, each: &mut dyn FnMut(i64, f64)| {
+            let group = block.group(column / GROUP_COLUMNS)?;
+            block.column(&group, column, &times, &valid, &mut |time, raw| {
+                if bounds.contains(time) {
+                    each(time, f64::from_bits(raw));
+                }
+            })
+        };
+
+        // The tags come first, since they decide which bucket a value goes to.
+        if let Some(steps) = steps {
+            read(steps, &mut |time, step| {
+                tags.insert(time, decode_step(step));
+            })?;
+        }
+        for field in 0..ROLLUP_FIELDS {
+            read(column * stride + field, &mut |time, value| {
+                self.row(tags.get(&time).copied().unwrap_or(0), time).merge(time, field, value);
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Adds one store's finer rows to its whole rows of the same time. They come from another section, so
+    /// they are not duplicates.
+    pub(crate) fn fold(&mut self) {
+        // Steps ascend, so a sample that joins a whole minute moves on with it into a whole hour.
+        let steps: Vec<i64> = self.steps.keys().copied().collect();
+        for (at, fine) in steps.iter().enumerate() {
+            let Some(mut rows) = self.steps.remove(fine) else { continue };
+            let coarser = steps.get(at + 1..).unwrap_or(&[]);
+            rows.retain(|&time, row| {
+                let whole = coarser.iter().find(|step| {
+                    let rows = self.steps.get(step);
+                    rows.is_some_and(|rows| rows.contains_key(&step_end(time, **step)))
+                });
+                if let Some(step) = whole {
+                    self.row(*step, step_end(time, *step)).absorb(time, row);
+                }
+                whole.is_none()
+            });
+            self.steps.insert(*fine, rows);
+        }
+    }
+
+    /// Merges in another store's rows of the same series. Both sides must be folded.
+    pub(crate) fn join(&mut self, other: Self) {
+        // Tagged rows of the same step and time are duplicates, so one is chosen instead of adding them.
+        for (step, rows) in other.steps {
+            let own = self.steps.entry(step).or_default();
+            for (time, row) in rows {
+                let known = own.entry(time).or_insert(row);
+                if known.fields[COUNT] < row.fields[COUNT] {
+                    *known = row;
+                }
+            }
+        }
+
+        // A whole row already contains the samples of the other store's finer rows.
+        let steps: Vec<i64> = self.steps.keys().copied().collect();
+        for (at, fine) in steps.iter().enumerate() {
+            let Some(mut rows) = self.steps.remove(fine) else { continue };
+            let coarser = steps.get(at + 1..).unwrap_or(&[]);
+            let coarser: Vec<_> =
+                coarser.iter().filter_map(|step| Some((*step, self.steps.get(step)?))).collect();
+            rows.retain(|&time, _| {
+                !coarser.iter().any(|(step, rows)| rows.contains_key(&step_end(time, *step)))
+            });
+            self.steps.insert(*fine, rows);
+        }
+        add_rows(&mut self.plain, &other.plain, self.asked_ms);
+    }
+
+    /// Returns the time of the last row.
+    pub(crate) fn last_ms(&self) -> Option<i64> {
+        let rows = self.steps.values().chain([&self.plain]);
+        rows.filter_map(|rows| rows.last_key_value().map(|(time, _)| *time)).max()
+    }
+
+    /// Returns everything as rows of the requested step.
+    pub(crate) fn requested_rows(&self) -> BTreeMap<i64, RollupBucket> {
+        let mut out: BTreeMap<i64, RollupBucket> = BTreeMap::new();
+        for rows in self.steps.values() {
+            for (&time, row) in rows {
+                let end = step_end(time, self.asked_ms);
+                out.entry(end).or_insert(RollupBucket::EMPTY).absorb(time, row);
+            }
+        }
+        add_rows(&mut out, &self.plain, self.asked_ms);
+        out
+    }
+
+    /// Returns the rows with their tags, for a broker that will merge them with others.
+    pub(crate) fn tagged_rows(&self) -> BTreeMap<i64, (i64, RollupBucket)> {
+        let mut out: BTreeMap<i64, (i64, RollupBucket)> = BTreeMap::new();
+        let plain = self.plain.iter().map(|row| (0, row));
+        let steps = self.steps.iter().flat_map(|(step, rows)| rows.iter().map(|row| (*step, row)));
+
+        for (step, (&time, row)) in steps.chain(plain) {
+            match out.get_mut(&time) {
+                // There is room for one row per time, and no tag describes the sum of two.
+                Some(known) => {
+                    known.0 = 0;
+                    known.1.absorb(time, row);
+                }
+                None => {
+                    out.insert(time, (step, *row));
+                }
+            }
+        }
+        out
+    }
+}
+
+/// Adds up plain rows.
+fn add_rows(
+    rows: &mut BTreeMap<i64, RollupBucket>,
+    sent: &BTreeMap<i64, RollupBucket>,
+    step_ms: i64,
+) {
+    let mut added = Vec::with_capacity(sent.len());
+    for (&time, bucket) in sent {
+        let Some(known) = rows.get(&time) else {
+            added.push((time, *bucket));
+            continue;
+        };
+
+        // Plain rows do not record when their last sample was. The store that has the next row too is taken
+        // to have the later one.
+        let (mut both, next) = (*known, time.saturating_add(step_ms));
+        let goes_on = !rows.contains_key(&next) && sent.contains_key(&next);
+        for (field, value) in bucket.fields.iter().enumerate() {
+            if field != LAST || goes_on {
+                both.merge(time, field, *value);
+            }
+        }
+        added.push((time, both));
+    }
+    rows.extend(added);
+}

@@ -1,0 +1,432 @@
+//! Reads rollup rows, for queries that reach back further than the raw samples.
+//!
+//! The whole range is returned at one level, so that a window never mixes levels. What is not rolled up yet
+//! is rolled up while it is read: minutes into hours, raw samples into either. Rows of several stores are
+//! merged by [`super::rollup_merge`].
+
+use super::finder::SeriesLocation;
+use super::rollup_merge::RollupMerge;
+use super::scan::SampleSink;
+use super::scan_buffers::ScanBuffers;
+use super::selected_part::SelectedPart;
+use crate::block::{Block, BlockData};
+use crate::compact::bucket::{RollupBucket, encode_step};
+use crate::compact::level::{HOURS, MINUTES, MergedWindows, RollupLevel, step_end};
+use crate::redis::ArchiveListing;
+use crate::write::head::{SeriesSource, SourceOrigin};
+use crate::write::section::HeadSection;
+use crate::{Store, StoreError, TimeRange};
+use std::collections::BTreeMap;
+
+/// The rollup rows of one series. Each covers the step that ends at its time.
+#[derive(Clone, Debug, Default)]
+pub struct RollupSeries {
+    /// Ends of steps, ms, ascending.
+    pub times: Vec<i64>,
+    /// Each step's smallest value; NaN if it has only a stale marker.
+    pub min: Vec<f64>,
+    /// Each step's largest value.
+    pub max: Vec<f64>,
+    /// The sum of each step's values.
+    pub sum: Vec<f64>,
+    /// The number of each step's values.
+    pub count: Vec<f64>,
+    /// Each step's last value, which may be a stale marker.
+    pub last: Vec<f64>,
+    /// For merging with other stores: how many ms each row covers completely, or 0 if that is unknown.
+    /// Empty if all rows have the requested step.
+    pub steps: Vec<f64>,
+}
+
+/// The level that answers a query's windows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Resolution {
+    /// Raw samples reach back far enough, or nothing reaches further back than they.
+    Raw,
+    /// Rollups of this step.
+    Rolled {
+        /// Their step, ms.
+        step_ms: i64,
+    },
+    /// Rollups reach further back, but their steps do not divide the window: raw samples, which are
+    /// whole from this time on.
+    RawFrom {
+        /// The start of complete raw samples.
+        from_ms: i64,
+    },
+}
+
+/// The stored rows of one series that are wanted from one rollup level.
+#[derive(Clone, Copy)]
+struct LevelScan<'a> {
+    part: &'a SelectedPart,
+    location: &'a SeriesLocation,
+    level: RollupLevel,
+    bounds: TimeRange,
+}
+
+impl Store {
+    /// Returns the finest level that is complete from `start_ms` on and can answer windows of `range_ms`.
+    /// If none is complete, it returns the usable one that reaches furthest back.
+    #[must_use]
+    pub fn resolution(&self, start_ms: i64, range_ms: i64) -> Resolution {
+        let horizon = self.shared.horizon();
+        let archived = self.shared.archive.get().map_or(i64::MAX, |archive| archive.raw_from_ms());
+        if horizon.raw_ms.min(archived) <= start_ms {
+            return Resolution::Raw;
+        }
+
+        // Rows cannot be split, so a level answers only windows that are a multiple of its step.
+        let minute = i64::from(MINUTES.step_ms);
+        let hour = i64::from(HOURS.step_ms);
+        let divides = |step: i64| step <= range_ms && range_ms % step == 0;
+        let rolled = |level| self.shared.rolled_ms(level) != i64::MIN;
+        let minutes = rolled(MINUTES) && divides(minute);
+        let hours = rolled(HOURS) && divides(hour) && horizon.minutes_ms != i64::MIN;
+
+        // Incomplete minutes are still the best choice if hours cannot answer.
+        if minutes && (horizon.minutes_ms <= start_ms || !hours) {
+            return Resolution::Rolled { step_ms: minute };
+        }
+        if hours {
+            return Resolution::Rolled { step_ms: hour };
+        }
+        Resolution::RawFrom { from_ms: horizon.raw_ms }
+    }
+
+    /// Calls `visit` with each series of `part` that has rows in `range`: its number and rows.
+    ///
+    /// # Errors
+    /// What `visit` returned, a limit, or bytes that could not be read.
+    pub fn scan_rolled(
+        &self,
+        part: &SelectedPart,
+        range: TimeRange,
+        step_ms: i64,
+        buffers: &mut ScanBuffers,
+        visit: &mut dyn FnMut(usize, &RollupSeries) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        self.scan_merged(part, range, step_ms, buffers, &mut |series, merged| {
+            let rolled =
+                RollupSeries::of(merged.requested_rows().iter().map(|(time, row)| (*time, *row)));
+            if rolled.times.is_empty() {
+                Ok(0)
+            } else {
+                visit(series, &rolled).map(|()| rolled.times.len())
+            }
+        })
+    }
+
+    /// Scans like [`Self::scan_rolled`], but keeps the rows apart and tagged, for another broker to merge.
+    pub(crate) fn scan_tagged(
+        &self,
+        part: &SelectedPart,
+        range: TimeRange,
+        step_ms: i64,
+        buffers: &mut ScanBuffers,
+        visit: &mut dyn FnMut(usize, &RollupSeries) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        self.scan_merged(part, range, step_ms, buffers, &mut |series, merged| {
+            let parts = merged.tagged_rows();
+            let mut rolled = RollupSeries::of(parts.iter().map(|(time, (_, row))| (*time, *row)));
+
+            // Empty buckets were dropped above, so their tags are dropped too to keep the columns aligned.
+            let filled = parts.values().filter(|(_, row)| row.is_some());
+            rolled.steps = filled.map(|(step, _)| encode_step(*step)).collect();
+
+            if rolled.times.is_empty() {
+                Ok(0)
+            } else {
+                visit(series, &rolled).map(|()| rolled.times.len())
+            }
+        })
+    }
+
+    /// Calls `visit` with each series' merged rows. It returns how many count against the sample limit.
+    fn scan_merged(
+        &self,
+        part: &SelectedPart,
+        range: TimeRange,
+        step_ms: i64,
+        buffers: &mut ScanBuffers,
+        visit: &mut dyn FnMut(usize, &RollupMerge) -> Result<usize, StoreError>,
+    ) -> Result<(), StoreError> {
+        for (series, location) in part.locations.iter().enumerate() {
+            let mut merged = match part.source.origin {
+                SourceOrigin::Local => self.rolled_rows(part, location, range, step_ms, buffers)?,
+                SourceOrigin::PeerSamples | SourceOrigin::PeerRollups => RollupMerge::new(step_ms),
+            };
+            self.add_peer_rows(part, location, range, step_ms, &mut merged);
+
+            let rows = visit(series, &merged)?;
+            buffers.count_samples(rows)?;
+        }
+        Ok(())
+    }
+
+    /// Collects one series' rows from this store and from Redis.
+    fn rolled_rows(
+        &self,
+        part: &SelectedPart,
+        location: &SeriesLocation,
+        range: TimeRange,
+        step_ms: i64,
+        buffers: &mut ScanBuffers,
+    ) -> Result<RollupMerge, StoreError> {
+        let (mut own, mut others) = (RollupMerge::new(step_ms), Vec::new());
+        let mut from_ms = range.start_ms;
+        let coarse = step_ms == i64::from(HOURS.step_ms);
+        for level in [HOURS, MINUTES] {
+            if level == HOURS && !coarse {
+                continue;
+            }
+
+            // This level answers as far as it is rolled up, and the next finer one continues from there.
+            let to_ms = range.end_ms.min(self.shared.rolled_ms(level));
+            if to_ms < from_ms {
+                continue;
+            }
+            let scan = LevelScan { part, location, level, bounds: TimeRange::new(from_ms, to_ms) };
+            self.add_level_rows(scan, &mut own, &mut others)?;
+            from_ms = to_ms.saturating_add(1);
+        }
+
+        // The newest samples are in no rollup yet.
+        if from_ms <= range.end_ms {
+            buffers.gathered.resize_with(1, Vec::new);
+            buffers.gathered.iter_mut().for_each(Vec::clear);
+            let tail = TimeRange { start_ms: from_ms, end_ms: range.end_ms };
+            self.gather_local(part, std::slice::from_ref(location), tail, buffers)?;
+            if buffers.finish_series(0)? {
+                let samples = buffers.times.iter().copied().zip(buffers.values.iter().copied());
+                add_samples(&part.source, location, step_ms, samples, &mut own);
+            }
+        }
+
+        own.fold();
+        for mut other in others {
+            other.fold();
+            own.join(other);
+        }
+        Ok(own)
+    }
+
+    /// Adds a level's stored rows: this store's to `own`, and to `others` one entry for each store whose
+    /// rows were adopted or are in Redis.
+    fn add_level_rows(
+        &self,
+        scan: LevelScan<'_>,
+        own: &mut RollupMerge,
+        others: &mut Vec<RollupMerge>,
+    ) -> Result<(), StoreError> {
+        let LevelScan { part, location, level, bounds } = scan;
+        let mut windows = MergedWindows::default();
+        let mut adopted: BTreeMap<u64, (MergedWindows, RollupMerge)> = BTreeMap::new();
+
+        let segments = self.shared.segments();
+        let overlapping = segments.iter().filter(|segment| {
+            let overlaps = bounds.overlaps(segment.first_ms, segment.last_ms);
+            segment.step_ms == level.step_ms && overlaps
+        });
+
+        // If late rows had a window rolled up again, only the newest file counts.
+        let mut overlapping: Vec<_> = overlapping.collect();
+        overlapping.sort_by_key(|segment| std::cmp::Reverse(segment.number));
+        for segment in overlapping {
+            let Some(loaded) = self.open_segment(segment) else { continue };
+
+            // Adopted rows may duplicate this store's, so they are collected apart and joined later.
+            let (windows, rows) = if segment.origin == 0 {
+                (&mut windows, &mut *own)
+            } else {
+                let new = || (MergedWindows::default(), RollupMerge::new(own.asked_ms()));
+                let (windows, rows) = adopted.entry(segment.origin).or_insert_with(new);
+                (windows, rows)
+            };
+
+            for &(schema, column) in &location.sections {
+                let columns = columns_of(&part.source, schema);
+                for entry in loaded.blocks(part.source.id, schema, bounds) {
+                    if !windows.insert(schema, level.window_start(entry.first_ms)) {
+                        continue;
+                    }
+                    let data = BlockData::File(&loaded.file, entry.offset, entry.length);
+                    let read = Block::open(data)
+                        .and_then(|block| rows.add_block(&block, column, columns, bounds));
+                    if let Err(why) = read {
+                        self.report_corrupt(&segment.path, entry.offset, &why);
+                    }
+                }
+            }
+        }
+        others.extend(adopted.into_values().map(|(_, rows)| rows));
+
+        let Some(archived) = self.list_archived(part, bounds) else { return Ok(()) };
+        for (store, archived) in archived.by_store() {
+            // This store's own blocks share `windows` with its segments, so that no window is added twice.
+            if self.is_ours(store) {
+                self.add_archived_rows(scan, &archived, &mut windows, own)?;
+                continue;
+            }
+            let mut theirs = RollupMerge::new(own.asked_ms());
+            let windows = &mut MergedWindows::default();
+            self.add_archived_rows(scan, &archived, windows, &mut theirs)?;
+
+            // What that store never got to roll up is in Redis as raw samples.
+            let from_ms = theirs.last_ms().map_or(bounds.start_ms, |last| last + 1);
+            let tail = TimeRange::new(from_ms, bounds.end_ms);
+            self.add_archived_samples(part, location, &archived, tail, &mut theirs)?;
+            others.push(theirs);
+        }
+        Ok(())
+    }
+
+    /// Adds one store's rollup rows from Redis, skipping windows that were read already.
+    fn add_archived_rows(
+        &self,
+        scan: LevelScan<'_>,
+        archived: &ArchiveListing,
+        windows: &mut MergedWindows,
+        merged: &mut RollupMerge,
+    ) -> Result<(), StoreError> {
+        let LevelScan { part, location, level, bounds } = scan;
+        let wanted = |schema| location.sections.iter().any(|section| section.0 == schema);
+        let ranges = |step| if step == level.step_ms { bounds } else { TimeRange::EMPTY };
+
+        let source = &part.source;
+        self.visit_archived(source.id, archived, &wanted, &ranges, &mut |schema, bytes, bounds| {
+            let columns = columns_of(source, schema);
+            let occurrence = location.sections.iter().find(|section| section.0 == schema);
+            let read = Block::open(BlockData::Memory(bytes)).and_then(|block| {
+                let Some(&(_, column)) = occurrence else { return Ok(()) };
+                let is_new = windows.insert(schema, level.window_start(block.first_ms));
+                if is_new { merged.add_block(&block, column, columns, bounds) } else { Ok(()) }
+            });
+            if let Err(why) = read {
+                self.report_corrupt(std::path::Path::new("a block in Redis"), 0, &why);
+            }
+            Ok(())
+        })
+    }
+
+    /// Adds one store's raw samples from Redis.
+    fn add_archived_samples(
+        &self,
+        part: &SelectedPart,
+        location: &SeriesLocation,
+        archived: &ArchiveListing,
+        bounds: TimeRange,
+        merged: &mut RollupMerge,
+    ) -> Result<(), StoreError> {
+        let mut gathered = vec![Vec::new()];
+        let raw = |step| if step == 0 { bounds } else { TimeRange::EMPTY };
+        let sink = SampleSink { out: &mut gathered, room: ARCHIVED_SAMPLES_MAX };
+        self.gather_archived(&part.source, std::slice::from_ref(location), archived, &raw, sink)?;
+
+        // Blocks may overlap. The map leaves one sample for each time.
+        let samples: BTreeMap<i64, f64> =
+            gathered.into_iter().flatten().map(|sample| (sample.time_ms, sample.value)).collect();
+        let step_ms = if is_remote(&part.source, location) { 0 } else { 1 };
+        for (time, value) in samples {
+            merged.row(step_ms, time).add(time, value);
+        }
+        Ok(())
+    }
+
+    /// Merges in the rollup rows that peers sent for one series.
+    pub(crate) fn add_peer_rows(
+        &self,
+        part: &SelectedPart,
+        location: &SeriesLocation,
+        range: TimeRange,
+        step_ms: i64,
+        merged: &mut RollupMerge,
+    ) {
+        for source in
+            part.peer_sources().filter(|source| source.origin == SourceOrigin::PeerRollups)
+        {
+            let state = source.read();
+            for &(schema, column) in &location.sections {
+                let Some(section) = state.sections.get(&schema) else { continue };
+                let columns = section.schema.columns.len();
+
+                // A broker sends a series in one block, so each block is joined as a store of its own.
+                for young in &section.young {
+                    let mut sent = RollupMerge::new(step_ms);
+                    let read = Block::open(young.body.data())
+                        .and_then(|block| sent.add_block(&block, column, columns, range));
+                    if let Err(why) = read {
+                        self.note(format!("rollups of another broker cannot be read: {why}"));
+                    }
+                    merged.join(sent);
+                }
+            }
+        }
+    }
+}
+
+impl RollupSeries {
+    fn of(rows: impl Iterator<Item = (i64, RollupBucket)>) -> Self {
+        let mut rolled = Self::default();
+        for (time, bucket) in rows.filter(|(_, bucket)| bucket.is_some()) {
+            rolled.times.push(time);
+            let [min, max, sum, count, last] = bucket.fields;
+            rolled.min.push(min);
+            rolled.max.push(max);
+            rolled.sum.push(sum);
+            rolled.count.push(count);
+            rolled.last.push(last);
+        }
+        rolled
+    }
+}
+
+/// Rolls up the samples of whole steps, and keeps the others individually.
+fn add_samples(
+    source: &SeriesSource,
+    location: &SeriesLocation,
+    step_ms: i64,
+    samples: impl Iterator<Item = (i64, f64)>,
+    merged: &mut RollupMerge,
+) {
+    let remote = is_remote(source, location);
+    let coverage = source.read().coverage.clone();
+    let minute = i64::from(MINUTES.step_ms);
+    let steps = [step_ms, minute];
+
+    // Samples ascend, so coverage is looked up once per step.
+    let (mut decided_through_ms, mut whole_step) = (i64::MIN, None);
+    for (time, value) in samples {
+        if remote {
+            merged.row(0, time).add(time, value);
+            continue;
+        }
+        if decided_through_ms < time {
+            let whole = |step: &i64| coverage.is_whole(step_end(time, *step), *step);
+            whole_step = steps.into_iter().find(whole);
+            decided_through_ms = step_end(time, whole_step.unwrap_or(minute));
+        }
+        match whole_step {
+            Some(step) => merged.row(step, step_end(time, step)).add(time, value),
+            None => merged.row(1, time).add(time, value),
+        }
+    }
+}
+
+/// Returns whether a series came by remote-write, and so has no sequence numbers.
+fn is_remote(source: &SeriesSource, location: &SeriesLocation) -> bool {
+    let state = source.read();
+    location.sections.iter().all(|(schema, _)| {
+        let resting = || state.resting.get(schema).is_some_and(|section| section.is_remote);
+        state.sections.get(schema).map_or_else(resting, HeadSection::is_remote)
+    })
+}
+
+fn columns_of(source: &SeriesSource, schema: u64) -> usize {
+    let state = source.read();
+    let resting = || state.resting.get(&schema).map_or(0, |section| section.columns as usize);
+    state.sections.get(&schema).map_or_else(resting, |section| section.schema.columns.len())
+}
+
+/// The bound for one series: enough for a sample every millisecond for an hour or two.
+const ARCHIVED_SAMPLES_MAX: usize = 1 << 24;

@@ -1,0 +1,372 @@
+//! Reads the samples of selected series from the head, the segments and Redis, and merges them by time.
+
+use super::block_cache::{BlockCache, BlockLocation, GroupKey};
+use super::finder::SeriesLocation;
+use super::handle::SegmentSlice;
+use super::scan_buffers::ScanBuffers;
+use super::selected_part::SelectedPart;
+use crate::block::{Block, BlockData, DecodedGroup, GROUP_COLUMNS, Sample, TimedColumn};
+use crate::compact::bucket::{LAST, ROLLUP_FIELDS};
+use crate::redis::ArchiveListing;
+use crate::write::head::{SeriesSource, SourceOrigin};
+use crate::write::section::YoungBlock;
+use crate::{Store, StoreError, TimeRange};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use strobe_wire::schema::{ColumnKind, Labels, Schema};
+
+/// A column to read, and the index of the series buffer that receives its samples.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WantedColumn {
+    pub(super) column: usize,
+    pub(super) series: usize,
+}
+
+/// One buffer for each series, and how many samples they may hold together.
+pub(crate) struct SampleSink<'a> {
+    pub(crate) out: &'a mut [Vec<Sample>],
+    pub(crate) room: usize,
+}
+
+/// A block that is opened only when one of its groups is missing from the cache.
+struct LazyBlock<'a> {
+    data: BlockData<'a>,
+    location: BlockLocation,
+    open: Option<Block<'a>>,
+}
+
+impl Store {
+    /// Calls `visit` with each series of `part` that has samples in `range`: its labels, times
+    /// ascending without repeats, and values.
+    ///
+    /// # Errors
+    /// What `visit` returned, a limit, or bytes that could not be read.
+    #[expect(clippy::type_complexity, reason = "a visitor: read once, here")]
+    pub fn scan(
+        &self,
+        part: &SelectedPart,
+        range: TimeRange,
+        buffers: &mut ScanBuffers,
+        visit: &mut dyn FnMut(&Labels, &[i64], &[f64]) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        self.scan_numbered(part, range, buffers, &mut |series, times, values| {
+            visit(&part.labels(series), times, values)
+        })
+    }
+
+    /// As [`Store::scan`], with a series' number in its part instead of its labels.
+    ///
+    /// # Errors
+    /// As [`Store::scan`].
+    #[expect(clippy::type_complexity, reason = "a visitor: read once, here")]
+    pub fn scan_numbered(
+        &self,
+        part: &SelectedPart,
+        range: TimeRange,
+        buffers: &mut ScanBuffers,
+        visit: &mut dyn FnMut(usize, &[i64], &[f64]) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let mut start = 0;
+
+        // Over a short range many series are read at once, so that a block is opened once for all its
+        // groups. Over a long one that would hold too many samples.
+        let is_short = range.end_ms.saturating_sub(range.start_ms) <= SHORT_MS;
+        let at_once = if is_short { SHORT_BATCH_SERIES } else { GROUP_COLUMNS };
+
+        for locations in part.locations.chunk_by(|a, b| is_short || a.shares_group_with(b)) {
+            for locations in locations.chunks(at_once) {
+                buffers.gathered.resize_with(at_once, Vec::new);
+                buffers.gathered.iter_mut().for_each(Vec::clear);
+                self.gather(part, locations, range, buffers)?;
+
+                for series in 0..locations.len() {
+                    if buffers.finish_series(series)? {
+                        visit(start + series, &buffers.times, &buffers.values)?;
+                    }
+                }
+                start += locations.len();
+            }
+        }
+        Ok(())
+    }
+
+    /// Fills `scratch.gathered` with local and peer samples of a few series. They may be unsorted.
+    pub(crate) fn gather(
+        &self,
+        part: &SelectedPart,
+        locations: &[SeriesLocation],
+        range: TimeRange,
+        buffers: &mut ScanBuffers,
+    ) -> Result<(), StoreError> {
+        // Local samples are gathered first, so they win where a peer has a sample of the same time.
+        if part.source.origin == SourceOrigin::Local {
+            self.gather_local(part, locations, range, buffers)?;
+        }
+
+        for source in
+            part.peer_sources().filter(|source| source.origin == SourceOrigin::PeerSamples)
+        {
+            self.gather_peer(source, locations, range, buffers)?;
+        }
+        Ok(())
+    }
+
+    fn gather_peer(
+        &self,
+        source: &SeriesSource,
+        locations: &[SeriesLocation],
+        range: TimeRange,
+        buffers: &mut ScanBuffers,
+    ) -> Result<(), StoreError> {
+        let wanted = by_schema(locations);
+        let read =
+            gather_memory(source, locations, &wanted, range, buffers, &self.shared.block_cache);
+
+        if let Err(why) = read {
+            self.note(format!("samples of another broker cannot be read: {why}"));
+        }
+        buffers.check_room(buffers.gathered.iter().map(Vec::len).sum())
+    }
+
+    /// Fills `scratch.gathered` from the head, the segments and Redis. The samples may be unsorted.
+    pub(crate) fn gather_local(
+        &self,
+        part: &SelectedPart,
+        locations: &[SeriesLocation],
+        bounds: TimeRange,
+        buffers: &mut ScanBuffers,
+    ) -> Result<(), StoreError> {
+        let source = &*part.source;
+        let by_schema = by_schema(locations);
+
+        // The head is read before the segments: rows that are sealed in between are seen twice, never
+        // missed.
+        let mut schemas = gather_memory(
+            source,
+            locations,
+            &by_schema,
+            bounds,
+            buffers,
+            &self.shared.block_cache,
+        )?;
+
+        // Resting sections are not in the head, but decoding needs the kinds of their columns.
+        for &schema in by_schema.keys() {
+            if !schemas.contains_key(&schema) {
+                schemas.extend(self.shared.schemas.get(schema).map(|resting| (schema, resting)));
+            }
+        }
+
+        // Redis may still have raw samples where only rollups are left here, which lowers the floors.
+        let archived = self.list_archived(part, bounds);
+        let floors = self.floors(archived.as_deref());
+        for SegmentSlice { segment, bounds } in self.segments_for(bounds, floors) {
+            let Some(loaded) = self.open_segment(&segment) else { continue };
+            for (&schema, wanted) in &by_schema {
+                for entry in loaded.blocks(source.id, schema, bounds) {
+                    let data = BlockData::File(&loaded.file, entry.offset, entry.length);
+                    let mut block =
+                        LazyBlock::new(data, BlockLocation::Segment(segment.number, entry.offset));
+                    let mut load_group = |group| block.group(group, &self.shared.block_cache);
+                    let (definition, out) = (schemas.get(&schema), &mut buffers.gathered);
+                    let read = push_block(
+                        segment.step_ms,
+                        definition,
+                        wanted,
+                        bounds,
+                        out,
+                        &mut load_group,
+                    );
+                    // One damaged block gives a warning, and does not fail the query.
+                    if let Err(why) = read {
+                        self.report_corrupt(&segment.path, entry.offset, &why);
+                    }
+                }
+                let held = buffers.gathered.iter().map(Vec::len).sum();
+                buffers.check_room(held)?;
+            }
+        }
+
+        let Some(archived) = archived else { return Ok(()) };
+        let range_of_step = |step| floors.clip(step, bounds);
+        let room = buffers.room();
+        self.gather_archived(
+            source,
+            locations,
+            &archived,
+            &range_of_step,
+            SampleSink { out: &mut buffers.gathered, room },
+        )
+    }
+
+    /// Gathers samples from Redis. `range_of_step` gives the range that blocks of each step answer.
+    pub(crate) fn gather_archived(
+        &self,
+        source: &SeriesSource,
+        locations: &[SeriesLocation],
+        archived: &ArchiveListing,
+        range_of_step: &dyn Fn(u32) -> TimeRange,
+        SampleSink { out, room }: SampleSink<'_>,
+    ) -> Result<(), StoreError> {
+        let by_schema = by_schema(locations);
+        let wanted = |schema| by_schema.contains_key(&schema);
+        self.visit_archived(
+            source.id,
+            archived,
+            &wanted,
+            range_of_step,
+            &mut |schema, bytes, bounds| {
+                let wanted = by_schema.get(&schema).map_or(&[][..], Vec::as_slice);
+                let definition = self.shared.schema_of(source, schema);
+                let read = Block::open(BlockData::Memory(bytes)).and_then(|block| {
+                    // Checksums show that a block is intact, but not that Redis had it under the right key.
+                    if (block.meta.source, block.meta.schema) != (source.id, schema) {
+                        return Err("it belongs to another host or section".to_owned());
+                    }
+
+                    // The block cache is keyed by local places. Blocks from Redis have a cache of their
+                    // own.
+                    let mut load_group = |group| block.decode_group(group).map(Arc::new);
+                    push_block(
+                        block.meta.step_ms,
+                        definition.as_ref(),
+                        wanted,
+                        bounds,
+                        out,
+                        &mut load_group,
+                    )
+                });
+                if let Err(why) = read {
+                    self.report_corrupt(std::path::Path::new("a block in Redis"), 0, &why);
+                }
+
+                // Checked after each block, so that a query that is too large stops fetching early.
+                let held: usize = out.iter().map(Vec::len).sum();
+                let max = u64::try_from(room).unwrap_or(u64::MAX);
+                if room < held { Err(StoreError::SamplesMax { max }) } else { Ok(()) }
+            },
+        )
+    }
+}
+
+impl<'a> LazyBlock<'a> {
+    fn new(data: BlockData<'a>, location: BlockLocation) -> Self {
+        Self { data, location, open: None }
+    }
+
+    fn group(&mut self, group: usize, cache: &BlockCache) -> Result<Arc<DecodedGroup>, String> {
+        cache.find_or_read(GroupKey { block: self.location, group }, || {
+            let block = match self.open.take() {
+                Some(block) => block,
+                None => Block::open(self.data)?,
+            };
+            self.open.insert(block).decode_group(group)
+        })
+    }
+}
+
+/// Groups the columns to read by schema.
+pub(crate) fn by_schema(locations: &[SeriesLocation]) -> BTreeMap<u64, Vec<WantedColumn>> {
+    let mut by_schema: BTreeMap<u64, Vec<WantedColumn>> = BTreeMap::new();
+    for (series, location) in locations.iter().enumerate() {
+        for &(schema, column) in &location.sections {
+            by_schema.entry(schema).or_default().push(WantedColumn { column, series });
+        }
+    }
+    by_schema
+}
+
+/// Gathers the samples that are in the head, and returns the schemas of its sections.
+pub(crate) fn gather_memory(
+    source: &SeriesSource,
+    locations: &[SeriesLocation],
+    by_schema: &BTreeMap<u64, Vec<WantedColumn>>,
+    bounds: TimeRange,
+    buffers: &mut ScanBuffers,
+    cache: &BlockCache,
+) -> Result<BTreeMap<u64, Arc<Schema>>, StoreError> {
+    let mut young = Vec::new();
+    let mut schemas = BTreeMap::new();
+
+    // Young blocks, plain rows and staged samples are all taken under one lock, since the writer moves
+    // samples from one form to the next.
+    let state = source.read();
+    for (&schema, wanted) in by_schema {
+        let Some(section) = state.sections.get(&schema) else { continue };
+        let within = |y: &&YoungBlock| bounds.overlaps(y.first_ms, y.last_ms);
+        let within = section.young.iter().filter(within);
+        young.extend(within.map(|young| (schema, young.number, young.body.clone())));
+        schemas.insert(schema, Arc::clone(&section.schema));
+        for &WantedColumn { column, series } in wanted {
+            let kind = kind_of(&section.schema, column);
+            let rows = section.rows.column(column, bounds);
+            if let Some(samples) = buffers.gathered.get_mut(series) {
+                samples.extend(
+                    rows.map(|raw| Sample { time_ms: raw.time_ms, value: kind.value(raw.value) }),
+                );
+            }
+        }
+    }
+
+    for (location, samples) in locations.iter().zip(&mut buffers.gathered) {
+        if let Some(remote) = state.remote.column(location.name(), location.labels()) {
+            push_remote(remote, bounds, samples);
+        }
+    }
+
+    // Young blocks may have to be read from the disk, which must not block the writer.
+    drop(state);
+    for (schema, number, body) in young {
+        let wanted = by_schema.get(&schema).map_or(&[][..], Vec::as_slice);
+        let mut block = LazyBlock::new(body.data(), BlockLocation::Young(number));
+        let mut load_group = |group| block.group(group, cache);
+        push_block(0, schemas.get(&schema), wanted, bounds, &mut buffers.gathered, &mut load_group)
+            .map_err(|why| StoreError::Corrupt { path: "young".into(), offset: 0, why })?;
+    }
+    Ok(schemas)
+}
+
+/// Appends a block's samples of the wanted columns. `load_group` returns its groups by index.
+fn push_block(
+    step_ms: u32,
+    schema: Option<&Arc<Schema>>,
+    wanted: &[WantedColumn],
+    bounds: TimeRange,
+    out: &mut [Vec<Sample>],
+    load_group: &mut dyn FnMut(usize) -> Result<Arc<DecodedGroup>, String>,
+) -> Result<(), String> {
+    let Some(schema) = schema else { return Ok(()) };
+    let is_rollup = step_ms != 0;
+    let mut group: Option<(usize, Arc<DecodedGroup>)> = None;
+
+    for &WantedColumn { column, series } in wanted {
+        // A rollup stands in for raw samples with the last value of each step.
+        let kind = if is_rollup { ColumnKind::Float } else { kind_of(schema, column) };
+        let column = if is_rollup { column * ROLLUP_FIELDS + LAST } else { column };
+
+        // Neighbouring columns are usually in one group, so the last group is kept at hand.
+        let index = column / GROUP_COLUMNS;
+        if group.as_ref().is_none_or(|(held, _)| *held != index) {
+            group = Some((index, load_group(index)?));
+        }
+        let (Some((_, group)), Some(samples)) = (&group, out.get_mut(series)) else { continue };
+        group.column(column, bounds, &mut |time_ms, raw| {
+            samples.push(Sample { time_ms, value: kind.value(raw) });
+        })?;
+    }
+    Ok(())
+}
+
+fn push_remote(remote: &TimedColumn, bounds: TimeRange, pairs: &mut Vec<Sample>) {
+    let samples = remote.times.iter().zip(&remote.values);
+    let within = samples.filter(|(time, _)| bounds.contains(**time));
+    pairs.extend(within.map(|(&time_ms, &raw)| Sample { time_ms, value: f64::from_bits(raw) }));
+}
+
+fn kind_of(schema: &Schema, column: usize) -> ColumnKind {
+    schema.columns.get(column).map_or(ColumnKind::Float, |column| column.kind)
+}
+
+/// Up to this range [`SHORT_BATCH_SERIES`] series are read at once; beyond it, one column group.
+const SHORT_MS: i64 = 7_200_000;
+pub(super) const SHORT_BATCH_SERIES: usize = 128;

@@ -1,0 +1,102 @@
+//! Selects series by matchers, among the local sources and those that peers sent.
+
+use super::finder::{SeriesFinder, SeriesLocation, SourceMatch};
+use super::matching::CompiledMatcher;
+use super::peer_parts::PeerParts;
+use super::selected_part::SelectedPart;
+use crate::write::head::SeriesSource;
+use crate::{LabelMatcher, ScanLimits, Store, StoreError, TimeRange};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+impl Store {
+    /// Returns the series that satisfy all matchers and may have samples in `range`.
+    ///
+    /// # Errors
+    /// A pattern is invalid, or more series match than `limits` allow.
+    pub fn select(
+        &self,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+        limits: &ScanLimits,
+    ) -> Result<Vec<SelectedPart>, StoreError> {
+        let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
+        self.warn_if_catalog_unread(range.start_ms);
+
+        // Everything is counted first, so that too wide a selection is refused before its lists are built.
+        let mut finder =
+            SeriesFinder::new(&self.shared.schemas, &compiled, range, limits.series_max);
+        let here = finder.find_and_count(self.sources_for(&compiled))?;
+        let sent = finder.find_and_count(self.peer_sources())?;
+
+        let mut list = |found: &SourceMatch| {
+            SelectedPart::new(&found.source, &found.source_labels, finder.list(found))
+        };
+        let mut parts: Vec<SelectedPart> = here.iter().map(&mut list).collect();
+        self.join_peer_parts(&mut parts, sent.iter().map(list).collect());
+        Ok(parts)
+    }
+
+    /// Returns the local sources that may have matching series, by the index of instances if possible.
+    pub(crate) fn sources_for(&self, compiled: &[CompiledMatcher]) -> Vec<Arc<SeriesSource>> {
+        let instance = compiled.iter().find_map(|matcher| matcher.required_value("instance"));
+        instance.map_or_else(
+            || self.shared.sources(),
+            |instance| self.shared.sources_of_instance(instance),
+        )
+    }
+
+    /// Returns a handle that also reads what other brokers sent.
+    #[must_use]
+    pub fn with(&self, peer_parts: PeerParts) -> Self {
+        Self { peer_parts: Some(Arc::new(peer_parts)), ..self.clone() }
+    }
+
+    pub(crate) fn peer_sources(&self) -> Vec<Arc<SeriesSource>> {
+        self.peer_parts.as_ref().map_or_else(Vec::new, |peer_parts| peer_parts.sources())
+    }
+
+    /// Merges the peers' parts into the local ones.
+    pub(crate) fn join_peer_parts(&self, parts: &mut Vec<SelectedPart>, sent: Vec<SelectedPart>) {
+        let Some(peer_parts) = &self.peer_parts else { return };
+        join(parts, sent);
+        let answered = Arc::new(peer_parts.answered());
+        parts.iter_mut().for_each(|part| part.answered = Arc::clone(&answered));
+    }
+}
+
+/// Merges local and peer parts of the same source.
+fn join(parts: &mut Vec<SelectedPart>, sent: Vec<SelectedPart>) {
+    let index_by_source: HashMap<u128, usize> =
+        parts.iter().enumerate().map(|(at, part)| (part.source.id, at)).collect();
+    for other in sent {
+        let known = index_by_source.get(&other.source.id).and_then(|at| parts.get_mut(*at));
+
+        // If the source's labels differ between the brokers, these are different series.
+        match known.filter(|part| part.source_labels == other.source_labels) {
+            Some(part) => {
+                part.locations = Arc::new(union(&part.locations, &other.locations));
+                part.peer_source = Some(other.source);
+            }
+            None => parts.push(other),
+        }
+    }
+}
+
+fn union(here: &[SeriesLocation], sent: &[SeriesLocation]) -> Vec<SeriesLocation> {
+    let mut all: Vec<SeriesLocation> = here.to_vec();
+    let at: HashMap<_, usize> = here
+        .iter()
+        .enumerate()
+        .map(|(at, location)| ((location.name(), location.labels()), at))
+        .collect();
+
+    // A peer's sections have schemas of their own, so a common series just gains more occurrences.
+    for location in sent {
+        match at.get(&(location.name(), location.labels())).and_then(|at| all.get_mut(*at)) {
+            Some(known) => known.sections.extend(&location.sections),
+            None => all.push(location.clone()),
+        }
+    }
+    all
+}

@@ -1,0 +1,116 @@
+//! The result of a selection for one source. Full label sets are built only on request.
+
+use super::finder::SeriesLocation;
+use crate::labels::{METRIC_NAME, full_labels, is_source_identity};
+use crate::write::head::{SeriesSource, SourceOrigin};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use strobe_wire::schema::{Column, Labels};
+
+/// The matching series of one source.
+#[derive(Clone, Debug)]
+pub struct SelectedPart {
+    pub(crate) source: Arc<SeriesSource>,
+    /// The labels that all series of the source have.
+    pub(crate) source_labels: Arc<Labels>,
+    pub(crate) locations: Arc<Vec<SeriesLocation>>,
+    /// The same source's rows that another broker sent.
+    pub(crate) peer_source: Option<Arc<SeriesSource>>,
+    /// The stores whose brokers have answered, and whose blocks are therefore not fetched from Redis.
+    pub(crate) answered: Arc<BTreeSet<u64>>,
+}
+
+impl SelectedPart {
+    pub(crate) fn new(
+        source: &Arc<SeriesSource>,
+        source_labels: &Arc<Labels>,
+        locations: Arc<Vec<SeriesLocation>>,
+    ) -> Self {
+        let (source, source_labels) = (Arc::clone(source), Arc::clone(source_labels));
+        Self { source, source_labels, locations, peer_source: None, answered: Arc::default() }
+    }
+
+    /// Returns the number of series.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.locations.len()
+    }
+
+    /// Returns whether it has no series.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.locations.is_empty()
+    }
+
+    /// Returns all labels of a series, counted from 0. They are empty if it is out of range.
+    #[must_use]
+    pub fn labels(&self, series: usize) -> Labels {
+        let location = self.locations.get(series);
+        let labels = |location: &SeriesLocation| {
+            full_labels(location.name(), location.labels(), &self.source_labels)
+        };
+        location.map_or_else(Labels::default, labels)
+    }
+
+    /// The labels of a series without those of its source.
+    pub fn own_labels(&self, series: usize) -> impl Iterator<Item = (String, String)> {
+        self.locations.get(series).into_iter().flat_map(|location| {
+            let name = (METRIC_NAME.to_owned(), location.name().to_owned());
+            std::iter::once(name).chain(location.labels().0.iter().cloned())
+        })
+    }
+
+    /// The value of one label of a series, as in [`Self::labels`].
+    #[must_use]
+    pub fn label(&self, series: usize, name: &str) -> Option<&str> {
+        let location = self.locations.get(series)?;
+        if name == METRIC_NAME {
+            return Some(location.name());
+        }
+        location.labels().value(name).or_else(|| self.source_labels.value(name))
+    }
+
+    /// Returns whether `name` is the source's `job` or `instance`.
+    #[must_use]
+    pub fn is_owned(&self, name: &str) -> bool {
+        is_source_identity(name, &self.source_labels)
+    }
+
+    /// Identifies its list of series. Parts with the same list differ only in their sources' labels.
+    #[must_use]
+    pub fn list(&self) -> usize {
+        Arc::as_ptr(&self.locations).addr()
+    }
+
+    /// Returns whether the source has a `job` and an `instance` that no series overrides. Its series are
+    /// then distinct from each other, and from those of any such part with another `job` or `instance`.
+    #[must_use]
+    pub fn is_plain(&self) -> bool {
+        is_source_identity("job", &self.source_labels)
+            && is_source_identity("instance", &self.source_labels)
+            && !self.locations.iter().any(|location| {
+                location
+                    .labels()
+                    .0
+                    .iter()
+                    .any(|(name, _)| self.is_owned(name) || name == METRIC_NAME)
+            })
+    }
+
+    /// Returns a part with the series from `first` on.
+    pub(crate) fn starting_at(&self, first: usize) -> Self {
+        let rest = self.locations.get(first..).unwrap_or(&[]);
+        Self { locations: Arc::new(rest.to_vec()), ..self.clone() }
+    }
+
+    /// Returns a series' name and own labels.
+    pub(crate) fn column(&self, series: usize) -> Option<&Column> {
+        self.locations.get(series).and_then(SeriesLocation::column)
+    }
+
+    /// Returns the sources that hold what peers sent for this part.
+    pub(super) fn peer_sources(&self) -> impl Iterator<Item = &SeriesSource> {
+        let peer_only = Some(&self.source).filter(|source| source.origin != SourceOrigin::Local);
+        peer_only.into_iter().chain(&self.peer_source).map(|source| &**source)
+    }
+}

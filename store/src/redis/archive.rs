@@ -1,0 +1,343 @@
+//! Fetches blocks from Redis that a query needs and the local directory lacks.
+//!
+//! A query first lists addresses in the index, and then fetches the blocks in batches, through a bounded
+//! cache. A failure never fails the query: it becomes a warning, and Redis is left alone for a while.
+
+use super::archive_cache::{ArchiveCache, ArchiveCacheKey};
+use super::batch::CommandBatch;
+use super::cipher::ValueCipher;
+use super::config::RedisConfig;
+use super::error::RedisError;
+use super::failure::RedisFailure;
+use super::keys::{BlockAddress, RedisKeys, span_ms};
+use super::link::{ReadPreference, RedisLink};
+use super::query_stats::QueryStats;
+use super::stores::KnownStores;
+use super::target::RedisTarget;
+use crate::compact::level::{HOURS, MINUTES};
+use crate::{StoreConfig, StoreError, TimeRange};
+use redis::RedisResult;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// The readers' side of Redis.
+#[derive(Debug)]
+pub(crate) struct RedisArchive {
+    pub(super) target: Arc<RedisTarget>,
+    reads: ReadPreference,
+    keys: RedisKeys,
+    cipher: ValueCipher,
+    pub(super) store_id: u64,
+    keep_raw_ms: i64,
+    clock: fn() -> Instant,
+    idle: Mutex<Vec<RedisLink>>,
+    outage: Mutex<Option<RedisOutage>>,
+    cache: Mutex<ArchiveCache>,
+    stores: Mutex<KnownStores>,
+    // All atomics here are relaxed: none of them guards other data.
+    /// Blocks that Redis has and this directory never had end before this time.
+    elsewhere_ms: AtomicI64,
+    /// The wall time of the mirror's last pass.
+    seen_ms: AtomicI64,
+    /// Whether hosts and schemas were read.
+    pub(super) has_catalog: AtomicBool,
+    /// The other stores' progress when their hosts and schemas were last read.
+    pub(super) catalog_stores: Mutex<KnownStores>,
+    /// Whether a caller is waiting for them to be read again.
+    pub(super) awaited: AtomicBool,
+    /// This broker's id; 0 outside a cluster.
+    pub(super) broker: AtomicU64,
+}
+
+/// A recent failure. Until it expires, queries get its warning without asking Redis.
+#[derive(Debug)]
+struct RedisOutage {
+    until: Instant,
+    why: String,
+}
+
+impl RedisArchive {
+    pub(super) fn new(
+        config: &RedisConfig,
+        cipher: ValueCipher,
+        store_id: u64,
+        now_ms: i64,
+        clock: fn() -> Instant,
+    ) -> Result<Self, RedisError> {
+        Ok(Self {
+            target: Arc::new(RedisTarget::of(config)?),
+            reads: if config.read_replicas {
+                ReadPreference::Replica
+            } else {
+                ReadPreference::Primary
+            },
+            keys: RedisKeys::new(&config.prefix),
+            cipher,
+            store_id,
+            keep_raw_ms: config.raw_ms,
+            clock,
+            idle: Mutex::default(),
+            outage: Mutex::default(),
+            cache: Mutex::default(),
+            stores: Mutex::default(),
+            elsewhere_ms: AtomicI64::new(now_ms),
+            seen_ms: AtomicI64::new(now_ms),
+            has_catalog: AtomicBool::new(false),
+            catalog_stores: Mutex::default(),
+            awaited: AtomicBool::new(false),
+            broker: AtomicU64::new(0),
+        })
+    }
+
+    /// Returns the time before which everything in Redis has expired.
+    pub(crate) fn oldest_ms(&self, store: &StoreConfig, now_ms: i64) -> i64 {
+        let rollups = store.minute_retention_ms.max(store.hour_retention_ms);
+        now_ms.saturating_sub(self.keep_raw_ms.max(rollups))
+    }
+
+    /// Returns the time from which Redis still keeps raw samples.
+    pub(crate) fn raw_from_ms(&self) -> i64 {
+        self.seen_ms.load(Ordering::Relaxed).saturating_sub(self.keep_raw_ms)
+    }
+
+    pub(super) fn elsewhere_ms(&self) -> i64 {
+        self.elsewhere_ms.load(Ordering::Relaxed)
+    }
+
+    /// Sets `elsewhere_ms`. The mirror calls this after it has read the catalog.
+    pub(super) fn set_elsewhere(&self, elsewhere_ms: i64) {
+        self.elsewhere_ms.store(elsewhere_ms, Ordering::Relaxed);
+        self.has_catalog.store(true, Ordering::Relaxed);
+    }
+
+    /// Records up to which progress of these stores queries know their hosts and series.
+    pub(super) fn set_catalog_stores(&self, stores: &KnownStores) {
+        self.catalog_stores.lock().unwrap_or_else(PoisonError::into_inner).clone_from(stores);
+        self.awaited.store(false, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_awaited(&self) -> bool {
+        self.awaited.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_seen(&self, now_ms: i64) {
+        self.seen_ms.store(now_ms, Ordering::Relaxed);
+    }
+
+    pub(super) fn set_stores(&self, stores: &KnownStores) {
+        self.stores.lock().unwrap_or_else(PoisonError::into_inner).clone_from(stores);
+    }
+
+    pub(super) fn set_broker(&self, broker: u64) {
+        self.broker.store(broker, Ordering::Relaxed);
+    }
+
+    pub(super) fn stores(&self) -> std::sync::MutexGuard<'_, KnownStores> {
+        self.stores.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Runs a batch. On failure it adds a warning to the query and returns `None`.
+    fn query(&self, query: &QueryStats, batch: &CommandBatch) -> Option<Vec<::redis::Value>> {
+        // Each answer has a timeout, but a query can need many answers, so their sum is bounded too.
+        if query.is_spent() {
+            query.warn(format!(
+                "Redis at {} is slow: samples that are only there are missing; ask for less",
+                self.target.address
+            ));
+            return None;
+        }
+
+        // Without this pause, every query would wait for its own timeout while Redis is down.
+        let begin = (self.clock)();
+        if let Some(outage) = &*self.outage.lock().unwrap_or_else(PoisonError::into_inner)
+            && begin < outage.until
+        {
+            query.warn(outage.why.clone());
+            return None;
+        }
+
+        let answers = self.try_query(batch);
+        let end = (self.clock)();
+        query.spend(end.saturating_duration_since(begin));
+
+        let mut outage = self.outage.lock().unwrap_or_else(PoisonError::into_inner);
+        match answers {
+            Ok(answers) => {
+                *outage = None;
+                Some(answers)
+            }
+            Err(error) => {
+                let sentence = RedisFailure::of(&error).describe(&self.target.address, &error);
+                let why = format!("{sentence}; samples that are only there are missing");
+                query.warn(why.clone());
+                *outage = Some(RedisOutage { until: end + OUTAGE_PAUSE, why });
+                None
+            }
+        }
+    }
+
+    fn try_query(&self, batch: &CommandBatch) -> RedisResult<Vec<::redis::Value>> {
+        let idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        if let Some(mut link) = idle {
+            match link.query(batch) {
+                Ok(answers) => {
+                    self.return_link(link);
+                    return Ok(answers);
+                }
+
+                // Redis may have restarted since the link was last used. The other idle links are dead too,
+                // then.
+                Err(error) if error.is_io_error() && !error.is_timeout() => {
+                    self.idle.lock().unwrap_or_else(PoisonError::into_inner).clear();
+                }
+                Err(error) => return Err(error),
+            }
+        }
+
+        let mut link = RedisLink::open(&self.target, self.reads, ANSWER_MAX)?;
+        let answers = link.query(batch)?;
+        self.return_link(link);
+        Ok(answers)
+    }
+
+    fn return_link(&self, link: RedisLink) {
+        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        if idle.len() < IDLE_MAX {
+            idle.push(link);
+        }
+    }
+
+    /// Lists a source's blocks of all stores that may overlap `bounds`.
+    ///
+    /// The result has one listing for each of [`STEPS`], then the late blocks, the first raw block, and the
+    /// first block of minutes.
+    pub(super) fn list(
+        &self,
+        query: &QueryStats,
+        source: u128,
+        bounds: TimeRange,
+    ) -> Option<Vec<IndexListing>> {
+        let mut batch = CommandBatch::default();
+        for step in STEPS {
+            // The index is by first time, so a block that starts up to one span earlier may still overlap.
+            let from = bounds.start_ms.saturating_sub(span_ms(step));
+            let index = batch.cmd("ZRANGEBYSCORE", &self.keys.index(source, step));
+            index.arg(from).arg(bounds.end_ms).arg("LIMIT").arg(0).arg(ADDRESSES_MAX);
+        }
+        let late = batch.cmd("ZRANGEBYSCORE", &self.keys.late_index(source));
+        late.arg(bounds.start_ms).arg("+inf").arg("LIMIT").arg(0).arg(ADDRESSES_MAX);
+
+        // The index of a dead host is not pruned, and may list blocks that have expired.
+        let oldest = self.seen_ms.load(Ordering::Relaxed).saturating_sub(self.keep_raw_ms);
+        for (step, from) in [(0, oldest), (MINUTES.step_ms, i64::MIN)] {
+            let index = batch.cmd("ZRANGEBYSCORE", &self.keys.index(source, step));
+            index.arg(from).arg("+inf").arg("LIMIT").arg(0).arg(1);
+        }
+
+        let answers = self.query(query, &batch)?;
+        let listed = STEPS.into_iter().chain([0, 0, MINUTES.step_ms]).zip(answers);
+        let listed = listed.map(|(step_ms, answer)| {
+            let texts: Vec<String> = ::redis::from_redis_value(answer).ok()?;
+            if ADDRESSES_MAX <= texts.len() {
+                query.warn(format!(
+                    "Redis at {} has more than {ADDRESSES_MAX} blocks of one host in the range: the \
+                     newest of them are missing; take a shorter range",
+                    self.target.address
+                ));
+            }
+            let addresses = texts.iter().filter_map(|text| text.parse().ok()).collect();
+            Some(IndexListing { step_ms, addresses })
+        });
+        listed.collect()
+    }
+
+    /// Calls `visit` with each of these blocks that can be fetched.
+    #[expect(clippy::type_complexity, reason = "a visitor: read once, here")]
+    pub(super) fn blocks(
+        &self,
+        query: &QueryStats,
+        source: u128,
+        addresses: &[(u32, BlockAddress)],
+        visit: &mut dyn FnMut(&BlockAddress, &[u8], u32) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        for chunk in addresses.chunks(BLOCKS_PER_BATCH) {
+            let key_of = |&(step_ms, address): &(u32, BlockAddress)| ArchiveCacheKey {
+                source,
+                step_ms,
+                address,
+            };
+            let mut cached: Vec<Option<Arc<Vec<u8>>>> = self
+                .with_cache(|cache| chunk.iter().map(|item| cache.find(&key_of(item))).collect());
+
+            // Only cache misses are requested, so the answers line up with the empty slots.
+            let mut batch = CommandBatch::default();
+            for ((step, address), _) in
+                chunk.iter().zip(&cached).filter(|(_, cached)| cached.is_none())
+            {
+                let key = self.keys.blocks(source, *step, address.first_ms);
+                batch.cmd("HGET", &key).arg(address.to_string());
+            }
+            if !batch.is_empty() {
+                let Some(answers) = self.query(query, &batch) else { return Ok(()) };
+                let lacking = chunk.iter().zip(&mut cached).filter(|(_, cached)| cached.is_none());
+                for ((item, slot), answer) in lacking.zip(answers) {
+                    // A missing block has expired, which needs no warning.
+                    let Ok(Some(bytes)) = ::redis::from_redis_value::<Option<Vec<u8>>>(answer)
+                    else {
+                        continue;
+                    };
+                    let key = self.keys.blocks(source, item.0, item.1.first_ms);
+                    let Some(block) = self.decrypt(query, &key, bytes).map(Arc::new) else {
+                        continue;
+                    };
+                    self.with_cache(|cache| cache.keep(key_of(item), &block));
+                    *slot = Some(block);
+                }
+            }
+
+            // Cached or not, blocks are visited in the given order, on which the choice among rollups
+            // depends.
+            for ((step, address), block) in chunk.iter().zip(cached) {
+                if let Some(block) = block {
+                    visit(address, &block, *step)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Decrypts a block. If that fails, it adds a warning to the query.
+    fn decrypt(&self, query: &QueryStats, key: &str, value: Vec<u8>) -> Option<Vec<u8>> {
+        let address = &self.target.address;
+        let why = match self.cipher.decrypt(key, value) {
+            Ok(Some(block)) => return Some(block),
+            Ok(None) => format!("Redis at {address} has a damaged block"),
+            Err(error) => RedisFailure::of(&error).describe(address, &error),
+        };
+        query.warn(format!("{why}; its samples are missing"));
+        None
+    }
+
+    fn with_cache<T>(&self, act: impl FnOnce(&mut ArchiveCache) -> T) -> T {
+        act(&mut self.cache.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+/// One answer of the index.
+pub(super) struct IndexListing {
+    pub(super) step_ms: u32,
+    pub(super) addresses: Vec<BlockAddress>,
+}
+
+const STEPS: [u32; 3] = [0, MINUTES.step_ms, HOURS.step_ms];
+/// Longest wait for one answer, and for a connection.
+const ANSWER_MAX: Duration = Duration::from_secs(2);
+/// How long Redis is left alone after a failure.
+const OUTAGE_PAUSE: Duration = Duration::from_secs(5);
+/// Connections kept: two query threads, each with a second one for scans.
+const IDLE_MAX: usize = 4;
+/// One batch is a few megabytes of answers.
+const BLOCKS_PER_BATCH: usize = 64;
+/// The bound for one source and step: 7 days of 100 sections.
+const ADDRESSES_MAX: usize = 1 << 17;

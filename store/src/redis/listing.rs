@@ -1,0 +1,32 @@
+//! The result of looking up one source and time range in the index in Redis.
+
+use super::keys::BlockAddress;
+use crate::compact::horizon::ResolutionFloors;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// A source's blocks in a time range that Redis has and the local directory lacks.
+#[derive(Debug)]
+pub(crate) struct ArchiveListing {
+    /// The source's first raw sample and first minute in Redis.
+    pub(crate) floors: ResolutionFloors,
+    /// Each block's step and address.
+    pub(super) addresses: Vec<(u32, BlockAddress)>,
+}
+
+impl ArchiveListing {
+    /// Splits the listing by store.
+    pub(crate) fn by_store(&self) -> BTreeMap<u64, Self> {
+        let mut by_store: BTreeMap<u64, Self> = BTreeMap::new();
+        for (step, address) in &self.addresses {
+            let new = || Self { floors: self.floors, addresses: Vec::new() };
+            by_store.entry(address.store).or_insert_with(new).addresses.push((*step, *address));
+        }
+
+        // The newest segment goes first, since its rollup of a window replaces older ones.
+        by_store
+            .values_mut()
+            .for_each(|archived| archived.addresses.sort_by_key(|(_, p)| Reverse(p.segment)));
+        by_store
+    }
+}

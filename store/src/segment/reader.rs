@@ -1,0 +1,189 @@
+//! A finished segment. Its file and index are loaded on first use, and can be unloaded again.
+
+use super::format::{DAMAGE_MAX, FooterEntry, SCHEMA, SegmentFooter, read_chunk, read_footer};
+use super::schema_catalog::SchemaCatalog;
+use super::schema_codec::take_schema;
+use crate::directory::number_in_name;
+use crate::encryption::DirectoryKeys;
+use crate::encryption::pages::{PagedFile, encrypted_bytes};
+use crate::error::io_error;
+use crate::{StoreError, TimeRange};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// A segment file that can be read.
+#[derive(Debug)]
+pub(crate) struct Segment {
+    pub(crate) path: PathBuf,
+    pub(crate) step_ms: u32,
+    pub(crate) first_ms: i64,
+    pub(crate) last_ms: i64,
+    /// The size of the file, once it is encrypted if it is to be.
+    pub(crate) bytes: u64,
+    /// The number in its file name.
+    pub(crate) number: u64,
+    /// For a rollup, the number of the newest segment that it was made from.
+    pub(crate) through: u64,
+    /// The disk that it was sealed on if it was adopted ([`super::handover`]), else 0.
+    pub(crate) origin: u64,
+    /// Whether the file is plain in a directory with keys. Relaxed: readers look at the file itself.
+    awaits_encryption: AtomicBool,
+    /// The file and its index, while they are in use.
+    loaded: Mutex<Option<Arc<OpenSegment>>>,
+}
+
+/// An open segment.
+#[derive(Debug)]
+pub(crate) struct OpenSegment {
+    pub(crate) file: PagedFile,
+    /// One message for each damaged place.
+    pub(crate) damage: Vec<String>,
+    entries: Vec<FooterEntry>,
+}
+
+/// A segment that was just opened, with the footer that it does not keep in memory.
+pub(crate) struct SegmentWithFooter {
+    pub(crate) segment: Segment,
+    pub(crate) footer: SegmentFooter,
+}
+
+impl Segment {
+    pub(super) fn new(path: PathBuf, bytes: u64, footer: &SegmentFooter) -> Self {
+        let first_ms = footer.entries.iter().map(|entry| entry.first_ms).min().unwrap_or(0);
+        let last_ms = footer.entries.iter().map(|entry| entry.last_ms).max().unwrap_or(0);
+        let step_ms = footer.step_ms;
+        let number = number(&path).unwrap_or(0);
+        let through = if step_ms == 0 { 0 } else { footer.wal_through };
+        let origin = number_in_name(&path, 2).unwrap_or(0);
+        let bytes = if DirectoryKeys::of(&path).is_some() { encrypted_bytes(bytes) } else { bytes };
+        let (awaits_encryption, loaded) = (AtomicBool::new(false), Mutex::new(None));
+        Self {
+            path,
+            step_ms,
+            first_ms,
+            last_ms,
+            bytes,
+            number,
+            through,
+            origin,
+            awaits_encryption,
+            loaded,
+        }
+    }
+
+    /// Reads a file's footer, or rebuilds a damaged one from the chunks.
+    pub(crate) fn open(
+        path: &Path,
+        damage: &mut Vec<String>,
+    ) -> Result<SegmentWithFooter, StoreError> {
+        let file = PagedFile::open(path).map_err(io_error("open", path))?;
+        let bytes = file.bytes();
+        let footer = read_footer(&file, path, bytes, damage)?;
+
+        let awaits_encryption = (!file.is_encrypted() && DirectoryKeys::of(path).is_some()).into();
+        let segment = Self { awaits_encryption, ..Self::new(path.to_owned(), bytes, &footer) };
+        Ok(SegmentWithFooter { segment, footer })
+    }
+
+    pub(crate) fn awaits_encryption(&self) -> bool {
+        self.awaits_encryption.load(Ordering::Relaxed)
+    }
+
+    /// Call this when an encrypted copy has replaced the file.
+    pub(crate) fn note_encrypted(&self) {
+        // An open handle would keep the plain file on the disk.
+        self.unload();
+        self.awaits_encryption.store(false, Ordering::Relaxed);
+    }
+
+    /// Adds the schemas of the file that are not known yet.
+    pub(crate) fn read_schemas(
+        &self,
+        footer: &SegmentFooter,
+        known: &SchemaCatalog,
+        damage: &mut Vec<String>,
+    ) -> Result<(), StoreError> {
+        // Most segments repeat known schemas, so the file is opened only for a new one.
+        let mut file = None;
+        for &(id, at) in &footer.schemas {
+            if known.has(id) {
+                continue;
+            }
+            let file = match &file {
+                Some(file) => file,
+                None => {
+                    file.insert(PagedFile::open(&self.path).map_err(io_error("open", &self.path))?)
+                }
+            };
+
+            let chunk = read_chunk(file, at, file.bytes()).filter(|chunk| chunk.kind == SCHEMA);
+            match chunk.and_then(|chunk| take_schema(&chunk.payload).ok()) {
+                Some(schema) if schema.id().0 == id => known.add_resting(&schema),
+                _ => damage.push(format!(
+                    "{} at byte {at}: a list of series is broken; its blocks are read if another \
+                     file has the list",
+                    self.path.display()
+                )),
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the open file and its index, loading them if necessary.
+    pub(crate) fn loaded(&self) -> Result<Arc<OpenSegment>, StoreError> {
+        let mut loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(loaded) = &*loaded {
+            return Ok(Arc::clone(loaded));
+        }
+
+        // The lock is held while loading, so that concurrent queries do not each read the index.
+        let file = PagedFile::open(&self.path).map_err(io_error("open", &self.path))?;
+        let mut damage = Vec::new();
+        let footer = read_footer(&file, &self.path, file.bytes(), &mut damage)?;
+        damage.truncate(DAMAGE_MAX);
+        let new = Arc::new(OpenSegment { file, damage, entries: footer.entries });
+        *loaded = Some(Arc::clone(&new));
+        Ok(new)
+    }
+
+    /// Parses the number in its file name.
+    pub(crate) fn number(&self) -> Option<u64> {
+        number(&self.path)
+    }
+
+    /// Bytes of the index in memory; `None` while the file is closed.
+    pub(crate) fn index_bytes(&self) -> Option<usize> {
+        let loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
+        loaded.as_ref().map(|loaded| size_of_val(loaded.entries.as_slice()))
+    }
+
+    /// Closes the file and forgets the index until the next use.
+    pub(crate) fn unload(&self) {
+        *self.loaded.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+}
+
+impl OpenSegment {
+    /// All blocks, by source, schema, time.
+    pub(crate) fn entries(&self) -> &[FooterEntry] {
+        &self.entries
+    }
+
+    /// The blocks of a source and schema that overlap a range.
+    pub(crate) fn blocks(
+        &self,
+        source: u128,
+        schema: u64,
+        range: TimeRange,
+    ) -> impl Iterator<Item = &FooterEntry> {
+        let start = self.entries.partition_point(|e| (e.source, e.schema) < (source, schema));
+        let all = self.entries.get(start..).unwrap_or(&[]).iter();
+        all.take_while(move |e| (e.source, e.schema) == (source, schema))
+            .filter(move |e| range.overlaps(e.first_ms, e.last_ms))
+    }
+}
+
+fn number(path: &Path) -> Option<u64> {
+    number_in_name(path, 1)
+}

@@ -1,0 +1,365 @@
+//! What the writer and the readers of a store have in common.
+
+use crate::compact::horizon::RetentionHorizon;
+use crate::compact::level::{HOURS, RollupLevel};
+use crate::directory::{SCHEMAS_FILE, SEGMENTS_DIR, SPILL_FILE, segment_files};
+use crate::labels::{INSTANCE, has_guests};
+use crate::read::block_cache::BlockCache;
+use crate::redis::RedisArchive;
+use crate::segment::schema_catalog::SchemaCatalog;
+use crate::segment::{Segment, SegmentFooter};
+use crate::wal::CopiedRange;
+use crate::write::head::SeriesSource;
+use crate::write::revision::{MetricWrites, Revision};
+use crate::write::spill::SpillFile;
+use crate::{StoreConfig, StoreCounts, StoreError, TimeRange};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use strobe_journal::JournalPosition;
+use strobe_wire::schema::{Labels, Schema};
+use strobe_wire::score::ScoreSection;
+
+/// The sources, segments, caches and counters of an open store.
+#[derive(Debug)]
+pub(crate) struct StoreState {
+    /// Limits may change while the store is open.
+    pub(crate) config: RwLock<Arc<StoreConfig>>,
+    pub(crate) sources: RwLock<BTreeMap<u128, Arc<SeriesSource>>>,
+    /// The sources by `instance`, so that a query for one of a thousand hosts looks only at that one.
+    /// Sources without the label are under the empty string.
+    pub(crate) instances: RwLock<HashMap<String, Vec<Arc<SeriesSource>>>>,
+    /// Raw and rollup segments, sorted by first time. A reader takes a snapshot by cloning the `Arc`.
+    pub(crate) segments: RwLock<Arc<Vec<Arc<Segment>>>>,
+    pub(crate) counts: Mutex<StoreCounts>,
+    pub(crate) horizon: Mutex<RetentionHorizon>,
+    /// Up to which time minutes and hours are rolled up. Relaxed: the segments have their own lock.
+    pub(crate) rolled_ms: [AtomicI64; 2],
+    pub(crate) spill: SpillFile,
+    pub(crate) schemas: SchemaCatalog,
+    pub(crate) block_cache: BlockCache,
+    /// Reads blocks that only Redis has. Set when a mirror is created.
+    pub(crate) archive: OnceLock<RedisArchive>,
+    /// The end of the newest segment that retention removed. Relaxed: it guards no other data.
+    pub(crate) removed_ms: AtomicI64,
+    /// The end of the last committed WAL record.
+    pub(crate) synced: Mutex<JournalPosition>,
+    pub(crate) copied: CopiedRange,
+    /// How many WAL files are left from before encryption. Relaxed: it guards no other data.
+    pub(crate) plain_wal_files: AtomicUsize,
+    /// The highest segment number so far. Relaxed: only the writer uses it.
+    pub(crate) last_number: AtomicU64,
+    /// The anomaly score series of each schema, by schema id. Most schemas have none.
+    pub(crate) scores: Mutex<HashMap<u64, Option<Arc<ScoreSection>>>>,
+    /// How many entries of `instances` are for guests. Relaxed: it guards no other data.
+    pub(crate) guest_entries: AtomicU64,
+    /// How many seals have begun. Relaxed: only the writer uses it.
+    pub(crate) seals: AtomicU64,
+    /// How often segments were adopted, hidden or shown again. It is raised with `Release` afterwards, so a
+    /// reader who acquires the new count finds them.
+    pub(crate) handovers: AtomicU64,
+    pub(crate) metric_writes: MetricWrites,
+}
+
+impl StoreState {
+    /// Returns a state without sources or segments. The replay fills it.
+    pub(crate) fn new(config: StoreConfig, horizon: RetentionHorizon) -> Self {
+        Self {
+            spill: SpillFile::new(config.dir.join(SPILL_FILE)),
+            schemas: SchemaCatalog::new(config.dir.join(SCHEMAS_FILE)),
+            block_cache: BlockCache::new(config.head_bytes_max),
+            config: RwLock::new(Arc::new(config)),
+            sources: RwLock::default(),
+            instances: RwLock::default(),
+            guest_entries: AtomicU64::new(0),
+            segments: RwLock::default(),
+            counts: Mutex::default(),
+            horizon: Mutex::new(horizon),
+            rolled_ms: [const { AtomicI64::new(i64::MIN) }; 2],
+            archive: OnceLock::new(),
+            removed_ms: AtomicI64::new(horizon.raw_ms.max(horizon.minutes_ms)),
+            synced: Mutex::default(),
+            copied: CopiedRange::default(),
+            plain_wal_files: AtomicUsize::new(0),
+            last_number: AtomicU64::new(0),
+            scores: Mutex::default(),
+            seals: AtomicU64::new(0),
+            handovers: AtomicU64::new(0),
+            metric_writes: MetricWrites::new(),
+        }
+    }
+
+    /// Returns a snapshot of the configuration.
+    pub(crate) fn config(&self) -> Arc<StoreConfig> {
+        Arc::clone(&self.config.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Returns the end of the last committed WAL record.
+    pub(crate) fn synced(&self) -> JournalPosition {
+        *self.synced.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Decides by the free space whether young blocks and schemas may move from memory to the disk.
+    pub(crate) fn note_free_space(&self, free_bytes: u64) {
+        let has_room = self.spill.note_free_space(free_bytes, self.config().free_bytes_min);
+        self.schemas.set_has_room(has_room);
+    }
+
+    pub(crate) fn note_synced(&self, at: JournalPosition) {
+        *self.synced.lock().unwrap_or_else(PoisonError::into_inner) = at;
+    }
+
+    pub(crate) fn sources(&self) -> Vec<Arc<SeriesSource>> {
+        let sources = self.sources.read().unwrap_or_else(PoisonError::into_inner);
+        sources.values().cloned().collect()
+    }
+
+    pub(crate) fn known_source(&self, id: u128) -> Option<Arc<SeriesSource>> {
+        let sources = self.sources.read().unwrap_or_else(PoisonError::into_inner);
+        sources.get(&id).cloned()
+    }
+
+    /// Returns a source, creating it without labels if it is new.
+    pub(crate) fn source(&self, id: u128) -> Arc<SeriesSource> {
+        let sources = self.sources.read().unwrap_or_else(PoisonError::into_inner);
+        if let Some(source) = sources.get(&id) {
+            return Arc::clone(source);
+        }
+        drop(sources);
+
+        // Another thread may have created it between the two locks.
+        let mut sources = self.sources.write().unwrap_or_else(PoisonError::into_inner);
+        let new = || {
+            let new = Arc::new(SeriesSource::new(id, Labels::default()));
+            self.index_source(&Labels::default(), &new);
+            new
+        };
+        Arc::clone(sources.entry(id).or_insert_with(new))
+    }
+
+    /// Returns the sources that may have series of this `instance`, sorted by id.
+    pub(crate) fn sources_of_instance(&self, instance: &str) -> Vec<Arc<SeriesSource>> {
+        let instances = self.instances.read().unwrap_or_else(PoisonError::into_inner);
+
+        // Sources under the empty name may have series of any instance, so they are always included.
+        let indexed_under = |instance: &str| instances.get(instance).into_iter().flatten().cloned();
+        let mut sources: Vec<_> = indexed_under(instance).chain(indexed_under("")).collect();
+        sources.sort_by_key(|source| source.id);
+        sources.dedup_by_key(|source| source.id);
+        sources
+    }
+
+    /// Replaces a source's labels, and moves it in the index of instances.
+    pub(crate) fn set_labels(&self, source: &Arc<SeriesSource>, labels: Labels) {
+        let before = Arc::clone(&source.read().labels);
+        if *before == labels {
+            return;
+        }
+
+        // For a moment it is indexed under both names. That is harmless: readers check the labels too.
+        self.index_source(&labels, source);
+        let instance = labels.value(INSTANCE).unwrap_or_default().to_owned();
+        source.write().labels = Arc::new(labels);
+        source.write().layout = Revision::next();
+
+        let old = before.value(INSTANCE).unwrap_or_default();
+        if old != instance {
+            let mut instances = self.instances.write().unwrap_or_else(PoisonError::into_inner);
+            if let Some(sources) = instances.get_mut(old) {
+                sources.retain(|other| other.id != source.id);
+                if sources.is_empty() {
+                    instances.remove(old);
+                }
+            }
+        }
+    }
+
+    /// Indexes a source under the instances of a schema's guests. Call it before the section is created.
+    pub(crate) fn index_guests(&self, source: &Arc<SeriesSource>, id: u64, schema: &Schema) {
+        let is_known = {
+            let state = source.read();
+            state.sections.contains_key(&id) || state.resting.contains_key(&id)
+        };
+        if is_known || !has_guests(schema) {
+            return;
+        }
+
+        let own = schema.columns.iter().filter_map(|column| column.labels.value(INSTANCE));
+        for instance in own.collect::<BTreeSet<_>>() {
+            // Beyond the bound it goes under the empty name, which every lookup includes.
+            let full = GUESTS_MAX <= self.guest_entries.load(Ordering::Relaxed);
+            if self.index_under(if full { "" } else { instance }, source) {
+                self.guest_entries.fetch_add(1, Ordering::Relaxed);
+            }
+        }
+    }
+
+    fn index_source(&self, labels: &Labels, source: &Arc<SeriesSource>) {
+        self.index_under(labels.value(INSTANCE).unwrap_or_default(), source);
+    }
+
+    /// Returns whether the entry is new.
+    fn index_under(&self, instance: &str, source: &Arc<SeriesSource>) -> bool {
+        let mut instances = self.instances.write().unwrap_or_else(PoisonError::into_inner);
+        let sources = instances.entry(instance.to_owned()).or_default();
+        let new = sources.iter().all(|other| other.id != source.id);
+        if new {
+            sources.push(Arc::clone(source));
+        }
+        new
+    }
+
+    pub(crate) fn segments(&self) -> Arc<Vec<Arc<Segment>>> {
+        Arc::clone(&self.segments.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Replaces the list of segments and returns the previous one.
+    pub(crate) fn exchange_segments(
+        &self,
+        others: Arc<Vec<Arc<Segment>>>,
+    ) -> Arc<Vec<Arc<Segment>>> {
+        let mut shared = self.segments.write().unwrap_or_else(PoisonError::into_inner);
+        let former = std::mem::replace(&mut *shared, others);
+        self.handovers.fetch_add(1, Ordering::Release);
+        former
+    }
+
+    pub(crate) fn add_segment(&self, segment: Segment) {
+        let mut shared = self.segments.write().unwrap_or_else(PoisonError::into_inner);
+
+        // If a query holds the list, this copies it, and the query keeps its snapshot.
+        let segments = Arc::make_mut(&mut shared);
+        segments.push(Arc::new(segment));
+        segments.sort_by_key(|segment| (segment.first_ms, segment.path.clone()));
+
+        let bytes = segments.iter().map(|segment| segment.bytes).sum();
+        drop(shared);
+        self.update_counts(|counts| counts.segment_bytes = bytes);
+    }
+
+    pub(crate) fn remove_segment(&self, path: &Path) {
+        let mut shared = self.segments.write().unwrap_or_else(PoisonError::into_inner);
+        let segments = Arc::make_mut(&mut shared);
+
+        // Queries must ask Redis for this time from now on, and the number must never be used again.
+        for segment in segments.iter().filter(|segment| segment.path == path) {
+            self.removed_ms.fetch_max(segment.last_ms, Ordering::Relaxed);
+            self.last_number.fetch_max(segment.number().unwrap_or(0), Ordering::Relaxed);
+        }
+
+        segments.retain(|segment| segment.path != path);
+        let bytes = segments.iter().map(|segment| segment.bytes).sum();
+        drop(shared);
+        self.update_counts(|counts| counts.segment_bytes = bytes);
+    }
+
+    pub(crate) fn horizon(&self) -> RetentionHorizon {
+        *self.horizon.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Sets the horizon and saves it, ahead of a removal. Readers see it even if saving fails.
+    pub(crate) fn raise_horizon(&self, horizon: RetentionHorizon) -> Result<(), StoreError> {
+        *self.horizon.lock().unwrap_or_else(PoisonError::into_inner) = horizon;
+
+        // Retention calls this every few seconds, so an unchanged horizon is not written and synced again.
+        let dir = self.config().dir.join(SEGMENTS_DIR);
+        if RetentionHorizon::read(&dir) == horizon { Ok(()) } else { horizon.write(&dir) }
+    }
+
+    pub(crate) fn rolled_ms(&self, level: RollupLevel) -> i64 {
+        self.rolled_ms[usize::from(level == HOURS)].load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_rolled(&self, level: RollupLevel, ms: i64) {
+        self.rolled_ms[usize::from(level == HOURS)].store(ms, Ordering::Relaxed);
+    }
+
+    pub(crate) fn removed_ms(&self) -> i64 {
+        self.removed_ms.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn counts(&self) -> StoreCounts {
+        *self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Changes the counts and returns them.
+    pub(crate) fn update_counts(&self, change: impl FnOnce(&mut StoreCounts)) -> StoreCounts {
+        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        change(&mut counts);
+        *counts
+    }
+
+    /// Registers the sources and sections of a segment. Returns `false` if a block's schema is unknown.
+    pub(crate) fn register_segment(&self, footer: &SegmentFooter) -> bool {
+        for (id, labels) in &footer.sources {
+            self.set_labels(&self.source(*id), labels.clone());
+        }
+
+        let mut has_all_schemas = true;
+        for entry in &footer.entries {
+            let source = self.source(entry.source);
+
+            // The schema may have to come from the disk, so it is fetched only for a section's first block.
+            if !source.write().widen(entry.schema, entry.first_ms, entry.last_ms) {
+                let span = TimeRange::new(entry.first_ms, entry.last_ms);
+                has_all_schemas &= self.register_section(&source, entry.schema, span);
+            }
+        }
+        has_all_schemas
+    }
+
+    /// Registers a section whose samples are in segments or in Redis. Returns `false` if its schema is
+    /// unknown.
+    pub(crate) fn register_section(
+        &self,
+        source: &Arc<SeriesSource>,
+        id: u64,
+        span: TimeRange,
+    ) -> bool {
+        let Some(schema) = self.schemas.get(id) else { return false };
+        self.index_guests(source, id, &schema);
+        source.write().widen_resting(id, &schema, span);
+        true
+    }
+
+    /// Returns a section's schema, from the head or from the catalog.
+    pub(crate) fn schema_of(&self, source: &SeriesSource, id: u64) -> Option<Arc<Schema>> {
+        let held = source.read().sections.get(&id).map(|section| Arc::clone(&section.schema));
+        held.or_else(|| self.schemas.get(id))
+    }
+
+    /// Returns the number of a new seal. Rows that arrive from now on are not part of it.
+    pub(crate) fn begin_seal(&self) -> u64 {
+        self.seals.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    /// Returns the path for a new segment. Numbers are never reused, since addresses in Redis contain them.
+    pub(crate) fn next_segment_path(&self, kind: &str) -> Result<PathBuf, StoreError> {
+        let dir = self.config().dir.join(SEGMENTS_DIR);
+
+        // The directory alone is not enough: retention may have removed the file with the highest number.
+        let last = segment_files(&dir)?.last().map_or(0, |file| file.number);
+        let last = self.last_number.fetch_max(last, Ordering::Relaxed).max(last);
+        let next = last.saturating_add(1);
+        self.last_number.fetch_max(next, Ordering::Relaxed);
+        Ok(dir.join(format!("{kind}-{next:016x}.seg")))
+    }
+}
+
+/// Recounts the memory of unsealed rows into `head_bytes`.
+pub(crate) fn measure_head(shared: &StoreState) {
+    let mut bytes = 0;
+    for source in shared.sources() {
+        let state = source.read();
+        for section in state.sections.values() {
+            bytes += section.rows.bytes();
+            bytes += section.young.iter().map(|young| young.body.memory_bytes()).sum::<usize>();
+        }
+        bytes += state.remote.bytes();
+    }
+    shared.update_counts(|counts| counts.head_bytes = u64::try_from(bytes).unwrap_or(u64::MAX));
+}
+
+/// The bound on guests' entries in the index of instances.
+const GUESTS_MAX: u64 = 100_000;

@@ -1,0 +1,21 @@
+//! The write-ahead log: its records and their replay. Its files are kept by `strobe_journal`.
+//!
+//! Every WAL file stands alone: the schemas and labels that its rows need are written into it
+//! before them, so that a file can be removed without a look at the others.
+
+mod copied_range;
+pub(crate) mod durability;
+mod import;
+pub(crate) mod pack;
+mod record;
+pub(crate) mod replay;
+pub(crate) mod report;
+
+pub(crate) use copied_range::CopiedRange;
+pub(crate) use record::{
+    FRAME, LABELS, SAMPLES, SCHEMA, SamplesRecord, WalRecord, decode, encode_labels,
+    encode_samples, encode_schema, is_copied, kind_byte,
+};
+
+#[cfg(test)]
+mod tests;

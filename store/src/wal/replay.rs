@@ -1,0 +1,280 @@
+//! Rebuilds a store's state from its segments and its WAL.
+//!
+//! Segments are loaded first. Each names its cut and the last WAL file that it covers, so a row that is
+//! sealed already is recognised by (file, time) and stays out of the head.
+
+use super::pack::RecordUnpacker;
+use super::record::WalRecord;
+use crate::compact::coverage_file;
+use crate::directory::{
+    SEGMENTS_DIR, SegmentFile, number_in_name, remove_unfinished, segment_files,
+};
+use crate::encryption::is_missing_key;
+use crate::segment::{Segment, SegmentWithFooter};
+use crate::state::{StoreState, measure_head};
+use crate::write::apply::{PendingWrite, last_sample_ms};
+use crate::write::seal::SealJob;
+use crate::{DurableFrames, RecoveryReport, StoreError, wal};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use strobe_journal::{JournalDamage, JournalPosition};
+use strobe_wire::at_rest::is_encrypted;
+use strobe_wire::frame::{self, FramePayload};
+use strobe_wire::ids::{BootId, HostId};
+use strobe_wire::schema::Labels;
+
+/// A running replay: [`Self::replay_stored`] for each record in order, then [`Self::finish`].
+#[derive(Debug)]
+pub(crate) struct WalReplay {
+    shared: Arc<StoreState>,
+    recovery: RecoveryReport,
+    labels: HashMap<u128, Labels>,
+    seen: BTreeMap<(HostId, BootId), Vec<(u64, u64)>>,
+    /// (cut, WAL file) of every segment.
+    cuts: Vec<(i64, u64)>,
+    has_segments: bool,
+    wal_last_ms: BTreeMap<u64, i64>,
+    /// The WAL file being read.
+    file: u64,
+    /// The last file in which a record of class `wal+redis` was seen.
+    copied_in: u64,
+    /// The last file with a record that is not encrypted.
+    pub(crate) plain_through: Option<u64>,
+}
+
+/// What a finished replay hands to the writer and to the store's owner.
+pub(crate) struct ReplayOutcome {
+    pub(crate) recovery: RecoveryReport,
+    /// The newest labels of each source.
+    pub(crate) labels: HashMap<u128, Labels>,
+    /// The time of the newest row in each WAL file.
+    pub(crate) wal_last_ms: BTreeMap<u64, i64>,
+}
+
+impl WalReplay {
+    pub(crate) fn new(shared: Arc<StoreState>) -> Self {
+        Self {
+            shared,
+            recovery: RecoveryReport::default(),
+            labels: HashMap::new(),
+            seen: BTreeMap::new(),
+            cuts: Vec::new(),
+            has_segments: false,
+            wal_last_ms: BTreeMap::new(),
+            file: 0,
+            copied_in: 0,
+            plain_through: None,
+        }
+    }
+
+    /// Replays one record of the journal, whose lock must be held. Fails only if a key is missing.
+    pub(crate) fn replay_stored(
+        &mut self,
+        file: u64,
+        stored: &[u8],
+        unpacker: &mut RecordUnpacker,
+    ) -> std::io::Result<()> {
+        if !is_encrypted(stored) {
+            self.plain_through = Some(file);
+        }
+        match unpacker.unpack(stored, &mut |record| self.replay_record(file, record)) {
+            Err(why) if !is_missing_key(&why) => {
+                self.report_damage(format!("WAL file {file}: {why}"));
+                Ok(())
+            }
+            outcome => outcome,
+        }
+    }
+
+    fn replay_record(&mut self, file: u64, bytes: &[u8]) {
+        self.load_segments_once();
+        self.recovery.records += 1;
+
+        // A seal covers whole WAL files, so memory can only be freed between two of them.
+        if self.file != file {
+            let through = std::mem::replace(&mut self.file, file);
+            if let Err(error) = self.seal_if_head_is_full(through) {
+                self.report_damage(format!(
+                    "cannot seal to free memory during the WAL's replay: {error}"
+                ));
+            }
+        }
+
+        // A record's offset is not known here, so the range starts with its file.
+        if wal::is_copied(bytes) && self.copied_in != file {
+            self.copied_in = file;
+            let begin = JournalPosition { file, offset: 0 };
+            self.shared.copied.extend(begin, begin);
+        }
+
+        // This file's rows before the latest cut that covers it are in segments already.
+        let from_ms =
+            self.cuts.iter().filter(|cut| file <= cut.1).map(|cut| cut.0).max().unwrap_or(i64::MIN);
+        match wal::decode(bytes) {
+            Some(WalRecord::Schema(schema)) => {
+                self.shared.schemas.announce(&schema);
+            }
+            Some(WalRecord::Labels(id, labels)) => {
+                let source = self.shared.source(id);
+                self.labels.insert(id, labels.clone());
+                self.shared.apply(PendingWrite::Labels(source, labels), from_ms);
+            }
+            Some(WalRecord::Frame(bytes)) => self.replay_frame(file, bytes, from_ms),
+            Some(WalRecord::Samples(samples)) => {
+                for &(time, _) in &samples.samples {
+                    self.note_time(file, time);
+                }
+                self.shared.apply(PendingWrite::Samples(samples), from_ms);
+            }
+            None => {
+                let why = format!("WAL file {file}: a record of an unknown kind was left out");
+                self.report_damage(why);
+            }
+        }
+    }
+
+    pub(crate) fn finish(mut self, damage: &[JournalDamage]) -> ReplayOutcome {
+        // With an empty WAL no record has triggered this.
+        self.load_segments_once();
+        for place in damage {
+            let text = format!("{} at byte {}: {}", place.path.display(), place.offset, place.why);
+            self.report_damage(text);
+        }
+
+        // Spooled frames arrive between live ones, so ranges were collected out of order.
+        for ((host, boot), mut ranges) in self.seen {
+            ranges.sort_unstable();
+            let mut merged: Vec<(u64, u64)> = Vec::new();
+            for (first, last) in ranges {
+                match merged.last_mut() {
+                    Some(before) if first <= before.1.saturating_add(1) => {
+                        before.1 = before.1.max(last);
+                    }
+                    _ => merged.push((first, last)),
+                }
+            }
+            self.recovery.seen.push(DurableFrames { host, boot, ranges: merged });
+        }
+        ReplayOutcome {
+            recovery: self.recovery,
+            labels: self.labels,
+            wal_last_ms: self.wal_last_ms,
+        }
+    }
+
+    /// Loads the segments on the first call. An unreadable file is reported and left in place.
+    fn load_segments_once(&mut self) {
+        if std::mem::replace(&mut self.has_segments, true) {
+            return;
+        }
+        if let Err(error) = self.load_segments() {
+            self.report_damage(error.to_string());
+        }
+    }
+
+    fn load_segments(&mut self) -> Result<(), StoreError> {
+        let dir = self.shared.config().dir.join(SEGMENTS_DIR);
+        remove_unfinished(&dir)?;
+
+        // These files have a damaged schema, of which a later file may have a copy.
+        let mut incomplete = Vec::new();
+        let mut files = segment_files(&dir)?;
+
+        // The labels that are read last win. Adopted segments have older ones, so they go first.
+        files.sort_by_key(|file| number_in_name(&file.path, 2).is_none());
+        for SegmentFile { path, .. } in files {
+            match Segment::open(&path, &mut self.recovery.damage) {
+                Ok(SegmentWithFooter { segment, footer }) => {
+                    let damage = &mut self.recovery.damage;
+                    segment.read_schemas(&footer, &self.shared.schemas, damage)?;
+                    if !self.shared.register_segment(&footer) {
+                        incomplete.push(path);
+                    }
+                    self.labels.extend(footer.sources);
+                    self.cuts.push((footer.cut_ms, footer.wal_through));
+                    self.shared.add_segment(segment);
+                }
+                Err(error) => self.report_damage(error.to_string()),
+            }
+        }
+
+        coverage_file::read(&self.shared, &dir);
+        for path in incomplete {
+            let SegmentWithFooter { footer, .. } = Segment::open(&path, &mut Vec::new())?;
+            self.shared.register_segment(&footer);
+        }
+        Ok(())
+    }
+
+    /// Seals the WAL files up to `through` if their rows exceed the head's memory.
+    fn seal_if_head_is_full(&mut self, through: u64) -> Result<(), StoreError> {
+        measure_head(&self.shared);
+        let head = self.shared.counts().head_bytes;
+        if usize::try_from(head).unwrap_or(usize::MAX) <= self.shared.config().head_bytes_max {
+            return Ok(());
+        }
+
+        // Nothing is being ingested yet, so the seal takes every row and runs to its end in one step.
+        let path = self.shared.next_segment_path("raw")?;
+        let mut job = SealJob::new(path, i64::MAX, through, &self.shared)?;
+        job.step(usize::MAX, &self.shared.spill)?;
+        self.shared.spill.rotate();
+        job.finish(&self.shared)?;
+        Ok(())
+    }
+
+    /// Reports a damaged place, up to [`DAMAGE_MAX`] of them.
+    fn report_damage(&mut self, place: String) {
+        if self.recovery.damage.len() < DAMAGE_MAX {
+            self.recovery.damage.push(place);
+        }
+    }
+
+    fn replay_frame(&mut self, file: u64, bytes: &[u8], from_ms: i64) {
+        let Ok(frame) = frame::open(bytes) else {
+            self.report_damage(format!("WAL file {file}: a frame is damaged"));
+            return;
+        };
+
+        // Even sealed frames count as seen: the agent sends them again if it missed the acknowledgement.
+        let header = frame.header;
+        let ranges = self.seen.entry((header.host, header.boot)).or_default();
+        let seq = header.seq.0;
+        match ranges.last_mut() {
+            Some(last) if last.1.saturating_add(1) == seq => last.1 = seq,
+            _ => ranges.push((seq, seq)),
+        }
+        if let FramePayload::Loss(loss) = frame.payload {
+            // Frames that were reported lost will never come, so they count as seen.
+            let (first, last) = (loss.first.to_native(), loss.last.to_native());
+            if 0 < first && first <= last && last <= seq {
+                ranges.push((first, last));
+            }
+        }
+
+        // Coverage includes frames that are sealed already and are not applied below.
+        self.shared.source(header.host.0).write().coverage.note(&header);
+
+        if frame.payload.columns().is_some() {
+            let time_ms = last_sample_ms(&frame);
+            self.note_time(file, time_ms);
+            let Some(schema) = self.shared.schemas.activate(header.schema.0) else {
+                let why = format!("WAL file {file}: a row's schema {} is lost", header.schema);
+                self.report_damage(why);
+                return;
+            };
+            if from_ms <= time_ms {
+                let source = self.shared.source(header.host.0);
+                self.shared.apply_frame(&source, &schema, &frame, from_ms);
+            }
+        }
+    }
+
+    fn note_time(&mut self, file: u64, time_ms: i64) {
+        let last = self.wal_last_ms.entry(file).or_insert(i64::MIN);
+        *last = (*last).max(time_ms);
+    }
+}
+
+/// How many damaged places are reported.
+const DAMAGE_MAX: usize = 1_000;

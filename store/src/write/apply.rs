@@ -1,0 +1,199 @@
+//! Makes committed records visible by adding them to the head. The commit and the replay both come here.
+
+use super::head::SeriesSource;
+use super::remote_staging;
+use super::section::SectionPhase;
+use super::stale_markers::{self, StaleMarking};
+use super::young::encode_young_if_due;
+use crate::block::RowTable;
+use crate::labels::SeriesName;
+use crate::state::StoreState;
+use crate::wal::SamplesRecord;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
+use strobe_wire::frame::{BurstView, FrameHeader, FramePayload, OpenedFrame, RowView, SharedFrame};
+use strobe_wire::schema::{Labels, Schema};
+use strobe_wire::score::ScoreSection;
+
+/// A record that is in the WAL but not yet in the head.
+#[derive(Debug)]
+pub(crate) enum PendingWrite {
+    Labels(Arc<SeriesSource>, Labels),
+    Row(Arc<SeriesSource>, Arc<Schema>, SharedFrame),
+    /// An event or a loss. It has no samples, but its sequence number counts for coverage.
+    HeaderOnly(Arc<SeriesSource>, FrameHeader),
+    Samples(SamplesRecord),
+}
+
+impl StoreState {
+    /// Adds one record to the head and returns its number of samples. Those before `from_ms` are skipped:
+    /// the replay finds them sealed already.
+    pub(crate) fn apply(&self, pending: PendingWrite, from_ms: i64) -> u64 {
+        match pending {
+            PendingWrite::Labels(source, labels) => {
+                self.set_labels(&source, labels);
+                0
+            }
+            PendingWrite::Row(source, schema, frame) => {
+                self.apply_frame(&source, &schema, &frame.view(), from_ms)
+            }
+            PendingWrite::HeaderOnly(source, header) => {
+                source.write().coverage.note(&header);
+                0
+            }
+            PendingWrite::Samples(record) => self.apply_samples(record, from_ms),
+        }
+    }
+
+    /// Adds the samples of a row or a burst to the head, like [`Self::apply`].
+    pub(crate) fn apply_frame(
+        &self,
+        source: &Arc<SeriesSource>,
+        schema: &Arc<Schema>,
+        frame: &OpenedFrame<'_>,
+        from_ms: i64,
+    ) -> u64 {
+        source.write().coverage.note(&frame.header);
+        self.index_guests(source, frame.header.schema.0, schema);
+
+        match frame.payload {
+            FramePayload::Row(row) => self.apply_row(source, schema, frame, row, from_ms),
+            FramePayload::Burst(burst) => self.apply_burst(source, schema, frame, burst, from_ms),
+            FramePayload::Event(_) | FramePayload::Loss(_) => 0,
+        }
+    }
+
+    fn apply_samples(&self, record: SamplesRecord, from_ms: i64) -> u64 {
+        let source = self.source(record.source);
+        let end = record.samples.last().filter(|_| stale_markers::is_host_down(&record)).copied();
+        let name = SeriesName { name: record.name, labels: record.labels };
+        let mut samples = record.samples;
+        samples.retain(|sample| from_ms <= sample.0);
+
+        // A host that is down sends nothing, so its `up` sample has to end its series.
+        let mut state = source.write();
+        let seals = self.seals.load(Ordering::Relaxed);
+        if let Some((time_ms, _)) = end.filter(|(time_ms, _)| from_ms <= *time_ms) {
+            let (source, spill) = (source.id, &self.spill);
+            let schemas = &self.schemas;
+            StaleMarking { source, state: &mut state, seals, spill, schemas }
+                .end(time_ms, |_, _| true);
+        }
+
+        let writes = self.metric_writes.counter(&name.name);
+        let incoming = remote_staging::IncomingSamples { name, samples, seals };
+        let taken = remote_staging::push(source.id, &mut state, incoming, &self.spill);
+        writes.fetch_add(1, Ordering::Release);
+        u64::try_from(taken).unwrap_or(0)
+    }
+
+    fn apply_row(
+        &self,
+        source: &SeriesSource,
+        schema: &Arc<Schema>,
+        frame: &OpenedFrame<'_>,
+        row: RowView<'_>,
+        from_ms: i64,
+    ) -> u64 {
+        let time_ms = frame.header.wall_ns.div_euclid(1_000_000);
+        if time_ms < from_ms || row.len() != schema.columns.len() {
+            return 0;
+        }
+
+        let id = frame.header.schema.0;
+        let mut state = source.write();
+        let seals = self.seals.load(Ordering::Relaxed);
+        let spill = &self.spill;
+        let (source_id, schemas) = (source.id, &self.schemas);
+        let mut marking =
+            StaleMarking { source: source_id, state: &mut state, seals, spill, schemas };
+        marking.follow_boot(frame.header.boot, time_ms);
+
+        // A row without any value is how an agent says that the section has ceased to exist.
+        if row.valid().iter().all(|bits| *bits == 0) {
+            marking.end_section(&schema.section, time_ms);
+            return 0;
+        }
+
+        // Markers for a former schema come first, and the seal boundary is noted before the row is added.
+        let mut append = |id, schema: &Arc<Schema>, push: &dyn Fn(&mut RowTable)| {
+            marking.follow_schema(id, schema, time_ms);
+            let section = marking.state.section(id, schema);
+            section.boundary.note(seals, section.rows.len());
+            push(&mut section.rows);
+            // Only the newest row can show that a column has ended; a late one cannot.
+            if section.span.end_ms < time_ms {
+                stale_markers::end_columns(section);
+            }
+            section.widen(time_ms, time_ms);
+            encode_young_if_due(source.id, id, section, spill, seals);
+        };
+        append(id, schema, &|rows| rows.push(time_ms, row));
+
+        // Anomaly scores travel with the row, but are stored as a section of their own.
+        if !row.scores().is_empty()
+            && let Some(scores) = self.scores(id, schema)
+        {
+            let push = |rows: &mut RowTable| rows.push_scores(time_ms, row, &scores);
+            append(scores.id.0, &scores.schema, &push);
+        }
+        u64::try_from(row.len()).unwrap_or(0)
+    }
+
+    /// Adds a burst's samples, a hundredth of a second apart, as ordinary rows.
+    fn apply_burst(
+        &self,
+        source: &SeriesSource,
+        schema: &Arc<Schema>,
+        frame: &OpenedFrame<'_>,
+        burst: BurstView<'_>,
+        from_ms: i64,
+    ) -> u64 {
+        if burst.columns() != schema.columns.len() {
+            return 0;
+        }
+
+        // The section may have been marked as ended; with new rows it needs a new stale marker later.
+        let id = frame.header.schema.0;
+        let mut state = source.write();
+        let section = state.section(id, schema);
+        section.phase = SectionPhase::Unknown;
+        let seals = self.seals.load(Ordering::Relaxed);
+        section.boundary.note(seals, section.rows.len());
+
+        let mut samples = 0_u64;
+        burst.each(|wall_ns, values, valid| {
+            let time_ms = wall_ns.div_euclid(1_000_000);
+            if from_ms <= time_ms {
+                section.rows.push_plain(time_ms, values, valid);
+                section.widen(time_ms, time_ms);
+                samples = samples.saturating_add(u64::try_from(values.len()).unwrap_or(0));
+            }
+        });
+
+        encode_young_if_due(source.id, id, section, &self.spill, seals);
+        samples
+    }
+
+    /// Forgets the score sections of schemas that are no longer in use.
+    pub(crate) fn forget_scores(&self) {
+        let mut known = self.scores.lock().unwrap_or_else(PoisonError::into_inner);
+        known.retain(|id, _| self.schemas.is_in_use(*id));
+    }
+
+    /// The series of scores that go with a schema.
+    fn scores(&self, id: u64, schema: &Schema) -> Option<Arc<ScoreSection>> {
+        let mut known = self.scores.lock().unwrap_or_else(PoisonError::into_inner);
+        known.entry(id).or_insert_with(|| ScoreSection::of(schema).map(Arc::new)).clone()
+    }
+}
+
+/// The time of a frame's last sample.
+pub(crate) fn last_sample_ms(frame: &OpenedFrame<'_>) -> i64 {
+    // A burst has samples after its header's time, and its WAL file must stay until all are sealed.
+    let mut last_ns = frame.header.wall_ns;
+    if let FramePayload::Burst(burst) = frame.payload {
+        burst.each(|wall_ns, _, _| last_ns = last_ns.max(wall_ns));
+    }
+    last_ns.div_euclid(1_000_000)
+}

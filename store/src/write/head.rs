@@ -1,0 +1,142 @@
+//! The head: every source, with its sections and their unsealed rows.
+//!
+//! Each source has a lock of its own. Remote-write series are staged first, and become rows of sections
+//! where they share their times ([`super::remote_staging`]).
+
+use super::remote_staging::RemoteStaging;
+use super::revision::Revision;
+use super::section::{HeadSection, RestingSection};
+use crate::TimeRange;
+use crate::compact::coverage::FrameCoverage;
+use crate::segment::schema_catalog::SchemaCatalog;
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use strobe_wire::ids::BootId;
+use strobe_wire::schema::{Labels, Schema};
+
+/// Where series come from: a host, or one (job, instance) of remote-write.
+#[derive(Debug)]
+pub(crate) struct SeriesSource {
+    pub(crate) id: u128,
+    pub(crate) origin: SourceOrigin,
+    state: RwLock<SourceState>,
+}
+
+/// A source's labels and sections, behind its lock.
+#[derive(Debug, Default)]
+pub(crate) struct SourceState {
+    /// `job`, `instance` and what the operator added.
+    pub(crate) labels: Arc<Labels>,
+    /// Changes with the labels, and whenever a section begins, rests or wakes.
+    pub(crate) layout: Revision,
+    /// Changes whenever a staged series begins.
+    pub(crate) staged_layout: Revision,
+    /// The active sections, by schema id.
+    pub(crate) sections: BTreeMap<u64, HeadSection>,
+    /// Sections whose samples are all sealed. Their schemas are in the [`SchemaCatalog`].
+    pub(crate) resting: BTreeMap<u64, RestingSection>,
+    pub(crate) remote: RemoteStaging,
+    /// The times for which this store has all of the host's frames.
+    pub(crate) coverage: FrameCoverage,
+    /// The newest boot of its agent from which a row has arrived.
+    pub(crate) boot: BootId,
+}
+
+/// Where a source's rows are.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum SourceOrigin {
+    /// In this store.
+    Local,
+    /// Samples that peers sent for one query.
+    PeerSamples,
+    /// Rollup rows that peers sent for one query.
+    PeerRollups,
+}
+
+impl SourceState {
+    /// Whether it has samples that are in no segment.
+    pub(crate) fn has_unsealed(&self) -> bool {
+        let has_rows = |section: &HeadSection| 0 < section.rows.len() || !section.young.is_empty();
+        0 < self.remote.bytes() || self.sections.values().any(has_rows)
+    }
+
+    /// Returns the active section of a schema, creating it or waking it from rest.
+    pub(crate) fn section(&mut self, id: u64, schema: &Arc<Schema>) -> &mut HeadSection {
+        // A woken section keeps its span and phase, so its sealed samples are still found and it is not
+        // marked as ended twice.
+        let resting = &mut self.resting;
+        self.sections.entry(id).or_insert_with(|| {
+            self.layout = Revision::next();
+            let new = HeadSection::new(Arc::clone(schema));
+            match resting.remove(&id) {
+                Some(RestingSection { span, phase, revision, .. }) => {
+                    HeadSection { span, phase, revision, sealed_ms: span.end_ms, ..new }
+                }
+                None => new,
+            }
+        })
+    }
+
+    /// Extends a section's time span by sealed samples. Returns `false` if the section is unknown.
+    pub(crate) fn widen(&mut self, id: u64, first_ms: i64, last_ms: i64) -> bool {
+        if let Some(section) = self.sections.get_mut(&id) {
+            section.span = section.span.widened(first_ms, last_ms);
+            section.sealed_ms = section.sealed_ms.max(last_ms);
+            return true;
+        }
+
+        let Some(resting) = self.resting.get_mut(&id) else { return false };
+        resting.span = resting.span.widened(first_ms, last_ms);
+        true
+    }
+
+    /// Extends a section's time span. An unknown section is created as a resting one.
+    pub(crate) fn widen_resting(&mut self, id: u64, schema: &Schema, span: TimeRange) {
+        if !self.widen(id, span.start_ms, span.end_ms) {
+            self.resting.insert(id, RestingSection { span, ..RestingSection::new(schema) });
+        }
+    }
+
+    /// Puts to rest the sections that have no unsealed rows and no samples since `since_ms`.
+    pub(crate) fn rest_idle_sections(&mut self, since_ms: i64, schemas: &SchemaCatalog) {
+        let is_idle = |_: &u64, section: &mut HeadSection| {
+            section.span.end_ms < since_ms && section.rows.len() == 0 && section.young.is_empty()
+        };
+        let idle: Vec<_> = self.sections.extract_if(.., is_idle).collect();
+        if idle.is_empty() {
+            return;
+        }
+
+        // The store makes the schemas of remote-write and scores itself, so the catalog may lack them.
+        for (id, HeadSection { schema, span, phase, revision, .. }) in idle {
+            schemas.keep(id, &schema);
+            self.resting.insert(
+                id,
+                RestingSection { span, phase, revision, ..RestingSection::new(&schema) },
+            );
+        }
+        self.layout = Revision::next();
+        self.remote.forget_missing_homes(&self.sections);
+    }
+}
+
+impl SeriesSource {
+    pub(crate) fn new(id: u128, labels: Labels) -> Self {
+        let state = SourceState { labels: Arc::new(labels), ..SourceState::default() };
+        Self { id, origin: SourceOrigin::Local, state: RwLock::new(state) }
+    }
+
+    /// Creates a source for what another broker sent.
+    pub(crate) fn from_peer(id: u128, labels: Labels, origin: SourceOrigin) -> Self {
+        Self { origin, ..Self::new(id, labels) }
+    }
+
+    // A panic while the lock was held leaves rows that were appended whole or not at all.
+    pub(crate) fn read(&self) -> RwLockReadGuard<'_, SourceState> {
+        self.state.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn write(&self) -> RwLockWriteGuard<'_, SourceState> {
+        self.state.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,18 @@
+//! The write path, from an append to a segment.
+//!
+//! [`writer`] logs and commits, [`apply`] adds what was committed to the [`head`], [`young`] compresses it
+//! there, and [`seal`] writes it to a segment.
+
+pub(crate) mod apply;
+pub(crate) mod head;
+pub(crate) mod latest_rows;
+mod remote_staging;
+pub(crate) mod revision;
+pub(crate) mod samples;
+pub(crate) mod seal;
+mod seal_boundary;
+pub(crate) mod section;
+pub(crate) mod spill;
+mod stale_markers;
+pub(crate) mod writer;
+pub(crate) mod young;

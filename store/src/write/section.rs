@@ -1,0 +1,164 @@
+//! The part of the head that holds one source's rows of one schema.
+//!
+//! The newest rows are kept plain, so an append is one copy. Older ones are young blocks
+//! ([`super::young`]). A section without recent rows *rests*: only its time span and a few flags stay in
+//! memory.
+
+use super::latest_rows::LatestRows;
+use super::revision::Revision;
+use super::seal_boundary::{SealBoundary, SealSide};
+use super::spill::BlockBytes;
+use crate::TimeRange;
+use crate::block::RowTable;
+use crate::labels::has_guests;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use strobe_wire::schema::Schema;
+
+/// Rows of one schema.
+#[derive(Debug)]
+pub(crate) struct HeadSection {
+    pub(crate) schema: Arc<Schema>,
+    /// See [`has_guests`].
+    pub(crate) has_guests: bool,
+    /// Every column has its own times (remote-write).
+    pub(crate) has_own_times: bool,
+    pub(crate) phase: SectionPhase,
+    /// Which columns had a value in the newest row. Kept only where a missing value ends a series.
+    pub(crate) last_valid: Vec<u8>,
+    /// From the first to the last sample, sealed ones included.
+    pub(crate) span: TimeRange,
+    /// Changes with every row that is not later than all before it.
+    pub(crate) revision: Revision,
+    /// All samples after this time are in the head.
+    pub(crate) sealed_ms: i64,
+    pub(crate) rows: RowTable,
+    pub(crate) boundary: SealBoundary,
+    /// Encoded blocks, in the order they were made.
+    pub(crate) young: Vec<YoungBlock>,
+    /// Readers share the source's lock, so this has one of its own.
+    pub(super) latest: Mutex<LatestRows>,
+}
+
+/// What stays in memory of a section that no longer receives rows.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RestingSection {
+    pub(crate) span: TimeRange,
+    pub(crate) revision: Revision,
+    pub(crate) columns: u32,
+    pub(crate) has_guests: bool,
+    pub(crate) is_remote: bool,
+    pub(crate) phase: SectionPhase,
+}
+
+/// Whether a section is receiving rows: see [`super::stale_markers`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum SectionPhase {
+    /// No ordinary row has arrived since the broker started.
+    #[default]
+    Unknown,
+    /// Its rows are arriving.
+    Current,
+    /// A stale marker follows its last row.
+    Ended,
+}
+
+/// An encoded block that is not in a segment yet.
+#[derive(Clone, Debug)]
+pub(crate) struct YoungBlock {
+    /// Unique in this process: the block's key in the cache.
+    pub(crate) number: u64,
+    pub(crate) first_ms: i64,
+    pub(crate) last_ms: i64,
+    pub(crate) rows: usize,
+    /// How many seals had begun when the last of its rows came.
+    pub(crate) seals_begun: u64,
+    /// It is being written to a segment as it is.
+    pub(crate) is_sealed: bool,
+    pub(crate) body: BlockBytes,
+}
+
+impl HeadSection {
+    pub(crate) fn new(schema: Arc<Schema>) -> Self {
+        Self {
+            has_guests: has_guests(&schema),
+            has_own_times: schema.section == REMOTE_SECTION,
+            phase: SectionPhase::Unknown,
+            last_valid: Vec::new(),
+            span: TimeRange::EMPTY,
+            revision: Revision::next(),
+            sealed_ms: i64::MIN,
+            rows: RowTable::new(schema.columns.len()),
+            boundary: SealBoundary::default(),
+            young: Vec::new(),
+            latest: Mutex::default(),
+            schema,
+        }
+    }
+
+    /// Adds rows on one side of the seal boundary.
+    pub(crate) fn append(&mut self, rows: RowTable, seals: u64, side: SealSide) {
+        if side == SealSide::After {
+            self.boundary.note(seals, self.rows.len());
+            return self.rows.append(rows);
+        }
+
+        // The boundary is a count, so earlier rows have to be inserted in front of the later ones.
+        let later = self.rows.split_off(self.boundary.count(seals, self.rows.len()));
+        self.rows.append(rows);
+        self.boundary = SealBoundary { seal: seals, count: self.rows.len() };
+        self.rows.append(later);
+    }
+
+    pub(crate) fn latest(&self) -> MutexGuard<'_, LatestRows> {
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the latest time in its young blocks.
+    pub(crate) fn young_end_ms(&self) -> i64 {
+        self.young.iter().map(|young| young.last_ms).max().unwrap_or(i64::MIN)
+    }
+
+    /// Whether remote-write filled it.
+    pub(crate) fn is_remote(&self) -> bool {
+        is_remote_schema(&self.schema)
+    }
+
+    /// Notes the times of rows that were added.
+    pub(crate) fn widen(&mut self, first_ms: i64, last_ms: i64) {
+        if first_ms <= self.span.end_ms {
+            self.revision = Revision::next();
+        }
+        self.span = self.span.widened(first_ms, last_ms);
+    }
+}
+
+impl RestingSection {
+    pub(super) fn new(schema: &Schema) -> Self {
+        Self {
+            span: TimeRange::EMPTY,
+            revision: Revision::next(),
+            columns: u32::try_from(schema.columns.len()).unwrap_or(u32::MAX),
+            has_guests: has_guests(schema),
+            is_remote: is_remote_schema(schema),
+            phase: SectionPhase::Unknown,
+        }
+    }
+}
+
+impl YoungBlock {
+    /// Returns an unused block number.
+    pub(crate) fn next_number() -> u64 {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        // Relaxed: it only has to differ.
+        NEXT.fetch_add(1, Ordering::Relaxed)
+    }
+}
+
+/// Returns whether a schema is one of remote-write, whose columns may share their times or have their own.
+pub(crate) fn is_remote_schema(schema: &Schema) -> bool {
+    schema.section.starts_with(REMOTE_SECTION)
+}
+
+/// The section of remote-write columns with their own times. Agents' section names cannot contain '-'.
+pub(crate) const REMOTE_SECTION: &str = "remote-write";

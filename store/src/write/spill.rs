@@ -1,0 +1,142 @@
+//! Keeps young blocks out of memory, in an unlinked file, until they are sealed.
+//!
+//! The WAL has the same rows, so the file is never synced. Each seal starts a new file, and the old one's
+//! space is freed when its last block is dropped. Blocks stay in memory if the disk is short of room or a
+//! write fails.
+
+use crate::block::BlockData;
+use crate::encryption::pages::{ByteRun, PagedFile};
+use std::borrow::Cow;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Where young blocks go.
+#[derive(Debug)]
+pub(crate) struct SpillFile {
+    path: PathBuf,
+    /// The file being filled, and its length.
+    open: Mutex<Option<(Arc<PagedFile>, u64)>>,
+    /// Whether there is room. Relaxed: it guards nothing but itself.
+    has_room: AtomicBool,
+}
+
+/// The bytes of a block.
+#[derive(Clone, Debug)]
+pub(crate) enum BlockBytes {
+    /// In memory.
+    Memory(Arc<Vec<u8>>),
+    /// A file, an offset and a length.
+    Spilled(Arc<PagedFile>, u64, u32),
+}
+
+impl SpillFile {
+    /// Files are created at `path` when needed, and unlinked at once.
+    pub(crate) fn new(path: PathBuf) -> Self {
+        Self { path, open: Mutex::default(), has_room: AtomicBool::new(false) }
+    }
+
+    /// Allows spilling only well above the floor, since acknowledged data comes first. Returns whether it
+    /// does.
+    pub(crate) fn note_free_space(&self, free_bytes: u64, floor_bytes: u64) -> bool {
+        let has_room = floor_bytes.saturating_add(ROOM_BYTES) < free_bytes;
+        self.has_room.store(has_room, Ordering::Relaxed);
+        has_room
+    }
+
+    /// Moves a block to the file if possible, and returns where it is.
+    pub(crate) fn put(&self, bytes: Arc<Vec<u8>>) -> BlockBytes {
+        if !self.has_room.load(Ordering::Relaxed) {
+            return BlockBytes::Memory(bytes);
+        }
+
+        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        if open.is_none() {
+            *open = PagedFile::unlinked(&self.path).ok().map(|file| (Arc::new(file), 0));
+        }
+
+        // The length advances only on success, so the next block overwrites a partial write.
+        if let Some((file, length)) = &mut *open
+            && let Ok(count) = u32::try_from(bytes.len())
+            && let Ok(end) = file.write_item(&bytes, *length)
+        {
+            let at = std::mem::replace(length, end);
+            return BlockBytes::Spilled(Arc::clone(file), at, count);
+        }
+        BlockBytes::Memory(bytes)
+    }
+
+    /// Makes later blocks go to a new file.
+    pub(crate) fn rotate(&self) {
+        *self.open.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+}
+
+impl BlockBytes {
+    pub(crate) fn data(&self) -> BlockData<'_> {
+        match self {
+            Self::Memory(bytes) => BlockData::Memory(bytes),
+            Self::Spilled(file, at, count) => BlockData::File(file, *at, *count),
+        }
+    }
+
+    /// Returns the whole block, reading it if it was spilled.
+    pub(crate) fn bytes(&self) -> Result<Cow<'_, [u8]>, String> {
+        match self.data() {
+            BlockData::Memory(bytes) => Ok(Cow::Borrowed(bytes)),
+            BlockData::File(file, at, count) => {
+                let mut bytes = vec![0; count as usize];
+                let block = ByteRun { start: at, bytes: u64::from(count) };
+                file.read_item(block, 0, &mut bytes).map_err(|why| why.to_string())?;
+                Ok(Cow::Owned(bytes))
+            }
+        }
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        match self {
+            Self::Memory(bytes) => bytes.len(),
+            Self::Spilled(..) => 0,
+        }
+    }
+}
+
+/// The free space needed above the floor: about what a thousand hosts spill between two seals.
+const ROOM_BYTES: u64 = 128 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::fs;
+
+    fn read(body: &BlockBytes) -> Vec<u8> {
+        body.bytes().unwrap().into_owned()
+    }
+
+    #[test]
+    fn blocks_are_read_back_after_a_turn_and_no_file_is_seen() {
+        let dir = std::env::temp_dir().join(format!("strobe-spill-{}", std::process::id()));
+        fs::create_dir_all(&dir).unwrap();
+        let spill = SpillFile::new(dir.join("young"));
+        assert_eq!(spill.put(Arc::new(b"zero".to_vec())).memory_bytes(), 4, "no room is known of");
+        spill.note_free_space(ROOM_BYTES + 8, 7);
+        let first = spill.put(Arc::new(b"one".to_vec()));
+        let second = spill.put(Arc::new(b"two".to_vec()));
+        spill.rotate();
+        let third = spill.put(Arc::new(b"three".to_vec()));
+        assert_eq!([&first, &second, &third].map(read), [&b"one"[..], b"two", b"three"]);
+        assert_eq!(first.memory_bytes() + second.memory_bytes() + third.memory_bytes(), 0);
+        assert_eq!(fs::read_dir(&dir).unwrap().count(), 0);
+        spill.note_free_space(ROOM_BYTES + 7, 7);
+        assert_eq!(spill.put(Arc::new(b"four".to_vec())).memory_bytes(), 4, "too little room");
+        fs::remove_dir_all(dir).unwrap();
+    }
+
+    #[test]
+    fn what_the_disk_does_not_take_stays_in_memory() {
+        let spill = SpillFile::new(PathBuf::from("/nonexistent/young"));
+        spill.note_free_space(u64::MAX, 0);
+        let body = spill.put(Arc::new(b"one".to_vec()));
+        assert_eq!((read(&body), body.memory_bytes()), (b"one".to_vec(), 3));
+    }
+}

@@ -1,0 +1,301 @@
+//! Adds stale markers after the last samples of a host, a device or a process that has ended.
+//!
+//! ```text
+//! section `disk`: columns sda sdb ─ ─ ─▏marker
+//!                 column  sda           ─ ─ ─ ─ ─     a column that the next schema lacks
+//! section `process`: pid 7 ─ ─ ─ marker               no value where the row before had one
+//! section `cgroup` ─ ─ ─ ─ ─ ─ ─ ─ ─ ─ ▏marker        a row without any value
+//! all sections of a host ─ ─ ─ ─ ─ ─ ─ ▏marker        `up` 0, or the next boot of its agent
+//! ```
+//!
+//! A section's marker is a row of [`STALE`], one millisecond before the row that reveals the end. Series
+//! that continue have their next sample in that row. Markers are not logged: they are made when that row is
+//! applied, so a replay makes them again.
+
+use super::head::SourceState;
+use super::section::{HeadSection, RestingSection, SectionPhase};
+use super::spill::SpillFile;
+use super::young::encode_young_if_due;
+use crate::segment::schema_catalog::SchemaCatalog;
+use crate::wal;
+use std::sync::Arc;
+use strobe_wire::ids::BootId;
+use strobe_wire::schema::{STALE, Schema};
+
+/// A locked source, with everything needed to add markers to it.
+pub(crate) struct StaleMarking<'s> {
+    pub(crate) source: u128,
+    pub(crate) state: &'s mut SourceState,
+    /// How many seals have begun.
+    pub(crate) seals: u64,
+    pub(crate) spill: &'s SpillFile,
+    pub(crate) schemas: &'s SchemaCatalog,
+}
+
+impl StaleMarking<'_> {
+    /// Ends all sections if the agent has restarted. Call it for each row, before [`Self::follow_schema`].
+    pub(crate) fn follow_boot(&mut self, boot: BootId, time_ms: i64) {
+        // Spooled rows of earlier boots arrive between the current ones, and must end nothing.
+        if self.state.boot < boot {
+            let former = std::mem::replace(&mut self.state.boot, boot);
+            // The first row since the broker's start does not show that the agent has restarted.
+            if former != BootId::default() {
+                self.end(time_ms - 1, |_, _| true);
+            }
+        }
+    }
+
+    /// Makes this schema the current one of its section name, and ends the others. Call it before adding
+    /// the row.
+    pub(crate) fn follow_schema(&mut self, id: u64, schema: &Arc<Schema>, time_ms: i64) {
+        if self.state.section(id, schema).phase == SectionPhase::Current {
+            return;
+        }
+
+        let is_former = |other: u64, section: &HeadSection| {
+            other != id && section.schema.section == schema.section
+        };
+
+        // A row that was spooled before the schema changed must not end its successor.
+        let is_late = self.state.sections.iter().any(|(other, section)| {
+            let is_newer = section.phase == SectionPhase::Current && time_ms <= section.span.end_ms;
+            is_newer && is_former(*other, section)
+        });
+        if is_late {
+            return;
+        }
+
+        if !is_occasional(&schema.section) {
+            self.end(time_ms - 1, is_former);
+        }
+        self.state.section(id, schema).phase = SectionPhase::Current;
+    }
+
+    /// Ends the sections of this name, and their anomaly scores.
+    pub(crate) fn end_section(&mut self, name: &str, time_ms: i64) {
+        let is_of = |section: &str| section.strip_prefix("score.").unwrap_or(section) == name;
+        self.end(time_ms, |_, section| {
+            section.span.end_ms <= time_ms && is_of(&section.schema.section)
+        });
+    }
+
+    /// Adds one marker to each of the agent's sections that `is_meant` selects and that has not ended.
+    pub(crate) fn end(&mut self, time_ms: i64, is_meant: impl Fn(u64, &HeadSection) -> bool) {
+        self.wake_resting(time_ms);
+        let Self { source, seals, spill, .. } = *self;
+        for (&id, section) in &mut self.state.sections {
+            // Remote-write series are not the agent's, and get their markers from whoever writes them.
+            let is_ended = section.phase == SectionPhase::Ended || section.is_remote();
+            if is_ended || !is_meant(id, section) {
+                continue;
+            }
+            section.phase = SectionPhase::Ended;
+
+            // No query looks back that far, so a marker would change no answer.
+            if LOOKBACK_MS < time_ms.abs_diff(section.span.end_ms) {
+                continue;
+            }
+
+            // A host's clock may be ahead of the broker's.
+            let time_ms = time_ms.max(section.span.end_ms + 1);
+            let columns = section.schema.columns.len();
+            let mut valid = vec![255; columns.div_ceil(8)];
+            if let Some(last) = valid.last_mut().filter(|_| !columns.is_multiple_of(8)) {
+                *last = (1 << (columns % 8)) - 1;
+            }
+
+            section.boundary.note(seals, section.rows.len());
+            section.rows.push_plain(time_ms, &vec![STALE; columns], &valid);
+            section.widen(time_ms, time_ms);
+            encode_young_if_due(source, id, section, spill, seals);
+        }
+    }
+
+    /// Wakes resting sections that end near `time_ms`. A row that was spooled for long may have to mark
+    /// them.
+    fn wake_resting(&mut self, time_ms: i64) {
+        let is_near = |resting: &RestingSection| {
+            let ended_ms = resting.span.end_ms;
+            resting.phase != SectionPhase::Ended && time_ms.abs_diff(ended_ms) <= LOOKBACK_MS
+        };
+
+        let resting = self.state.resting.iter();
+        let near: Vec<u64> = resting.filter(|(_, at)| is_near(at)).map(|(id, _)| *id).collect();
+        for id in near {
+            if let Some(schema) = self.schemas.activate(id) {
+                self.state.section(id, &schema);
+            }
+        }
+    }
+}
+
+/// Returns whether the record ends with an `up` that is 0 (the host is silent) or stale (it is gone).
+pub(crate) fn is_host_down(record: &wal::SamplesRecord) -> bool {
+    let last = record.samples.last().map(|sample| sample.1);
+    let is_end = last.is_some_and(|raw| raw == STALE || f64::from_bits(raw) == 0.0);
+    is_end && record.name == "up" && record.labels.0.is_empty()
+}
+
+/// Marks columns as stale that have a value in the previous row but none in the newest.
+pub(crate) fn end_columns(section: &mut HeadSection) {
+    // Processes and cgroups are chosen periodically, and a dead one's columns stay until then. In other
+    // sections a missing value may only mean that it was read too late.
+    if !["process", "cgroup"].contains(&first_word(&section.schema.section)) {
+        return;
+    }
+
+    let Some(last) = section.rows.len().checked_sub(1) else { return };
+    let stride = section.rows.stride();
+    let valid = section.rows.valid.get(last * stride..).unwrap_or(&[]);
+
+    // This runs for every row, and usually nothing has ended, so nothing is allocated then.
+    let absent = |(before, now): (&u8, &u8)| before & !now;
+    let ended: Vec<u8> = match section.last_valid.iter().zip(valid).any(|pair| absent(pair) != 0) {
+        true => section.last_valid.iter().zip(valid).map(absent).collect(),
+        false => Vec::new(),
+    };
+
+    // Saved before the markers are set, or they would count as values at the next row.
+    section.last_valid.clear();
+    section.last_valid.extend_from_slice(valid);
+    for (at, bits) in ended.into_iter().enumerate() {
+        for bit in (0..8).filter(|bit| bits >> bit & 1 == 1) {
+            section.rows.set(last, at * 8 + bit, STALE);
+        }
+    }
+}
+
+/// Returns whether the section's rows are pushed or describe events. Absence from such a row means nothing.
+fn is_occasional(section: &str) -> bool {
+    ["write", "socket", "burst", "bursts", "burst_top"].contains(&first_word(section))
+}
+
+/// Returns a section's name without the number of its part.
+fn first_word(section: &str) -> &str {
+    section.split('.').next().unwrap_or(section)
+}
+
+/// How far back a query looks for a series' last sample.
+const LOOKBACK_MS: u64 = 300_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{HOST, Place, T0, row_of, schema, write};
+    use crate::{HostSample, ScanBuffers, ScanLimits, Store, StoreWriter, TimeRange};
+    use strobe_wire::schema::Labels;
+
+    /// Seconds and bits of the samples of a series, the first three left out.
+    fn samples(store: &Store, name: &str) -> Vec<(i64, u64)> {
+        let limits = ScanLimits { series_max: 100, samples_max: 1000 };
+        let all = TimeRange { start_ms: i64::MIN, end_ms: i64::MAX };
+        let mut found = Vec::new();
+        for part in store.select(&[], all, &limits).unwrap() {
+            let mut visit = |labels: &Labels, times: &[i64], values: &[f64]| {
+                if labels.value("__name__") == Some(name) {
+                    let bits = values.iter().map(|value| value.to_bits());
+                    found.extend(times.iter().map(|time| time - T0).zip(bits));
+                }
+                Ok(())
+            };
+            store.scan(&part, all, &mut ScanBuffers::new(&limits), &mut visit).unwrap();
+        }
+        found.split_off(3)
+    }
+
+    fn tell_up(writer: &mut StoreWriter, time_ms: i64, value: f64) {
+        let (labels, name) = (Labels::default(), "up".to_owned());
+        let sample = HostSample { host: HOST, labels, name, time_ms: T0 + time_ms, value };
+        writer.host_samples(&[sample]).unwrap();
+        writer.commit(T0).unwrap();
+    }
+
+    /// A row of a life of the agent, of the second of the two columns or of none.
+    fn write_other(writer: &mut StoreWriter, boot: u128, second: i64, value: Option<u64>) {
+        let mut other = schema(2);
+        other.columns.remove(0);
+        writer.schema(&other).unwrap();
+        let life = (HOST, BootId(boot), 100 + second.unsigned_abs());
+        let columns = (&[value.unwrap_or(0)][..], &[u8::from(value.is_some())][..]);
+        writer.frame(&row_of(&other, life, T0 + second * 1000, columns)).unwrap();
+        writer.commit(T0).unwrap();
+    }
+
+    /// What a dead host had told last was answered for five minutes more.
+    #[test]
+    fn a_silent_host_has_ended_once_and_after_a_restart() {
+        let place = Place::new("silence");
+        let (store, mut writer, _) = place.open();
+        write(&mut writer, HOST, 0..3);
+        tell_up(&mut writer, 2_000, 1.0);
+        assert_eq!(samples(&store, "node_0"), []);
+        tell_up(&mut writer, 7_000, 0.0);
+        tell_up(&mut writer, 22_000, 0.0);
+        assert_eq!(samples(&store, "node_0"), [(7_000, STALE)]);
+        drop((store, writer));
+
+        let (store, mut writer, _) = place.open();
+        assert_eq!(samples(&store, "node_1"), [(7_000, STALE)], "from the log");
+        writer.settle(T0 + 700_000).unwrap();
+        for name in ["node_0", "node_1"] {
+            assert_eq!(samples(&store, name), [(7_000, STALE)], "from a segment");
+        }
+    }
+
+    /// A disk that was pulled out was there for five minutes more.
+    #[test]
+    fn what_other_columns_do_not_have_has_ended() {
+        let place = Place::new("columns");
+        let (store, mut writer, _) = place.open();
+        write(&mut writer, HOST, 0..3);
+        write_other(&mut writer, 1, 5, Some(7));
+        assert_eq!(samples(&store, "node_0"), [(4_999, STALE)]);
+        assert_eq!(samples(&store, "node_1"), [(4_999, STALE), (5_000, 7)]);
+
+        // What was spooled before that comes late, and changes nothing.
+        write(&mut writer, HOST, 3..4);
+        assert_eq!(samples(&store, "node_0").len(), 2);
+        write_other(&mut writer, 1, 6, Some(8));
+        assert_eq!(samples(&store, "node_1").last(), Some(&(6_000, 8)));
+
+        write_other(&mut writer, 1, 7, None);
+        write_other(&mut writer, 1, 8, None);
+        assert_eq!(samples(&store, "node_1").split_off(4), [(7_000, STALE)], "none is left");
+    }
+
+    /// A process that died had its last values until others were chosen.
+    #[test]
+    fn a_process_without_a_value_has_ended() {
+        let place = Place::new("process");
+        let (store, mut writer, _) = place.open();
+        let processes = Schema { section: "process".to_owned(), ..schema(2) };
+        writer.schema(&processes).unwrap();
+        for (second, valid) in (0..6).zip([0b11, 0b11, 0b11, 0b10, 0b10, 0b11]) {
+            let life = (HOST, BootId(1), 1);
+            let row = row_of(&processes, life, T0 + second * 1000, (&[100, 7], &[valid]));
+            writer.frame(&row).unwrap();
+            writer.commit(T0).unwrap();
+        }
+        let one = 1.0_f64.to_bits();
+        assert_eq!(samples(&store, "node_0"), [(3_000, STALE), (5_000, one)]);
+        assert_eq!(samples(&store, "node_1"), [(3_000, 7), (4_000, 7), (5_000, 7)]);
+    }
+
+    /// An agent that was started again without a target says nothing of it.
+    #[test]
+    fn the_next_life_of_an_agent_ends_what_it_does_not_have() {
+        let place = Place::new("lives");
+        let (store, mut writer, _) = place.open();
+        write(&mut writer, HOST, 0..3);
+        let mut other = schema(1);
+        other.section = "else".to_owned();
+        other.columns[0].name = "other".to_owned();
+        writer.schema(&other).unwrap();
+        for (boot, second) in [(1, 3), (2, 5)] {
+            let life = (HOST, BootId(boot), 100);
+            writer.frame(&row_of(&other, life, T0 + second * 1000, (&[7], &[1]))).unwrap();
+            writer.commit(T0).unwrap();
+            assert_eq!(samples(&store, "node_0").len(), usize::from(boot == 2));
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! Young blocks: rows that are encoded early to save memory, and again when they are sealed.
+
+use super::section::{HeadSection, YoungBlock};
+use super::spill::{BlockBytes, SpillFile};
+use crate::block::encode::{BlockContent, LEVEL_YOUNG, encode};
+use crate::block::{Block, BlockData, BlockMeta, GROUP_COLUMNS, RowTable};
+use std::sync::Arc;
+use strobe_wire::schema::ColumnKind;
+
+/// Encodes a section's plain rows as a young block once there are enough of them.
+pub(crate) fn encode_young_if_due(
+    source: u128,
+    id: u64,
+    section: &mut HeadSection,
+    spill: &SpillFile,
+    seals: u64,
+) {
+    if section.rows.len() < rows_wanted(source, section) {
+        return;
+    }
+    let before = section.boundary.count(seals, section.rows.len());
+    let mut rows =
+        std::mem::replace(&mut section.rows, RowTable::new(section.schema.columns.len()));
+    section.boundary.clear();
+    let mut seals_begun = seals;
+    if 0 < before {
+        // A seal began among these rows, and a block must lie entirely on one side of that.
+        section.rows = rows.split_off(before);
+        seals_begun = seals.saturating_sub(1);
+    }
+    section.latest().on_young_block(&rows, section.young_end_ms());
+    push_young(source, id, section, rows, seals_begun, spill);
+
+    // Eight small blocks are merged into one, which is smaller and is opened once instead of eight times.
+    let small = |young: &&YoungBlock| {
+        !young.is_sealed
+            && young.rows < YOUNG_ROWS * BLOCKS_PER_MERGE
+            && young.seals_begun == seals_begun
+    };
+    if section.young.iter().rev().take_while(small).count() < BLOCKS_PER_MERGE {
+        return;
+    }
+
+    let first = section.young.len() - BLOCKS_PER_MERGE;
+    let mut rows = RowTable::new(section.schema.columns.len());
+    for young in section.young.iter().skip(first) {
+        // A block that does not decode is left as it is, and the seal reports it.
+        let Ok(more) = decode_body(&young.body) else { return };
+        rows.append(more);
+    }
+    section.young.truncate(first);
+    push_young(source, id, section, rows, seals_begun, spill);
+}
+
+/// Returns how many plain rows make the next young block.
+fn rows_wanted(source: u128, section: &HeadSection) -> usize {
+    if !section.young.is_empty() {
+        return YOUNG_ROWS;
+    }
+
+    // The first block's length varies by source. Otherwise hosts that connected together would forever
+    // reach their peak of memory, and be encoded, in the same second.
+    let [byte, ..] = source.to_le_bytes();
+    YOUNG_ROWS / 3 + usize::from(byte) % (YOUNG_ROWS * 2 / 3)
+}
+
+/// Adds a young block of rows that arrived when `seals_begun` seals had begun.
+fn push_young(
+    source: u128,
+    id: u64,
+    section: &mut HeadSection,
+    rows: RowTable,
+    seals_begun: u64,
+    spill: &SpillFile,
+) {
+    let mut young = encode_rows(source, id, section, rows, LEVEL_YOUNG);
+    young.seals_begun = seals_begun;
+    if let BlockBytes::Memory(bytes) = young.body {
+        young.body = spill.put(bytes);
+    }
+    section.young.push(young);
+}
+
+pub(super) fn encode_rows(
+    source: u128,
+    id: u64,
+    section: &HeadSection,
+    mut rows: RowTable,
+    level: i32,
+) -> YoungBlock {
+    // Rows are kept in arrival order, but a block needs ascending times without repeats.
+    rows.sort();
+    let kinds: Vec<ColumnKind> = section.schema.columns.iter().map(|column| column.kind).collect();
+    let meta = BlockMeta { source, schema: id, step_ms: 0 };
+
+    YoungBlock {
+        number: YoungBlock::next_number(),
+        first_ms: rows.times.first().copied().unwrap_or(i64::MAX),
+        last_ms: rows.times.last().copied().unwrap_or(i64::MIN),
+        rows: rows.len(),
+        seals_begun: 0,
+        is_sealed: false,
+        body: BlockBytes::Memory(Arc::new(encode(&meta, BlockContent::Rows(&rows), &kinds, level))),
+    }
+}
+
+pub(super) fn decode_body(body: &BlockBytes) -> Result<RowTable, String> {
+    decode_rows(&body.bytes()?)
+}
+
+pub(crate) fn decode_rows(bytes: &[u8]) -> Result<RowTable, String> {
+    let block = Block::open(BlockData::Memory(bytes))?;
+    let (times, valid) = (block.times()?, block.validity()?);
+    let mut rows = RowTable::blank(block.columns, times.clone());
+
+    for index in 0..block.columns.div_ceil(GROUP_COLUMNS) {
+        let group = block.group(index)?;
+        for column in index * GROUP_COLUMNS..block.columns.min((index + 1) * GROUP_COLUMNS) {
+            let mut row = 0;
+            block.column(&group, column, &times, &valid, &mut |time, raw| {
+                // Rows and samples both ascend in time, so one pass matches them.
+                while times.get(row).is_some_and(|at| *at != time) {
+                    row += 1;
+                }
+                rows.set(row, column, raw);
+            })?;
+        }
+    }
+    Ok(rows)
+}
+
+/// How many rows stay plain. For 1,000 hosts of 200 columns that is at most 48 MB, and 24 MB on average.
+const YOUNG_ROWS: usize = 30;
+const BLOCKS_PER_MERGE: usize = 8;

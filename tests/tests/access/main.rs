@@ -1,0 +1,15 @@
+//! Sign-in, roles, the audit log and encryption in the real programs.
+
+mod audit;
+mod client;
+mod cluster;
+mod commands;
+mod dashboards;
+mod encryption;
+mod https;
+mod label_rights;
+mod programs;
+mod secrets;
+mod sso;
+mod support;
+mod upgrade;

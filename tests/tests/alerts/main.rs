@@ -1,0 +1,16 @@
+//! Alerting in the real programs, from a sample or a posted alert to the message at a webhook.
+
+mod api_v2;
+mod bad_input;
+mod failover;
+mod karma;
+mod limits;
+mod people;
+mod proof;
+mod receiver;
+mod reference;
+mod rehearsal;
+mod reload;
+mod routing;
+mod rules;
+mod support;

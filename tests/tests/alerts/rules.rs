@@ -1,0 +1,153 @@
+//! Rules in a running broker: applied and removed, over a host that dies, and when they fail.
+
+use crate::receiver::WebhookReceiver;
+use crate::support::{AlertingSetup, PATIENCE_S, TestStrobe, routing_to};
+use serde_json::{Value, json};
+use strobe_tests::{Process, query, wait};
+use strobe_wire::schema::Labels;
+
+fn start(name: &str, rules: &str, receiver: &WebhookReceiver) -> TestStrobe {
+    let routing = routing_to(&receiver.url());
+    TestStrobe::start(name, AlertingSetup { rules, routing: &routing, args: &[] })
+}
+
+fn write(strobe: &TestStrobe, metric: &str, value: f64) {
+    let pairs = [("__name__", metric), ("instance", "oven")];
+    strobe.http.write(
+        &[Labels::new(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec())],
+        value,
+    );
+}
+
+/// Waits until the rule of this name in the first group is as wanted.
+fn wait_for_rule(strobe: &TestStrobe, name: &str, is_wanted: impl Fn(&Value) -> bool) {
+    strobe.http.wait_for("/api/strobe/v1/rules", |list| {
+        let mut rules = list["groups"][0]["rules"].as_array().into_iter().flatten();
+        rules.any(|rule| rule["name"] == name && is_wanted(rule))
+    });
+}
+
+#[test]
+fn a_rule_from_the_form_fires_holds_through_a_restart_and_ends() {
+    let receiver = WebhookReceiver::start();
+    let mut strobe = start("rule-form", "", &receiver);
+    let rule = json!({
+        "alert": "Hot",
+        "threshold": { "metric": "heat", "above": 90, "ends_at": 80 },
+        "annotations": { "summary": "{{ $labels.instance }} has {{ query `heat` | first | value }}" },
+    });
+    let draft = json!({ "rule": rule, "interval": "100ms" });
+    let compiled = strobe.http.post_json("/api/strobe/v1/rules/compile", &draft).json();
+    let path = format!("{}/hot.yml", strobe.folder.text());
+    std::fs::write(&path, compiled["yaml"].as_str().unwrap()).unwrap();
+    assert_eq!(
+        strobe.command(&["rules", "apply", "--yes", &path]).unwrap(),
+        "Applied hot.yml: 1 rule in 1 group."
+    );
+    wait_for_rule(&strobe, "Hot", |it| {
+        it["form"] == rule && it["unknown_reason"] == "there are no samples of heat"
+    });
+
+    write(&strobe, "heat", 95.0);
+    let fired = receiver.wait_for("/ops", |message| message.fires("Hot"));
+    assert_eq!(fired.alerts()[0]["annotations"]["summary"], "oven has 95");
+
+    // Between the thresholds it holds only if the new broker knows that it fired.
+    write(&strobe, "heat", 85.0);
+    strobe.broker.kill();
+    strobe.restart();
+    strobe.http.wait_for("/api/v1/rules", |answer| {
+        let rule = &answer["data"]["groups"][0]["rules"][0];
+        rule["health"] == "ok"
+            && rule["state"] == "firing"
+            && rule["alerts"][0]["value"] == "8.5e+01"
+    });
+    let visible = compiled["expression"].as_str().unwrap();
+    wait("the visible expression holds too", PATIENCE_S, || {
+        query(&strobe.http.0, visible).len() == 1
+    });
+
+    write(&strobe, "heat", 80.0);
+    let ended = receiver.wait_for("/ops", |message| message.resolves("Hot"));
+    assert_eq!(ended.alerts()[0]["startsAt"], fired.alerts()[0]["startsAt"]);
+    wait("ALERTS has ended", PATIENCE_S, || query(&strobe.http.0, "ALERTS").is_empty());
+
+    let save = |body| strobe.http.post_json("/api/strobe/v1/rules/save", &body).status;
+    assert_eq!(save(json!({ "name": "hot.yml", "yaml": "groups: 1" })), 400);
+    assert_eq!(save(json!({ "name": "hot.yml", "yaml": "", "create": true })), 422);
+    assert_eq!(strobe.command(&["rules", "show", "hot.yml"]).unwrap() + "\n", compiled["yaml"]);
+    strobe.command(&["rules", "remove", "hot.yml"]).unwrap();
+    assert!(strobe.command(&["rules", "list"]).unwrap().starts_with("There are no rules"));
+}
+
+#[test]
+fn a_dead_host_fires_once_and_resolves_nothing_until_it_is_retired() {
+    let rules = "groups:\n- name: g\n  interval: 200ms\n  rules:
+  - {alert: Lost, expr: up == 0}
+  - {record: 'host:load', expr: node_load1}
+  - {alert: Loaded, expr: 'host:load >= 0'}
+  - {alert: Absent, expr: 'last_over_time(node_load1[1h]) unless node_load1', for: 10s}\n";
+    let receiver = WebhookReceiver::start();
+    let strobe = start("rule-lost", rules, &receiver);
+    let (token, dir) =
+        (strobe.command(&["token", "create"]).unwrap(), format!("{}/agent", strobe.folder.text()));
+    let mut agent = Process::start(
+        "strobe-agent",
+        &["--broker", &strobe.quic, "--token", &token, "--dir", &dir, "--instance", "db"],
+    );
+    receiver.wait_for("/ops", |message| message.fires("Loaded"));
+
+    agent.kill();
+    receiver.wait_for("/ops", |message| message.fires("Lost"));
+    for name in ["Loaded", "Absent"] {
+        wait_for_rule(&strobe, name, |it| {
+            it["state"] == "unknown" && it["unknown_reason"] == "db is down"
+        });
+    }
+    assert!(
+        !receiver
+            .messages("/ops")
+            .iter()
+            .any(|message| message.resolves("Loaded") || message.fires("Absent"))
+    );
+
+    strobe.command(&["hosts", "retire", "db"]).unwrap();
+    receiver.wait_for("/ops", |message| message.resolves("Lost"));
+    let ended = receiver.wait_for("/ops", |message| message.resolves("Loaded"));
+    assert!(
+        ended.alerts()[0]["annotations"]["resolution"]
+            .as_str()
+            .unwrap()
+            .contains("taken out of use")
+    );
+}
+
+#[test]
+fn failing_rules_templates_and_cycles_are_told() {
+    let rules = "groups:\n- name: g\n  interval: 500ms\n  limit: 1\n  rules:
+  - {alert: Many, expr: '{instance=\"oven\"}'}
+  - {record: a, expr: b}
+  - {record: b, expr: a}
+  - {alert: Typo, expr: vector(1), annotations: {summary: '{{ humanize `x` }}'}}\n";
+    let receiver = WebhookReceiver::start();
+    let strobe = start("rule-trouble", rules, &receiver);
+    write(&strobe, "heat", 1.0);
+    write(&strobe, "smoke", 1.0);
+
+    for (name, wanted) in [
+        ("Typo", "error expanding template"),
+        ("StrobeRuleCycle", "a reads b reads a"),
+        ("StrobeRuleFailing", "Many fails: 2 series exceed the group's limit of 1"),
+    ] {
+        let annotations =
+            receiver.wait_for("/ops", |message| message.fires(name)).alerts()[0]["annotations"]
+                .to_string();
+        assert!(annotations.contains(wanted), "{annotations}");
+    }
+
+    std::fs::write(strobe.folder.path().join("rules.yml"), "groups: []").unwrap();
+    strobe.command(&["alerts", "reload"]).unwrap();
+    for name in ["Typo", "StrobeRuleCycle", "StrobeRuleFailing"] {
+        receiver.wait_for("/ops", |message| message.resolves(name));
+    }
+}

@@ -1,0 +1,164 @@
+//! Parses and checks a request's head: its syntax, its bounds, and the `Host` and `Origin` policy.
+
+#![deny(clippy::indexing_slicing)]
+
+use std::net::IpAddr;
+use strobe_wire::message::RequestOrigin;
+
+use super::headers::{RequestHeaders, refusal};
+use super::request::{FrontLimits, HEADERS_MAX, HostPolicy, HttpMethod, HttpRefusal, HttpRequest};
+use super::sender::ConnectionPeer;
+use super::sites::{check_host, check_site};
+
+/// A head that has passed all checks.
+pub(super) struct ParsedHead {
+    pub(super) head: RequestHead,
+    pub(super) origin: RequestOrigin,
+    pub(super) client: IpAddr,
+}
+
+/// What a head asks for.
+#[derive(Debug)]
+pub(crate) enum RequestHead {
+    /// An ordinary request, whose body is still to be read. The client may expect `100 Continue` first.
+    Request { request: HttpRequest, body_bytes: usize, expects_continue: bool },
+    /// A WebSocket handshake for the live stream.
+    Upgrade { key: String },
+}
+
+/// Parses a whole head, with its empty line.
+pub(super) fn parse(
+    bytes: &[u8],
+    limits: &FrontLimits,
+    policy: &HostPolicy,
+    peer: &ConnectionPeer,
+) -> Result<ParsedHead, HttpRefusal> {
+    let mut header_slots = [httparse::EMPTY_HEADER; HEADERS_MAX];
+    let header_slots =
+        header_slots.get_mut(..limits.headers_max.min(HEADERS_MAX)).unwrap_or_default();
+    let mut head = httparse::Request::new(header_slots);
+    match head.parse(bytes) {
+        Ok(httparse::Status::Complete(length)) if length == bytes.len() => {}
+        Ok(_) => return refusal(400, "a line of the head does not end with CR LF"),
+        Err(httparse::Error::TooManyHeaders) => {
+            return refusal(431, format!("more than {} headers", limits.headers_max));
+        }
+        Err(httparse::Error::Version) => return refusal(505, "HTTP/1.1 is spoken here"),
+        Err(error) => return refusal(400, format!("the head is malformed: {error}")),
+    }
+    let headers = RequestHeaders(head.headers);
+
+    let method = match head.method {
+        Some("GET") => HttpMethod::Get,
+        Some("HEAD") => HttpMethod::Head,
+        Some("POST") => HttpMethod::Post,
+        Some("OPTIONS") => HttpMethod::Options,
+        Some("DELETE") => HttpMethod::Delete,
+        _ => return refusal(405, "GET, HEAD, POST, DELETE and OPTIONS are served"),
+    };
+
+    // `OPTIONS *` asks about the server as a whole (RFC 9110, 9.3.7).
+    let target = match head.path.unwrap_or_default() {
+        "*" if method == HttpMethod::Options => "/",
+        target => target,
+    };
+    if limits.target_bytes_max < target.len() {
+        return refusal(414, format!("the target is over {} bytes", limits.target_bytes_max));
+    }
+    // tiny_http would close its connection on a target that is not ASCII, so refuse it here.
+    if !target.starts_with('/') || !target.is_ascii() {
+        return refusal(400, "the target must be a path, in ASCII");
+    }
+
+    // Health checks of load balancers use HTTP/1.0 without a Host. Browsers never do.
+    let is_hostless = head.version == Some(0) && headers.all("host").next().is_none();
+    let host = if is_hostless { "" } else { check_host(&headers, policy)? };
+    let origin = peer.origin(&headers, host);
+    check_site(&headers, method, &origin, policy)?;
+
+    let client = peer.client_address(&headers).ip();
+    if method == HttpMethod::Get && is_live(target) {
+        return Ok(ParsedHead { head: upgrade(&headers)?, origin, client });
+    }
+
+    let body_bytes = content_length(&headers, limits)?;
+    let expects_continue = expects_continue(&headers)?;
+
+    // HTTP/1.0 connections are always closed after one response.
+    let keep_alive = head.version == Some(1) && !headers.has_token("connection", "close");
+    let text = |name| headers.one(name).map(str::to_owned);
+    let request = HttpRequest {
+        method,
+        target: target.to_owned(),
+        content_type: text("content-type")?,
+        content_encoding: text("content-encoding")?,
+        accept_encoding: headers.all("accept-encoding").collect::<Vec<_>>().join(","),
+        if_none_match: text("if-none-match")?,
+        body: Vec::new(),
+        keep_alive,
+    };
+    let head = RequestHead::Request { request, body_bytes, expects_continue };
+    Ok(ParsedHead { head, origin, client })
+}
+
+fn is_live(target: &str) -> bool {
+    target.split('?').next() == Some("/live")
+}
+
+fn upgrade(headers: &RequestHeaders<'_, '_>) -> Result<RequestHead, HttpRefusal> {
+    let wants_upgrade =
+        headers.has_token("upgrade", "websocket") && headers.has_token("connection", "upgrade");
+    if !wants_upgrade || headers.one("sec-websocket-version")? != "13" {
+        return refusal(426, "/live is a WebSocket (version 13)");
+    }
+
+    let key = headers.one("sec-websocket-key")?;
+    let base64 = |b: u8| b.is_ascii_alphanumeric() || b == b'+' || b == b'/';
+    let is_valid_key =
+        key.len() == 24 && key.strip_suffix("==").is_some_and(|inner| inner.bytes().all(base64));
+    if !is_valid_key {
+        return refusal(400, "Sec-WebSocket-Key must be 16 bytes in base64");
+    }
+
+    if headers.all("content-length").any(|length| length != "0") {
+        return refusal(400, "a WebSocket handshake has no body");
+    }
+    Ok(RequestHead::Upgrade { key: key.to_owned() })
+}
+
+fn content_length(
+    headers: &RequestHeaders<'_, '_>,
+    limits: &FrontLimits,
+) -> Result<usize, HttpRefusal> {
+    // A body is counted against the memory budget before it is read, so its length must be known.
+    if headers.all("transfer-encoding").next().is_some() {
+        return refusal(411, "send the body with Content-Length; chunked bodies are not supported");
+    }
+
+    let mut lengths = headers.all("content-length");
+    let Some(first) = lengths.next() else { return Ok(0) };
+
+    // If the lengths differ, a proxy before us may see the request end elsewhere than we do.
+    if lengths.any(|other| other != first) {
+        return refusal(400, "two different Content-Length headers");
+    }
+
+    // `parse` alone would accept a leading `+`.
+    if first.is_empty() || !first.bytes().all(|b| b.is_ascii_digit()) {
+        return refusal(400, "Content-Length is not a number");
+    }
+
+    let max = limits.body_bytes_max;
+    match first.parse::<usize>() {
+        Ok(length) if length <= max => Ok(length),
+        _ => refusal(413, format!("the body is over {max} bytes")),
+    }
+}
+
+fn expects_continue(headers: &RequestHeaders<'_, '_>) -> Result<bool, HttpRefusal> {
+    match headers.one("expect")? {
+        "" => Ok(false),
+        other if other.eq_ignore_ascii_case("100-continue") => Ok(true),
+        _ => refusal(417, "only Expect: 100-continue is known"),
+    }
+}

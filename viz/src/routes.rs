@@ -1,0 +1,236 @@
+//! What viz answers itself, and what it forwards to the broker: see [`Router::respond`].
+//!
+//! Everything below `/api/` is forwarded unseen, so a new route of the broker needs no change here. The one
+//! path that never gets here is the WebSocket `GET /live`, which the event loop serves.
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use std::io::{self, Write as _};
+use std::sync::Arc;
+use strobe_broker::dashboard::GRANT_PATH;
+use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer, ResponseHeader};
+use strobe_wire::pki;
+
+use crate::assets::{self, Asset};
+use crate::backend::{BrokerBackend, CallerHandle, get_request};
+use crate::clock::wall_s;
+use crate::counters::VizCounters;
+use crate::http_connection::{HttpMethod, OWN_PAGE, RequestHead};
+use crate::relay::HttpResponse;
+use crate::tls::{SharedTls, TlsSetup};
+use strobe_wire::message::RequestOrigin;
+
+/// Answers requests, on a worker's thread.
+#[derive(Clone)]
+pub(crate) struct Router {
+    pub(crate) backend: BrokerBackend,
+    pub(crate) counters: Arc<VizCounters>,
+    pub(crate) tls: SharedTls,
+}
+
+/// Who makes a request, and which forms of the response they accept or have already.
+pub(crate) struct RequestContext {
+    pub(crate) origin: RequestOrigin,
+    pub(crate) caller: CallerHandle,
+    pub(crate) accept_encoding: String,
+    pub(crate) if_none_match: String,
+}
+
+impl Router {
+    /// Answers a request. Blocks for as long as the broker does.
+    pub(crate) fn respond(&self, request: ApiRequest, context: &RequestContext) -> HttpResponse {
+        match request.path.as_str() {
+            // There are no CORS headers: pages of other sites are not let in.
+            _ if request.method == "OPTIONS" => HttpResponse::new(204, Vec::new())
+                .header("Allow", "GET, HEAD, POST, DELETE, OPTIONS"),
+            path if request.method == "DELETE" && !path.starts_with("/api/v2/") => {
+                text(405, "DELETE is served only below /api/v2/.\n")
+                    .header("Allow", "GET, HEAD, POST, OPTIONS")
+            }
+            "/-/healthy" => text(200, "Strobe viz is healthy.\n"),
+            "/-/ready" => self.readiness(context),
+            // Every TLS handshake shows both anyway, so they need no sign-in.
+            "/-/certificate" => certificate_status(self.tls.current().as_deref()),
+            "/authority.crt" => authority_file(self.tls.current().as_deref()),
+            "/metrics" => self.metrics(context),
+            path if matches!(path, "/federate" | "/-/reload") || path.starts_with("/api/") => {
+                self.forward(request, context)
+            }
+            path => match assets::find(path) {
+                Some(asset) => file(asset, context),
+                None => text(404, "There is nothing here; the dashboard is at /.\n"),
+            },
+        }
+    }
+
+    fn forward(&self, request: ApiRequest, context: &RequestContext) -> HttpResponse {
+        let answer = self.backend.api_from(request, &context.origin, &context.caller);
+        with_headers(compress(answer.response, context), &answer.headers)
+            .header("Cache-Control", "no-store")
+            .header("Vary", "Accept-Encoding")
+    }
+
+    fn readiness(&self, context: &RequestContext) -> HttpResponse {
+        if let Some(why) = self.backend.trouble() {
+            return text(503, &format!("{why}\n"));
+        }
+
+        // With a broker that is too old to sign people in, the link is up and still nothing is served.
+        if context.origin.asks_sign_in {
+            let answer =
+                self.backend.api_from(get_request(GRANT_PATH), &context.origin, &context.caller);
+            if answer.response.status == 503 {
+                return broker_refusal(answer);
+            }
+        }
+        text(200, "Strobe viz is ready.\n")
+    }
+
+    /// Viz's own metrics, followed by the broker's if they can be had.
+    fn metrics(&self, context: &RequestContext) -> HttpResponse {
+        let mut text = self.counters.exposition();
+        if let Some(tls) = self.tls.current() {
+            let name = "strobe_viz_certificate_expiry_timestamp_seconds";
+            text += &format!("# HELP {name} When the certificate of HTTPS ends.\n");
+            text += &format!("# TYPE {name} gauge\n{name} {}\n", tls.expires_s);
+        }
+        let mut body = text.into_bytes();
+
+        // The broker's answer is also the permission to see viz's part.
+        let answer =
+            self.backend.api_from(get_request("/metrics"), &context.origin, &context.caller);
+        match answer.response.status {
+            200 => body.extend_from_slice(&answer.response.body),
+            401 | 403 | 429 => return broker_refusal(answer),
+            _ if context.origin.asks_sign_in => return broker_refusal(answer),
+            _ => {}
+        }
+
+        let content_type = "text/plain; version=0.0.4; charset=utf-8".to_owned();
+        compress(ApiResponse { status: 200, content_type, body }, context)
+            .header_if(context.origin.asks_sign_in, "Cache-Control", "no-store")
+            .header("Vary", "Accept-Encoding")
+    }
+}
+
+/// Passes on the broker's refusal of a question that viz has asked in a client's name.
+pub(crate) fn broker_refusal(answer: HttpAnswer) -> HttpResponse {
+    let ApiResponse { status, content_type, body } = answer.response;
+    with_headers(HttpResponse::new(status, body), &answer.headers)
+        .header("Content-Type", &content_type)
+        .header("Cache-Control", "no-store")
+}
+
+/// Answers a request in plain HTTP to a port of HTTPS.
+pub(crate) fn plain_http_response(head: &RequestHead, origin: &RequestOrigin) -> HttpResponse {
+    let why = "This port speaks HTTPS: change http:// to https:// in the address.\n";
+
+    // A program with a key is not redirected: it would work, and send its key in the clear for ever.
+    if let RequestHead::Request { request, .. } = head
+        && matches!(request.method, HttpMethod::Get | HttpMethod::Head)
+        && origin.authorization.is_empty()
+        && !origin.host.is_empty()
+    {
+        // The host has been checked, and the target begins with a slash, so this leads to no other site.
+        let location = format!("https://{}{}", origin.host, request.target);
+        return text(307, why).header("Location", &location);
+    }
+
+    // A remote-write sender keeps its samples after a 5xx, and drops them after a 4xx.
+    text(503, why)
+}
+
+fn with_headers(response: HttpResponse, headers: &[ResponseHeader]) -> HttpResponse {
+    // A fixed list keeps the framing of the response and the security policy in viz's hands.
+    headers
+        .iter()
+        .filter(|header| BROKER_HEADERS.iter().any(|name| header.name.eq_ignore_ascii_case(name)))
+        .fold(response, |response, header| response.header(&header.name, &header.value))
+}
+
+fn certificate_status(tls: Option<&TlsSetup>) -> HttpResponse {
+    let status = serde_json::json!({
+        "source": tls.map_or("none", |tls| if tls.authority.is_some() { "fleet" } else { "files" }),
+        "expires_s": tls.map(|tls| tls.expires_s),
+        "ends_soon": tls.is_some_and(|tls| tls.ends_soon(wall_s())),
+        "authority_sha256": tls.and_then(TlsSetup::authority_fingerprint),
+    });
+    HttpResponse::new(200, status.to_string().into_bytes())
+        .header("Content-Type", "application/json")
+        .header("Cache-Control", "no-store")
+}
+
+fn authority_file(tls: Option<&TlsSetup>) -> HttpResponse {
+    let Some(der) = tls.and_then(|tls| tls.authority.as_ref()) else {
+        return text(404, "This dashboard has no certificate of the fleet's authority.\n");
+    };
+    HttpResponse::new(200, pki::pem("CERTIFICATE", der).into_bytes())
+        .header("Content-Type", "application/x-x509-ca-cert")
+        .header("Cache-Control", "no-store")
+}
+
+fn file(asset: &Asset, context: &RequestContext) -> HttpResponse {
+    let etag = format!("\"{}\"", asset.etag);
+
+    // The comparison is weak: a proxy that compresses the file may have put `W/` before our tag.
+    let mut cached = context.if_none_match.split(',').map(str::trim);
+    let is_cached = cached.any(|tag| tag == "*" || tag.trim_start_matches("W/") == etag);
+    let gzipped = asset.gzip.filter(|_| !is_cached && accepts_gzip(&context.accept_encoding));
+
+    let response = match is_cached {
+        true => HttpResponse::new(304, Vec::new()),
+        false => HttpResponse::new(200, gzipped.unwrap_or(asset.body).to_vec()),
+    };
+
+    // Browsers send this cookie back only with requests of this site's pages. Behind a proxy that rewrites
+    // `Host`, nothing else tells those from the requests of other sites.
+    let cookie = format!("{OWN_PAGE}=1; SameSite=Strict; HttpOnly");
+    response
+        .header("Content-Type", assets::content_type(asset.path))
+        .header_if(gzipped.is_some(), "Content-Encoding", "gzip")
+        .header("Cache-Control", assets::cache_control(asset.path))
+        .header("ETag", &etag)
+        .header("Vary", "Accept-Encoding")
+        .header_if(asset.path == "/index.html", "Set-Cookie", &cookie)
+}
+
+fn text(status: u16, body: &str) -> HttpResponse {
+    HttpResponse::new(status, body.into())
+        .header("Content-Type", "text/plain; charset=utf-8")
+        .header("Cache-Control", "no-store")
+}
+
+/// Gzips the body if the client accepts that and it is large enough to gain.
+fn compress(response: ApiResponse, context: &RequestContext) -> HttpResponse {
+    let ApiResponse { status, content_type, body } = response;
+    let is_wanted = GZIP_BYTES_MIN <= body.len() && accepts_gzip(&context.accept_encoding);
+    let gzipped = if is_wanted { gzip(&body).ok() } else { None };
+
+    let is_gzipped = gzipped.is_some();
+    HttpResponse::new(status, gzipped.unwrap_or(body))
+        .header("Content-Type", &content_type)
+        .header_if(is_gzipped, "Content-Encoding", "gzip")
+}
+
+/// Compresses at the fastest level, since a response is sent only once.
+fn gzip(body: &[u8]) -> io::Result<Vec<u8>> {
+    let mut encoder = GzEncoder::new(Vec::with_capacity(body.len() / 4), Compression::fast());
+    encoder.write_all(body)?;
+    encoder.finish()
+}
+
+fn accepts_gzip(accepted: &str) -> bool {
+    accepted.split(',').any(|coding| {
+        let (name, quality) = coding.split_once(';').unwrap_or((coding, ""));
+
+        // A quality of zero means "not acceptable".
+        let refused = matches!(quality.trim(), "q=0" | "q=0.0" | "q=0.00" | "q=0.000");
+        ["gzip", "*"].iter().any(|known| name.trim().eq_ignore_ascii_case(known)) && !refused
+    })
+}
+
+/// The headers that the broker may add to a response.
+const BROKER_HEADERS: [&str; 5] =
+    ["Set-Cookie", "Location", "Retry-After", "WWW-Authenticate", "Content-Disposition"];
+/// A smaller body fits one packet anyway.
+const GZIP_BYTES_MIN: usize = 1_400;

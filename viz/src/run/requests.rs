@@ -1,0 +1,106 @@
+//! The event loop's handling of requests that are with the workers: history requests, responses, time-outs.
+
+use strobe_broker::api::HISTORY;
+
+use super::EventLoop;
+use crate::counters::VizCounters;
+use crate::http_connection::{AfterResponse, HttpRefusal, HttpRequest};
+use crate::live::{HistoryRequest, WatcherId};
+use crate::relay::HttpResponse;
+use crate::workers::{FinishedRequest, ResponseTarget, WorkerPool, WorkerShare};
+
+impl EventLoop {
+    /// Queues the history requests of the live view, each in the name of its watcher.
+    pub(super) fn request_histories(&mut self) {
+        while let Some(HistoryRequest { watcher: WatcherId(slot), number, body }) =
+            self.live.poll_ask()
+        {
+            VizCounters::increment(&self.counters.snapshots);
+            let Some(Some(client)) = self.clients.get(slot) else { continue };
+
+            // The new request supersedes the watcher's earlier one.
+            self.requests.cancel(slot);
+            let request = HttpRequest::post_json(HISTORY, body);
+            let share = WorkerShare { pool: WorkerPool::Members, source: client.source() };
+            self.requests.push(
+                ResponseTarget::Watcher { slot, number },
+                request,
+                client.origin(),
+                share,
+            );
+        }
+    }
+
+    /// Sends queued requests to the workers and delivers their responses.
+    pub(super) fn drive_workers(&mut self) {
+        // Over the memory budget, responses stay where they are and keep their workers from new requests,
+        // until clients have read. Queued bodies do not count here, since only going on frees them.
+        let mut delivered = 0;
+        while !self.requests.is_idle()
+            && self.buffered_bytes() < self.config.memory_bytes_max
+            && let Some(FinishedRequest { target, response }) =
+                self.requests.poll(self.poll.registry())
+        {
+            if let Some(target) = target {
+                self.deliver_response(target, response);
+            }
+
+            // Clients that pipeline could keep this going, and with it streams whose rights have ended.
+            delivered += 1;
+            if RESPONSES_PER_TURN_MAX <= delivered {
+                return self.wake();
+            }
+        }
+    }
+
+    fn deliver_response(&mut self, target: ResponseTarget, response: Option<HttpResponse>) {
+        match target {
+            ResponseTarget::Client { slot, method, keep_alive } => {
+                let Some(response) = response else {
+                    return self.fail_request(slot, 502, WORKER_FAILED);
+                };
+                let now = self.now_ms();
+                let Some(Some(client)) = self.clients.get_mut(slot) else { return };
+
+                response.write_to(&mut client.out, method, keep_alive);
+                client.response_due_ms = None;
+                if client.http.answered(now, &self.config.front) == AfterResponse::Close {
+                    client.finish(now);
+                }
+                let is_stranger = client.is_stranger;
+                self.drive_client(slot);
+                if is_stranger {
+                    self.limit_strangers_memory();
+                }
+            }
+            ResponseTarget::Watcher { slot, number } => {
+                let body = response.map_or_else(|| WORKER_FAILED.into(), |response| response.body);
+                self.live.answer(WatcherId(slot), number, &body, &mut self.outgoing);
+                self.deliver_live();
+            }
+        }
+    }
+
+    /// Cancels the request of the client in `slot`, answers it with an error and closes the connection.
+    pub(super) fn fail_request(&mut self, slot: usize, status: u16, why: &str) {
+        self.requests.cancel(slot);
+        if let Some(Some(client)) = self.clients.get_mut(slot) {
+            client.response_due_ms = None;
+        }
+
+        self.refuse(slot, &HttpRefusal { status, why: why.to_owned() }, self.now_ms());
+        self.drive_client(slot);
+    }
+
+    /// Lets the work for a client that has hung up stop. Whatever the worker answers is still delivered,
+    /// since the client may have closed only its sending half.
+    pub(super) fn on_hang_up(&self, slot: usize) {
+        if let Some(caller) = self.requests.caller(slot).filter(|caller| !caller.has_left()) {
+            VizCounters::increment(&self.counters.abandoned);
+            caller.leave();
+        }
+    }
+}
+
+const RESPONSES_PER_TURN_MAX: usize = 256;
+const WORKER_FAILED: &str = "the worker failed on this request";

@@ -1,0 +1,104 @@
+// Who is signed in, and what they may do. The broker decides that; the pages only leave out what it would refuse.
+//
+// It is asked at the start, at intervals (which renews the session), and whenever something has been refused.
+
+import { ask, onRefusal, ResponseError } from "./api";
+
+export interface Account {
+  role: string;
+  identity: string | null;
+  via: "session" | "key" | "certificate" | "proxy" | null;
+  /** The label matchers to which it is limited. */
+  only: string | null;
+  has_password: boolean;
+  sign_in: { required: boolean; needs_setup: boolean; sso: string | null; problem: string | null };
+  may: { read: boolean; alerting: boolean; rules: boolean; administer: boolean };
+}
+
+/** Assumed until the broker has answered, and of a broker too old to know of sign-in. */
+const OPEN: Account = {
+  role: "anonymous",
+  identity: null,
+  via: null,
+  only: null,
+  has_password: false,
+  sign_in: { required: false, needs_setup: false, sso: null, problem: null },
+  may: { read: true, alerting: true, rules: true, administer: false },
+};
+const CHECK_MS = 60_000;
+/** Other labels narrow the stream and the answers without any refusal, so only asking tells of them. */
+const SIGNED_IN_CHECK_MS = 5000;
+const RETRY_MS = 3000;
+const TIMEOUT_MS = 30_000;
+
+let current = OPEN;
+let refusal = "";
+let listener: (before: Account) => void = () => undefined;
+let queue: Promise<unknown> = Promise.resolve();
+let waitingCheck: Promise<void> | null = null;
+let timer = 0;
+
+export function account(): Account {
+  return current;
+}
+
+/** Why Strobe does not even say who is signed in; empty if it does, or cannot be reached. */
+export function accountRefusal(): string {
+  return refusal;
+}
+
+/** Calls `changed` whenever the person or their rights change. Resolves after the first check. */
+export function watchAccount(changed: (before: Account) => void): Promise<void> {
+  listener = changed;
+  onRefusal(() => void checkAccount());
+
+  // Another tab may have signed in or out.
+  document.addEventListener("visibilitychange", () => document.hidden || void checkAccount());
+  return checkAccount();
+}
+
+/** Asks the broker again. Calls that come while one waits for its turn share it. */
+export function checkAccount(): Promise<void> {
+  waitingCheck ??= inTurn(() => {
+    waitingCheck = null;
+    return check();
+  });
+  return waitingCheck;
+}
+
+/** Sends a request that replaces the cookie. A check beside it would take the old cookie's end for a sign-out. */
+export async function changeSession(send: () => Promise<unknown>): Promise<void> {
+  await inTurn(send);
+  await checkAccount();
+}
+
+function inTurn<T>(act: () => Promise<T>): Promise<T> {
+  const result = queue.then(act);
+  queue = result.catch(() => undefined);
+  return result;
+}
+
+async function check(): Promise<void> {
+  const before = current;
+  let nextMs = CHECK_MS;
+  try {
+    const answer = (await ask("api/strobe/v1/whoami", AbortSignal.timeout(TIMEOUT_MS))) as Account;
+    current = answer.sign_in ? answer : OPEN;
+    refusal = "";
+    if (current.identity !== null) nextMs = SIGNED_IN_CHECK_MS;
+  } catch (error) {
+    // A broker that is away has signed nobody out, so what was known stays. An old one has no such route.
+    const isOldBroker = error instanceof ResponseError && error.status === 404;
+    refusal = error instanceof ResponseError && !isOldBroker ? error.message : "";
+    if (!isOldBroker) nextMs = RETRY_MS;
+  }
+
+  clearTimeout(timer);
+  timer = window.setTimeout(() => void checkAccount(), nextMs);
+  if (essenceOf(before) !== essenceOf(current)) listener(before);
+}
+
+/** What decides which pages are shown, and with what data. */
+function essenceOf({ identity, role, only, may, sign_in }: Account): string {
+  return JSON.stringify([identity, role, only, may.read, !identity && sign_in.required && sign_in.needs_setup]);
+}

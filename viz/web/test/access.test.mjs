@@ -1,0 +1,48 @@
+// What the access pages work out without a browser.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { load } from "./load.mjs";
+
+const { parse, print } = await load("view");
+const { browserName, randomPassword } = await load("access/words");
+const { compareStates } = await load("access/audit-changes");
+
+test("the addresses of the access pages are read and written back", () => {
+  for (const hash of ["#/access", "#/access/audit?who=a%26b", "#/sign-in", "#/setup?token=a.b-c_d", "#/trust"])
+    assert.equal(print(parse(hash)), hash);
+  assert.deepEqual(parse("#/access/keys?q=x"), { page: "access", section: "keys", query: "q=x" });
+  assert.equal(parse("#/setup/more").page, "fleet");
+});
+
+test("a browser is named by the most particular word that it sends", () => {
+  for (const [sent, name] of [
+    ["Mozilla/5.0 (Windows NT 10.0) Chrome/130.0 Safari/537.36 Edg/130.0", "Edge on Windows"],
+    ["Mozilla/5.0 (Linux; Android 10; K) Chrome/130.0 Mobile Safari/537.36", "Chrome on Android"],
+    ["Mozilla/5.0 (iPhone; CPU iPhone OS 17_0 like Mac OS X) Version/17.0 Safari/604.1", "Safari on iOS"],
+    ["Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0", "Firefox on Linux"],
+    ["curl/7.88.1", "curl/7.88.1"],
+    ["x".repeat(256), "x".repeat(60)],
+    ["", "Unknown program"],
+  ])
+    assert.equal(browserName(sent), name);
+});
+
+test("generated passwords differ, and use 32 characters that cannot be mistaken", async () => {
+  // Node 18 has it only as a module.
+  globalThis.crypto ??= (await import("node:crypto")).webcrypto;
+  const passwords = Array.from({ length: 500 }, randomPassword);
+  for (const password of passwords) assert.match(password, /^([^-l1o0]{5}-){3}[^-l1o0]{5}$/);
+  assert.equal(new Set(passwords).size, 500);
+  assert.equal(new Set(passwords.join("").replaceAll("-", "")).size, 32);
+});
+
+test("before and after are compared by field, with what changed first", () => {
+  const rows = (before, after) => compareStates({ before, after }).map(Object.values);
+  assert.deepEqual(rows({ name: "a", only: null, off: false, end: null }, { name: "a", only: "x", off: true }), [
+    ["off", "false", "true"],
+    ["only", "–", "x"],
+    ["name", "a", "a"],
+  ]);
+  assert.deepEqual(rows("groups: []", null), [["value", "groups: []", "–"]]);
+  assert.deepEqual(rows(undefined, undefined), []);
+});

@@ -1,0 +1,155 @@
+// The parts of the alert pages that are only arithmetic and text.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { load } from "./load.mjs";
+
+const [labels, drafts, charts, runbook, signal, view, format, attention] = await Promise.all(
+  [
+    "alerts/labels",
+    "alerts/rule-draft",
+    "alerts/chart-data",
+    "alerts/runbook",
+    "alert-signal",
+    "view",
+    "format",
+    "attention",
+  ].map(load),
+);
+
+test("addresses of alert pages are kept, and Alertmanager's lead to ours", () => {
+  for (const hash of ["#/alerts", "#/alerts?receiver=ops", "#/alerts/rules?rule=a%2Fb"])
+    assert.equal(view.print(view.parse(hash)), hash);
+  assert.equal(view.print(view.parse("#/silences/new?filter=a%3Db")), "#/alerts/silences?filter=a%3Db&new=1");
+});
+
+test("alerts are named by what tells them apart", () => {
+  const sets = [
+    { instance: "a", mount: "/", type: "xfs" },
+    { instance: "a", mount: "/var", type: "xfs" },
+    { instance: "b", mount: "/" },
+    { alertname: "X", site: "east" },
+  ];
+  assert.deepEqual(labels.shortNames(sets), ["a · /", "a · /var", "b", "east"]);
+});
+
+test("a filter is matchers only once it is whole", () => {
+  for (const filter of ["a=b", 'a=~"x\\"y"', '{a="}",b!="c"}'])
+    assert.deepEqual(labels.searchFields(filter), { filter });
+  for (const q of ["disk full", 'a="b', '{a="b"', null]) assert.deepEqual(labels.searchFields(q), { q });
+});
+
+test("only addresses of the web become links", () => {
+  for (const address of ["javascript:void(0)", " JavaScript:x", "data:text/html,x", "see the wiki", ""])
+    assert.equal(labels.linkTarget(address), null, address);
+  assert.equal(labels.linkTarget("https://example.org/a"), "https://example.org/a");
+  assert.equal(labels.linkTarget("http://localhost:7800/#/alerts/runbook?name=X"), "#/alerts/runbook?name=X");
+});
+
+test("a chart asks for its own series, whatever their labels hold", () => {
+  assert.equal(
+    labels.narrowed("x # why", [{ __name__: "x", a: '$1"' }]),
+    '(x # why\n) and on(a) (label_replace(vector(1),"a","$$1\\"","",""))',
+  );
+  assert.equal(labels.narrowed("time()", [{}]), "time()");
+});
+
+test("a chart keeps gaps and the line that fired, and counts the lines left out", () => {
+  const series = Array.from({ length: 10 }, (_, i) => ({
+    labels: { instance: `h${i}` },
+    times: [10, 30, 40],
+    values: [i, -1, Infinity],
+  }));
+  const { lines, omitted } = charts.chartData(series, { start: 10, step: 10, count: 4 }, [
+    { instance: "h9", alertname: "X" },
+  ]);
+  assert.deepEqual([lines[0], omitted], [{ name: "h9", values: [9, null, -1, null] }, 2]);
+});
+
+test("numbers and durations are short at any size", () => {
+  assert.deepEqual([0, 93.1234, -0.00042, 1.5e9, 1e-9, NaN, null].map(charts.compact), [
+    "0",
+    "93.12",
+    "-0.00042",
+    "1.5G",
+    "1.0e-9",
+    "NaN",
+    "–",
+  ]);
+  assert.deepEqual([-5, 59_600, 3_599_000, 5_400_000, 90_000_000].map(format.duration), [
+    "0 s",
+    "1 min",
+    "1 h",
+    "1 h 30 min",
+    "1 d 1 h",
+  ]);
+});
+
+test("a rule of each kind comes out of the form as it went in", () => {
+  const threshold = { metric: "m", where: { site: "east" }, below: 0, ends_at: 0.5 };
+  const conditions = [
+    { threshold },
+    { trend: { metric: "m", falls_to: 0, within: "4h", based_on: "1h" } },
+    { anomaly: {} },
+    { anomaly: { metric: "m", held_for: "5m", series: 2, by: "site", share: 0.5 } },
+    { combination: { any: [{ threshold }, { expr: "up" }], none: [{ firing: "Y" }], per: ["site", "rack"] } },
+    { expr: "up == 0\n", for: "1m", labels: { severity: "page", team: "a" }, annotations: { summary: "s" } },
+  ];
+  for (const rule of conditions.map((keys) => ({ alert: "X", ...keys })))
+    assert.deepEqual(drafts.writtenRule(drafts.draftOf(rule)), rule);
+});
+
+test("the form refuses a rule of which it would lose something", () => {
+  const rules = [
+    { record: "x", expr: "up" },
+    { alert: "X", expr: "up", annotations: { dashboard: "d" } },
+    { alert: "X", expr: "up", labels: { team: "a, b=c" } },
+    { alert: "X", combination: { all: [{ combination: { any: [{ expr: "up" }] } }] } },
+  ];
+  for (const rule of rules) assert.equal(drafts.draftOf(rule), null);
+});
+
+test("what is mistyped in the form is named, not guessed", () => {
+  for (const [key, typed] of [
+    ["limit", "1,5"],
+    ["where", "site=~e.*"],
+    ["where", "a=b c=d"],
+  ]) {
+    const draft = drafts.blankDraft();
+    draft.condition[key] = typed;
+    assert.throws(
+      () => drafts.writtenRule(draft),
+      ({ message }) => message.includes(typed),
+    );
+  }
+});
+
+test("a new alert rings, and an old one that moves up the list does not", () => {
+  const summary = (firing, ...starts) => ({
+    counts: { firing },
+    newest: starts.map((ms) => ({ fingerprint: "f", starts_ms: ms })),
+  });
+  const rung = (before, after) => signal.arrivals(before, after).map((alert) => alert.starts_ms);
+  assert.deepEqual(rung(summary(3, 30, 20), summary(4, 40, 30)), [40]);
+  assert.deepEqual(rung(summary(3, 30, 20), summary(2, 20, 10)), []);
+  assert.deepEqual(rung(summary(1, 30), summary(2, 30, 10)), [10], "its silence has ended");
+});
+
+test("a host with an alert comes after lost ones, and before busy ones", () => {
+  const hosts = [
+    { instance: "busy", state: "fresh", cpu: 1 },
+    { instance: "firing", state: "fresh", urgency: 1 },
+    { instance: "lost", state: "lost" },
+  ];
+  assert.deepEqual(
+    hosts.sort(attention.compare).map((host) => host.instance),
+    ["lost", "firing", "busy"],
+  );
+});
+
+test("a comment in a runbook's code is no heading", () => {
+  const found = runbook.runbooksOf("# All\n## A\n```sh\n# comment\n```\n### b\ntext");
+  assert.deepEqual(
+    found.map(({ title }) => title),
+    ["A", "b"],
+  );
+});
