@@ -2,7 +2,7 @@
 //! [`OpenedStore::open`] returns both.
 //!
 //! ```text
-//! frame, samples ──► WAL (journal) ──commit: fdatasync──► head rows ──30 rows──► young blocks
+//! frame, samples ──► WAL (journal) ──commit: fdatasync──► head rows ──60 rows──► young blocks
 //!                                        (in a nameless file)  600 s │ seal
 //!                                     segment files of HB1 blocks ◄──┴──► 1 min, 1 h rollups
 //! ```
@@ -13,7 +13,7 @@
 //! | `write/` | the writer, the head (committed rows that are in no segment yet), and sealing |
 //! | `block/` | HB1, the compressed form of one section's samples |
 //! | `segment/` | the immutable files that hold blocks and schemas |
-//! | `compact/` | maintenance: when to seal, rollups, retention |
+//! | `compact/` | maintenance: when to seal, rollups, retention, and the worker that does them |
 //! | `read/` | the reader's handle: selects series and scans them, also for other brokers |
 //! | `encryption/` | keys, and the encrypted form of all of this |
 //! | [`redis`] | an optional copy of the blocks and of the WAL in Redis |
@@ -54,6 +54,7 @@ mod deprecated;
 pub mod fuzz;
 
 pub use compact::limit_changes::RemovalEstimate;
+pub use compact::worker::MaintenanceWorker;
 pub use config::StoreConfig;
 pub use counts::{SegmentSummary, StoreCounts};
 pub use error::StoreError;

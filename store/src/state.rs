@@ -48,7 +48,7 @@ pub(crate) struct StoreState {
     pub(crate) copied: CopiedRange,
     /// How many WAL files are left from before encryption. Relaxed: it guards no other data.
     pub(crate) plain_wal_files: AtomicUsize,
-    /// The highest segment number so far. Relaxed: only the writer uses it.
+    /// The highest segment number so far. Relaxed: the writer and its worker use it in turns.
     pub(crate) last_number: AtomicU64,
     /// The anomaly score series of each schema, by schema id. Most schemas have none.
     pub(crate) scores: Mutex<HashMap<u64, Option<Arc<ScoreSection>>>>,

@@ -193,7 +193,8 @@ impl IntegerEncoding {
 
     /// Encodes the column as varints, and with `try_rice` as Rice codes too.
     pub(crate) fn write(&self, try_rice: bool) -> EncodedColumn {
-        let mut head = vec![if self.reference.is_some() { HAS_REFERENCE } else { 0 }, self.scale];
+        let mut head = Vec::with_capacity(HEAD_BYTES_MAX);
+        head.extend([if self.reference.is_some() { HAS_REFERENCE } else { 0 }, self.scale]);
         put_varint(&mut head, zigzag(self.base.cast_signed()));
         if let Some((index, shift)) = self.reference {
             head.extend([index, shift]);
@@ -215,7 +216,8 @@ impl IntegerEncoding {
         };
         let is_line_shorter = length(Predictor::Line) < length(Predictor::Last);
         let predictor = if is_line_shorter { Predictor::Line } else { Predictor::Last };
-        let mut varints = head.clone();
+        let mut varints = Vec::with_capacity(head.len() + 2 * samples.len());
+        varints.extend_from_slice(&head);
         varints[0] |= VARINT;
         varints.extend([unit, predictor.code()]);
         predictor.residuals(&samples, |residual| put_varint(&mut varints, residual));
@@ -431,6 +433,8 @@ const XOR: u8 = 3;
 const HAS_REFERENCE: u8 = 4;
 /// In place of a scale: the values are integers, not converted floats.
 const PLAIN: u8 = 255;
+/// Codec, scale, base, reference, unit, predictor and the start of the Rice codes.
+const HEAD_BYTES_MAX: usize = 2 + 10 + 2 + 3;
 /// Subtracting another column must save this many bits, and a sixteenth.
 const REFERENCE_COST_BITS: u64 = 64;
 /// How many residuals the initial Rice parameter is estimated from.

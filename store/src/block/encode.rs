@@ -6,7 +6,6 @@ use super::format::{
 };
 use super::rows::{RowTable, TimedColumn};
 use crate::TimeRange;
-use std::borrow::Cow;
 use std::cell::RefCell;
 use strobe_wire::schema::ColumnKind;
 use zstd::bulk::Compressor;
@@ -20,14 +19,18 @@ pub(crate) enum BlockContent<'a> {
     OwnTimes(&'a [TimedColumn]),
 }
 
-/// Rows turned into columns.
+/// The samples of a block, column by column.
 #[derive(Debug)]
-struct TransposedRows<'a> {
-    /// For each column, its values without the gaps.
-    values: Vec<Cow<'a, [u64]>>,
-    /// For each column, one bit per row. Empty if columns have their own times.
-    bitmaps: Vec<Vec<u8>>,
-    rows: usize,
+struct TransposedRows {
+    /// Each column's values without the gaps, one column after the other.
+    values: Vec<u64>,
+    /// Where each column begins in `values`, and where the last ends.
+    starts: Vec<usize>,
+    /// For each column 0 if every row has a value, else 1 and a bitmap of those that have. Empty if there are
+    /// no gaps, which a reader then sees in the block's directory alone.
+    validity: Vec<u8>,
+    /// `None` if columns have their own times.
+    rows: Option<usize>,
 }
 
 /// Encodes a block. `kinds` has one entry for each column, and `level` is zstd's.
@@ -40,7 +43,7 @@ pub(crate) fn encode(
     // The regions are encoded first, because the directory in front of them holds their lengths.
     let columns = TransposedRows::new(content);
     let mut regions = vec![encode_region(&encode_times(content), &[], level)];
-    regions.push(encode_region(&columns.validity(), &[], level));
+    regions.push(encode_region(&columns.validity, &[], level));
     for first in (0..kinds.len()).step_by(GROUP_COLUMNS) {
         let RegionContent { bytes, bits } = encode_group(content, &columns, kinds, first, level);
         regions.push(encode_region(&bytes, &bits, level));
@@ -123,68 +126,70 @@ fn encode_times(content: BlockContent<'_>) -> Vec<u8> {
     out
 }
 
-impl<'a> TransposedRows<'a> {
-    fn new(content: BlockContent<'a>) -> Self {
-        let rows = match content {
-            BlockContent::Rows(rows) => rows,
+impl TransposedRows {
+    fn new(content: BlockContent<'_>) -> Self {
+        match content {
+            BlockContent::Rows(rows) => Self::of_rows(rows),
             BlockContent::OwnTimes(columns) => {
-                let values = columns.iter().map(|c| Cow::Borrowed(c.values.as_slice())).collect();
-                return Self { values, bitmaps: Vec::new(), rows: 0 };
-            }
-        };
-
-        let mut values = vec![Vec::with_capacity(rows.len()); rows.columns];
-        let mut bitmaps = vec![vec![0_u8; rows.len().div_ceil(8)]; rows.columns];
-
-        // Going row by row keeps the reads sequential, and the writes to each column too.
-        let stride = rows.stride().max(1);
-        let each = rows.values.chunks(rows.columns.max(1)).zip(rows.valid.chunks(stride));
-        for (row, (raws, valid)) in each.enumerate() {
-            let columns = values.iter_mut().zip(&mut bitmaps).zip(raws).enumerate();
-            for (column, ((values, bitmap), &raw)) in columns {
-                if valid[column / 8] >> (column % 8) & 1 == 1 {
-                    values.push(raw);
-                    bitmap[row / 8] |= 1 << (row % 8);
+                let (mut values, mut starts) = (Vec::new(), vec![0]);
+                for column in columns {
+                    values.extend_from_slice(&column.values);
+                    starts.push(values.len());
                 }
+                Self { values, starts, validity: Vec::new(), rows: None }
             }
         }
-        Self { values: values.into_iter().map(Cow::Owned).collect(), bitmaps, rows: rows.len() }
     }
 
-    /// Per column 0 if every row has a value, else 1 and the bitmap; nothing if all are full.
-    fn validity(&self) -> Vec<u8> {
-        let mut out = Vec::new();
-
-        // An empty region lets a reader see in the directory alone that there are no gaps.
-        if (0..self.values.len()).all(|column| self.is_full(column)) {
-            return out;
+    fn of_rows(rows: &RowTable) -> Self {
+        let mut in_all_rows = vec![u8::MAX; rows.stride()];
+        for valid in rows.valid.chunks(rows.stride().max(1)) {
+            in_all_rows.iter_mut().zip(valid).for_each(|(all, byte)| *all &= byte);
         }
 
-        for (values, bitmap) in self.values.iter().zip(&self.bitmaps) {
-            let all = values.len() == self.rows;
-            out.push(u8::from(!all));
-            if !all {
-                out.extend(bitmap);
+        let (mut values, mut starts) = (Vec::with_capacity(rows.values.len()), vec![0]);
+        let mut validity = Vec::with_capacity(rows.columns);
+        for column in 0..rows.columns {
+            let is_full = in_all_rows[column / 8] >> (column % 8) & 1 == 1;
+            validity.push(u8::from(!is_full));
+            if is_full {
+                values.extend(rows.values.chunks_exact(rows.columns).map(|row| row[column]));
+            } else {
+                let bitmap_at = validity.len();
+                validity.resize(bitmap_at + rows.len().div_ceil(8), 0);
+                for row in 0..rows.len() {
+                    let Some(raw) = rows.value(row, column) else { continue };
+                    values.push(raw);
+                    validity[bitmap_at + row / 8] |= 1 << (row % 8);
+                }
             }
+            starts.push(values.len());
         }
-        out
+
+        if values.len() == rows.values.len() {
+            validity.clear();
+        }
+        Self { values, starts, validity, rows: Some(rows.len()) }
     }
 
     /// Whether every row has a value; columns with times of their own share no rows.
     fn is_full(&self, column: usize) -> bool {
-        self.bitmaps.is_empty() || self.raws(column).len() == self.rows
+        self.rows == Some(self.raws(column).len())
     }
 
     /// The raw values of a column.
     fn raws(&self, column: usize) -> &[u64] {
-        self.values.get(column).map_or(&[], AsRef::as_ref)
+        match self.starts.get(column..column + 2) {
+            Some(&[start, end]) => &self.values[start..end],
+            _ => &[],
+        }
     }
 }
 
 /// Encodes the group whose first column is `first`.
 fn encode_group(
     content: BlockContent<'_>,
-    columns: &TransposedRows<'_>,
+    columns: &TransposedRows,
     kinds: &[ColumnKind],
     first: usize,
     level: i32,
@@ -205,8 +210,7 @@ fn encode_group(
         if let Some(mut numbers) = IntegerEncoding::of(columns.raws(index), *kind) {
             // Only columns without gaps line up sample by sample. Young blocks live for minutes, and skip
             // the search.
-            let is_dense = matches!(content, BlockContent::Rows(_)) && columns.is_full(index);
-            let may_refer = level != LEVEL_YOUNG && is_dense && !numbers.is_flat();
+            let may_refer = level != LEVEL_YOUNG && columns.is_full(index) && !numbers.is_flat();
             if may_refer {
                 let others: Vec<_> =
                     references.iter().map(|(at, steps)| (*at, &steps[..])).collect();
@@ -276,8 +280,8 @@ fn compress(raw: &[u8], level: i32) -> Option<Vec<u8>> {
 pub(crate) const LEVEL_SEALED: i32 = 3;
 /// zstd's level for schemas and footers, which are written once per segment.
 pub(crate) const LEVEL_LISTS: i32 = 9;
-/// zstd's level for young blocks, which live minutes.
-pub(crate) const LEVEL_YOUNG: i32 = 1;
+/// zstd's level for young blocks, which live minutes. Negative levels build no Huffman tables.
+pub(crate) const LEVEL_YOUNG: i32 = -1;
 /// The overhead of a zstd frame. A group pays it once, so it is not charged to a column.
 const FRAME_BYTES: usize = 9;
 /// Shorter input only grows by zstd's header.

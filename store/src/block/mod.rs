@@ -26,4 +26,5 @@ mod rows;
 
 pub(crate) use decode::{Block, BlockData, ColumnGroup, DecodedGroup};
 pub(crate) use format::{BlockMeta, GROUP_COLUMNS, ROWS_MAX};
+pub(crate) use predict::{unzigzag, zigzag};
 pub(crate) use rows::{RowTable, Sample, TimedColumn};

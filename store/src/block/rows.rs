@@ -1,6 +1,5 @@
 //! Samples before they are encoded: rows that share their times, or columns with times of their own.
 
-use crate::TimeRange;
 use strobe_wire::frame::RowView;
 use strobe_wire::score::{ScoreSection, thousandths};
 
@@ -34,6 +33,23 @@ impl RowTable {
         Self { columns, ..Self::default() }
     }
 
+    pub(crate) fn with_capacity(columns: usize, rows: usize) -> Self {
+        Self {
+            columns,
+            times: Vec::with_capacity(rows),
+            values: Vec::with_capacity(rows * columns),
+            valid: Vec::with_capacity(rows * columns.div_ceil(8)),
+        }
+    }
+
+    /// Removes all rows, and keeps the buffers for rows of `columns` columns.
+    pub(crate) fn reset(&mut self, columns: usize) {
+        self.columns = columns;
+        self.times.clear();
+        self.values.clear();
+        self.valid.clear();
+    }
+
     /// Returns the length of one row's validity bitmap in bytes.
     pub(crate) fn stride(&self) -> usize {
         self.columns.div_ceil(8)
@@ -41,10 +57,6 @@ impl RowTable {
 
     pub(crate) fn len(&self) -> usize {
         self.times.len()
-    }
-
-    pub(crate) fn bytes(&self) -> usize {
-        self.times.len() * (8 + self.columns * 8 + self.stride())
     }
 
     /// Appends a frame's row, which must have this table's number of columns.
@@ -116,8 +128,8 @@ impl RowTable {
     fn push_from(&mut self, other: &Self, row: usize) {
         let (columns, stride) = (self.columns, self.stride());
         self.times.extend(other.times.get(row));
-        self.values.extend(other.values.iter().skip(row * columns).take(columns));
-        self.valid.extend(other.valid.iter().skip(row * stride).take(stride));
+        self.values.extend_from_slice(&other.values[row * columns..][..columns]);
+        self.valid.extend_from_slice(&other.valid[row * stride..][..stride]);
     }
 
     /// Copies the rows before the cut to `before`, and the others to `after`.
@@ -199,20 +211,6 @@ impl RowTable {
         (byte >> (column % 8) & 1 == 1)
             .then(|| self.values.get(row * self.columns + column).copied())
             .flatten()
-    }
-
-    /// The samples of a column within a range, in the order of the rows.
-    pub(crate) fn column(
-        &self,
-        column: usize,
-        range: TimeRange,
-    ) -> impl Iterator<Item = Sample<u64>> {
-        self.times.iter().enumerate().filter_map(move |(row, &time)| {
-            if !range.contains(time) {
-                return None;
-            }
-            self.value(row, column).map(|value| Sample { time_ms: time, value })
-        })
     }
 }
 

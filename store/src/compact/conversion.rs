@@ -1,6 +1,6 @@
 //! Encrypts the segments from before encryption was turned on, a piece at each tick.
 //!
-//! A copy replaces its original by a rename. It runs on the writer's thread, as retention does, so it cannot
+//! A copy replaces its original by a rename. Its steps never run beside those of retention, so it cannot
 //! bring back a file that was just removed.
 
 use crate::encryption::pages::{PagedFile, PagedWriter};

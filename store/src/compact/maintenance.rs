@@ -1,19 +1,18 @@
-//! Runs the writer's maintenance in bounded steps, so that ingest never waits long for it.
+//! Decides which step of maintenance is next, and does the parts of it that concern the WAL.
 //!
 //! Each tick applies retention if it is due, and then does the first of these that applies: continue a
-//! seal, start a seal, continue a rollup, start a rollup, encrypt an old segment.
+//! seal, start a seal, continue a rollup, start a rollup, encrypt an old segment. The steps themselves are in
+//! [`super::task`]. With a [`super::worker`], a tick ends when it has handed one out.
 
-use super::conversion::ConversionJob;
-use super::coverage_file;
 use super::level::{HOURS, MINUTES, RollupLevel};
-use super::retention::{apply_retention, horizon_without};
+use super::retention::RetentionPass;
 use super::rollup::RollupJob;
-use super::schedule::{first_window, next_window};
+use super::schedule::{Maintenance, first_window, next_window};
+use super::task::{MaintenanceTask, StepOutcome};
+use super::worker::WorkerHandle;
 use crate::directory::{SEGMENTS_DIR, remove_unfinished};
-use crate::state::measure_head;
 use crate::write::seal::SealJob;
 use crate::{StoreError, StoreWriter};
-use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 impl StoreWriter {
@@ -34,6 +33,7 @@ impl StoreWriter {
         let mut before = None;
         loop {
             self.tick(now_ms)?;
+            await_worker(self, now_ms)?;
 
             // A small job starts and ends within one tick, so being idle does not yet mean being done.
             let progress = self.maintenance.progress();
@@ -64,38 +64,145 @@ impl StoreWriter {
 }
 
 pub(crate) fn tick(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError> {
+    follow_clock_back(&mut writer.maintenance, now_ms);
     if now_ms < writer.maintenance.retry_ms {
         return Ok(());
     }
 
-    let sealed_ms = writer.maintenance.sealed_ms;
-    let result = run_next_step(writer, now_ms);
-    if result.is_err() {
-        // Running jobs start over. Their rows are still in the head and in the WAL.
-        writer.maintenance.seal = None;
-        writer.maintenance.rollup = None;
-        writer.maintenance.conversion = None;
-        writer.maintenance.sealed_ms = sealed_ms.min(now_ms - SEAL_MS);
-        writer.maintenance.retry_ms = now_ms + RETRY_MS;
+    run_next_step(writer, now_ms).inspect_err(|_| abandon_jobs(writer, now_ms))
+}
 
-        // Each attempt leaves a file of its own, and these would use up a nearly full disk.
-        if let Err(error) = remove_unfinished(&writer.shared.config().dir.join(SEGMENTS_DIR)) {
-            log::warn!("an unfinished file stays until the next start: {error}");
-        }
+/// Keeps a clock that was set back from postponing all maintenance by as much.
+fn follow_clock_back(maintenance: &mut Maintenance, now_ms: i64) {
+    let at_most = |due_ms: i64, wait_ms: i64| due_ms.min(now_ms.saturating_add(wait_ms));
+
+    maintenance.sealed_ms = maintenance.sealed_ms.min(now_ms);
+    maintenance.retry_ms = at_most(maintenance.retry_ms, RETRY_MS);
+    maintenance.retention_due_ms = at_most(maintenance.retention_due_ms, RETENTION_EVERY_MS);
+    maintenance.rest_due_ms = at_most(maintenance.rest_due_ms, REST_EVERY_MS);
+    maintenance.conversion_due_ms =
+        maintenance.conversion_due_ms.map(|due_ms| at_most(due_ms, CONVERSION_RETRY_MS));
+}
+
+/// Waits until no step is out. Call it before anything else touches the segments.
+pub(crate) fn await_worker(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError> {
+    let Some(outcome) = writer.maintenance.worker.as_mut().and_then(WorkerHandle::wait) else {
+        return Ok(());
+    };
+    outcome
+        .and_then(|outcome| note_outcome(writer, outcome, now_ms))
+        .inspect_err(|_| abandon_jobs(writer, now_ms))
+}
+
+/// Has the running jobs start over after a failure. Their rows are still in the head and in the WAL.
+fn abandon_jobs(writer: &mut StoreWriter, now_ms: i64) {
+    let maintenance = &mut writer.maintenance;
+    (maintenance.seal, maintenance.rollup, maintenance.conversion) = (None, None, None);
+    maintenance.sealed_ms = maintenance.finished_cut_ms.min(now_ms - SEAL_MS);
+    maintenance.retry_ms = now_ms + RETRY_MS;
+
+    // Each attempt leaves a file of its own, and these would use up a nearly full disk.
+    if let Err(error) = remove_unfinished(&writer.shared.config().dir.join(SEGMENTS_DIR)) {
+        log::warn!("an unfinished file stays until the next start: {error}");
     }
-    result
 }
 
 fn run_next_step(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError> {
-    if writer.maintenance.retention_due_ms <= now_ms {
-        writer.maintenance.retention_due_ms = now_ms + RETENTION_EVERY_MS;
-        // These free space, so they come before anything that needs it.
-        release_wal(writer)?;
-        apply_retention(writer, now_ms)?;
+    let outcome = writer.maintenance.worker.as_mut().and_then(WorkerHandle::poll).transpose()?;
+    let follows_retention = matches!(outcome, Some(StepOutcome::RetentionApplied));
+    if let Some(outcome) = outcome {
+        note_outcome(writer, outcome, now_ms)?;
+    }
+    if writer.maintenance.is_step_out() {
+        return Ok(());
     }
 
-    if writer.maintenance.seal.is_some() {
-        return step_seal(writer);
+    // These free space, so they come before anything that needs it. But a retention that is slower than its
+    // interval must not take every step.
+    release_wal(writer)?;
+    if !follows_retention && let Some(pass) = due_retention(writer, now_ms) {
+        run_step(writer, MaintenanceTask::Retention(pass), now_ms)?;
+        if writer.maintenance.is_step_out() {
+            return Ok(());
+        }
+    }
+
+    next_task(writer, now_ms)?.map_or(Ok(()), |task| run_step(writer, task, now_ms))
+}
+
+/// Hands a step to the worker, or takes it here if there is none.
+fn run_step(
+    writer: &mut StoreWriter,
+    task: MaintenanceTask,
+    now_ms: i64,
+) -> Result<(), StoreError> {
+    match &mut writer.maintenance.worker {
+        Some(worker) => worker.hand_out(task),
+        None => run_step_here(writer, task, now_ms),
+    }
+}
+
+fn run_step_here(
+    writer: &mut StoreWriter,
+    task: MaintenanceTask,
+    now_ms: i64,
+) -> Result<(), StoreError> {
+    let outcome = task.step(&writer.shared)?;
+    note_outcome(writer, outcome, now_ms)
+}
+
+fn note_outcome(
+    writer: &mut StoreWriter,
+    outcome: StepOutcome,
+    now_ms: i64,
+) -> Result<(), StoreError> {
+    let maintenance = &mut writer.maintenance;
+    match outcome {
+        StepOutcome::RetentionApplied => {}
+        StepOutcome::SealContinues(job) => maintenance.seal = Some(job),
+        StepOutcome::Sealed { cut_ms, wal_through } => {
+            maintenance.finished_cut_ms = maintenance.sealed_ms;
+            note_sealed_wal(writer, cut_ms, wal_through);
+            release_wal(writer)?;
+        }
+        StepOutcome::RollupContinues(job) => maintenance.rollup = Some(job),
+        StepOutcome::RolledUp { level: MINUTES, next_ms } => {
+            maintenance.next_minutes_ms = Some(next_ms);
+        }
+        StepOutcome::RolledUp { next_ms, .. } => maintenance.next_hours_ms = Some(next_ms),
+        StepOutcome::Converted(Ok(job)) => {
+            // No segment becomes plain again, except one that is adopted.
+            maintenance.conversion_due_ms =
+                Some(if job.is_some() { now_ms } else { now_ms + CONVERSION_LOOK_MS });
+            maintenance.conversion = job;
+        }
+        StepOutcome::Converted(Err(error)) => {
+            log::warn!("an old segment is not encrypted yet: {error}");
+            maintenance.conversion_due_ms = Some(now_ms + CONVERSION_RETRY_MS);
+            remove_unfinished(&writer.shared.config().dir.join(SEGMENTS_DIR))?;
+        }
+    }
+    Ok(())
+}
+
+fn due_retention(writer: &mut StoreWriter, now_ms: i64) -> Option<RetentionPass> {
+    let maintenance = &mut writer.maintenance;
+    if now_ms < maintenance.retention_due_ms {
+        return None;
+    }
+
+    maintenance.retention_due_ms = now_ms + RETENTION_EVERY_MS;
+    let is_rest_due = maintenance.rest_due_ms <= now_ms;
+    if is_rest_due {
+        maintenance.rest_due_ms = now_ms + REST_EVERY_MS;
+    }
+    Some(RetentionPass { now_ms, wal_bytes: writer.journal.bytes(), is_rest_due })
+}
+
+/// Returns the job that is to take a step now, starting it if need be.
+fn next_task(writer: &mut StoreWriter, now_ms: i64) -> Result<Option<MaintenanceTask>, StoreError> {
+    if let Some(job) = writer.maintenance.seal.take() {
+        return Ok(Some(MaintenanceTask::Seal(job)));
     }
 
     let window = (now_ms - SEAL_DELAY_MS).div_euclid(SEAL_MS) * SEAL_MS;
@@ -107,7 +214,7 @@ fn run_next_step(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError
     if config.head_bytes_max < usize::try_from(head).unwrap_or(usize::MAX)
         || wal_max < wal_unsealed(writer)
     {
-        return start_seal(writer, i64::MAX);
+        return start_seal(writer, i64::MAX).map(Some);
     }
 
     // Plain WAL files are not converted, since Redis has positions in them. Sealing lets them go.
@@ -118,43 +225,24 @@ fn run_next_step(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError
     if plain_wal(writer).any(is_unsealed) {
         // The journal keeps its newest file until another exists, so even an idle store writes one.
         writer.packer.write_pack(&mut writer.journal)?;
-        return start_seal(writer, i64::MAX);
+        return start_seal(writer, i64::MAX).map(Some);
     }
 
     // A due seal goes before a running rollup, as only sealing frees memory and WAL files.
     if writer.maintenance.sealed_ms < window {
         writer.maintenance.sealed_ms = window;
-        return start_seal(writer, window);
+        return start_seal(writer, window).map(Some);
     }
 
-    if writer.maintenance.rollup.is_some() {
-        return step_rollup(writer);
+    if let Some(job) = writer.maintenance.rollup.take() {
+        return Ok(Some(MaintenanceTask::Rollup(job)));
     }
-    start_due_rollup(writer, now_ms)?;
+    if let Some(task) = start_due_rollup(writer, now_ms)? {
+        return Ok(Some(task));
+    }
 
-    // A segment that cannot be converted must not hold up sealing, so this fails by itself.
     let is_due = writer.maintenance.conversion_due_ms.is_some_and(|due| due <= now_ms);
-    if is_due
-        && writer.maintenance.rollup.is_none()
-        && let Err(error) = step_conversion(writer)
-    {
-        log::warn!("an old segment is not encrypted yet: {error}");
-        writer.maintenance.conversion_due_ms = Some(now_ms + CONVERSION_RETRY_MS);
-        remove_unfinished(&writer.shared.config().dir.join(SEGMENTS_DIR))?;
-    }
-    Ok(())
-}
-
-fn step_conversion(writer: &mut StoreWriter) -> Result<(), StoreError> {
-    if let Some(mut job) = writer.maintenance.conversion.take() {
-        if !job.step()? {
-            writer.maintenance.conversion = Some(job);
-            return Ok(());
-        }
-        job.finish()?;
-    }
-    writer.maintenance.conversion = ConversionJob::next(&writer.shared)?;
-    Ok(())
+    Ok(is_due.then(|| MaintenanceTask::Conversion(writer.maintenance.conversion.take())))
 }
 
 /// Returns the numbers of the WAL files from before encryption was turned on.
@@ -168,7 +256,7 @@ pub(crate) fn count_plain_wal(writer: &StoreWriter) {
     writer.shared.plain_wal_files.store(plain_wal(writer).count(), Ordering::Relaxed);
 }
 
-fn start_seal(writer: &mut StoreWriter, cut_ms: i64) -> Result<(), StoreError> {
+fn start_seal(writer: &mut StoreWriter, cut_ms: i64) -> Result<MaintenanceTask, StoreError> {
     // The seal will cover the closed WAL file, so all of that file's rows must be in the head.
     writer.commit_now()?;
     let through = writer.rotate()?;
@@ -176,8 +264,7 @@ fn start_seal(writer: &mut StoreWriter, cut_ms: i64) -> Result<(), StoreError> {
     let path = writer.shared.next_segment_path("raw")?;
     let job = SealJob::new(path, cut_ms, through, &writer.shared)?;
     writer.shared.spill.rotate();
-    writer.maintenance.seal = Some(job);
-    step_seal(writer)
+    Ok(MaintenanceTask::Seal(job))
 }
 
 /// Returns how many bytes of the WAL a seal would free.
@@ -187,24 +274,8 @@ fn wal_unsealed(writer: &StoreWriter) -> u64 {
     closed.map(|(_, bytes)| bytes).sum::<u64>() + writer.journal.active_bytes()
 }
 
-fn step_seal(writer: &mut StoreWriter) -> Result<(), StoreError> {
-    let Some(mut job) = writer.maintenance.seal.take() else { return Ok(()) };
-
-    // A job that fails is dropped. Its rows are still in the head and go into the next one.
-    if !job.step(SOURCES_PER_TICK, &writer.shared.spill)? {
-        writer.maintenance.seal = Some(job);
-        return Ok(());
-    }
-
-    let (cut_ms, through) = (job.cut_ms, job.wal_through());
-    let blocks = u64::try_from(job.finish(&writer.shared)?).unwrap_or(0);
-
-    // Coverage must be saved before the WAL files go. It is not needed for times that are in hours.
-    let dir = writer.shared.config().dir.join(SEGMENTS_DIR);
-    coverage_file::write(&writer.shared, &dir, writer.shared.rolled_ms(HOURS))?;
-    writer.shared.update_counts(|counts| counts.blocks_sealed += blocks);
-    measure_head(&writer.shared);
-
+/// Notes which of the WAL files up to `through` a finished seal has made dispensable.
+fn note_sealed_wal(writer: &mut StoreWriter, cut_ms: i64, through: u64) {
     // A file with a row at or past the cut has to wait for a later seal.
     for &(number, _) in writer.journal.closed() {
         let last = writer.wal_last_ms.get(&number).copied();
@@ -213,17 +284,18 @@ fn step_seal(writer: &mut StoreWriter) -> Result<(), StoreError> {
             writer.maintenance.sealed_wal_files.push(number);
         }
     }
-    release_wal(writer)
 }
 
 /// Removes the WAL files whose rows are sealed and whose deduplication windows are saved. Without those
 /// windows, a frame that an agent sends again after a restart would be stored twice.
 fn release_wal(writer: &mut StoreWriter) -> Result<(), StoreError> {
     let kept = writer.maintenance.windows_kept_through;
-    while let Some(at) =
-        writer.maintenance.sealed_wal_files.iter().position(|number| Some(*number) <= kept)
+    let bytes_left_min = writer.journal.bytes().checked_sub(RELEASE_BYTES_MAX);
+    while bytes_left_min < Some(writer.journal.bytes())
+        && let Some(at) =
+            writer.maintenance.sealed_wal_files.iter().position(|number| Some(*number) <= kept)
     {
-        let number = writer.maintenance.sealed_wal_files.swap_remove(at);
+        let number = writer.maintenance.sealed_wal_files.remove(at);
         if let Err(error) = writer.journal.remove(number) {
             // Put back, so that the next call tries again.
             writer.maintenance.sealed_wal_files.push(number);
@@ -240,22 +312,21 @@ fn release_wal(writer: &mut StoreWriter) -> Result<(), StoreError> {
 
 /// Seals every row and rolls up every sample before it returns, without waiting for windows to end.
 pub(crate) fn complete(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError> {
+    await_worker(writer, now_ms)?;
+
     // A running seal leaves out the rows that came after it began, so it is finished before another.
-    while writer.maintenance.seal.is_some() {
-        step_seal(writer)?;
-    }
+    finish_seal(writer, now_ms)?;
 
     // `head_bytes` would not tell, since it leaves out blocks in the spill file.
     if writer.shared.sources().iter().any(|source| source.read().has_unsealed()) {
-        start_seal(writer, i64::MAX)?;
-    }
-    while writer.maintenance.seal.is_some() {
-        step_seal(writer)?;
+        let task = start_seal(writer, i64::MAX)?;
+        run_step_here(writer, task, now_ms)?;
+        finish_seal(writer, now_ms)?;
     }
 
     loop {
-        while writer.maintenance.rollup.is_some() {
-            step_rollup(writer)?;
+        while let Some(job) = writer.maintenance.rollup.take() {
+            run_step_here(writer, MaintenanceTask::Rollup(job), now_ms)?;
         }
 
         // A window that continues on another broker is rolled up as far as it goes here.
@@ -277,8 +348,16 @@ pub(crate) fn complete(writer: &mut StoreWriter, now_ms: i64) -> Result<(), Stor
         // do.
         let last = segments.iter().filter(|s| s.origin == 0 && s.step_ms == level.input_step_ms);
         let newest = last.map(|segment| level.window_start(segment.last_ms)).max();
-        begin_rollup(writer, level, next.or(newest).unwrap_or(now_ms))?;
+        let task = begin_rollup(writer, level, next.or(newest).unwrap_or(now_ms))?;
+        run_step_here(writer, task, now_ms)?;
     }
+}
+
+fn finish_seal(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError> {
+    while let Some(job) = writer.maintenance.seal.take() {
+        run_step_here(writer, MaintenanceTask::Seal(job), now_ms)?;
+    }
+    Ok(())
 }
 
 /// Call this before adopting segments. If nothing is rolled up yet, it rolls up everything, since only
@@ -287,6 +366,7 @@ pub(crate) fn complete_first_window(
     writer: &mut StoreWriter,
     now_ms: i64,
 ) -> Result<(), StoreError> {
+    await_worker(writer, now_ms)?;
     if writer.maintenance.next_minutes_ms.is_none() { complete(writer, now_ms) } else { Ok(()) }
 }
 
@@ -306,7 +386,10 @@ pub(crate) fn begin_windows(writer: &mut StoreWriter, now_ms: i64) {
     }
 }
 
-fn start_due_rollup(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError> {
+fn start_due_rollup(
+    writer: &StoreWriter,
+    now_ms: i64,
+) -> Result<Option<MaintenanceTask>, StoreError> {
     // A level's first rollup takes the newest complete window. Everything earlier goes into the same file,
     // even years of imported history.
     let first = |level: RollupLevel, done_ms: i64| {
@@ -325,17 +408,17 @@ fn start_due_rollup(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreEr
         let Some(start) = start else { continue };
         let end = start.saturating_add(level.window_ms);
         if end <= done_ms {
-            return begin_rollup(writer, level, start);
+            return begin_rollup(writer, level, start).map(Some);
         }
     }
-    Ok(())
+    Ok(None)
 }
 
 fn begin_rollup(
-    writer: &mut StoreWriter,
+    writer: &StoreWriter,
     level: RollupLevel,
     start_ms: i64,
-) -> Result<(), StoreError> {
+) -> Result<MaintenanceTask, StoreError> {
     // The job needs the horizon of the level that it reads, not of the one that it writes.
     let horizon = writer.shared.horizon();
     let (kind, floor_ms) = match level {
@@ -344,41 +427,7 @@ fn begin_rollup(
     };
 
     let path = writer.shared.next_segment_path(kind)?;
-    let job = RollupJob::new(path, level, start_ms, floor_ms, &writer.shared)?;
-    writer.maintenance.rollup = Some(job);
-    step_rollup(writer)
-}
-
-fn step_rollup(writer: &mut StoreWriter) -> Result<(), StoreError> {
-    let Some(mut job) = writer.maintenance.rollup.take() else { return Ok(()) };
-    if !job.step(SECTIONS_PER_TICK, &writer.shared)? {
-        writer.maintenance.rollup = Some(job);
-        return Ok(());
-    }
-
-    let next = job.start_ms + job.level.window_ms;
-    let level = job.level;
-    let inputs = job.inputs();
-    if let Some(segment) = job.finish()? {
-        writer.shared.add_segment(segment);
-    }
-
-    // Progress is published only after the segment, since readers rely on rollups up to that time. An empty
-    // window has no segment, but advances all the same.
-    if level == MINUTES {
-        writer.maintenance.next_minutes_ms = Some(next);
-    } else {
-        writer.maintenance.next_hours_ms = Some(next);
-    }
-    writer.shared.set_rolled(level, next);
-
-    // The size cap may have removed an input while the job ran. The horizon could not pass it then, as
-    // there was no rollup to answer instead.
-    let kept: BTreeSet<u64> = writer.shared.segments().iter().map(|s| s.number).collect();
-    for gone in inputs.iter().filter(|segment| !kept.contains(&segment.number)) {
-        writer.shared.raise_horizon(horizon_without(&writer.shared, gone))?;
-    }
-    Ok(())
+    RollupJob::new(path, level, start_ms, floor_ms, &writer.shared).map(MaintenanceTask::Rollup)
 }
 
 /// Blocks span ten minutes, aligned to wall time.
@@ -388,8 +437,9 @@ const SEAL_DELAY_MS: i64 = 30_000;
 /// The unsealed WAL may take the size cap divided by this.
 const WAL_SHARE: u64 = 4;
 const RETENTION_EVERY_MS: i64 = 2_000;
+const REST_EVERY_MS: i64 = 60_000;
+const CONVERSION_LOOK_MS: i64 = 2_000;
 const CONVERSION_RETRY_MS: i64 = 60_000;
 const RETRY_MS: i64 = 10_000;
-/// Each of these two is about 10 ms of work.
-const SOURCES_PER_TICK: usize = 8;
-const SECTIONS_PER_TICK: usize = 16;
+/// The WAL that is removed at once. Commits wait meanwhile, and the kernel takes some 10 ms to free this much.
+const RELEASE_BYTES_MAX: u64 = 64 << 20;

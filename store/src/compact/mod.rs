@@ -12,3 +12,5 @@ pub(crate) mod retention;
 mod rollup;
 mod rollup_rows;
 pub(crate) mod schedule;
+mod task;
+pub(crate) mod worker;

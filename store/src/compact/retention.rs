@@ -2,74 +2,90 @@
 
 use super::horizon::RetentionHorizon;
 use super::level::{HOURS, MINUTES, RollupLevel, step_end};
+use crate::StoreError;
 use crate::error::io_error;
 use crate::segment::Segment;
 use crate::state::{StoreState, measure_head};
 use crate::write::head::SourceState;
-use crate::{StoreError, StoreWriter};
 use std::collections::HashSet;
 use std::sync::Arc;
 use strobe_journal::disk;
 
-/// Removes segments by age, then the oldest by size, and forgets sections without samples.
-pub(super) fn apply_retention(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError> {
-    // An earlier removal may have had no room to save the horizon.
-    match writer.shared.raise_horizon(writer.shared.horizon()) {
-        Err(why) if !why.is_full() => return Err(why),
-        _ => {}
-    }
+/// One check of the store's limits, with what it has to know of the writer.
+#[derive(Debug)]
+pub(super) struct RetentionPass {
+    pub(super) now_ms: i64,
+    pub(super) wal_bytes: u64,
+    /// Whether idle sections are put to rest, too.
+    pub(super) is_rest_due: bool,
+}
 
-    let config = writer.shared.config();
-    let segments = writer.shared.segments();
-    let mut bytes: u64 = segments.iter().map(|segment| segment.bytes).sum();
-
-    // A WAL that cannot be released counts for at most half the cap, so it cannot displace all history.
-    bytes = bytes.saturating_add(writer.journal.bytes().min(config.bytes_max / 2));
-    bytes = bytes.saturating_add(writer.shared.schemas.file_bytes());
-
-    let through = |level: RollupLevel| {
-        let rollups = segments.iter().filter(|segment| segment.step_ms == level.step_ms);
-        rollups.map(|segment| segment.through).max().unwrap_or(0)
-    };
-
-    // Segments are sorted by time, so the size cap takes the oldest, of whichever level.
-    let mut removed = false;
-    for segment in segments.iter() {
-        let expired = segment.last_ms < now_ms.saturating_sub(config.retention_ms(segment.step_ms));
-        let over = config.bytes_max < bytes;
-        let next = if segment.step_ms == 0 { MINUTES } else { HOURS };
-
-        // Age removes only what is rolled up. A segment of late rows is newer than the rollup of their
-        // time, and waits for the next. Adopted segments came with their rollups.
-        let is_rolled_up = segment.step_ms == HOURS.step_ms
-            || segment.origin != 0
-            || segment.last_ms <= writer.shared.rolled_ms(next) && segment.number <= through(next);
-        if !(over || expired && is_rolled_up) {
-            continue;
+impl RetentionPass {
+    /// Removes segments by age, then the oldest by size, and forgets sections without samples.
+    pub(super) fn apply(&self, shared: &StoreState) -> Result<(), StoreError> {
+        // An earlier removal may have had no room to save the horizon.
+        match shared.raise_horizon(shared.horizon()) {
+            Err(why) if !why.is_full() => return Err(why),
+            _ => {}
         }
 
-        remove(&writer.shared, segment)?;
-        bytes = bytes.saturating_sub(segment.bytes);
-        removed = true;
-        writer.shared.update_counts(|counts| {
-            if expired {
-                counts.segments_expired += 1;
-            } else {
-                counts.segments_capped += 1;
-            }
-        });
+        if self.remove_segments(shared)? {
+            forget_expired_sections(shared, self.now_ms);
+        }
+        unload(&shared.segments(), LOADED_MAX, LOADED_BYTES_MAX);
+        if self.is_rest_due {
+            rest_idle_sections(shared, self.now_ms);
+        }
+        measure_head(shared);
+        Ok(())
     }
 
-    if removed {
-        forget_expired_sections(&writer.shared, now_ms);
+    /// Returns whether any segment was removed.
+    fn remove_segments(&self, shared: &StoreState) -> Result<bool, StoreError> {
+        let (config, segments) = (shared.config(), shared.segments());
+        let mut bytes: u64 = segments.iter().map(|segment| segment.bytes).sum();
+
+        // A WAL that cannot be released counts for at most half the cap, so it cannot displace all history.
+        bytes = bytes.saturating_add(self.wal_bytes.min(config.bytes_max / 2));
+        bytes = bytes.saturating_add(shared.schemas.file_bytes());
+
+        let through = |level: RollupLevel| {
+            let rollups = segments.iter().filter(|segment| segment.step_ms == level.step_ms);
+            rollups.map(|segment| segment.through).max().unwrap_or(0)
+        };
+        let (in_minutes, in_hours) = (through(MINUTES), through(HOURS));
+
+        // Segments are sorted by time, so the size cap takes the oldest, of whichever level.
+        let mut removed = false;
+        for segment in segments.iter() {
+            let kept_ms = config.retention_ms(segment.step_ms);
+            let expired = segment.last_ms < self.now_ms.saturating_sub(kept_ms);
+            let over = config.bytes_max < bytes;
+            let (next, through) =
+                if segment.step_ms == 0 { (MINUTES, in_minutes) } else { (HOURS, in_hours) };
+
+            // Age removes only what is rolled up. A segment of late rows is newer than the rollup of their
+            // time, and waits for the next. Adopted segments came with their rollups.
+            let is_rolled_up = segment.step_ms == HOURS.step_ms
+                || segment.origin != 0
+                || segment.last_ms <= shared.rolled_ms(next) && segment.number <= through;
+            if !(over || expired && is_rolled_up) {
+                continue;
+            }
+
+            remove(shared, segment)?;
+            bytes = bytes.saturating_sub(segment.bytes);
+            removed = true;
+            shared.update_counts(|counts| {
+                if expired {
+                    counts.segments_expired += 1;
+                } else {
+                    counts.segments_capped += 1;
+                }
+            });
+        }
+        Ok(removed)
     }
-    unload(&segments, LOADED_MAX, LOADED_BYTES_MAX);
-    if writer.maintenance.rest_due_ms <= now_ms {
-        writer.maintenance.rest_due_ms = now_ms + REST_EVERY_MS;
-        rest_idle_sections(&writer.shared, now_ms);
-    }
-    measure_head(&writer.shared);
-    Ok(())
 }
 
 /// Removes a segment, and saves the new horizon.
@@ -120,7 +136,7 @@ pub(crate) fn unload(segments: &[Arc<Segment>], files_max: usize, bytes_max: usi
 }
 
 /// Forgets sections that end before everything that is stored, here or in Redis.
-fn forget_expired_sections(shared: &Arc<StoreState>, now_ms: i64) {
+fn forget_expired_sections(shared: &StoreState, now_ms: i64) {
     let segments = shared.segments();
     // A rollup's row has the time of its step's end, which is later than the samples in it.
     let oldest = segments.iter().map(|segment| segment.first_ms - i64::from(segment.step_ms));
@@ -135,9 +151,7 @@ fn forget_expired_sections(shared: &Arc<StoreState>, now_ms: i64) {
 
         // A section with unsealed rows stays however old they are, as the head has their only readable
         // copy.
-        sections.retain(|_, section| {
-            0 < section.rows.len() || !section.young.is_empty() || is_stored(section.span.end_ms)
-        });
+        sections.retain(|_, section| section.has_unsealed() || is_stored(section.span.end_ms));
         resting.retain(|_, section| is_stored(section.span.end_ms));
         remote.forget_missing_homes(sections);
         used.extend(sections.keys().chain(resting.keys()).copied());
@@ -156,7 +170,6 @@ fn rest_idle_sections(shared: &StoreState, now_ms: i64) {
     }
 }
 
-const REST_EVERY_MS: i64 = 60_000;
 /// So many evicted schemas free megabytes, which are worth returning to the system.
 const MANY_SCHEMAS: usize = 256;
 /// Most queries are about the last hour.

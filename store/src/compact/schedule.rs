@@ -3,12 +3,15 @@
 use super::conversion::ConversionJob;
 use super::level::{HOURS, MINUTES, RollupLevel};
 use super::rollup::RollupJob;
+use super::worker::WorkerHandle;
 use crate::state::StoreState;
 use crate::write::seal::SealJob;
 
 /// The running jobs, and the times of the next ones.
 #[derive(Debug)]
 pub(crate) struct Maintenance {
+    /// Without one, the writer takes every step itself.
+    pub(super) worker: Option<WorkerHandle>,
     pub(super) seal: Option<SealJob>,
     pub(super) rollup: Option<RollupJob>,
     pub(super) conversion: Option<ConversionJob>,
@@ -18,6 +21,8 @@ pub(crate) struct Maintenance {
     pub(crate) plain_wal_through: Option<u64>,
     /// The cut of the last periodic seal.
     pub(super) sealed_ms: i64,
+    /// What `sealed_ms` was when a seal last succeeded. A failure goes back to it.
+    pub(super) finished_cut_ms: i64,
     /// Start of the next window of each level; `None` until there is a segment to start from.
     pub(super) next_minutes_ms: Option<i64>,
     pub(super) next_hours_ms: Option<i64>,
@@ -53,6 +58,7 @@ impl Maintenance {
         };
 
         Self {
+            worker: None,
             seal: None,
             rollup: None,
             conversion: None,
@@ -61,6 +67,7 @@ impl Maintenance {
 
             // The first tick seals whatever the replay has left in the head that is due.
             sealed_ms: i64::MIN,
+            finished_cut_ms: i64::MIN,
             next_minutes_ms: next(MINUTES),
             next_hours_ms: next(HOURS),
             sealed_wal_files: Vec::new(),
@@ -73,8 +80,18 @@ impl Maintenance {
 
     pub(crate) fn progress(&self) -> MaintenanceProgress {
         let Self { sealed_ms, next_minutes_ms: minutes_ms, next_hours_ms: hours_ms, .. } = *self;
-        let is_busy = self.seal.is_some() || self.rollup.is_some() || self.conversion.is_some();
-        MaintenanceProgress { is_busy, sealed_ms, minutes_ms, hours_ms }
+        let has_job = self.seal.is_some() || self.rollup.is_some() || self.conversion.is_some();
+        MaintenanceProgress {
+            is_busy: has_job || self.is_step_out(),
+            sealed_ms,
+            minutes_ms,
+            hours_ms,
+        }
+    }
+
+    /// Whether the worker has a step that the writer has not collected.
+    pub(super) fn is_step_out(&self) -> bool {
+        self.worker.as_ref().is_some_and(WorkerHandle::is_working)
     }
 }
 

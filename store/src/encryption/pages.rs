@@ -40,6 +40,7 @@ pub(crate) struct PagedWriter {
     /// The page that is being filled, and its offset in the file.
     page: Vec<u8>,
     page_at: u64,
+    unsynced_bytes: usize,
 }
 
 impl PagedFile {
@@ -177,10 +178,17 @@ impl PagedWriter {
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
         let encryptor = DirectoryKeys::of(path).map(|keys| keys.encryptor()).transpose()?;
         let out = BufWriter::with_capacity(1 << 18, OutputFile::create(path)?);
-        Ok(Self { out, encryptor, page: Vec::new(), page_at: 0 })
+        Ok(Self { out, encryptor, page: Vec::new(), page_at: 0, unsynced_bytes: 0 })
     }
 
     pub(crate) fn write_all(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        // The WAL's commits would queue at the disk behind the one sync of a large file.
+        self.unsynced_bytes += bytes.len();
+        if UNSYNCED_BYTES_MAX <= self.unsynced_bytes {
+            self.unsynced_bytes = 0;
+            self.out.get_ref().sync_data()?;
+        }
+
         if self.encryptor.is_none() {
             return self.out.write_all(bytes);
         }
@@ -228,6 +236,7 @@ fn to_usize(bytes: u64) -> usize {
     usize::try_from(bytes).unwrap_or(usize::MAX)
 }
 
+const UNSYNCED_BYTES_MAX: usize = 4 << 20;
 /// A query reads column groups of a few kilobytes, and decrypts whole pages. This size costs 1.2 % of space.
 const PAGE_BYTES: usize = 4096;
 const PAGE: u64 = PAGE_BYTES as u64;

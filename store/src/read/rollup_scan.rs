@@ -14,7 +14,6 @@ use crate::compact::bucket::{RollupBucket, encode_step};
 use crate::compact::level::{HOURS, MINUTES, MergedWindows, RollupLevel, step_end};
 use crate::redis::ArchiveListing;
 use crate::write::head::{SeriesSource, SourceOrigin};
-use crate::write::section::HeadSection;
 use crate::{Store, StoreError, TimeRange};
 use std::collections::BTreeMap;
 
@@ -418,7 +417,7 @@ fn is_remote(source: &SeriesSource, location: &SeriesLocation) -> bool {
     let state = source.read();
     location.sections.iter().all(|(schema, _)| {
         let resting = || state.resting.get(schema).is_some_and(|section| section.is_remote);
-        state.sections.get(schema).map_or_else(resting, HeadSection::is_remote)
+        state.sections.get(schema).map_or_else(resting, |section| section.is_remote())
     })
 }
 

@@ -3,6 +3,7 @@
 //! Segments and closed WAL files are never changed, only removed, and small files are replaced by a rename.
 //! So a hard link preserves a file as it is now.
 
+use crate::compact::maintenance::await_worker;
 use crate::directory::{SEGMENTS_DIR, WAL_DIR};
 use crate::error::io_error;
 use crate::{StoreError, StoreWriter};
@@ -16,6 +17,9 @@ impl StoreWriter {
     /// The commit or a file operation failed.
     pub fn link_to(&mut self, to: &Path, now_ms: i64) -> Result<(), StoreError> {
         self.commit(now_ms)?;
+
+        // A step of maintenance could remove a file between the listing and its link.
+        await_worker(self, now_ms)?;
 
         // Only closed WAL files can be linked. Labels that wait for a row are logged with it later, and the
         // registry has them.

@@ -200,6 +200,24 @@ fn the_size_cap_takes_the_oldest_and_says_so() {
 }
 
 #[test]
+fn sealing_and_the_size_cap_go_on_when_the_clock_is_set_back() {
+    let place = Place::new("clock-back");
+    let config = StoreConfig { bytes_max: 3_500, ..place.config() };
+    let OpenedStore { store, mut writer, .. } = OpenedStore::open(config, T0).unwrap();
+    settle(&mut writer, T0 + 86_400_000);
+    settle(&mut writer, T0);
+
+    for window in 0..5_u64 {
+        write(&mut writer, HOST, window * 600..window * 600 + 600);
+        settle(&mut writer, T0 + i64::try_from(window + 1).unwrap() * 600_000 + 40_000);
+    }
+
+    let counts = store.counts();
+    assert_eq!(counts.blocks_sealed, 5, "{counts:?}");
+    assert!(0 < counts.segments_capped, "{counts:?}");
+}
+
+#[test]
 fn age_removes_raw_samples_and_the_rollups_answer() {
     let place = Place::new("age");
     let config = StoreConfig { raw_retention_ms: 7_200_000, ..place.config() };

@@ -9,6 +9,7 @@ use crate::block::RowTable;
 use crate::labels::SeriesName;
 use crate::state::StoreState;
 use crate::wal::SamplesRecord;
+use std::cell::RefCell;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use strobe_wire::frame::{BurstView, FrameHeader, FramePayload, OpenedFrame, RowView, SharedFrame};
@@ -23,6 +24,11 @@ pub(crate) enum PendingWrite {
     /// An event or a loss. It has no samples, but its sequence number counts for coverage.
     HeaderOnly(Arc<SeriesSource>, FrameHeader),
     Samples(SamplesRecord),
+}
+
+thread_local! {
+    /// A row between its frame and its section. The buffers are reused, so that a row allocates nothing.
+    static ARRIVING_ROW: RefCell<RowTable> = RefCell::default();
 }
 
 impl StoreState {
@@ -120,11 +126,15 @@ impl StoreState {
             marking.follow_schema(id, schema, time_ms);
             let section = marking.state.section(id, schema);
             section.boundary.note(seals, section.rows.len());
-            push(&mut section.rows);
-            // Only the newest row can show that a column has ended; a late one cannot.
-            if section.span.end_ms < time_ms {
-                stale_markers::end_columns(section);
-            }
+            ARRIVING_ROW.with_borrow_mut(|row| {
+                row.reset(schema.columns.len());
+                push(row);
+                // Only the newest row can show that a column has ended; a late one cannot.
+                if section.span.end_ms < time_ms {
+                    stale_markers::end_columns(section, row);
+                }
+                section.rows.append(row);
+            });
             section.widen(time_ms, time_ms);
             encode_young_if_due(source.id, id, section, spill, seals);
         };
@@ -165,7 +175,7 @@ impl StoreState {
         burst.each(|wall_ns, values, valid| {
             let time_ms = wall_ns.div_euclid(1_000_000);
             if from_ms <= time_ms {
-                section.rows.push_plain(time_ms, values, valid);
+                section.rows.push(time_ms, values, valid);
                 section.widen(time_ms, time_ms);
                 samples = samples.saturating_add(u64::try_from(values.len()).unwrap_or(0));
             }

@@ -31,8 +31,8 @@ pub(crate) struct SourceState {
     pub(crate) layout: Revision,
     /// Changes whenever a staged series begins.
     pub(crate) staged_layout: Revision,
-    /// The active sections, by schema id.
-    pub(crate) sections: BTreeMap<u64, HeadSection>,
+    /// The active sections, by schema id. They are boxed, as a map's smallest node has room for eleven.
+    pub(crate) sections: BTreeMap<u64, Box<HeadSection>>,
     /// Sections whose samples are all sealed. Their schemas are in the [`SchemaCatalog`].
     pub(crate) resting: BTreeMap<u64, RestingSection>,
     pub(crate) remote: RemoteStaging,
@@ -56,8 +56,7 @@ pub(crate) enum SourceOrigin {
 impl SourceState {
     /// Whether it has samples that are in no segment.
     pub(crate) fn has_unsealed(&self) -> bool {
-        let has_rows = |section: &HeadSection| 0 < section.rows.len() || !section.young.is_empty();
-        0 < self.remote.bytes() || self.sections.values().any(has_rows)
+        0 < self.remote.bytes() || self.sections.values().any(|section| section.has_unsealed())
     }
 
     /// Returns the active section of a schema, creating it or waking it from rest.
@@ -68,12 +67,12 @@ impl SourceState {
         self.sections.entry(id).or_insert_with(|| {
             self.layout = Revision::next();
             let new = HeadSection::new(Arc::clone(schema));
-            match resting.remove(&id) {
+            Box::new(match resting.remove(&id) {
                 Some(RestingSection { span, phase, revision, .. }) => {
                     HeadSection { span, phase, revision, sealed_ms: span.end_ms, ..new }
                 }
                 None => new,
-            }
+            })
         })
     }
 
@@ -99,8 +98,8 @@ impl SourceState {
 
     /// Puts to rest the sections that have no unsealed rows and no samples since `since_ms`.
     pub(crate) fn rest_idle_sections(&mut self, since_ms: i64, schemas: &SchemaCatalog) {
-        let is_idle = |_: &u64, section: &mut HeadSection| {
-            section.span.end_ms < since_ms && section.rows.len() == 0 && section.young.is_empty()
+        let is_idle = |_: &u64, section: &mut Box<HeadSection>| {
+            section.span.end_ms < since_ms && !section.has_unsealed()
         };
         let idle: Vec<_> = self.sections.extract_if(.., is_idle).collect();
         if idle.is_empty() {
@@ -108,7 +107,8 @@ impl SourceState {
         }
 
         // The store makes the schemas of remote-write and scores itself, so the catalog may lack them.
-        for (id, HeadSection { schema, span, phase, revision, .. }) in idle {
+        for (id, section) in idle {
+            let HeadSection { schema, span, phase, revision, .. } = *section;
             schemas.keep(id, &schema);
             self.resting.insert(
                 id,

@@ -1,10 +1,12 @@
 //! A section's last seconds, kept at hand while many rules read them.
 //!
 //! Each rule wants a few columns of the same rows. So the first turns the rows into columns, and the others find
-//! their samples side by side. Every other round reaches back into the latest young block, of which a plain copy
+//! their samples side by side. Every other round reaches back into the latest young block, of which a packed copy
 //! is kept for that. A section that few rules read has neither.
 
+use super::packed_rows::PackedRows;
 use super::revision::WriteMark;
+use super::young::YOUNG_ROWS;
 use crate::TimeRange;
 use crate::block::RowTable;
 use std::ops::Range;
@@ -21,7 +23,7 @@ pub(crate) struct LatestRows {
 
 #[derive(Debug)]
 struct BlockCopy {
-    rows: RowTable,
+    rows: PackedRows,
     /// No other young block has a later sample.
     others_end_ms: i64,
 }
@@ -41,7 +43,7 @@ pub(crate) struct LatestColumns {
 /// What columns are made from.
 pub(crate) struct PlainSection<'a> {
     pub(crate) schema: &'a Schema,
-    pub(crate) rows: &'a RowTable,
+    pub(crate) rows: &'a PackedRows,
     pub(crate) mark: WriteMark,
 }
 
@@ -62,7 +64,7 @@ impl LatestRows {
             return None;
         }
 
-        // After a seal or a flood of late rows there can be thousands of plain ones, too many to hold twice.
+        // After a seal or a flood of late rows there can be thousands of packed ones, too many to hold as columns.
         let encoded_ms = self.copy.as_ref().map_or_else(young_end_ms, |copy| copy.others_end_ms);
         if range.start_ms <= encoded_ms || ROWS_MAX < section.rows.len() {
             return None;
@@ -70,7 +72,7 @@ impl LatestRows {
 
         // Rows are kept in arrival order. Only the ordinary way sorts them and drops repeats.
         let tables = [self.copy.as_ref().map(|copy| &copy.rows), Some(section.rows)];
-        if !tables.iter().flatten().flat_map(|table| &table.times).is_sorted_by(|a, b| a < b) {
+        if !tables.iter().flatten().flat_map(|table| table.times()).is_sorted_by(|a, b| a < b) {
             return None;
         }
 
@@ -85,7 +87,7 @@ impl LatestRows {
         if std::mem::take(&mut self.reads) < READS_MIN || ROWS_MAX < rows.len() {
             *self = Self::default();
         } else {
-            self.copy = Some(Box::new(BlockCopy { rows: rows.clone(), others_end_ms }));
+            self.copy = Some(Box::new(BlockCopy { rows: PackedRows::of(rows), others_end_ms }));
         }
     }
 }
@@ -116,26 +118,35 @@ impl LatestColumns {
             && range.end_ms.min(mark.end_ms) <= self.mark.end_ms
     }
 
-    fn fill(&mut self, schema: &Schema, tables: [Option<&RowTable>; 2]) {
+    fn fill(&mut self, schema: &Schema, tables: [Option<&PackedRows>; 2]) {
         self.times.clear();
         self.complete.clear();
         self.complete.resize(schema.columns.len().div_ceil(8), u8::MAX);
 
-        let mut rows: Vec<&[u64]> = Vec::with_capacity(2 * ROWS_MAX);
-        for table in tables.into_iter().flatten() {
-            let first = table.times.partition_point(|time| *time < self.start_ms);
-            self.times.extend(&table.times[first..]);
-            rows.extend(table.values.chunks(table.columns.max(1)).skip(first));
-            for valid in table.valid.chunks(table.stride().max(1)).skip(first) {
-                self.complete.iter_mut().zip(valid).for_each(|(all, byte)| *all &= byte);
-            }
-        }
+        let tables = || tables.into_iter().flatten();
+        self.times
+            .extend(tables().flat_map(PackedRows::times).filter(|time| self.start_ms <= *time));
 
         // Doubling would leave a third of this unused, for each section of a fleet.
+        let rows = self.times.len();
         self.values.clear();
-        self.values.reserve_exact(rows.len() * schema.columns.len());
-        for (index, column) in schema.columns.iter().enumerate() {
-            self.values.extend(rows.iter().map(|row| column.kind.value(row[index])));
+        self.values.reserve_exact(rows * schema.columns.len());
+        self.values.resize(rows * schema.columns.len(), 0.0);
+
+        let mut index = 0;
+        for table in tables() {
+            table.each_row(|row| {
+                if row.time_ms < self.start_ms {
+                    return;
+                }
+                let places = self.values[index..].iter_mut().step_by(rows);
+                for ((place, raw), column) in places.zip(row.values).zip(&schema.columns) {
+                    *place = column.kind.value(*raw);
+                }
+                let valid = row.valid.unwrap_or_default();
+                self.complete.iter_mut().zip(valid).for_each(|(all, byte)| *all &= byte);
+                index += 1;
+            });
         }
     }
 }
@@ -143,7 +154,7 @@ impl LatestColumns {
 /// More than the default rules make of one section, so that they alone cost no such memory.
 const READS_MIN: usize = 16;
 /// Twice the rows of a usual young block.
-const ROWS_MAX: usize = 60;
+const ROWS_MAX: usize = 2 * YOUNG_ROWS;
 
 #[cfg(test)]
 mod tests {
@@ -183,7 +194,7 @@ mod tests {
 
         let range = TimeRange::new(start_ms, 100);
         let columns = latest.columns(
-            &PlainSection { schema, rows: &table(plain_times), mark },
+            &PlainSection { schema, rows: &PackedRows::of(&table(plain_times)), mark },
             range,
             || 9,
         )?;

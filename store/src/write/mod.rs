@@ -6,6 +6,7 @@
 pub(crate) mod apply;
 pub(crate) mod head;
 pub(crate) mod latest_rows;
+pub(crate) mod packed_rows;
 mod remote_staging;
 pub(crate) mod revision;
 pub(crate) mod samples;

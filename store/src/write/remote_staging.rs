@@ -119,7 +119,7 @@ impl RemoteStaging {
     }
 
     /// Clears the homes that are no longer among `sections`.
-    pub(crate) fn forget_missing_homes(&mut self, sections: &BTreeMap<u64, HeadSection>) {
+    pub(crate) fn forget_missing_homes(&mut self, sections: &BTreeMap<u64, Box<HeadSection>>) {
         for column in self.columns.values_mut() {
             column.home = column.home.filter(|home| sections.contains_key(home));
         }
@@ -358,7 +358,7 @@ fn append(
     let rows = rows.retain_filled();
     let section = state.section(id, schema);
     section.widen(span.start_ms, span.end_ms);
-    section.append(rows, cut.seals, cut.side);
+    section.append(&rows, cut.seals, cut.side);
     id
 }
 

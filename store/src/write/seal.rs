@@ -5,6 +5,7 @@
 
 use super::head::SeriesSource;
 use super::latest_rows::LatestRows;
+use super::packed_rows::PackedRows;
 use super::remote_staging;
 use super::section::{HeadSection, YoungBlock};
 use super::spill::{BlockBytes, SpillFile};
@@ -119,20 +120,24 @@ fn seal_rows(
 
     // Young blocks are decoded and encoded again as one, so the sealed bytes depend only on the rows and
     // not on how they happened to be batched.
-    let mut before = RowTable::new(section.schema.columns.len());
-    let mut after = before.clone();
-    for young in section.young.iter().filter(|young| young.seals_begun < seal) {
+    let columns = section.schema.columns.len();
+    let due = || section.young.iter().filter(|young| young.seals_begun < seal);
+    let rows_max = due().map(|young| young.rows).sum::<usize>() + section.rows.len();
+    let (mut before, mut after) =
+        (RowTable::with_capacity(columns, rows_max), RowTable::new(columns));
+    for young in due() {
         let rows = decode_body(&young.body).map_err(corrupt)?;
         rows.split(cut_ms, &mut before, &mut after);
     }
     let count = section.boundary.count(seal, section.rows.len());
-    let since = section.rows.split_off(count);
-    section.rows.split(cut_ms, &mut before, &mut after);
+    let mut newest = section.rows.take();
+    let since = newest.split_off(count);
+    newest.split(cut_ms, &mut before, &mut after);
 
-    // Rows past the cut become plain rows again, and wait for the next seal.
+    // Rows past the cut wait for the next seal.
     section.young.retain(|young| seal <= young.seals_begun);
     after.append(since);
-    section.rows = after;
+    section.rows = PackedRows::of(&after);
     section.boundary.clear();
     *section.latest() = LatestRows::default();
 

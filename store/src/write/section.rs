@@ -1,10 +1,11 @@
 //! The part of the head that holds one source's rows of one schema.
 //!
-//! The newest rows are kept plain, so an append is one copy. Older ones are young blocks
+//! The newest rows are [`PackedRows`], which are cheap to append to. Older ones are young blocks
 //! ([`super::young`]). A section without recent rows *rests*: only its time span and a few flags stay in
 //! memory.
 
 use super::latest_rows::LatestRows;
+use super::packed_rows::PackedRows;
 use super::revision::Revision;
 use super::seal_boundary::{SealBoundary, SealSide};
 use super::spill::BlockBytes;
@@ -32,7 +33,7 @@ pub(crate) struct HeadSection {
     pub(crate) revision: Revision,
     /// All samples after this time are in the head.
     pub(crate) sealed_ms: i64,
-    pub(crate) rows: RowTable,
+    pub(crate) rows: PackedRows,
     pub(crate) boundary: SealBoundary,
     /// Encoded blocks, in the order they were made.
     pub(crate) young: Vec<YoungBlock>,
@@ -88,7 +89,7 @@ impl HeadSection {
             span: TimeRange::EMPTY,
             revision: Revision::next(),
             sealed_ms: i64::MIN,
-            rows: RowTable::new(schema.columns.len()),
+            rows: PackedRows::new(schema.columns.len()),
             boundary: SealBoundary::default(),
             young: Vec::new(),
             latest: Mutex::default(),
@@ -97,17 +98,28 @@ impl HeadSection {
     }
 
     /// Adds rows on one side of the seal boundary.
-    pub(crate) fn append(&mut self, rows: RowTable, seals: u64, side: SealSide) {
+    pub(crate) fn append(&mut self, rows: &RowTable, seals: u64, side: SealSide) {
         if side == SealSide::After {
             self.boundary.note(seals, self.rows.len());
             return self.rows.append(rows);
         }
 
         // The boundary is a count, so earlier rows have to be inserted in front of the later ones.
-        let later = self.rows.split_off(self.boundary.count(seals, self.rows.len()));
+        let earlier = self.boundary.count(seals, self.rows.len());
+        let mut later = RowTable::new(rows.columns);
+        if earlier < self.rows.len() {
+            let mut all = self.rows.take();
+            later = all.split_off(earlier);
+            self.rows.append(&all);
+        }
         self.rows.append(rows);
         self.boundary = SealBoundary { seal: seals, count: self.rows.len() };
-        self.rows.append(later);
+        self.rows.append(&later);
+    }
+
+    /// Whether it has rows that are in no segment.
+    pub(crate) fn has_unsealed(&self) -> bool {
+        0 < self.rows.len() || !self.young.is_empty()
     }
 
     pub(crate) fn latest(&self) -> MutexGuard<'_, LatestRows> {

@@ -13,9 +13,11 @@
 //! applied, so a replay makes them again.
 
 use super::head::SourceState;
+use super::packed_rows::complete_bitmap;
 use super::section::{HeadSection, RestingSection, SectionPhase};
 use super::spill::SpillFile;
 use super::young::encode_young_if_due;
+use crate::block::RowTable;
 use crate::segment::schema_catalog::SchemaCatalog;
 use crate::wal;
 use std::sync::Arc;
@@ -99,13 +101,9 @@ impl StaleMarking<'_> {
             // A host's clock may be ahead of the broker's.
             let time_ms = time_ms.max(section.span.end_ms + 1);
             let columns = section.schema.columns.len();
-            let mut valid = vec![255; columns.div_ceil(8)];
-            if let Some(last) = valid.last_mut().filter(|_| !columns.is_multiple_of(8)) {
-                *last = (1 << (columns % 8)) - 1;
-            }
 
             section.boundary.note(seals, section.rows.len());
-            section.rows.push_plain(time_ms, &vec![STALE; columns], &valid);
+            section.rows.push(time_ms, &vec![STALE; columns], &complete_bitmap(columns));
             section.widen(time_ms, time_ms);
             encode_young_if_due(source, id, section, spill, seals);
         }
@@ -136,17 +134,15 @@ pub(crate) fn is_host_down(record: &wal::SamplesRecord) -> bool {
     is_end && record.name == "up" && record.labels.0.is_empty()
 }
 
-/// Marks columns as stale that have a value in the previous row but none in the newest.
-pub(crate) fn end_columns(section: &mut HeadSection) {
+/// Marks the columns of an arriving `row` as stale that have no value, but had one in the section's last row.
+pub(crate) fn end_columns(section: &mut HeadSection, row: &mut RowTable) {
     // Processes and cgroups are chosen periodically, and a dead one's columns stay until then. In other
     // sections a missing value may only mean that it was read too late.
     if !["process", "cgroup"].contains(&first_word(&section.schema.section)) {
         return;
     }
 
-    let Some(last) = section.rows.len().checked_sub(1) else { return };
-    let stride = section.rows.stride();
-    let valid = section.rows.valid.get(last * stride..).unwrap_or(&[]);
+    let valid = &row.valid;
 
     // This runs for every row, and usually nothing has ended, so nothing is allocated then.
     let absent = |(before, now): (&u8, &u8)| before & !now;
@@ -160,7 +156,7 @@ pub(crate) fn end_columns(section: &mut HeadSection) {
     section.last_valid.extend_from_slice(valid);
     for (at, bits) in ended.into_iter().enumerate() {
         for bit in (0..8).filter(|bit| bits >> bit & 1 == 1) {
-            section.rows.set(last, at * 8 + bit, STALE);
+            row.set(0, at * 8 + bit, STALE);
         }
     }
 }

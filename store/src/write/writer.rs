@@ -5,6 +5,7 @@
 //! either commit again later or [`StoreWriter::discard`]. Call [`StoreWriter::tick`] in between.
 
 use super::apply::{PendingWrite, last_sample_ms};
+use super::head::SeriesSource;
 use crate::compact::schedule::Maintenance;
 use crate::labels::host_labels;
 use crate::state::StoreState;
@@ -40,7 +41,8 @@ pub struct StoreWriter {
 #[derive(Debug, Default)]
 pub(crate) struct LoggedDefinitions {
     pub(crate) schemas: HashSet<u64>,
-    pub(crate) labels: HashSet<u128>,
+    /// With each source, so that a frame needs only this one lookup.
+    pub(crate) labels: HashMap<u128, Arc<SeriesSource>>,
 }
 
 impl StoreWriter {
@@ -51,6 +53,16 @@ impl StoreWriter {
     pub fn schema(&mut self, schema: &Schema) -> Result<(), StoreError> {
         schema.check()?;
         self.shared.schemas.announce(schema);
+        Ok(())
+    }
+
+    /// Registers a schema like [`StoreWriter::schema`], but keeps this copy instead of making another.
+    ///
+    /// # Errors
+    /// As [`StoreWriter::schema`].
+    pub fn shared_schema(&mut self, schema: &Arc<Schema>) -> Result<(), StoreError> {
+        schema.check()?;
+        self.shared.schemas.keep(schema.id().0, schema);
         Ok(())
     }
 
@@ -112,12 +124,12 @@ impl StoreWriter {
 
             // Each WAL file must be readable alone, so the definitions precede its first row that needs
             // them.
-            self.log_labels(host.0)?;
+            let source = self.log_labels(host.0)?;
             if self.logged.schemas.insert(schema.0) {
                 self.packer.append(&mut self.journal, wal::SCHEMA, &wal::encode_schema(&known))?;
             }
             self.note_time(last_sample_ms(&frame));
-            self.pending.push(PendingWrite::Row(self.shared.source(host.0), known, opened.clone()));
+            self.pending.push(PendingWrite::Row(source, known, opened.clone()));
         } else {
             self.pending.push(PendingWrite::HeaderOnly(self.shared.source(host.0), frame.header));
         }
@@ -234,8 +246,7 @@ impl StoreWriter {
         self.labels.insert(id, labels.clone());
         self.logged.labels.remove(&id);
 
-        self.log_labels(id)?;
-        let source = self.shared.source(id);
+        let source = self.log_labels(id)?;
         self.pending.push(PendingWrite::Labels(source, labels));
         Ok(())
     }
@@ -244,14 +255,18 @@ impl StoreWriter {
         self.labels.contains_key(&id)
     }
 
-    /// Logs a source's labels unless the active WAL file has them.
-    pub(crate) fn log_labels(&mut self, id: u128) -> Result<(), StoreError> {
-        if let Some(labels) = self.labels.get(&id)
-            && self.logged.labels.insert(id)
-        {
-            self.packer.append(&mut self.journal, wal::LABELS, &wal::encode_labels(id, labels))?;
+    /// Logs a source's labels unless the active WAL file has them. Returns the source.
+    pub(crate) fn log_labels(&mut self, id: u128) -> Result<Arc<SeriesSource>, StoreError> {
+        if let Some(source) = self.logged.labels.get(&id) {
+            return Ok(Arc::clone(source));
         }
-        Ok(())
+
+        let source = self.shared.source(id);
+        if let Some(labels) = self.labels.get(&id) {
+            self.packer.append(&mut self.journal, wal::LABELS, &wal::encode_labels(id, labels))?;
+            self.logged.labels.insert(id, Arc::clone(&source));
+        }
+        Ok(source)
     }
 
     /// Records that the active WAL file has a row of this time, and must stay until that is sealed.

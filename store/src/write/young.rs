@@ -7,7 +7,7 @@ use crate::block::{Block, BlockData, BlockMeta, GROUP_COLUMNS, RowTable};
 use std::sync::Arc;
 use strobe_wire::schema::ColumnKind;
 
-/// Encodes a section's plain rows as a young block once there are enough of them.
+/// Encodes a section's packed rows as a young block once there are enough of them.
 pub(crate) fn encode_young_if_due(
     source: u128,
     id: u64,
@@ -19,19 +19,18 @@ pub(crate) fn encode_young_if_due(
         return;
     }
     let before = section.boundary.count(seals, section.rows.len());
-    let mut rows =
-        std::mem::replace(&mut section.rows, RowTable::new(section.schema.columns.len()));
+    let mut rows = section.rows.take();
     section.boundary.clear();
     let mut seals_begun = seals;
     if 0 < before {
         // A seal began among these rows, and a block must lie entirely on one side of that.
-        section.rows = rows.split_off(before);
+        section.rows.append(&rows.split_off(before));
         seals_begun = seals.saturating_sub(1);
     }
     section.latest().on_young_block(&rows, section.young_end_ms());
     push_young(source, id, section, rows, seals_begun, spill);
 
-    // Eight small blocks are merged into one, which is smaller and is opened once instead of eight times.
+    // Many small blocks are merged into one, which is smaller and is opened only once.
     let small = |young: &&YoungBlock| {
         !young.is_sealed
             && young.rows < YOUNG_ROWS * BLOCKS_PER_MERGE
@@ -52,7 +51,7 @@ pub(crate) fn encode_young_if_due(
     push_young(source, id, section, rows, seals_begun, spill);
 }
 
-/// Returns how many plain rows make the next young block.
+/// Returns how many packed rows make the next young block.
 fn rows_wanted(source: u128, section: &HeadSection) -> usize {
     if !section.young.is_empty() {
         return YOUNG_ROWS;
@@ -129,6 +128,7 @@ pub(crate) fn decode_rows(bytes: &[u8]) -> Result<RowTable, String> {
     Ok(rows)
 }
 
-/// How many rows stay plain. For 1,000 hosts of 200 columns that is at most 48 MB, and 24 MB on average.
-const YOUNG_ROWS: usize = 30;
-const BLOCKS_PER_MERGE: usize = 8;
+/// A block's cost is mostly that of its columns, so fewer and longer ones are cheaper.
+pub(super) const YOUNG_ROWS: usize = 60;
+/// More than a section makes between two seals at one row a second, so that it is spared the merge.
+const BLOCKS_PER_MERGE: usize = 16;
