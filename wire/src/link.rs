@@ -27,8 +27,10 @@
 //! **Bounds.** Connections per endpoint, streams per connection, and the windows of both are bounded. At a
 //! bound, a connection is refused, `open` returns `None`, or `send` takes 0 bytes. Flow control stops a
 //! peer while `recv` is not called. Refused connections are counted ([`LinkCounters`]). Above
-//! [`HANDSHAKES_BEFORE_RETRY`] concurrent handshakes, clients must prove their address first.
+//! [`HANDSHAKES_BEFORE_RETRY`] concurrent handshakes, clients must prove their address first. Only a few
+//! handshakes begin in each turn, and the others wait in a queue.
 
+mod accept;
 mod admit;
 mod algorithms;
 mod alpn;
@@ -36,6 +38,7 @@ mod config;
 mod connection;
 mod endpoint;
 mod event;
+mod refusal;
 mod slot;
 mod socket;
 mod stream;
@@ -43,9 +46,10 @@ mod tls;
 mod transport;
 mod verify;
 
+pub use accept::HANDSHAKES_BEFORE_RETRY;
 pub use alpn::Alpn;
 pub use config::{AcceptConfig, DialMode, LinkConfig, LinkSide};
-pub use endpoint::{HANDSHAKES_BEFORE_RETRY, QuicLink};
+pub use endpoint::QuicLink;
 pub use event::{
     CloseReason, DistrustReason, IncomingDatagram, LinkCounters, LinkError, LinkEvent,
     OutgoingDatagrams, ReceiveProgress, StreamError, TrafficCounts,

@@ -20,9 +20,10 @@ use std::sync::Arc;
 /// Returns a provider with the TLS 1.3 cipher suites and only those signature algorithms.
 pub(super) fn provider() -> CryptoProvider {
     CryptoProvider {
+        // The first is as strong as the P-256 keys, and processors have instructions for its hash.
         cipher_suites: vec![
-            TLS13_AES_256_GCM_SHA384,
             TLS13_AES_128_GCM_SHA256,
+            TLS13_AES_256_GCM_SHA384,
             TLS13_CHACHA20_POLY1305_SHA256,
         ],
         kx_groups: vec![X25519, SECP256R1],

@@ -264,7 +264,8 @@ impl QuicLink {
     fn remove(&mut self, index: u32) {
         let Some(slot) = self.slots.get_mut(index as usize).and_then(Option::take) else { return };
 
-        // The index will be reused, and the next connection must not inherit this timer.
+        // The index will be reused, and the next connection must not inherit the watch or the timer.
+        self.watched_ports.retain(|conn| conn.index != index);
         if let Some(at) = slot.wake_at {
             self.timers.remove(&(at, index));
         }

@@ -1,11 +1,12 @@
 //! The link's endpoint: it accepts and dials connections, routes datagrams to them and runs their timers.
 
+use super::accept::AcceptQueue;
 use super::config::{DialMode, LinkConfig, LinkSide};
 use super::event::{IncomingDatagram, LinkCounters, LinkError, LinkEvent, OutgoingDatagrams};
 use super::slot::{AckDeadline, ConnId, ConnectionPhase, ConnectionSlot};
 use super::tls;
 use crate::pki::TlsIdentity;
-use quinn_proto::{ConnectionHandle, DatagramEvent, Incoming};
+use quinn_proto::{ConnectionHandle, DatagramEvent};
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 use std::net::SocketAddr;
@@ -24,6 +25,7 @@ pub struct QuicLink {
     generation: u32,
     /// The number of connections whose handshake is under way.
     pub(super) handshaking: usize,
+    pub(super) accept_queue: AcceptQueue,
     /// Connections that may have something to transmit; each at most once ([`ConnectionSlot::queued`]).
     pub(super) transmit_queue: VecDeque<u32>,
     /// Wake-up times with their slot index: at most one per connection, possibly early but never late.
@@ -33,6 +35,8 @@ pub struct QuicLink {
     scratch: Vec<u8>,
     pub(super) events: VecDeque<LinkEvent>,
     pub(super) counters: LinkCounters,
+    /// The connections of [`Self::watch_port`].
+    pub(super) watched_ports: Vec<ConnId>,
 }
 
 impl QuicLink {
@@ -62,12 +66,14 @@ impl QuicLink {
             slots: Vec::new(),
             generation: 0,
             handshaking: 0,
+            accept_queue: AcceptQueue::default(),
             transmit_queue: VecDeque::new(),
             timers: BTreeSet::new(),
             responses: VecDeque::new(),
             scratch: Vec::new(),
             events: VecDeque::new(),
             counters: LinkCounters::default(),
+            watched_ports: Vec::new(),
         })
     }
 
@@ -119,7 +125,7 @@ impl QuicLink {
         let IncomingDatagram { from, to, ecn, bytes } = datagram;
         let ecn = quinn_proto::EcnCodepoint::from_bits(ecn);
 
-        // The buffer is moved out for the call, because `accept` and `respond` borrow the whole link.
+        // The buffer is moved out for the call, because `on_new_client` and `respond` borrow the whole link.
         self.scratch.clear();
         let mut scratch = std::mem::take(&mut self.scratch);
         match self.endpoint.handle(now, from, to, ecn, bytes, &mut scratch) {
@@ -131,7 +137,7 @@ impl QuicLink {
                 }
             }
             Some(DatagramEvent::NewConnection(incoming)) => {
-                self.accept(now, incoming, &mut scratch);
+                self.on_new_client(now, incoming, &mut scratch);
             }
             Some(DatagramEvent::Response(transmit)) => self.respond(&transmit, &scratch),
             None => {}
@@ -176,11 +182,13 @@ impl QuicLink {
     /// Returns the latest time at which [`Self::on_timeout`] must be called.
     #[must_use]
     pub fn timeout(&self) -> Option<Instant> {
-        self.timers.first().map(|(at, _)| *at)
+        self.accept_queue.timeout().or_else(|| self.timers.first().map(|(at, _)| *at))
     }
 
-    /// Handles all timers that are due at `now`.
+    /// Handles all timers that are due at `now`, and lets some waiting clients in.
     pub fn on_timeout(&mut self, now: Instant) {
+        self.finish_accepting(now);
+
         while let Some(&(at, index)) = self.timers.first() {
             if now < at {
                 break;
@@ -196,6 +204,7 @@ impl QuicLink {
             }
 
             slot.quic.handle_timeout(now);
+            self.judge_port(now, index);
             self.settle(now, index);
         }
     }
@@ -215,37 +224,6 @@ impl QuicLink {
     #[must_use]
     pub fn counters(&self) -> LinkCounters {
         self.counters
-    }
-
-    /// Answers a client's first packet: refuses it, asks for a retry, or starts the handshake.
-    fn accept(&mut self, now: Instant, incoming: Incoming, scratch: &mut Vec<u8>) {
-        if self.connections_max <= self.endpoint.open_connections() {
-            self.counters.refused_full += 1;
-            let transmit = self.endpoint.refuse(incoming, scratch);
-            return self.respond(&transmit, scratch);
-        }
-
-        // A Retry packet costs no state here, so a flood from forged addresses cannot exhaust memory.
-        if HANDSHAKES_BEFORE_RETRY <= self.handshaking && incoming.may_retry() {
-            self.counters.retried += 1;
-            if let Ok(transmit) = self.endpoint.retry(incoming, scratch) {
-                self.respond(&transmit, scratch);
-            }
-            return;
-        }
-
-        // This only starts the handshake. The owner hears of the client once it has been admitted.
-        match self.endpoint.accept(incoming, now, scratch, None) {
-            Ok((handle, quic)) => {
-                self.insert(now, handle, quic);
-            }
-            Err(refused) => {
-                self.counters.handshakes_failed += 1;
-                if let Some(transmit) = refused.response {
-                    self.respond(&transmit, scratch);
-                }
-            }
-        }
     }
 
     pub(super) fn insert(
@@ -268,6 +246,7 @@ impl QuicLink {
             queued: false,
             wake_at: None,
             ack_deadline: AckDeadline::new(now),
+            port_doubt: None,
         };
 
         let before = self.slots.get_mut(handle.0).and_then(|place| place.replace(Box::new(slot)));
@@ -279,7 +258,7 @@ impl QuicLink {
         conn
     }
 
-    fn respond(&mut self, transmit: &quinn_proto::Transmit, bytes: &[u8]) {
+    pub(super) fn respond(&mut self, transmit: &quinn_proto::Transmit, bytes: &[u8]) {
         if self.responses.len() < RESPONSES_MAX
             && let Some(bytes) = bytes.get(..transmit.size)
         {
@@ -312,6 +291,4 @@ fn index_of(handle: ConnectionHandle) -> u32 {
     u32::try_from(handle.0).expect("connections_max bounds the slab far below 2^32")
 }
 
-/// The number of concurrent handshakes from which a client must prove its address before it costs memory.
-pub const HANDSHAKES_BEFORE_RETRY: usize = 512;
 pub(super) const RESPONSES_MAX: usize = 256;

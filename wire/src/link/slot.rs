@@ -19,6 +19,16 @@ pub(super) struct ConnectionSlot {
     /// The time of its entry among the link's timers, if it has one.
     pub(super) wake_at: Option<Instant>,
     pub(super) ack_deadline: AckDeadline,
+    pub(super) port_doubt: Option<PortDoubt>,
+}
+
+/// The peer's port was reported as closed ([`super::QuicLink::on_port_unreachable`]).
+#[derive(Clone, Copy)]
+pub(super) struct PortDoubt {
+    /// The datagrams received until then.
+    pub(super) received: u64,
+    /// If no other has come by this time, the report is believed.
+    pub(super) until: Instant,
 }
 
 /// How long a peer may delay its acknowledgements ([`super::QuicLink::delay_acks`]).
@@ -53,7 +63,8 @@ impl ConnectionSlot {
 
         // The timers of the handshake and of closing are never held back.
         let until = self.ack_deadline.held_until.filter(|_| self.phase == ConnectionPhase::Open);
-        Some(until.map_or(at, |until| at.max(until)))
+        let at = until.map_or(at, |until| at.max(until));
+        Some(self.port_doubt.map_or(at, |doubt| at.min(doubt.until)))
     }
 
     /// Updates the acknowledgement deadline after datagrams were handed to the socket.

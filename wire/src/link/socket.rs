@@ -8,11 +8,15 @@
 use super::{IncomingDatagram, OutgoingDatagrams, QuicLink};
 use bytes::BytesMut;
 use mio::net::UdpSocket;
-use nix::sys::socket::{setsockopt, sockopt};
+use nix::errno::Errno;
+use nix::sys::socket::{
+    ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt,
+};
 use quinn_udp::{BATCH_SIZE, EcnCodepoint, RecvMeta, UdpSockRef, UdpSocketState};
 use std::fmt;
 use std::io::{self, IoSliceMut};
 use std::net::SocketAddr;
+use std::os::fd::AsRawFd;
 use std::time::{Duration, Instant};
 
 /// The configuration of a link's socket.
@@ -69,6 +73,16 @@ pub struct LinkSocket {
     /// Datagrams that the kernel had no room for. Their bytes are in `out`.
     blocked: Option<OutgoingDatagrams>,
     dropped: u64,
+    errors: ErrorQueue,
+}
+
+/// The state of the kernel's queue of ICMP errors: `IP_RECVERR` in ip(7).
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ErrorQueue {
+    Off,
+    Empty,
+    /// Each error also fails the socket's next call, whomever that is for, and this has happened.
+    Filled,
 }
 
 impl LinkSocket {
@@ -99,7 +113,45 @@ impl LinkSocket {
         let receive =
             (0..config.batch.clamp(1, BATCH_SIZE)).map(|_| vec![0; buffer_bytes]).collect();
         let offload = config.offload;
-        Ok(Self { io, state, offload, receive, out: Vec::new(), blocked: None, dropped: 0 })
+        let errors = ErrorQueue::Off;
+        Ok(Self { io, state, offload, receive, out: Vec::new(), blocked: None, dropped: 0, errors })
+    }
+
+    /// Has the kernel keep ICMP errors. From then on, call [`Self::report_closed_ports`] after each receive.
+    pub fn collect_errors(&mut self) {
+        // Without them a dead peer is only noticed later.
+        let _ = self.state.enable_transport_errors(UdpSockRef::from(&self.io));
+        self.errors = ErrorQueue::Filled;
+    }
+
+    /// Tells `link` of the peers whose port was found closed. It makes no system call unless there are errors.
+    pub fn report_closed_ports(&mut self, now: Instant, link: &mut QuicLink) {
+        if self.errors != ErrorQueue::Filled {
+            return;
+        }
+
+        // quinn-udp reads this queue too, but does not say to whom the datagram was sent.
+        let mut control = [0; ERROR_CONTROL_BYTES];
+        let flags = MsgFlags::MSG_ERRQUEUE | MsgFlags::MSG_DONTWAIT;
+        for _ in 0..TURN_CALLS * BATCH_SIZE {
+            let error =
+                recvmsg::<SockaddrStorage>(self.io.as_raw_fd(), &mut [], Some(&mut control), flags);
+            let Ok(error) = error else {
+                self.errors = ErrorQueue::Empty;
+                return;
+            };
+
+            let is_refusal = error.cmsgs().into_iter().flatten().any(|message| match message {
+                ControlMessageOwned::Ipv4RecvErr(error, _)
+                | ControlMessageOwned::Ipv6RecvErr(error, _) => {
+                    error.ee_errno == Errno::ECONNREFUSED as u32
+                }
+                _ => false,
+            });
+            if let Some(remote) = error.address.filter(|_| is_refusal).and_then(socket_address) {
+                link.on_port_unreachable(now, remote);
+            }
+        }
     }
 
     /// Returns the socket, to be registered with a `mio::Poll` as readable and writable.
@@ -169,6 +221,10 @@ impl LinkSocket {
                 Ok(count) => count,
                 Err(error) => match error.kind() {
                     io::ErrorKind::WouldBlock => return Ok(SocketProgress::Idle),
+                    _ if self.errors != ErrorQueue::Off => {
+                        self.errors = ErrorQueue::Filled;
+                        continue;
+                    }
                     // `ConnectionRefused` is the ICMP reply to an earlier datagram; the socket is fine.
                     io::ErrorKind::Interrupted | io::ErrorKind::ConnectionRefused => continue,
                     _ => return Err(error),
@@ -222,12 +278,15 @@ impl LinkSocket {
             src_ip: transmit.from,
         };
 
+        let mut may_repeat = self.errors != ErrorQueue::Off;
         loop {
             match self.state.try_send(UdpSockRef::from(&self.io), &outgoing) {
                 Ok(()) => return true,
                 Err(error) => match error.kind() {
                     io::ErrorKind::Interrupted => {}
                     io::ErrorKind::WouldBlock => return false,
+                    // The error may be about an earlier datagram, and then this one has not been tried.
+                    _ if std::mem::take(&mut may_repeat) => self.errors = ErrorQueue::Filled,
                     _ => {
                         // The socket serves all connections, so one unreachable peer must not hold it up.
                         self.dropped += 1;
@@ -280,6 +339,13 @@ fn deliver(now: Instant, link: &mut QuicLink, meta: &RecvMeta, buffer: &[u8]) {
     }
 }
 
+fn socket_address(address: SockaddrStorage) -> Option<SocketAddr> {
+    let v4 = address.as_sockaddr_in().map(|v4| SocketAddr::from(*v4));
+    v4.or_else(|| address.as_sockaddr_in6().map(|v6| SocketAddr::from(*v6)))
+}
+
+/// An error with its sender, and what every datagram carries: time, destination and type of service.
+const ERROR_CONTROL_BYTES: usize = 256;
 /// Batches or sends in one turn of the loop, so that one flood does not starve the rest.
 const TURN_CALLS: usize = 8;
 /// The kernel joins datagrams up to the largest IP packet.

@@ -2,6 +2,7 @@
 //! and reorders datagrams from a seed.
 
 mod certificates;
+mod closed_ports;
 mod secrets;
 mod timers;
 mod versions;
@@ -302,6 +303,26 @@ fn many_handshakes_at_once_must_prove_their_address() {
     pair.connect(&DialMode::With(Alpn::Agent));
     pair.connected_at_server();
     assert_eq!(pair.server.counters().retried, 1);
+}
+
+/// After a restart all of a fleet's handshakes were done as they came, while the socket overflowed.
+#[test]
+fn a_crowd_is_let_in_a_few_a_turn_and_nobody_has_to_ask_twice() {
+    const CROWD: usize = 100;
+    let ca = authority();
+    let roomy = |config| LinkConfig { connections_max: CROWD, ..config };
+    let mut pair = Pair::new(&roomy(server(&ca)), &roomy(agent(&ca)));
+    (0..CROWD).for_each(|_| _ = pair.connect(&DialMode::With(Alpn::Agent)));
+
+    pair.step();
+    assert_eq!(pair.server.connections(), accept::HANDSHAKES_PER_TURN);
+
+    let mut connected = 0;
+    pair.until(1, |pair| {
+        connected += std::iter::from_fn(|| pair.server.poll()).count();
+        (connected == CROWD).then_some(())
+    });
+    assert!(pair.now - pair.start < Duration::from_millis(100), "a first packet was sent again");
 }
 
 #[test]

@@ -83,7 +83,9 @@ impl TlsContext {
         let [a, b, c, d, e, f, g, h, ..] = derive("strobe connection id");
         let id_key = u64::from_le_bytes([a, b, c, d, e, f, g, h]);
         config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
-        config.min_reset_interval(RESET_INTERVAL);
+
+        // A whole fleet has to learn of a restart at once. A reset is smaller than the datagram that it answers.
+        config.min_reset_interval(Duration::ZERO);
         config
     }
 
@@ -147,6 +149,7 @@ impl TlsContext {
 
         // rustls picks the first of these that the client offers, so the newest common version wins.
         server.alpn_protocols = protocols;
+        server.ignore_client_order = true;
 
         // With stateless tickets, ten thousand agents each keep their own session and the broker keeps
         // none.
@@ -211,7 +214,9 @@ impl TlsContext {
 
         let mut client = match identity {
             Some(identity) => {
-                let TlsCredentials { chain, key } = credentials(identity)?;
+                // A broker has the CA's certificate, and would keep another copy for each connection.
+                let TlsCredentials { mut chain, key } = credentials(identity)?;
+                chain.truncate(1);
                 builder.with_client_auth_cert(chain, key).map_err(tls_error)?
             }
             None => builder.with_no_client_auth(),
@@ -258,8 +263,6 @@ const INCOMING_BYTES: u64 = 16 << 10;
 const INCOMING_BYTES_ALL: u64 = 4 << 20;
 /// Session tickets kept: a client speaks to a handful of brokers at most.
 const SESSIONS: usize = 8;
-/// Allows a thousand stateless resets a second, and so paces the handshakes that follow them.
-const RESET_INTERVAL: Duration = Duration::from_millis(1);
 
 #[cfg(test)]
 impl TlsContext {

@@ -1,7 +1,7 @@
 //! The transport parameters of a connection: its memory, acknowledgement timing and idle timeout.
 
 use super::config::LinkSide;
-use quinn_proto::{AckFrequencyConfig, TransportConfig, VarInt};
+use quinn_proto::{AckFrequencyConfig, MtuDiscoveryConfig, TransportConfig, VarInt};
 use std::time::Duration;
 
 /// Which end of a connection this is.
@@ -45,6 +45,11 @@ pub(super) fn transport_config(side: LinkSide, end: ConnectionEnd) -> TransportC
         .initial_rtt(INITIAL_RTT)
         .max_idle_timeout(IDLE_TIMEOUT.try_into().ok());
 
+    // Both ends parse a probe's padding byte by byte, which made the usual four an eighth of a handshake.
+    let mut mtu = MtuDiscoveryConfig::default();
+    mtu.minimum_change(MTU_STEP_BYTES);
+    config.mtu_discovery_config(Some(mtu));
+
     // The threshold is a request to the other side. A broker holds back the QUIC acknowledgement of a tick
     // for up to 25 ms, to send it with the message that the tick is stored. An agent acknowledges that
     // message at once, while it is awake. Otherwise each tick wakes the agent twice more.
@@ -75,6 +80,8 @@ const ACK_EVERY_AGENT: u32 = 7;
 /// A lost handshake packet is resent after three times this, then after six more. With QUIC's default of
 /// 333 ms, a handshake that loses two datagrams takes three seconds, but is given up after two.
 const INITIAL_RTT: Duration = Duration::from_millis(150);
+/// Leads to two probes: 1,326 bytes, which pass most tunnels, and 1,452.
+const MTU_STEP_BYTES: u16 = 120;
 const STREAMS_NARROW: u32 = 2;
 const STREAMS_WIDE: u32 = 128;
 const WINDOW_WIDE: u32 = 8 << 20;
