@@ -16,6 +16,7 @@
 //! owner may drop any (it then calls [`ClusterNode::unreachable`]). A snapshot has one window of chunks in
 //! flight to each peer.
 
+mod failover;
 mod guard;
 mod lead;
 mod ready;
@@ -33,6 +34,7 @@ use crate::state::AgreedState;
 use crate::store::{RaftStore, StoreError};
 use crate::transfer::{IncomingSnapshot, OutgoingSnapshot};
 use bytes::Bytes;
+use failover::FailoverHurry;
 use prost::Message as _;
 use raft::{RawNode, Ready, SnapshotStatus, StateRole};
 use requests::PendingRead;
@@ -55,6 +57,11 @@ pub struct ClusterNode {
     receiving: Option<IncomingSnapshot>,
     /// When each peer's last message arrived.
     heard_at: BTreeMap<u64, Instant>,
+    /// Peers that count as silent whatever `heard_at` says, until their next message.
+    ended: BTreeSet<u64>,
+    hurry: Option<FailoverHurry>,
+    /// The last leader that this node has known.
+    last_leader: u64,
     tick_at: Instant,
     leadership: ObservedLeadership,
     /// How often role, term or leader changed. Each change draws another election timeout.
@@ -192,6 +199,9 @@ impl ClusterNode {
             sending: BTreeMap::new(),
             receiving: None,
             heard_at: BTreeMap::new(),
+            ended: BTreeSet::new(),
+            hurry: None,
+            last_leader: raft::INVALID_ID,
             tick_at: now + config.tick(),
             leadership: ObservedLeadership {
                 role: NodeRole::Follower,
@@ -230,6 +240,7 @@ impl ClusterNode {
 
         // Any accepted message shows that the peer is alive, which is what the controller goes by.
         self.heard_at.insert(from, now);
+        self.ended.remove(&from);
 
         // A removed broker is no longer sent the log, so it may never see its own removal there.
         if matches!(body, PeerPayload::Raft(_)) && self.is_removed(from) {
@@ -314,7 +325,7 @@ impl ClusterNode {
     /// Returns when [`Self::on_timeout`] has to be called next.
     #[must_use]
     pub fn timeout(&self) -> Instant {
-        self.tick_at
+        self.hurry.map_or(self.tick_at, |hurry| hurry.check_at.min(self.tick_at))
     }
 
     /// Advances raft's clock, retries or expires requests, and runs the controller.
@@ -339,6 +350,7 @@ impl ClusterNode {
             }
         }
 
+        self.advance_hurry(now);
         self.expire_requests(now);
         self.send_proposals(now);
         self.send_reads(now);
@@ -453,6 +465,8 @@ impl ClusterNode {
             return;
         }
 
+        self.postpone_campaign(now);
+
         // What was sent to the old leader may be lost, so all pending requests are due again at once.
         if (term, leader) != (before.term, before.leader) {
             let known = Some(leader).filter(|&id| id != raft::INVALID_ID);
@@ -467,10 +481,10 @@ impl ClusterNode {
             let receivers: Vec<u64> = std::mem::take(&mut self.sending).into_keys().collect();
             receivers.into_iter().for_each(|id| self.end_snapshot(id, SnapshotStatus::Failure));
         } else if before.role != NodeRole::Leader {
-            // A peer that was never heard counts as silent from now on. The others keep their time.
-            for (&id, _) in self.raft.raft.prs().iter() {
-                self.heard_at.entry(id).or_insert(now);
-            }
+            self.begin_watching_peers(now);
+        }
+        if leader != raft::INVALID_ID {
+            self.last_leader = leader;
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::ClusterNode;
 use crate::controller::{LeaderAction, LeaderView, PeerProgress};
-use crate::kinds::{self, EncodedCommand};
+use crate::kinds::{self, EncodedCommand, members};
 use std::time::{Duration, Instant};
 
 impl ClusterNode {
@@ -21,7 +21,9 @@ impl ClusterNode {
         }
         let peer_progress = |(&id, progress): (&u64, &raft::Progress)| {
             let heard = self.heard_at.get(&id).copied().unwrap_or(now);
-            let silent = now.saturating_duration_since(heard);
+            let has_ended = self.ended.contains(&id);
+            let silent =
+                if has_ended { Duration::MAX } else { now.saturating_duration_since(heard) };
             (id, PeerProgress { silent_for: silent, matched: progress.matched })
         };
         let peers = raft.prs().iter().map(peer_progress).collect();
@@ -63,6 +65,24 @@ impl ClusterNode {
                 drop(self.raft.propose_conf_change(Vec::new(), change));
             }
             Some(LeaderAction::TransferLeadership(to)) => self.raft.transfer_leader(to),
+        }
+    }
+
+    /// Sets how long each peer has been silent for a new leader. As a follower it heard none but its leader.
+    pub(super) fn begin_watching_peers(&mut self, now: Instant) {
+        let heartbeat = self.config.heartbeat;
+        let grace_from = now.checked_sub(heartbeat * (MISSED_HEARTBEATS - 1)).unwrap_or(now);
+
+        for (&id, _) in self.raft.raft.prs().iter() {
+            let is_down = members::member(self.raft.store().state(), id).is_some_and(|it| it.down);
+            match self.heard_at.get_mut(&id) {
+                // It has to be heard before it gets shards again.
+                None if is_down => _ = self.ended.insert(id),
+                None => _ = self.heard_at.insert(id, now),
+                Some(_) if is_down || id == self.last_leader => {}
+                // It has one heartbeat to answer, or all whose votes came late would lose their shards.
+                Some(heard_at) => *heard_at = grace_from.max(*heard_at),
+            }
         }
     }
 

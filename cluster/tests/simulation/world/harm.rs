@@ -39,6 +39,11 @@ impl World {
             _ => {
                 let peer = 1 + self.die.below(self.brokers.len() as u64);
                 self.with(id, |node, now| node.unreachable(now, peer));
+
+                // The report that a peer has ended is mostly false here, which must do no harm either.
+                if self.now.is_multiple_of(2) {
+                    self.with(id, |node, now| node.peer_ended(now, peer));
+                }
             }
         }
     }
