@@ -19,6 +19,10 @@ pub(crate) fn for_each_message(answer: &[u8], mut visit: impl FnMut(u16, &[u8]))
         // This also refuses a length below that of the header, with which the loop might never end.
         let Some(body) = rest.get(HEADER_BYTES..length) else { return DumpProgress::Refused };
         match i32::from(kind) {
+            // A dump that fails after it has begun ends with its error number.
+            libc::NLMSG_DONE if u32_at(body, 0).is_some_and(|code| code.cast_signed() < 0) => {
+                return DumpProgress::Refused;
+            }
             libc::NLMSG_DONE => return DumpProgress::Done,
             libc::NLMSG_ERROR => return DumpProgress::Refused,
             _ => visit(kind, body),

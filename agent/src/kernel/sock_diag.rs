@@ -1,4 +1,4 @@
-//! Lists TCP sockets by sock_diag(7); /proc/net/tcp would be 150 bytes of text a socket.
+//! Lists TCP and UDP sockets by sock_diag(7); /proc/net/tcp would be 150 bytes of text a socket.
 //!
 //! The kernel filters by state, so asking a host of a million connections for its listeners costs only those.
 #![expect(clippy::host_endian_bytes, reason = "netlink speaks the host's own order")]
@@ -29,13 +29,29 @@ impl SockDiagSocket {
     ) -> bool {
         for family in [libc::AF_INET, libc::AF_INET6] {
             // A kernel without IPv6 refuses the second request; the answer to the first still holds.
-            let request = request(u8::try_from(family).unwrap_or(0), states);
+            let request = request(u8::try_from(family).unwrap_or(0), IPPROTO_TCP, states);
             if self.exchange(&request, parse).is_none() && family == libc::AF_INET {
                 self.socket = None;
                 return false;
             }
         }
         true
+    }
+
+    /// Like [`Self::dump`], for all UDP sockets of one address family.
+    #[cfg(not(feature = "small"))]
+    pub(crate) fn dump_udp(
+        &mut self,
+        family: AddressFamily,
+        parse: &mut dyn FnMut(&[u8]) -> DumpProgress,
+    ) -> bool {
+        const IPPROTO_UDP: u8 = 17;
+        let request = request(u8::try_from(family as i32).unwrap_or(0), IPPROTO_UDP, STATES_ALL);
+
+        // The rest of a dump that was given up must not be taken for the next one's.
+        let is_answered = self.exchange(&request, parse).is_some();
+        self.socket = self.socket.take().filter(|_| is_answered);
+        is_answered
     }
 
     /// Sends a request and reads all its answers. Returns `None` if the kernel refuses or never finishes.
@@ -66,14 +82,14 @@ impl SockDiagSocket {
 }
 
 /// Builds an `nlmsghdr` and an `inet_diag_req_v2`.
-fn request(family: u8, states: u32) -> [u8; REQUEST_BYTES] {
+fn request(family: u8, protocol: u8, states: u32) -> [u8; REQUEST_BYTES] {
     let mut bytes = [0; REQUEST_BYTES];
     let length = u32::try_from(REQUEST_BYTES).unwrap_or(0);
     bytes[..4].copy_from_slice(&length.to_ne_bytes());
     bytes[4..6].copy_from_slice(&SOCK_DIAG_BY_FAMILY.to_ne_bytes());
     bytes[6..8].copy_from_slice(&REQUEST_DUMP.to_ne_bytes());
     bytes[16] = family;
-    bytes[17] = IPPROTO_TCP;
+    bytes[17] = protocol;
 
     // Only listeners need the memory attribute, which holds their drops.
     if states == STATES_LISTENING {

@@ -1,4 +1,7 @@
-//! The `udp_queues` collector, which sums the sockets of /proc/net/udp and udp6.
+//! The `udp_queues` collector, which sums the sockets of /proc/net/udp and udp6, or asks for them by netlink.
+
+#[cfg(not(feature = "small"))]
+mod by_netlink;
 
 use super::common::{
     Collector, ColumnValues, CounterRepair, DiscoveredFiles, FileFormat, FileRoots, GAUGE,
@@ -16,6 +19,11 @@ pub(super) const COLLECTOR: Collector = Collector::discovered("udp_queues", disc
 pub(super) const FORMAT: FileFormat = FileFormat::new(parse, |entry| columns(entry.subject));
 
 fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
+    #[cfg(not(feature = "small"))]
+    if by_netlink::discover(roots, found) {
+        return;
+    }
+
     for (file, version) in [("net/udp", "v4"), ("net/udp6", "v6")] {
         let shape = FileShape::Records(TABLE_LINE_BYTES_MAX);
         found.add_table(roots.procfs.join(file), shape, FORMAT, version);
