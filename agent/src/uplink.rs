@@ -202,6 +202,7 @@ impl Uplink {
                 // The detector's counts belong to the previous connection.
                 self.silence = SilenceDetector::default();
                 self.state = UplinkState::Connecting { conn, since: now };
+                self.watch_port(link, conn);
             }
             Err(why) => self.fail(now, why, false),
         }
@@ -225,6 +226,13 @@ impl Uplink {
         let silence =
             self.awaited().map(|reply| self.silence.timeout(reply.since, self.silence_limits()));
         [by_state, silence].into_iter().flatten().min()
+    }
+
+    /// An only broker is not left early: the handshake that keeps trying is the first to find it back.
+    fn watch_port(&self, link: &mut QuicLink, conn: ConnId) {
+        if self.has_choice() {
+            link.watch_port(conn);
+        }
     }
 
     fn silence_limits(&self) -> SilenceLimits {
@@ -308,7 +316,11 @@ impl Uplink {
                     _ => None,
                 };
                 self.forget_connection(ring);
-                self.fail(now, why.to_string(), *why == CloseReason::Silence);
+                self.fail(
+                    now,
+                    why.to_string(),
+                    *why == CloseReason::Silence || why.is_port_closed(),
+                );
             }
             (
                 LinkEvent::Readable { conn, stream },
@@ -478,7 +490,10 @@ impl Uplink {
                 self.forget_connection(ring);
                 self.redirected(now, broker);
             }
-            (ControlMessage::Brokers(members), _) => self.brokers.set_members(members),
+            (ControlMessage::Brokers(members), _) => {
+                self.brokers.set_members(members);
+                self.watch_port(link, conn);
+            }
             (ControlMessage::Burst, UplinkState::Streaming { .. }) => {
                 // Id 0 means that no answer is expected.
                 self.fleet.push_question(0, HostQuestionKind::Burst);

@@ -466,13 +466,21 @@ fn uplink_config(broker: &str, hello: &Hello) -> UplinkConfig {
 pub(super) fn bind(any: SocketAddr) -> Result<LinkSocket, AgentError> {
     // An agent receives little but acknowledgements, and reads those of two ticks together. A third buffer
     // that stays empty shows that nothing else waits, which saves a system call.
-    LinkSocket::bind(&SocketConfig {
+    let socket = LinkSocket::bind(&SocketConfig {
         bind: any,
         offload: OffloadMode::Auto,
         batch: 3,
         kernel_bytes: 0,
     })
-    .map_err(io_error("bind a UDP socket"))
+    .map_err(io_error("bind a UDP socket"));
+
+    // The small build has no room for the code that reads ICMP errors.
+    #[cfg(not(feature = "small"))]
+    let socket = socket.map(|mut socket| {
+        socket.collect_errors();
+        socket
+    });
+    socket
 }
 
 /// Returns whether enrolling again could restore trust: either the broker rejects this agent's certificate,

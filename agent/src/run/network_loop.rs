@@ -7,12 +7,12 @@
 //!     |    and is woken by every tick                   and sends, once a tick                 |
 //!     +------------------------------------------------------------------------------------+
 //!       an acknowledgement late, a datagram lost, a full socket, an event other than of the stream,
-//!       a renewal, the end of the agent, a sampler that is OVERDUE
+//!       a renewal, an ICMP error, the end of the agent, a sampler that is OVERDUE
 //! ```
 //!
 //! A wake-up costs more than the work done in it: a few µs of QUIC within 60 to 100 µs of context switch
-//! with cold caches. So while nothing happens, only the sampler wakes up. In `Quiet` the socket is not
-//! polled, and datagrams wait in the kernel for up to two ticks. The link gets them with their arrival
+//! with cold caches. So while nothing happens, only the sampler wakes up. In `Quiet` the socket is polled
+//! only for errors, and datagrams wait in the kernel for up to two ticks. The link gets them with their arrival
 //! times (`LinkSocket::receive_late`), so its round trips and time-outs stay right. The broker knows that
 //! QUIC acknowledgements come late ([`Hello::ack_delay_max`](strobe_wire::message::Hello::ack_delay_max)). A lost row
 //! is noticed and sent again when the socket is next read.
@@ -226,9 +226,10 @@ impl NetworkTurns {
     ) -> Result<LoopStep, AgentError> {
         let mut readable = ready.socket || self.progress == SocketProgress::More;
         if self.mode == NetworkMode::Quiet {
-            // This thread takes over only on a stop, if the sampler has woken it, or if the sampler hangs.
+            // This thread takes over only on a stop or an ICMP error, if the sampler has woken it, or if the
+            // sampler hangs.
             let overdue = self.last_read + OVERDUE * self.interval();
-            if !ready.stop && !ready.tick && now < overdue {
+            if !ready.stop && !ready.socket && !ready.tick && now < overdue {
                 return Ok(LoopStep::Wait(WATCHDOG_INTERVAL));
             }
             self.enter_busy()?;
@@ -348,7 +349,10 @@ impl NetworkTurns {
         // The kernel stamps datagrams with wall time. They can only have arrived since the last read.
         let late = ReceiveTime { now, since: self.last_read.min(now), wall };
         self.last_read = now;
-        self.network.socket.receive_late(late, &mut self.network.link).map_err(io_error("receive"))
+        let progress = self.network.socket.receive_late(late, &mut self.network.link);
+        #[cfg(not(feature = "small"))]
+        self.network.socket.report_closed_ports(now, &mut self.network.link);
+        progress.map_err(io_error("receive"))
     }
 
     /// Counts a tick in `Busy` as calm if all earlier frames are acknowledged and no datagram was lost.
@@ -385,9 +389,10 @@ impl NetworkTurns {
     }
 
     fn enter_quiet(&mut self) -> Result<LoopStep, AgentError> {
+        // UDP has no urgent data. This leaves only errors, which epoll always reports.
         self.network
             .registry
-            .deregister(self.network.socket.source())
+            .reregister(self.network.socket.source(), SOCKET, Interest::PRIORITY)
             .map_err(io_error("leave the poll"))?;
         (self.mode, self.skipped) = (NetworkMode::Quiet, false);
 
@@ -403,7 +408,7 @@ impl NetworkTurns {
     fn enter_busy(&mut self) -> Result<(), AgentError> {
         self.network
             .registry
-            .register(self.network.socket.source(), SOCKET, Interest::READABLE)
+            .reregister(self.network.socket.source(), SOCKET, Interest::READABLE)
             .map_err(io_error("register with the poll"))?;
         self.mode = NetworkMode::Busy;
         self.calm = 0;
