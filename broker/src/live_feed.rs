@@ -3,8 +3,11 @@
 //! A subscriber first gets every known host and schema, then everything new. When its queue is full, new
 //! updates are dropped and counted, and it gets [`FeedUpdate::Lagged`] once the queue has drained.
 
+mod schema_list;
+
 use crate::peers::newest;
 use bytes::Bytes;
+use schema_list::SchemaList;
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
@@ -40,7 +43,7 @@ pub struct LiveFeed {
 
 #[derive(Debug, Default)]
 struct FeedState {
-    schemas: BTreeMap<SchemaId, Arc<Schema>>,
+    schemas: SchemaList,
     /// Hosts that other brokers have reported.
     elsewhere: BTreeMap<u128, HostInfo>,
     queues: Vec<Weak<SubscriberQueue>>,
@@ -105,7 +108,7 @@ impl LiveFeed {
         // one.
         let hosts = newest(hosts.into_iter().chain(elsewhere));
         let mut snapshot: VecDeque<_> = hosts.into_iter().map(FeedUpdate::Host).collect();
-        snapshot.extend(state.schemas.values().cloned().map(FeedUpdate::Schema));
+        snapshot.extend(state.schemas.by_id().map(FeedUpdate::Schema));
 
         let inner = Mutex::new(QueuedUpdates { snapshot, ..QueuedUpdates::default() });
         let queue = Arc::new(SubscriberQueue { scope, inner, ready: Condvar::new(), wake });
@@ -116,19 +119,19 @@ impl LiveFeed {
     /// Remembers a schema, and publishes it if it is new. Returns whether it was.
     pub fn schema(&self, schema: &Arc<Schema>) -> bool {
         let mut state = self.lock();
-        if state.schemas.insert(schema.id(), Arc::clone(schema)).is_some() {
+        if !state.schemas.insert(schema) {
             return false;
-        }
-
-        // Ids are hashes, so this evicts an arbitrary schema rather than the oldest.
-        if SCHEMAS_MAX < state.schemas.len() {
-            state.schemas.pop_first();
         }
 
         // Publishing takes the same lock.
         drop(state);
         self.publish(&[FeedUpdate::Schema(Arc::clone(schema))]);
         true
+    }
+
+    /// Notes that rows of these schemas have arrived, so that the schemas are kept for later subscribers.
+    pub(crate) fn note_rows(&self, schemas: impl Iterator<Item = SchemaId>, now_ms: i64) {
+        self.lock().schemas.note_rows(schemas, now_ms);
     }
 
     /// Hands `updates` to everyone.
@@ -278,8 +281,6 @@ impl fmt::Debug for SubscriberQueue {
 const UPDATES_MAX: usize = 8_192;
 /// Hosts of other brokers that are remembered. Further ones are ignored.
 const HOSTS_MAX: usize = 100_000;
-/// Schemas that are remembered for new subscribers.
-const SCHEMAS_MAX: usize = 16_384;
 
 #[cfg(test)]
 mod tests {

@@ -159,7 +159,10 @@ impl LivenessTracker {
     /// Returns the monotonic time at which the next pass is due.
     #[must_use]
     pub(crate) fn wake_ms(&self) -> u64 {
-        self.wake_ms.max(self.tick.now_ms + PASS_PAUSE_MS)
+        // A pass takes a microsecond a host, and in a large fleet some host is always about to be late.
+        let pause_ms =
+            (self.hosts.len() as u64 / HOSTS_PER_PAUSE_MS).clamp(PASS_PAUSE_MS, PASS_PAUSE_MS_MAX);
+        self.wake_ms.max(self.tick.now_ms + pause_ms)
     }
 
     /// Ends the pass, and returns the samples that have changed or are due. A host that the pass did not
@@ -276,6 +279,8 @@ const SILENCE_MS_MAX: u64 = 7 * 86_400_000;
 const WRITE_EVERY_MS: i64 = 15_000;
 const PASS_EVERY_MS: u64 = 1_000;
 const PASS_PAUSE_MS: u64 = 100;
+const PASS_PAUSE_MS_MAX: u64 = 500;
+const HOSTS_PER_PAUSE_MS: u64 = 20;
 /// A pass that is this late shows that the broker stood still.
 const LATE_MS: u64 = 1_500;
 /// After a long time without their broker, agents try again every 30 s.

@@ -19,7 +19,7 @@ use namesakes::NamesakeTracker;
 use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
 use rkyv::rancor::Failure;
 use rkyv::{Archive, Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -97,12 +97,13 @@ struct RegistryShared {
 
 #[derive(Debug, Default)]
 struct RegistryCache {
-    hosts: BTreeMap<HostId, HostInfo>,
+    /// Every frame looks its host up here, and a tree of ten thousand costs several cache misses more.
+    hosts: HashMap<HostId, HostInfo>,
     namesakes: NamesakeTracker,
     tokens: TokenTable,
     trust: TrustTable,
     /// Hosts whose record on disk is out of date.
-    dirty: BTreeSet<HostId>,
+    dirty: HashSet<HostId>,
     /// The same hosts, in the order in which they became so.
     behind: VecDeque<HostId>,
 }
@@ -225,14 +226,16 @@ impl HostRegistry {
     /// Every host, by id.
     #[must_use]
     pub fn hosts(&self) -> Vec<HostInfo> {
-        self.lock().hosts.values().cloned().collect()
+        self.lock().hosts_by_id().into_iter().cloned().collect()
     }
 
     /// Calls `visit` with each host and the standing of its certificates, by id. The registry is locked
     /// meanwhile.
     pub fn each_host(&self, visit: &mut dyn FnMut(&HostInfo, CertificateStanding)) {
         let memory = self.lock();
-        memory.hosts.iter().for_each(|(id, info)| visit(info, memory.trust.of(*id)));
+        for info in memory.hosts_by_id() {
+            visit(info, memory.trust.of(HostId(info.hello.host)));
+        }
     }
 
     /// Returns the hosts that have an unrevoked certificate but have never said hello.
@@ -494,6 +497,12 @@ struct RegistryTables<'a> {
 }
 
 impl RegistryCache {
+    fn hosts_by_id(&self) -> Vec<&HostInfo> {
+        let mut hosts: Vec<&HostInfo> = self.hosts.values().collect();
+        hosts.sort_by_cached_key(|info| info.hello.host);
+        hosts
+    }
+
     fn mark_dirty(&mut self, id: HostId) {
         // A host keeps its place in the queue however often it changes, so that busy hosts get saved too.
         if self.dirty.insert(id) {

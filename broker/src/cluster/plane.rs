@@ -65,7 +65,7 @@ pub enum PlaneCommand {
     Heard {
         /// The sender's id, according to its certificate.
         from: u64,
-        /// One message.
+        /// One message, or nothing once the peer's process has ended.
         bytes: Bytes,
     },
     /// What was sent to a peer may be lost.
@@ -200,6 +200,9 @@ impl ControlPlane {
     /// The node has failed, and the plane is unusable.
     pub fn take(&mut self, now: Instant, command: PlaneCommand) -> Result<(), NodeError> {
         match command {
+            PlaneCommand::Heard { from, bytes } if bytes.is_empty() => {
+                self.node.peer_ended(now, from)
+            }
             PlaneCommand::Heard { from, bytes } => self.node.step(now, from, &bytes),
             PlaneCommand::Unreachable(peer) => self.node.unreachable(now, peer),
             PlaneCommand::Dropped => {

@@ -68,6 +68,12 @@ impl SeqWindow {
 
     /// Takes `seq`, unless it was taken before.
     pub fn admit(&mut self, seq: u64) -> SeqAdmission {
+        // The usual case needs no range, whose node would stay allocated for every boot.
+        if self.beyond.0.is_empty() && seq.checked_sub(1) == Some(self.through) {
+            self.through = seq;
+            return SeqAdmission::New;
+        }
+
         if seq <= self.through || self.beyond.contains(seq) {
             return SeqAdmission::Duplicate;
         }

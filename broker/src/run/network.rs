@@ -100,6 +100,7 @@ impl NetworkLoop {
                     log::error!("cannot receive: {error}");
                     SocketProgress::Idle
                 });
+            self.socket.report_closed_ports(now, &mut self.sessions.link);
             self.read_queues(now, now_ms);
             self.sessions.require_trusted_dashboards(self.pools.uses_sign_in(), now);
             self.advance_sessions(now, now_ms);
@@ -156,6 +157,7 @@ impl NetworkLoop {
             PlaneMessage::InCluster(link) => {
                 self.settings.set_agreed(link.me, link.orders.clone());
                 self.sessions.enter_cluster(link, now);
+                self.socket.collect_errors();
             }
             PlaneMessage::Alone(commands) => {
                 // Members are numbered from 1, so 0 stands for a broker without a cluster.

@@ -1,4 +1,4 @@
-//! The writer thread, which gives [`WriteLoop`] its commands and the time.
+//! The writer thread, which gives [`WriteLoop`] its commands and the time, and the thread that seals for it.
 
 use super::clock::{monotonic, sleep_until, wall_ms};
 use super::error::BrokerError;
@@ -12,13 +12,16 @@ use std::time::Duration;
 use strobe_store::StoreWriter;
 use strobe_store::redis::ConfirmedPosition;
 
-/// Starts the thread, which ends after [`WriteCommand::Stop`]. Returns the events for the network loop.
+/// Starts both threads, which end after [`WriteCommand::Stop`]. Returns the events for the network loop.
 pub(super) fn start(
     parts: &BrokerParts,
-    store_writer: StoreWriter,
+    mut store_writer: StoreWriter,
     confirmed: ConfirmedPosition,
     commands: Receiver<WriteCommand>,
 ) -> Result<Receiver<WriteEvent>, BrokerError> {
+    let worker = store_writer.maintenance_worker();
+    parts.threads.spawn("strobe-seal", move || while worker.work() {})?;
+
     let (registry, commit_every) =
         (parts.registry.clone(), Duration::from_millis(parts.config.commit_ms));
     let writer = WriteLoop::new(store_writer, registry, commit_every, HOSTS_AT_ONCE, monotonic())

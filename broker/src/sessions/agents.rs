@@ -18,7 +18,7 @@ use crate::live_feed::{FeedUpdate, LiveFeed};
 use crate::registry::{HostRegistry, HostRename};
 use crate::writer::{UnstoredFrames, WriteItem};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use strobe_store::DurableFrames;
 use strobe_wire::ids::{BootId, HostId};
@@ -33,7 +33,9 @@ pub(super) struct AgentSessions {
     live_feed: LiveFeed,
     live: BTreeMap<SessionId, StreamAddress>,
     /// Spools that are being sent, each beside the live session of its connection.
-    replays: BTreeMap<SessionId, StreamAddress>,
+    replays: BTreeSet<SessionId>,
+    /// The streams of both kinds. Every acknowledgement looks here, and a tree would cost more cache misses.
+    addresses: HashMap<SessionId, StreamAddress>,
     next_session: u64,
     wrong_clocks: WrongClocks,
     acks_sent: u64,
@@ -56,7 +58,8 @@ impl AgentSessions {
             registry,
             live_feed,
             live: BTreeMap::new(),
-            replays: BTreeMap::new(),
+            replays: BTreeSet::new(),
+            addresses: HashMap::new(),
             next_session: 1,
             wrong_clocks: WrongClocks::default(),
             acks_sent: 0,
@@ -87,7 +90,10 @@ impl AgentSessions {
         }
 
         // If the old session used this very connection, closing that would end the new one too.
-        let replaced = accepted.replaced.and_then(|replaced| self.live.remove(&replaced));
+        let replaced = accepted.replaced.and_then(|replaced| {
+            self.addresses.remove(&replaced);
+            self.live.remove(&replaced)
+        });
         let displaced = replaced.map(|old| old.conn).filter(|old| *old != conn);
         Ok(AdmittedHello { session, stored_seq: accepted.stored.0, displaced })
     }
@@ -113,6 +119,7 @@ impl AgentSessions {
 
         pipeline.mark_changed(host);
         self.live.insert(session, address);
+        self.addresses.insert(session, address);
     }
 
     /// Applies what the agent said before its hello about its spool and its clocks.
@@ -144,8 +151,11 @@ impl AgentSessions {
         default_class: Durability,
     ) -> Result<(), String> {
         // A replay has no hello of its own: it inherits from the live session of its connection.
-        let live = self.live.iter().find(|(_, live)| live.conn == address.conn);
-        let live = *live.ok_or("a spool before the hello")?.0;
+        let live = connections.streams_of(address.conn).find_map(|stream| match stream.role {
+            StreamRole::Agent(session) if self.live.contains_key(&session) => Some(session),
+            _ => None,
+        });
+        let live = live.ok_or("a spool before the hello")?;
         let class = self.class(connections, live).unwrap_or(default_class);
 
         let stream = connections.stream_mut(address)?;
@@ -158,7 +168,8 @@ impl AgentSessions {
         self.next_session += 1;
         stream.role = StreamRole::Replay(session);
         stream.class = class;
-        self.replays.insert(session, address);
+        self.replays.insert(session);
+        self.addresses.insert(session, address);
         Ok(())
     }
 
@@ -314,6 +325,7 @@ impl AgentSessions {
         let sender = self.ingest.sender(session);
         self.ingest.close(session);
         self.live.remove(&session);
+        self.addresses.remove(&session);
 
         // A session that was replaced has no sender any more, and its host stays connected.
         if let Some(info) = sender.and_then(|sender| self.registry.gone(sender.host)) {
@@ -324,6 +336,7 @@ impl AgentSessions {
     pub(super) fn close_replay(&mut self, session: SessionId) {
         self.ingest.close(session);
         self.replays.remove(&session);
+        self.addresses.remove(&session);
     }
 
     pub(super) fn ingest(&self) -> &Ingest {
@@ -336,12 +349,12 @@ impl AgentSessions {
 
     /// Returns the live sessions, then the replays.
     pub(super) fn ids(&self) -> Vec<SessionId> {
-        self.live.keys().chain(self.replays.keys()).copied().collect()
+        self.live.keys().chain(&self.replays).copied().collect()
     }
 
     /// Returns the stream of a live session or a replay.
     pub(super) fn address(&self, session: SessionId) -> Option<StreamAddress> {
-        self.live.get(&session).or_else(|| self.replays.get(&session)).copied()
+        self.addresses.get(&session).copied()
     }
 
     /// Returns the stream of a host's live session.

@@ -62,6 +62,8 @@ struct PeerConnection {
     heard_at: Option<Instant>,
     /// Since when a message or a ping has gone without any sign of life.
     unanswered_since: Option<Instant>,
+    /// Whether the first address has worked since the last failed dial. At others a closed port means nothing.
+    was_reached: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -101,7 +103,7 @@ impl ClusterLink {
                 self.peers.entry(*id).or_insert_with(|| PeerConnection::new(remotes.clone(), now));
             if !remotes.iter().all(|remote| peer.remotes.contains(remote)) {
                 log::debug!("broker {id} is at {address} now");
-                peer.remotes = remotes;
+                (peer.remotes, peer.was_reached) = (remotes, false);
             }
         }
 
@@ -160,11 +162,20 @@ impl ClusterLink {
 
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.state = PeerState::Open { address };
-            peer.unanswered_since = None;
+            (peer.unanswered_since, peer.was_reached) = (None, true);
             let remote = peer.remotes.front().map_or_else(String::new, ToString::to_string);
             log::info!("connected to broker {id} at {remote}");
         }
         true
+    }
+
+    /// Tells the control plane if a closed port shows that a peer has ended. Call it before [`Self::on_closed`].
+    pub(super) fn on_port_closed(&mut self, conn: ConnId) {
+        let was_reached = |id: &u64| self.peers.get(id).is_some_and(|peer| peer.was_reached);
+        if let Some(id) = self.dialled_broker(conn).filter(was_reached) {
+            log::info!("broker {id} has ended: its port is closed");
+            self.send_to_plane(PlaneCommand::Heard { from: id, bytes: Bytes::new() });
+        }
     }
 
     /// Forgets a connection. If it was dialled to a peer, that peer is dialled again soon.
@@ -176,6 +187,7 @@ impl ClusterLink {
             // An address that has worked is tried again; one that never connected makes way for the next.
             if matches!(peer.state, PeerState::Opening { .. }) {
                 peer.remotes.rotate_left(1);
+                peer.was_reached = false;
             }
             peer.state = PeerState::Waiting { until: now + REDIAL_AFTER };
         }
@@ -310,7 +322,14 @@ impl ClusterLink {
 impl PeerConnection {
     fn new(remotes: VecDeque<SocketAddr>, now: Instant) -> Self {
         let state = PeerState::Waiting { until: now };
-        Self { remotes, state, datagrams_received: 0, heard_at: None, unanswered_since: None }
+        Self {
+            remotes,
+            state,
+            datagrams_received: 0,
+            heard_at: None,
+            unanswered_since: None,
+            was_reached: false,
+        }
     }
 
     /// Dials or pings if it is time. Returns the connection if it has to be given up.
@@ -339,7 +358,10 @@ impl PeerConnection {
     fn dial(&mut self, link: &mut QuicLink, id: u64, now: Instant) {
         let Some(remote) = self.remotes.front() else { return };
         self.state = match link.connect(now, *remote, &DialMode::With(Alpn::Peer)) {
-            Ok(conn) => PeerState::Opening { conn, until: now + HANDSHAKE_MAX },
+            Ok(conn) => {
+                link.watch_port(conn);
+                PeerState::Opening { conn, until: now + HANDSHAKE_MAX }
+            }
             Err(why) => {
                 log::debug!("broker {id} cannot be dialled: {why}");
                 self.remotes.rotate_left(1);

@@ -17,6 +17,7 @@ use crate::registry::HostRegistry;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use strobe_wire::frame;
 use strobe_wire::ids::HostId;
 use strobe_wire::link::QuicLink;
 use strobe_wire::message::{ControlMessage, HostInfo};
@@ -99,7 +100,9 @@ impl FeedStreams {
         self.live_feed.schema(&Arc::new(schema));
     }
 
-    pub(super) fn on_peer_frame(&self, bytes: Bytes) {
+    pub(super) fn on_peer_frame(&self, bytes: Bytes, now_ms: i64) {
+        let schema = frame::open(&bytes).map(|frame| frame.header.schema);
+        self.live_feed.note_rows(schema.into_iter(), now_ms);
         self.live_feed.publish_elsewhere(&[FeedUpdate::Frame(bytes)]);
     }
 

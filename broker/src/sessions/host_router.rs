@@ -16,11 +16,11 @@ use super::agents::AgentSessions;
 use super::cluster_link::ClusterLink;
 use super::connections::ConnectionTable;
 use super::pending_acks::PendingAcks;
-use super::stream::{StreamAddress, StreamRole};
+use super::stream::StreamAddress;
 use super::write_pipeline::WritePipeline;
 use crate::cluster::ShardMap;
 use crate::ingest::SessionId;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use strobe_wire::ids::HostId;
@@ -31,8 +31,8 @@ use strobe_wire::message::{ControlMessage, Hello};
 pub(super) struct HostRouter {
     map: Arc<ShardMap>,
     waiting: BTreeMap<StreamAddress, WaitingHello>,
-    /// Live sessions whose shard has moved to another broker.
-    leaving: BTreeMap<SessionId, StreamAddress>,
+    /// The connections of live sessions whose shard has moved to another broker.
+    leaving: BTreeMap<ConnId, LeavingSession>,
     /// The live streams of agents that were sent after their shard, until they hang up.
     dismissed: BTreeMap<ConnId, StreamAddress>,
     redirects: u64,
@@ -58,6 +58,12 @@ pub(super) struct WaitingHello {
     suspect: Option<u64>,
     /// Only a sign of life after this moment clears the suspect.
     since: Instant,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LeavingSession {
+    session: SessionId,
+    address: StreamAddress,
 }
 
 /// An agent that has to leave this broker now.
@@ -114,11 +120,14 @@ impl HostRouter {
         for (session, address) in agents.live() {
             let Some(host) = agents.host(*session) else { continue };
             match self.placement(host) {
-                HostPlacement::At { .. } => drop(self.leaving.insert(*session, *address)),
+                HostPlacement::At { .. } => {
+                    let leaving = LeavingSession { session: *session, address: *address };
+                    self.leaving.insert(address.conn, leaving);
+                }
                 HostPlacement::Here => {
                     // If the shard came back before the agent left, what it sent meanwhile is still unread.
-                    if let Some(address) = self.leaving.remove(session) {
-                        connections.mark_readable(address);
+                    if self.leaving.remove(&address.conn).is_some() {
+                        connections.mark_readable(*address);
                     }
                 }
                 // There is nowhere to send the agent, and ingest never waits for the control plane.
@@ -170,17 +179,19 @@ impl HostRouter {
         pipeline: &WritePipeline,
         pending_acks: &PendingAcks,
     ) -> Vec<AgentDismissal> {
+        if self.leaving.is_empty() {
+            return Vec::new();
+        }
+
         // Sessions are compared by connection, because a replay's frames have to be acknowledged too.
-        let conn = |session| agents.address(session).map(|address| address.conn);
-        let is_settled = |session: &SessionId| {
-            let mut unsettled = pipeline.unsettled_sessions().chain(pending_acks.sessions());
-            !unsettled.any(|other| other == *session || conn(other) == conn(*session))
-        };
-        let settled: Vec<SessionId> = self.leaving.keys().copied().filter(is_settled).collect();
+        let unsettled = pipeline.unsettled_sessions().chain(pending_acks.sessions());
+        let unsettled: HashSet<ConnId> =
+            unsettled.filter_map(|session| Some(agents.address(session)?.conn)).collect();
+        let settled = self.leaving.extract_if(.., |conn, _| !unsettled.contains(conn));
+        let settled: Vec<LeavingSession> = settled.map(|(_, leaving)| leaving).collect();
 
         let mut dismissals = Vec::new();
-        for session in settled {
-            let Some(address) = self.leaving.remove(&session) else { continue };
+        for LeavingSession { session, address } in settled {
             if let Some(owner) = agents.host(session).and_then(|host| self.remote_owner(host)) {
                 self.dismissed.insert(address.conn, address);
                 dismissals.push(AgentDismissal { address, owner: Ok(owner) });
@@ -197,17 +208,8 @@ impl HostRouter {
         }
 
         // This is asked before every message, and usually nobody is leaving.
-        if self.leaving.is_empty() {
-            return false;
-        }
-
-        match connections.stream(address).map(|stream| &stream.role) {
-            Ok(StreamRole::Agent(session)) => self.leaving.contains_key(session),
-            Ok(StreamRole::Replay(_)) => {
-                self.leaving.values().any(|live| live.conn == address.conn)
-            }
-            _ => false,
-        }
+        self.leaving.contains_key(&address.conn)
+            && connections.stream(address).is_ok_and(|stream| stream.session().is_ok())
     }
 
     pub(super) fn forget(&mut self, address: StreamAddress) {
@@ -215,7 +217,9 @@ impl HostRouter {
         if self.dismissed.get(&address.conn) == Some(&address) {
             self.dismissed.remove(&address.conn);
         }
-        self.leaving.retain(|_, leaving| *leaving != address);
+        if self.leaving.get(&address.conn).is_some_and(|leaving| leaving.address == address) {
+            self.leaving.remove(&address.conn);
+        }
     }
 
     /// Counts a redirect and returns its message.

@@ -13,7 +13,7 @@ use crate::ingest::{HostBoot, Ingest, SessionId};
 use crate::live_feed::{FeedUpdate, LiveFeed};
 use crate::registry::{BootRecord, HostRegistry};
 use crate::writer::{WindowCheckpoint, WriteBatch, WriteItem};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::time::{Duration, Instant};
 use strobe_wire::ids::{BootId, HostId};
 
@@ -39,7 +39,7 @@ pub(super) struct WritePipeline {
     latencies: AckLatencies,
 
     /// Hosts whose sequence windows belong in the next checkpoint.
-    changed_hosts: BTreeSet<HostId>,
+    changed_hosts: HashSet<HostId>,
     /// The writer's count of checkpoints that it did not save, as last reported.
     unsaved_checkpoints: u64,
     checkpoint_at: Instant,
@@ -157,7 +157,7 @@ impl WritePipeline {
         // 20 ms would be most of its delay. A frame that fails to be stored is sent, and seen, again.
         let items = std::mem::take(&mut self.items);
         let replayed = std::mem::take(&mut self.replayed);
-        self.publish(&items, &replayed);
+        self.publish(&items, &replayed, now_ms);
 
         let frames = items.iter().filter_map(WriteItem::frame_bytes).count();
         self.frames_in_flight += frames;
@@ -240,14 +240,14 @@ impl WritePipeline {
         }
 
         // The registry replaces a host's record as a whole, so all of its boots are included.
-        let changed = std::mem::take(&mut self.changed_hosts);
         let mut hosts: BTreeMap<HostId, Vec<BootRecord>> = BTreeMap::new();
         for (host, boot, window) in ingest.windows() {
-            if changed.contains(&host) {
+            if self.changed_hosts.contains(&host) {
                 hosts.entry(host).or_default().push(BootRecord::of(boot, window));
             }
         }
 
+        self.changed_hosts.clear();
         let hosts = hosts.into_iter().collect();
         Some(WindowCheckpoint { failures: self.failures, unkept: self.unsaved_checkpoints, hosts })
     }
@@ -290,7 +290,7 @@ impl WritePipeline {
         self.submitted.front().is_some_and(|turn| turn.failures != self.failures)
     }
 
-    fn publish(&self, items: &[WriteItem], replayed: &BTreeSet<usize>) {
+    fn publish(&self, items: &[WriteItem], replayed: &BTreeSet<usize>, now_ms: i64) {
         let has_subscribers = self.live_feed.is_heard();
         let mut updates = Vec::new();
         for (index, item) in items.iter().enumerate() {
@@ -306,6 +306,12 @@ impl WritePipeline {
                 WriteItem::Host(_) | WriteItem::Frame(..) | WriteItem::Opened(..) => {}
             }
         }
+
+        let schemas = items.iter().filter_map(|item| match item {
+            WriteItem::Opened(frame, _) => Some(frame.header().schema),
+            WriteItem::Host(_) | WriteItem::Schema(_) | WriteItem::Frame(..) => None,
+        });
+        self.live_feed.note_rows(schemas, now_ms);
 
         if !updates.is_empty() {
             self.live_feed.publish(&updates);

@@ -219,7 +219,7 @@ fn append_item(store: &mut StoreWriter, item: &WriteItem) -> Result<(), StoreErr
             let labels = Labels::new(hello.labels.clone());
             store.host(HostId(hello.host), &hello.job, &hello.instance, &labels)
         }
-        WriteItem::Schema(schema) => store.schema(schema),
+        WriteItem::Schema(schema) => store.shared_schema(schema),
         WriteItem::Frame(bytes, class) => store.frame_of(bytes, *class),
         WriteItem::Opened(frame, class) => store.append_frame(frame, *class),
     }

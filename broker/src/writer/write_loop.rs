@@ -145,15 +145,12 @@ impl WriteLoop {
         }
 
         if self.maintenance_at <= now {
-            let pause = if self.store.is_maintenance_idle() {
-                MAINTENANCE_EVERY
-            } else {
-                MAINTENANCE_BUSY_EVERY
-            };
-            self.maintenance_at = now + pause;
             if let Err(error) = self.store.tick(now_ms) {
                 log::error!("sealing is postponed: {error}");
             }
+            let is_idle = self.store.is_maintenance_idle();
+            self.maintenance_at =
+                now + if is_idle { MAINTENANCE_EVERY } else { MAINTENANCE_BUSY_EVERY };
         }
     }
 
@@ -185,7 +182,7 @@ impl WriteLoop {
 /// How often a store that refuses writes is tried again.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
 const MAINTENANCE_EVERY: Duration = Duration::from_millis(250);
-/// While maintenance has a backlog, a step of about 10 ms runs this often.
+/// While maintenance has a backlog, a step begins this often.
 const MAINTENANCE_BUSY_EVERY: Duration = Duration::from_millis(50);
 /// How often Redis's progress is checked while anything waits for it. Its reply takes about as long.
 const REDIS_POLL_EVERY: Duration = Duration::from_millis(5);

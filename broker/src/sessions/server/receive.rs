@@ -62,6 +62,9 @@ impl SessionServer {
                 self.agents.on_connection_closed(&self.connections, conn, &why);
                 self.forget_connection(conn);
                 if let Some(cluster) = &mut self.cluster {
+                    if why.is_port_closed() {
+                        cluster.on_port_closed(conn);
+                    }
                     cluster.on_closed(conn, now);
                 }
             }
@@ -131,7 +134,7 @@ impl SessionServer {
         }
 
         if matches!(stream.role, StreamRole::PeerFeed { .. }) {
-            self.feeds.on_peer_frame(bytes);
+            self.feeds.on_peer_frame(bytes, now_ms);
             return Ok(());
         }
 
