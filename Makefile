@@ -1,6 +1,6 @@
 # Two commands: `make run` and `make test`. Both do all their own set-up.
 # And `make cluster`: three brokers with Redis and Sentinels on this machine.
-.PHONY: run cluster test web lint perf bench package agent-small soak setup-run setup-cluster setup-test setup-bench setup-perf setup-package clean
+.PHONY: run cluster test web lint perf bench package agent-small soak soak-week setup-run setup-cluster setup-test setup-bench setup-perf setup-package clean
 
 run: setup-run web
 	cargo build --release --package strobe
@@ -37,6 +37,11 @@ perf: setup-perf web
 soak: setup-perf web
 	cargo build --release --workspace
 	exec scripts/soak $(ARGS)
+
+# Seven days of a fleet in half an hour. It fails if the broker drifts or loses a row, and needs root.
+soak-week: setup-perf web
+	cargo build --release --workspace
+	scripts/perf week
 
 # Debian and RPM packages, in target/package.
 package: setup-package web

@@ -27,6 +27,7 @@ const OTHERS = {
   // The macro-benchmarks work; their numbers mean nothing here.
   "benchmarks/broker": ["scripts/perf", "--quick", "load", "load10k", "bytes", "live", "queries", "proposals"],
   "benchmarks/fleet": ["scripts/perf", "--quick", "cluster", "families", "churn", "agents"],
+  "benchmarks/endurance": ["scripts/perf", "--quick", "busy", "week"],
 };
 
 /** Those that take more than half a minute, the longest first. */

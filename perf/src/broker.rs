@@ -1,5 +1,6 @@
 //! Runs a real `strobe-broker` on a scratch directory, and counts what it leaves on the disk.
 
+use crate::http::url_encode;
 use crate::run;
 use std::fs;
 use std::io;
@@ -144,6 +145,11 @@ impl BrokerProcess {
         self
     }
 
+    /// Returns how often it has become ready, by its log.
+    pub(crate) fn starts(&self) -> usize {
+        fs::read_to_string(&self.log).unwrap_or_default().matches(READY_MARK).count()
+    }
+
     /// The id of its process.
     #[must_use]
     pub fn pid(&self) -> u32 {
@@ -204,6 +210,18 @@ impl BrokerProcess {
         Ok(metrics.lines().find_map(value))
     }
 
+    /// Returns the whole number that an instant query yields, or `None` if it yields none.
+    pub(crate) fn query_number(
+        &self,
+        query: &str,
+        time_s: u128,
+    ) -> Result<Option<u64>, BrokerError> {
+        let answer =
+            self.ask("/api/v1/query", &format!("query={}&time={time_s}", url_encode(query)))?;
+        let answer: serde_json::Value = serde_json::from_str(&answer).unwrap_or_default();
+        Ok(answer["data"]["result"][0]["value"][1].as_str().and_then(|number| number.parse().ok()))
+    }
+
     /// A token with which one agent may enrol.
     ///
     /// # Errors
@@ -222,7 +240,8 @@ impl BrokerProcess {
         sealed(&self.dir.join("store"), from_ms)
     }
 
-    fn terminate(&mut self) {
+    /// Stops it with SIGTERM.
+    pub(crate) fn terminate(&mut self) {
         if let Ok(pid) = i32::try_from(self.child.id()) {
             let pid = nix::unistd::Pid::from_raw(pid);
             // It may have ended already; either way its exit is waited for.
@@ -332,7 +351,7 @@ fn spawn(program: &Path, dir: &Path, log: &Path, args: &[String]) -> Result<Chil
 }
 
 fn listen_address(output: &str) -> Option<SocketAddr> {
-    let (_, rest) = output.split_once("QUIC on ")?;
+    let (_, rest) = output.split_once(READY_MARK)?;
     rest.split_once(',')?.0.parse().ok()
 }
 
@@ -340,6 +359,8 @@ fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> BrokerError
     move |why| BrokerError::Io { doing, path: path.to_owned(), why }
 }
 
+/// Stands before the address in the line that a broker prints when it is ready.
+const READY_MARK: &str = "QUIC on ";
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time that one block covers.

@@ -298,7 +298,7 @@ fn remove_group(path: &Path) -> io::Result<()> {
     fs::remove_dir(path)
 }
 
-fn run_tool(name: &str, arguments: &[&str]) -> io::Result<()> {
+pub(crate) fn run_tool(name: &str, arguments: &[&str]) -> io::Result<()> {
     let why = |what: &str| io::Error::other(format!("{name} {}: {what}", arguments.join(" ")));
     let output = Command::new(name).args(arguments).output().map_err(|e| why(&e.to_string()))?;
     let stderr = String::from_utf8_lossy(&output.stderr);

@@ -126,4 +126,14 @@ impl HttpClient {
     }
 }
 
+pub(crate) fn url_encode(text: &str) -> String {
+    let letter = |byte: u8| match byte {
+        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'_' | b'-' | b'.' => {
+            char::from(byte).to_string()
+        }
+        other => format!("%{other:02X}"),
+    };
+    text.bytes().map(letter).collect()
+}
+
 const IO_TIMEOUT: Duration = Duration::from_secs(120);

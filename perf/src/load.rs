@@ -12,14 +12,18 @@
 //! when its tick was *due* is kept separately ([`LoadStats::late_us`]), to show a generator that falls
 //! behind.
 
+mod patience;
+
 use crate::gaps::AckGaps;
 use crate::rows::{self, HostModel, HostValues};
 use bytes::Bytes;
 use hdrhistogram::Histogram;
+use patience::{DIAL_MAX, PING_AFTER, SPREAD_MAX};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use strobe_wire::back_off::BackOff;
 use strobe_wire::ids::{BootId, HostId, SchemaId};
 use strobe_wire::link::{Alpn, ConnId, DialMode, LinkEvent, QuicLink, ReceiveProgress, StreamId};
 use strobe_wire::message::{ControlMessage, Hello, IncomingMessage, MessageReader, encode};
@@ -81,6 +85,9 @@ pub struct SimulatedAgent {
     reader: MessageReader,
     out: VecDeque<Bytes>,
     unacked: VecDeque<UnackedFrame>,
+    /// The latest schemas of [`Self::push_section`], with their messages.
+    own_schemas: VecDeque<(SchemaId, Bytes)>,
+    back_off: BackOff,
     values: HostValues,
     seq: u64,
     due: Option<Instant>,
@@ -173,6 +180,8 @@ impl SimulatedAgent {
             reader: MessageReader::default(),
             out: VecDeque::new(),
             unacked: VecDeque::new(),
+            own_schemas: VecDeque::new(),
+            back_off: BackOff::new(BACK_OFF_MIN, BACK_OFF_MAX, u64::from_le_bytes(seed)),
             values,
             seq: 0,
             due: None,
@@ -216,6 +225,16 @@ impl SimulatedAgent {
         self.state = AgentState::Waiting(now);
     }
 
+    /// Forgets its connection, which the caller has closed, and dials again at `until`.
+    pub(crate) fn disconnect(&mut self, until: Instant) {
+        self.out.clear();
+        (self.state, self.unanswered_since) = (AgentState::Waiting(until), None);
+    }
+
+    pub(crate) fn acknowledged_at(&self) -> Option<Instant> {
+        self.acked_at
+    }
+
     /// Makes rows from `first` on.
     pub fn start(&mut self, first: Instant) {
         self.due = Some(first);
@@ -237,13 +256,13 @@ impl SimulatedAgent {
     pub fn timeout(&self) -> Option<Instant> {
         let until = match self.state {
             AgentState::Waiting(until) => Some(until),
-            AgentState::Dialling(since) => Some(since + DIAL_MAX),
+            AgentState::Dialling(since) => self.has_choice().then_some(since + DIAL_MAX),
             AgentState::Greeting(..) if self.unanswered_since.is_none() => {
                 self.greeting.map(|greeting| greeting.heard_at + PING_AFTER)
             }
             AgentState::Idle | AgentState::Greeting(..) | AgentState::Open(..) => None,
         };
-        let silence = self.unanswered_since.map(|since| since + SILENCE_MAX);
+        let silence = self.silence_deadline();
         [until, silence, self.due].into_iter().flatten().min()
     }
 
@@ -257,7 +276,12 @@ impl SimulatedAgent {
             && until <= now
         {
             match link.connect(now, self.target(), &DialMode::With(Alpn::Agent)) {
-                Ok(_) => self.state = AgentState::Dialling(now),
+                Ok(conn) => {
+                    self.state = AgentState::Dialling(now);
+                    if self.has_choice() {
+                        link.watch_port(conn);
+                    }
+                }
                 Err(why) => self.on_connection_lost(now, &why.to_string(), stats),
             }
         }
@@ -277,52 +301,8 @@ impl SimulatedAgent {
         self.send(now, link);
     }
 
-    /// Gives up on a handshake or a welcome that takes too long, and leaves a silent broker if there is
-    /// another.
-    fn check_liveness(&mut self, now: Instant, link: &mut QuicLink, stats: &mut LoadStats) {
-        if let AgentState::Dialling(since) = self.state
-            && since + DIAL_MAX <= now
-        {
-            link.close_all(now, "no answer");
-            self.silent_broker = Some(self.target());
-            return self.on_connection_lost(now, "no handshake", stats);
-        }
-
-        let (AgentState::Greeting(conn, _) | AgentState::Open(conn, _)) = self.state else {
-            return;
-        };
-        let received = link.traffic(conn).map_or(0, |traffic| traffic.received);
-        if received != self.received {
-            (self.received, self.unanswered_since) = (received, None);
-            self.greeting =
-                self.greeting.map(|greeting| PendingWelcome { heard_at: now, ..greeting });
-        }
-
-        if let AgentState::Greeting(..) = self.state
-            && let Some(PendingWelcome { since, heard_at }) = self.greeting
-        {
-            if since + GREETING_MAX <= now {
-                link.close(now, conn, "no welcome");
-                return self.on_connection_lost(now, "no welcome", stats);
-            }
-            // Once the hello has arrived nothing is in flight, so only a ping would show that the broker
-            // died.
-            if self.unanswered_since.is_none() && heard_at + PING_AFTER <= now {
-                link.ping(conn);
-                self.unanswered_since = Some(now);
-            }
-        }
-
-        if 1 < self.plan.brokers.len()
-            && self.unanswered_since.is_some_and(|since| since + SILENCE_MAX <= now)
-        {
-            link.close(now, conn, "silence");
-            self.silent_broker = Some(self.target());
-            self.on_connection_lost(now, "silence", stats);
-        }
-    }
-
-    fn tick(&mut self, now: Instant, wall_ns: i64, stats: &mut LoadStats) {
+    /// Makes one row of each section of the plan.
+    pub(crate) fn tick(&mut self, now: Instant, wall_ns: i64, stats: &mut LoadStats) {
         if !self.has_room() {
             stats.refused += 1;
             return;
@@ -343,17 +323,53 @@ impl SimulatedAgent {
     pub fn push(&mut self, now: Instant, wall_ns: i64, values: &[u64], stats: &mut LoadStats) {
         let plan = Arc::clone(&self.plan);
         for ((schema, _), values) in plan.schemas.iter().zip(plan.model.sections(values)) {
-            self.seq += 1;
-            let message =
-                rows::row_message(self.host, self.boot, self.seq, wall_ns, *schema, values);
-            stats.made += 1;
-            stats.samples += values.len() as u64;
-            stats.bytes += message.len() as u64;
+            self.push_row(now, wall_ns, *schema, values, stats);
+        }
+    }
 
-            if matches!(self.state, AgentState::Open(..)) {
-                self.out.push_back(message.clone());
-            }
-            self.unacked.push_back(UnackedFrame { seq: self.seq, made: now, message });
+    /// Sends a row of a section that is not in the plan, and whose schema may change.
+    pub(crate) fn push_section(
+        &mut self,
+        now: Instant,
+        wall_ns: i64,
+        schema: &Schema,
+        values: &[u64],
+        stats: &mut LoadStats,
+    ) {
+        let id = schema.id();
+        let known = self.own_schemas.iter().position(|(known, _)| *known == id);
+        let entry = known.and_then(|at| self.own_schemas.remove(at)).unwrap_or_else(|| {
+            let message = encode(&ControlMessage::Schema(schema.clone()));
+            self.send_if_open(&message);
+            (id, message)
+        });
+
+        self.own_schemas.push_front(entry);
+        self.own_schemas.truncate(OWN_SCHEMAS_MAX);
+        self.push_row(now, wall_ns, id, values, stats);
+    }
+
+    fn push_row(
+        &mut self,
+        now: Instant,
+        wall_ns: i64,
+        schema: SchemaId,
+        values: &[u64],
+        stats: &mut LoadStats,
+    ) {
+        self.seq += 1;
+        let message = rows::row_message(self.host, self.boot, self.seq, wall_ns, schema, values);
+        stats.made += 1;
+        stats.samples += values.len() as u64;
+        stats.bytes += message.len() as u64;
+
+        self.send_if_open(&message);
+        self.unacked.push_back(UnackedFrame { seq: self.seq, made: now, message });
+    }
+
+    fn send_if_open(&mut self, message: &Bytes) {
+        if matches!(self.state, AgentState::Open(..)) {
+            self.out.push_back(message.clone());
         }
     }
 
@@ -375,7 +391,7 @@ impl SimulatedAgent {
                 self.reader = MessageReader::default();
                 self.out.clear();
 
-                if 1 < self.plan.brokers.len() {
+                if self.has_choice() {
                     let silent =
                         self.silent_broker.map(|broker| broker.to_string()).unwrap_or_default();
                     let acknowledged_seq = self.acked_seq;
@@ -385,7 +401,12 @@ impl SimulatedAgent {
                 self.out.push_back(encode(&ControlMessage::Hello(self.hello())));
             }
             LinkEvent::Readable { .. } => self.read(now, link, stats),
-            LinkEvent::Closed { why, .. } => self.on_connection_lost(now, &why.to_string(), stats),
+            LinkEvent::Closed { why, .. } => {
+                if why.is_port_closed() {
+                    self.silent_broker = Some(self.target());
+                }
+                self.on_connection_lost(now, &why.to_string(), stats);
+            }
             LinkEvent::Opened { .. } | LinkEvent::Writable { .. } | LinkEvent::Room { .. } => {}
         }
     }
@@ -440,7 +461,8 @@ impl SimulatedAgent {
                 (self.state, self.greeting) = (AgentState::Open(conn, stream), None);
                 self.silent_broker = None;
 
-                self.out.extend(self.plan.schemas.iter().map(|(_, bytes)| bytes.clone()));
+                let schemas = self.plan.schemas.iter().chain(&self.own_schemas);
+                self.out.extend(schemas.map(|(_, bytes)| bytes.clone()));
                 if self.welcomed {
                     stats.resent += self.unacked.len() as u64;
                 } else {
@@ -450,6 +472,7 @@ impl SimulatedAgent {
                 self.out.extend(self.unacked.iter().map(|waiting| waiting.message.clone()));
             }
             ControlMessage::Ack { boot, seq } if *boot == self.boot.0 => {
+                self.back_off.succeeded();
                 self.on_ack(now, *seq, stats);
             }
             ControlMessage::Refused { why } => stats.note_reason(why),
@@ -468,8 +491,8 @@ impl SimulatedAgent {
         stats.redirected += 1;
         link.close_all(now, "sent on");
         self.redirected_to = broker.parse().ok();
-        self.out.clear();
-        (self.state, self.unanswered_since) = (AgentState::Waiting(now), None);
+        let wait = self.back_off.spread(SPREAD_MAX);
+        self.disconnect(now + wait);
     }
 
     fn on_ack(&mut self, now: Instant, through: u64, stats: &mut LoadStats) {
@@ -504,25 +527,6 @@ impl SimulatedAgent {
         }
     }
 
-    fn on_connection_lost(&mut self, now: Instant, why: &str, stats: &mut LoadStats) {
-        stats.closed += 1;
-        stats.note_reason(why);
-        self.out.clear();
-        self.unanswered_since = None;
-
-        // The agents of a dead broker must not all dial at the same moment.
-        let spread = Duration::from_millis(u64::try_from(self.host.0 % 200).unwrap_or(0));
-        let alone = self.plan.brokers.len() == 1;
-
-        // As in strobe-agent, the index advances only if it points at the broker that was lost. Advancing
-        // after every loss could lead back to the dead broker, and to a wait for its handshake.
-        let left = self.target();
-        if self.redirected_to.take().is_none() || self.target() == left {
-            self.broker_index = self.broker_index.wrapping_add(1);
-        }
-        self.state = AgentState::Waiting(now + if alone { REDIAL } else { spread });
-    }
-
     fn hello(&self) -> Hello {
         Hello {
             host: self.host.0,
@@ -552,16 +556,10 @@ fn micros(now: Instant, then: Instant) -> u64 {
 
 /// Unacknowledged frames of one agent: ten minutes of one section a second.
 pub const UNACKED_MAX: usize = 600;
-/// Time until a lost agent dials again.
-const REDIAL: Duration = Duration::from_secs(1);
-/// An agent leaves a broker that is silent for this long. It matches strobe-agent's doubt and grace
-/// periods.
-const SILENCE_MAX: Duration = Duration::from_millis(700);
-/// An agent that waits for its welcome pings the broker after this long without a datagram.
-const PING_AFTER: Duration = Duration::from_millis(400);
-/// The same as in strobe-agent.
-const GREETING_MAX: Duration = Duration::from_secs(10);
-const DIAL_MAX: Duration = Duration::from_secs(2);
+/// More than the rows that can be unacknowledged refer to.
+const OWN_SCHEMAS_MAX: usize = 16;
+const BACK_OFF_MIN: Duration = Duration::from_millis(250);
+const BACK_OFF_MAX: Duration = Duration::from_secs(8);
 /// Different reasons kept.
 const REASONS_MAX: usize = 8;
 /// Latencies above this are counted as this.

@@ -2,6 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "the load generator's loop: it reads the clock")]
 
+mod steering;
+
 use crate::gaps::AckGaps;
 use crate::load::{LoadPlan, LoadStats, SimulatedAgent};
 use crate::process;
@@ -116,7 +118,9 @@ pub enum RunError {
     },
 }
 
-struct FleetDriver {
+/// The hosts of a fleet with their sockets, on one thread.
+pub(crate) struct FleetDriver {
+    plan: Arc<LoadPlan>,
     poll: Poll,
     events: Events,
     members: Vec<FleetMember>,
@@ -336,51 +340,55 @@ pub(crate) fn feed(
 }
 
 impl FleetDriver {
-    fn new(plan: LoadPlan, hosts: Vec<HostIdentity>) -> Result<Self, RunError> {
-        let epoch = (Instant::now(), SystemTime::now());
-        let plan = Arc::new(plan);
+    pub(crate) fn new(plan: LoadPlan, hosts: Vec<HostIdentity>) -> Result<Self, RunError> {
         let mut fleet = Self {
+            plan: Arc::new(plan),
             poll: Poll::new().map_err(io("making a poll"))?,
             events: Events::with_capacity(1024),
             members: Vec::with_capacity(hosts.len()),
             timers: BTreeSet::new(),
             stats: LoadStats::default(),
-            epoch,
+            epoch: (Instant::now(), SystemTime::now()),
         };
 
-        let wall_s = epoch.1.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         for (index, host) in hosts.into_iter().enumerate() {
-            let mut socket = LinkSocket::bind(&SocketConfig {
-                bind: wildcard_address(plan.brokers[0]),
-                offload: OffloadMode::Off,
-                batch: 1,
-                kernel_bytes: 0,
-            })
-            .map_err(io("binding an agent's socket"))?;
-            let interest = Interest::READABLE | Interest::WRITABLE;
-            let registry = fleet.poll.registry();
-            registry
-                .register(socket.source(), Token(index), interest)
-                .map_err(io("polling an agent's socket"))?;
-
-            let link = QuicLink::new(&LinkConfig {
-                identity: Some(host.identity),
-                side: LinkSide::Agent,
-                // A connection that was left lingers for three round trips.
-                connections_max: 16,
-                whole_datagrams: socket.keeps_datagrams_whole(),
-                wall_s,
-                seed: None,
-                accept: None,
-            })?;
-            let agent = SimulatedAgent::new(Arc::clone(&plan), host.host, host.boot);
-            fleet.members.push(FleetMember { agent, link, socket, wake: None });
+            let member = fleet.new_member(index, host)?;
+            fleet.members.push(member);
         }
         Ok(fleet)
     }
 
+    fn new_member(&self, index: usize, host: HostIdentity) -> Result<FleetMember, RunError> {
+        let mut socket = LinkSocket::bind(&SocketConfig {
+            bind: wildcard_address(self.plan.brokers[0]),
+            offload: OffloadMode::Off,
+            batch: 1,
+            kernel_bytes: 0,
+        })
+        .map_err(io("binding an agent's socket"))?;
+        socket.collect_errors();
+        let interest = Interest::READABLE | Interest::WRITABLE;
+        let registry = self.poll.registry();
+        registry
+            .register(socket.source(), Token(index), interest)
+            .map_err(io("polling an agent's socket"))?;
+
+        let link = QuicLink::new(&LinkConfig {
+            identity: Some(host.identity),
+            side: LinkSide::Agent,
+            // A connection that was left lingers for three round trips.
+            connections_max: 16,
+            whole_datagrams: socket.keeps_datagrams_whole(),
+            wall_s: self.epoch.1.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs()),
+            seed: None,
+            accept: None,
+        })?;
+        let agent = SimulatedAgent::new(Arc::clone(&self.plan), host.host, host.boot);
+        Ok(FleetMember { agent, link, socket, wake: None })
+    }
+
     /// Connects all agents, and returns the seconds until the last one was welcomed.
-    fn connect(&mut self) -> Result<f64, RunError> {
+    pub(crate) fn connect(&mut self) -> Result<f64, RunError> {
         let began = Instant::now();
         let agents = self.members.len();
         let timeout =
@@ -444,6 +452,7 @@ impl FleetDriver {
         };
 
         let received = socket.receive(now, link).map_err(io("receiving"))?;
+        socket.report_closed_ports(now, link);
         link.on_timeout(now);
         agent.act(now, wall_ns, link, &mut self.stats);
         let sent = socket.transmit(now, link);
@@ -471,7 +480,7 @@ impl FleetDriver {
     }
 
     /// Spreads the hosts' ticks evenly over the interval.
-    fn start(&mut self, now: Instant, interval: Duration) {
+    pub(crate) fn start(&mut self, now: Instant, interval: Duration) {
         let count = u32::try_from(self.members.len()).unwrap_or(u32::MAX).max(1);
         for index in 0..self.members.len() {
             let offset =
@@ -481,17 +490,17 @@ impl FleetDriver {
         }
     }
 
-    fn stop(&mut self) {
+    pub(crate) fn stop(&mut self) {
         for member in &mut self.members {
             member.agent.stop();
         }
     }
 
-    fn unacked(&self) -> u64 {
+    pub(crate) fn unacked(&self) -> u64 {
         self.members.iter().map(|member| member.agent.unacked() as u64).sum()
     }
 
-    fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         let now = Instant::now();
         for FleetMember { link, socket, .. } in &mut self.members {
             link.close_all(now, "the run is over");

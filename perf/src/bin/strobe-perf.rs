@@ -12,9 +12,11 @@ use strobe_perf::peers::PeerKind;
 use strobe_perf::rows::SectionLayout;
 use strobe_perf::suite::access::AccessScenario;
 use strobe_perf::suite::alerts::AlertScenario;
+use strobe_perf::suite::busy::{self, BusyOptions};
 use strobe_perf::suite::encryption::{self, EncryptionOptions};
 use strobe_perf::suite::load::{self, SealTiming};
 use strobe_perf::suite::queries;
+use strobe_perf::suite::week::{self, WeekOptions};
 use strobe_perf::suite::{BenchPaths, Measurement};
 use strobe_perf::suite::{bytes, cluster, live, summary};
 
@@ -58,6 +60,10 @@ struct Cli {
 enum PerfCommand {
     /// Many simulated agents against a broker; fails if a frame is lost.
     Load(LoadArguments),
+    /// A fleet that is watched, whose hosts flap, and whose broker is killed; fails if a row is lost.
+    Busy(BusyOptions),
+    /// Seven days of a fleet on a fast clock, as root; fails if anything drifts or a row is lost.
+    Week(WeekOptions),
     /// What encryption adds to the CPU time of ingest; fails above 5 %.
     Encryption(EncryptionOptions),
     /// How late a hundred dashboards are.
@@ -285,6 +291,12 @@ struct AgentsArguments {
 fn run_command(bench: &BenchPaths, command: &PerfCommand) -> Result<(), String> {
     let measurement = match command {
         PerfCommand::Load(arguments) => load::measure(bench, &load_options(arguments)?)?,
+        PerfCommand::Busy(options) => {
+            busy::measure(bench, *options).map_err(|why| why.to_string())?
+        }
+        PerfCommand::Week(options) => {
+            week::measure(bench, *options).map_err(|why| why.to_string())?
+        }
         PerfCommand::Encryption(options) => encryption::measure(bench, options)?,
         PerfCommand::Live(arguments) => live::measure(bench, &live_options(arguments)?)?,
         PerfCommand::Bytes(arguments) => bytes::measure(bench, &bytes_options(arguments))?,

@@ -19,8 +19,8 @@ use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 use strobe_wire::ids::HostId;
@@ -45,11 +45,18 @@ pub struct LiveOptions {
 
 /// What the browsers saw.
 #[derive(Debug)]
-struct BrowserLatencies {
+pub(super) struct BrowserLatencies {
     row_us: Histogram<u64>,
     fleet_us: Histogram<u64>,
     skipped: u64,
-    broken: Vec<String>,
+    pub(super) broken: Vec<String>,
+}
+
+/// Browsers, each on a thread of its own. Relaxed: no other data is published through the flags.
+pub(super) struct BrowserCrowd {
+    threads: Vec<thread::JoinHandle<BrowserLatencies>>,
+    begun: Arc<AtomicBool>,
+    stop: Arc<AtomicBool>,
 }
 
 /// Starts a broker, a viz, a fleet and the browsers, and times the messages.
@@ -80,34 +87,16 @@ pub fn measure(bench: &BenchPaths, options: &LiveOptions) -> Result<Measurement,
         run::now() + SETTLE + Duration::from_millis(3) * saturating_u32(options.agents),
     );
 
-    let (stop, begun) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
-    let latencies = Arc::new(Mutex::new(BrowserLatencies::new()));
-    let browsers: Vec<_> = (0..options.dashboards)
-        .map(|index| {
-            let watch = match index % 2 {
-                0 => "{\"watch\":{\"fleet\":true}}".to_owned(),
-                _ => format!("{{\"watch\":{{\"host\":\"{}\"}}}}", ids[index % ids.len()]),
-            };
-            let (latencies, stop, begun) =
-                (Arc::clone(&latencies), Arc::clone(&stop), Arc::clone(&begun));
-            let address = viz.address;
-            thread::spawn(move || run_browser(address, &watch, &latencies, &begun, &stop))
-        })
-        .collect();
+    let browsers = BrowserCrowd::open(viz.address, options.dashboards, &ids);
     run::sleep_until(run::now() + SETTLE);
 
     let mut viz_meter = ProcessMeter::begin(viz.child.id());
-    // Relaxed ordering is enough for both flags: no other data is published through them.
-    begun.store(true, Ordering::Relaxed);
+    browsers.begin_timing();
     run::sleep_until(run::now() + options.lasting);
     viz_meter.iter_mut().for_each(ProcessMeter::look);
-    stop.store(true, Ordering::Relaxed);
-    for browser in browsers {
-        let _ = browser.join();
-    }
+    let latencies = browsers.close();
 
     let outcome = fleet.join().map_err(|_| "the fleet's thread panicked")??;
-    let latencies = latencies.lock().unwrap_or_else(PoisonError::into_inner);
     let mut measurement =
         report(options, &latencies, viz_meter, outcome.tally.late_us.value_at_quantile(0.99));
     if outcome.lost != 0 || latencies.row_us.is_empty() || !latencies.broken.is_empty() {
@@ -118,24 +107,44 @@ pub fn measure(bench: &BenchPaths, options: &LiveOptions) -> Result<Measurement,
     Ok(measurement)
 }
 
-/// Runs one browser until `stop` is set. It times messages only once `begun` is set.
-fn run_browser(
-    address: SocketAddr,
-    watch: &str,
-    latencies: &Mutex<BrowserLatencies>,
-    begun: &AtomicBool,
-    stop: &AtomicBool,
-) {
-    let mut own = BrowserLatencies::new();
-    if let Err(why) = time_messages(address, watch, &mut own, begun, stop) {
-        own.broken.push(why);
+impl BrowserCrowd {
+    /// Opens `count` browsers. Every second one looks at one of `hosts`, the others at the fleet.
+    pub(super) fn open(address: SocketAddr, count: usize, hosts: &[HostId]) -> Self {
+        let (begun, stop): (Arc<AtomicBool>, Arc<AtomicBool>) = Default::default();
+        let open = |index: usize| {
+            let watch = match index % 2 {
+                0 => "{\"watch\":{\"fleet\":true}}".to_owned(),
+                _ => format!("{{\"watch\":{{\"host\":\"{}\"}}}}", hosts[index % hosts.len()]),
+            };
+            let (begun, stop) = (Arc::clone(&begun), Arc::clone(&stop));
+            thread::spawn(move || {
+                let mut latencies = BrowserLatencies::new();
+                let outcome = time_messages(address, &watch, &mut latencies, &begun, &stop);
+                latencies.broken.extend(outcome.err());
+                latencies
+            })
+        };
+        Self { threads: (0..count).map(open).collect(), begun, stop }
     }
 
-    let mut latencies = latencies.lock().unwrap_or_else(PoisonError::into_inner);
-    latencies.row_us.add(&own.row_us).unwrap_or_default();
-    latencies.fleet_us.add(&own.fleet_us).unwrap_or_default();
-    latencies.skipped += own.skipped;
-    latencies.broken.extend(own.broken);
+    pub(super) fn begin_timing(&self) {
+        self.begun.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns what all have seen since [`Self::begin_timing`].
+    pub(super) fn close(self) -> BrowserLatencies {
+        self.stop.store(true, Ordering::Relaxed);
+
+        let mut all = BrowserLatencies::new();
+        for thread in self.threads {
+            let one = thread.join().expect("a browser does not panic");
+            all.row_us.add(&one.row_us).unwrap_or_default();
+            all.fleet_us.add(&one.fleet_us).unwrap_or_default();
+            all.skipped += one.skipped;
+            all.broken.extend(one.broken);
+        }
+        all
+    }
 }
 
 fn time_messages(
@@ -246,6 +255,10 @@ fn report(
 }
 
 impl BrowserLatencies {
+    pub(super) fn row_ms(&self, share: f64) -> f64 {
+        self.row_us.value_at_quantile(share) as f64 / 1000.0
+    }
+
     fn new() -> Self {
         let empty = Histogram::new_with_bounds(1, MICROS_MAX, 3).expect("fixed, valid bounds");
         Self { row_us: empty.clone(), fleet_us: empty, skipped: 0, broken: Vec::new() }

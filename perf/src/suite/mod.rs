@@ -2,6 +2,7 @@
 
 pub mod access;
 pub mod alerts;
+pub mod busy;
 pub mod bytes;
 pub mod cluster;
 pub mod encryption;
@@ -10,6 +11,7 @@ pub mod load;
 pub mod peers;
 pub mod queries;
 pub mod summary;
+pub mod week;
 
 use crate::report::MarkdownTable;
 use crate::run;

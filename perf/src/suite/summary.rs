@@ -174,7 +174,7 @@ const TARGETS: &[TargetFigure] = &[
     TargetFigure {
         what: "10,000 agents × 1 KiB at 1 Hz: broker CPU, % of one core",
         bar: "70",
-        aim: "40",
+        aim: "35",
         file: "load-10000x112-row",
         pointer: "/broker_cpu_percent_of_core",
         digits: 1,
@@ -194,6 +194,22 @@ const TARGETS: &[TargetFigure] = &[
         file: "load-10000x112-row",
         pointer: "/frames_lost",
         digits: 0,
+    },
+    TargetFigure {
+        what: "the same: sent → acknowledged p99 while all is sealed, ms",
+        bar: "–",
+        aim: "100",
+        file: "load-10000x112-row",
+        pointer: "/ack_ms_p99",
+        digits: 0,
+    },
+    TargetFigure {
+        what: "the same: broker ready after SIGKILL → all acknowledged again, s",
+        bar: "–",
+        aim: "5",
+        file: "busy-10000",
+        pointer: "/restart/back_s",
+        digits: 1,
     },
     TargetFigure {
         what: "real /proc data: stored bytes a sample, all files",
@@ -377,6 +393,6 @@ mod tests {
         let page = page(&[("live".into(), value)], Path::new("/nonexistent"));
         assert!(page.contains("sent → browser p99, ms | 50 | 5 | 3.2 | live |"), "{page}");
         assert!(page.contains("**Failed:** 2 lost"), "{page}");
-        assert!(page.contains("| 70 | 40 | – | load-10000x112-row |"), "{page}");
+        assert!(page.contains("| 70 | 35 | – | load-10000x112-row |"), "{page}");
     }
 }

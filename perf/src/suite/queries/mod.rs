@@ -8,7 +8,7 @@
 pub mod fleet;
 
 use crate::broker::sealed;
-use crate::http::{HttpClient, HttpRequest};
+use crate::http::{HttpClient, HttpRequest, url_encode};
 use crate::peers::{PeerKind, PeerProcess, free_port};
 use crate::process::ProcessMeter;
 use crate::report::MarkdownTable;
@@ -475,16 +475,6 @@ fn percentile(values: &[f64], percent: usize) -> Option<f64> {
     sorted.sort_by(f64::total_cmp);
     let rank = (sorted.len() * percent).div_ceil(100);
     sorted.get(rank.saturating_sub(1)).copied()
-}
-
-fn url_encode(text: &str) -> String {
-    let letter = |byte: u8| match byte {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'_' | b'-' | b'.' => {
-            char::from(byte).to_string()
-        }
-        other => format!("%{other:02X}"),
-    };
-    text.bytes().map(letter).collect()
 }
 
 const QUERY_COUNT: usize = 3;
