@@ -21,6 +21,8 @@ pub(crate) struct RedisWriters {
     mirror_at: Instant,
     /// Consecutive passes of the mirror that left more to do.
     busy_passes: u32,
+    /// How many of Redis' losses the mirror has made good.
+    losses_mended: u64,
     /// With `durability = "wal+redis"`.
     log: Option<AckLog>,
     log_at: Instant,
@@ -93,7 +95,18 @@ impl RedisWriters {
         let (epochs, counts) = (mirror.epochs(), mirror.counts());
         let redis = setup.redis.clone();
         let (mirror_at, log_at, log_busy_until, busy_passes) = (now, now, now, 0);
-        Self { redis, mirror, mirror_at, busy_passes, log, log_at, log_busy_until, epochs, counts }
+        Self {
+            redis,
+            mirror,
+            mirror_at,
+            busy_passes,
+            losses_mended: 0,
+            log,
+            log_at,
+            log_busy_until,
+            epochs,
+            counts,
+        }
     }
 
     /// The position confirmed by Redis, which acknowledgements wait for.
@@ -130,14 +143,25 @@ impl RedisWriters {
 
     /// Runs one pass of the mirror and schedules the next.
     pub(crate) fn pass(&mut self, now: Instant, now_ms: i64) {
+        let losses = self.redis.losses();
         let wait = self.mirror.pass(now_ms);
+        let counts = self.counts();
+        if counts.connected && counts.lag_segments == 0 {
+            self.losses_mended = losses;
+        }
+
         self.busy_passes = if wait.is_zero() { self.busy_passes + 1 } else { 0 };
         assert!(self.busy_passes < BUSY_PASSES_MAX, "the mirror never waits");
 
         // Only idle waits are stretched. An unreachable Redis is retried as soon as a real broker would.
-        let patience = if self.counts().connected { IDLE_WAIT_FACTOR } else { 1 };
+        let patience = if counts.connected { IDLE_WAIT_FACTOR } else { 1 };
         self.mirror_at =
             now + self.redis.take_blocked_time() + (wait * patience).max(PASS_TIME_MIN);
+    }
+
+    /// Whether Redis has lost something since the mirror last found it whole.
+    pub(crate) fn is_behind_a_loss(&self) -> bool {
+        self.losses_mended < self.redis.losses()
     }
 
     pub(crate) fn timeout(&self) -> Instant {

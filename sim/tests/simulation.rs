@@ -67,7 +67,9 @@ fn what_is_acknowledged_is_stored_once_whatever_fails() {
     let seeds = number("STROBE_SIM_SEEDS").unwrap_or(200);
     let (sum, failed) = all(&keys, seeds);
     println!("{seeds} seeds: {sum:?}");
-    assert!(failed.is_empty(), "{}", failed.join("\n"));
+    // Printed, since the test of the planted bugs silences every panic while it runs.
+    println!("{}", failed.join("\n"));
+    assert!(failed.is_empty(), "{} seeds fail", failed.len());
     if 200 <= seeds {
         // Otherwise the simulation has become too kind to find anything.
         let quiet = [TROUBLES, EVENTS].concat().into_iter().filter(|what| sum.of(what) == 0);

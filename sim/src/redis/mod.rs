@@ -43,8 +43,8 @@ struct RedisDeployment {
     written: BTreeSet<FencedWrite>,
     events: Vec<String>,
     commands: u64,
-    /// Whether anything that was written is gone.
-    has_lost: bool,
+    /// How often something that was written has gone.
+    losses: u64,
     /// Whether a broker has left its history here, and no disk has it any more.
     is_only_copy: bool,
 }
@@ -111,7 +111,7 @@ impl SimRedis {
             written: BTreeSet::new(),
             events: Vec::new(),
             commands: 0,
-            has_lost: false,
+            losses: 0,
             is_only_copy: false,
         };
         Self(Rc::new(RefCell::new(inner)))
@@ -163,12 +163,16 @@ impl SimRedis {
         let (key, host) = (log_key(host), host.to_string());
         let record = [&[FRAME], frame].concat();
         let has = |keys: &Keyspace| keys.has(key.as_bytes(), &record) || keys.covers(&host, ms);
-        inner.has_lost || inner.servers.iter().any(|server| has(&server.primary))
+        0 < inner.losses || inner.servers.iter().any(|server| has(&server.primary))
     }
 
     /// Notes that Redis has the only copy of some data. From now on its failures lose nothing.
     pub(crate) fn mark_only_copy(&self) {
         self.0.borrow_mut().is_only_copy = true;
+    }
+
+    pub(crate) fn losses(&self) -> u64 {
+        self.0.borrow().losses
     }
 
     pub(crate) fn commands(&self) -> u64 {
@@ -299,7 +303,7 @@ impl RedisDeployment {
         }
 
         if how != ServerFailure::Cut {
-            self.has_lost = true;
+            self.losses += 1;
             server.down_until = self.now_us + 1_000 * self.rng.below(3_000);
         }
     }

@@ -129,7 +129,12 @@ impl World<'_> {
         let is_lost =
             1 < self.plan.brokers && (self.redis_setup.is_some() || self.keeps_everything());
         let Some(machine) = self.machines.get_mut(&id).filter(|_| is_lost) else { return };
-        let Some(broker) = machine.broker.take() else { return };
+
+        // The broker cannot know of a loss after its last look, any more than of one after it has gone.
+        let is_behind = |it: &mut SimBroker| {
+            it.redis_writers.as_ref().is_some_and(RedisWriters::is_behind_a_loss)
+        };
+        let Some(broker) = machine.broker.take_if(|broker| !is_behind(broker)) else { return };
         if let Some(setup) = &self.redis_setup {
             setup.redis.mark_only_copy();
         }
