@@ -3,6 +3,7 @@
 #[expect(dead_code, reason = "other tests break more of a cluster")]
 mod support;
 
+use nix::sys::signal::Signal;
 use std::time::Duration;
 use strobe_tests::{Folder, pause, run, wait};
 use support::{Cluster, now};
@@ -69,18 +70,19 @@ fn a_broker_that_is_meant_has_to_be_there() {
 #[test]
 fn brokers_miss_each_other_as_soon_as_they_are_told_to() {
     let pace = ["--cluster-heartbeat", "2s", "--cluster-election", "4s"];
-    let mut cluster = Cluster::start_with("pace", 3, &pace);
+    let cluster = Cluster::start_with("pace", 3, &pace);
     let leader = cluster.leader();
-    let killed = now();
-    cluster.kill((leader + 1) % 3);
+    // A killed broker would be missed at once, by its closed port.
+    let stopped = now();
+    cluster.signal((leader + 1) % 3, Signal::SIGSTOP);
     let missed = || ask(&cluster, leader, &["doctor"]).1.contains("unreachable");
-    while killed.elapsed() < Duration::from_secs(3) {
-        assert!(!missed(), "after {:?}", killed.elapsed());
+    while stopped.elapsed() < Duration::from_secs(3) {
+        assert!(!missed(), "after {:?}", stopped.elapsed());
         pause(200);
     }
     wait("it is missed", 20, missed);
-    println!("missed after {:?}", killed.elapsed());
-    assert!(Duration::from_secs(4) < killed.elapsed(), "{:?}", killed.elapsed());
+    println!("missed after {:?}", stopped.elapsed());
+    assert!(Duration::from_secs(4) < stopped.elapsed(), "{:?}", stopped.elapsed());
 }
 
 /// The only broker can go nowhere, and who is asked to join nobody is told where to look.

@@ -350,5 +350,6 @@ fn sentinel(files: &Folder, number: usize, primary: u16) -> (Child, u16) {
 const SECOND: Duration = Duration::from_secs(1);
 /// Beyond the hosts' second.
 const STALL_MAX: Duration = Duration::from_secs(1);
-/// Of an agent that goes over to reading its acknowledgements with its next tick.
-const NO_GAP: Duration = Duration::from_millis(2500);
+/// Two ticks of an agent that goes over to reading its acknowledgements with its next tick, and a third if it
+/// finds its status locked by the watch. Every fault lasts longer.
+const NO_GAP: Duration = Duration::from_millis(3500);
