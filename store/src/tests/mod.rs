@@ -218,6 +218,19 @@ fn sealing_and_the_size_cap_go_on_when_the_clock_is_set_back() {
 }
 
 #[test]
+fn hosts_that_are_gone_do_not_slow_a_seal_down() {
+    let place = Place::new("gone-hosts");
+    let (store, mut writer, _) = place.open();
+    (1..=100).for_each(|host| write(&mut writer, HostId(host), 1..2));
+    settle(&mut writer, T0 + 640_000);
+
+    write(&mut writer, HostId(100), 600..601);
+    writer.tick(T0 + 1_240_000).unwrap();
+
+    assert_eq!(store.counts().blocks_sealed, 101);
+}
+
+#[test]
 fn age_removes_raw_samples_and_the_rollups_answer() {
     let place = Place::new("age");
     let config = StoreConfig { raw_retention_ms: 7_200_000, ..place.config() };

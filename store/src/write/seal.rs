@@ -48,15 +48,18 @@ impl SealJob {
         Ok(Self { cut_ms, number, wal_through, remaining: sources, out, written: Vec::new() })
     }
 
-    /// Seals up to `sources` sources. Returns whether all are done.
+    /// Seals up to `sources` sources that have rows. Returns whether all are done.
     pub(crate) fn step(&mut self, sources: usize, spill: &SpillFile) -> Result<bool, StoreError> {
-        for _ in 0..sources {
+        let mut sealed = 0;
+        while sealed < sources {
             let Some(source) = self.remaining.pop() else { return Ok(true) };
 
             // Staging goes first, since it adds rows and blocks to the sections that are sealed next.
             let mut blocks = Vec::new();
             let labels = {
                 let mut state = source.write();
+                // Steps are paced, so counting the hosts that are gone would make each seal slower than the last.
+                sealed += usize::from(state.has_unsealed());
                 remote_staging::seal(source.id, &mut state, self.cut_ms, self.number);
                 for (&id, section) in &mut state.sections {
                     seal_rows(source.id, id, section, self.cut_ms, self.number)?;
