@@ -1,6 +1,7 @@
 //! Samples before they are encoded: rows that share their times, or columns with times of their own.
 
 use strobe_wire::frame::RowView;
+use strobe_wire::schema::STALE;
 use strobe_wire::score::{ScoreSection, thousandths};
 
 /// Rows of raw 64-bit values, each with a time and a bitmap of the columns that have a value.
@@ -139,7 +140,7 @@ impl RowTable {
         }
     }
 
-    /// Sorts by time. Rows of equal time are merged; in each column the first value wins.
+    /// Sorts by time. Rows of equal time are merged; in each column the first value that is no stale marker wins.
     pub(crate) fn sort(&mut self) {
         if self.times.is_sorted_by(|a, b| a < b) {
             return;
@@ -159,11 +160,13 @@ impl RowTable {
         *self = sorted;
     }
 
-    /// Fills the gaps of the last row from a row of `other`.
+    /// Fills the gaps and stale markers of the last row from a row of `other`.
     fn fill_from(&mut self, other: &Self, row: usize) {
         let last = self.len().saturating_sub(1);
         for column in 0..self.columns {
-            if let (None, Some(raw)) = (self.value(last, column), other.value(row, column)) {
+            if let (None | Some(STALE), Some(raw)) =
+                (self.value(last, column), other.value(row, column))
+            {
                 self.set(last, column, raw);
             }
         }

@@ -37,7 +37,7 @@ use crate::{StoreError, TimeRange};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
-use strobe_wire::schema::{ColumnKind, Labels, Schema};
+use strobe_wire::schema::{ColumnKind, Labels, STALE, Schema};
 
 /// A running rollup of one window, and of the late rows of earlier ones. Call [`Self::step`] until it
 /// returns `true`, then [`Self::finish`].
@@ -260,7 +260,7 @@ impl RollupJob {
 
             // Blocks may overlap, and a sample that is in two of them must count once.
             if !samples.is_sorted_by(|a, b| a.time_ms < b.time_ms) {
-                samples.sort_by_key(|sample| sample.time_ms);
+                samples.sort_by_key(|sample| (sample.time_ms, sample.value == STALE));
                 samples.dedup_by_key(|sample| sample.time_ms);
             }
             for &Sample { time_ms: time, value: raw } in samples.iter() {

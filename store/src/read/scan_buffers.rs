@@ -3,6 +3,7 @@
 use crate::StoreError;
 use crate::block::Sample;
 use serde::{Deserialize, Serialize};
+use strobe_wire::schema::STALE;
 
 /// What one query may touch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -60,9 +61,10 @@ impl ScanBuffers {
     pub(crate) fn finish_series(&mut self, series: usize) -> Result<bool, StoreError> {
         let Some(gathered) = self.gathered.get_mut(series) else { return Ok(false) };
 
-        // The head, segments and peers may overlap. The sort is stable, so the first gathered sample wins.
+        // The head, segments and peers may overlap. The sort is stable, so the first gathered sample wins,
+        // unless it is a stale marker: a row that comes late may have the very time of one.
         if !gathered.is_sorted_by(|a, b| a.time_ms < b.time_ms) {
-            gathered.sort_by_key(|sample| sample.time_ms);
+            gathered.sort_by_key(|sample| (sample.time_ms, sample.value.to_bits() == STALE));
             gathered.dedup_by_key(|sample| sample.time_ms);
         }
 

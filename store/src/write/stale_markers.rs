@@ -177,7 +177,7 @@ const LOOKBACK_MS: u64 = 300_000;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{HOST, Place, T0, row_of, schema, write};
+    use crate::tests::{HOST, Place, T0, expected, row_of, schema, write};
     use crate::{HostSample, ScanBuffers, ScanLimits, Store, StoreWriter, TimeRange};
     use strobe_wire::schema::Labels;
 
@@ -236,6 +236,22 @@ mod tests {
         for name in ["node_0", "node_1"] {
             assert_eq!(samples(&store, name), [(7_000, STALE)], "from a segment");
         }
+    }
+
+    /// A host is declared down three of its intervals after its last row, which is when another one was due.
+    #[test]
+    fn a_late_row_replaces_the_marker_at_its_time() {
+        let place = Place::new("late-on-marker");
+        let (store, mut writer, _) = place.open();
+        write(&mut writer, HOST, 0..3);
+        tell_up(&mut writer, 5_000, 0.0);
+        write(&mut writer, HOST, 5..6);
+
+        let row = expected(5..6).into_iter().map(|(time_ms, bits)| (time_ms - T0, bits));
+        let row: Vec<_> = row.collect();
+        assert_eq!(samples(&store, "node_0"), row, "from the head");
+        writer.settle(T0 + 700_000).unwrap();
+        assert_eq!(samples(&store, "node_0"), row, "from a segment");
     }
 
     /// A disk that was pulled out was there for five minutes more.
