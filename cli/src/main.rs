@@ -12,6 +12,7 @@ mod host_table;
 mod hosts;
 mod http;
 mod output;
+mod plan;
 mod query;
 mod rules;
 mod score;
@@ -94,6 +95,8 @@ enum Command {
     Query(query::QueryArgs),
     /// Score how unusual each value of a CSV file is, as agents do with what they sample.
     Score(score::ScoreArgs),
+    /// Compute the brokers, memory, disk and network that a fleet needs.
+    Plan(plan::PlanArgs),
     /// Simulate a whole cluster on virtual clocks, with faults from a seed.
     Sim(sim::SimArgs),
     /// Configure the fleet, in versions; check a configuration file, or explain a key of it.
@@ -185,6 +188,7 @@ fn run(command: Command) -> Result<ExitCode, String> {
         Command::Config(ConfigCommand::Fleet(command)) => return fleet::config(&command),
         Command::Query(args) => output::print(&query::run(&args)?),
         Command::Score(args) => score::run(&args)?,
+        Command::Plan(args) => output::print(&plan::run(&args)),
         Command::Sim(args) => return sim::run(&args),
         Command::Config(ConfigCommand::Check { config }) => {
             let loaded = settings::LoadedSettings::load(config.as_deref(), &[])?;

@@ -1,0 +1,277 @@
+//! `strobe plan`: computes what a fleet needs, from what smaller ones were measured to need.
+//!
+//! Costs are scaled in proportion to hosts and samples. A cluster gets enough brokers that the fullest still
+//! fits on two cores when another has died.
+
+use super::output::table;
+use strobe_wire::limits::SHARDS;
+use strobe_wire::settings::duration_ms;
+use strobe_wire::shard::capacity;
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct PlanArgs {
+    /// Hosts with an agent.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
+    hosts: u32,
+    /// Series of each; `strobe-agent --once` lists those of a host.
+    #[arg(long, default_value = "175", value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    series: u32,
+    /// Time between two samples.
+    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = parse_seconds)]
+    interval: f64,
+    /// How long raw samples are kept.
+    #[arg(long, value_name = "DURATION", default_value = "7d", value_parser = parse_seconds)]
+    retention: f64,
+    /// How long 1 min rollups are kept.
+    #[arg(long, value_name = "DURATION", default_value = "90d", value_parser = parse_seconds)]
+    minute_retention: f64,
+    /// How long 1 h rollups are kept.
+    #[arg(long, value_name = "DURATION", default_value = "730d", value_parser = parse_seconds)]
+    hour_retention: f64,
+}
+
+/// How a fleet is divided.
+#[derive(Clone, Copy, PartialEq, Debug)]
+struct FleetLayout {
+    clusters: u32,
+    brokers_per_cluster: u32,
+    /// The hosts of the fullest broker: while all are up, and while one is down.
+    hosts_usual: f64,
+    hosts_peak: f64,
+}
+
+/// Returns the plan as a table.
+pub(crate) fn run(args: &PlanArgs) -> String {
+    let layout = args.layout();
+    let FleetLayout { clusters, brokers_per_cluster: brokers, hosts_usual, hosts_peak } = layout;
+    let wire_bytes_per_s = hosts_peak * args.samples_per_s() * WIRE_BYTES_PER_SAMPLE;
+
+    // The log may take a quarter of `size_max` before it causes early seals.
+    let wal_bytes = wire_bytes_per_s * WAL_SECONDS;
+    let disk_bytes = (hosts_usual * args.stored_bytes() + wal_bytes).max(4.0 * wal_bytes);
+    let head_bytes = (2.0 * hosts_peak * args.size_factor() * HEAD_BYTES_PER_HOST).max(64.0 * MIB);
+    let memory_bytes =
+        BASE_MEMORY_BYTES + hosts_peak * args.size_factor() * MEMORY_BYTES_PER_HOST + head_bytes;
+
+    let division = match (clusters, brokers) {
+        (1, 1) => "1 (3 to go on when one dies)".to_owned(),
+        (1, _) => brokers.to_string(),
+        _ => format!("{}, as {clusters} separate clusters of {brokers}", clusters * brokers),
+    };
+    let rows = [
+        ("brokers", division),
+        ("hosts of a broker", format!("{hosts_usual:.0}, at most {hosts_peak:.0}")),
+        ("CPU of a broker", format!("{:.2} cores", hosts_peak * args.cores_per_host())),
+        ("memory of a broker", format_bytes(memory_bytes)),
+        (
+            "network into a broker",
+            format!("{:.1} Mbit/s", wire_bytes_per_s * PACKET_FACTOR * 8.0 / 1e6),
+        ),
+        ("disk writes of a broker", format!("{} a day", format_bytes(wire_bytes_per_s * DAY_S))),
+        ("disk of a broker (broker.size_max)", format_bytes(disk_bytes)),
+        ("broker.head_max", format_bytes(head_bytes)),
+        (
+            "Redis memory, if there is one",
+            format!("{} or more", format_bytes(f64::from(args.hosts) * args.raw_bytes())),
+        ),
+    ];
+
+    let rows = rows.map(|(what, need)| vec![what.to_owned(), need]);
+    format!("{}\n\n{CAVEAT}", table(&["WHAT", "NEEDED"], &rows))
+}
+
+impl PlanArgs {
+    fn layout(&self) -> FleetLayout {
+        let (hosts, hosts_max) = (
+            f64::from(self.hosts),
+            (INGEST_CORES_MAX / self.cores_per_host()).clamp(1.0, BROKER_HOSTS_MAX),
+        );
+        if hosts <= hosts_max {
+            return FleetLayout {
+                clusters: 1,
+                brokers_per_cluster: 1,
+                hosts_usual: hosts,
+                hosts_peak: hosts,
+            };
+        }
+
+        // Hosts move in whole shards, so the fullest broker has more than the mean.
+        let share = |brokers: u32| capacity(brokers as usize) as f64 / f64::from(SHARDS);
+        let layout = |clusters: u32, brokers: u32| {
+            let hosts = hosts / f64::from(clusters);
+            let (hosts_usual, hosts_peak) = (hosts * share(brokers), hosts * share(brokers - 1));
+            FleetLayout { clusters, brokers_per_cluster: brokers, hosts_usual, hosts_peak }
+        };
+        let fitting = |clusters| {
+            (3..=CLUSTER_BROKERS_MAX)
+                .map(|brokers| layout(clusters, brokers))
+                .find(|it| it.hosts_peak <= hosts_max)
+        };
+        let clusters_min = self.hosts.div_ceil(CLUSTER_HOSTS_MAX);
+        (clusters_min..=self.hosts).find_map(fitting).expect("a broker takes at least one host")
+    }
+
+    fn samples_per_s(&self) -> f64 {
+        f64::from(self.series) / self.interval
+    }
+
+    /// How many of the measured hosts one host is worth. A smaller one still has its connection and its frames.
+    fn size_factor(&self) -> f64 {
+        (f64::from(self.series) / MEASURED_SERIES).max(1.0)
+    }
+
+    fn cores_per_host(&self) -> f64 {
+        // A connection is kept alive every five seconds, however seldom its host samples.
+        CORES_PER_HOST * self.size_factor() / self.interval.min(5.0)
+    }
+
+    fn raw_bytes(&self) -> f64 {
+        self.samples_per_s() * self.retention * STORED_BYTES_PER_SAMPLE
+    }
+
+    /// What one host has on the disk once every retention is full.
+    fn stored_bytes(&self) -> f64 {
+        let rollups =
+            self.minute_retention * MINUTE_BYTES_PER_DAY + self.hour_retention * HOUR_BYTES_PER_DAY;
+        self.raw_bytes() + rollups / DAY_S * f64::from(self.series) / MEASURED_SERIES
+    }
+}
+
+fn parse_seconds(text: &str) -> Result<f64, String> {
+    match duration_ms(text)? {
+        0 => Err("it must be longer than 0".to_owned()),
+        ms => Ok(ms as f64 / 1000.0),
+    }
+}
+
+/// Rounds up to a whole number of a unit that `broker.size_max` takes.
+fn format_bytes(bytes: f64) -> String {
+    let units = [("TiB", MIB * MIB), ("GiB", 1024.0 * MIB)];
+    let (name, size) =
+        units.into_iter().find(|(_, size)| 10.0 * size <= bytes).unwrap_or(("MiB", MIB));
+    format!("{}{name}", (bytes / size).ceil())
+}
+
+/// From `perf/results/load-5000x175`: hosts of 175 series in five sections, sampled each second.
+const MEASURED_SERIES: f64 = 175.0;
+const CORES_PER_HOST: f64 = 0.000_089;
+const MEMORY_BYTES_PER_HOST: f64 = 104_000.0;
+const HEAD_BYTES_PER_HOST: f64 = 11_000.0;
+const WIRE_BYTES_PER_SAMPLE: f64 = 11.25;
+/// From `perf/results/bytes`: a real host's samples.
+const STORED_BYTES_PER_SAMPLE: f64 = 0.513;
+/// The rollups of one such host, as in `docs/storage.md`.
+const MINUTE_BYTES_PER_DAY: f64 = 0.9e6;
+const HOUR_BYTES_PER_DAY: f64 = 0.07e6;
+const BASE_MEMORY_BYTES: f64 = 32.0 * MIB;
+/// IPv6, UDP and QUIC add about 80 bytes to each 1,400.
+const PACKET_FACTOR: f64 = 1.06;
+/// The log holds a window of ten minutes, and what comes until that is sealed.
+const WAL_SECONDS: f64 = 720.0;
+
+/// Ingest may take one of two cores. The other is for queries and rules.
+const INGEST_CORES_MAX: f64 = 1.0;
+/// The most that one broker has been measured with.
+const BROKER_HOSTS_MAX: f64 = 10_000.0;
+/// The most that has been simulated.
+const CLUSTER_BROKERS_MAX: u32 = 100;
+/// The bound of the agreed list of hosts.
+const CLUSTER_HOSTS_MAX: u32 = 100_000;
+
+const MIB: f64 = 1_048_576.0;
+const DAY_S: f64 = 86_400.0;
+const CAVEAT: &str = "Scaled from measurements, for brokers of two cores. Queries and rules need CPU and memory on top.";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+    use serde_json::Value;
+
+    #[derive(Parser)]
+    struct PlanCommand {
+        #[command(flatten)]
+        args: PlanArgs,
+    }
+
+    fn args(line: &str) -> Result<PlanArgs, String> {
+        let words = ["plan"].into_iter().chain(line.split(' '));
+        PlanCommand::try_parse_from(words).map(|it| it.args).map_err(|why| why.to_string())
+    }
+
+    fn repository_file(path: &str) -> String {
+        std::fs::read_to_string(format!("{}/../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+    }
+
+    #[test]
+    fn the_costs_are_those_that_were_measured() {
+        let figure = |file: &str, key: &str| {
+            let result = repository_file(&format!("perf/results/{file}.json"));
+            serde_json::from_str::<Value>(&result).unwrap()[key].as_f64().unwrap()
+        };
+        let load = |key| figure("load-5000x175", key);
+
+        for (used, measured) in [
+            (CORES_PER_HOST, load("broker_cpu_percent_of_core") / 100.0 / 5000.0),
+            (
+                MEMORY_BYTES_PER_HOST,
+                (load("broker_pss_mib_peak") * MIB - BASE_MEMORY_BYTES) / 5000.0,
+            ),
+            (HEAD_BYTES_PER_HOST, load("head_bytes") / 5000.0),
+            (WIRE_BYTES_PER_SAMPLE, load("wire_bytes_per_sample")),
+            (STORED_BYTES_PER_SAMPLE, figure("bytes", "strobe_bytes_per_sample")),
+        ] {
+            assert!(
+                (0.8..1.25).contains(&(used / measured)),
+                "{used} is used, {measured} was measured"
+            );
+        }
+    }
+
+    #[test]
+    fn the_manual_has_what_the_command_says() {
+        let plans = ["1000", "10000", "100000", "1000000"]
+            .map(|hosts| run(&args(&format!("--hosts {hosts}")).unwrap()));
+        let page = repository_file("docs/capacity.md");
+
+        for line in 1..=9 {
+            let cells = |plan: &'_ String| {
+                let (what, need) = plan.lines().nth(line).unwrap().split_once("  ").unwrap();
+                [what.to_owned(), need.trim().to_owned()]
+            };
+            let needs = plans.each_ref().map(|plan| cells(plan)[1].clone()).join(" | ");
+            let row = format!("| {} | {needs} |", cells(&plans[0])[0]);
+            assert!(page.contains(&row), "docs/capacity.md lacks:\n{row}");
+        }
+    }
+
+    #[test]
+    fn the_brokers_that_are_left_carry_a_cluster_of_any_size() {
+        for hosts in [1, 9_000, 10_001, 99_999, 100_001, 10_000_000] {
+            for more in
+                ["--series 1 --interval 1h", "--series 175", "--series 100000 --interval 100ms"]
+            {
+                let args = args(&format!("--hosts {hosts} {more}")).unwrap();
+                let FleetLayout { clusters, brokers_per_cluster, hosts_peak, .. } = args.layout();
+
+                let left = f64::from(clusters) * f64::from(brokers_per_cluster.max(2) - 1);
+                assert!(f64::from(hosts) <= left * hosts_peak + 0.5, "{args:?}");
+                assert!(hosts_peak <= 1.0 || hosts_peak * args.cores_per_host() <= 1.0, "{args:?}");
+                assert!(
+                    hosts <= clusters.saturating_mul(CLUSTER_HOSTS_MAX) && brokers_per_cluster != 2
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_bad_value_is_refused_by_its_flag() {
+        for (line, flag) in [
+            ("--hosts 0", "--hosts"),
+            ("--hosts 5 --interval 0s", "--interval"),
+            ("--hosts 5 --retention week", "--retention"),
+        ] {
+            assert!(args(line).unwrap_err().contains(flag), "{line}");
+        }
+    }
+}
