@@ -4,6 +4,9 @@
 //! would overflow meanwhile: connected hosts would lose frames, and the others wait for ever longer
 //! retransmissions. Queueing a first packet costs little, so the socket is always read to its end.
 //!
+//! Each client that is let in sends its schemas and all the rows that it has held back. So while a turn leaves
+//! datagrams in the socket, only one is let in.
+//!
 //! The queue counts against `connections_max`. Beyond [`HANDSHAKES_BEFORE_RETRY`], only clients that have proved
 //! their address get into it.
 
@@ -18,6 +21,8 @@ pub(super) struct AcceptQueue {
     waiting: VecDeque<WaitingClient>,
     /// Handshakes begun in this turn.
     begun: usize,
+    /// Whether the socket had more than the last turn could read.
+    pub(super) is_socket_behind: bool,
 }
 
 struct WaitingClient {
@@ -70,7 +75,9 @@ impl QuicLink {
     }
 
     fn begin_handshakes(&mut self, now: Instant) {
-        while self.accept_queue.begun < HANDSHAKES_PER_TURN
+        let begun_max = if self.accept_queue.is_socket_behind { 1 } else { HANDSHAKES_PER_TURN };
+
+        while self.accept_queue.begun < begun_max
             && let Some(WaitingClient { incoming, .. }) = self.accept_queue.waiting.pop_front()
         {
             self.accept_queue.begun += 1;

@@ -223,6 +223,10 @@ impl QuicLink {
                     transport::widen(&mut slot.quic);
                 }
 
+                if slot.quic.side().is_client() {
+                    transport::forget_slow_handshake(&mut slot.quic, now);
+                }
+
                 let remote = slot.quic.remote_address();
                 self.events.push_back(LinkEvent::Connected {
                     conn,

@@ -203,6 +203,16 @@ impl LinkSocket {
     /// The socket is broken.
     pub fn receive_late(
         &mut self,
+        late: ReceiveTime,
+        link: &mut QuicLink,
+    ) -> io::Result<SocketProgress> {
+        let progress = self.receive_batches(late, link)?;
+        link.accept_queue.is_socket_behind = progress == SocketProgress::More;
+        Ok(progress)
+    }
+
+    fn receive_batches(
+        &mut self,
         mut late: ReceiveTime,
         link: &mut QuicLink,
     ) -> io::Result<SocketProgress> {

@@ -325,6 +325,70 @@ fn a_crowd_is_let_in_a_few_a_turn_and_nobody_has_to_ask_twice() {
     assert!(pair.now - pair.start < Duration::from_millis(100), "a first packet was sent again");
 }
 
+/// The rows of those who were let in overflowed the socket, and hundreds of them gave up and dialled again.
+#[test]
+fn a_socket_that_is_behind_lets_one_client_in_a_turn() {
+    let ca = authority();
+    let mut pair = Pair::new(&server(&ca), &agent(&ca));
+    (0..3).for_each(|_| _ = pair.connect(&DialMode::With(Alpn::Agent)));
+
+    pair.server.accept_queue.is_socket_behind = true;
+    pair.step();
+    assert_eq!(pair.server.connections(), 1);
+
+    pair.server.accept_queue.is_socket_behind = false;
+    pair.step();
+    assert_eq!(pair.server.connections(), 3);
+}
+
+/// After a restart, hosts took the seconds in the broker's queue for their round trip. They sent slowly, and
+/// waited up to half a minute to repeat a lost packet.
+#[test]
+fn the_wait_for_a_handshake_is_not_taken_for_the_round_trip() {
+    let ca = authority();
+    let mut pair = Pair::new(&server(&ca), &agent(&ca));
+    let conn = pair.connect(&DialMode::With(Alpn::Agent));
+
+    // The first packet waits for three seconds, and the client's repeats add nothing to it.
+    let mut first = Vec::new();
+    pair.client.transmit(pair.now, 1, &mut first).unwrap();
+    pair.now += Duration::from_secs(3);
+    pair.flying.push((pair.now, true, first, 0));
+    pair.connected_at_server();
+
+    let end = pair.now + Duration::from_millis(100);
+    pair.until(10, |pair| (end <= pair.now).then_some(()));
+    let round_trip = pair.client.rtt(conn).unwrap();
+    assert!(round_trip < Duration::from_millis(100), "{round_trip:?}");
+}
+
+#[test]
+fn keys_are_updated_after_the_server_has_dropped_its_tls() {
+    let ca = authority();
+    let mut pair = Pair::new(&server(&ca), &agent(&ca));
+    let conn = pair.connect(&DialMode::With(Alpn::Agent));
+    let (at_server, ..) = pair.connected_at_server();
+    assert!(!pair.server.slot(at_server).unwrap().quic.crypto_session().is_handshaking());
+
+    // Each end begins three updates, and has to be answered under the new keys.
+    for round in 0..6 {
+        let end = pair.now + Duration::from_secs(2);
+        pair.until(10, |pair| (end <= pair.now).then_some(()));
+        let (link, conn) =
+            if round % 2 == 0 { (&mut pair.client, conn) } else { (&mut pair.server, at_server) };
+        link.slot(conn).unwrap().quic.force_key_update();
+        link.ping(conn);
+
+        let acks = |pair: &mut Pair| {
+            let link = if round % 2 == 0 { &mut pair.client } else { &mut pair.server };
+            link.slot(conn).unwrap().quic.stats().frame_rx.acks
+        };
+        let acks_before = acks(&mut pair);
+        pair.until(1, |pair| (acks_before < acks(pair)).then_some(()));
+    }
+    assert!(pair.server.certificate(at_server).is_some());
+}
+
 #[test]
 fn the_second_connection_resumes_the_session() {
     let ca = authority();

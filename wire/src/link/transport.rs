@@ -2,7 +2,7 @@
 
 use super::config::LinkSide;
 use quinn_proto::{AckFrequencyConfig, MtuDiscoveryConfig, TransportConfig, VarInt};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Which end of a connection this is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -16,6 +16,16 @@ pub(super) fn widen(quic: &mut quinn_proto::Connection) {
     quic.set_max_concurrent_streams(quinn_proto::Dir::Bi, VarInt::from_u32(STREAMS_WIDE));
     quic.set_receive_window(VarInt::from_u32(WINDOW_WIDE));
     quic.set_send_window(u64::from(WINDOW_WIDE));
+}
+
+/// Has a client measure the round trip anew if its handshake was slow.
+///
+/// The first round trip includes the wait in the broker's queue ([`super::accept`]), which is seconds after a restart.
+/// QUIC paces and retransmits by it, and forgets only an eighth with each acknowledgement.
+pub(super) fn forget_slow_handshake(quic: &mut quinn_proto::Connection, now: Instant) {
+    if SLOW_HANDSHAKE < quic.rtt() {
+        quic.path_changed(now);
+    }
 }
 
 /// Builds the transport configuration. A connection may use as much memory as its receive window, its send
@@ -80,6 +90,8 @@ const ACK_EVERY_AGENT: u32 = 7;
 /// A lost handshake packet is resent after three times this, then after six more. With QUIC's default of
 /// 333 ms, a handshake that loses two datagrams takes three seconds, but is given up after two.
 const INITIAL_RTT: Duration = Duration::from_millis(150);
+/// More than any cable takes. A path that really is slower pays with one needless retransmission.
+const SLOW_HANDSHAKE: Duration = Duration::from_millis(500);
 /// Leads to two probes: 1,326 bytes, which pass most tunnels, and 1,452.
 const MTU_STEP_BYTES: u16 = 120;
 const STREAMS_NARROW: u32 = 2;
