@@ -418,6 +418,22 @@ pub enum MessageError {
     Body,
 }
 
+/// A message of a stream, without its length and tag.
+#[derive(Clone, PartialEq, Eq)]
+pub enum UndecodedMessage {
+    /// The bytes of a frame.
+    Frame(Bytes),
+    /// The body of a control message, for [`decode`].
+    Control(Bytes),
+}
+
+// A control message may hold a key or the secret of a token.
+impl fmt::Debug for UndecodedMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("UndecodedMessage").finish_non_exhaustive()
+    }
+}
+
 /// Reassembles messages from a stream's bytes, however they are split.
 ///
 /// After each [`Self::push`], call [`Self::pull`] until it returns `None`. At most one incomplete message
@@ -458,6 +474,14 @@ pub fn encode(message: &ControlMessage) -> Bytes {
     out.freeze()
 }
 
+/// Decodes the body of an [`UndecodedMessage::Control`].
+///
+/// # Errors
+/// It is no control message.
+pub fn decode(body: &[u8]) -> Result<ControlMessage, MessageError> {
+    rkyv::from_bytes::<ControlMessage, Failure>(body).map_err(|_| MessageError::Body)
+}
+
 impl Hello {
     /// Returns how long this agent may delay its QUIC acknowledgements, or `None` if it does not.
     #[must_use]
@@ -486,6 +510,20 @@ impl MessageReader {
     /// # Errors
     /// The stream is malformed and cannot be read any further.
     pub fn pull(&mut self) -> Result<Option<IncomingMessage>, MessageError> {
+        Ok(match self.pull_undecoded()? {
+            Some(UndecodedMessage::Frame(frame)) => Some(IncomingMessage::Frame(frame)),
+            Some(UndecodedMessage::Control(body)) => {
+                Some(IncomingMessage::Control(Box::new(decode(&body)?)))
+            }
+            None => None,
+        })
+    }
+
+    /// Like [`Self::pull`], for a caller that may know a control message by its bytes.
+    ///
+    /// # Errors
+    /// The stream is malformed and cannot be read any further.
+    pub fn pull_undecoded(&mut self) -> Result<Option<UndecodedMessage>, MessageError> {
         let Some(head) = self.buffer.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
         let length = u32::from_le_bytes([head[0], head[1], head[2], head[3]]) as usize;
         let tag = head[4];
@@ -510,10 +548,8 @@ impl MessageReader {
         }
 
         match tag {
-            TAG_FRAME => Ok(Some(IncomingMessage::Frame(body))),
-            TAG_CONTROL => rkyv::from_bytes::<ControlMessage, Failure>(&body)
-                .map(|message| Some(IncomingMessage::Control(Box::new(message))))
-                .map_err(|_| MessageError::Body),
+            TAG_FRAME => Ok(Some(UndecodedMessage::Frame(body))),
+            TAG_CONTROL => Ok(Some(UndecodedMessage::Control(body))),
             other => Err(MessageError::Tag(other)),
         }
     }

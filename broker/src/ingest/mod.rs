@@ -177,7 +177,19 @@ impl Ingest {
         session: SessionId,
         schema: &Schema,
     ) -> Result<SchemaId, SessionRefusal> {
-        let result = self.try_schema(session, schema);
+        let id = self.count(schema.check().map_err(SessionRefusal::from)).map(|()| schema.id())?;
+        self.checked_schema(session, id, schema.columns.len())?;
+        Ok(id)
+    }
+
+    /// Like [`Self::schema`], for one that has passed it in another session.
+    pub(crate) fn checked_schema(
+        &mut self,
+        session: SessionId,
+        id: SchemaId,
+        columns: usize,
+    ) -> Result<(), SessionRefusal> {
+        let result = self.try_schema(session, id, columns);
         self.count(result)
     }
 
@@ -446,16 +458,15 @@ impl Ingest {
     fn try_schema(
         &mut self,
         session: SessionId,
-        schema: &Schema,
-    ) -> Result<SchemaId, SessionRefusal> {
+        id: SchemaId,
+        columns: usize,
+    ) -> Result<(), SessionRefusal> {
         let session = self
             .sessions
             .get_mut(&session)
             .ok_or(SessionRefusal::Order("a schema before the hello"))?;
-        schema.check()?;
 
-        let id = schema.id();
-        if session.schemas.insert(id, schema.columns.len()).is_some() {
+        if session.schemas.insert(id, columns).is_some() {
             // A repeated schema counts as the newest: an agent forgets from time to time which ones it has
             // sent.
             session.schema_order.retain(|known| *known != id);
@@ -467,7 +478,7 @@ impl Ingest {
         {
             session.schemas.remove(&oldest);
         }
-        Ok(id)
+        Ok(())
     }
 
     fn try_frame(

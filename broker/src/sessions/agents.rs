@@ -9,6 +9,7 @@
 
 use super::clocks::WrongClocks;
 use super::connections::ConnectionTable;
+use super::schema_cache::CheckedSchema;
 use super::stream::{ResumeInfo, StreamAddress, StreamRole, StreamState};
 use super::write_pipeline::{BootProgress, WritePipeline};
 use crate::durability::Durability;
@@ -173,14 +174,30 @@ impl AgentSessions {
         Ok(())
     }
 
+    /// Checks a schema, and lets the session's later rows use it.
     pub(super) fn on_schema(
         &mut self,
         pipeline: &mut WritePipeline,
         session: SessionId,
         schema: Schema,
+    ) -> Result<CheckedSchema, String> {
+        let id = self.ingest.schema(session, &schema).map_err(|refusal| refusal.to_string())?;
+        let schema = Arc::new(schema);
+        pipeline.push(WriteItem::Schema(Arc::clone(&schema)));
+        Ok(CheckedSchema { id, schema })
+    }
+
+    pub(super) fn on_checked_schema(
+        &mut self,
+        pipeline: &mut WritePipeline,
+        session: SessionId,
+        CheckedSchema { id, schema }: CheckedSchema,
     ) -> Result<(), String> {
-        self.ingest.schema(session, &schema).map_err(|refusal| refusal.to_string())?;
-        pipeline.push(WriteItem::Schema(Arc::new(schema)));
+        let accepted = self.ingest.checked_schema(session, id, schema.columns.len());
+        accepted.map_err(|refusal| refusal.to_string())?;
+
+        // The store and the feed may have forgotten it since another host announced it.
+        pipeline.push(WriteItem::Schema(schema));
         Ok(())
     }
 

@@ -50,6 +50,7 @@ mod feeds;
 mod host_router;
 mod peer_questions;
 mod pending_acks;
+mod schema_cache;
 mod server;
 mod stream;
 mod write_pipeline;

@@ -20,6 +20,7 @@ use super::feeds::FeedStreams;
 use super::host_router::HostRouter;
 use super::peer_questions::PeerQuestions;
 use super::pending_acks::PendingAcks;
+use super::schema_cache::SchemaCache;
 use super::stream::{StreamAddress, StreamState};
 use super::write_pipeline::{BootProgress, WritePipeline};
 use crate::certificates::{CertificateIssuer, DueRenewal, RenewalAction, seconds};
@@ -54,6 +55,7 @@ pub struct SessionServer {
     registry: HostRegistry,
     connections: ConnectionTable,
     agents: AgentSessions,
+    schemas: SchemaCache,
     pipeline: WritePipeline,
     pending_acks: PendingAcks,
     enrolment: EnrolmentService,
@@ -102,6 +104,7 @@ impl SessionServer {
             connections: ConnectionTable::default(),
             pipeline: WritePipeline::new(&ingest, registry.clone(), live_feed.clone(), now),
             agents: AgentSessions::new(ingest, registry.clone(), live_feed.clone()),
+            schemas: SchemaCache::default(),
             pending_acks: PendingAcks::default(),
             enrolment: EnrolmentService::new(certificates, registry.clone()),
             dashboards: dashboards::DashboardTrust::default(),

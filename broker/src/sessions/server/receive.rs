@@ -19,7 +19,7 @@ use bytes::Bytes;
 use std::time::Instant;
 use strobe_wire::ids::HostId;
 use strobe_wire::link::{Alpn, DistrustReason, LinkEvent, ReceiveProgress};
-use strobe_wire::message::{ControlMessage, Hello, IncomingMessage};
+use strobe_wire::message::{ControlMessage, Hello, UndecodedMessage, decode};
 
 impl SessionServer {
     pub(super) fn on_link_event(&mut self, event: LinkEvent, now: Instant) {
@@ -96,12 +96,12 @@ impl SessionServer {
         // Handling a message may close the stream, or make it the replay of a host that is leaving.
         while !self.router.is_leaving(&self.connections, address) {
             let Ok(stream) = self.connections.stream_mut(address) else { return };
-            let handled = match stream.reader.pull() {
-                Ok(Some(IncomingMessage::Frame(bytes))) => {
+            let handled = match stream.reader.pull_undecoded() {
+                Ok(Some(UndecodedMessage::Frame(bytes))) => {
                     self.on_frame(address, bytes, now, now_ms)
                 }
-                Ok(Some(IncomingMessage::Control(message))) => {
-                    self.on_control(address, *message, now, now_ms, on_request)
+                Ok(Some(UndecodedMessage::Control(body))) => {
+                    self.on_control(address, &body, now, now_ms, on_request)
                 }
                 Ok(None) => break,
                 Err(why) => Err(why.to_string()),
@@ -152,7 +152,7 @@ impl SessionServer {
     fn on_control(
         &mut self,
         address: StreamAddress,
-        message: ControlMessage,
+        body: &[u8],
         now: Instant,
         now_ms: i64,
         on_request: &mut dyn FnMut(IncomingRequest),
@@ -161,6 +161,15 @@ impl SessionServer {
         let connection = self.connections.connection(address.conn)?;
         let alpn = connection.alpn;
         let is_expired = connection.expires_s < now_s;
+
+        if alpn == Alpn::Agent
+            && !is_expired
+            && let Some(schema) = self.schemas.find(body)
+        {
+            let session = self.connections.stream(address)?.session()?;
+            return self.agents.on_checked_schema(&mut self.pipeline, session, schema);
+        }
+        let message = decode(body).map_err(|why| why.to_string())?;
 
         // These two begin a long-lived stream, on which the client is asked to renew its certificate.
         let is_long_lived = matches!(
@@ -187,6 +196,12 @@ impl SessionServer {
             }
             (Alpn::Agent | Alpn::Viz, _) if is_expired => Err(DistrustReason::Expired.to_string()),
 
+            (Alpn::Agent, ControlMessage::Schema(schema)) => {
+                let session = self.connections.stream(address)?.session()?;
+                let checked = self.agents.on_schema(&mut self.pipeline, session, schema)?;
+                self.schemas.remember(body, checked);
+                Ok(())
+            }
             (Alpn::Agent, message) => self.on_agent_message(address, message, now, now_ms),
             (Alpn::Viz, message) => self.on_viz_message(address, message, on_request),
             (Alpn::Peer, message) => self.on_peer_message(address, message, on_request),
@@ -221,9 +236,6 @@ impl SessionServer {
             ControlMessage::Replay => {
                 let default_class = self.pending_acks.classes().usual;
                 self.agents.begin_replay(&mut self.connections, address, default_class)?;
-            }
-            ControlMessage::Schema(schema) => {
-                self.agents.on_schema(&mut self.pipeline, stream.session()?, schema)?;
             }
             ControlMessage::Configured {
                 running: version,
