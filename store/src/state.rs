@@ -160,8 +160,9 @@ impl StoreState {
         // For a moment it is indexed under both names. That is harmless: readers check the labels too.
         self.index_source(&labels, source);
         let instance = labels.value(INSTANCE).unwrap_or_default().to_owned();
-        source.write().labels = Arc::new(labels);
-        source.write().layout = Revision::next();
+        let mut state = source.write();
+        (state.labels, state.layout) = (Arc::new(labels), Revision::next());
+        drop(state);
 
         let old = before.value(INSTANCE).unwrap_or_default();
         if old != instance {

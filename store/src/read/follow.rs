@@ -2,6 +2,9 @@
 //!
 //! Each round calls [`FollowedSelection::refresh`], and then reads what is new in each [`FollowedPart`]. Only
 //! sources whose labels or series have changed are searched again. Peers are not asked.
+//!
+//! Nothing is kept of a source that does not match, since there are as many selections as selectors in all rules.
+//! Revisions only grow, so one number for the selection tells which sources have changed.
 
 use super::finder::SeriesFinder;
 use super::followed_part::{ColumnPlans, FollowedPart};
@@ -18,8 +21,12 @@ use std::sync::atomic::Ordering;
 #[derive(Debug)]
 pub struct FollowedSelection<T> {
     matchers: Vec<CompiledMatcher>,
-    /// Every source that was searched, by ascending id.
-    sources: Vec<SearchedSource<T>>,
+    /// By ascending id.
+    sources: Vec<MatchingSource<T>>,
+    /// Changes of a layout before this are known. With the default, every source is searched.
+    layouts_known: Revision,
+    /// The same for staged series, of which only those of the selected metric matter.
+    staged_known: Revision,
     /// The start of the range when all sources were last searched.
     searched_from_ms: i64,
     /// The store's count of the same name at the last refresh.
@@ -29,12 +36,9 @@ pub struct FollowedSelection<T> {
 }
 
 #[derive(Debug)]
-struct SearchedSource<T> {
+struct MatchingSource<T> {
     id: u128,
-    layout: Revision,
-    staged_layout: Revision,
-    /// `None` if nothing matches.
-    found: Option<Box<(FollowedPart, T)>>,
+    followed: Box<(FollowedPart, T)>,
 }
 
 impl<T: Default> FollowedSelection<T> {
@@ -47,6 +51,8 @@ impl<T: Default> FollowedSelection<T> {
         Ok(Self {
             matchers,
             sources: Vec::new(),
+            layouts_known: Revision::default(),
+            staged_known: Revision::default(),
             searched_from_ms: i64::MIN,
             handovers: 0,
             writes: None,
@@ -69,12 +75,14 @@ impl<T: Default> FollowedSelection<T> {
         let mut has_changed = std::mem::replace(&mut self.handovers, handovers) != handovers;
         if has_changed {
             self.sources.clear();
+            self.layouts_known = Revision::default();
         }
 
         // Nothing is written when a series falls out of the range, so only a search can drop it.
         let is_due = self.searched_from_ms.saturating_add(SEARCH_ALL_EVERY_MS) <= start_ms;
         if is_due {
             self.searched_from_ms = start_ms;
+            self.layouts_known = Revision::default();
         }
 
         // Alerts begin series all the time, which must not make the rules about other metrics search again.
@@ -86,36 +94,32 @@ impl<T: Default> FollowedSelection<T> {
             SeriesFinder::new(&store.shared.schemas, &self.matchers, range, limits.series_max)
                 .with_all_active_sections();
         let mut plans = ColumnPlans::default();
-        let current = store.sources_for(&self.matchers);
-        let mut searched = Vec::with_capacity(current.len());
+
+        // This is taken before any source is looked at, so a change meanwhile is noticed next time. After an
+        // error the default stays, and all are searched.
+        let began = Revision::next();
+        let layouts_known = std::mem::take(&mut self.layouts_known);
+        let mut matching = Vec::with_capacity(self.sources.len());
         let mut former = std::mem::take(&mut self.sources).into_iter().peekable();
 
-        for source in current {
-            while let Some(gone) = former.next_if(|known| known.id < source.id) {
-                has_changed |= gone.found.is_some();
+        for source in store.sources_for(&self.matchers) {
+            while former.next_if(|known| known.id < source.id).is_some() {
+                has_changed = true;
             }
-            let new = || SearchedSource {
-                id: source.id,
-                layout: Revision::next(),
-                staged_layout: Revision::default(),
-                found: None,
-            };
-            let mut known = former.next_if(|known| known.id == source.id).unwrap_or_else(new);
+            let mut known = former.next_if(|known| known.id == source.id);
 
-            // The revision is read before the search, so a change during it is noticed next time.
             let SourceState { layout, staged_layout, .. } = *source.read();
-            if known.layout != layout
-                || is_written && known.staged_layout != staged_layout
-                || is_due
-            {
-                (known.layout, known.staged_layout) = (layout, staged_layout);
-                has_changed |= known.search(source, &mut finder, &mut plans)?;
+            if layouts_known <= layout || is_written && self.staged_known < staged_layout {
+                has_changed |= search(&mut known, source, &mut finder, &mut plans)?;
             }
-            searched.push(known);
+            matching.extend(known);
         }
 
-        self.sources = searched;
-        Ok(has_changed || former.any(|gone| gone.found.is_some()))
+        (self.sources, self.layouts_known) = (matching, began);
+        if is_written {
+            self.staged_known = began;
+        }
+        Ok(has_changed || former.next().is_some())
     }
 
     /// Returns a number that changes when samples of the selected metric arrive by any way but an agent's
@@ -136,32 +140,69 @@ impl<T: Default> FollowedSelection<T> {
         &mut self,
         mut visit: impl FnMut(&mut FollowedPart, &mut T) -> Result<(), E>,
     ) -> Result<(), E> {
-        let mut found = self.sources.iter_mut().filter_map(|source| source.found.as_deref_mut());
+        let mut found = self.sources.iter_mut().map(|source| &mut *source.followed);
         found.try_for_each(|(part, kept)| visit(part, kept))
     }
 }
 
-impl<T: Default> SearchedSource<T> {
-    /// Returns whether other series match than before.
-    fn search(
-        &mut self,
-        source: Arc<SeriesSource>,
-        finder: &mut SeriesFinder<'_>,
-        plans: &mut ColumnPlans,
-    ) -> Result<bool, StoreError> {
-        let Some(found) = finder.find_and_count(vec![source])?.pop() else {
-            return Ok(self.found.take().is_some());
-        };
-        let part = SelectedPart::new(&found.source, &found.source_labels, finder.list(&found));
-        let part = FollowedPart::new(part, plans);
+/// Brings what is `known` of a source up to date. Returns whether other series match than before.
+fn search<T: Default>(
+    known: &mut Option<MatchingSource<T>>,
+    source: Arc<SeriesSource>,
+    finder: &mut SeriesFinder<'_>,
+    plans: &mut ColumnPlans,
+) -> Result<bool, StoreError> {
+    let id = source.id;
+    let Some(found) = finder.find_and_count(vec![source])?.pop() else {
+        return Ok(known.take().is_some());
+    };
+    let part = SelectedPart::new(&found.source, &found.source_labels, finder.list(&found));
+    let part = FollowedPart::new(part, plans);
 
-        // Usually some other section has changed, and what the reader has worked out still holds.
-        if self.found.as_ref().is_some_and(|known| known.0.has_same_series(&part)) {
-            return Ok(false);
-        }
-        self.found = Some(Box::new((part, T::default())));
-        Ok(true)
+    // Usually some other section has changed, and what the reader has worked out still holds.
+    if known.as_ref().is_some_and(|known| known.followed.0.has_same_series(&part)) {
+        return Ok(false);
     }
+    *known = Some(MatchingSource { id, followed: Box::new((part, T::default())) });
+    Ok(true)
 }
 
 const SEARCH_ALL_EVERY_MS: i64 = 600_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::MatchOp;
+    use crate::test_fixtures::{Place, T0, write};
+    use strobe_wire::ids::HostId;
+    use strobe_wire::schema::Labels;
+
+    /// Each selector of each rule kept an entry for every host: 20 MB for the default rules over 10,000 hosts.
+    #[test]
+    fn a_host_that_does_not_match_costs_nothing_and_is_found_when_it_does() {
+        let place = Place::new("follow");
+        let (store, mut writer, _) = place.open();
+        (1..=3).for_each(|host| write(&mut writer, HostId(host), 0..2));
+
+        let matcher = LabelMatcher { name: "dc".into(), op: MatchOp::Equal, value: "y".into() };
+        let mut selection = FollowedSelection::<()>::new(&[matcher]).unwrap();
+        let mut refresh = || {
+            let limits = ScanLimits { series_max: 100, samples_max: 100 };
+            let has_changed = selection.refresh(&store, T0, &limits).unwrap();
+            (has_changed, selection.sources.iter().map(|source| source.id).collect::<Vec<_>>())
+        };
+        let mut move_host = |host, dc| {
+            writer.host(HostId(host), "node", "h", &Labels::of(&[("dc", dc)])).unwrap();
+            writer.commit(T0).unwrap();
+        };
+        assert_eq!(refresh(), (false, vec![]));
+
+        move_host(2, "y");
+        assert_eq!(refresh(), (true, vec![2]));
+        assert_eq!(refresh(), (false, vec![2]));
+
+        move_host(2, "x");
+        move_host(3, "y");
+        assert_eq!(refresh(), (true, vec![3]));
+    }
+}

@@ -93,6 +93,7 @@ impl SourceState {
     pub(crate) fn widen_resting(&mut self, id: u64, schema: &Schema, span: TimeRange) {
         if !self.widen(id, span.start_ms, span.end_ms) {
             self.resting.insert(id, RestingSection { span, ..RestingSection::new(schema) });
+            self.layout = Revision::next();
         }
     }
 
@@ -122,7 +123,8 @@ impl SourceState {
 
 impl SeriesSource {
     pub(crate) fn new(id: u128, labels: Labels) -> Self {
-        let state = SourceState { labels: Arc::new(labels), ..SourceState::default() };
+        let (labels, layout) = (Arc::new(labels), Revision::next());
+        let state = SourceState { labels, layout, ..SourceState::default() };
         Self { id, origin: SourceOrigin::Local, state: RwLock::new(state) }
     }
 

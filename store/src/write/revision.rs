@@ -4,7 +4,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Names one state of something. No other state in this process has the same revision, so it also differs
 /// if the thing was removed and made again. The default is that of something that never existed.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+///
+/// A later revision is greater. Take it while holding the lock of what it names: then whoever has a greater one and
+/// takes that lock afterwards sees the change.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub(crate) struct Revision(u64);
 
 /// How far a section or a staged series has been written. While `revision` stays, every new sample is later
@@ -23,7 +26,7 @@ pub(crate) struct MetricWrites(Box<[AtomicU64]>);
 impl Revision {
     pub(crate) fn next() -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(1);
-        // Relaxed: it only has to differ.
+        // Relaxed: the lock of what it names orders the rest.
         Self(NEXT.fetch_add(1, Ordering::Relaxed))
     }
 }
