@@ -98,6 +98,7 @@ impl LeafTracker {
         let store = evaluation.store.for_peer(true);
         let mut buffers = ScanBuffers::new(&evaluation.limits.store());
         buffers.allow(evaluation.meter.memory.remaining());
+        buffers.expect_no_repeat();
         let mut scan = PartScan { store, buffers, range, layout: self.layout };
 
         let read = self.selection.try_for_each(|part, kept| {

@@ -8,9 +8,13 @@
 //! A repeated query that is larger than the cache would evict each group just before it is needed, and
 //! never hit. So evicted keys are remembered for a few generations, and only every sixteenth that returns
 //! is admitted again. A group that was never cached is admitted at once.
+//!
+//! That is not so for a reader that moves on, as a rule does. The default rules alone would fill the cache of a large
+//! fleet with groups that nobody reads again, so such reads are only counted until a group has had several.
 
 use crate::block::DecodedGroup;
 use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::mem;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -42,6 +46,15 @@ pub(crate) enum BlockLocation {
     Young(u64),
 }
 
+/// When a group that had to be read is cached.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum CacheAdmission {
+    /// Its reader is likely to ask again.
+    AtOnce,
+    /// Only once it has been read [`POPULAR_READS`] times.
+    WhenPopular,
+}
+
 /// How many groups were found in the cache, and how many had to be read.
 pub(crate) struct CacheCounts {
     pub(crate) hits: u64,
@@ -57,6 +70,14 @@ struct CacheShard {
     evicted: [HashSet<GroupKey>; EVICTED_GENERATIONS],
     /// How often an evicted key was asked for again.
     returns: usize,
+    popularity: ReadCounts,
+}
+
+/// Counts recent reads of groups by a hash of their keys. A collision only admits a group early.
+#[derive(Debug, Default)]
+struct ReadCounts {
+    by_hash: Vec<u8>,
+    total: usize,
 }
 
 impl BlockCache {
@@ -70,6 +91,7 @@ impl BlockCache {
     pub(crate) fn find_or_read(
         &self,
         key: GroupKey,
+        admission: CacheAdmission,
         read: impl FnOnce() -> Result<DecodedGroup, String>,
     ) -> Result<Arc<DecodedGroup>, String> {
         let (BlockLocation::Segment(_, number) | BlockLocation::Young(number)) = key.block;
@@ -86,7 +108,10 @@ impl BlockCache {
         // The shard is not locked during the read. At worst two threads read the same group.
         self.misses.fetch_add(1, Ordering::Relaxed);
         let group = Arc::new(read()?);
-        lock().admit(key, Arc::clone(&group), self.bytes_max);
+        let mut shard = lock();
+        if admission == CacheAdmission::AtOnce || POPULAR_READS <= shard.popularity.add(key) {
+            shard.admit(key, Arc::clone(&group), self.bytes_max);
+        }
         Ok(group)
     }
 
@@ -156,6 +181,27 @@ impl CacheShard {
     }
 }
 
+impl ReadCounts {
+    /// Counts a read, and returns how many the group has had.
+    fn add(&mut self, key: GroupKey) -> u8 {
+        // Starting over when a quarter is used keeps collisions rare.
+        if self.total.is_multiple_of(READ_COUNTERS / 4) {
+            self.by_hash.clear();
+            self.by_hash.resize(READ_COUNTERS, 0);
+        }
+        self.total = self.total.wrapping_add(1);
+
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(key);
+        let count = &mut self.by_hash[usize::try_from(hash >> 32).unwrap_or(0) % READ_COUNTERS];
+        *count = count.saturating_add(1);
+        *count
+    }
+}
+
+/// One rule reads a block when it is new, and again as its window slides out of it.
+const POPULAR_READS: u8 = 6;
+/// Of one shard. All shards together remember 131,072 reads.
+const READ_COUNTERS: usize = 32 << 10;
 /// Enough that a few queries with two threads each seldom contend.
 const SHARDS: usize = 16;
 /// Enough to recognise a repeated query of four times the cache's size.
@@ -165,7 +211,25 @@ const READMIT_EVERY: usize = 16;
 
 #[cfg(test)]
 mod tests {
+    use super::CacheAdmission::{AtOnce, WhenPopular};
     use super::*;
+
+    /// The default rules filled the cache of 10,000 hosts with groups that each of them had read once.
+    #[test]
+    fn a_group_that_rules_read_is_cached_only_if_many_do() {
+        let cache = BlockCache::new(64 << 20);
+        let read_fleet = || {
+            for number in 0..10_000 {
+                let key = GroupKey { block: BlockLocation::Young(number), group: 0 };
+                cache.find_or_read(key, WhenPopular, || Ok(DecodedGroup::of_bytes(1))).unwrap();
+            }
+            cache.bytes() / DecodedGroup::of_bytes(1).bytes()
+        };
+
+        let cached: Vec<usize> = (0..POPULAR_READS).map(|_| read_fleet()).collect();
+        assert!(cached[2] < 500, "{cached:?}");
+        assert_eq!(cached.last(), Some(&10_000));
+    }
 
     /// A fleet's half hour that does not fit, asked for every few seconds: nothing was ever found.
     #[test]
@@ -175,7 +239,7 @@ mod tests {
             let before = pieces.counts();
             for number in numbers {
                 let key = GroupKey { block: BlockLocation::Young(number), group: 0 };
-                pieces.find_or_read(key, || Ok(DecodedGroup::of_bytes(400))).unwrap();
+                pieces.find_or_read(key, AtOnce, || Ok(DecodedGroup::of_bytes(400))).unwrap();
             }
             let after = pieces.counts();
             let (found, read) = (after.hits - before.hits, after.misses - before.misses);
@@ -198,7 +262,7 @@ mod tests {
         let mut read = 0;
         for number in 0..2_000 {
             for wanted in [0, number] {
-                let piece = pieces.find_or_read(key(wanted), || {
+                let piece = pieces.find_or_read(key(wanted), AtOnce, || {
                     read += 1;
                     Ok(DecodedGroup::of_bytes(100 + usize::try_from(wanted).unwrap()))
                 });
@@ -211,9 +275,9 @@ mod tests {
         assert_eq!(read, 2_000, "the first is used always, the others once");
         assert!(pieces.bytes() <= 64 << 10, "{}", pieces.bytes());
         assert!(32 << 10 < pieces.bytes() * 2, "{}", pieces.bytes());
-        assert!(pieces.find_or_read(key(5_000), || Err("broken".into())).is_err());
+        assert!(pieces.find_or_read(key(5_000), AtOnce, || Err("broken".into())).is_err());
         assert!(
-            pieces.find_or_read(key(5_000), || Ok(DecodedGroup::of_bytes(1))).is_ok(),
+            pieces.find_or_read(key(5_000), AtOnce, || Ok(DecodedGroup::of_bytes(1))).is_ok(),
             "an error is not kept"
         );
     }

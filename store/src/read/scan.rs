@@ -1,6 +1,6 @@
 //! Reads the samples of selected series from the head, the segments and Redis, and merges them by time.
 
-use super::block_cache::{BlockCache, BlockLocation, GroupKey};
+use super::block_cache::{BlockCache, BlockLocation, CacheAdmission, GroupKey};
 use super::finder::SeriesLocation;
 use super::handle::SegmentSlice;
 use super::scan_buffers::ScanBuffers;
@@ -157,6 +157,8 @@ impl Store {
             }
         }
 
+        let (cache, admission) = (&self.shared.block_cache, buffers.admission);
+
         // Redis may still have raw samples where only rollups are left here, which lowers the floors.
         let archived = self.list_archived(part, bounds);
         let floors = self.floors(archived.as_deref());
@@ -167,7 +169,7 @@ impl Store {
                     let data = BlockData::File(&loaded.file, entry.offset, entry.length);
                     let mut block =
                         LazyBlock::new(data, BlockLocation::Segment(segment.number, entry.offset));
-                    let mut load_group = |group| block.group(group, &self.shared.block_cache);
+                    let mut load_group = |group| block.group(group, cache, admission);
                     let (definition, out) = (schemas.get(&schema), &mut buffers.gathered);
                     let read = push_block(
                         segment.step_ms,
@@ -254,8 +256,13 @@ impl<'a> LazyBlock<'a> {
         Self { data, location, open: None }
     }
 
-    fn group(&mut self, group: usize, cache: &BlockCache) -> Result<Arc<DecodedGroup>, String> {
-        cache.find_or_read(GroupKey { block: self.location, group }, || {
+    fn group(
+        &mut self,
+        group: usize,
+        cache: &BlockCache,
+        admission: CacheAdmission,
+    ) -> Result<Arc<DecodedGroup>, String> {
+        cache.find_or_read(GroupKey { block: self.location, group }, admission, || {
             let block = match self.open.take() {
                 Some(block) => block,
                 None => Block::open(self.data)?,
@@ -319,7 +326,7 @@ pub(crate) fn gather_memory(
     for (schema, number, body) in young {
         let wanted = by_schema.get(&schema).map_or(&[][..], Vec::as_slice);
         let mut block = LazyBlock::new(body.data(), BlockLocation::Young(number));
-        let mut load_group = |group| block.group(group, cache);
+        let mut load_group = |group| block.group(group, cache, buffers.admission);
         push_block(0, schemas.get(&schema), wanted, bounds, &mut buffers.gathered, &mut load_group)
             .map_err(|why| StoreError::Corrupt { path: "young".into(), offset: 0, why })?;
     }

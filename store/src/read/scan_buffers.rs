@@ -1,5 +1,6 @@
 //! A scan's buffers and limits.
 
+use super::block_cache::CacheAdmission;
 use crate::StoreError;
 use crate::block::Sample;
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,7 @@ pub struct ScanBuffers {
     limits: ScanLimits,
     samples: u64,
     bytes_max: usize,
+    pub(crate) admission: CacheAdmission,
     pub(crate) times: Vec<i64>,
     pub(crate) values: Vec<f64>,
     /// One buffer for each of the series that are read together.
@@ -34,6 +36,7 @@ impl ScanBuffers {
             limits: *limits,
             samples: 0,
             bytes_max: usize::MAX,
+            admission: CacheAdmission::AtOnce,
             times: Vec::new(),
             values: Vec::new(),
             gathered: Vec::new(),
@@ -43,6 +46,11 @@ impl ScanBuffers {
     /// Sets an approximate bound on the bytes of samples held at once.
     pub fn allow(&mut self, bytes_max: usize) {
         self.bytes_max = bytes_max;
+    }
+
+    /// Says that the caller will not ask for the same samples again. They are then cached only if others do.
+    pub fn expect_no_repeat(&mut self) {
+        self.admission = CacheAdmission::WhenPopular;
     }
 
     /// Returns the allocated bytes, which are kept for the next scan.
