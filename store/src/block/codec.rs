@@ -169,15 +169,25 @@ impl IntegerEncoding {
         let alone = cost(&self.steps);
         let mut best = (alone - alone / 16, None);
         let unit = common_zero_bits(&self.steps);
+        let probe_length = PROBE_SAMPLES.min(self.steps.len());
+        let probe_alone = cost(&self.steps[..probe_length]);
+
         for &(index, other) in others {
             // The other column may count the same thing in larger units, such as pages for bytes.
             let apart = unit.saturating_sub(common_zero_bits(other));
             for shift in [0, apart].into_iter().take(1 + usize::from(0 < apart)) {
-                let pairs = self.steps.iter().zip(other);
-                let rest = |(step, other): (&i64, &i64)| {
-                    step.wrapping_sub(other.wrapping_shl(shift.into()))
+                let rest = |length: usize| -> Vec<i64> {
+                    let pairs = self.steps[..length].iter().zip(other);
+                    pairs
+                        .map(|(step, other)| step.wrapping_sub(other.wrapping_shl(shift.into())))
+                        .collect()
                 };
-                let rest: Vec<i64> = pairs.map(rest).collect();
+
+                // Most pairs have nothing in common, which their first samples show.
+                if probe_alone - probe_alone / 32 < cost(&rest(probe_length)) {
+                    continue;
+                }
+                let rest = rest(self.steps.len());
                 let bits = cost(&rest) + REFERENCE_COST_BITS;
                 if bits < best.0 {
                     best = (bits, Some((index, shift, rest)));
@@ -437,6 +447,8 @@ const PLAIN: u8 = 255;
 const HEAD_BYTES_MAX: usize = 2 + 10 + 2 + 3;
 /// Subtracting another column must save this many bits, and a sixteenth.
 const REFERENCE_COST_BITS: u64 = 64;
+/// A reference is tried on a whole column only if it saves a 32nd of its first samples.
+const PROBE_SAMPLES: usize = 64;
 /// How many residuals the initial Rice parameter is estimated from.
 const RICE_START_SAMPLES: usize = 16;
 /// 2^53: up to here every integer is an f64.

@@ -13,6 +13,7 @@ use crate::encryption::is_missing_key;
 use crate::segment::{Segment, SegmentWithFooter};
 use crate::state::{StoreState, measure_head};
 use crate::write::apply::{PendingWrite, last_sample_ms};
+use crate::write::head::SeriesSource;
 use crate::write::seal::SealJob;
 use crate::{DurableFrames, RecoveryReport, StoreError, wal};
 use std::collections::{BTreeMap, HashMap};
@@ -29,7 +30,7 @@ pub(crate) struct WalReplay {
     shared: Arc<StoreState>,
     recovery: RecoveryReport,
     labels: HashMap<u128, Labels>,
-    seen: BTreeMap<(HostId, BootId), Vec<(u64, u64)>>,
+    seen: HashMap<(HostId, BootId), ReplayedBoot>,
     /// (cut, WAL file) of every segment.
     cuts: Vec<(i64, u64)>,
     has_segments: bool,
@@ -40,6 +41,15 @@ pub(crate) struct WalReplay {
     copied_in: u64,
     /// The last file with a record that is not encrypted.
     pub(crate) plain_through: Option<u64>,
+}
+
+/// The frames of one boot that were found so far.
+#[derive(Debug)]
+struct ReplayedBoot {
+    /// It is kept here, so that a frame needs only this one lookup.
+    source: Arc<SeriesSource>,
+    /// First and last sequence numbers, in the order in which they were read.
+    ranges: Vec<(u64, u64)>,
 }
 
 /// What a finished replay hands to the writer and to the store's owner.
@@ -57,7 +67,7 @@ impl WalReplay {
             shared,
             recovery: RecoveryReport::default(),
             labels: HashMap::new(),
-            seen: BTreeMap::new(),
+            seen: HashMap::new(),
             cuts: Vec::new(),
             has_segments: false,
             wal_last_ms: BTreeMap::new(),
@@ -142,7 +152,7 @@ impl WalReplay {
         }
 
         // Spooled frames arrive between live ones, so ranges were collected out of order.
-        for ((host, boot), mut ranges) in self.seen {
+        for ((host, boot), ReplayedBoot { mut ranges, .. }) in BTreeMap::from_iter(self.seen) {
             ranges.sort_unstable();
             let mut merged: Vec<(u64, u64)> = Vec::new();
             for (first, last) in ranges {
@@ -238,7 +248,9 @@ impl WalReplay {
 
         // Even sealed frames count as seen: the agent sends them again if it missed the acknowledgement.
         let header = frame.header;
-        let ranges = self.seen.entry((header.host, header.boot)).or_default();
+        let new = || ReplayedBoot { source: self.shared.source(header.host.0), ranges: Vec::new() };
+        let ReplayedBoot { source, ranges } =
+            self.seen.entry((header.host, header.boot)).or_insert_with(new);
         let seq = header.seq.0;
         match ranges.last_mut() {
             Some(last) if last.1.saturating_add(1) == seq => last.1 = seq,
@@ -253,7 +265,8 @@ impl WalReplay {
         }
 
         // Coverage includes frames that are sealed already and are not applied below.
-        self.shared.source(header.host.0).write().coverage.note(&header);
+        let source = Arc::clone(source);
+        source.write().coverage.note(&header);
 
         if frame.payload.columns().is_some() {
             let time_ms = last_sample_ms(&frame);
@@ -264,7 +277,6 @@ impl WalReplay {
                 return;
             };
             if from_ms <= time_ms {
-                let source = self.shared.source(header.host.0);
                 self.shared.apply_frame(&source, &schema, &frame, from_ms);
             }
         }

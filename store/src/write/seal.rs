@@ -5,7 +5,6 @@
 
 use super::head::SeriesSource;
 use super::latest_rows::LatestRows;
-use super::packed_rows::PackedRows;
 use super::remote_staging;
 use super::section::{HeadSection, YoungBlock};
 use super::spill::{BlockBytes, SpillFile};
@@ -137,10 +136,11 @@ fn seal_rows(
     let since = newest.split_off(count);
     newest.split(cut_ms, &mut before, &mut after);
 
-    // Rows past the cut wait for the next seal.
+    // Rows past the cut wait for the next seal, in the same buffer. A new one would come from the sealing
+    // thread's heap, and leave as large a hole in the writer's.
     section.young.retain(|young| seal <= young.seals_begun);
     after.append(since);
-    section.rows = PackedRows::of(&after);
+    section.rows.append(&after);
     section.boundary.clear();
     *section.latest() = LatestRows::default();
 
