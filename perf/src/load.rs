@@ -102,10 +102,13 @@ pub struct SimulatedAgent {
     received: u64,
     /// Since when something has been sent without any datagram coming back.
     unanswered_since: Option<Instant>,
+    round_trip: Duration,
     greeting: Option<PendingWelcome>,
     acked_seq: u64,
     acked_at: Option<Instant>,
     gaps: AckGaps,
+    /// The acknowledgements since the last welcome.
+    acks_of_connection: u32,
 }
 
 /// An agent's wait for the answer to its hello.
@@ -191,10 +194,12 @@ impl SimulatedAgent {
             silent_broker: None,
             received: 0,
             unanswered_since: None,
+            round_trip: Duration::ZERO,
             greeting: None,
             acked_seq: 0,
             acked_at: None,
             gaps: AckGaps::default(),
+            acks_of_connection: 0,
         }
     }
 
@@ -249,6 +254,14 @@ impl SimulatedAgent {
     #[must_use]
     pub fn unacked(&self) -> usize {
         self.unacked.len()
+    }
+
+    /// Returns whether it sends nothing until its next tick. Like strobe-agent on a calm connection, it then lets
+    /// QUIC's acknowledgement of the broker's answer travel with the next row.
+    pub(crate) fn is_quiet(&self) -> bool {
+        let is_ticking = self.due.is_some() && self.plan.interval <= QUIET_INTERVAL_MAX;
+        let is_calm = CALM_TICKS <= self.acks_of_connection && self.unacked.is_empty();
+        is_ticking && is_calm && matches!(self.state, AgentState::Open(..))
     }
 
     /// Returns when [`Self::act`] has to be called next. The link has a timeout of its own.
@@ -459,7 +472,7 @@ impl SimulatedAgent {
             ControlMessage::Welcome { stored_seq, .. } => {
                 self.on_ack(now, *stored_seq, stats);
                 (self.state, self.greeting) = (AgentState::Open(conn, stream), None);
-                self.silent_broker = None;
+                (self.silent_broker, self.acks_of_connection) = (None, 0);
 
                 let schemas = self.plan.schemas.iter().chain(&self.own_schemas);
                 self.out.extend(schemas.map(|(_, bytes)| bytes.clone()));
@@ -473,6 +486,7 @@ impl SimulatedAgent {
             }
             ControlMessage::Ack { boot, seq } if *boot == self.boot.0 => {
                 self.back_off.succeeded();
+                self.acks_of_connection = self.acks_of_connection.saturating_add(1);
                 self.on_ack(now, *seq, stats);
             }
             ControlMessage::Refused { why } => stats.note_reason(why),
@@ -558,6 +572,9 @@ fn micros(now: Instant, then: Instant) -> u64 {
 pub const UNACKED_MAX: usize = 600;
 /// More than the rows that can be unacknowledged refer to.
 const OWN_SCHEMAS_MAX: usize = 16;
+/// These two are as in strobe-agent.
+const CALM_TICKS: u32 = 3;
+const QUIET_INTERVAL_MAX: Duration = Duration::from_secs(2);
 const BACK_OFF_MIN: Duration = Duration::from_millis(250);
 const BACK_OFF_MAX: Duration = Duration::from_secs(8);
 /// Different reasons kept.

@@ -52,6 +52,13 @@ pub fn cpu_ns(pid: u32) -> Option<u64> {
     Some(threads_ns(pid).unwrap_or(ticks))
 }
 
+/// The time for which a hypervisor has kept this machine's cores from running, in ns: `steal` in proc_stat(5).
+pub(crate) fn stolen_ns() -> Option<u64> {
+    let stat = fs::read_to_string("/proc/stat").ok()?;
+    let ticks: u64 = stat.lines().next()?.split_ascii_whitespace().nth(8)?.parse().ok()?;
+    ticks.checked_mul(1_000_000_000 / CLOCK_TICKS)
+}
+
 /// CPU time in steps of 10 ms, including that of threads which have ended.
 pub(crate) fn whole_cpu_ns(pid: u32) -> Option<u64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;

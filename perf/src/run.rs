@@ -455,7 +455,7 @@ impl FleetDriver {
         socket.report_closed_ports(now, link);
         link.on_timeout(now);
         agent.act(now, wall_ns, link, &mut self.stats);
-        let sent = socket.transmit(now, link);
+        let sent = if agent.is_quiet() { SocketProgress::Idle } else { socket.transmit(now, link) };
 
         // Room that sending has freed is reported as an event, which the next step handles.
         let has_more = received == SocketProgress::More || sent == SocketProgress::More;

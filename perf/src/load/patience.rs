@@ -24,6 +24,7 @@ impl SimulatedAgent {
         let (AgentState::Greeting(conn, _) | AgentState::Open(conn, _)) = self.state else {
             return;
         };
+        self.round_trip = link.rtt(conn).unwrap_or_default();
         let received = link.traffic(conn).map_or(0, |traffic| traffic.received);
         if received != self.received {
             (self.received, self.unanswered_since) = (received, None);
@@ -58,7 +59,9 @@ impl SimulatedAgent {
     }
 
     pub(super) fn silence_deadline(&self) -> Option<Instant> {
-        let silence_max = if self.has_choice() { SILENCE_MAX } else { SILENCE_ALONE_MAX };
+        // As in strobe-agent, an only broker is given five round trips.
+        let alone_max = SILENCE_ALONE_MAX.max(5 * self.round_trip);
+        let silence_max = if self.has_choice() { SILENCE_MAX } else { alone_max };
         self.unanswered_since.map(|since| since + silence_max)
     }
 

@@ -8,6 +8,7 @@ use super::peers::{PeerCost, feed};
 use super::{BenchPaths, Measurement, format_number, row};
 use crate::broker::{BrokerProcess, DiskUsage};
 use crate::peers::PeerKind;
+use crate::process::stolen_ns;
 use crate::report::MarkdownTable;
 use crate::rows::{HostModel, SectionLayout};
 use crate::run::{self, FleetLoad, LoadOutcome, hosts, load};
@@ -77,7 +78,11 @@ pub fn measure(bench: &BenchPaths, options: &LoadOptions) -> Result<Measurement,
         broker_pid: Some(broker.pid()),
     };
     let hosts = hosts(&authority, options.agents).map_err(|e| text(&e))?;
+    let (began, stolen_before_ns) = (run::now(), stolen_ns());
     let outcome = load(&fleet_load, hosts).map_err(|e| text(&e))?;
+    let stolen_percent = stolen_ns().zip(stolen_before_ns).map(|(after_ns, before_ns)| {
+        after_ns.saturating_sub(before_ns) as f64 / 1e7 / (run::now() - began).as_secs_f64()
+    });
 
     let counters = [
         ("commits", "strobe_broker_commits_total"),
@@ -92,6 +97,11 @@ pub fn measure(bench: &BenchPaths, options: &LoadOptions) -> Result<Measurement,
         .collect();
     let stored = broker.stored(from_ms).map_err(|e| text(&e))?;
     let mut measurement = report(options, &outcome, &counted, &stored);
+
+    // On a virtual machine this tells a disturbed run from a slow broker.
+    measurement.value["stolen_percent_of_core"] = json!(stolen_percent);
+    let stolen = format_number(stolen_percent, 1);
+    measurement.table.rows.push(row("taken by the hypervisor, % of one core", stolen));
 
     let model = Arc::new(HostModel::new(options.shape, options.series));
     for kind in options.peers.iter().filter(|kind| kind.program().is_some()) {
