@@ -159,7 +159,8 @@ fn without_visibility(line: &str) -> &str {
 }
 
 /// Those that are left are pairs of a name and a value, or the two ends of a queue.
-const BARE_TUPLES: usize = 12;
+/// One of them is dictated by a trait of quinn-proto: `early_crypto`.
+const BARE_TUPLES: usize = 13;
 const CIRCLE_FILES_MAX: usize = 3;
 const TUPLE_STARTS: [&str; 6] = [": (", ": &(", "-> (", "Option<(", "Result<(", "Vec<("];
 const ITEM_STARTS: [&str; 6] = ["fn ", "struct ", "enum ", "trait ", "const ", "static "];
