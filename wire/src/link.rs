@@ -39,6 +39,7 @@ mod connection;
 mod endpoint;
 mod event;
 mod refusal;
+#[cfg(feature = "lean-sessions")]
 mod server_session;
 mod slot;
 mod socket;

@@ -3,7 +3,6 @@
 use super::alpn::Alpn;
 use super::config::{AcceptConfig, DialMode, LinkConfig};
 use super::event::LinkError;
-use super::server_session::SessionStarter;
 use super::transport::{ConnectionEnd, transport_config};
 use super::verify::{ClientVerifier, ServerVerifier, TrustRoot, root_store};
 use crate::pki::{TlsIdentity, derive};
@@ -158,8 +157,10 @@ impl TlsContext {
         server.send_tls13_tickets = 1;
 
         let tls = Arc::new(server);
-        let initial = QuicServerConfig::try_from(Arc::clone(&tls)).map_err(tls_error)?;
-        let mut server = ServerConfig::with_crypto(Arc::new(SessionStarter { tls, initial }));
+        let crypto = QuicServerConfig::try_from(Arc::clone(&tls)).map_err(tls_error)?;
+        #[cfg(feature = "lean-sessions")]
+        let crypto = super::server_session::SessionStarter { tls, initial: crypto };
+        let mut server = ServerConfig::with_crypto(Arc::new(crypto));
         server.transport_config(Arc::clone(&self.accepted));
         server.time_source(Arc::clone(&self.wall) as _);
         server.incoming_buffer_size(INCOMING_BYTES).incoming_buffer_size_total(INCOMING_BYTES_ALL);
