@@ -572,8 +572,9 @@ fn micros(now: Instant, then: Instant) -> u64 {
 pub const UNACKED_MAX: usize = 600;
 /// More than the rows that can be unacknowledged refer to.
 const OWN_SCHEMAS_MAX: usize = 16;
-/// These two are as in strobe-agent.
+/// As in strobe-agent, it becomes quiet after this many acknowledgements.
 const CALM_TICKS: u32 = 3;
+/// A broker waits for a late QUIC acknowledgement only from a host that ticks this often.
 const QUIET_INTERVAL_MAX: Duration = Duration::from_secs(2);
 const BACK_OFF_MIN: Duration = Duration::from_millis(250);
 const BACK_OFF_MAX: Duration = Duration::from_secs(8);

@@ -177,7 +177,9 @@ impl Ingest {
         session: SessionId,
         schema: &Schema,
     ) -> Result<SchemaId, SessionRefusal> {
-        let id = self.count(schema.check().map_err(SessionRefusal::from)).map(|()| schema.id())?;
+        self.count(schema.check().map_err(SessionRefusal::from))?;
+
+        let id = schema.id();
         self.checked_schema(session, id, schema.columns.len())?;
         Ok(id)
     }

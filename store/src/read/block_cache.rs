@@ -9,8 +9,8 @@
 //! never hit. So evicted keys are remembered for a few generations, and only every sixteenth that returns
 //! is admitted again. A group that was never cached is admitted at once.
 //!
-//! That is not so for a reader that moves on, as a rule does. The default rules alone would fill the cache of a large
-//! fleet with groups that nobody reads again, so such reads are only counted until a group has had several.
+//! That is not so for a reader that moves on, as a rule does. It would leave groups in the cache that nobody
+//! reads again, so its reads are only counted until a group has had several.
 
 use crate::block::DecodedGroup;
 use std::collections::{HashMap, HashSet};
@@ -198,9 +198,9 @@ impl ReadCounts {
     }
 }
 
-/// One rule reads a block when it is new, and again as its window slides out of it.
+/// More than a single rule causes: it reads a block when it is new, and again as its window slides out of it.
 const POPULAR_READS: u8 = 6;
-/// Of one shard. All shards together remember 131,072 reads.
+/// The counters of one shard. All shards together remember 131,072 reads.
 const READ_COUNTERS: usize = 32 << 10;
 /// Enough that a few queries with two threads each seldom contend.
 const SHARDS: usize = 16;
@@ -214,7 +214,7 @@ mod tests {
     use super::CacheAdmission::{AtOnce, WhenPopular};
     use super::*;
 
-    /// The default rules filled the cache of 10,000 hosts with groups that each of them had read once.
+    /// Groups that the default rules had read once stayed in the cache: 1 kB a host after twelve minutes.
     #[test]
     fn a_group_that_rules_read_is_cached_only_if_many_do() {
         let cache = BlockCache::new(64 << 20);

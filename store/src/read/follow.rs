@@ -109,7 +109,8 @@ impl<T: Default> FollowedSelection<T> {
             let mut known = former.next_if(|known| known.id == source.id);
 
             let SourceState { layout, staged_layout, .. } = *source.read();
-            if layouts_known <= layout || is_written && self.staged_known < staged_layout {
+            let has_new_staged = is_written && self.staged_known < staged_layout;
+            if layouts_known <= layout || has_new_staged {
                 has_changed |= search(&mut known, source, &mut finder, &mut plans)?;
             }
             matching.extend(known);
@@ -177,7 +178,7 @@ mod tests {
     use strobe_wire::ids::HostId;
     use strobe_wire::schema::Labels;
 
-    /// Each selector of each rule kept an entry for every host: 20 MB for the default rules over 10,000 hosts.
+    /// Each selector of each rule kept an entry for every host: 2 kB a host for the default rules.
     #[test]
     fn a_host_that_does_not_match_costs_nothing_and_is_found_when_it_does() {
         let place = Place::new("follow");

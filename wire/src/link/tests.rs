@@ -363,6 +363,7 @@ fn the_wait_for_a_handshake_is_not_taken_for_the_round_trip() {
 }
 
 #[test]
+#[cfg(feature = "lean-sessions")]
 fn keys_are_updated_after_the_server_has_dropped_its_tls() {
     let ca = authority();
     let mut pair = Pair::new(&server(&ca), &agent(&ca));

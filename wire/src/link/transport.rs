@@ -90,7 +90,8 @@ const ACK_EVERY_AGENT: u32 = 7;
 /// A lost handshake packet is resent after three times this, then after six more. With QUIC's default of
 /// 333 ms, a handshake that loses two datagrams takes three seconds, but is given up after two.
 const INITIAL_RTT: Duration = Duration::from_millis(150);
-/// More than any cable takes. A path that really is slower pays with one needless retransmission.
+/// More than the round trip of any path on land or under the sea.
+/// A path that really is slower pays with one needless retransmission.
 const SLOW_HANDSHAKE: Duration = Duration::from_millis(500);
 /// Leads to two probes: 1,326 bytes, which pass most tunnels, and 1,452.
 const MTU_STEP_BYTES: u16 = 120;

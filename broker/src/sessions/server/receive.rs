@@ -162,6 +162,7 @@ impl SessionServer {
         let alpn = connection.alpn;
         let is_expired = connection.expires_s < now_s;
 
+        // A schema that another host has announced is not decoded and checked again.
         if alpn == Alpn::Agent
             && !is_expired
             && let Some(schema) = self.schemas.find(body)
