@@ -349,23 +349,36 @@ pub(crate) fn write_copied_rows(
 }
 
 fn rows_of(writer: &mut StoreWriter, seqs: std::ops::Range<u64>, from_ms: i64, class: Durability) {
-    let schema = load();
-    writer.schema(&schema).unwrap();
+    writer.schema(&load()).unwrap();
     writer.host(HostId(7), "node", "a", &Labels::of(&[("rack", "r1")])).unwrap();
     for seq in seqs {
-        let header = FrameHeader {
-            kind: FrameKind::Row,
-            host: HostId(7),
-            boot: BootId(1),
-            seq: Seq(seq),
-            wall_ns: (from_ms + i64::try_from(seq).unwrap() * 1000) * 1_000_000,
-            boottime_ns: 0,
-            schema: schema.id(),
-        };
-        let mut slot = [0; FRAME_BYTES_MAX];
-        let row = RowPayload { values: &[150], valid: &[1], scores: &[] };
-        let length = seal_row(&mut slot, &header, &row).unwrap();
-        writer.frame_of(&Bytes::copy_from_slice(&slot[..length]), class).unwrap();
+        writer.frame_of(&load_row(seq, from_ms), class).unwrap();
     }
     writer.commit(from_ms).unwrap();
+}
+
+/// Appends rows without a commit, until the writer has room for only `rows_left` more.
+pub(crate) fn fill_backlog(writer: &mut StoreWriter, rows_left: usize, from_ms: i64) {
+    writer.schema(&load()).unwrap();
+    let row = load_row(0, from_ms);
+    let room = std::iter::repeat_with(|| writer.frame(&row)).take_while(Result::is_ok).count();
+
+    writer.discard();
+    (rows_left..room).for_each(|_| writer.frame(&row).unwrap());
+}
+
+fn load_row(seq: u64, from_ms: i64) -> Bytes {
+    let header = FrameHeader {
+        kind: FrameKind::Row,
+        host: HostId(7),
+        boot: BootId(1),
+        seq: Seq(seq),
+        wall_ns: (from_ms + i64::try_from(seq).unwrap() * 1000) * 1_000_000,
+        boottime_ns: 0,
+        schema: load().id(),
+    };
+    let mut slot = [0; FRAME_BYTES_MAX];
+    let row = RowPayload { values: &[150], valid: &[1], scores: &[] };
+    let length = seal_row(&mut slot, &header, &row).unwrap();
+    Bytes::copy_from_slice(&slot[..length])
 }

@@ -1,7 +1,8 @@
 //! What a lost broker of a cluster has left in Redis, and who takes it in.
 
 use crate::support::{
-    Server, dir, free_port, mirror, now, open, query, uninterrupted, wall_ms, write_copied_rows,
+    Server, dir, fill_backlog, free_port, mirror, now, open, query, uninterrupted, wall_ms,
+    write_copied_rows,
 };
 use std::path::Path;
 use std::sync::Arc;
@@ -146,17 +147,14 @@ fn a_log_that_fails_halfway_is_discarded_before_maintenance() {
     write_copied_rows(&mut old.writer, 0..20, base);
     old.log.pass(base);
 
-    // A truncated frame after the twenty good ones makes the append fail.
-    let damage = "local key = redis.call('KEYS', 'monitor:log:{*')[1]
-        local entry = redis.call('XRANGE', key, '-', '+')[1][2]
-        redis.call('XADD', key, '*', 'r', entry[2]:sub(1, -2), 's', entry[4])";
-    server.tell(&["EVAL", damage, "0"]);
-
     let mut new = One::new(&dirs[1], &server, 2, base + 1);
     new.hears(2, 6);
     for step in 0..8 {
         new.log.pass(base + 20_000 * step);
     }
+
+    // The append fails after ten of the twenty rows.
+    fill_backlog(&mut new.writer, 10, base);
 
     let registry = HostRegistry::load(&dirs[1]).unwrap().registry;
     let (start, second) = (now(), Duration::from_secs(1));

@@ -63,10 +63,14 @@ impl StoreWriter {
             }
         }
 
-        // A row without a fitting schema can never be stored, and must not hold up the others.
+        // A frame that is damaged or has no fitting schema can never be stored, and must not hold up the others.
         for record in &recovered.records {
             match self.append_recovered(record) {
-                Err(error @ (StoreError::SchemaUnknown { .. } | StoreError::Columns { .. })) => {
+                Err(
+                    error @ (StoreError::Frame(_)
+                    | StoreError::SchemaUnknown { .. }
+                    | StoreError::Columns { .. }),
+                ) => {
                     damage.push(error.to_string());
                 }
                 done => done?,

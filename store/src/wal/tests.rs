@@ -165,3 +165,24 @@ fn indexes_in_memory_are_bounded_by_bytes() {
     assert!(segments.last().unwrap().index_bytes().is_some(), "the newest stay");
     assert_eq!(dump(&store), wanted);
 }
+
+/// One damaged frame in a lost broker's log in Redis failed the whole import, at every attempt.
+#[test]
+fn an_import_reports_a_damaged_frame_and_stores_the_others() {
+    let place = Place::new("import-damaged");
+    let (store, mut writer, _) = place.open();
+    let record = |seq: u64| {
+        let frame = test_fixtures::row(&schema(1), HOST, seq, T0 + seq.cast_signed(), &[seq]);
+        [&[super::kind_byte(super::FRAME, Durability::WalRedis)], &frame[..]].concat()
+    };
+    let mut records = vec![record(1), record(2), record(3)];
+    *records[1].last_mut().unwrap() ^= 1;
+
+    let recovered =
+        redis::RecoveredRecords { labels: Vec::new(), schemas: vec![schema(1)], records };
+    let damage = writer.import_recovered(&recovered).unwrap();
+    writer.commit(T0).unwrap();
+
+    assert_eq!(damage.len(), 1, "{damage:?}");
+    assert_eq!(dump(&store)[0].1, [(T0 + 1, 0.01_f64.to_bits()), (T0 + 3, 0.03_f64.to_bits())]);
+}
