@@ -15,7 +15,7 @@ pub(crate) fn encode_young_if_due(
     spill: &SpillFile,
     seals: u64,
 ) {
-    if section.rows.len() < rows_wanted(source, section) {
+    if section.rows.len() < rows_wanted(source) {
         return;
     }
     let before = section.boundary.count(seals, section.rows.len());
@@ -51,16 +51,13 @@ pub(crate) fn encode_young_if_due(
     push_young(source, id, section, rows, seals_begun, spill);
 }
 
-/// Returns how many packed rows make the next young block.
-fn rows_wanted(source: u128, section: &HeadSection) -> usize {
-    if !section.young.is_empty() {
-        return YOUNG_ROWS;
-    }
-
-    // The first block's length varies by source. Otherwise hosts that connected together would forever
-    // reach their peak of memory, and be encoded, in the same second.
+/// Returns how many packed rows make a young block of this source: [`YOUNG_ROWS`] on average.
+///
+/// A start and every seal make all sources count their rows from the same moment. With one length for all, a
+/// whole fleet would be encoded in the same second, and no commit would be made meanwhile.
+fn rows_wanted(source: u128) -> usize {
     let [byte, ..] = source.to_le_bytes();
-    YOUNG_ROWS / 3 + usize::from(byte) % (YOUNG_ROWS * 2 / 3)
+    YOUNG_ROWS * 3 / 4 + usize::from(byte) % (YOUNG_ROWS / 2)
 }
 
 /// Adds a young block of rows that arrived when `seals_begun` seals had begun.

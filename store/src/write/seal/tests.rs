@@ -1,8 +1,10 @@
 //! Sealing while rows go on coming.
 
 use crate::segment::check::check;
-use crate::tests::{Place, T0, row, schema};
+use crate::tests::{Place, T0, row, schema, write_row};
+use crate::write::head::SeriesSource;
 use crate::*;
+use std::sync::Arc;
 use strobe_wire::ids::HostId;
 use strobe_wire::schema::Labels;
 
@@ -41,6 +43,35 @@ fn what_comes_while_a_seal_runs_is_sealed_once() {
     assert_eq!(raw.map(|file| file.samples).sum::<u64>(), STEPS * u64::from(HOSTS) * 3);
 }
 
+/// The story: a minute after a seal had begun, all of 10,000 hosts had a minute of rows. They were encoded in
+/// one commit, for which acknowledgements waited 1.5 s.
+#[test]
+fn a_seal_does_not_make_a_fleets_young_blocks_fall_due_together() {
+    let place = Place::new("seal-spread");
+    let (_, mut writer, _) = place.open();
+    let young_blocks = |writer: &StoreWriter| -> usize {
+        let of_source = |source: &Arc<SeriesSource>| -> usize {
+            source.read().sections.values().map(|section| section.young.len()).sum()
+        };
+        writer.shared.sources().iter().map(of_source).sum()
+    };
+
+    let mut most_in_a_second = 0;
+    for second in 0..300 {
+        if second == 100 {
+            writer.shared.begin_seal();
+        }
+        let before = young_blocks(&writer);
+        (0..FLEET_HOSTS).for_each(|host| write_row(&mut writer, HostId(host), second));
+        writer.commit(T0).unwrap();
+        most_in_a_second = most_in_a_second.max(young_blocks(&writer) - before);
+    }
+
+    // Perfectly even would be 4 of the 240.
+    assert!((4..=24).contains(&most_in_a_second), "{most_in_a_second}");
+}
+
+const FLEET_HOSTS: u128 = 240;
 const HOSTS: u32 = 40;
 /// Long enough for several seals, and for young blocks that begin before one and end after it.
 const STEPS: u64 = 200;
