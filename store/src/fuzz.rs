@@ -1,6 +1,8 @@
 //! The store's insides for the fuzz targets. Not part of any normal build.
 
-use crate::block::encode::{BlockContent, LEVEL_SEALED, LEVEL_YOUNG, encode, encode_region};
+use crate::block::encode::{
+    BlockContent, LEVEL_SEALED, LEVEL_SENT, LEVEL_YOUNG, encode, encode_region,
+};
 use crate::block::{Block, BlockData, BlockMeta, GROUP_COLUMNS, RowTable};
 use crate::labels::SeriesName;
 use crate::read::scan_buffers::ScanBuffers;
@@ -115,7 +117,7 @@ pub fn block_of(of: &BlockParts) {
     for index in 0..count {
         let none = (Vec::new(), Vec::new());
         let (bytes, bits) = of.parts.get(index).unwrap_or(&none);
-        let part = encode_region(bytes, bits, LEVEL_YOUNG);
+        let part = encode_region(bytes, bits, LEVEL_SENT);
         out.extend(small(part.len()).to_le_bytes());
         out.extend(crc32c::crc32c(&part).to_le_bytes());
         body.extend(part);
@@ -155,7 +157,7 @@ pub fn block_round_trip(columns: u8, kinds: &[u8], rows: &[(u16, Vec<Option<u64>
     }
 
     let meta = BlockMeta { source: 7, schema: 9, step_ms: 0 };
-    for level in [LEVEL_YOUNG, LEVEL_SEALED] {
+    for level in [LEVEL_YOUNG, LEVEL_SENT, LEVEL_SEALED] {
         let bytes = encode(&meta, BlockContent::Rows(&wanted), &kinds, level);
         assert_eq!(bytes, encode(&meta, BlockContent::Rows(&wanted), &kinds, level), "same bytes");
         let opened = Block::open(BlockData::Memory(&bytes)).expect("what was encoded opens");

@@ -13,6 +13,7 @@
 //! column of floats:   codec, 8 planes of a byte a sample
 //! ```
 
+use super::format::RegionContent;
 use super::predict::{Predictor, bit_length, unzigzag, zigzag};
 use super::rice;
 use std::borrow::Cow;
@@ -112,7 +113,7 @@ pub(crate) struct IntegerEncoding {
     base: u64,
     scale: u8,
     /// Each sample minus the first.
-    pub(crate) steps: Vec<i64>,
+    steps: Vec<i64>,
     /// The index in the group of the column that is subtracted, and how far it is shifted left.
     reference: Option<(u8, u8)>,
 }
@@ -120,10 +121,26 @@ pub(crate) struct IntegerEncoding {
 /// An encoded column, or two encodings to choose from.
 #[derive(Debug)]
 pub(crate) enum EncodedColumn {
-    /// The only encoding, to be compressed by zstd.
+    /// Bytes for zstd to compress.
     Bytes(Vec<u8>),
-    /// Either `varints`, compressed by zstd; or `head`, compressed, and the Rice codes in `bits`.
-    Either { varints: Vec<u8>, head: Vec<u8>, bits: Vec<u8> },
+    /// Varints, or a header and Rice codes: whichever is shorter after compression.
+    Either { varints: Vec<u8>, rice: RegionContent },
+}
+
+/// A column that later ones of its group may be stored as differences from.
+#[derive(Debug)]
+pub(crate) struct ReferenceColumn {
+    /// Its index in the group.
+    place: u8,
+    steps: Vec<i64>,
+    /// How many trailing zero bits all steps have.
+    unit: u8,
+}
+
+/// Steps without the `unit` trailing zero bits that all of them have.
+struct ScaledSteps<'a> {
+    unit: u8,
+    samples: Cow<'a, [i64]>,
 }
 
 /// A column's decompressed bytes and its Rice codes.
@@ -164,96 +181,136 @@ impl IntegerEncoding {
 
     /// Subtracts the column of `others` that leaves the smallest residuals. For example, `lo` receives
     /// exactly the bytes that it sends.
-    pub(crate) fn subtract_best(&mut self, others: &[(u8, &[i64])]) {
-        // A reference makes readers decode two columns for one, so it has to save a sixteenth.
-        let alone = cost(&self.steps);
-        let mut best = (alone - alone / 16, None);
+    pub(crate) fn subtract_best(&mut self, others: &[ReferenceColumn]) {
         let unit = common_zero_bits(&self.steps);
-        let probe_length = PROBE_SAMPLES.min(self.steps.len());
-        let probe_alone = cost(&self.steps[..probe_length]);
+        let probe = &self.steps[..PROBE_SAMPLES.min(self.steps.len())];
+        let probe_alone = cost(probe);
+        let (mut best_bits, mut best) = (None, None);
+        let mut rest = Vec::with_capacity(self.steps.len());
 
-        for &(index, other) in others {
+        for other in others {
             // The other column may count the same thing in larger units, such as pages for bytes.
-            let apart = unit.saturating_sub(common_zero_bits(other));
+            let apart = unit.saturating_sub(other.unit);
             for shift in [0, apart].into_iter().take(1 + usize::from(0 < apart)) {
-                let rest = |length: usize| -> Vec<i64> {
-                    let pairs = self.steps[..length].iter().zip(other);
-                    pairs
-                        .map(|(step, other)| step.wrapping_sub(other.wrapping_shl(shift.into())))
-                        .collect()
-                };
-
                 // Most pairs have nothing in common, which their first samples show.
-                if probe_alone - probe_alone / 32 < cost(&rest(probe_length)) {
+                other.subtract_from(probe, shift, &mut rest);
+                if probe_alone - probe_alone / 32 < cost(&rest) {
                     continue;
                 }
-                let rest = rest(self.steps.len());
+
+                // A reference makes readers decode two columns for one, so it has to save a sixteenth.
+                let best_bits = best_bits.get_or_insert_with(|| {
+                    let alone = cost(&self.steps);
+                    alone - alone / 16
+                });
+                other.subtract_from(&self.steps, shift, &mut rest);
                 let bits = cost(&rest) + REFERENCE_COST_BITS;
-                if bits < best.0 {
-                    best = (bits, Some((index, shift, rest)));
+                if bits < *best_bits {
+                    (*best_bits, best) = (bits, Some((other, shift)));
                 }
             }
         }
 
-        if let Some((index, shift, rest)) = best.1 {
-            self.reference = Some((index, shift));
+        if let Some((other, shift)) = best {
+            other.subtract_from(&self.steps, shift, &mut rest);
+            self.reference = Some((other.place, shift));
             self.steps = rest;
         }
     }
 
-    /// Encodes the column as varints, and with `try_rice` as Rice codes too.
-    pub(crate) fn write(&self, try_rice: bool) -> EncodedColumn {
-        let mut head = Vec::with_capacity(HEAD_BYTES_MAX);
-        head.extend([if self.reference.is_some() { HAS_REFERENCE } else { 0 }, self.scale]);
-        put_varint(&mut head, zigzag(self.base.cast_signed()));
-        if let Some((index, shift)) = self.reference {
-            head.extend([index, shift]);
+    /// Makes it a possible reference for the later columns of its group, in which it has this place.
+    pub(crate) fn into_reference(self, place: u8) -> ReferenceColumn {
+        ReferenceColumn { place, unit: common_zero_bits(&self.steps), steps: self.steps }
+    }
+
+    /// Appends the column as varints, without looking for anything shorter.
+    pub(crate) fn write_varints(&self, out: &mut Vec<u8>) {
+        if self.is_flat() {
+            return self.put_head(out, FLAT);
         }
+        self.put_varints(out, &ScaledSteps::of(&self.steps));
+    }
+
+    /// Encodes the column as varints, and as Rice codes too if those may be shorter.
+    pub(crate) fn write(&self) -> EncodedColumn {
+        let mut varints = Vec::new();
 
         // A constant column, or an exact copy of its reference, needs nothing beyond its header.
         if self.is_flat() {
-            return EncodedColumn::Bytes(head);
-        }
-
-        // Varints take whole bytes of seven bits, so their predictor is chosen by bytes.
-        let unit = common_zero_bits(&self.steps);
-        let samples: Vec<i64> = self.steps.iter().map(|step| step >> unit).collect();
-        let length = |predictor: Predictor| {
-            let mut bytes = 0;
-            predictor
-                .residuals(&samples, |residual| bytes += bit_length(residual).max(1).div_ceil(7));
-            bytes
-        };
-        let is_line_shorter = length(Predictor::Line) < length(Predictor::Last);
-        let predictor = if is_line_shorter { Predictor::Line } else { Predictor::Last };
-        let mut varints = Vec::with_capacity(head.len() + 2 * samples.len());
-        varints.extend_from_slice(&head);
-        varints[0] |= VARINT;
-        varints.extend([unit, predictor.code()]);
-        predictor.residuals(&samples, |residual| put_varint(&mut varints, residual));
-        if !try_rice {
+            self.put_head(&mut varints, FLAT);
             return EncodedColumn::Bytes(varints);
         }
 
-        // Rice codes gain from every bit, so all predictors are tried.
-        let best = Predictor::CANDIDATES.into_iter().min_by_key(|tried| tried.cost(&samples));
-        let best = best.unwrap_or(predictor);
-        let mut residuals = Vec::with_capacity(samples.len());
-        best.residuals(&samples, |residual| residuals.push(residual));
+        // A Rice code takes a bit at least, whereas zstd stores runs of zeros for nearly nothing.
+        let scaled = ScaledSteps::of(&self.steps);
+        self.put_varints(&mut varints, &scaled);
+        let zeros = varints.iter().filter(|byte| **byte == 0).count();
+        let moves = scaled.samples.len().saturating_sub(zeros);
+        if moves * SPARSE_ONE_IN < scaled.samples.len() {
+            return EncodedColumn::Bytes(varints);
+        }
+        EncodedColumn::Either { varints, rice: self.rice_codes(&scaled) }
+    }
+
+    fn put_head(&self, out: &mut Vec<u8>, codec: u8) {
+        out.extend([codec | if self.reference.is_some() { HAS_REFERENCE } else { 0 }, self.scale]);
+        put_varint(out, zigzag(self.base.cast_signed()));
+        if let Some((index, shift)) = self.reference {
+            out.extend([index, shift]);
+        }
+    }
+
+    fn put_varints(&self, out: &mut Vec<u8>, scaled: &ScaledSteps<'_>) {
+        // Varints take whole bytes of seven bits, so their predictor is chosen by bytes.
+        let length = |predictor: Predictor| {
+            let mut bytes = 0;
+            let count = |residual| bytes += bit_length(residual).max(1).div_ceil(7);
+            predictor.residuals(&scaled.samples, count);
+            bytes
+        };
+        // No residual is shorter than a byte, so small steps need no comparison.
+        let is_short = |pair: &[i64]| zigzag(pair[1].wrapping_sub(pair[0])) < 0x80;
+        let is_line_shorter = !scaled.samples.windows(2).all(is_short)
+            && length(Predictor::Line) < length(Predictor::Last);
+        let predictor = if is_line_shorter { Predictor::Line } else { Predictor::Last };
+
+        out.reserve(HEAD_BYTES_MAX + 2 * scaled.samples.len());
+        self.put_head(out, VARINT);
+        out.extend([scaled.unit, predictor.code()]);
+        predictor.residuals(&scaled.samples, |residual| put_varint(out, residual));
+    }
+
+    fn rice_codes(&self, scaled: &ScaledSteps<'_>) -> RegionContent {
+        let predictor = Predictor::best_for(&scaled.samples);
 
         // The Rice parameter adapts as it goes. Starting it near the first residuals' size saves the bits
         // that it would spend on getting there.
-        let first: u64 = residuals
-            .iter()
-            .take(RICE_START_SAMPLES)
-            .map(|&residual| u64::from(bit_length(residual)))
-            .sum();
-        let start = u8::try_from(first / RICE_START_SAMPLES as u64).unwrap_or(0);
-        head[0] |= RICE;
-        head.extend([unit, best.code(), start]);
+        let first = &scaled.samples[..scaled.samples.len().min(1 + RICE_START_SAMPLES)];
+        let start = u8::try_from(predictor.cost(first) / RICE_START_SAMPLES as u64).unwrap_or(0);
+        let mut head = Vec::with_capacity(HEAD_BYTES_MAX);
+        self.put_head(&mut head, RICE);
+        head.extend([scaled.unit, predictor.code(), start]);
+
         let mut writer = rice::RiceWriter::new(start);
-        residuals.into_iter().for_each(|residual| writer.put(residual));
-        EncodedColumn::Either { varints, head, bits: writer.finish() }
+        predictor.residuals(&scaled.samples, |residual| writer.put(residual));
+        RegionContent { bytes: head, bits: writer.finish() }
+    }
+}
+
+impl ReferenceColumn {
+    /// Replaces `rest` by what is left of `steps` without this column, shifted left.
+    fn subtract_from(&self, steps: &[i64], shift: u8, rest: &mut Vec<i64>) {
+        let pairs = steps.iter().zip(&self.steps);
+        rest.clear();
+        rest.extend(pairs.map(|(step, own)| step.wrapping_sub(own.wrapping_shl(shift.into()))));
+    }
+}
+
+impl<'a> ScaledSteps<'a> {
+    fn of(steps: &'a [i64]) -> Self {
+        let unit = common_zero_bits(steps);
+        let shifted = || steps.iter().map(|step| step >> unit).collect();
+        Self { unit, samples: if unit == 0 { Cow::Borrowed(steps) } else { shifted() } }
     }
 }
 
@@ -387,9 +444,8 @@ fn common_zero_bits(steps: &[i64]) -> u8 {
 
 /// Estimates how many bits the steps take.
 fn cost(steps: &[i64]) -> u64 {
-    let unit = common_zero_bits(steps);
-    let samples: Vec<i64> = steps.iter().map(|step| step >> unit).collect();
-    let of = |predictor: Predictor| predictor.cost(&samples);
+    let scaled = ScaledSteps::of(steps);
+    let of = |predictor: Predictor| predictor.cost(&scaled.samples);
     of(Predictor::Last).min(of(Predictor::Slope(2)))
 }
 
@@ -448,7 +504,9 @@ const HEAD_BYTES_MAX: usize = 2 + 10 + 2 + 3;
 /// Subtracting another column must save this many bits, and a sixteenth.
 const REFERENCE_COST_BITS: u64 = 64;
 /// A reference is tried on a whole column only if it saves a 32nd of its first samples.
-const PROBE_SAMPLES: usize = 64;
+const PROBE_SAMPLES: usize = 32;
+/// Rice codes are not tried for a column of which fewer than one in this many samples move.
+const SPARSE_ONE_IN: usize = 32;
 /// How many residuals the initial Rice parameter is estimated from.
 const RICE_START_SAMPLES: usize = 16;
 /// 2^53: up to here every integer is an f64.

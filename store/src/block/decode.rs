@@ -8,6 +8,7 @@ use super::codec::{ByteCursor, ColumnBytes, take_times, take_values};
 use super::format::{
     BlockMeta, DIRECTORY_ENTRY_BYTES, GROUP_COLUMNS, HEADER_BYTES, MAGIC, ROWS_MAX, RegionContent,
 };
+use super::rows::RowTable;
 use crate::TimeRange;
 use crate::encryption::pages::{ByteRun, PagedFile};
 use std::borrow::Cow;
@@ -264,6 +265,40 @@ impl<'a> Block<'a> {
         let own_rows = self.has_own_times.then_some(self.rows);
         let valid = valid.get(column).and_then(Option::as_deref);
         group.column(column, own_rows, RowTimes { times, upto: usize::MAX, valid }, each)
+    }
+
+    /// Decodes all columns, which must share their times, as rows.
+    pub(crate) fn rows(&self) -> Result<RowTable, String> {
+        let (times, valid) = (self.times()?, self.validity()?);
+        let mut rows = RowTable::blank(self.columns, times.clone());
+        let mut complete = vec![0; rows.stride()];
+
+        for index in 0..self.columns.div_ceil(GROUP_COLUMNS) {
+            let group = self.group(index)?;
+            for column in index * GROUP_COLUMNS..self.columns.min((index + 1) * GROUP_COLUMNS) {
+                // Without gaps the n-th value is that of the n-th row.
+                if !self.has_own_times && valid.get(column).is_none_or(Option::is_none) {
+                    let mut places = rows.values.chunks_exact_mut(self.columns);
+                    self.column(&group, column, &times, &[], &mut |_, raw| {
+                        places.next().into_iter().for_each(|row| row[column] = raw);
+                    })?;
+                    complete[column / 8] |= 1 << (column % 8);
+                    continue;
+                }
+
+                // Rows and samples both ascend in time, so one pass matches them.
+                let mut row = 0;
+                self.column(&group, column, &times, &valid, &mut |time, raw| {
+                    while times.get(row).is_some_and(|at| *at != time) {
+                        row += 1;
+                    }
+                    rows.set(row, column, raw);
+                })?;
+            }
+        }
+
+        rows.valid.iter_mut().zip(complete.iter().cycle()).for_each(|(bits, more)| *bits |= more);
+        Ok(rows)
     }
 
     /// Decompresses a group into a form that outlives the block.

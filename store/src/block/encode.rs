@@ -1,6 +1,8 @@
 //! Encodes samples as an HB1 block. The same rows always give the same bytes.
 
-use super::codec::{EncodedColumn, IntegerEncoding, put_floats, put_times, put_varint};
+use super::codec::{
+    EncodedColumn, IntegerEncoding, ReferenceColumn, put_floats, put_times, put_varint,
+};
 use super::format::{
     BlockMeta, DIRECTORY_ENTRY_BYTES, GROUP_COLUMNS, HEADER_BYTES, MAGIC, RegionContent,
 };
@@ -197,7 +199,7 @@ fn encode_group(
     let (mut lengths, mut body, mut tail) = (Vec::new(), Vec::new(), Vec::new());
 
     // Possible references for later columns: those that vary and have no reference themselves.
-    let mut references: Vec<(u8, Vec<i64>)> = Vec::new();
+    let mut references: Vec<ReferenceColumn> = Vec::new();
     for (place, (index, kind)) in
         (0..).zip(kinds.iter().enumerate().skip(first).take(GROUP_COLUMNS))
     {
@@ -207,24 +209,24 @@ fn encode_group(
             put_varint(&mut body, times.len() as u64);
             put_times(&mut body, times);
         }
-        if let Some(mut numbers) = IntegerEncoding::of(columns.raws(index), *kind) {
-            // Only columns without gaps line up sample by sample. Young blocks live for minutes, and skip
-            // the search.
-            let may_refer = level != LEVEL_YOUNG && columns.is_full(index) && !numbers.is_flat();
-            if may_refer {
-                let others: Vec<_> =
-                    references.iter().map(|(at, steps)| (*at, &steps[..])).collect();
-                numbers.subtract_best(&others);
+        match IntegerEncoding::of(columns.raws(index), *kind) {
+            None => put_floats(&mut body, columns.raws(index)),
+            // Blocks that live for minutes are not worth a search for the shortest form.
+            Some(numbers) if level <= LEVEL_SENT => numbers.write_varints(&mut body),
+            Some(mut numbers) => {
+                // Only columns without gaps line up sample by sample.
+                let may_refer = columns.is_full(index) && !numbers.is_flat();
+                if may_refer && !references.is_empty() {
+                    numbers.subtract_best(&references);
+                }
+
+                let RegionContent { bytes, bits } = shorter_encoding(numbers.write(), level);
+                body.extend(bytes);
+                tail.extend(bits);
+                if may_refer && !numbers.has_reference() {
+                    references.push(numbers.into_reference(place));
+                }
             }
-            let RegionContent { bytes, bits } =
-                shorter_encoding(numbers.write(level != LEVEL_YOUNG), level);
-            body.extend(bytes);
-            tail.extend(bits);
-            if may_refer && !numbers.has_reference() {
-                references.push((place, numbers.steps));
-            }
-        } else {
-            put_floats(&mut body, columns.raws(index));
         }
 
         put_varint(&mut lengths, (body.len() - start) as u64);
@@ -238,13 +240,13 @@ fn encode_group(
 fn shorter_encoding(written: EncodedColumn, level: i32) -> RegionContent {
     match written {
         EncodedColumn::Bytes(bytes) => RegionContent { bytes, bits: Vec::new() },
-        EncodedColumn::Either { varints, head, bits } => {
+        EncodedColumn::Either { varints, rice } => {
             // The column is compressed alone, as an estimate of what it will add to its group.
             let packed = compress(&varints, level).map_or(varints.len(), |packed| packed.len());
-            if packed.saturating_sub(FRAME_BYTES) < bits.len() + head.len() {
+            if packed.saturating_sub(FRAME_BYTES) < rice.bits.len() + rice.bytes.len() {
                 RegionContent { bytes: varints, bits: Vec::new() }
             } else {
-                RegionContent { bytes: head, bits }
+                rice
             }
         }
     }
@@ -262,11 +264,11 @@ thread_local! {
 
 /// Returns `None` if compression does not make it shorter.
 fn compress(raw: &[u8], level: i32) -> Option<Vec<u8>> {
-    if raw.len() < PACK_BYTES_MIN {
+    if level == LEVEL_YOUNG || raw.len() < PACK_BYTES_MIN {
         return None;
     }
 
-    // The thread keeps one context, and replaces it when it changes between young and sealed blocks.
+    // The thread keeps one context, and replaces it when it changes between levels.
     PACK.with_borrow_mut(|context| {
         if context.as_ref().is_none_or(|(of, _)| *of != level) {
             *context = Some((level, Compressor::new(level).ok()?));
@@ -280,8 +282,10 @@ fn compress(raw: &[u8], level: i32) -> Option<Vec<u8>> {
 pub(crate) const LEVEL_SEALED: i32 = 3;
 /// zstd's level for schemas and footers, which are written once per segment.
 pub(crate) const LEVEL_LISTS: i32 = 9;
-/// zstd's level for young blocks, which live minutes. Negative levels build no Huffman tables.
-pub(crate) const LEVEL_YOUNG: i32 = -1;
+/// zstd's level for answers to other brokers. Negative levels build no Huffman tables.
+pub(crate) const LEVEL_SENT: i32 = -1;
+/// In place of a level, for young blocks: they live minutes, in a file, and are not compressed.
+pub(crate) const LEVEL_YOUNG: i32 = i32::MIN;
 /// The overhead of a zstd frame. A group pays it once, so it is not charged to a column.
 const FRAME_BYTES: usize = 9;
 /// Shorter input only grows by zstd's header.

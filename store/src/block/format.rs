@@ -10,7 +10,7 @@ pub(crate) struct BlockMeta {
 }
 
 /// The content of a region, or one column's share of it.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(crate) struct RegionContent {
     /// The part that is stored compressed by zstd, here uncompressed.
     pub(crate) bytes: Vec<u8>,

@@ -9,7 +9,7 @@
 pub(crate) struct RiceWriter {
     out: Vec<u8>,
     buffer: u64,
-    /// The number of bits in `buffer`, below 8 between calls.
+    /// The number of bits in `buffer`, below 32 between calls.
     count: u32,
     mean: RunningMean,
 }
@@ -53,21 +53,21 @@ impl RiceWriter {
     }
 
     pub(crate) fn finish(mut self) -> Vec<u8> {
-        if 0 < self.count {
-            self.put_bits(0, 8 - self.count);
-        }
+        let bytes = self.buffer.to_le_bytes();
+        self.out.extend(bytes.iter().take(self.count.div_ceil(8) as usize));
         self.out
     }
 
     /// Appends at most 32 bits.
+    #[inline]
     fn put_bits(&mut self, bits: u64, count: u32) {
         self.buffer |= bits << self.count;
         self.count += count;
-        while 8 <= self.count {
-            let [byte, ..] = self.buffer.to_le_bytes();
-            self.out.push(byte);
-            self.buffer >>= 8;
-            self.count -= 8;
+        if 32 <= self.count {
+            let [a, b, c, d, ..] = self.buffer.to_le_bytes();
+            self.out.extend_from_slice(&[a, b, c, d]);
+            self.buffer >>= 32;
+            self.count -= 32;
         }
     }
 }

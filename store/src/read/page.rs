@@ -9,7 +9,7 @@ use super::rollup_scan::{Resolution, RollupSeries};
 use super::scan_buffers::ScanBuffers;
 use super::selected_part::SelectedPart;
 use crate::block::codec::put_varint;
-use crate::block::encode::{BlockContent, LEVEL_YOUNG, encode};
+use crate::block::encode::{BlockContent, LEVEL_SENT, encode};
 use crate::block::{BlockMeta, TimedColumn};
 use crate::segment::schema_codec::put_schema;
 use crate::{LabelMatcher, ScanLimits, Store, StoreError, TimeRange};
@@ -316,7 +316,7 @@ impl PageSections {
                 &meta,
                 BlockContent::OwnTimes(&data),
                 &vec![ColumnKind::Float; data.len()],
-                LEVEL_YOUNG,
+                LEVEL_SENT,
             )
         };
         put_varint(&mut self.out, block.len() as u64);

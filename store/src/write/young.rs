@@ -1,9 +1,9 @@
-//! Young blocks: rows that are encoded early to save memory, and again when they are sealed.
+//! Young blocks: rows that are encoded early, without compression, to get them out of memory, and again when they are sealed.
 
 use super::section::{HeadSection, YoungBlock};
 use super::spill::{BlockBytes, SpillFile};
 use crate::block::encode::{BlockContent, LEVEL_YOUNG, encode};
-use crate::block::{Block, BlockData, BlockMeta, GROUP_COLUMNS, RowTable};
+use crate::block::{Block, BlockData, BlockMeta, RowTable};
 use std::sync::Arc;
 use strobe_wire::schema::ColumnKind;
 
@@ -105,24 +105,7 @@ pub(super) fn decode_body(body: &BlockBytes) -> Result<RowTable, String> {
 }
 
 pub(crate) fn decode_rows(bytes: &[u8]) -> Result<RowTable, String> {
-    let block = Block::open(BlockData::Memory(bytes))?;
-    let (times, valid) = (block.times()?, block.validity()?);
-    let mut rows = RowTable::blank(block.columns, times.clone());
-
-    for index in 0..block.columns.div_ceil(GROUP_COLUMNS) {
-        let group = block.group(index)?;
-        for column in index * GROUP_COLUMNS..block.columns.min((index + 1) * GROUP_COLUMNS) {
-            let mut row = 0;
-            block.column(&group, column, &times, &valid, &mut |time, raw| {
-                // Rows and samples both ascend in time, so one pass matches them.
-                while times.get(row).is_some_and(|at| *at != time) {
-                    row += 1;
-                }
-                rows.set(row, column, raw);
-            })?;
-        }
-    }
-    Ok(rows)
+    Block::open(BlockData::Memory(bytes))?.rows()
 }
 
 /// A block's cost is mostly that of its columns, so fewer and longer ones are cheaper.
