@@ -1,5 +1,7 @@
 //! Writes one page of all results: the targets, the measured figures, and how each was measured.
 
+mod builds;
+
 use super::format_number;
 use crate::report::MarkdownTable;
 use serde_json::Value;
@@ -46,6 +48,7 @@ fn page(results: &[(String, Value)], dir: &Path) -> String {
          numbers do not.\n\n",
     );
     out += &target_table(results).markdown();
+    out += &builds::section(&dir.join("builds"));
 
     for (name, value) in results {
         out += &format!("\n## {name}\n\n");
