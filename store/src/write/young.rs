@@ -15,7 +15,7 @@ pub(crate) fn encode_young_if_due(
     spill: &SpillFile,
     seals: u64,
 ) {
-    if section.rows.len() < rows_wanted(source) {
+    if section.rows.len() < rows_wanted(source, section) {
         return;
     }
     let before = section.boundary.count(seals, section.rows.len());
@@ -55,9 +55,13 @@ pub(crate) fn encode_young_if_due(
 ///
 /// A start and every seal make all sources count their rows from the same moment. With one length for all, a
 /// whole fleet would be encoded in the same second, and no commit would be made meanwhile.
-fn rows_wanted(source: u128) -> usize {
+fn rows_wanted(source: u128, section: &HeadSection) -> usize {
+    // Until the shortest blocks are due, a whole fleet's rows pile up. A shorter first one lowers that peak.
+    let is_first = section.young.is_empty() && section.sealed_ms == i64::MIN;
+    let shortest = if is_first { YOUNG_ROWS / 3 } else { YOUNG_ROWS * 2 / 3 };
+
     let [byte, ..] = source.to_le_bytes();
-    YOUNG_ROWS * 3 / 4 + usize::from(byte) % (YOUNG_ROWS / 2)
+    shortest + usize::from(byte) % (YOUNG_ROWS * 2 / 3)
 }
 
 /// Adds a young block of rows that arrived when `seals_begun` seals had begun.
@@ -111,4 +115,4 @@ pub(crate) fn decode_rows(bytes: &[u8]) -> Result<RowTable, String> {
 /// A block's cost is mostly that of its columns, so fewer and longer ones are cheaper.
 pub(super) const YOUNG_ROWS: usize = 60;
 /// More than a section makes between two seals at one row a second, so that it is spared the merge.
-const BLOCKS_PER_MERGE: usize = 16;
+const BLOCKS_PER_MERGE: usize = 18;
