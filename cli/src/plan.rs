@@ -154,9 +154,9 @@ fn format_bytes(bytes: f64) -> String {
 
 /// From `perf/results/load-5000x175`: hosts of 175 series in five sections, sampled each second.
 const MEASURED_SERIES: f64 = 175.0;
-const CORES_PER_HOST: f64 = 0.000_089;
-const MEMORY_BYTES_PER_HOST: f64 = 104_000.0;
-const HEAD_BYTES_PER_HOST: f64 = 11_000.0;
+const CORES_PER_HOST: f64 = 0.000_081;
+const MEMORY_BYTES_PER_HOST: f64 = 70_000.0;
+const HEAD_BYTES_PER_HOST: f64 = 9_600.0;
 const WIRE_BYTES_PER_SAMPLE: f64 = 11.25;
 /// From `perf/results/bytes`: a real host's samples.
 const STORED_BYTES_PER_SAMPLE: f64 = 0.513;
