@@ -3,9 +3,9 @@
 //!
 //! A float column whose every sample is exactly a decimal of at most nine places is stored as integers.
 //! Trailing zero bits that all steps share (4 KiB pages, sectors) are left out. A column may be stored as
-//! its difference from a *reference*: another column of its group that has no reference itself. A varying
-//! column is encoded both for zstd and as Rice codes, and the shorter form is kept. The same samples always
-//! give the same bytes.
+//! its difference from a *reference*: another column of its group that has no reference itself. In a sealed
+//! block, a column that moves often is encoded both for zstd and as Rice codes, and the shorter form is kept.
+//! The same samples always give the same bytes.
 //!
 //! ```text
 //! column of integers: codec, scale, base varint; reference: index, shift; varying: unit, predictor;

@@ -1,4 +1,5 @@
-//! Young blocks: rows that are encoded early, without compression, to get them out of memory, and again when they are sealed.
+//! Young blocks: rows that are encoded early to get them out of memory, and again when they are sealed. Only
+//! the second encoding is compressed.
 
 use super::section::{HeadSection, YoungBlock};
 use super::spill::{BlockBytes, SpillFile};
