@@ -36,6 +36,7 @@ mod algorithms;
 mod alpn;
 mod config;
 mod connection;
+mod connection_ids;
 mod endpoint;
 mod event;
 mod refusal;

@@ -2,14 +2,13 @@
 
 use super::alpn::Alpn;
 use super::config::{AcceptConfig, DialMode, LinkConfig};
+use super::connection_ids::{BrokerConnectionIds, short_ids};
 use super::event::LinkError;
 use super::transport::{ConnectionEnd, transport_config};
 use super::verify::{ClientVerifier, ServerVerifier, TrustRoot, root_store};
 use crate::pki::{TlsIdentity, derive};
 use quinn_proto::crypto::rustls::{QuicClientConfig, QuicServerConfig};
-use quinn_proto::{
-    ClientConfig, EndpointConfig, HashedConnectionIdGenerator, ServerConfig, TransportConfig,
-};
+use quinn_proto::{ClientConfig, EndpointConfig, ServerConfig, TransportConfig};
 use ring::hmac;
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
@@ -80,9 +79,11 @@ impl TlsContext {
         let mut config = EndpointConfig::new(Arc::new(reset_key));
 
         // Only connection ids that the endpoint recognizes get a reset, so their key must be stable too.
-        let [a, b, c, d, e, f, g, h, ..] = derive("strobe connection id");
-        let id_key = u64::from_le_bytes([a, b, c, d, e, f, g, h]);
-        config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
+        let id_key = derive("strobe connection id");
+        match self.accept {
+            Some(_) => config.cid_generator(move || Box::new(BrokerConnectionIds::new(&id_key))),
+            None => config.cid_generator(move || Box::new(short_ids(&id_key))),
+        };
 
         // A whole fleet has to learn of a restart at once. A reset is smaller than the datagram that it answers.
         config.min_reset_interval(Duration::ZERO);
