@@ -147,8 +147,7 @@ impl QuicLink {
         // of the phase keep those from the owner.
         match event {
             quinn_proto::Event::Connected if slot.phase == ConnectionPhase::Opening => {
-                self.handshaking -= 1;
-                self.on_connected(now, conn);
+                self.on_handshake_done(now, conn);
             }
             quinn_proto::Event::ConnectionLost { reason } => {
                 let before = slot.phase;
@@ -183,16 +182,7 @@ impl QuicLink {
 
     fn on_stream_event(&mut self, conn: ConnId, event: &StreamEvent) {
         match *event {
-            StreamEvent::Opened { dir: Dir::Bi } => {
-                // One event may stand for several streams, and their first data raises no `Readable` of its
-                // own.
-                while let Some(slot) = slot_mut(&mut self.slots, conn.index)
-                    && let Some(stream) = slot.quic.streams().accept(Dir::Bi)
-                {
-                    self.events.push_back(LinkEvent::Opened { conn, stream });
-                    self.events.push_back(LinkEvent::Readable { conn, stream });
-                }
-            }
+            StreamEvent::Opened { dir: Dir::Bi } => self.accept_streams(conn),
             StreamEvent::Readable { id } => {
                 self.events.push_back(LinkEvent::Readable { conn, stream: id });
             }
@@ -210,9 +200,21 @@ impl QuicLink {
         }
     }
 
+    /// Reports the streams that the peer has opened. Their first data raises no `Readable` of its own.
+    pub(super) fn accept_streams(&mut self, conn: ConnId) {
+        while let Some(stream) =
+            self.slot(conn).and_then(|slot| slot.quic.streams().accept(Dir::Bi))
+        {
+            self.events.push_back(LinkEvent::Opened { conn, stream });
+            self.events.push_back(LinkEvent::Readable { conn, stream });
+        }
+    }
+
     /// Admits or refuses the peer once the handshake is complete.
-    fn on_connected(&mut self, now: Instant, conn: ConnId) {
+    pub(super) fn admit_peer(&mut self, now: Instant, conn: ConnId) {
         let Some(slot) = slot_mut(&mut self.slots, conn.index) else { return };
+        self.handshaking -= 1;
+
         match admit(&slot.quic, self.tls.wall_s(), self.tls.grace_s()) {
             Ok(AdmittedPeer { alpn, subject, expires_s }) => {
                 slot.phase = ConnectionPhase::Open;

@@ -48,7 +48,7 @@ pub(super) struct AckDeadline {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ConnectionPhase {
-    /// The handshake is under way.
+    /// The handshake is under way, or the client is held ([`super::QuicLink::hold_clients`]).
     Opening,
     /// The owner has been sent `Connected`.
     Open,

@@ -3,6 +3,7 @@
 
 mod certificates;
 mod closed_ports;
+mod held_clients;
 mod secrets;
 mod timers;
 mod versions;
