@@ -14,7 +14,7 @@
 //! not every second. The series is stored among the host's own, and ends with a stale marker when the host
 //! is retired.
 
-use std::collections::HashMap;
+use foldhash::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use strobe_store::HostSample;
 use strobe_wire::ids::HostId;
@@ -359,7 +359,7 @@ mod tests {
 
         /// Changes since the last time: when, whose, what.
         fn changes(&mut self) -> Vec<(u64, String, f64)> {
-            let mut last: HashMap<String, u64> = HashMap::new();
+            let mut last: HashMap<String, u64> = HashMap::default();
             let mut told = std::mem::take(&mut self.told);
             told.retain(|(_, name, value)| {
                 last.insert(name.clone(), value.to_bits()) != Some(value.to_bits())

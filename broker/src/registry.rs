@@ -15,11 +15,12 @@ use crate::ingest::seq_window::SeqWindow;
 use crate::remote_config::ManagedHosts;
 use crate::tokens::{TokenEntry, TokenError, TokenHash, TokenTable};
 use crate::trust::{CertificateStanding, TrustTable};
+use foldhash::{HashMap, HashSet};
 use namesakes::NamesakeTracker;
 use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
 use rkyv::rancor::Failure;
 use rkyv::{Archive, Deserialize, Serialize};
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -192,11 +193,18 @@ impl HostRegistry {
 
     /// Records that a frame of the host has arrived.
     pub fn seen(&self, host: HostId, now_ms: i64) {
+        self.all_seen(std::iter::once(host), now_ms);
+    }
+
+    /// Like [`Self::seen`] for several hosts, under one lock.
+    pub(crate) fn all_seen(&self, hosts: impl Iterator<Item = HostId>, now_ms: i64) {
         let mut memory = self.lock();
-        if let Some(info) = memory.hosts.get_mut(&host) {
-            // This is not a maximum, because the clock may have been set back.
-            info.last_seen_ms = now_ms;
-            memory.mark_dirty(host);
+        for host in hosts {
+            if let Some(info) = memory.hosts.get_mut(&host) {
+                // This is not a maximum, because the clock may have been set back.
+                info.last_seen_ms = now_ms;
+                memory.mark_dirty(host);
+            }
         }
     }
 

@@ -32,11 +32,12 @@ pub use host_clock::HostClock;
 pub use refusal::SessionRefusal;
 
 use bytes::Bytes;
+use foldhash::HashMap;
 use ledger::{LostRange, cover, now_ns, seal};
 use refusal::hello_defect;
 use seq_window::{SeqAdmission, SeqWindow};
 use session::{FrameOrigin, IngestSession};
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
 use strobe_wire::frame::{self, FrameHeader, FramePayload, OpenedFrame, SharedFrame};
 use strobe_wire::ids::{BootId, HostId, SchemaId, Seq};
@@ -314,7 +315,7 @@ impl Ingest {
         let live = self.sessions.get(&live).ok_or(order)?;
 
         // Identity and clocks are inherited, but each stream announces its own schemas.
-        let (schemas, schema_order) = (HashMap::new(), VecDeque::new());
+        let (schemas, schema_order) = (HashMap::default(), VecDeque::new());
         let origin = FrameOrigin::Spool;
         let spool = IngestSession { origin, schemas, schema_order, ..*live };
         self.sessions.insert(session, spool);
@@ -450,7 +451,7 @@ impl Ingest {
                 heard_ms: now_ms,
                 origin: FrameOrigin::Live { begun: false },
                 elsewhere: None,
-                schemas: HashMap::new(),
+                schemas: HashMap::default(),
                 schema_order: VecDeque::new(),
             },
         );

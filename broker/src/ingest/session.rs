@@ -2,7 +2,8 @@
 
 use super::host_clock::HostClock;
 use super::refusal::SessionRefusal;
-use std::collections::{HashMap, VecDeque};
+use foldhash::HashMap;
+use std::collections::VecDeque;
 use strobe_wire::frame::FrameHeader;
 use strobe_wire::ids::{BootId, HostId, SchemaId};
 

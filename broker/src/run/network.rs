@@ -88,7 +88,7 @@ impl NetworkLoop {
             }
             // Datagrams are taken in batches, because waking up for each costs more than handling it.
             if !has_more_work {
-                sleep_until(last_turn_at + TURN_EVERY);
+                sleep_until(last_turn_at + self.turn_every());
             }
 
             let (now, now_ms) = (monotonic(), wall_ms());
@@ -120,6 +120,13 @@ impl NetworkLoop {
                 || self.sessions.is_busy();
         }
         self.shut_down();
+    }
+
+    fn turn_every(&self) -> Duration {
+        // A handshake takes several turns, and only a few begin in each.
+        let link = &self.sessions.link;
+        let is_large_and_calm = LARGE_FLEET <= link.connections() && !link.is_handshaking();
+        if is_large_and_calm { TURN_EVERY_LARGE } else { TURN_EVERY }
     }
 
     fn time_to_wait(&self) -> Duration {
@@ -225,5 +232,8 @@ const WAKE: Token = Token(1);
 const SOCKET_BATCH: usize = 32;
 const KERNEL_BUFFER_BYTES: usize = 8 << 20;
 /// At most 500 turns a second. The kernel's buffer holds what comes meanwhile: 2 ms of 10,000 agents are 25 KB.
-const TURN_EVERY: Duration = Duration::from_millis(2);
+pub(super) const TURN_EVERY: Duration = Duration::from_millis(2);
+/// From this many connections on no turn is empty, and longer ones save a twentieth of the thread's time.
+const LARGE_FLEET: usize = 2_000;
+const TURN_EVERY_LARGE: Duration = Duration::from_millis(4);
 const PUBLISH_EVERY: Duration = Duration::from_millis(500);

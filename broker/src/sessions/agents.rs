@@ -19,7 +19,8 @@ use crate::live_feed::{FeedUpdate, LiveFeed};
 use crate::registry::{HostRegistry, HostRename};
 use crate::writer::{UnstoredFrames, WriteItem};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use foldhash::HashMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use strobe_store::DurableFrames;
 use strobe_wire::ids::{BootId, HostId};
@@ -60,7 +61,7 @@ impl AgentSessions {
             live_feed,
             live: BTreeMap::new(),
             replays: BTreeSet::new(),
-            addresses: HashMap::new(),
+            addresses: HashMap::default(),
             next_session: 1,
             wrong_clocks: WrongClocks::default(),
             acks_sent: 0,
@@ -182,22 +183,23 @@ impl AgentSessions {
         schema: Schema,
     ) -> Result<CheckedSchema, String> {
         let id = self.ingest.schema(session, &schema).map_err(|refusal| refusal.to_string())?;
-        let schema = Arc::new(schema);
-        pipeline.push(WriteItem::Schema(Arc::clone(&schema)));
-        Ok(CheckedSchema { id, schema })
+        let checked = CheckedSchema { id, schema: Arc::new(schema) };
+        pipeline.push_schema(checked.clone());
+        Ok(checked)
     }
 
     pub(super) fn on_checked_schema(
         &mut self,
         pipeline: &mut WritePipeline,
         session: SessionId,
-        CheckedSchema { id, schema }: CheckedSchema,
+        checked: CheckedSchema,
     ) -> Result<(), String> {
-        let accepted = self.ingest.checked_schema(session, id, schema.columns.len());
+        let accepted =
+            self.ingest.checked_schema(session, checked.id, checked.schema.columns.len());
         accepted.map_err(|refusal| refusal.to_string())?;
 
         // The store and the feed may have forgotten it since another host announced it.
-        pipeline.push(WriteItem::Schema(schema));
+        pipeline.push_schema(checked);
         Ok(())
     }
 

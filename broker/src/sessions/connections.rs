@@ -2,7 +2,8 @@
 
 use super::stream::{StreamAddress, StreamEnd, StreamState};
 use crate::api::response;
-use std::collections::{HashMap, VecDeque};
+use foldhash::HashMap;
+use std::collections::VecDeque;
 use std::net::IpAddr;
 use strobe_wire::limits::{API_ANSWER_BYTES_MAX, MESSAGE_BYTES_MAX};
 use strobe_wire::link::{Alpn, ConnId, QuicLink, StreamId};

@@ -9,13 +9,15 @@
 //! accepted more frames, which are not on disk.
 
 use super::ack_latencies::AckLatencies;
+use super::schema_cache::CheckedSchema;
 use crate::ingest::{HostBoot, Ingest, SessionId};
 use crate::live_feed::{FeedUpdate, LiveFeed};
 use crate::registry::{BootRecord, HostRegistry};
 use crate::writer::{WindowCheckpoint, WriteBatch, WriteItem};
-use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
+use foldhash::HashSet;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
-use strobe_wire::ids::{BootId, HostId};
+use strobe_wire::ids::{BootId, HostId, SchemaId};
 
 #[derive(Debug)]
 pub(super) struct WritePipeline {
@@ -24,6 +26,8 @@ pub(super) struct WritePipeline {
 
     /// The next batch.
     items: Vec<WriteItem>,
+    /// The schemas among the `items`.
+    schemas: BTreeSet<SchemaId>,
     /// The indexes of the `items` that came from a spool.
     replayed: BTreeSet<usize>,
     /// Who has sent a frame since the last batch, and so is owed an acknowledgement.
@@ -82,6 +86,7 @@ impl WritePipeline {
             registry,
             live_feed,
             items: Vec::new(),
+            schemas: BTreeSet::new(),
             replayed: BTreeSet::new(),
             active: BTreeSet::new(),
             submitted: VecDeque::new(),
@@ -99,6 +104,13 @@ impl WritePipeline {
     /// Adds an item to the next batch.
     pub(super) fn push(&mut self, item: WriteItem) {
         self.items.push(item);
+    }
+
+    /// Adds a schema to the next batch, unless another host has. The store and the feed hash each that they get.
+    pub(super) fn push_schema(&mut self, CheckedSchema { id, schema }: CheckedSchema) {
+        if self.schemas.insert(id) {
+            self.items.push(WriteItem::Schema(schema));
+        }
     }
 
     /// Adds a frame from a spool, which is stored but not shown live.
@@ -144,10 +156,11 @@ impl WritePipeline {
         // Every frame in the windows is now in this batch or in an earlier one, so what they say now may
         // be acknowledged when this batch is stored.
         let active = std::mem::take(&mut self.active);
+        let hosts = || active.iter().map(|(sender, _)| sender.host);
+        self.registry.all_seen(hosts(), now_ms);
+        self.changed_hosts.extend(hosts());
         let mut progress = Vec::with_capacity(active.len());
         for (HostBoot { host, boot }, session) in active {
-            self.registry.seen(host, now_ms);
-            self.changed_hosts.insert(host);
             let through = ingest.through(host, boot);
             let acknowledged = ingest.through_of(session, host, boot);
             progress.push(BootProgress { host, boot, session, through, acknowledged });
@@ -157,6 +170,7 @@ impl WritePipeline {
         // 20 ms would be most of its delay. A frame that fails to be stored is sent, and seen, again.
         let items = std::mem::take(&mut self.items);
         let replayed = std::mem::take(&mut self.replayed);
+        self.schemas.clear();
         self.publish(&items, &replayed, now_ms);
 
         let frames = items.iter().filter_map(WriteItem::frame_bytes).count();
@@ -228,7 +242,10 @@ impl WritePipeline {
             return None;
         }
 
-        self.checkpoint_at = now + CHECKPOINT_EVERY;
+        let hosts = u32::try_from(self.changed_hosts.len()).unwrap_or(u32::MAX);
+        let pause =
+            (CHECKPOINT_PAUSE_PER_HOST * hosts).clamp(CHECKPOINT_EVERY, CHECKPOINT_EVERY_MAX);
+        self.checkpoint_at = now + pause;
         self.take_checkpoint(ingest)
     }
 
@@ -324,6 +341,10 @@ pub const TURNS_MAX: usize = 1024;
 /// Frames with the writer and not on disk: 64 MiB at 1 KiB each. Beyond this, agents are not read.
 const FRAMES_IN_FLIGHT_MAX: usize = 65_536;
 const CHECKPOINT_EVERY: Duration = Duration::from_secs(10);
+/// Saving a host takes some 20 µs, so this keeps checkpoints below a hundredth of a core.
+const CHECKPOINT_PAUSE_PER_HOST: Duration = Duration::from_millis(3);
+/// The log that a checkpoint covers cannot be deleted before it.
+const CHECKPOINT_EVERY_MAX: Duration = Duration::from_secs(30);
 
 #[cfg(test)]
 mod tests {
@@ -331,15 +352,50 @@ mod tests {
     use crate::durability::Durability;
     use crate::run::clock::monotonic;
     use bytes::Bytes;
+    use std::path::PathBuf;
+    use std::sync::Arc;
+    use strobe_wire::schema::Schema;
+
+    fn open_pipeline(name: &str, now: Instant) -> (WritePipeline, PathBuf) {
+        let dir = std::env::temp_dir().join(format!("strobe-{name}-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).unwrap();
+        let registry = HostRegistry::load(&dir).unwrap().registry;
+        (WritePipeline::new(&Ingest::default(), registry, LiveFeed::default(), now), dir)
+    }
+
+    #[test]
+    fn each_batch_has_each_announced_schema_once() {
+        let (ingest, now) = (Ingest::default(), monotonic());
+        let (mut pipeline, dir) = open_pipeline("batch-schemas", now);
+
+        for _ in 0..2 {
+            for section in ["cpu", "memory", "cpu"] {
+                let schema = Arc::new(Schema { section: section.to_owned(), columns: Vec::new() });
+                pipeline.push_schema(CheckedSchema { id: schema.id(), schema });
+            }
+            assert_eq!(pipeline.take_batch(&ingest, now, 0).unwrap().items.len(), 2);
+        }
+        std::fs::remove_dir_all(dir).unwrap();
+    }
+
+    #[test]
+    fn a_larger_fleet_has_its_checkpoints_less_often() {
+        let (mut pipeline, dir) = open_pipeline("checkpoint-pace", monotonic());
+
+        for (hosts, pause_s) in [(5_000, 15), (20_000, 30), (100, 10)] {
+            (0..hosts).for_each(|host| pipeline.mark_changed(HostId(host)));
+            let now = pipeline.timeout();
+            assert!(pipeline.poll_checkpoint(&Ingest::default(), now).is_some());
+            assert_eq!(pipeline.timeout() - now, Duration::from_secs(pause_s));
+        }
+        std::fs::remove_dir_all(dir).unwrap();
+    }
 
     /// A checkpoint once overtook frames that were held back. After a crash they counted as stored.
     #[test]
     fn no_checkpoint_overtakes_frames_that_are_held_back() {
-        let dir = std::env::temp_dir().join(format!("strobe-pipeline-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).unwrap();
-        let registry = HostRegistry::load(&dir).unwrap().registry;
         let (mut ingest, now) = (Ingest::default(), monotonic());
-        let mut pipeline = WritePipeline::new(&ingest, registry, LiveFeed::default(), now);
+        let (mut pipeline, dir) = open_pipeline("pipeline", now);
         let sender = HostBoot { host: HostId(7), boot: BootId(1) };
 
         for (seq, outstanding) in (1..).zip(0..=TURNS_MAX) {

@@ -26,7 +26,7 @@ pub struct SocketConfig {
     pub bind: SocketAddr,
     /// Whether many datagrams may go in one call.
     pub offload: OffloadMode,
-    /// The number of receive buffers, 64 KiB each with offload: 1 for an agent, 32 for a broker.
+    /// The number of buffers each way: 1 for an agent, 32 for a broker. With offload, one receives 64 KiB.
     pub batch: usize,
     /// Size asked for the kernel's buffers, each way; 0 leaves them as they are.
     pub kernel_bytes: usize,
@@ -69,11 +69,17 @@ pub struct LinkSocket {
     state: UdpSocketState,
     offload: OffloadMode,
     receive: Vec<Vec<u8>>,
-    out: Vec<u8>,
-    /// Datagrams that the kernel had no room for. Their bytes are in `out`.
-    blocked: Option<OutgoingDatagrams>,
+    send: Vec<SendBuffer>,
     dropped: u64,
     errors: ErrorQueue,
+}
+
+/// What one call to the kernel sends.
+#[derive(Default)]
+struct SendBuffer {
+    bytes: Vec<u8>,
+    /// Set until the kernel has taken or refused them.
+    unsent: Option<OutgoingDatagrams>,
 }
 
 /// The state of the kernel's queue of ICMP errors: `IP_RECVERR` in ip(7).
@@ -110,11 +116,12 @@ impl LinkSocket {
             OffloadMode::Auto | OffloadMode::Off => DATAGRAM_BYTES,
         };
         // Zeroed pages cost memory only once they are touched, and most of these never are.
-        let receive =
-            (0..config.batch.clamp(1, BATCH_SIZE)).map(|_| vec![0; buffer_bytes]).collect();
+        let buffers = 0..config.batch.clamp(1, BATCH_SIZE);
+        let receive = buffers.clone().map(|_| vec![0; buffer_bytes]).collect();
+        let send = buffers.map(|_| SendBuffer::default()).collect();
         let offload = config.offload;
         let errors = ErrorQueue::Off;
-        Ok(Self { io, state, offload, receive, out: Vec::new(), blocked: None, dropped: 0, errors })
+        Ok(Self { io, state, offload, receive, send, dropped: 0, errors })
     }
 
     /// Has the kernel keep ICMP errors. From then on, call [`Self::report_closed_ports`] after each receive.
@@ -260,30 +267,43 @@ impl LinkSocket {
 
     /// Sends what `link` has to send, in at most `TURN_CALLS` times `BATCH_SIZE` calls.
     pub fn transmit(&mut self, now: Instant, link: &mut QuicLink) -> SocketProgress {
-        let segments = self.segments();
-        for _ in 0..TURN_CALLS * BATCH_SIZE {
-            // The link already counts blocked datagrams as sent, so they go out before it is asked for
-            // more.
-            if self.blocked.is_none() {
-                self.out.clear();
-                self.blocked = link.transmit(now, segments, &mut self.out);
-            }
+        let mut buffers = std::mem::take(&mut self.send);
+        let progress = self.transmit_batches(now, link, &mut buffers);
+        self.send = buffers;
+        progress
+    }
 
-            let Some(transmit) = self.blocked else { return SocketProgress::Idle };
-            if !self.send(&transmit) {
-                return SocketProgress::Blocked;
+    fn transmit_batches(
+        &mut self,
+        now: Instant,
+        link: &mut QuicLink,
+        buffers: &mut [SendBuffer],
+    ) -> SocketProgress {
+        let segments = self.segments();
+        for _ in 0..TURN_CALLS * BATCH_SIZE / buffers.len() {
+            // The link already counts blocked datagrams as sent, so they go out before it is asked for more.
+            let is_blocked = buffers.iter().any(|buffer| buffer.unsent.is_some());
+            let has_more = is_blocked || fill(buffers, now, link, segments);
+
+            for buffer in buffers.iter_mut() {
+                if buffer.unsent.is_some_and(|transmit| !self.send(&transmit, &buffer.bytes)) {
+                    return SocketProgress::Blocked;
+                }
+                buffer.unsent = None;
             }
-            self.blocked = None;
+            if !has_more {
+                return SocketProgress::Idle;
+            }
         }
         SocketProgress::More
     }
 
     /// Returns whether the datagrams were sent or dropped. If not, they have to be tried again.
-    fn send(&mut self, transmit: &OutgoingDatagrams) -> bool {
+    fn send(&mut self, transmit: &OutgoingDatagrams, bytes: &[u8]) -> bool {
         let outgoing = quinn_udp::Transmit {
             destination: transmit.to,
             ecn: EcnCodepoint::from_bits(transmit.ecn),
-            contents: self.out.get(..transmit.bytes).unwrap_or_default(),
+            contents: bytes.get(..transmit.bytes).unwrap_or_default(),
             segment_size: transmit.segment_bytes,
             src_ip: transmit.from,
         };
@@ -325,6 +345,20 @@ impl fmt::Debug for LinkSocket {
             .field("dropped", &self.dropped)
             .finish_non_exhaustive()
     }
+}
+
+/// Takes datagrams from `link` until it has no more or all buffers are full. Returns whether they are.
+///
+/// Making a whole batch before sending any of it keeps QUIC's code, and then the kernel's, in the cache.
+fn fill(buffers: &mut [SendBuffer], now: Instant, link: &mut QuicLink, segments: usize) -> bool {
+    for buffer in buffers {
+        buffer.bytes.clear();
+        buffer.unsent = link.transmit(now, segments, &mut buffer.bytes);
+        if buffer.unsent.is_none() {
+            return false;
+        }
+    }
+    true
 }
 
 /// Splits a buffer that GRO has coalesced, and passes each datagram to `link`.

@@ -392,6 +392,18 @@ fn keys_are_updated_after_the_server_has_dropped_its_tls() {
 }
 
 #[test]
+fn one_probe_finds_the_size_of_ethernet() {
+    let ca = authority();
+    let mut pair = Pair::new(&server(&ca), &agent(&ca));
+    let conn = pair.connect(&DialMode::With(Alpn::Agent));
+    let end = pair.now + Duration::from_secs(2);
+    pair.until(10, |pair| (end <= pair.now).then_some(()));
+
+    let path = pair.client.slot(conn).unwrap().quic.stats().path;
+    assert_eq!((path.sent_plpmtud_probes, path.current_mtu), (1, 1452));
+}
+
+#[test]
 fn the_second_connection_resumes_the_session() {
     let ca = authority();
     // Without MTU probes, what is sent is the handshake.

@@ -93,8 +93,8 @@ const INITIAL_RTT: Duration = Duration::from_millis(150);
 /// More than the round trip of any path on land or under the sea.
 /// A path that really is slower pays with one needless retransmission.
 const SLOW_HANDSHAKE: Duration = Duration::from_millis(500);
-/// Leads to two probes: 1,326 bytes, which pass most tunnels, and 1,452.
-const MTU_STEP_BYTES: u16 = 120;
+/// Leads to one probe of 1,452 bytes and, if that is lost, to one of 1,325, which pass most tunnels.
+const MTU_STEP_BYTES: u16 = 127;
 const STREAMS_NARROW: u32 = 2;
 const STREAMS_WIDE: u32 = 128;
 const WINDOW_WIDE: u32 = 8 << 20;
