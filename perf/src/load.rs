@@ -18,7 +18,7 @@ use crate::gaps::AckGaps;
 use crate::rows::{self, HostModel, HostValues};
 use bytes::Bytes;
 use hdrhistogram::Histogram;
-use patience::{DIAL_MAX, PING_AFTER, SPREAD_MAX};
+use patience::{DIAL_MAX, SPREAD_MAX};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -91,7 +91,6 @@ pub struct SimulatedAgent {
     values: HostValues,
     seq: u64,
     due: Option<Instant>,
-    welcomed: bool,
     /// Selects the current broker: an index into the plan's brokers, modulo their number.
     broker_index: usize,
     /// The broker that it was redirected to, which overrides the index.
@@ -104,6 +103,7 @@ pub struct SimulatedAgent {
     unanswered_since: Option<Instant>,
     round_trip: Duration,
     greeting: Option<PendingWelcome>,
+    welcomed_at: Option<Instant>,
     acked_seq: u64,
     acked_at: Option<Instant>,
     gaps: AckGaps,
@@ -188,7 +188,6 @@ impl SimulatedAgent {
             values,
             seq: 0,
             due: None,
-            welcomed: false,
             broker_index: usize::try_from(host.0 % 1024).unwrap_or(0),
             redirected_to: None,
             silent_broker: None,
@@ -196,6 +195,7 @@ impl SimulatedAgent {
             unanswered_since: None,
             round_trip: Duration::ZERO,
             greeting: None,
+            welcomed_at: None,
             acked_seq: 0,
             acked_at: None,
             gaps: AckGaps::default(),
@@ -236,6 +236,10 @@ impl SimulatedAgent {
         (self.state, self.unanswered_since) = (AgentState::Waiting(until), None);
     }
 
+    pub(crate) fn welcomed_at(&self) -> Option<Instant> {
+        self.welcomed_at
+    }
+
     pub(crate) fn acknowledged_at(&self) -> Option<Instant> {
         self.acked_at
     }
@@ -271,7 +275,7 @@ impl SimulatedAgent {
             AgentState::Waiting(until) => Some(until),
             AgentState::Dialling(since) => self.has_choice().then_some(since + DIAL_MAX),
             AgentState::Greeting(..) if self.unanswered_since.is_none() => {
-                self.greeting.map(|greeting| greeting.heard_at + PING_AFTER)
+                self.greeting.map(|greeting| greeting.heard_at + self.ping_after())
             }
             AgentState::Idle | AgentState::Greeting(..) | AgentState::Open(..) => None,
         };
@@ -476,10 +480,9 @@ impl SimulatedAgent {
 
                 let schemas = self.plan.schemas.iter().chain(&self.own_schemas);
                 self.out.extend(schemas.map(|(_, bytes)| bytes.clone()));
-                if self.welcomed {
+                if self.welcomed_at.replace(now).is_some() {
                     stats.resent += self.unacked.len() as u64;
                 } else {
-                    self.welcomed = true;
                     stats.welcomed += 1;
                 }
                 self.out.extend(self.unacked.iter().map(|waiting| waiting.message.clone()));

@@ -3,10 +3,10 @@
 use super::clock::{monotonic, wall_ms, wall_s};
 use super::error::BrokerError;
 use super::network::{NetworkLoop, NetworkSocket};
-use super::plane::PlaneHandle;
+use super::plane::{PlaneHandle, RAFT_FILE};
 use super::requests::{self, RequestPools};
 use super::threads::{join, lock, spawn, wake};
-use super::{alert_watch, alerts, drain, host_checks, liveness, rules, writer};
+use super::{alert_watch, alerts, drain, early_handshakes, host_checks, liveness, rules, writer};
 use crate::audit::AuditLog;
 use crate::certificates::CertificateIssuer;
 use crate::config::{BrokerConfig, trusted_dashboards};
@@ -18,7 +18,7 @@ use crate::registry::{HostRegistry, LoadedRegistry, SavedWindow};
 use crate::services::checks::{CheckMessage, CheckService};
 use crate::services::writes::WRITES_MAX;
 use crate::services::{BrokerParts, Services, redis};
-use crate::sessions::{SessionParts, SessionServer, TURNS_MAX};
+use crate::sessions::{SessionParts, SessionServer, StreamAddress, TURNS_MAX};
 use crate::state_dir::{self, StateDir};
 use crate::writer::WriteCommand;
 use crate::{backup, control};
@@ -45,10 +45,16 @@ struct RecoveredState {
     ingest: Ingest,
 }
 
+/// The recovered state, with the bound socket and the link, which may hold clients already.
+struct ListeningState {
+    recovered: RecoveredState,
+    network: NetworkSocket,
+    link: QuicLink,
+}
+
 impl RunningBroker {
     /// Opens the state directory, builds the services and starts every thread.
     pub(crate) fn start(config: BrokerConfig) -> Result<Self, BrokerError> {
-        let (now_ms, now_s) = (wall_ms(), wall_s());
         alert_watch::check_files(&config).map_err(BrokerError::Agreed)?;
 
         // The directory is locked before anything in it is touched.
@@ -56,13 +62,13 @@ impl RunningBroker {
         unlock(&config)?;
         // A crash during a backup leaves its links behind.
         backup::clear(&config.dir);
-        let authority = Arc::new(state_dir::authority(&config.dir, now_s)?);
-        let RecoveredState { registry, store, store_writer, ingest } = recover(&config, now_ms)?;
-
-        let NetworkSocket { socket, address, poll, waker } = NetworkSocket::bind(config.listen)?;
+        let authority = Arc::new(state_dir::authority(&config.dir, wall_s())?);
         let mut certificates =
             CertificateIssuer::new(Arc::clone(&authority), config.certificate_life_s);
-        let link = open_link(&config, &socket, certificates.own(now_s).transpose()?, now_s)?;
+        let ListeningState { recovered, network, link } =
+            recover_and_listen(&config, &mut certificates)?;
+        let RecoveredState { registry, store, store_writer, ingest } = recovered;
+        let NetworkSocket { socket, address, poll, waker } = network;
 
         // Services hold the sending ends of the queues. Each receiving end goes to its thread below.
         let (write_commands, write_queue) = sync_channel(WRITE_COMMANDS_MAX);
@@ -84,7 +90,7 @@ impl RunningBroker {
         let audit_log =
             AuditLog::open(&parts.config.dir).map_err(BrokerError::io("open the audit log"))?;
         let services = Arc::new(Services::new(&parts, audit_log, CheckService::new(check_sender)));
-        let redis_loops = services.redis.open_mirror(now_ms)?;
+        let redis_loops = services.redis.open_mirror(wall_ms())?;
 
         let live_feed = LiveFeed::default();
         let registry = parts.registry.clone();
@@ -192,6 +198,28 @@ fn start_background(
 fn unlock(config: &BrokerConfig) -> Result<(), BrokerError> {
     let unlocked = crate::encryption::unlock(config).map_err(std::io::Error::other);
     unlocked.map_err(BrokerError::io("unlock the state directory"))
+}
+
+fn recover_and_listen(
+    config: &BrokerConfig,
+    certificates: &mut CertificateIssuer<StreamAddress>,
+) -> Result<ListeningState, BrokerError> {
+    let (now_ms, now_s) = (wall_ms(), wall_s());
+
+    // A member of a cluster keeps its port closed until it is ready, which sends agents to the others at once.
+    let is_member = config.dir.join(RAFT_FILE).exists();
+    let recovered_first = is_member.then(|| recover(config, now_ms)).transpose()?;
+
+    let mut network = NetworkSocket::bind(config.listen)?;
+    let identity = certificates.own(now_s).transpose()?;
+    let mut link = open_link(config, &network.socket, identity, now_s)?;
+    let recovered = match recovered_first {
+        Some(recovered) => recovered,
+        None => early_handshakes::run_beside(&mut network.socket, &mut link, || {
+            recover(config, now_ms)
+        })?,
+    };
+    Ok(ListeningState { recovered, network, link })
 }
 
 fn recover(config: &BrokerConfig, now_ms: i64) -> Result<RecoveredState, BrokerError> {

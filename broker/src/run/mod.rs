@@ -20,6 +20,7 @@ mod auth;
 pub(crate) mod clock;
 mod discovery;
 mod drain;
+mod early_handshakes;
 pub(crate) mod error;
 mod findings;
 mod host_checks;

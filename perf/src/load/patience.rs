@@ -41,7 +41,7 @@ impl SimulatedAgent {
             }
             // Once the hello has arrived nothing is in flight, so only a ping would show that the broker
             // died.
-            if self.unanswered_since.is_none() && heard_at + PING_AFTER <= now {
+            if self.unanswered_since.is_none() && heard_at + self.ping_after() <= now {
                 link.ping(conn);
                 self.unanswered_since = Some(now);
             }
@@ -56,6 +56,11 @@ impl SimulatedAgent {
 
     pub(super) fn has_choice(&self) -> bool {
         1 < self.plan.brokers.len()
+    }
+
+    /// Returns after how long without a datagram it pings a broker whose welcome it awaits.
+    pub(super) fn ping_after(&self) -> Duration {
+        if self.has_choice() { PING_AFTER } else { PING_ALONE_AFTER }
     }
 
     pub(super) fn silence_deadline(&self) -> Option<Instant> {
@@ -89,9 +94,9 @@ impl SimulatedAgent {
 /// periods.
 const SILENCE_MAX: Duration = Duration::from_millis(700);
 const SILENCE_ALONE_MAX: Duration = Duration::from_secs(3);
-/// An agent that waits for its welcome pings the broker after this long without a datagram.
-pub(super) const PING_AFTER: Duration = Duration::from_millis(400);
-/// The same as in strobe-agent.
+/// These and the following are the same as in strobe-agent.
+const PING_AFTER: Duration = Duration::from_millis(400);
+const PING_ALONE_AFTER: Duration = Duration::from_millis(1_500);
 const GREETING_MAX: Duration = Duration::from_secs(10);
 pub(super) const DIAL_MAX: Duration = Duration::from_secs(2);
 pub(super) const SPREAD_MAX: Duration = Duration::from_millis(150);

@@ -35,10 +35,11 @@ struct BusyRun {
     fleet: FleetDriver,
 }
 
-/// The two parts of a restart.
+/// The parts of a restart. The last two count from when the broker is ready.
 struct RestartTimes {
     wal_bytes: u64,
     until_ready: Duration,
+    until_all_connected: Duration,
     until_all_acknowledged: Duration,
 }
 
@@ -147,12 +148,16 @@ impl BusyRun {
         self.run_until("the broker is ready", |busy| busy.broker.starts() == 2)?;
         let ready_at = run::now();
         let is_back = |at: Option<Instant>| at.is_some_and(|at| killed_at + TICK / 10 < at);
+        self.run_until("all hosts are connected", |busy| {
+            busy.fleet.agents().all(|agent| is_back(agent.welcomed_at()))
+        })?;
+        let until_all_connected = run::now() - ready_at;
         self.run_until("all hosts are back", |busy| {
             busy.fleet.agents().all(|agent| is_back(agent.acknowledged_at()))
         })?;
 
         let (until_ready, until_all_acknowledged) = (ready_at - killed_at, run::now() - ready_at);
-        Ok(RestartTimes { wal_bytes, until_ready, until_all_acknowledged })
+        Ok(RestartTimes { wal_bytes, until_ready, until_all_connected, until_all_acknowledged })
     }
 
     /// Ends the run. Returns what is wrong if the broker counts other rows than were sent.
@@ -186,12 +191,15 @@ impl RestartTimes {
         let wal_mib = (self.wal_bytes >> 20) as f64;
         let (ready_s, back_s) =
             (self.until_ready.as_secs_f64(), self.until_all_acknowledged.as_secs_f64());
-        measurement.value["restart"] =
-            json!({ "wal_mib": wal_mib, "ready_s": ready_s, "back_s": back_s });
+        let connected_s = self.until_all_connected.as_secs_f64();
+        measurement.value["restart"] = json!({
+            "wal_mib": wal_mib, "ready_s": ready_s, "connected_s": connected_s, "back_s": back_s
+        });
 
         for (what, value) in [
             ("restart: log to replay, MiB", wal_mib),
             ("killed → ready, s", ready_s),
+            ("ready → every host connected again, s", connected_s),
             ("ready → every host acknowledged again, s", back_s),
         ] {
             let mut cells = row(what, "–");

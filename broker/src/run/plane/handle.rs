@@ -363,7 +363,7 @@ fn random_disk_id() -> Result<u64, String> {
     random_id().map(|wide| u64::try_from(wide >> 64).unwrap_or(1).max(1))
 }
 
-const RAFT_FILE: &str = "cluster.redb";
+pub(crate) const RAFT_FILE: &str = "cluster.redb";
 /// Longer than the 10 s after which the plane itself reports a proposal's outcome as unknown.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 const ALREADY_CLUSTERED: &str =

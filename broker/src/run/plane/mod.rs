@@ -9,5 +9,5 @@ mod queues;
 mod raft_thread;
 mod single_node;
 
-pub(crate) use handle::PlaneHandle;
+pub(crate) use handle::{PlaneHandle, RAFT_FILE};
 pub(super) use queues::{PlaneMessage, PlaneReceivers, queues};
