@@ -71,6 +71,28 @@ fn a_seal_does_not_make_a_fleets_young_blocks_fall_due_together() {
     assert!((4..=24).contains(&most_in_a_second), "{most_in_a_second}");
 }
 
+/// The story: after a start, 5,000 hosts each kept 45 rows before any was encoded. That passed `head_max`, and
+/// they were sealed early.
+#[test]
+fn a_fleets_rows_do_not_pile_up_after_a_start() {
+    let place = Place::new("start-peak");
+    let (_, mut writer, _) = place.open();
+    let rows_of = |source: &Arc<SeriesSource>| -> usize {
+        source.read().sections.values().map(|section| section.rows.len()).sum()
+    };
+
+    let mut rows_peak = 0;
+    for second in 0..150 {
+        (0..FLEET_HOSTS).for_each(|host| write_row(&mut writer, HostId(host), second));
+        writer.commit(T0).unwrap();
+        rows_peak = rows_peak.max(writer.shared.sources().iter().map(rows_of).sum());
+    }
+
+    // In the long run a host has 30 on average.
+    let rows_per_host = rows_peak as u128 / FLEET_HOSTS;
+    assert!((30..40).contains(&rows_per_host), "{rows_per_host}");
+}
+
 const FLEET_HOSTS: u128 = 240;
 const HOSTS: u32 = 40;
 /// Long enough for several seals, and for young blocks that begin before one and end after it.
