@@ -154,7 +154,7 @@ fn format_bytes(bytes: f64) -> String {
 
 /// From `perf/results/load-5000x175`: hosts of 175 series in five sections, sampled each second.
 const MEASURED_SERIES: f64 = 175.0;
-const CORES_PER_HOST: f64 = 0.000_081;
+const CORES_PER_HOST: f64 = 0.000_061;
 const MEMORY_BYTES_PER_HOST: f64 = 70_000.0;
 const HEAD_BYTES_PER_HOST: f64 = 9_600.0;
 const WIRE_BYTES_PER_SAMPLE: f64 = 11.25;
