@@ -15,7 +15,7 @@ pub(super) struct BrokerConnectionIds {
 
 impl BrokerConnectionIds {
     pub(super) fn new(key: &[u8; 32]) -> Self {
-        Self { key: hmac::Key::new(hmac::HMAC_SHA256, key), older: short_ids(key) }
+        Self { key: hmac::Key::new(hmac::HMAC_SHA256, key), older: quinn_id_generator(key) }
     }
 
     fn sign(&self, random: &[u8]) -> ConnectionId {
@@ -48,7 +48,7 @@ impl ConnectionIdGenerator for BrokerConnectionIds {
 }
 
 /// Returns quinn-proto's generator, which is enough for a client's few connections.
-pub(super) fn short_ids(key: &[u8; 32]) -> HashedConnectionIdGenerator {
+pub(super) fn quinn_id_generator(key: &[u8; 32]) -> HashedConnectionIdGenerator {
     let [a, b, c, d, e, f, g, h, ..] = *key;
     HashedConnectionIdGenerator::from_key(u64::from_le_bytes([a, b, c, d, e, f, g, h]))
 }
@@ -78,7 +78,7 @@ mod tests {
         };
 
         assert_eq!(recognized(&mut BrokerConnectionIds::new(&[1; 32])), 100);
-        assert_eq!(recognized(&mut short_ids(&[1; 32])), 100);
+        assert_eq!(recognized(&mut quinn_id_generator(&[1; 32])), 100);
         assert!(recognized(&mut BrokerConnectionIds::new(&[2; 32])) <= 2);
     }
 }

@@ -283,7 +283,7 @@ impl LinkSocket {
         for _ in 0..TURN_CALLS * BATCH_SIZE / buffers.len() {
             // The link already counts blocked datagrams as sent, so they go out before it is asked for more.
             let is_blocked = buffers.iter().any(|buffer| buffer.unsent.is_some());
-            let has_more = is_blocked || fill(buffers, now, link, segments);
+            let has_more = is_blocked || fill_send_buffers(buffers, now, link, segments);
 
             for buffer in buffers.iter_mut() {
                 if buffer.unsent.is_some_and(|transmit| !self.send(&transmit, &buffer.bytes)) {
@@ -350,7 +350,12 @@ impl fmt::Debug for LinkSocket {
 /// Takes datagrams from `link` until it has no more or all buffers are full. Returns whether they are.
 ///
 /// Making a whole batch before sending any of it keeps QUIC's code, and then the kernel's, in the cache.
-fn fill(buffers: &mut [SendBuffer], now: Instant, link: &mut QuicLink, segments: usize) -> bool {
+fn fill_send_buffers(
+    buffers: &mut [SendBuffer],
+    now: Instant,
+    link: &mut QuicLink,
+    segments: usize,
+) -> bool {
     for buffer in buffers {
         buffer.bytes.clear();
         buffer.unsent = link.transmit(now, segments, &mut buffer.bytes);

@@ -2,7 +2,7 @@
 
 use super::alpn::Alpn;
 use super::config::{AcceptConfig, DialMode, LinkConfig};
-use super::connection_ids::{BrokerConnectionIds, short_ids};
+use super::connection_ids::{BrokerConnectionIds, quinn_id_generator};
 use super::event::LinkError;
 use super::transport::{ConnectionEnd, transport_config};
 use super::verify::{ClientVerifier, ServerVerifier, TrustRoot, root_store};
@@ -82,7 +82,7 @@ impl TlsContext {
         let id_key = derive("strobe connection id");
         match self.accept {
             Some(_) => config.cid_generator(move || Box::new(BrokerConnectionIds::new(&id_key))),
-            None => config.cid_generator(move || Box::new(short_ids(&id_key))),
+            None => config.cid_generator(move || Box::new(quinn_id_generator(&id_key))),
         };
 
         // A whole fleet has to learn of a restart at once. A reset is smaller than the datagram that it answers.
