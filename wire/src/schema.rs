@@ -107,6 +107,7 @@ impl Labels {
 impl ColumnKind {
     /// The number that `raw` stands for, or a stale marker.
     #[must_use]
+    #[inline]
     pub fn value(self, raw: u64) -> f64 {
         match self {
             _ if raw == STALE => f64::from_bits(raw),

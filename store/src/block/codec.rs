@@ -431,7 +431,8 @@ impl ColumnHeader {
         }
         let [start] = cursor.array()?;
         let mut reader = rice::RiceReader::new(bits, start);
-        predictor.reconstruct(count, || reader.take(), each)
+        predictor.reconstruct(count, || Ok(reader.take()), each)?;
+        if reader.is_cut_off() { Err("cut off".to_owned()) } else { Ok(()) }
     }
 }
 

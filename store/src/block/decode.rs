@@ -8,12 +8,13 @@ use super::codec::{ByteCursor, ColumnBytes, take_times, take_values};
 use super::format::{
     BlockMeta, DIRECTORY_ENTRY_BYTES, GROUP_COLUMNS, HEADER_BYTES, MAGIC, ROWS_MAX, RegionContent,
 };
-use super::rows::RowTable;
+use super::rows::{RowTable, Sample};
 use crate::TimeRange;
 use crate::encryption::pages::{ByteRun, PagedFile};
 use std::borrow::Cow;
 use std::cell::RefCell;
 use std::ops::Range;
+use strobe_wire::schema::ColumnKind;
 use zstd::bulk::Decompressor;
 
 /// Where a block's bytes are.
@@ -59,7 +60,6 @@ pub(crate) struct ColumnGroup {
 /// A group with its times and validity, so that it can be cached and read without its block.
 #[derive(Debug)]
 pub(crate) struct DecodedGroup {
-    last_ms: i64,
     times: Vec<i64>,
     /// The bitmaps of the group's columns. Empty if no column has gaps.
     valid: Vec<Option<Vec<u8>>>,
@@ -72,8 +72,6 @@ pub(crate) struct DecodedGroup {
 #[derive(Clone, Copy)]
 struct RowTimes<'a> {
     times: &'a [i64],
-    /// Decoding may stop after this many rows.
-    upto: usize,
     /// One bit for each row, set where the column has a value. `None` if it has one in every row.
     valid: Option<&'a [u8]>,
 }
@@ -264,7 +262,7 @@ impl<'a> Block<'a> {
     ) -> Result<(), String> {
         let own_rows = self.has_own_times.then_some(self.rows);
         let valid = valid.get(column).and_then(Option::as_deref);
-        group.column(column, own_rows, RowTimes { times, upto: usize::MAX, valid }, each)
+        group.column(column, own_rows, RowTimes { times, valid }, each)
     }
 
     /// Decodes all columns, which must share their times, as rows.
@@ -305,10 +303,8 @@ impl<'a> Block<'a> {
     pub(crate) fn decode_group(&self, index: usize) -> Result<DecodedGroup, String> {
         let group = self.group(index)?;
         let valid = self.validity()?.into_iter().skip(group.first).take(GROUP_COLUMNS).collect();
-        let (times, last_ms) = (self.times()?, self.last_ms);
         Ok(DecodedGroup {
-            last_ms,
-            times,
+            times: self.times()?,
             valid,
             group,
             rows: self.rows,
@@ -362,7 +358,7 @@ impl ColumnGroup {
         &self,
         column: usize,
         own_rows: Option<usize>,
-        RowTimes { times, upto, valid }: RowTimes<'_>,
+        RowTimes { times, valid }: RowTimes<'_>,
         each: &mut impl FnMut(i64, u64),
     ) -> Result<(), String> {
         let place = column.checked_sub(self.first).ok_or(NOT_HERE)?;
@@ -386,11 +382,11 @@ impl ColumnGroup {
             });
         }
 
-        // Without gaps, values and rows correspond one to one, so decoding can stop at row `upto`.
+        // Without gaps, values and rows correspond one to one.
         let read = ColumnBytes { bytes, bits };
         let Some(bitmap) = valid else {
             let mut at = times.iter();
-            return take_values(read, times.len(), upto, other, &mut |raw| {
+            return take_values(read, times.len(), usize::MAX, other, &mut |raw| {
                 if let Some(&time) = at.next() {
                     each(time, raw);
                 }
@@ -418,29 +414,51 @@ impl ColumnGroup {
 }
 
 impl DecodedGroup {
-    /// Calls `each` with the (time, raw bits) of `column`, which is in the group, within `bounds`.
-    pub(crate) fn column(
+    /// Appends the samples of `column`, which is in the group, that lie within `bounds`.
+    pub(crate) fn push_samples(
         &self,
         column: usize,
+        kind: ColumnKind,
         bounds: TimeRange,
-        each: &mut impl FnMut(i64, u64),
+        out: &mut Vec<Sample>,
     ) -> Result<(), String> {
-        let own_rows = self.has_own_times.then_some(self.rows);
-        let place = column.checked_sub(self.group.first);
-        let valid = place.and_then(|place| self.valid.get(place)).and_then(Option::as_deref);
+        let place = column.checked_sub(self.group.first).ok_or(NOT_HERE)?;
+        let valid = self.valid.get(place).and_then(Option::as_deref);
+        let sample = |time_ms, raw| Sample { time_ms, value: kind.value(raw) };
 
-        // Usually the whole block is wanted, and then the times need not be searched.
-        let upto = if self.last_ms <= bounds.end_ms {
-            usize::MAX
-        } else {
-            self.times.partition_point(|&time| time <= bounds.end_ms)
-        };
-        let rows = RowTimes { times: &self.times, upto, valid };
-        self.group.column(column, own_rows, rows, &mut |time, raw| {
-            if bounds.contains(time) {
-                each(time, raw);
-            }
+        if self.has_own_times || valid.is_some() {
+            let own_rows = self.has_own_times.then_some(self.rows);
+            let rows = RowTimes { times: &self.times, valid };
+            return self.group.column(column, own_rows, rows, &mut |time_ms, raw| {
+                out.extend(bounds.contains(time_ms).then(|| sample(time_ms, raw)));
+            });
+        }
+
+        // Values and rows correspond one to one, so decoding can stop at the last row that is wanted.
+        let Range { start: first, end } = self.rows_within(bounds);
+        let Some(times) = self.times.get(first..end) else { return Ok(()) };
+
+        // Each value depends on the one before. A loop that does nothing else keeps its state in registers.
+        RAW_VALUES.with_borrow_mut(|raws| {
+            raws.clear();
+            let read = self.group.read(place).ok_or(NOT_HERE)?;
+            let other = |place: u8| self.group.read(place.into());
+            take_values(read, self.times.len(), end, other, &mut |raw| raws.push(raw))?;
+
+            let wanted = times.iter().zip(raws.get(first..).unwrap_or(&[]));
+            out.extend(wanted.map(|(&time_ms, &raw)| sample(time_ms, raw)));
+            Ok(())
         })
+    }
+
+    fn rows_within(&self, bounds: TimeRange) -> Range<usize> {
+        // Usually the whole block is wanted. A search would miss the processor's cache at every step.
+        let rows_before = |is_before: &dyn Fn(&i64) -> bool| match self.times.as_slice() {
+            [first, ..] if !is_before(first) => 0,
+            [.., last] if is_before(last) => self.times.len(),
+            times => times.partition_point(is_before),
+        };
+        rows_before(&|time| *time < bounds.start_ms)..rows_before(&|time| *time <= bounds.end_ms)
     }
 
     /// Estimates its size in memory.
@@ -458,20 +476,15 @@ impl DecodedGroup {
             first: 0,
             column_ranges: Vec::new(),
         };
-        Self {
-            last_ms: 0,
-            times: Vec::new(),
-            valid: Vec::new(),
-            group,
-            rows: 0,
-            has_own_times: false,
-        }
+        Self { times: Vec::new(), valid: Vec::new(), group, rows: 0, has_own_times: false }
     }
 }
 
 thread_local! {
     /// A context costs more to make than a group to decompress.
     static UNPACK: RefCell<Option<Decompressor<'static>>> = const { RefCell::new(None) };
+    /// A column between decoding and conversion.
+    static RAW_VALUES: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
 }
 
 fn decompress(bytes: &[u8], length: usize) -> Result<Vec<u8>, String> {
@@ -496,7 +509,6 @@ mod tests {
     use crate::block::encode::{BlockContent, LEVEL_SEALED, encode};
     use crate::block::{RowTable, TimedColumn};
     use proptest::prelude::*;
-    use strobe_wire::schema::ColumnKind;
 
     const META: BlockMeta = BlockMeta { source: 7, schema: 9, step_ms: 0 };
 
@@ -592,6 +604,29 @@ mod tests {
                 .collect();
             let bytes = encode(&META, BlockContent::OwnTimes(&own), &[ColumnKind::Float; 19], LEVEL_SEALED);
             prop_assert_eq!(decode(&bytes).unwrap(), back);
+        }
+
+        #[test]
+        fn a_cached_group_gives_the_samples_of_any_range(
+            table in table(), ends in any::<[prop::sample::Index; 2]>(), has_gaps: bool,
+        ) {
+            let fill = |value: &Option<u64>| value.or((!has_gaps).then_some(0));
+            let table: Vec<(i64, Vec<_>)> =
+                table.iter().map(|(time, row)| (*time, row.iter().map(fill).collect())).collect();
+            let kinds = [ColumnKind::Gauge { scale: 1 }; 19];
+            let bytes = encode(&META, BlockContent::Rows(&rows(&table, 19)), &kinds, LEVEL_SEALED);
+            let group = Block::open(BlockData::Memory(&bytes)).unwrap().decode_group(1).unwrap();
+            let bounds = TimeRange::new(ends[0].get(&table).0, ends[1].get(&table).0);
+
+            let mut found = Vec::new();
+            group.push_samples(17, kinds[17], bounds, &mut found).unwrap();
+
+            let found: Vec<_> = found.iter().map(|it| (it.time_ms, it.value.to_bits())).collect();
+            let within = table.iter().filter(|(time, _)| bounds.contains(*time));
+            let wanted: Vec<_> = within
+                .filter_map(|(time, row)| Some((*time, kinds[17].value(row[17]?).to_bits())))
+                .collect();
+            prop_assert_eq!(found, wanted);
         }
 
         #[test]

@@ -97,6 +97,7 @@ impl Predictor {
     }
 
     /// The inverse of [`Self::residuals`]: calls `each` with `count` samples, the first of them 0.
+    #[inline]
     pub(crate) fn reconstruct(
         self,
         count: usize,
@@ -158,10 +159,12 @@ impl PredictorState {
 }
 
 /// Maps 0, -1, 1, -2, … to 0, 1, 2, 3, …
+#[inline]
 pub(crate) fn zigzag(number: i64) -> u64 {
     ((number << 1) ^ (number >> 63)).cast_unsigned()
 }
 
+#[inline]
 pub(crate) fn unzigzag(number: u64) -> i64 {
     (number >> 1).cast_signed() ^ (number & 1).cast_signed().wrapping_neg()
 }

@@ -77,27 +77,29 @@ impl<'a> RiceReader<'a> {
         Self { bytes, at: 0, mean: RunningMean::start(start) }
     }
 
+    /// Returns the next number. Past the end it is arbitrary, so ask [`Self::is_cut_off`] after the last.
     #[inline]
-    pub(crate) fn take(&mut self) -> Result<u64, String> {
+    pub(crate) fn take(&mut self) -> u64 {
         let (low, window) = (self.mean.low_bits(), self.peek());
         let ones = window.trailing_ones();
         let number = if ones < ONES_MAX {
             self.at += (ones + 1 + low) as usize;
             u64::from(ones) << low | window >> (ones + 1) & ((1 << low) - 1)
         } else {
-            self.take_escaped()?
+            self.take_escaped()
         };
 
-        // Peeking pads with zeros, so truncation shows only in the position.
-        if self.bytes.len() * 8 < self.at {
-            return Err("cut off".to_owned());
-        }
         self.mean.update(number);
-        Ok(number)
+        number
     }
 
-    #[cold]
-    fn take_escaped(&mut self) -> Result<u64, String> {
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.bytes.len() * 8 < self.at
+    }
+
+    /// It is rare, but a call would keep the reader's state out of registers.
+    #[inline]
+    fn take_escaped(&mut self) -> u64 {
         self.at += ONES_MAX as usize;
         let [length, ..] = self.peek().to_le_bytes();
         let length = u32::from(length & ((1 << LENGTH_BITS) - 1)) + 1;
@@ -109,21 +111,15 @@ impl<'a> RiceReader<'a> {
             number |= (self.peek() & ((1 << count) - 1)) << from;
             self.at += count as usize;
         }
-        Ok(number)
+        number
     }
 
     /// Returns at least the next 57 bits, padded with zeros past the end.
     #[inline]
     fn peek(&self) -> u64 {
         let rest = self.bytes.get(self.at / 8..).unwrap_or(&[]);
-        let window = match rest.first_chunk::<8>() {
-            Some(eight) => u64::from_le_bytes(*eight),
-            None => {
-                let mut eight = [0; 8];
-                eight.iter_mut().zip(rest).for_each(|(to, from)| *to = *from);
-                u64::from_le_bytes(eight)
-            }
-        };
+        let window =
+            rest.first_chunk().map_or_else(|| last_word(rest), |eight| u64::from_le_bytes(*eight));
         window >> (self.at % 8)
     }
 }
@@ -144,6 +140,12 @@ impl RunningMean {
         self.0 += number.min(1 << NUMBER_BITS);
         self.0 -= self.0 >> WEIGHT;
     }
+}
+
+/// Reads fewer than eight bytes as a little-endian word.
+#[cold]
+fn last_word(bytes: &[u8]) -> u64 {
+    bytes.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte))
 }
 
 /// A number counts a sixteenth in the mean.
@@ -169,11 +171,13 @@ mod tests {
             let bytes = writer.finish();
             let mut reader = RiceReader::new(&bytes, start);
             for &number in &numbers {
-                prop_assert_eq!(reader.take(), Ok(number));
+                prop_assert_eq!(reader.take(), number);
             }
+            prop_assert!(!reader.is_cut_off());
+
             // Fewer than eight bits are left, and behind them is the end.
-            let more = (0..9).map(|_| reader.take()).find_map(Result::err);
-            prop_assert!(more.is_some());
+            (0..9).for_each(|_| _ = reader.take());
+            prop_assert!(reader.is_cut_off());
         }
     }
 

@@ -17,7 +17,7 @@ use crate::labels::is_source_identity;
 use crate::segment::schema_catalog::SchemaCatalog;
 use crate::write::head::{SeriesSource, SourceState};
 use crate::{StoreError, TimeRange};
-use std::collections::{HashMap, HashSet};
+use foldhash::{HashMap, HashMapExt, HashSet, HashSetExt};
 use std::sync::Arc;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 

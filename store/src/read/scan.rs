@@ -9,7 +9,7 @@ use crate::block::{Block, BlockData, DecodedGroup, GROUP_COLUMNS, Sample, TimedC
 use crate::compact::bucket::{LAST, ROLLUP_FIELDS};
 use crate::redis::ArchiveListing;
 use crate::write::head::{SeriesSource, SourceOrigin};
-use crate::write::section::YoungBlock;
+use crate::write::section::{HeadSection, YoungBlock};
 use crate::{Store, StoreError, TimeRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -304,15 +304,7 @@ pub(crate) fn gather_memory(
         let within = section.young.iter().filter(within);
         young.extend(within.map(|young| (schema, young.number, young.body.clone())));
         schemas.insert(schema, Arc::clone(&section.schema));
-        for &WantedColumn { column, series } in wanted {
-            let kind = kind_of(&section.schema, column);
-            let rows = section.rows.column(column, bounds);
-            if let Some(samples) = buffers.gathered.get_mut(series) {
-                samples.extend(
-                    rows.map(|raw| Sample { time_ms: raw.time_ms, value: kind.value(raw.value) }),
-                );
-            }
-        }
+        push_packed(section, wanted, bounds, &mut buffers.gathered);
     }
 
     for (location, samples) in locations.iter().zip(&mut buffers.gathered) {
@@ -331,6 +323,42 @@ pub(crate) fn gather_memory(
             .map_err(|why| StoreError::Corrupt { path: "young".into(), offset: 0, why })?;
     }
     Ok(schemas)
+}
+
+/// Appends the samples of the wanted columns that are in a section's packed rows.
+fn push_packed(
+    section: &HeadSection,
+    wanted: &[WantedColumn],
+    bounds: TimeRange,
+    out: &mut [Vec<Sample>],
+) {
+    let (rows, schema) = (&section.rows, &*section.schema);
+    if !rows.may_have_rows_in(bounds) {
+        return;
+    }
+
+    if wanted.len() * COLUMNS_PER_SINGLE_READ < schema.columns.len() {
+        for &WantedColumn { column, series } in wanted {
+            let kind = kind_of(schema, column);
+            let convert = |Sample { time_ms, value }| Sample { time_ms, value: kind.value(value) };
+            if let Some(samples) = out.get_mut(series) {
+                samples.extend(rows.column(column, bounds).map(convert));
+            }
+        }
+        return;
+    }
+
+    rows.each_row(|row| {
+        if !bounds.contains(row.time_ms) {
+            return;
+        }
+        for &WantedColumn { column, series } in wanted {
+            if let (Some(raw), Some(samples)) = (row.value(column), out.get_mut(series)) {
+                let value = kind_of(schema, column).value(raw);
+                samples.push(Sample { time_ms: row.time_ms, value });
+            }
+        }
+    });
 }
 
 /// Appends a block's samples of the wanted columns. `load_group` returns its groups by index.
@@ -357,9 +385,7 @@ fn push_block(
             group = Some((index, load_group(index)?));
         }
         let (Some((_, group)), Some(samples)) = (&group, out.get_mut(series)) else { continue };
-        group.column(column, bounds, &mut |time_ms, raw| {
-            samples.push(Sample { time_ms, value: kind.value(raw) });
-        })?;
+        group.push_samples(column, kind, bounds, samples)?;
     }
     Ok(())
 }
@@ -374,6 +400,8 @@ fn kind_of(schema: &Schema, column: usize) -> ColumnKind {
     schema.columns.get(column).map_or(ColumnKind::Float, |column| column.kind)
 }
 
+/// Reading one column of packed rows by itself costs about as much as this many in whole rows.
+const COLUMNS_PER_SINGLE_READ: usize = 8;
 /// Up to this range [`SHORT_BATCH_SERIES`] series are read at once; beyond it, one column group.
 const SHORT_MS: i64 = 7_200_000;
 pub(super) const SHORT_BATCH_SERIES: usize = 128;

@@ -18,6 +18,8 @@ use crate::block::{RowTable, Sample, unzigzag, zigzag};
 pub(crate) struct PackedRows {
     columns: usize,
     count: usize,
+    /// From the earliest row to the latest.
+    span: TimeRange,
     records: Vec<u8>,
     /// The values of the last row, or nothing if there is none.
     last_values: Vec<u64>,
@@ -43,7 +45,13 @@ struct RowRecord<'a> {
 
 impl PackedRows {
     pub(crate) fn new(columns: usize) -> Self {
-        Self { columns, count: 0, records: Vec::new(), last_values: Vec::new() }
+        Self {
+            columns,
+            count: 0,
+            span: TimeRange::EMPTY,
+            records: Vec::new(),
+            last_values: Vec::new(),
+        }
     }
 
     pub(crate) fn of(table: &RowTable) -> Self {
@@ -59,6 +67,10 @@ impl PackedRows {
     /// Returns the memory that its rows take.
     pub(crate) fn bytes(&self) -> usize {
         self.records.len() + size_of_val(self.last_values.as_slice())
+    }
+
+    pub(crate) fn may_have_rows_in(&self, range: TimeRange) -> bool {
+        0 < self.count && range.overlaps(self.span.start_ms, self.span.end_ms)
     }
 
     /// Appends raw values and their validity bitmap.
@@ -103,6 +115,7 @@ impl PackedRows {
 
         self.records.truncate(start + length);
         self.last_values.copy_from_slice(values);
+        self.span = self.span.widened(time_ms, time_ms);
         self.count += 1;
     }
 
@@ -128,7 +141,7 @@ impl PackedRows {
         self.records.shrink_to(self.records.len().min(KEPT_BYTES_MAX) * 5 / 4);
         self.records.clear();
         self.last_values.clear();
-        self.count = 0;
+        (self.count, self.span) = (0, TimeRange::EMPTY);
         table
     }
 
@@ -198,6 +211,13 @@ impl PackedRows {
 
     fn stride(&self) -> usize {
         self.columns.div_ceil(8)
+    }
+}
+
+impl PlainRow<'_> {
+    pub(crate) fn value(&self, column: usize) -> Option<u64> {
+        let value = self.values.get(column).copied();
+        value.filter(|_| self.valid.is_none_or(|valid| has_bit(valid, column)))
     }
 }
 

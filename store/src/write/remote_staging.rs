@@ -90,9 +90,11 @@ struct FoldOutcome {
 impl RemoteStaging {
     /// A series' samples that are in no section.
     pub(crate) fn column(&self, name: &str, labels: &Labels) -> Option<&TimedColumn> {
-        // Without staged series, the copies for the lookup key are saved.
-        if self.columns.is_empty() {
-            return None;
+        // A host stages only `up` and the like. Comparing those is cheaper than copying and hashing a key.
+        if self.columns.capacity() <= COMPARED_SERIES_MAX {
+            let is_wanted = |series: &SeriesName| series.name == name && series.labels == *labels;
+            let found = self.columns.iter().find(|(series, _)| is_wanted(series));
+            return found.map(|(_, column)| &column.samples);
         }
         let name = SeriesName { name: name.to_owned(), labels: labels.clone() };
         self.columns.get(&name).map(|column| &column.samples)
@@ -415,6 +417,8 @@ pub(crate) fn seal(source: u128, state: &mut SourceState, cut_ms: i64, number: u
 
 /// The section of folded remote-write rows. Like [`REMOTE_SECTION`], it cannot be an agent's.
 const REMOTE_ROWS_SECTION: &str = "remote-write-rows";
+/// Up to so many staged series, one is looked for without hashing.
+const COMPARED_SERIES_MAX: usize = 8;
 /// A fold is due when a series has staged this many samples, of 16 bytes each.
 const FOLD_ROWS: usize = 8;
 /// How many different scrape cycles of one source a fold aligns. Other series keep their own times.
