@@ -4,6 +4,7 @@
 //! seal, start a seal, continue a rollup, start a rollup, encrypt an old segment. The steps themselves are in
 //! [`super::task`]. With a [`super::worker`], a tick ends when it has handed one out.
 
+use super::expired_sources;
 use super::level::{HOURS, MINUTES, RollupLevel};
 use super::retention::RetentionPass;
 use super::rollup::RollupJob;
@@ -109,7 +110,7 @@ fn abandon_jobs(writer: &mut StoreWriter, now_ms: i64) {
 
 fn run_next_step(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError> {
     let outcome = writer.maintenance.worker.as_mut().and_then(WorkerHandle::poll).transpose()?;
-    let follows_retention = matches!(outcome, Some(StepOutcome::RetentionApplied));
+    let follows_retention = matches!(outcome, Some(StepOutcome::RetentionApplied { .. }));
     if let Some(outcome) = outcome {
         note_outcome(writer, outcome, now_ms)?;
     }
@@ -158,7 +159,8 @@ fn note_outcome(
 ) -> Result<(), StoreError> {
     let maintenance = &mut writer.maintenance;
     match outcome {
-        StepOutcome::RetentionApplied => {}
+        StepOutcome::RetentionApplied { has_removed: false } => {}
+        StepOutcome::RetentionApplied { has_removed: true } => expired_sources::forget(writer),
         StepOutcome::SealContinues(job) => maintenance.seal = Some(job),
         StepOutcome::Sealed { cut_ms, wal_through } => {
             maintenance.finished_cut_ms = maintenance.sealed_ms;

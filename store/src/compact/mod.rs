@@ -4,6 +4,7 @@ pub(crate) mod bucket;
 mod conversion;
 pub(crate) mod coverage;
 pub(crate) mod coverage_file;
+mod expired_sources;
 pub(crate) mod horizon;
 pub(crate) mod level;
 pub(crate) mod limit_changes;

@@ -16,28 +16,30 @@ use strobe_journal::disk;
 pub(super) struct RetentionPass {
     pub(super) now_ms: i64,
     pub(super) wal_bytes: u64,
-    /// Whether idle sections are put to rest, too.
+    /// Whether idle sections are put to rest, and unused groups leave the cache.
     pub(super) is_rest_due: bool,
 }
 
 impl RetentionPass {
-    /// Removes segments by age, then the oldest by size, and forgets sections without samples.
-    pub(super) fn apply(&self, shared: &StoreState) -> Result<(), StoreError> {
+    /// Removes segments by age, then the oldest by size, and forgets sections without samples. Returns
+    /// whether any segment was removed.
+    pub(super) fn apply(&self, shared: &StoreState) -> Result<bool, StoreError> {
         // An earlier removal may have had no room to save the horizon.
         match shared.raise_horizon(shared.horizon()) {
             Err(why) if !why.is_full() => return Err(why),
             _ => {}
         }
 
-        if self.remove_segments(shared)? {
+        let has_removed = self.remove_segments(shared)?;
+        if has_removed {
             forget_expired_sections(shared, self.now_ms);
         }
         unload(&shared.segments(), LOADED_MAX, LOADED_BYTES_MAX);
         if self.is_rest_due {
-            rest_idle_sections(shared, self.now_ms);
+            release_idle_memory(shared, self.now_ms);
         }
         measure_head(shared);
-        Ok(())
+        Ok(has_removed)
     }
 
     /// Returns whether any segment was removed.
@@ -159,13 +161,16 @@ fn forget_expired_sections(shared: &StoreState, now_ms: i64) {
     shared.schemas.forget_unused(&used);
 }
 
-/// Moves the schemas of ended series to the disk. They are read back when a query asks for their time.
-fn rest_idle_sections(shared: &StoreState, now_ms: i64) {
+/// Moves the schemas of ended series to the disk, and drops cached groups that nobody reads.
+fn release_idle_memory(shared: &StoreState, now_ms: i64) {
     for source in shared.sources() {
         source.write().rest_idle_sections(now_ms.saturating_sub(REST_AFTER_MS), &shared.schemas);
     }
     shared.forget_scores();
-    if MANY_SCHEMAS <= shared.schemas.evict_unreferenced() {
+    let evicted_schemas = shared.schemas.evict_unreferenced();
+
+    // glibc has up to eight heaps a core, and each keeps what the largest query in it has needed.
+    if shared.block_cache.drop_unused(now_ms) || MANY_SCHEMAS <= evicted_schemas {
         hugepage_config::resident::give_back_heap();
     }
 }

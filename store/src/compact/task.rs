@@ -26,7 +26,9 @@ pub(super) enum MaintenanceTask {
 /// What the writer has to note after a step.
 #[derive(Debug)]
 pub(super) enum StepOutcome {
-    RetentionApplied,
+    RetentionApplied {
+        has_removed: bool,
+    },
     SealContinues(SealJob),
     /// The rows before the cut, of the WAL files up to `wal_through`, are in a synced segment.
     Sealed {
@@ -47,7 +49,9 @@ impl MaintenanceTask {
     /// Takes one step. A job that fails is dropped; its input is still there for the next.
     pub(super) fn step(self, shared: &StoreState) -> Result<StepOutcome, StoreError> {
         match self {
-            Self::Retention(pass) => pass.apply(shared).map(|()| StepOutcome::RetentionApplied),
+            Self::Retention(pass) => {
+                pass.apply(shared).map(|has_removed| StepOutcome::RetentionApplied { has_removed })
+            }
             Self::Seal(job) => step_seal(job, shared),
             Self::Rollup(job) => step_rollup(job, shared),
             Self::Conversion(job) => Ok(StepOutcome::Converted(step_conversion(job, shared))),

@@ -2,8 +2,8 @@
 //! last half hour of a thousand hosts, opening blocks is nine tenths of the work.
 //!
 //! There are two generations, and a group that is used moves to the young one. When that holds half of the
-//! bytes it becomes the old one, and the old one is dropped. Blocks never change, so nothing needs
-//! invalidating. Errors are not cached.
+//! bytes, or has been the young one for [`GENERATION_MS`], it becomes the old one, and the old one is dropped.
+//! Blocks never change, so nothing needs invalidating. Errors are not cached.
 //!
 //! A repeated query that is larger than the cache would evict each group just before it is needed, and
 //! never hit. So evicted keys are remembered for a few generations, and only every sixteenth that returns
@@ -13,10 +13,10 @@
 //! reads again, so its reads are only counted until a group has had several.
 
 use crate::block::DecodedGroup;
-use std::collections::{HashMap, HashSet};
+use foldhash::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::mem;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The cache, divided into shards with a lock each.
@@ -25,6 +25,8 @@ pub(crate) struct BlockCache {
     shards: [Mutex<CacheShard>; SHARDS],
     /// The bound of one generation of one shard.
     bytes_max: usize,
+    /// When [`Self::drop_unused`] last did so. Relaxed: only retention uses it.
+    aged_ms: AtomicI64,
     /// Relaxed, like `misses`: they are only statistics.
     hits: AtomicU64,
     misses: AtomicU64,
@@ -84,7 +86,8 @@ impl BlockCache {
     /// Returns an empty cache that holds at most about `bytes_max` bytes.
     pub(crate) fn new(bytes_max: usize) -> Self {
         let (hits, misses) = (AtomicU64::new(0), AtomicU64::new(0));
-        Self { shards: Default::default(), bytes_max: bytes_max / 2 / SHARDS, hits, misses }
+        let (bytes_max, aged_ms) = (bytes_max / 2 / SHARDS, AtomicI64::new(i64::MIN));
+        Self { shards: Default::default(), bytes_max, aged_ms, hits, misses }
     }
 
     /// Returns a group from the cache, or from `read`.
@@ -115,6 +118,24 @@ impl BlockCache {
         Ok(group)
     }
 
+    /// Drops the groups that nobody has read for a generation. Most are of blocks that no longer exist.
+    /// Returns `false`, and does nothing, until a generation has passed.
+    pub(crate) fn drop_unused(&self, now_ms: i64) -> bool {
+        if now_ms.abs_diff(self.aged_ms.load(Ordering::Relaxed)) < GENERATION_MS {
+            return false;
+        }
+        self.aged_ms.store(now_ms, Ordering::Relaxed);
+
+        // These were not pushed out by others, so they are not remembered as evicted.
+        for shard in &self.shards {
+            let mut shard = shard.lock().unwrap_or_else(PoisonError::into_inner);
+            shard.old = mem::take(&mut shard.young);
+            shard.young_bytes = 0;
+            shard.evicted = Default::default();
+        }
+        true
+    }
+
     pub(crate) fn counts(&self) -> CacheCounts {
         CacheCounts {
             hits: self.hits.load(Ordering::Relaxed),
@@ -131,7 +152,7 @@ impl BlockCache {
     }
 
     #[cfg(test)]
-    fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         let of = |shard: &Mutex<CacheShard>| {
             let shard = shard.lock().unwrap();
             shard.young.values().chain(shard.old.values()).map(|group| group.bytes()).sum::<usize>()
@@ -198,6 +219,8 @@ impl ReadCounts {
     }
 }
 
+/// Longer than the pause of any dashboard that is open.
+const GENERATION_MS: u64 = 600_000;
 /// More than a single rule causes: it reads a block when it is new, and again as its window slides out of it.
 const POPULAR_READS: u8 = 6;
 /// The counters of one shard. All shards together remember 131,072 reads.

@@ -1,6 +1,7 @@
 //! The store as its users see it.
 
 mod derived_series;
+mod expiry;
 mod resting;
 
 pub(crate) use super::test_fixtures::*;

@@ -59,6 +59,11 @@ impl SourceState {
         0 < self.remote.bytes() || self.sections.values().any(|section| section.has_unsealed())
     }
 
+    /// Whether it has no samples, here or in Redis.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.sections.is_empty() && self.resting.is_empty() && !self.has_unsealed()
+    }
+
     /// Returns the active section of a schema, creating it or waking it from rest.
     pub(crate) fn section(&mut self, id: u64, schema: &Arc<Schema>) -> &mut HeadSection {
         // A woken section keeps its span and phase, so its sealed samples are still found and it is not

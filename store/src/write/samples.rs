@@ -115,7 +115,7 @@ impl StoreWriter {
 }
 
 /// The id of a remote-write source: a hash of its labels.
-fn remote_id(labels: &Labels) -> u128 {
+pub(crate) fn remote_id(labels: &Labels) -> u128 {
     let mut hash = Sha256::new();
     hash.update(b"remote");
 

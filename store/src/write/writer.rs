@@ -265,6 +265,11 @@ impl StoreWriter {
         if let Some(labels) = self.labels.get(&id) {
             self.packer.append(&mut self.journal, wal::LABELS, &wal::encode_labels(id, labels))?;
             self.logged.labels.insert(id, Arc::clone(&source));
+
+            // The source is new, or was forgotten when its last sample expired.
+            if source.read().labels.0.is_empty() {
+                self.pending.push(PendingWrite::Labels(Arc::clone(&source), labels.clone()));
+            }
         }
         Ok(source)
     }
