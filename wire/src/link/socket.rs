@@ -403,3 +403,61 @@ const GRO_BYTES: usize = 64 << 10;
 const DATAGRAM_BYTES: usize = 2048;
 /// 10 datagrams of 1,452 bytes: a transmit of one connection stays under 16 KiB (quinn's choice).
 const SEGMENTS_MAX: usize = 10;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::link::{DialMode, LinkConfig, LinkSide};
+    use nix::sys::socket::{AddressFamily, SockFlag, SockType, send, socketpair};
+    use std::os::fd::OwnedFd;
+
+    /// Returns a socket on which every send would block, and its other end. UDP never blocks on loopback, so
+    /// this is a Unix socket of a type that ignores destinations.
+    fn full_socket() -> (UdpSocket, OwnedFd) {
+        let (ours, theirs) =
+            socketpair(AddressFamily::Unix, SockType::SeqPacket, None, SockFlag::SOCK_NONBLOCK)
+                .unwrap();
+        while send(ours.as_raw_fd(), &[0], MsgFlags::empty()).is_ok() {}
+        (UdpSocket::from(ours), theirs)
+    }
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "real sockets run on the real clock")]
+    fn a_batch_that_finds_no_room_is_sent_later_and_once() {
+        let (bind, now) = ("127.0.0.1:0".parse().unwrap(), Instant::now());
+        let config = SocketConfig { bind, offload: OffloadMode::Off, batch: 3, kernel_bytes: 0 };
+        let mut socket = LinkSocket::bind(&config).unwrap();
+        let mut link = QuicLink::new(&LinkConfig {
+            identity: None,
+            side: LinkSide::Agent,
+            connections_max: 8,
+            whole_datagrams: false,
+            wall_s: 0,
+            seed: None,
+            accept: None,
+        })
+        .unwrap();
+
+        // Each peer is owed one datagram, and there are more of them than a batch holds.
+        let peers = [(); 8].map(|()| std::net::UdpSocket::bind(bind).unwrap());
+        for peer in &peers {
+            let dial = DialMode::Enrol { fingerprint: [0; 32] };
+            link.connect(now, peer.local_addr().unwrap(), &dial).unwrap();
+        }
+
+        let (full, _other_end) = full_socket();
+        let real = std::mem::replace(&mut socket.io, full);
+        for _ in 0..2 {
+            assert_eq!(socket.transmit(now, &mut link), SocketProgress::Blocked);
+        }
+        socket.io = real;
+        assert_eq!(socket.transmit(now, &mut link), SocketProgress::Idle);
+
+        for peer in &peers {
+            peer.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
+            assert_eq!(peer.recv(&mut [0; DATAGRAM_BYTES]).unwrap(), 1200);
+            peer.set_nonblocking(true).unwrap();
+            assert!(peer.recv(&mut [0; DATAGRAM_BYTES]).is_err());
+        }
+    }
+}
