@@ -506,6 +506,7 @@ const REGION_BYTES_MAX: usize = 256 << 20;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::block::codec::{EncodedColumn, IntegerEncoding};
     use crate::block::encode::{BlockContent, LEVEL_SEALED, encode};
     use crate::block::{RowTable, TimedColumn};
     use proptest::prelude::*;
@@ -572,6 +573,20 @@ mod tests {
         }
         // The counter's ten bits of noise a row are 750 bytes.
         assert!(bytes.len() < 1200, "{}", bytes.len());
+    }
+
+    #[test]
+    fn rice_codes_that_end_early_are_an_error() {
+        let noise: Vec<u64> = (1..200_u64).map(|row| row.pow(5) % 1009).collect();
+        let encoding = IntegerEncoding::of(&noise, ColumnKind::Gauge { scale: 0 }).unwrap();
+        let EncodedColumn::Either { rice, .. } = encoding.write() else { panic!("no Rice codes") };
+
+        for (missing_bytes, is_whole) in [(0, true), (20, false)] {
+            let bits = &rice.bits[..rice.bits.len() - missing_bytes];
+            let read = ColumnBytes { bytes: &rice.bytes, bits };
+            let taken = take_values(read, noise.len(), usize::MAX, |_| None, &mut |_| ());
+            assert_eq!(taken.is_ok(), is_whole);
+        }
     }
 
     proptest! {

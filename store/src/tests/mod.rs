@@ -2,6 +2,7 @@
 
 mod derived_series;
 mod expiry;
+mod head_reads;
 mod resting;
 
 pub(crate) use super::test_fixtures::*;
