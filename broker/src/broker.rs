@@ -32,6 +32,7 @@ impl Broker {
     /// # Errors
     /// The directory, the port or something else that it needs is not available.
     pub fn start(config: BrokerConfig) -> Result<Self, BrokerError> {
+        hugepage_config::resident::allow_heap_per_thread();
         Ok(Self {
             running: Arc::new(RunningBroker::start(config)?),
             dispatch: dispatch::answer_http,

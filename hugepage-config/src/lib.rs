@@ -12,7 +12,7 @@ pub mod measure;
 pub mod plan;
 #[expect(unsafe_code, reason = "mmap, madvise and munmap: the region owns what it maps")]
 pub mod region;
-#[expect(unsafe_code, reason = "malloc_trim, and madvise on code")]
+#[expect(unsafe_code, reason = "malloc_trim, mallopt, and madvise on code")]
 pub mod resident;
 
 mod deprecated;

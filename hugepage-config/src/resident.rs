@@ -35,6 +35,18 @@ pub fn give_back_heap() {
     }
 }
 
+/// Lets every thread have a heap of its own, unless `MALLOC_ARENA_MAX` is set. Call it before threads start.
+///
+/// On a small machine glibc makes fewer heaps than a server has threads, and deals them out in turn. Short-lived
+/// threads then leave their largest need in every heap, and take the locks of the other threads' heaps.
+pub fn allow_heap_per_thread() {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    // SAFETY: it sets one number under the allocator's lock: how many heaps are made before the cores are counted.
+    unsafe {
+        libc::mallopt(libc::M_ARENA_TEST, 128);
+    }
+}
+
 /// Lists the read-only file mappings in `smaps` that have no modified page. Relocations modify some
 /// read-only mappings.
 fn clean_file_mappings(smaps: &str) -> Vec<MappedRange> {

@@ -169,7 +169,7 @@ fn release_idle_memory(shared: &StoreState, now_ms: i64) {
     shared.forget_scores();
     let evicted_schemas = shared.schemas.evict_unreferenced();
 
-    // glibc has up to eight heaps a core, and each keeps what the largest query in it has needed.
+    // glibc keeps what these have freed, and in each thread's heap what its largest query has needed.
     if shared.block_cache.drop_unused(now_ms) || MANY_SCHEMAS <= evicted_schemas {
         hugepage_config::resident::give_back_heap();
     }
