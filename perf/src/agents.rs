@@ -88,6 +88,7 @@ pub fn measure(comparison: &AgentComparison) -> io::Result<Measurement> {
     for turn in 0..comparison.runs {
         costs.extend(measure_side_by_side(comparison, broker.as_ref(), turn)?);
         costs.extend(measure_flight_recorder(comparison, broker.as_ref(), turn)?);
+        costs.extend(measure_recorder_floors(comparison)?);
     }
     Ok(summary(&costs, comparison))
 }
@@ -154,6 +155,23 @@ fn measure_flight_recorder(
         let agent = start_strobe(comparison, path, broker, &dir, true)?;
         let measured = measure_running(&mut [agent], comparison.ticks)?;
         costs.extend(measured.into_iter().map(|cost| AgentCost { name, ..cost }));
+    }
+    Ok(costs)
+}
+
+/// Measures what any recorder costs at 100 Hz on this machine. Each runs alone, as the recorder does.
+fn measure_recorder_floors(comparison: &AgentComparison) -> io::Result<Vec<AgentCost>> {
+    if comparison.strobe.is_none() {
+        return Ok(Vec::new());
+    }
+
+    let mut costs = Vec::new();
+    for (name, file) in
+        [("waking at 100 Hz", None), ("reading /proc/stat at 100 Hz", Some("/proc/stat"))]
+    {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.arg("recorder-floor").args(file);
+        costs.extend(measure_running(&mut [spawn(name, command, None)?], comparison.ticks)?);
     }
     Ok(costs)
 }

@@ -52,6 +52,24 @@ pub fn read_for_ever(files: &[PathBuf]) -> io::Result<()> {
     Ok(())
 }
 
+/// Wakes a hundred times a second, as the flight recorder does, and reads `files` until it is killed.
+///
+/// # Errors
+/// A file cannot be read.
+pub fn read_at_recorder_rate(files: &[PathBuf]) -> io::Result<()> {
+    let files: Vec<File> = files.iter().map(File::open).collect::<io::Result<_>>()?;
+    let mut buffer = vec![0; 64 << 10];
+
+    let mut next = run::now();
+    loop {
+        for file in &files {
+            let _ = file.read_at(&mut buffer, 0)?;
+        }
+        next += Duration::from_millis(10);
+        run::sleep_until(next);
+    }
+}
+
 /// Returns how often an agent reads the file (docs/collectors.md).
 fn interval_s(path: &Path) -> Option<u64> {
     // On a host with few disks, the agent reads each disk's own file.

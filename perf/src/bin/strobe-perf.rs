@@ -101,6 +101,12 @@ enum PerfCommand {
         /// What to read.
         files: Vec<PathBuf>,
     },
+    /// The same a hundred times a second.
+    #[command(hide = true)]
+    RecorderFloor {
+        /// What to read, if anything.
+        files: Vec<PathBuf>,
+    },
 }
 
 #[derive(Args, Debug)]
@@ -315,6 +321,9 @@ fn run_command(bench: &BenchPaths, command: &PerfCommand) -> Result<(), String> 
         }
         PerfCommand::Floor { files } => {
             return floor::read_for_ever(files).map_err(|why| why.to_string());
+        }
+        PerfCommand::RecorderFloor { files } => {
+            return floor::read_at_recorder_rate(files).map_err(|why| why.to_string());
         }
     };
 
