@@ -83,7 +83,8 @@ const FIGURES: [WatchedFigure; 10] = [
     size("files", "files", 2.0),
     size("disk_mib", "disk, MiB", 1.0),
     size("descriptors", "open descriptors", 2.0),
-    size("threads", "threads", 0.0),
+    // The thread that answered the last query may not have ended yet.
+    size("threads", "threads", 1.0),
     time("ack_ms_p50", "sent → acknowledged p50, ms", 5.0),
     time("ack_ms_p99", "sent → acknowledged p99, ms", 10.0),
     time("fleet_query_ms", "an hour of all hosts, ms", 1.0),
