@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
+use strobe_store::Store;
 use strobe_wire::ids::SchemaId;
 use strobe_wire::message::HostInfo;
 use strobe_wire::schema::Schema;
@@ -116,7 +117,7 @@ impl LiveFeed {
         Subscription { queue }
     }
 
-    /// Remembers a schema, and publishes it if it is new. Returns whether it was.
+    /// Remembers a schema, and publishes it if it is new or has long had no rows. Returns whether it did.
     pub fn schema(&self, schema: &Arc<Schema>) -> bool {
         let mut state = self.lock();
         if !state.schemas.insert(schema) {
@@ -131,7 +132,18 @@ impl LiveFeed {
 
     /// Notes that rows of these schemas have arrived, so that the schemas are kept for later subscribers.
     pub(crate) fn note_rows(&self, schemas: impl Iterator<Item = SchemaId>, now_ms: i64) {
-        self.lock().schemas.note_rows(schemas, now_ms);
+        let woken = self.lock().schemas.note_rows(schemas, now_ms);
+        for schema in woken {
+            self.publish(&[FeedUpdate::Schema(schema)]);
+        }
+    }
+
+    /// Takes from the store the schemas that were forgotten and have had rows since. This may read the disk.
+    pub(crate) fn recall_schemas(&self, store: &Store) {
+        let missing = self.lock().schemas.take_missing();
+        for schema in missing.into_iter().filter_map(|id| store.schema(id)) {
+            self.schema(&schema);
+        }
     }
 
     /// Hands `updates` to everyone.
@@ -285,6 +297,32 @@ const HOSTS_MAX: usize = 100_000;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use strobe_store::{OpenedStore, StoreConfig};
+    use strobe_wire::schema::{Column, ColumnKind, Labels};
+
+    /// An agent does not announce a schema again when it returns to it, so the feed has to.
+    #[test]
+    fn a_schema_whose_rows_return_is_announced_again() {
+        let dir = std::env::temp_dir().join(format!("strobe-recall-{}", std::process::id()));
+        let config = StoreConfig { free_bytes_min: 0, ..StoreConfig::at(dir.clone()) };
+        let OpenedStore { store, mut writer, .. } = OpenedStore::open(config, 0).unwrap();
+        let column =
+            Column { name: "cpu".into(), labels: Labels::default(), kind: ColumnKind::Float };
+        let schema = Arc::new(Schema { section: "process".into(), columns: vec![column] });
+        writer.shared_schema(&schema).unwrap();
+
+        let feed = LiveFeed::default();
+        let subscriber = feed.subscribe(Vec::new(), None);
+        let announced_at = |minute: i64| {
+            feed.note_rows([schema.id()].into_iter(), minute * 60_000);
+            feed.recall_schemas(&store);
+            subscriber.try_recv() == Some(FeedUpdate::Schema(Arc::clone(&schema)))
+        };
+
+        // At first the feed does not have it, as if it had forgotten it.
+        assert_eq!([1, 2, 16, 31, 32].map(announced_at), [true, false, false, true, false]);
+        std::fs::remove_dir_all(dir).unwrap();
+    }
 
     #[test]
     fn a_slow_subscriber_gets_a_hosts_record_before_its_later_rows() {

@@ -110,7 +110,7 @@ impl RunningBroker {
 
         // The background loops read the agreed state from their first turn on.
         parts.plane.resume()?;
-        start_background(&parts, &services, check_messages)?;
+        start_background(&parts, &services, &live_feed, check_messages)?;
 
         // The network loop comes last, so no agent is let in before everything behind it runs.
         let network = NetworkLoop {
@@ -178,6 +178,7 @@ impl RunningBroker {
 fn start_background(
     parts: &BrokerParts,
     services: &Arc<Services>,
+    live_feed: &LiveFeed,
     check_messages: Receiver<CheckMessage>,
 ) -> Result<(), BrokerError> {
     super::auth::start(parts, services)?;
@@ -187,6 +188,7 @@ fn start_background(
     liveness::start(parts, services)?;
     drain::start(parts, services)?;
     super::key_watch::start(parts, services)?;
+    super::schema_recall::start(parts, live_feed)?;
 
     // The watch loads the files that alerting begins with.
     alert_watch::start(parts, services)?;

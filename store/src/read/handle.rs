@@ -15,7 +15,9 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use strobe_formats::remote_write::WriteTally;
+use strobe_wire::ids::SchemaId;
 use strobe_wire::message::Hello;
+use strobe_wire::schema::Schema;
 
 /// A reader's handle; clones are cheap and several threads may use them at once.
 #[derive(Clone, Debug)]
@@ -138,6 +140,13 @@ impl Store {
     pub fn has_other_labels(&self, hello: &Hello) -> bool {
         let Some(known) = self.shared.known_source(hello.host) else { return false };
         *known.read().labels != host_labels(&hello.job, &hello.instance, &hello.labels)
+    }
+
+    /// Returns a schema that has been announced or has samples. It may have to be read from the disk.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn schema(&self, id: SchemaId) -> Option<Arc<Schema>> {
+        self.shared.schemas.get(id.0)
     }
 
     /// Returns a handle for one query, which collects its [`Store::warnings`] and may read from Redis.

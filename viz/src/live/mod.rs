@@ -26,6 +26,7 @@
 
 mod history;
 mod host;
+mod schemas;
 mod table;
 mod text;
 mod watcher;
@@ -43,6 +44,7 @@ use tungstenite::Utf8Bytes;
 use crate::backend::FeedUpdate;
 use history::RowDisposition;
 use host::{KnownSchema, LiveHost, RowOutcome};
+use schemas::{SCHEMA_IDLE_MS, SchemaTable};
 use watcher::{LiveWatcher, RowSource, WatchCommand, WatchTarget};
 
 #[doc(hidden)]
@@ -96,7 +98,7 @@ pub struct OutgoingText {
 pub struct LiveView {
     limits: LiveLimits,
     hosts: BTreeMap<HostId, LiveHost>,
-    schemas: HashMap<SchemaId, Arc<KnownSchema>>,
+    schemas: SchemaTable,
     watchers: BTreeMap<WatcherId, LiveWatcher>,
     counts: LiveCounts,
     history_requests: Vec<HistoryRequest>,
@@ -134,7 +136,7 @@ impl LiveView {
         Self {
             limits,
             hosts: BTreeMap::new(),
-            schemas: HashMap::new(),
+            schemas: SchemaTable::default(),
             watchers: BTreeMap::new(),
             counts: LiveCounts::default(),
             history_requests: Vec::new(),
@@ -239,7 +241,7 @@ impl LiveView {
     pub fn update(&mut self, now_ms: i64, update: FeedUpdate, out: &mut Vec<OutgoingText>) {
         match update {
             FeedUpdate::Host(info) => self.on_host(info),
-            FeedUpdate::Schema(schema) => self.on_schema(schema),
+            FeedUpdate::Schema(schema) => self.on_schema(now_ms, schema),
             FeedUpdate::Frame(bytes) => self.on_frame(now_ms, &bytes, out),
             FeedUpdate::Lagged(count) => {
                 self.counts.lagged += count;
@@ -385,7 +387,7 @@ impl LiveView {
         host.set_info(info);
     }
 
-    fn on_schema(&mut self, schema: Arc<Schema>) {
+    fn on_schema(&mut self, now_ms: i64, schema: Arc<Schema>) {
         let id = schema.id();
 
         // `text::row` writes the section's name without escaping, and relies on this check.
@@ -394,22 +396,27 @@ impl LiveView {
             return;
         }
 
-        // Eviction walks all hosts, so unused schemas stay until their room is needed.
-        if self.limits.schemas_max <= self.schemas.len() && !self.schemas.contains_key(&id) {
-            self.evict_schemas();
+        if self.schemas.touch(id, now_ms).is_some() {
+            return;
+        }
+
+        if self.limits.schemas_max <= self.schemas.len() {
+            self.evict_schemas(now_ms, 0);
+        } else if self.schemas.has_grown() {
+            self.evict_schemas(now_ms, SCHEMA_IDLE_MS);
         }
         if self.limits.schemas_max <= self.schemas.len() {
             self.counts.over_bound += 1;
             return;
         }
 
-        self.schemas.entry(id).or_insert_with(|| Arc::new(KnownSchema::new(schema)));
+        self.schemas.insert(id, schema, now_ms);
     }
 
-    /// Evicts the schemas that no host's section uses now.
-    fn evict_schemas(&mut self) {
-        let used: BTreeSet<SchemaId> = self.hosts.values().flat_map(LiveHost::schemas).collect();
-        self.schemas.retain(|id, _| used.contains(id));
+    /// Evicts the schemas that no host's section uses now, and that have had no rows for `idle_ms`.
+    fn evict_schemas(&mut self, now_ms: i64, idle_ms: u64) {
+        let current: BTreeSet<SchemaId> = self.hosts.values().flat_map(LiveHost::schemas).collect();
+        self.schemas.evict(&current, now_ms, idle_ms);
     }
 
     fn on_frame(&mut self, now_ms: i64, bytes: &Bytes, out: &mut Vec<OutgoingText>) {
@@ -421,7 +428,7 @@ impl LiveView {
         let header = frame.header;
         self.counts.rows += 1;
 
-        let Some(known) = self.schemas.get(&header.schema).cloned() else {
+        let Some(known) = self.schemas.touch(header.schema, now_ms).cloned() else {
             self.counts.schema_unknown += 1;
             return;
         };

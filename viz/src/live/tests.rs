@@ -386,6 +386,38 @@ fn hosts_schemas_and_sections_are_bounded() {
     assert_eq!(world.live.hosts[&HostId(0)].schemas().count(), 3);
 }
 
+/// Every schema stayed until there were 200,000, which for lists of processes are gigabytes.
+#[test]
+fn wide_schemas_without_rows_are_evicted() {
+    let limits = LiveLimits { hosts_max: 4, schemas_max: 200_000, sections_max: 3 };
+    let mut world = World { live: LiveView::new(limits), out: Vec::new() };
+    let wide = |minute: u64| {
+        let column = |pid: u64| Column {
+            name: format!("process_{minute}_{pid}"),
+            labels: Labels::default(),
+            kind: ColumnKind::Float,
+        };
+        Arc::new(Schema { section: "process".to_owned(), columns: (0..400).map(column).collect() })
+    };
+    world.update(0, info(HOST, "web-1"));
+    world.update(0, FeedUpdate::Schema(cpu()));
+    world.update(0, frame(HOST, &cpu(), 0, &[1, 2, 3]));
+
+    // The host alternates between its first list and a new one.
+    let first = wide(0);
+    world.update(0, FeedUpdate::Schema(Arc::clone(&first)));
+    for minute in 1..400 {
+        let newest = wide(minute);
+        world.update(60 * minute, FeedUpdate::Schema(Arc::clone(&newest)));
+        world.update(60 * minute, frame(HOST, &first, 60 * minute, &[0; 400]));
+        world.update(60 * minute + 1, frame(HOST, &newest, 60 * minute + 1, &[0; 400]));
+    }
+    world.update(24_000, frame(HOST, &cpu(), 24_000, &[1, 2, 3]));
+
+    assert!((30..130).contains(&world.live.schemas.len()), "{}", world.live.schemas.len());
+    assert_eq!((world.live.counts().schema_unknown, world.live.counts().malformed), (0, 0));
+}
+
 #[test]
 fn wrong_requests_get_a_reason() {
     let long = format!("\"{}\"", "x".repeat(REQUEST_BYTES_MAX));
