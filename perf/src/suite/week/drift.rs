@@ -85,7 +85,8 @@ const FIGURES: [WatchedFigure; 10] = [
     size("descriptors", "open descriptors", 2.0),
     // The thread that answered the last query may not have ended yet.
     size("threads", "threads", 1.0),
-    time("ack_ms_p50", "sent → acknowledged p50, ms", 5.0),
+    // All hosts send at once. Most of them either make the first commit, or wait 20 ms for the second.
+    time("ack_ms_p50", "sent → acknowledged p50, ms", 20.0),
     time("ack_ms_p99", "sent → acknowledged p99, ms", 10.0),
     time("fleet_query_ms", "an hour of all hosts, ms", 1.0),
     time("host_query_ms", "two days of one host, ms", 1.0),
