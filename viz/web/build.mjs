@@ -1,16 +1,17 @@
 // Bundles the dashboard into dist/, with a gzipped copy of each file, and fails if a first load exceeds its budget.
-// `node build.mjs --watch` rebuilds on every change, without the copies.
+// `node build.mjs --watch` rebuilds on every change, without the copies. `--out=FOLDER` replaces that folder
+// instead of dist/, which the Rust build watches.
 
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { constants, gzipSync } from "node:zlib";
 import { build, context } from "esbuild";
 import { chunkGroups } from "./chunk-groups.mjs";
 
-const FIRST_LOAD_BYTES_MAX = 130_000;
+const FIRST_LOAD_BYTES_MAX = 110_000;
 const here = dirname(fileURLToPath(import.meta.url));
-const dist = join(here, "dist");
+const dist = resolve(process.argv.find((word) => word.startsWith("--out="))?.slice(6) || join(here, "dist"));
 
 /** CSS has no way to name a set of declarations: `@dark;` stands for those of dark.css. */
 const dark = {
@@ -36,6 +37,8 @@ const options = {
   plugins: [dark, chunkGroups(here, "src/app/main.tsx")],
 };
 
+const isForeign = dist !== join(here, "dist") && existsSync(dist) && readdirSync(dist).length > 0;
+if (isForeign && !existsSync(join(dist, "runbooks.txt"))) throw new Error(`${dist} is neither empty nor a bundle.`);
 rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist, { recursive: true });
 for (const name of ["index.html", "icon.svg"]) copyFileSync(join(here, name), join(dist, name));
