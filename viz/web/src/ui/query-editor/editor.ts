@@ -1,7 +1,14 @@
 // CodeMirror, set up for one query. It lives in a shadow root: there it adopts its style sheet, whereas in a document
 // it would add a style element, which the Content-Security-Policy forbids.
 
-import { acceptCompletion, closeCompletion, completionStatus } from "@codemirror/autocomplete";
+import {
+  acceptCompletion,
+  autocompletion,
+  closeCompletion,
+  completionStatus,
+  selectedCompletionIndex,
+  setSelectedCompletion,
+} from "@codemirror/autocomplete";
 import { defaultKeymap, history, historyKeymap, insertNewline } from "@codemirror/commands";
 import { type Diagnostic, linter } from "@codemirror/lint";
 import { Annotation, type EditorState, type Extension } from "@codemirror/state";
@@ -52,6 +59,8 @@ export function mountEditor(host: HTMLElement, text: string, language: Extension
     doc: text,
     extensions: [
       language,
+      // Enter accepts the selected suggestion, so none is selected until an arrow key says so.
+      autocompletion({ selectOnOpen: false, interactionDelay: 0 }),
       theme,
       history(),
       placeholder(options.placeholder),
@@ -62,7 +71,7 @@ export function mountEditor(host: HTMLElement, text: string, language: Extension
       keymap.of([
         { key: "Enter", run, shift: insertNewline },
         { key: "Mod-Enter", run },
-        { key: "Tab", run: acceptCompletion },
+        { key: "Tab", run: completeOnTab },
         ...defaultKeymap,
         ...historyKeymap,
       ]),
@@ -88,6 +97,15 @@ export function mountEditor(host: HTMLElement, text: string, language: Extension
     },
     destroy: () => view.destroy(),
   };
+}
+
+/** Takes the first suggestion for a name or value that has been begun. After a finished query, Tab moves the focus. */
+function completeOnTab(view: EditorView): boolean {
+  const { state } = view;
+  const isBegun = /(\b[a-z_][\w:.-]*|[{[]|[=~]\s*["'`][^"'`]*)$/i.test(state.sliceDoc(0, state.selection.main.head));
+  if (isBegun && isCompleting(state) && selectedCompletionIndex(state) === null)
+    view.dispatch({ effects: setSelectedCompletion(0) });
+  return acceptCompletion(view);
 }
 
 /** Chromium would carry the colour of the replaced text over in a style attribute, which the policy also forbids. */

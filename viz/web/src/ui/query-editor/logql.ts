@@ -14,7 +14,7 @@ export function logqlExtension(allowsWords: boolean): Extension {
   const complete = async ({ state, pos, explicit }: CompletionContext) => {
     const position = isQuery(state.doc.toString()) ? positionAt(state.sliceDoc(0, pos)) : null;
 
-    // A list that opens after a finished query would take the Enter that is meant to run it.
+    // A list that opens after a finished query would cover the button that runs it.
     const isOptional = ["pipe", "grouping", "function"].includes(position?.kind ?? "") && position?.from === pos;
     if (!position || (isOptional && !explicit)) return null;
     return { from: position.from, options: await choicesAt(position), validFor: /^\w+$/ };

@@ -1,6 +1,6 @@
 // PromQL for CodeMirror: Prometheus' own grammar and completion, with names from Strobe's API.
 
-import { autocompletion } from "@codemirror/autocomplete";
+import { autocompletion, type CompletionContext } from "@codemirror/autocomplete";
 import { syntaxHighlighting } from "@codemirror/language";
 import type { Extension } from "@codemirror/state";
 import { classHighlighter } from "@lezer/highlight";
@@ -22,7 +22,11 @@ const remote: PrometheusClient = {
 /** The library's linter is off: it does not know dashboard variables, and the broker has the last word anyway. */
 export function promqlExtension(): Extension {
   const promql = new PromQLExtension().activateLinter(false).setComplete({ remote, maxMetricsMetadata: CHOICES_MAX });
-  return [promql.asExtension(), autocompletion(), syntaxHighlighting(classHighlighter)];
+
+  // A list of operators after a finished query would cover the Run button.
+  const complete = (context: CompletionContext) =>
+    !context.explicit && context.matchBefore(/[)\]}]\s*/) ? null : promql.getComplete().promQL(context);
+  return [promql.asExtension(), autocompletion({ override: [complete] }), syntaxHighlighting(classHighlighter)];
 }
 
 function selectorOf(metric: string | undefined): string | null {
