@@ -3,6 +3,7 @@
 
 import { lookUp } from "../json";
 import { compactAlternation, escapeRegex } from "./alternation";
+import { escapeIfInvalid, escapeString, quoteFinder } from "./quoting";
 import { ALL_VALUE, type VariableScope, type VariableValue } from "./scope";
 
 const REFERENCE = /\$(\w+)|\[\[(\w+)(?::(\w+))?\]\]|\$\{(\w+(?:\.[^:}$]{1,200})?)(?::([^}]{1,100}))?\}/g;
@@ -39,6 +40,7 @@ const FORMATS: Record<string, (values: readonly string[], argument: string) => s
  * queries, and `link` for URLs. Titles use `text`.
  */
 export function interpolate(text: string, scope: VariableScope, format = "glob"): string {
+  const quoteAt = quoteFinder(format === "promql" || format === "logql" ? text : "");
   let insertedLength = 0;
   return text.replace(REFERENCE, (whole, plain, old, oldFormat, braced, bracedFormat, offset: number) => {
     const name: string = plain ?? old ?? braced;
@@ -49,10 +51,13 @@ export function interpolate(text: string, scope: VariableScope, format = "glob")
     const chosen: string = oldFormat ?? bracedFormat ?? format;
     const inserted =
       chosen === "promql" || chosen === "logql"
-        ? formatForQuery(variable, chosen, text.slice(Math.max(0, offset - 8), offset))
+        ? formatForQuery(variable, chosen, {
+            before: text.slice(Math.max(0, offset - 8), offset),
+            quote: quoteAt(offset),
+          })
         : chosen === "link"
           ? formatForLink(name, variable, offset === 0)
-          : formatValue(name, variable, chosen);
+          : escapeIfInvalid(formatValue(name, variable, chosen), chosen === "raw" ? "" : quoteAt(offset));
     insertedLength += inserted.length;
     return inserted;
   });
@@ -76,15 +81,18 @@ function formatForLink(name: string, { values }: VariableValue, isAtStart: boole
   return percentEncode(glob(values)).replaceAll("%3A", ":");
 }
 
-/** `before` is the text just before the reference, which shows what kind of string it is in. */
-function formatForQuery({ values, isMulti, isVerbatim }: VariableValue, language: string, before: string): string {
+/** `before` is the text just before the reference, and `quote` that of the string that it is in. */
+function formatForQuery(variable: VariableValue, language: string, place: { before: string; quote: string }): string {
+  const { values, isMulti, isVerbatim } = variable;
+  const { before } = place;
   if (isVerbatim) return values.join("");
-  const quote = (value: string): string => (before.endsWith("`") ? value : value.replace(/["\\]/g, "\\$&"));
+  const quote = (value: string): string => escapeString(value, place.quote || '"');
 
   if (!isMulti && values.length <= 1) {
-    // A text box may hold whole matchers or stages, so quotes are escaped only at the start of a string.
+    // A text box may hold whole matchers or stages, or a pattern with escapes of its own.
     const value = values[0] ?? "";
-    return /[=~]\s*"$/.test(before) && (language === "promql" || value.includes('"')) ? quote(value) : value;
+    const isLabelValue = language === "promql" && place.quote !== "" && /[=~]\s*["']$/.test(before);
+    return isLabelValue ? quote(value) : escapeIfInvalid(value, place.quote);
   }
 
   // A regular expression's escapes would keep `label="$name"` from ever matching.
