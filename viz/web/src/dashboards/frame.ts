@@ -28,6 +28,8 @@ export interface Frame {
 export interface TimeRange {
   fromMs: number;
   toMs: number;
+  /** Changes with each refresh, so that a range whose ends stay put, such as today, is loaded again too. */
+  refreshedAtMs?: number;
 }
 
 export interface LogLine {
@@ -40,9 +42,17 @@ export interface LogLine {
   fields: Record<string, string>;
 }
 
+export interface SentQuery {
+  language: "promql" | "logql";
+  kind: "range" | "instant" | "logs";
+  expr: string;
+}
+
 /** The result of a panel's queries and transformations. */
 export interface PanelData {
   range: TimeRange;
+  /** As they were sent. */
+  queries?: readonly SentQuery[];
   frames: Frame[];
   /** The lines of log queries. They are also in `frames`, for tables. */
   lines: LogLine[];

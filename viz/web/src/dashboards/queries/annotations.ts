@@ -10,9 +10,11 @@ import { interpolate } from "../variables/interpolate";
 import type { VariableScope } from "../variables/scope";
 import { renderLegend } from "./frames";
 import { fetchLines, lineTimeMs } from "./lines";
+import { fetchLogSeries } from "./log-series";
 import { type PlannedQuery, planPanel } from "./plan";
 import type { Labels } from "./requests";
-import { fetchRange, type Series } from "./series";
+import { fitToData } from "./run";
+import { fetchRange, type Series, untilNow } from "./series";
 
 const ANNOTATIONS_MAX = 20;
 const MARKS_MAX = 200;
@@ -24,7 +26,7 @@ const NO_MARKS: TimeMark[] = [];
 export function useAnnotations(dashboard: Dashboard, scope: VariableScope, range: TimeRange): TimeMark[] {
   const annotations = useMemo(() => enabledAnnotations(dashboard), [dashboard]);
   const key = JSON.stringify([annotations, annotations.map((one) => planAnnotation(one, scope, range)?.expr)]);
-  const ticks = [range.fromMs, range.toMs].map((ms) => Math.floor(ms / RELOAD_MS));
+  const ticks = [range.fromMs, range.toMs, range.refreshedAtMs ?? 0].map((ms) => Math.floor(ms / RELOAD_MS));
   const { data } = useQuery((signal) => loadAnnotations(dashboard, scope, range, signal), [key, ...ticks], {
     isEnabled: annotations.length > 0,
     keepsData: true,
@@ -82,8 +84,9 @@ async function loadMarks(
   range: TimeRange,
   signal: AbortSignal,
 ): Promise<TimeMark[]> {
-  const query = planAnnotation(annotation, scope, range);
-  if (!query) return [];
+  const assumed = planAnnotation(annotation, scope, range);
+  if (!assumed) return [];
+  const query = await fitToData(assumed, range);
 
   const option = (name: string): string => interpolate(asText(annotation[name]), scope, "text");
   const color = option("iconColor");
@@ -108,7 +111,8 @@ async function loadMarks(
       fromMs: lineTimeMs(line),
     }));
   }
-  const { series } = await fetchRange(query, range, undefined, signal);
+  const fetchSeries = query.language === "logql" ? fetchLogSeries : fetchRange;
+  const { series } = await fetchSeries(query, untilNow(range), undefined, signal);
   return series.flatMap((one) => {
     const description = describe(one.labels ?? {});
     const spans = annotation["useValueForTime"] ? valueTimes(one, range) : activeSpans(one, query.stepMs);

@@ -60,7 +60,7 @@ export function isContinuation(before: LoadRequest, next: LoadRequest): boolean 
 }
 
 function isSameRequest(a: LoadRequest, b: LoadRequest): boolean {
-  return isContinuation(a, b) && isContinuation(b, a);
+  return a.plan.range.refreshedAtMs === b.plan.range.refreshedAtMs && isContinuation(a, b) && isContinuation(b, a);
 }
 
 function isSlide(before: TimeRange, next: TimeRange): boolean {

@@ -1,9 +1,9 @@
 // Turns a panel into the queries to send: it chooses the time range and the steps, and substitutes variables.
 
-import type { TimeRange } from "../frame";
+import type { SentQuery, TimeRange } from "../frame";
 import { asNumber, asObject, asObjects, asText, asTexts } from "../json";
 import type { Panel, Target, Transformation } from "../model";
-import { applyDateMath, parseDuration, parseTime, roundInterval } from "../time-range";
+import { applyDateMath, formatDuration, parseDuration, parseTime, roundInterval } from "../time-range";
 import { refIdsOf } from "../upgrade";
 import { interpolate } from "../variables/interpolate";
 import {
@@ -14,7 +14,8 @@ import {
   type VariableScope,
 } from "../variables/scope";
 import { addFilters } from "./ad-hoc";
-import { isLogQuery, type Language, languageOf, sourceType } from "./data-sources";
+import { isLogQuery, languageOf, sourceType, withoutStrings } from "./data-sources";
+import { windowsOf } from "./selectors";
 
 export interface PanelRequest {
   panel: Panel;
@@ -35,20 +36,29 @@ export interface PanelPlan {
   warnings: string[];
 }
 
-export interface PlannedQuery {
+export interface PlannedQuery extends SentQuery {
   refId: string;
-  language: Language;
-  kind: "range" | "instant" | "logs";
-  expr: string;
   /** Range queries only. */
   stepMs: number;
   /** The panel shows only the last value of a range query, and a step is too long to wait for it. */
   needsLatest: boolean;
+  /** Each point of this LogQL range query covers exactly its own step. */
+  isBucketed: boolean;
+  /** A window is as long as the range, so the query must be evaluated at its end even if that is in the future. */
+  spansRange: boolean;
+  /** Plans it again for the measured scrape interval. Absent if that makes no difference. */
+  replan?: (scrapeMs: number) => PlannedQuery;
   format: string;
   legendFormat: string;
   /** Log queries only. */
   linesMax: number;
   isForward: boolean;
+}
+
+interface StepChoice {
+  stepMs: number;
+  variables: Record<string, string>;
+  isBucketed?: boolean;
 }
 
 const QUERIES_MAX = 100;
@@ -60,6 +70,10 @@ const COARSE_PANEL_TYPES = ["table", "table-old", "heatmap", "status-history", "
 /** Where other data sources keep their queries. An old dashboard gives only the name of its data source. */
 const FOREIGN_QUERY_KEYS = ["query", "target", "rawSql", "measurement", "expression"];
 const INTERVAL_REFERENCE = /\$\{?__interval/;
+/** Longer than any real one, to find out whether a query depends on the scrape interval. */
+const SLOW_SCRAPE_MS = 86_400_000;
+/** These functions need 2 samples in their window. */
+export const RATE_FUNCTION = /\b(i?rate|increase|i?delta|deriv|predict_linear)\s*\(/;
 
 export function planPanel(request: PanelRequest): PanelPlan {
   const { panel, scope } = request;
@@ -123,38 +137,55 @@ function panelRange({ panel, scope, range }: PanelRequest, errors: string[]): Ti
     fromMs = startMs ?? fromMs;
     toMs = endMs ?? toMs;
   }
-  return { fromMs: Math.round(fromMs), toMs: Math.round(toMs) };
+  return { ...range, fromMs: Math.round(fromMs), toMs: Math.round(toMs) };
 }
 
 function planTarget(target: Target & { refId: string }, type: string, request: PanelRequest): PlannedQuery[] {
   const { scope, range } = request;
   const template = asText(target.expr);
   const language = languageOf(type, template);
-  const { stepMs, variables } = chooseStep(target, language, request);
 
   // The second pass is for variables whose value is a built-in one, such as `$__rate_interval`.
   const expand = (text: string, own: Record<string, string>): string => {
     const first = interpolate(text, extendScope(scope, own), language);
     return interpolate(first, extendScope({ values: new Map(), filters: [] }, { ...rangeVariables(range), ...own }));
   };
-  const query = (kind: PlannedQuery["kind"]): PlannedQuery => {
+  const planFor = (kind: PlannedQuery["kind"], scrapeMs: number): PlannedQuery => {
+    const {
+      stepMs,
+      variables,
+      isBucketed = false,
+    } = language === "logql"
+      ? chooseLogStep(target, request, (own) => expand(template, own))
+      : chooseStep(target, request, scrapeMs);
     const own = kind === "instant" ? { ...variables, __auto: rangeVariables(range)["__range"]! } : variables;
+    const expr = expand(template, own);
     return {
       refId: target.refId,
       language,
       kind,
-      expr: addFilters(expand(template, own), language, scope.filters),
+      expr: addFilters(expr, language, scope.filters),
       stepMs: kind === "range" ? stepMs : 0,
       needsLatest: language === "promql" && stepMs >= SCRAPE_INTERVAL_MS && showsLastValue(request.panel),
+      isBucketed,
+      spansRange: !(isBucketed && kind === "range") && expr.includes(`[${rangeVariables(range)["__range"]}`),
       format: asText(target.format),
       legendFormat: interpolate(asText(target.legendFormat), scope),
       linesMax: Math.min(LINES_MAX, Math.max(1, Math.round(asNumber(target["maxLines"]) || LINES_DEFAULT))),
       isForward: target["direction"] === "forward",
     };
   };
+  const query = (kind: PlannedQuery["kind"]): PlannedQuery => {
+    const assumed = planFor(kind, SCRAPE_INTERVAL_MS);
+    if (assumed.expr === planFor(kind, SLOW_SCRAPE_MS).expr) return assumed;
+
+    // A single value has no detail to gain, and a window of seconds would be empty whenever samples arrive late.
+    const leastMs = kind === "instant" ? SCRAPE_INTERVAL_MS : 0;
+    return { ...assumed, replan: (scrapeMs) => planFor(kind, Math.max(leastMs, scrapeMs)) };
+  };
 
   if (language === "logql") {
-    if (isLogQuery(expand(template, variables))) return [query("logs")];
+    if (isLogQuery(expand(template, {}))) return [query("logs")];
     const isInstant = target["queryType"] ? target["queryType"] === "instant" : target.instant;
     return [query(isInstant ? "instant" : "range")];
   }
@@ -162,28 +193,49 @@ function planTarget(target: Target & { refId: string }, type: string, request: P
   return target.range ? [query("range"), query("instant")] : [query("instant")];
 }
 
-function chooseStep(
-  target: Target,
-  language: Language,
-  request: PanelRequest,
-): { stepMs: number; variables: Record<string, string> } {
-  const { panel, scope, range, widthPx } = request;
-  const duration = (value: unknown): number | null => parseDuration(interpolate(asText(value), scope)) || null;
+/** The round step that suits the panel's width, and the shortest that the limit on points allows. */
+function stepBounds({ panel, range, widthPx }: PanelRequest): { roundMs: number; leastMs: number } {
   const spanMs = Math.max(1, range.toMs - range.fromMs);
   const points = Math.max(1, asNumber(panel.maxDataPoints) || Math.max(100, widthPx || 0));
-  const roundMs = roundInterval(spanMs / points);
-  const leastMs = Math.ceil(spanMs / POINTS_MAX / 1000) * 1000;
+  return { roundMs: roundInterval(spanMs / points), leastMs: Math.ceil(spanMs / POINTS_MAX / 1000) * 1000 };
+}
 
-  if (language === "logql") {
-    // Old queries have a numeric `step` that is only a leftover of Prometheus' editor.
-    const fixedMs = typeof target["step"] === "string" ? duration(target["step"]) : null;
-    const intervalMs = Math.max(roundMs, duration(panel.interval) ?? 0, leastMs);
-    const stepMs = Math.ceil(
-      Math.max((fixedMs ?? intervalMs) * Math.max(1, asNumber(target["resolution"]) ?? 1), leastMs),
-    );
-    const auto = intervalVariables(stepMs, SCRAPE_INTERVAL_MS)["__auto"]!;
-    return { stepMs, variables: { ...intervalVariables(intervalMs, SCRAPE_INTERVAL_MS), __auto: auto } };
-  }
+function durationOf(value: unknown, scope: VariableScope): number | null {
+  return parseDuration(interpolate(asText(value), scope)) || null;
+}
+
+function chooseLogStep(
+  target: Target,
+  request: PanelRequest,
+  expand: (variables: Record<string, string>) => string,
+): StepChoice {
+  const { panel, scope } = request;
+  const { roundMs, leastMs } = stepBounds(request);
+
+  // Old queries have a numeric `step` that is only a leftover of Prometheus' editor.
+  const fixedMs = typeof target["step"] === "string" ? durationOf(target["step"], scope) : null;
+  const intervalMs = Math.max(roundMs, durationOf(panel.interval, scope) ?? 0, leastMs);
+  const stepMs = Math.ceil(
+    Math.max((fixedMs ?? intervalMs) * Math.max(1, asNumber(target["resolution"]) ?? 1), leastMs),
+  );
+  const variables = { ...intervalVariables(intervalMs, SCRAPE_INTERVAL_MS), __auto: formatDuration(stepMs) };
+
+  const expr = expand(variables);
+  const [windowMs, ...otherWindows] = new Set(windowsOf(expr).map(parseDuration));
+  if (!windowMs || otherWindows.length > 0) return { stepMs, variables };
+
+  // A total is right only if the windows neither overlap nor leave gaps. Otherwise it depends on the panel's width.
+  const isCount = /\b(count|bytes|sum)_over_time\b/.test(withoutStrings(expr));
+  if (isCount && showsTotal(panel) && windowMs >= leastMs) return { stepMs: windowMs, variables, isBucketed: true };
+
+  // A rate over a sliver of a step would be mostly noise, so only counts are cut at the ends of the range.
+  const followsStep = expr !== expand(intervalVariables(1, SCRAPE_INTERVAL_MS));
+  return { stepMs, variables, isBucketed: isCount && followsStep && windowMs === stepMs };
+}
+
+function chooseStep(target: Target, request: PanelRequest, scrapeMs: number): StepChoice {
+  const { panel, scope } = request;
+  const { roundMs, leastMs } = stepBounds(request);
 
   // Agents sample every second, so a step may be that short. A window of `$__interval` must still hold a scrape.
   const usesInterval = INTERVAL_REFERENCE.test(
@@ -192,14 +244,25 @@ function chooseStep(
   const calcs = [...asTexts(asObject(panel.options?.["reduceOptions"])["calcs"]), asText(panel["valueName"])];
   const addsPoints = calcs.some((id) => ["sum", "total", "count"].includes(id));
   const isCoarse = usesInterval || addsPoints || COARSE_PANEL_TYPES.includes(panel.type) || target.format === "table";
-  const targetMs = /\$\{?__(rate_)?interval/.test(asText(target["interval"])) ? null : duration(target["interval"]);
-  const minimumMs = targetMs ?? duration(panel.interval) ?? (isCoarse ? SCRAPE_INTERVAL_MS : 0);
+  const targetMs = /\$\{?__(rate_)?interval/.test(asText(target["interval"]))
+    ? null
+    : durationOf(target["interval"], scope);
+  const minimumMs = targetMs ?? durationOf(panel.interval, scope) ?? (isCoarse ? SCRAPE_INTERVAL_MS : 0);
   const factor = Math.max(1, asNumber(target["intervalFactor"]) ?? 1);
-  const stepMs = Math.ceil(Math.max(roundMs * factor, minimumMs, leastMs));
+  const samplesNeeded = RATE_FUNCTION.test(asText(target.expr)) ? 2 : 1;
+  const windowMsMin = usesInterval ? samplesNeeded * scrapeMs : 0;
+  const stepMs = Math.ceil(Math.max(roundMs * factor, minimumMs, leastMs, windowMsMin));
 
-  const variables = intervalVariables(stepMs, targetMs ?? SCRAPE_INTERVAL_MS);
+  const variables = intervalVariables(stepMs, Math.max(targetMs ?? 0, scrapeMs));
   const isRateStep = /\$\{?__rate_interval/.test(asText(target["interval"]));
   return { stepMs: isRateStep ? Number(variables["__rate_interval_ms"]) : stepMs, variables };
+}
+
+/** Whether the panel's value, its legend or a transformation adds up the points of a series. */
+function showsTotal({ options, transformations, valueName }: Panel): boolean {
+  const reducers = asObjects(transformations).map((step) => !step["disabled"] && asObject(step["options"])["reducers"]);
+  const calcs = ["reduceOptions", "legend"].map((name) => asObject(options?.[name])["calcs"]);
+  return [valueName, ...calcs, ...reducers].flatMap(asTexts).some((id) => id === "sum" || id === "total");
 }
 
 function showsLastValue({ options }: Panel): boolean {

@@ -2,12 +2,14 @@
 // data, so old numbers are never shown as current ones.
 
 import { now } from "../../api/clock";
-import type { Frame, LogLine, PanelData } from "../frame";
+import type { Frame, LogLine, PanelData, TimeRange } from "../frame";
 import { applyTransformations } from "../transformations";
 import { linesFrame, seriesFrames } from "./frames";
 import { fetchLines, type LinesResult } from "./lines";
+import { fetchLogSeries } from "./log-series";
 import type { PanelPlan, PlannedQuery } from "./plan";
-import { fetchInstant, fetchRange, OVERLAP_MS, type SeriesResult, withLatest } from "./series";
+import { scrapeIntervalOf } from "./scrape-interval";
+import { concatResults, fetchInstant, fetchRange, OVERLAP_MS, type SeriesResult, untilNow } from "./series";
 
 export interface PanelResult {
   data: PanelData;
@@ -33,16 +35,19 @@ export interface QueryStats {
 const PANEL_POINTS_MAX = 2_000_000;
 
 export async function runPanel(
-  plan: PanelPlan,
+  assumed: PanelPlan,
   previous: PanelResult | undefined,
   signal: AbortSignal,
 ): Promise<PanelResult> {
   const startMs = performance.now();
+  const queries = await Promise.all(assumed.queries.map((query) => fitToData(query, shiftedRange(assumed))));
+  const plan = { ...assumed, queries };
   const outcomes = await Promise.allSettled(plan.queries.map((query) => fetchQuery(query, plan, previous, signal)));
   const tookMs = performance.now() - startMs;
 
   const data: PanelData = {
     range: plan.range,
+    queries,
     frames: [],
     lines: [],
     errors: [...plan.errors],
@@ -72,23 +77,34 @@ export async function runPanel(
   return result;
 }
 
+/** Adapts a query to the interval at which its series are sampled. */
+export async function fitToData(query: PlannedQuery, range: TimeRange): Promise<PlannedQuery> {
+  return query.replan ? query.replan(await scrapeIntervalOf(query.expr, range)) : query;
+}
+
+function shiftedRange({ range, shiftMs }: PanelPlan): TimeRange {
+  return { fromMs: range.fromMs - shiftMs, toMs: range.toMs - shiftMs };
+}
+
 async function fetchQuery(
   query: PlannedQuery,
   plan: PanelPlan,
   previous: PanelResult | undefined,
   signal: AbortSignal,
 ): Promise<SeriesResult | LinesResult> {
-  const range = { fromMs: plan.range.fromMs - plan.shiftMs, toMs: plan.range.toMs - plan.shiftMs };
+  const range = query.spansRange || query.kind === "logs" ? shiftedRange(plan) : untilNow(shiftedRange(plan));
   const before = previous?.fetched.get(queryKey(query));
   if (query.kind === "instant") return fetchInstant(query, range.toMs, signal);
   if (query.kind === "logs") return fetchLines(query, range, before as LinesResult | undefined, signal);
+  if (query.language === "logql") return fetchLogSeries(query, range, before as SeriesResult | undefined, signal);
 
+  // The next fetch replaces the point at the very end, since it lies in the overlap.
   const isLive = Math.abs(now() - range.toMs) < OVERLAP_MS;
   const [result, latest] = await Promise.all([
     fetchRange(query, range, before as SeriesResult | undefined, signal),
     query.needsLatest && isLive && fetchInstant(query, range.toMs, signal),
   ]);
-  return latest ? withLatest(result, latest) : result;
+  return latest ? { ...result, ...concatResults([result, latest]) } : result;
 }
 
 /** Returns the query's warnings. */

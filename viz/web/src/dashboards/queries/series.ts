@@ -55,6 +55,11 @@ const RANGE_SERIES_MAX = 2000;
 /** At up to 35 bytes a point, this fits the broker's default limit of 15 MiB for a response. */
 const POINTS_MAX = 400_000;
 
+/** "Today" ends in the future, where an instant query finds nothing and a range query repeats the last sample. */
+export function untilNow({ fromMs, toMs }: TimeRange): TimeRange {
+  return { fromMs, toMs: Math.max(fromMs, Math.min(toMs, Math.round(now()))) };
+}
+
 export function fetchInstant(
   { language, expr }: MetricQuery,
   timeMs: number,
@@ -70,10 +75,10 @@ export async function fetchRange(
   previous: SeriesResult | undefined,
   signal: AbortSignal,
 ): Promise<SeriesResult> {
-  // Points are at multiples of the step, so that they stay put. A count of lines includes the unfinished last step.
+  // Points are at multiples of the step, so that they stay put.
   const { language, expr, stepMs } = query;
   const fromMs = Math.floor(range.fromMs / stepMs) * stepMs;
-  const toMs = (language === "logql" ? Math.ceil : Math.floor)(range.toMs / stepMs) * stepMs;
+  const toMs = Math.floor(range.toMs / stepMs) * stepMs;
   const pointCount = Math.ceil((range.toMs - range.fromMs) / stepMs) + 1;
   const seriesMax = Math.min(RANGE_SERIES_MAX, Math.floor(POINTS_MAX / Math.max(1, pointCount)));
   const toTime = language === "logql" ? toNanoseconds : toSeconds;
@@ -103,18 +108,26 @@ export async function fetchRange(
   return { ...whole, covered: { fromMs, toMs, fetchedAtMs, fullyFetchedAtMs: fetchedAtMs } };
 }
 
-/** Adds a point at the very end of the range. The next `fetchRange` replaces it, since it lies in the overlap. */
-export function withLatest(result: SeriesResult, latest: SeriesResult): SeriesResult {
-  const byKey = new Map(result.series.map((series) => [seriesKey(series), series]));
-  for (const point of latest.series) {
-    const { labels, times, values } = byKey.get(seriesKey(point)) ?? { ...point, times: [], values: [] };
-    const isNew = times.at(-1) !== point.times[0] && (times.length > 0 || byKey.size < RANGE_SERIES_MAX);
-    if (isNew)
-      byKey.set(seriesKey(point), { labels, times: times.concat(point.times), values: values.concat(point.values) });
+/** Joins the results for consecutive times. A point that repeats the one before it is left out. */
+export function concatResults(parts: SeriesResult[]): SeriesResult {
+  const byKey = new Map<string, Series>();
+  for (const added of parts.flatMap(({ series }) => series)) {
+    const { labels, times, values } = byKey.get(seriesKey(added)) ?? { ...added, times: [], values: [] };
+    if (times.at(-1) !== added.times[0])
+      byKey.set(seriesKey(added), { labels, times: times.concat(added.times), values: values.concat(added.values) });
   }
 
-  const warnings = [...result.warnings, ...latest.warnings];
-  return { ...result, series: [...byKey.values()], warnings, requestCount: result.requestCount + 1 };
+  const warnings = parts.flatMap((part) => part.warnings);
+  if (byKey.size > RANGE_SERIES_MAX && warnings.length === 0) warnings.push(truncationWarning(RANGE_SERIES_MAX));
+  const total = (cost: "requestCount" | "bytesRead" | "samplesRead") =>
+    parts.reduce((sum, part) => sum + part[cost], 0);
+  return {
+    series: [...byKey.values()].slice(0, RANGE_SERIES_MAX),
+    warnings,
+    requestCount: total("requestCount"),
+    bytesRead: total("bytesRead"),
+    samplesRead: total("samplesRead"),
+  };
 }
 
 /** Appends `tail` to the old points in `kept`. Both have a point at `kept.toMs`; returns null if those differ. */
@@ -169,9 +182,7 @@ async function fetchSeries(
 
   const all = response.data ? parseSeries(response.data) : [];
   const warnings = (response.warnings ?? []).filter((warning) => warning !== "results truncated due to limit");
-  if (all.length > seriesMax) {
-    warnings.push(`Only the first ${seriesMax.toLocaleString("en")} series are shown. Filter or aggregate the query.`);
-  }
+  if (all.length > seriesMax) warnings.push(truncationWarning(seriesMax));
   return {
     series: all.slice(0, seriesMax),
     warnings,
@@ -179,6 +190,10 @@ async function fetchSeries(
     bytesRead: response.data?.stats?.summary?.totalBytesProcessed ?? 0,
     samplesRead: response.samplesRead ?? 0,
   };
+}
+
+function truncationWarning(seriesMax: number): string {
+  return `Only the first ${seriesMax.toLocaleString("en")} series are shown. Filter or aggregate the query.`;
 }
 
 function parseSeries(data: ResultData): Series[] {

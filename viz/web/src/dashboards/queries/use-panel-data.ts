@@ -41,7 +41,7 @@ export function usePanelData(options: PanelDataOptions): PanelDataState {
     const fixed = { fromMs: KEY_END_MS - (range.toMs - range.fromMs), toMs: KEY_END_MS };
     const key = JSON.stringify({ ...(usesTime ? planPanel({ ...options, range: fixed }) : plan), range: null });
     return { plan, key, refreshKey };
-  }, [isEnabled, panel, scope, range.fromMs, range.toMs, widthPx, shiftMs, refreshKey]);
+  }, [isEnabled, panel, scope, range.fromMs, range.toMs, range.refreshedAtMs, widthPx, shiftMs, refreshKey]);
 
   useLayoutEffect(() => (request ? loader.load(request) : loader.stop()), [request]);
   useLayoutEffect(() => () => loader.stop(), []);

@@ -5,10 +5,11 @@ import { asObject, asText, lookUp } from "../json";
 import type { Variable } from "../model";
 import { type Language, sourceType } from "../queries/data-sources";
 import { type ApiResponse, fetchApi, type Labels, toNanoseconds, toSeconds } from "../queries/requests";
-import { fetchInstant } from "../queries/series";
+import { scrapeIntervalOf } from "../queries/scrape-interval";
+import { fetchInstant, untilNow } from "../queries/series";
 import { compileRegex } from "../regex";
 import { interpolate } from "./interpolate";
-import type { VariableScope } from "./scope";
+import { extendScope, intervalVariables, SCRAPE_INTERVAL_MS, type VariableScope } from "./scope";
 
 export interface ValueList {
   values: string[];
@@ -43,7 +44,7 @@ export async function runVariableQuery(
   const type = "stream" in asObject(variable["query"]) ? "loki" : sourceType([variable["datasource"]], scope);
   if (type !== "prometheus" && type !== "loki") throw new Error(`The data source "${type}" is not supported.`);
   const lookup: Lookup = { language: type === "loki" ? "logql" : "promql", range, signal };
-  const text = interpolate(queryText(variable), scope, lookup.language).trim();
+  const text = (await expandQuery(queryText(variable), scope, lookup)).trim();
   if (!text) return { values: [], warnings: [] };
 
   const [, name, inner = ""] = /^(label_values|label_names|metrics|query_result)\s*\((.*)\)$/s.exec(text) ?? [];
@@ -62,7 +63,8 @@ export async function runVariableQuery(
     return { values: values.filter(pattern.test), warnings };
   }
   if (name === "query_result") {
-    const { series, warnings } = await fetchInstant({ language: lookup.language, expr: argument }, range.toMs, signal);
+    const { toMs } = queryText(variable).includes("__range") ? range : untilNow(range);
+    const { series, warnings } = await fetchInstant({ language: lookup.language, expr: argument }, toMs, signal);
     const values = series.map(({ labels, times, values }) =>
       labels ? `${seriesText(labels, ", ")} ${values[0]} ${times[0]}` : String(values[0]),
     );
@@ -89,6 +91,15 @@ export async function labelValues(label: string, selector: string, lookup: Looku
 
   const { items, warnings } = await fetchList<string>(`label/${label}/values`, selector, lookup);
   return { values: items, warnings };
+}
+
+async function expandQuery(template: string, scope: VariableScope, { language, range }: Lookup): Promise<string> {
+  const assumed = interpolate(template, scope, language);
+  if (language !== "promql" || !template.includes("__rate_interval")) return assumed;
+
+  const scrapeMs = Math.max(SCRAPE_INTERVAL_MS, await scrapeIntervalOf(assumed, range));
+  const intervalMs = Number(scope.values.get("__interval_ms")?.values[0] ?? scrapeMs);
+  return interpolate(template, extendScope(scope, intervalVariables(intervalMs, scrapeMs)), language);
 }
 
 async function fetchList<T>(

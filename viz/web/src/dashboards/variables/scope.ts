@@ -78,5 +78,5 @@ export function intervalVariables(intervalMs: number, scrapeMs: number): Record<
   };
 }
 
-/** The scrape interval that Grafana assumes. */
+/** The scrape interval that Grafana assumes. It applies until the real one has been measured. */
 export const SCRAPE_INTERVAL_MS = 15_000;

@@ -111,7 +111,11 @@ export class VariableSet {
 
     const loaded = this.loadedRange;
     const movedMs = loaded
-      ? Math.max(Math.abs(range.fromMs - loaded.fromMs), Math.abs(range.toMs - loaded.toMs))
+      ? Math.max(
+          Math.abs(range.fromMs - loaded.fromMs),
+          Math.abs(range.toMs - loaded.toMs),
+          (range.refreshedAtMs ?? 0) - (loaded.refreshedAtMs ?? 0),
+        )
       : Infinity;
     if (!isForced && (movedMs < RELOAD_MS || (loaded && movedMs < 2 * RELOAD_MS && this.pending.size > 0))) return;
     this.loadedRange = range;

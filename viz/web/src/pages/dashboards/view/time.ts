@@ -41,7 +41,7 @@ export function useDashboardTime(dashboard: Dashboard, query: URLSearchParams): 
   const reloadCount = useSignal(0);
   const advance = () => {
     const next = resolveRange({ from, to });
-    if (next && (next.fromMs !== range.peek().fromMs || next.toMs !== range.peek().toMs)) range.value = next;
+    if (next) range.value = next;
   };
   const reload = () => {
     advance();
@@ -72,7 +72,7 @@ export function resolveRange({ from, to }: TimeTexts): TimeRange | null {
   const nowMs = now();
   const fromMs = parseTime(String(from), nowMs, false) ?? Number.NaN;
   const toMs = parseTime(String(to), nowMs, true) ?? Number.NaN;
-  return fromMs < toMs ? { fromMs, toMs } : null;
+  return fromMs < toMs ? { fromMs, toMs, refreshedAtMs: nowMs } : null;
 }
 
 export function showRange({ fromMs, toMs }: TimeRange): void {
