@@ -2,7 +2,7 @@
 
 import { displayName } from "../dashboards/field-names";
 import type { Field, FieldValue, Frame } from "../dashboards/frame";
-import { type CsvCell, download, toCsv } from "../ui/download";
+import { BYTE_ORDER_MARK, type CsvCell, download, toCsv } from "../ui/download";
 import { snapshot } from "./snapshot";
 
 /** Elements with the attribute `data-no-export` are left out. */
@@ -13,7 +13,10 @@ export async function exportPng(element: HTMLElement, name: string): Promise<voi
 }
 
 export function exportCsv(frames: readonly Frame[], name: string): void {
-  download(`${name || "chart"}.csv`, new Blob([toCsv(csvRows(frames))], { type: "text/csv;charset=utf-8" }));
+  download(
+    `${name || "chart"}.csv`,
+    new Blob([BYTE_ORDER_MARK, toCsv(csvRows(frames))], { type: "text/csv;charset=utf-8" }),
+  );
 }
 
 /** Time series are joined into one table by time. Other frames follow each other. Numbers have no units. */

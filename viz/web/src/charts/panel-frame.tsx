@@ -114,7 +114,7 @@ function PanelCard(props: PanelFrameProps & { isVisible: boolean; wasSeen: boole
       data-transparent={stored["transparent"] === true || undefined}
       aria-busy={isEnabled && isLoading}
     >
-      <PanelHead {...props} panel={panel} scope={scope} data={module?.isStatic ? undefined : data} body={body} />
+      <PanelHead {...props} {...{ panel, scope, expand }} data={module?.isStatic ? undefined : data} body={body} />
       <div ref={body} class="panel-body">
         <div class="panel-content">
           {failure && <Failure text={failure} />}

@@ -4,7 +4,7 @@ import type { RefObject, VNode } from "preact";
 import { link } from "../app/links";
 import type { PanelData } from "../dashboards/frame";
 import type { Panel } from "../dashboards/model";
-import { planPanel } from "../dashboards/queries";
+import type { PanelProps } from "../dashboards/panel-type";
 import { interpolate } from "../dashboards/variables";
 import type { VariableScope } from "../dashboards/variables/scope";
 import { Markdown } from "../ui/markdown";
@@ -17,6 +17,7 @@ import type { PanelFrameProps } from "./panel-frame";
 
 interface PanelHeadProps extends PanelFrameProps {
   scope: VariableScope;
+  expand: PanelProps["interpolate"];
   data: PanelData | undefined;
   body: RefObject<HTMLElement | null>;
 }
@@ -84,21 +85,23 @@ function linkItems({ links = [] }: Panel, scope: VariableScope): MenuItem[] {
   });
 }
 
-function dataItems({ panel, scope, data, body }: PanelHeadProps, name: string): (MenuItem | false)[] {
+function dataItems({ panel, data, body, expand }: PanelHeadProps, name: string): (MenuItem | false)[] {
   if (!data) return [];
-  const exporting = (act: (module: typeof import("./export")) => unknown) => () =>
-    import("./export").then(act).catch((error) => toast(errorSentence(error)));
-  const href = exploreLink(panel, scope, data);
+  const exporting = (act: (module: typeof import("./panel-export")) => unknown) => () =>
+    import("./panel-export").then(act).catch((error) => toast(errorSentence(error)));
+  const href = exploreLink(data);
   return [
     href !== null && { label: "Explore", href },
-    { label: "Export CSV", onSelect: exporting(({ exportCsv }) => exportCsv(data.frames, name)) },
+    {
+      label: "Export CSV",
+      onSelect: exporting(({ exportPanelCsv }) => exportPanelCsv({ panel, data, interpolate: expand }, name)),
+    },
     { label: "Export PNG", onSelect: exporting(({ exportPng }) => exportPng(body.current!.parentElement!, name)) },
   ];
 }
 
 /** Opens the panel's queries, with the variables filled in. */
-function exploreLink(panel: Panel, scope: VariableScope, { range }: PanelData): string | null {
-  const { queries } = planPanel({ panel, scope, range, widthPx: innerWidth });
+function exploreLink({ range, queries = [] }: PanelData): string | null {
   if (queries.length === 0) return null;
   const times = { from: Math.round(range.fromMs), to: Math.round(range.toMs) };
   return link("/explore", {

@@ -2,6 +2,9 @@
 
 export type CsvCell = string | number | boolean | null | undefined;
 
+/** Without it, Excel reads a CSV file in the system's legacy encoding. */
+export const BYTE_ORDER_MARK = "\ufeff";
+
 /** The browser reads the blob after the click has returned. */
 const REVOKE_DELAY_MS = 60_000;
 

@@ -1,6 +1,6 @@
 // Downloads the whole result of a search, not only the lines on screen.
 
-import { download, toCsv } from "../../ui/download";
+import { BYTE_ORDER_MARK, download, toCsv } from "../../ui/download";
 import { counted } from "../../ui/format";
 import { millisecondsOf, printable } from "../../ui/logs/text";
 import { toast } from "../../ui/toast";
@@ -19,7 +19,7 @@ export async function exportLines(
   format: ExportFormat,
   signal: AbortSignal,
 ): Promise<void> {
-  let file = new Blob(format === "csv" ? [toCsv([["time", "level", "labels", "line"]])] : []);
+  let file = new Blob(format === "csv" ? [BYTE_ORDER_MARK, toCsv([["time", "level", "labels", "line"]])] : []);
   let count = 0;
   let after: string | undefined;
   let hasMore = true;
