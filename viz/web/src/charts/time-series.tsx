@@ -7,8 +7,10 @@ import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useId, useMemo, useRef, useState } from "preact/hooks";
 import type { Labels } from "../api/types/prometheus";
+import type { ChartSubject } from "../app/log-links";
 import type { TimeMark } from "../dashboards/panel-type";
 import type { Unit } from "../ui/format";
+import { isLogqlChart } from "../ui/query-editor/tokens";
 import { useVisibility } from "../ui/use-visibility";
 import { type ChartWindow, useChartQuery } from "./chart-query";
 import type { ChartData, ChartMark } from "./data";
@@ -19,9 +21,10 @@ import { type ChartMode, selectLines } from "./lines";
 import { chartMark } from "./marks";
 import { sharedCursor } from "./plot/cursor";
 import { Plot, type PlotProps } from "./plot/plot";
+import { subjectOf } from "./subject";
 
 export interface TimeSeriesProps
-  extends Pick<PlotProps, "shadesMarks" | "instance" | "onZoom" | "onReset" | "onCursor"> {
+  extends Pick<PlotProps, "shadesMarks" | "subject" | "onZoom" | "onReset" | "onCursor"> {
   /** The accessible name. */
   label: string;
   /** The prefix of the ids inside the chart. */
@@ -121,4 +124,8 @@ export function TimeSeriesChart(props: TimeSeriesProps): VNode {
       <ChartSummary id={summaryId} model={model} />
     </figure>
   );
+}
+
+function querySubject(expr: string, series: Labels[]): ChartSubject {
+  return subjectOf(series, [{ language: isLogqlChart(expr) ? "logql" : "promql", kind: "range", expr }]);
 }

@@ -5,6 +5,7 @@ import { type Signal, signal, useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { announce } from "../../app/announcer";
+import type { ChartSubject } from "../../app/log-links";
 import type { TimeWindow } from "../../app/time-window";
 import type { ChartMark } from "../data";
 import { hideLinks, showLinks, showRangeLinks } from "./link-bar";
@@ -16,8 +17,8 @@ export interface CursorSettings {
   /** Holds the time under the cursor. Charts with the same signal share a cursor: see `sharedCursor`. */
   cursorMs?: Signal<number | null> | undefined;
   marks?: readonly ChartMark[] | undefined;
-  /** The host that the links of a selected range are about. */
-  instance?: string | undefined;
+  /** What the links of a selected range are about. */
+  subject?: (() => ChartSubject) | undefined;
   /** Zooms to a selected range. */
   onZoom?: ((window: TimeWindow) => void) | undefined;
   /** Called on a double click. */
@@ -119,14 +120,14 @@ function readoutAt({ scene, area, marks = [] }: CursorProps, point: Point): Read
 }
 
 /** Ends a selection. Returns false if it was too narrow to be one. */
-function finishSelection({ scene, area, instance, onZoom }: CursorProps, { point, anchorX }: CursorState): boolean {
+function finishSelection({ scene, area, subject, onZoom }: CursorProps, { point, anchorX }: CursorState): boolean {
   const ends = [anchorX.value, point.value?.x].filter((x) => typeof x === "number").sort((a, b) => a - b);
   anchorX.value = null;
   if (!scene.time || ends.length < 2 || (ends[1]! - ends[0]!) * area.width < DRAG_PX_MIN) return false;
 
   const window = { from: Math.round(timeAt(scene.time, ends[0]!)), to: Math.round(timeAt(scene.time, ends[1]!)) };
   onZoom?.(window);
-  showRangeLinks(window, instance);
+  showRangeLinks(window, subject?.() ?? { labels: {} });
   return true;
 }
 

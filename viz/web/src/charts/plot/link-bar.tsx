@@ -5,6 +5,7 @@ import { effect } from "@preact/signals";
 import { render } from "preact";
 import { announce } from "../../app/announcer";
 import { link } from "../../app/links";
+import { type ChartSubject, logsLink } from "../../app/log-links";
 import { visit } from "../../app/router";
 import type { TimeWindow } from "../../app/time-window";
 import { duration, moment } from "../../ui/format";
@@ -12,10 +13,14 @@ import type { ChartLink } from "./scene";
 
 let close: (() => void) | undefined;
 
-export function showRangeLinks({ from, to }: TimeWindow, instance: string | undefined): void {
+export function showRangeLinks({ from, to }: TimeWindow, subject: ChartSubject): void {
+  const instances = subject.labels["instance"];
   showLinks(`${duration(to - from)} from ${moment(from).slice(11)}`, [
-    { title: "What changed?", href: link("/changes", { from, to, instance: instance ?? null }) },
-    { title: "Logs", href: link("/logs", { from, to, q: instance ? logSelector(instance) : null }) },
+    {
+      title: "What changed?",
+      href: link("/changes", { from, to, instance: instances?.length === 1 ? instances : null }),
+    },
+    { title: "Logs", href: logsLink(subject, { from, to }) },
   ]);
 }
 
@@ -60,11 +65,4 @@ export function hideLinks(): void {
 /** The link must still be on the page when the browser follows it. */
 function hideLater(): void {
   setTimeout(hideLinks);
-}
-
-/** A scraped target is named HOST:PORT, while the logs of its machine are labelled with the host alone. */
-function logSelector(instance: string): string {
-  const [, host, port] = /^([\w.-]+)(:\d+)$/.exec(instance) ?? [];
-  if (!host) return `{instance=${JSON.stringify(instance)}}`;
-  return `{instance=~${JSON.stringify(`${host.replaceAll(".", "\\.")}(${port})?`)}}`;
 }

@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import type { ChangeReport, LogPatternChange, LogStreamChange, SeriesChange } from "../../api/generated";
 import { link } from "../../app/links";
+import { type ChartSubject, logsLink } from "../../app/log-links";
 import { LinkButton } from "../../ui/button";
 import { compact, counted, format } from "../../ui/format";
 import { levelTone, PatternText } from "../../ui/logs/pattern-text";
@@ -20,10 +21,12 @@ interface FrameProps extends RowProps<SeriesChange | LogStreamChange | LogPatter
   instance: string | undefined;
   formatLevel(value: number): string;
   exploreQuery: { q: string; language: string };
-  logQuery: string | undefined;
+  subject: ChartSubject;
   children: ComponentChildren;
 }
 
+/** Closer to the mean than this, the highest point is only noise. */
+const EXTREME_RATIO_MIN = 1.25;
 const KIND_NAMES = { rose: "Rose", fell: "Fell", appeared: "New", vanished: "Gone" };
 
 export function SeriesRow(props: RowProps<SeriesChange>) {
@@ -41,7 +44,7 @@ export function SeriesRow(props: RowProps<SeriesChange>) {
       instance={instance}
       formatLevel={formatLevel}
       exploreQuery={{ q: query, language: "promql" }}
-      logQuery={instance && `{instance=${JSON.stringify(instance)}}`}
+      subject={{ labels: Object.fromEntries(Object.entries(labels).map(([name, value]) => [name, [value]])) }}
     >
       {Object.entries(others).map(([name, value]) => (
         <span key={name}>{`${name}=${value}`}</span>
@@ -66,7 +69,7 @@ export function LogRow(props: RowProps<LogStreamChange>) {
       instance={instance}
       formatLevel={(value) => `${compact(value)}/s`}
       exploreQuery={{ q: `sum(rate(${query} [${windowSeconds}s]))`, language: "logql" }}
-      logQuery={query}
+      subject={{ labels: {}, logQuery: query }}
     >
       {host_count > 1 && <i>also on {counted(host_count - 1, "other host")}</i>}
       {example !== null && <code class="clamp">{example}</code>}
@@ -84,7 +87,7 @@ export function PatternRow(props: RowProps<LogPatternChange>) {
       instance={undefined}
       formatLevel={(value) => `${compact(value)}/s`}
       exploreQuery={{ q: `sum(rate(${query} [${windowSeconds}s]))`, language: "logql" }}
-      logQuery={query}
+      subject={{ labels: {}, logQuery: query }}
     >
       <PatternText pattern={pattern} />
     </RowFrame>
@@ -99,11 +102,13 @@ function RowFrame({
   instance,
   formatLevel,
   exploreQuery,
-  logQuery,
+  subject,
   children,
 }: FrameProps) {
   const level = (value: number | null) => (value === null ? "no data" : formatLevel(value));
   const range = { from: report.from_ms, to: report.to_ms };
+  const rangeCount = (report.to_ms - report.from_ms) / report.step_ms;
+  const extreme = briefExtreme(change, rangeCount);
   const isErrors = "is_errors" in change && change.is_errors;
   const tone = "level" in change ? levelTone(change.level) : isErrors ? "alarm" : "quiet";
 
@@ -118,23 +123,30 @@ function RowFrame({
           {children}
         </div>
       </div>
-      <ChangeChart values={change.values} rangeCount={(report.to_ms - report.from_ms) / report.step_ms} />
+      <ChangeChart values={change.values} rangeCount={rangeCount} />
       <div class="change-levels">
         <Tag tone={tone}>{KIND_NAMES[change.kind]}</Tag>
         <span>
-          <span class="before">{level(change.before)}</span> → <b class="during">{level(change.during)}</b>
+          <span class="before">{level(change.before)}</span> → <b class="during">{level(extreme ?? change.during)}</b>
+          {extreme !== null && (change.kind === "fell" ? " at its lowest" : " at its peak")}
         </span>
       </div>
       <div class="change-links">
         <LinkButton variant="plain" href={link("/explore", { ...exploreQuery, ...range, from: report.start_ms })}>
           Explore<span class="sr"> {name}</span>
         </LinkButton>
-        {logQuery && (
-          <LinkButton variant="plain" href={link("/logs", { q: logQuery, ...logRange })}>
-            Logs<span class="sr"> for {name}</span>
-          </LinkButton>
-        )}
+        <LinkButton variant="plain" href={logsLink(subject, logRange)}>
+          Logs<span class="sr"> for {name}</span>
+        </LinkButton>
       </div>
     </li>
   );
+}
+
+/** The broker's level is a mean over a part of the range, which flattens a short spike or dip. Returns its real size. */
+function briefExtreme({ before, during, values }: FrameProps["change"], rangeCount: number): number | null {
+  if (before === null || during === null) return null;
+  const inRange = values.slice(-rangeCount).filter((value) => value !== null);
+  const extreme = (during > before ? Math.max : Math.min)(during, ...inRange);
+  return Math.abs(extreme - before) > EXTREME_RATIO_MIN * Math.abs(during - before) ? extreme : null;
 }

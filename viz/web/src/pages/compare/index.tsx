@@ -159,6 +159,7 @@ function Charts({ hosts, selection, onSelect }: ChartsProps): VNode {
             error={error && `Cannot load the chart: ${error}`}
             isBusy={isLoading}
             window={window}
+            subject={() => ({ labels: { instance: hosts.map(({ name }) => name) } })}
             onZoom={(zoomed) => onSelect(fixedAt(selection, zoomed))}
             onReset={() => onSelect({ ...selection, fixed: null })}
             onCursor={(ms) => (cursorMs.value = ms)}

@@ -187,6 +187,7 @@ function BurstChart({ spec, instance, whole, ...chart }: BurstChartProps): VNode
   const { data, error } = useQuery(load, [selector], { retryMs: REFRESH_MS });
   return (
     <ChartCard
+      subject={() => ({ labels: { instance: [instance] } })}
       spec={spec}
       data={data}
       error={error && `Cannot load the chart: ${error}`}

@@ -8,7 +8,7 @@ import type { ChartGroup } from "./chart-specs";
 import type { HostFeed } from "./feed";
 
 interface ChartSectionProps
-  extends Pick<TimeSeriesProps, "marks" | "events" | "instance" | "onZoom" | "onReset" | "onCursor"> {
+  extends Pick<TimeSeriesProps, "marks" | "events" | "subject" | "onZoom" | "onReset" | "onCursor"> {
   group: ChartGroup;
   feed: HostFeed;
   /** By the id of the chart. */

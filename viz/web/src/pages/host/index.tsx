@@ -109,7 +109,7 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
   const chartProps = {
     marks: alerts.data?.marks,
     events,
-    instance: info?.instance,
+    subject: () => ({ labels: { instance: info ? [info.instance] : [] } }),
     onZoom: (window: TimeWindow) => select(fixedAt(selection, window)),
     onReset: () => select({ ...selection, fixed: null }),
     onCursor: (ms: number | null) => {

@@ -6,7 +6,7 @@
 import type { VNode } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { currentQuery, link, replaceQuery, setQuery } from "../../app/router";
-import { fixedAt, selectionKey, type TimeSelection, timeFields } from "../../app/time-selection";
+import { currentWindow, fixedAt, selectionKey, type TimeSelection, timeFields } from "../../app/time-selection";
 import { Actions, Button, LinkButton } from "../../ui/button";
 import { RadioGroup } from "../../ui/field";
 import { QueryEditor } from "../../ui/query-editor";
@@ -21,6 +21,7 @@ import { Results } from "./results";
 import { buildQuery, formatFilter, type LogFilter, parseFilter } from "./search";
 import { TopValues } from "./top-values";
 import { VolumeChart } from "./volume";
+import { WidenedNotice, Widener } from "./widen";
 
 interface LogConsoleProps {
   /** Labels that every line must have. */
@@ -124,8 +125,10 @@ function Search({ query, selection, runCount, sourceLabels }: SearchProps): VNod
   const search: FeedOptions = { query, window: () => bucketsOf(selection), isOldestFirst, isLive };
   const searchKey = JSON.stringify([query, selectionKey(selection), runCount]);
   const view = urlView();
+  if (currentQuery().has("widen")) return <Widener query={query} window={currentWindow(selection)} />;
   return (
     <>
+      <WidenedNotice query={query} window={currentWindow(selection)} />
       <VolumeChart
         {...{ query, selection, searchKey }}
         onZoom={({ fromMs, toMs }) => selectTime(fixedAt(selection, { from: fromMs, to: toMs }), "push")}

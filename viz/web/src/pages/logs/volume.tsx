@@ -70,7 +70,7 @@ export function VolumeChart({ query, selection, searchKey, onZoom }: VolumeChart
   const load = async (signal: AbortSignal) => {
     const startMs = performance.now();
     const volume = await loadVolume(query, bucketsOf(selection), signal);
-    return { ...volume, tookMs: performance.now() - startMs };
+    return { ...volume, query, tookMs: performance.now() - startMs };
   };
   const liveEveryMs = Math.max(LIVE_EVERY_MS_MIN, bucketsOf(selection).stepMs / REFRESHES_PER_BUCKET);
   const timing = selection.fixed ? {} : { everyMs: liveEveryMs, retryMs: RETRY_MS };
@@ -100,7 +100,7 @@ function describeError(error: string): string {
   return error.startsWith("parse error") ? "The query is invalid." : `Cannot count the lines. ${sentence(error)}`;
 }
 
-function panelDataOf({ from, to, stepMs, counts }: Volume): PanelData {
+function panelDataOf({ from, to, stepMs, counts, query }: Volume & { query: string }): PanelData {
   const order = Object.keys(LEVEL_COLORS);
   const frameOf = ([level, values]: [string, number[]]): Frame => ({
     refId: "A",
@@ -111,5 +111,6 @@ function panelDataOf({ from, to, stepMs, counts }: Volume): PanelData {
     ],
   });
   const frames = [...counts].sort(([a], [b]) => order.indexOf(a) - order.indexOf(b)).map(frameOf);
-  return { range: { fromMs: from, toMs: to }, frames, lines: [], errors: [], warnings: [] };
+  const queries = [{ language: "logql", kind: "logs", expr: query }] as const;
+  return { range: { fromMs: from, toMs: to }, queries, frames, lines: [], errors: [], warnings: [] };
 }

@@ -9,9 +9,9 @@ import { chartMark } from "../../marks";
 import { sharedCursor } from "../../plot/cursor";
 import { Plot } from "../../plot/plot";
 import type { Scene } from "../../plot/scene";
+import { subjectOf } from "../../subject";
 import type { TooltipOptions } from "../../traces/scene";
 import { ChartLegend, isLegendShown, type LegendItem, type Visibility } from "./legend";
-import { commonInstance } from "./series";
 
 interface ChartLayoutProps {
   panelProps: PanelProps;
@@ -48,6 +48,15 @@ export function ChartLayout(props: ChartLayoutProps): VNode {
     );
   }
 
+  // A series that was isolated in the legend is the one whose spike is selected.
+  const subject = () => {
+    const shown = items.flatMap(({ key, field }) => (field && visibility?.isShown(key) ? field : []));
+    const fields = shown.length > 0 ? shown : data.frames.flatMap((frame) => frame.fields);
+    return subjectOf(
+      fields.map(({ labels }) => labels ?? {}),
+      data.queries,
+    );
+  };
   const legend = asObject(panel.options?.["legend"]);
   const isBeside = legend["placement"] === "right" && width >= SIDE_LEGEND_PANEL_PX_MIN;
   const legendPx = asNumber(legend["width"]);
@@ -64,7 +73,7 @@ export function ChartLayout(props: ChartLayoutProps): VNode {
           label={`${interpolate(asText(panel.title)) || "Query result"}: chart`}
           marks={marks}
           cursorMs={scene.time && sharedCursor("panels")}
-          instance={commonInstance(data.frames)}
+          subject={subject}
           onZoom={onZoom && (({ from, to }) => onZoom({ fromMs: from, toMs: to }))}
         />
         {children}

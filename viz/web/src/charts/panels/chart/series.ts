@@ -72,9 +72,3 @@ export function linksOf(
     opensNewTab: target !== undefined,
   }));
 }
-
-/** The host that all the series are about, if there is one. */
-export function commonInstance(frames: readonly Frame[]): string | undefined {
-  const instances = new Set(frames.flatMap(({ fields }) => fields.flatMap(({ labels }) => labels?.["instance"] ?? [])));
-  return instances.size === 1 ? [...instances][0] : undefined;
-}
