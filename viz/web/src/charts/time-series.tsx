@@ -107,7 +107,14 @@ export function TimeSeriesChart(props: TimeSeriesProps): VNode {
   return (
     <figure class="chart" ref={root}>
       <div class="stage">
-        <Plot {...props} scene={scene} describedBy={summaryId} marks={marks} cursorMs={cursorMs} />
+        <Plot
+          subject={() => querySubject(query ?? "", preferred)}
+          {...props}
+          scene={scene}
+          describedBy={summaryId}
+          marks={marks}
+          cursorMs={cursorMs}
+        />
         <p class="note" hidden={model !== null} data-kind={error ? "error" : data ? "empty" : "loading"}>
           {model ? "" : error || (data ? emptyText : "Loading…")}
         </p>
