@@ -5,7 +5,7 @@ import test from "node:test";
 import { load } from "./load.mjs";
 
 const { upgradeDashboard } = await load("dashboards/upgrade");
-const { parseTime, parseDuration, roundInterval, timeZoneNote } = await load("dashboards/time-range");
+const { parseTime, parseDuration, roundInterval } = await load("dashboards/time-range");
 const { createVariables, interpolate } = await load("dashboards/variables/index");
 const { compactAlternation } = await load("dashboards/variables/alternation");
 const { addFilters } = await load("dashboards/queries/ad-hoc");
@@ -233,10 +233,4 @@ test("a link keeps a base URL, a port and the time range, and encodes other valu
     interpolate("$base/b?q=$text&$__url_time_range", scope, "link"),
     `https://example.org/a/b?q=a%26b%2F..%2Fc&from=${RANGE.fromMs}&to=${RANGE.toMs}`,
   );
-});
-
-test("a time zone other than the browser's gets a note", () => {
-  for (const zone of [undefined, 5, "", "browser", "default", "utc"])
-    assert.equal(timeZoneNote(zone, "UTC"), undefined);
-  assert.match(timeZoneNote("utc", "Europe/Berlin"), /browser's time zone \(Europe\/Berlin\).*\(utc\)/);
 });

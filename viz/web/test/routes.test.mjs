@@ -42,7 +42,7 @@ test("an unknown URL opens the fleet, in its default order", () => {
 });
 
 test("links escape their parts", () => {
-  assert.deepEqual(match(hostLink("a/b?c#d")), ["Host", { id: "a/b?c#d" }, "range=5m"]);
+  assert.deepEqual(match(hostLink("a/b?c#d")), ["Host", { id: "a/b?c#d" }, ""]);
   assert.equal(alertsLink(""), "#/alerts");
   assert.equal(alertsLink("rules", { rule: "a/b&c" }), "#/alerts/rules?rule=a%2Fb%26c");
 });

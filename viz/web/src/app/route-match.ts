@@ -25,6 +25,8 @@ export interface Route {
   badge?: ComponentType;
   /** The page stays mounted when a link or Back changes only the query. */
   keepsState?: boolean;
+  /** The page has a time range, and takes over that of the previous such page unless its link has one. */
+  hasTime?: boolean;
   /** The page has no forms, so it may be shown before a slow broker has said who is signed in. */
   startsEarly?: boolean;
 }

@@ -17,7 +17,13 @@ export interface Visit extends RouteMatch {
 /** What is on screen. Null until the account is known. */
 export const visit = signal<Visit | null>(null);
 
+const TIME_PARAMETERS = ["from", "to", "range"];
+/** The state of a history entry that has been shown. Back returns to such a one as it was. */
+const VISITED = "visited";
+
 let visitCount = 0;
+/** The time parameters of the last page that has a time range. */
+let lastTime: [string, string][] = [];
 
 /** Shows the page of the current URL, or its substitute if the account may not see it. */
 export function showLocation(routes: readonly Route[]): void {
@@ -29,9 +35,16 @@ export function showLocation(routes: readonly Route[]): void {
   // removes the first administrator's token from the tab's history.
   if (substitute !== null && wanted.route.audience === "signed-out") history.replaceState(null, "", "#/");
 
+  if (match.route.hasTime) carryTime(match);
+
   const isSamePage = match.route.keepsState && match.path === visit.value?.path;
   if (!isSamePage) visitCount += 1;
   visit.value = { ...match, id: visitCount };
+}
+
+/** The next page opens at its own default range. */
+export function forgetTime(): void {
+  lastTime = [];
 }
 
 export function currentQuery(): URLSearchParams {
@@ -56,7 +69,8 @@ export function replaceQuery(query: URLSearchParams, mode: "replace" | "push" = 
   const current = visit.peek();
   if (!current) return;
 
-  history[mode === "push" ? "pushState" : "replaceState"](null, "", link(current.path, query));
+  history[mode === "push" ? "pushState" : "replaceState"](VISITED, "", link(current.path, query));
+  if (current.route.hasTime) lastTime = timeParameters(query);
   visit.value = { ...current, query };
 }
 
@@ -64,4 +78,15 @@ export function useTitle(title: string): void {
   useLayoutEffect(() => {
     document.title = `${title} · Strobe`;
   }, [title]);
+}
+
+function carryTime({ path, query }: RouteMatch): void {
+  const isCarried = history.state !== VISITED && lastTime.length > 0 && timeParameters(query).length === 0;
+  if (isCarried) for (const [name, value] of lastTime) query.set(name, value);
+  history.replaceState(VISITED, "", isCarried ? link(path, query) : null);
+  lastTime = timeParameters(query);
+}
+
+function timeParameters(query: URLSearchParams): [string, string][] {
+  return [...query].filter(([name]) => TIME_PARAMETERS.includes(name));
 }

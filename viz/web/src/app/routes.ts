@@ -10,19 +10,19 @@ const signIn = () => import("../pages/sign-in");
 // biome-ignore format: one line per route
 export const ROUTES: readonly Route[] = [
   { path: "/", title: "Fleet", isInMenu: true, startsEarly: true, load: () => import("../pages/fleet") },
-  { path: "/host/:id", title: "Host", menuPath: "/", startsEarly: true, keepsState: true, load: () => import("../pages/host") },
-  { path: "/compare", title: "Compare hosts", menuPath: "/", keepsState: true, load: () => import("../pages/compare") },
+  { path: "/host/:id", title: "Host", menuPath: "/", startsEarly: true, keepsState: true, hasTime: true, load: () => import("../pages/host") },
+  { path: "/compare", title: "Compare hosts", menuPath: "/", keepsState: true, hasTime: true, load: () => import("../pages/compare") },
   { path: "/dashboards", title: "Dashboards", isInMenu: true, load: () => import("../pages/dashboards") },
   { path: "/dashboards/add", title: "Add to a dashboard", menuPath: "/dashboards", load: () => import("../pages/dashboards/list/add") },
-  { path: "/d/:uid/:slug?", title: "Dashboard", menuPath: "/dashboards", keepsState: true, load: () => import("../pages/dashboards/view") },
-  { path: "/explore", title: "Explore", isInMenu: true, keepsState: true, load: () => import("../pages/explore") },
-  { path: "/logs", title: "Logs", isInMenu: true, keepsState: true, load: () => import("../pages/logs") },
+  { path: "/d/:uid/:slug?", title: "Dashboard", menuPath: "/dashboards", keepsState: true, hasTime: true, load: () => import("../pages/dashboards/view") },
+  { path: "/explore", title: "Explore", isInMenu: true, keepsState: true, hasTime: true, load: () => import("../pages/explore") },
+  { path: "/logs", title: "Logs", isInMenu: true, keepsState: true, hasTime: true, load: () => import("../pages/logs") },
   // The token in a notification's link grants access by itself.
   { path: "/alerts/:section(link)", title: "Alerts", audience: "everyone", load: alerts },
   { path: "/alerts/:section?", title: "Alerts", isInMenu: true, badge: AlertCount, load: alerts },
   // Brokers serve every team, so an account that is limited by labels does not see them.
   { path: "/cluster", title: "Cluster", isInMenu: true, audience: "whole-fleet", startsEarly: true, load: () => import("../pages/cluster") },
-  { path: "/changes", title: "What changed?", load: () => import("../pages/changes") },
+  { path: "/changes", title: "What changed?", hasTime: true, load: () => import("../pages/changes") },
   { path: "/access/:section?", title: "Account", load: () => import("../pages/account") },
   { path: "/:section(sign-in|setup)", title: "Sign in", audience: "signed-out", load: signIn },
   { path: "/:section(trust)", title: "Sign in", audience: "everyone", load: signIn },

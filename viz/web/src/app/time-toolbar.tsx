@@ -1,14 +1,28 @@
-// The toolbar that selects the time: ranges, a custom window, panning, zooming and pausing.
-// Whatever dragging on a chart does can be done here with the keyboard.
+// The time controls of the pages that keep a `TimeSelection` in their URL: the picker, Pause and Share.
 
 import type { ReadonlySignal } from "@preact/signals";
 import type { ComponentChildren, VNode } from "preact";
-import { useRef, useState } from "preact/hooks";
-import { now } from "../api/clock";
-import { FormDialog } from "../ui/dialog";
-import { counted, moment } from "../ui/format";
-import { currentWindow, fixedAt, type TimeSelection } from "./time-selection";
+import { moment } from "../ui/format";
+import { currentQuery, setQuery } from "./router";
+import { ShareButton, type ShareProps } from "./share";
+import { describe, TimePicker } from "./time-picker";
+import {
+  currentWindow,
+  fixedAt,
+  parseTimeSelection,
+  selectionOf,
+  type TimeSelection,
+  textsOf,
+  timeFields,
+  windowTexts,
+} from "./time-selection";
 import type { TimeWindow } from "./time-window";
+
+interface TimeControlsProps extends Partial<Pick<ShareProps, "shown" | "query">> {
+  selection: TimeSelection;
+  /** False on a page that never follows the clock. */
+  canPause?: boolean;
+}
 
 interface TimeToolbarProps {
   selection: TimeSelection;
@@ -16,118 +30,59 @@ interface TimeToolbarProps {
   shown: ReadonlySignal<TimeWindow>;
   /** The time under the cursor. */
   cursorMs: ReadonlySignal<number | null>;
-  /** `mode` says whether Back should undo the change. */
-  onChange(selection: TimeSelection, mode: "push" | "replace"): void;
   /** More controls, after those of the time. */
   children?: ComponentChildren;
 }
 
-const RANGES = ["1m", "5m", "15m", "1h", "6h", "24h", "7d"];
-const UNIT_NAMES: Record<string, string> = { m: "minute", h: "hour", d: "day" };
+/** The selection of Explore and Logs, which look further back than a host's charts. */
+export function urlSelection(): TimeSelection {
+  return parseTimeSelection(currentQuery(), "1h");
+}
 
-export function TimeToolbar({ selection, shown, cursorMs, onChange, children }: TimeToolbarProps): VNode {
-  const [isDialogOpen, setDialogOpen] = useState(false);
+/** `mode` says whether Back should undo the change. */
+export function selectTime(selection: TimeSelection, mode: "push" | "replace" = "push"): void {
+  setQuery(timeFields(selection), mode);
+}
+
+export function backToLive({ range }: TimeSelection): void {
+  selectTime({ range, fixed: null });
+}
+
+export function TimeControls(props: TimeControlsProps): VNode {
+  const { selection, shown = () => currentWindow(selection), query, canPause = true } = props;
   const isLive = selection.fixed === null;
-  const show = (window: TimeWindow) => onChange(fixedAt(selection, window), "push");
-  const follow = (range: string) => onChange({ range, fixed: null }, "push");
-  const togglePause = () => (isLive ? onChange(fixedAt(selection, shown.value), "replace") : follow(selection.range));
+  const togglePause = () => (isLive ? selectTime(fixedAt(selection, shown()), "replace") : backToLive(selection));
+  return (
+    <div class="actions time-controls">
+      <TimePicker value={textsOf(selection)} onChange={(texts) => selectTime(selectionOf(texts, selection.range))} />
+      {canPause && (
+        <button type="button" class="action pause" data-live={isLive} onClick={togglePause}>
+          {isLive ? "Pause" : "Back to live"}
+        </button>
+      )}
+      <ShareButton time={textsOf(selection)} shown={shown} query={query} />
+    </div>
+  );
+}
 
-  /** Moves the window by a fraction of its length, then scales it. It never ends in the future. */
-  const move = (shift: number, scale: number) => {
-    const { from, to } = currentWindow(selection);
-    const length = to - from;
-    const end = Math.min((from + to) / 2 + shift * length + (length * scale) / 2, now());
-    show({ from: end - length * scale, to: end });
-  };
-
+/** Stays above charts whose legends show the values at the cursor, and says which time that is. */
+export function TimeToolbar({ selection, shown, cursorMs, children }: TimeToolbarProps): VNode {
   return (
     <section class="toolbar" aria-label="Time">
-      <fieldset class="segments" aria-label="Range">
-        {RANGES.map((range) => (
-          <Segment
-            key={range}
-            text={range}
-            label={`${range}: the last ${counted(Number.parseInt(range, 10), UNIT_NAMES[range.slice(-1)]!)}`}
-            isPressed={isLive && range === selection.range}
-            onClick={() => follow(range)}
-          />
-        ))}
-        <Segment text="Custom…" label="Custom… time range" onClick={() => setDialogOpen(true)} />
-      </fieldset>
-      <fieldset class="segments" aria-label="Pan and zoom">
-        <Segment text="‹" label="Earlier" onClick={() => move(-0.5, 1)} />
-        <Segment text="›" label="Later" onClick={() => move(0.5, 1)} />
-        <Segment text="−" label="Zoom out" onClick={() => move(0, 2)} />
-        <Segment text="+" label="Zoom in" onClick={() => move(0, 0.5)} />
-      </fieldset>
-      <button type="button" class="pause" data-live={isLive} onClick={togglePause}>
-        {isLive ? "Pause" : "Back to live"}
-      </button>
+      <TimeControls selection={selection} shown={() => shown.peek()} />
       {children}
       <Times shown={shown} cursorMs={cursorMs} />
-      {isDialogOpen && <CustomRangeDialog initial={shown.peek()} onShow={show} onClose={() => setDialogOpen(false)} />}
     </section>
   );
 }
 
-interface SegmentProps {
-  text: string;
-  label: string;
-  isPressed?: boolean;
-  onClick(): void;
-}
-
-function Segment({ text, label, isPressed, onClick }: SegmentProps): VNode {
-  return (
-    <button type="button" title={label} aria-label={label} aria-pressed={isPressed} onClick={onClick}>
-      {text}
-    </button>
-  );
-}
-
 function Times({ shown, cursorMs }: Pick<TimeToolbarProps, "shown" | "cursorMs">): VNode {
-  const from = moment(shown.value.from);
-  const to = moment(shown.value.to);
-  const isOneDay = from.slice(0, 10) === to.slice(0, 10);
   return (
     <p class="times">
       <span class="at" aria-hidden="true">
         {cursorMs.value === null ? "" : `at ${moment(cursorMs.value).slice(11)}`}
       </span>
-      <span class="when">{`${from} – ${isOneDay ? to.slice(11) : to}`}</span>
+      <span class="when">{describe(windowTexts(shown.value))}</span>
     </p>
-  );
-}
-
-interface CustomRangeProps {
-  initial: TimeWindow;
-  onShow(window: TimeWindow): void;
-  onClose(): void;
-}
-
-function CustomRangeDialog({ initial, onShow, onClose }: CustomRangeProps): VNode {
-  const fromInput = useRef<HTMLInputElement>(null);
-  const toInput = useRef<HTMLInputElement>(null);
-  const [start] = useState(initial);
-  const local = (ms: number) => moment(ms).replace(" ", "T");
-
-  const submit = async () => {
-    const from = Date.parse(fromInput.current!.value);
-    const to = Date.parse(toInput.current!.value);
-    if (!(from < to)) throw new Error("The start must be before the end.");
-    onShow({ from, to });
-  };
-
-  return (
-    <FormDialog title="Custom time range" verb="Show" onSubmit={submit} onClose={onClose}>
-      <div class="field">
-        <label for="from">From</label>
-        <input id="from" ref={fromInput} type="datetime-local" step="1" required defaultValue={local(start.from)} />
-      </div>
-      <div class="field">
-        <label for="to">To</label>
-        <input id="to" ref={toInput} type="datetime-local" step="1" required defaultValue={local(start.to)} />
-      </div>
-    </FormDialog>
   );
 }

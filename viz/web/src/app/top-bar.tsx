@@ -2,11 +2,13 @@
 
 import type { VNode } from "preact";
 import { account } from "../api/account";
+import { now } from "../api/clock";
 import { ConnectionStatus } from "./connection";
 import { basePath, substituteFor } from "./route-match";
 import { link, visit } from "./router";
 import { ROUTES } from "./routes";
 import { chooseTheme, type ThemeChoice, themeChoice } from "./theme";
+import { BROWSER_ZONE, timeZone, zoneOffsetText } from "./time-zone";
 
 const NEXT_THEME: Record<ThemeChoice, ThemeChoice> = { system: "dark", dark: "light", light: "system" };
 const THEME_NAMES: Record<ThemeChoice, string> = { system: "Auto theme", light: "Light theme", dark: "Dark theme" };
@@ -19,6 +21,7 @@ export function TopBar(): VNode {
         Strobe
       </a>
       <Menu />
+      <ZoneTag />
       <ConnectionStatus />
       <ThemeButton />
       <AccountLink />
@@ -36,6 +39,16 @@ function Menu(): VNode {
         </a>
       ))}
     </nav>
+  );
+}
+
+/** Every page's times are in this zone, so it must not be mistaken for the browser's. */
+function ZoneTag(): VNode | null {
+  if (timeZone.value === BROWSER_ZONE) return null;
+  return (
+    <span id="time-zone" class="tag" data-tone="quiet" title={`Times are shown in ${timeZone.value}`}>
+      UTC{zoneOffsetText(now()).replace("+00:00", "")}
+    </span>
   );
 }
 

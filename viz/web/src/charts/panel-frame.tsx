@@ -6,6 +6,7 @@
 import type { ReadonlySignal, Signal } from "@preact/signals";
 import type { ComponentChildren, RefObject, VNode } from "preact";
 import { useErrorBoundary, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { timeZone } from "../app/time-zone";
 import type { PanelData, TimeRange } from "../dashboards/frame";
 import type { Panel } from "../dashboards/model";
 import type { PanelModule, PanelProps, TimeMark } from "../dashboards/panel-type";
@@ -143,7 +144,11 @@ function Note({ unsupported, data }: { unsupported: string[]; data: PanelData | 
 function SafeView({ View, ...props }: PanelProps & Pick<PanelModule, "View">): VNode {
   const [error, retry] = useErrorBoundary();
   useLayoutEffect(() => void (error && retry()), [props.panel, props.data]);
-  return error ? <Failure text={`This panel cannot be drawn: ${errorSentence(error)}`} /> : <View {...props} />;
+  return error ? (
+    <Failure text={`This panel cannot be drawn: ${errorSentence(error)}`} />
+  ) : (
+    <View key={timeZone.value} {...props} />
+  );
 }
 
 function Failure({ text }: { text: string }): VNode {

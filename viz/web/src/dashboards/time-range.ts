@@ -1,5 +1,7 @@
 // Grafana's notation for times ("now-6h/d") and durations ("5m"), and its choice of round intervals.
 
+import { fromWallClock, parseZoned, wallClock } from "../app/time-zone";
+
 const SECOND_MS = 1000;
 const MINUTE_MS = 60 * SECOND_MS;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -20,7 +22,7 @@ const ROUND_INTERVALS_MS = "1s 2s 5s 10s 15s 20s 30s 1m 2m 5m 10m 15m 20m 30m 1h
   .map((text) => parseDuration(text)!);
 
 /**
- * Parses `now-6h/d`, Unix milliseconds or a date. Rounding is in the browser's time zone, and goes to the last
+ * Parses `now-6h/d`, Unix milliseconds or a date. Rounding is in the page's time zone, and goes to the last
  * millisecond of the unit if `isEnd`. Returns null for anything else.
  */
 export function parseTime(text: string, nowMs: number, isEnd = false): number | null {
@@ -29,7 +31,7 @@ export function parseTime(text: string, nowMs: number, isEnd = false): number | 
 
   const iso = trimmed.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)$/, "$1-$2-$3T$4:$5:$6Z").replace(" ", "T");
   if (/^\d{1,15}$/.test(iso)) return Number(iso);
-  const ms = /^\d{4}-\d\d-\d\d/.test(iso) ? Date.parse(iso.length === 10 ? `${iso}T00:00` : iso) : Number.NaN;
+  const ms = /^\d{4}-\d\d-\d\d/.test(iso) ? parseZoned(iso.length === 10 ? `${iso}T00:00` : iso) : Number.NaN;
   return Number.isNaN(ms) ? null : ms;
 }
 
@@ -59,48 +61,37 @@ export function roundInterval(ms: number): number {
 export function applyDateMath(startMs: number, steps: string, isEnd: boolean): number | null {
   if (!/^([+-]\d{0,9}[smhdwMQy]|\/f?[smhdwMQy])*$/.test(steps)) return null;
 
-  const date = new Date(startMs);
-  for (const [, operator, count, unit] of steps.matchAll(/([+\-/])(\d*)f?(\w)/g)) {
-    if (operator !== "/") {
-      add(date, Number(`${operator}${count || 1}`), unit!);
-      continue;
-    }
-    roundDown(date, unit!);
-    if (isEnd) {
-      add(date, 1, unit!);
-      date.setTime(date.getTime() - 1);
-    }
+  let ms = startMs;
+  for (const [, operator, count, unit = ""] of steps.matchAll(/([+\-/])(\d*)f?(\w)/g)) {
+    if (operator !== "/") ms = add(ms, Number(`${operator}${count || 1}`), unit);
+    else ms = isEnd ? roundDown(add(ms, 1, unit), unit) - 1 : roundDown(ms, unit);
   }
-  return Number.isNaN(date.getTime()) ? null : date.getTime();
+  return Number.isNaN(new Date(ms).getTime()) ? null : ms;
 }
 
 /** Days and longer units follow the calendar. */
-function add(date: Date, count: number, unit: string): void {
+function add(ms: number, count: number, unit: string): number {
+  if ("smh".includes(unit)) return ms + count * UNIT_MS[unit]!;
+
+  const date = wallClock(ms);
   const months = UNIT_MONTHS[unit];
   if (months) {
     // A month before 31 March is the end of February.
-    const day = date.getDate();
-    date.setMonth(date.getMonth() + count * months + 1, 0);
-    date.setDate(Math.min(day, date.getDate()));
-  } else if (unit === "d" || unit === "w") date.setDate(date.getDate() + count * (unit === "w" ? 7 : 1));
-  else date.setTime(date.getTime() + count * UNIT_MS[unit]!);
+    const day = date.getUTCDate();
+    date.setUTCMonth(date.getUTCMonth() + count * months + 1, 0);
+    date.setUTCDate(Math.min(day, date.getUTCDate()));
+  } else date.setUTCDate(date.getUTCDate() + count * (unit === "w" ? 7 : 1));
+  return fromWallClock(date);
 }
 
 /** Weeks start on Monday. */
-function roundDown(date: Date, unit: string): void {
-  if (unit === "s") date.setMilliseconds(0);
-  else if (unit === "m") date.setSeconds(0, 0);
-  else if (unit === "h") date.setMinutes(0, 0, 0);
-  else date.setHours(0, 0, 0, 0);
+function roundDown(ms: number, unit: string): number {
+  const date = wallClock(ms);
+  if ("smh".includes(unit)) return ms - (date.getTime() % UNIT_MS[unit]!);
 
+  date.setUTCHours(0, 0, 0, 0);
   const months = UNIT_MONTHS[unit];
-  if (months) date.setMonth(date.getMonth() - (date.getMonth() % months), 1);
-  if (unit === "w") date.setDate(date.getDate() - ((date.getDay() + 6) % 7));
-}
-
-/** Says so if a dashboard asks for a time zone other than the browser's, which is the only one that pages show. */
-export function timeZoneNote(wanted: unknown, browserZone: string): string | undefined {
-  if (typeof wanted !== "string") return undefined;
-  if (["", "browser", "default", browserZone.toLowerCase()].includes(wanted.toLowerCase())) return undefined;
-  return `Times are shown in the browser's time zone (${browserZone}), not in the dashboard's (${wanted.slice(0, 40)}).`;
+  if (months) date.setUTCMonth(date.getUTCMonth() - (date.getUTCMonth() % months), 1);
+  if (unit === "w") date.setUTCDate(date.getUTCDate() - ((date.getUTCDay() + 6) % 7));
+  return fromWallClock(date);
 }

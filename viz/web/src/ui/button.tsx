@@ -14,6 +14,14 @@ export function Button({ variant, ...attributes }: ButtonProps) {
   return <button type="button" class={classes("action", variant)} {...attributes} />;
 }
 
+export function IconButton({ icon, label, onClick }: { icon: string; label: string; onClick(): void }) {
+  return (
+    <Button title={label} aria-label={label} onClick={onClick}>
+      {icon}
+    </Button>
+  );
+}
+
 interface LinkButtonProps {
   href: string;
   variant?: Variant;

@@ -1,5 +1,7 @@
 // Numbers as people read them. Every function takes null for "not known" and answers with a dash.
 
+import { wallClock } from "../app/time-zone";
+
 export type Unit = "percent" | "bytes" | "bytes/s" | "per second" | "number" | "packets/s";
 
 const DASH = "–";
@@ -76,24 +78,24 @@ export function counted(count: number, noun: string): string {
 /** Clock time for an axis; how much of it is said depends on the span looked at. Where that has several days,
  * a day's name stands where it begins. */
 export function clock(seconds: number, spanSeconds: number): string {
-  const date = new Date(seconds * 1000);
+  const date = wallClock(seconds * 1000);
   const two = (n: number) => String(n).padStart(2, "0");
-  const time = `${two(date.getHours())}:${two(date.getMinutes())}`;
-  const day = `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())}`;
+  const time = `${two(date.getUTCHours())}:${two(date.getUTCMinutes())}`;
+  const day = `${date.getUTCFullYear()}-${two(date.getUTCMonth() + 1)}-${two(date.getUTCDate())}`;
   const ms = Math.round(seconds * 1000) % 1000;
   if (spanSeconds < 5 && ms !== 0)
-    return `:${two(date.getSeconds())}.${String(ms).padStart(3, "0").replace(/0+$/, "")}`;
-  if (spanSeconds <= 1800) return `${time}:${two(date.getSeconds())}`;
+    return `:${two(date.getUTCSeconds())}.${String(ms).padStart(3, "0").replace(/0+$/, "")}`;
+  if (spanSeconds <= 1800) return `${time}:${two(date.getUTCSeconds())}`;
   if (spanSeconds <= 86_400) return time;
   return time === "00:00" ? day.slice(5) : time;
 }
 
 /** Date and time to the second, for people. */
 export function moment(ms: number): string {
-  const date = new Date(ms);
+  const date = wallClock(ms);
   const two = (n: number) => String(n).padStart(2, "0");
-  const day = `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())}`;
-  return `${day} ${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
+  const day = `${date.getUTCFullYear()}-${two(date.getUTCMonth() + 1)}-${two(date.getUTCDate())}`;
+  return `${day} ${two(date.getUTCHours())}:${two(date.getUTCMinutes())}:${two(date.getUTCSeconds())}`;
 }
 
 /** Date and time to the millisecond. */

@@ -1,6 +1,7 @@
-// Formats times in the browser's time zone, with the Moment.js patterns that `time:` units use.
+// Formats times in the page's time zone, with the Moment.js patterns that `time:` units use.
 
 import { now } from "../../api/clock";
+import { wallClock, zoneOffsetText } from "../../app/time-zone";
 
 export const ISO_PATTERN = "YYYY-MM-DD HH:mm:ss";
 
@@ -28,13 +29,12 @@ export const TIME_SPANS: [name: string, ms: number][] = [
 ];
 
 export function formatDate(ms: number, pattern: string): string {
-  const date = new Date(ms);
-  if (Number.isNaN(date.getTime())) return "Invalid date";
-  return pattern.replace(TOKENS, (token) => formatToken(date, token));
+  if (Number.isNaN(wallClock(ms).getTime())) return "Invalid date";
+  return pattern.replace(TOKENS, (token) => formatToken(ms, token));
 }
 
 export function isToday(ms: number): boolean {
-  return new Date(ms).toDateString() === new Date(now()).toDateString();
+  return formatDate(ms, "L") === formatDate(now(), "L");
 }
 
 /** `3 hours ago`, `in 2 days`. */
@@ -46,40 +46,41 @@ export function fromNow(ms: number): string {
   return ms > now() ? `in ${span}` : `${span} ago`;
 }
 
-function formatToken(date: Date, token: string): string {
+function formatToken(ms: number, token: string): string {
+  const date = wallClock(ms);
   const padded = (value: number) => String(value).padStart(token.length, "0");
   const named = (name = "") => (token.length === 3 ? name.slice(0, 3) : name);
   switch (token[0]) {
     case "[":
       return token.slice(1, -1);
     case "L":
-      return formatDate(date.getTime(), LOCAL_PATTERNS[token] ?? "");
+      return formatDate(ms, LOCAL_PATTERNS[token] ?? "");
     case "Y":
-      return String(date.getFullYear()).slice(-token.length);
+      return String(date.getUTCFullYear()).slice(-token.length);
     case "M":
-      return token.length > 2 ? named(MONTHS[date.getMonth()]) : padded(date.getMonth() + 1);
+      return token.length > 2 ? named(MONTHS[date.getUTCMonth()]) : padded(date.getUTCMonth() + 1);
     case "D":
-      return token === "Do" ? ordinal(date.getDate()) : padded(date.getDate());
+      return token === "Do" ? ordinal(date.getUTCDate()) : padded(date.getUTCDate());
     case "d":
-      return named(WEEKDAYS[date.getDay()]);
+      return named(WEEKDAYS[date.getUTCDay()]);
     case "H":
-      return padded(date.getHours());
+      return padded(date.getUTCHours());
     case "h":
-      return padded(date.getHours() % 12 || 12);
+      return padded(date.getUTCHours() % 12 || 12);
     case "m":
-      return padded(date.getMinutes());
+      return padded(date.getUTCMinutes());
     case "s":
-      return padded(date.getSeconds());
+      return padded(date.getUTCSeconds());
     case "S":
-      return String(date.getMilliseconds()).padStart(3, "0").slice(0, token.length);
+      return String(date.getUTCMilliseconds()).padStart(3, "0").slice(0, token.length);
     case "A":
-      return date.getHours() < 12 ? "AM" : "PM";
+      return date.getUTCHours() < 12 ? "AM" : "PM";
     case "a":
-      return date.getHours() < 12 ? "am" : "pm";
+      return date.getUTCHours() < 12 ? "am" : "pm";
     case "Z":
-      return date.toTimeString().replace(/.*GMT(.\d\d)(\d\d).*/, token === "Z" ? "$1:$2" : "$1$2");
+      return zoneOffsetText(ms).replace(":", token === "Z" ? ":" : "");
     default:
-      return String(token === "x" ? date.getTime() : Math.floor(date.getTime() / 1000));
+      return String(token === "x" ? ms : Math.floor(ms / 1000));
   }
 }
 

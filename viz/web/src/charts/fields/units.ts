@@ -1,5 +1,6 @@
 // The units of Grafana's dashboards, by their ids. As in Grafana, an unknown id is shown as a suffix.
 
+import { timeZone } from "../../app/time-zone";
 import { asNumber } from "../../dashboards/json";
 import { formatDate, fromNow, ISO_PATTERN, isToday } from "./dates";
 import {
@@ -131,9 +132,11 @@ const FORMATS = new Map<string, UnitFormat>([
     dateTimeAsIsoNoDateIfToday: date(ISO_PATTERN, "HH:mm:ss"),
     dateTimeAsUS: date("L h:mm:ss a"),
     dateTimeAsUSNoDateIfToday: date("L h:mm:ss a", "h:mm:ss a"),
-    dateTimeAsLocal: (ms) => ({ text: new Date(ms).toLocaleString() }),
+    dateTimeAsLocal: (ms) => ({ text: new Date(ms).toLocaleString([], { timeZone: timeZone.value }) }),
     dateTimeAsLocalNoDateIfToday: (ms) => ({
-      text: isToday(ms) ? new Date(ms).toLocaleTimeString() : new Date(ms).toLocaleString(),
+      text: isToday(ms)
+        ? new Date(ms).toLocaleTimeString([], { timeZone: timeZone.value })
+        : new Date(ms).toLocaleString([], { timeZone: timeZone.value }),
     }),
     dateTimeFromNow: (ms) => ({ text: fromNow(ms) }),
   }),

@@ -4,6 +4,7 @@
 import type { VNode } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { colorScheme } from "../../app/theme";
+import { timeZone } from "../../app/time-zone";
 import { Cursor, type CursorSettings } from "./cursor";
 import { drawMarks } from "./overlays";
 import { paintScene, type Size } from "./paint";
@@ -49,7 +50,7 @@ export function Plot(props: PlotProps): VNode {
   }, []);
 
   const marksKey = useMemo(() => JSON.stringify(marks), [marks]);
-  useLayoutEffect(paint, [scene, marksKey, shadesMarks, colorScheme.value]);
+  useLayoutEffect(paint, [scene, marksKey, shadesMarks, colorScheme.value, timeZone.value]);
 
   // The canvas has whole pixels, which a size in per cent would blur.
   const style = size.current && { width: `${size.current.width}px`, height: `${size.current.height}px` };

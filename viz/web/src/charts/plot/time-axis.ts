@@ -1,6 +1,7 @@
 // The ticks of a time axis, at round local times.
 
 import type { TimeWindow } from "../../app/time-window";
+import { zoneOffsetMs } from "../../app/time-zone";
 import { clock, moment } from "../../ui/format";
 import { type Axis, positionOfTime, type Tick } from "./scene";
 
@@ -34,7 +35,7 @@ function timeTicks(window: TimeWindow, lengthPx: number): Tick[] {
   const stepFor = (spacingPx: number) => roundDuration((spanMs * spacingPx) / Math.max(spacingPx, lengthPx));
   const isLong = stepFor(SPACING_PX.minutes) >= 60_000 && spanMs <= DATES_MS_MIN;
   const stepMs = stepFor(isLong ? SPACING_PX.minutes : SPACING_PX.seconds);
-  const offsetAt = (ms: number) => new Date(ms).getTimezoneOffset() * 60_000;
+  const offsetAt = (ms: number) => -zoneOffsetMs(ms);
   const offsetMs = offsetAt(window.from);
 
   const ticks: Tick[] = [];

@@ -1,6 +1,7 @@
 // Replaces `$name`, `${name}`, `${name:format}` and `[[name]]` in a text. Unknown variables stay as they are, so
 // that `$1` in `label_replace` survives. Inserted values are not searched for variables again.
 
+import { wallClock } from "../../app/time-zone";
 import { lookUp } from "../json";
 import { compactAlternation, escapeRegex } from "./alternation";
 import { escapeIfInvalid, escapeString, quoteFinder } from "./quoting";
@@ -133,19 +134,19 @@ function wellFormed(text: string): string {
 }
 
 function formatDate(ms: number, style: string): string {
-  const date = new Date(ms);
+  const date = wallClock(ms);
   if (Number.isNaN(date.getTime())) return "";
-  if (style === "" || style === "iso") return date.toISOString();
+  if (style === "" || style === "iso") return new Date(ms).toISOString();
   if (style === "ms") return String(ms);
   if (style === "seconds") return String(Math.round(ms / 1000));
 
   const parts: Record<string, number> = {
-    YYYY: date.getFullYear(),
-    MM: date.getMonth() + 1,
-    DD: date.getDate(),
-    HH: date.getHours(),
-    mm: date.getMinutes(),
-    ss: date.getSeconds(),
+    YYYY: date.getUTCFullYear(),
+    MM: date.getUTCMonth() + 1,
+    DD: date.getUTCDate(),
+    HH: date.getUTCHours(),
+    mm: date.getUTCMinutes(),
+    ss: date.getUTCSeconds(),
   };
   return style.replace(/YYYY|MM|DD|HH|mm|ss/g, (token) => String(parts[token]).padStart(2, "0"));
 }

@@ -5,6 +5,7 @@
 
 import { computed, type ReadonlySignal, signal } from "@preact/signals";
 import { now } from "../../api/clock";
+import { timeZone } from "../../app/time-zone";
 import type { TimeRange } from "../frame";
 import { asText, lookUp } from "../json";
 import type { Dashboard, Variable } from "../model";
@@ -41,7 +42,6 @@ const HIDDEN = 2;
 const RELOAD_MS = 30_000;
 /** Constants that each refer to the next twice would otherwise double in length 200 times. */
 const TYPED_LENGTH_MAX = 1_000_000;
-const TIME_ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
 const TYPES = ["query", "custom", "constant", "textbox", "interval", "datasource", "adhoc", "switch"];
 
 /** Nothing is requested before the first `refresh`. `urlValues` is keyed by name, without `var-`. */
@@ -301,7 +301,7 @@ function buildScope(dashboard: Dashboard, states: VariableState[], range: TimeRa
       "__dashboard.uid": asText(dashboard.uid),
       __org: "1",
       "__org.name": "Strobe",
-      __timezone: TIME_ZONE,
+      __timezone: timeZone.value,
     },
   );
   const values = new Map<string, VariableValue>(builtIn.values);

@@ -6,6 +6,7 @@ import type { AuditListing } from "../../api/generated";
 import { useQuery } from "../../api/query";
 import type { Params } from "../../api/route-types";
 import { currentQuery } from "../../app/router";
+import { parseZoned } from "../../app/time-zone";
 import { Button } from "../../ui/button";
 import { TextField } from "../../ui/field";
 import { ListCard } from "../../ui/list";
@@ -110,9 +111,9 @@ function CursorPager({ next }: { next: string | null }) {
 }
 
 function filterOf(parameters: URLSearchParams): Params<"GET", "/api/strobe/v1/audit/entries"> {
-  // Without a time zone, a day begins and ends in the reader's local time, as the list shows it.
+  // A day begins and ends in the page's time zone, as the list shows it.
   const seconds = (name: string, time: string) => {
-    const ms = Date.parse(`${parameters.get(name)}T${time}`);
+    const ms = parseZoned(`${parameters.get(name)}T${time}`);
     return ms > 0 ? String(ms / 1000) : null;
   };
   return {

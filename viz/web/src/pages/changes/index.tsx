@@ -1,11 +1,12 @@
 // "What changed?": the series and log streams that differ most between a time range and the time before it.
 
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { get } from "../../api/client";
-import { now } from "../../api/clock";
 import type { ChangeList, ChangeReport } from "../../api/generated";
 import { useQuery } from "../../api/query";
 import { link, type PageProps } from "../../app/router";
+import { currentWindow, parseTimeSelection, selectionKey } from "../../app/time-selection";
+import { TimeControls } from "../../app/time-toolbar";
 import { Button, LinkButton } from "../../ui/button";
 import { counted, duration, moment } from "../../ui/format";
 import { Page } from "../../ui/page";
@@ -13,29 +14,23 @@ import { Hint, Notice } from "../../ui/status";
 import { sentence } from "../../ui/text";
 import { LogRow, PatternRow, SeriesRow } from "./rows";
 
-const RECENT_MINUTES = [1, 5, 15, 60];
 const SERIES_SHOWN = 8;
 
 export default function ChangesPage({ query }: PageProps) {
   const instance = query.get("instance") || null;
-  const params = { from_ms: milliseconds(query.get("from")), to_ms: milliseconds(query.get("to")), instance };
+  const selection = parseTimeSelection(query);
+
+  // Choosing the same range again makes a new `query`, and so compares up to the present.
+  const window = useMemo(() => currentWindow(selection), [query, selectionKey(selection)]);
+  const params = { from_ms: Math.round(window.from), to_ms: Math.round(window.to), instance };
   const { data, error, refresh } = useQuery(
     (signal) => get("/api/strobe/v1/changes", params, signal),
     Object.values(params),
   );
-
-  const showRecent = (minutes: number) => {
-    const to = Math.round(now());
-    location.hash = link("/changes", { from: to - minutes * 60_000, to, instance });
-  };
-  const ranges = RECENT_MINUTES.map((minutes) => (
-    <Button key={minutes} onClick={() => showRecent(minutes)}>
-      Last {duration(minutes * 60_000)}
-    </Button>
-  ));
+  const time = <TimeControls selection={selection} shown={() => window} canPause={false} />;
 
   return (
-    <Page title="What changed?" class="changes" actions={<div class="actions">{ranges}</div>}>
+    <Page title="What changed?" class="changes" actions={time}>
       <div role="alert">
         {error !== null && (
           <Notice tone="alarm">
@@ -47,11 +42,6 @@ export default function ChangesPage({ query }: PageProps) {
       {!data && error === null && <p class="note loading">Comparing…</p>}
     </Page>
   );
-}
-
-/** A chart's selection may have fractions. Anything that is no number leaves the choice to the broker. */
-function milliseconds(text: string | null): number | null {
-  return text && Number.isFinite(Number(text)) ? Math.round(Number(text)) : null;
 }
 
 function Report({ report, instance }: { report: ChangeReport; instance: string | null }) {

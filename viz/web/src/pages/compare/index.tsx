@@ -18,9 +18,10 @@ import {
   type TimeSelection,
   timeFields,
 } from "../../app/time-selection";
-import { TimeToolbar } from "../../app/time-toolbar";
+import { backToLive, selectTime, TimeToolbar } from "../../app/time-toolbar";
 import { rangeMs } from "../../app/time-window";
 import { Button } from "../../ui/button";
+import { DialogOutlet } from "../../ui/dialog";
 import { TextField } from "../../ui/field";
 import { Form, FormError, useSubmission } from "../../ui/form";
 import { EmptyState, Notice } from "../../ui/status";
@@ -36,17 +37,12 @@ const SUGGESTIONS_MAX = 20;
 export default function ComparePage({ query }: PageProps): VNode {
   const selection = parseTimeSelection(query);
   const ids = [...new Set(query.getAll("host"))];
-  const show = (host: string[], time: TimeSelection, mode: "push" | "replace" = "push") =>
-    replaceQuery(encode({ host, ...timeFields(time) }), mode);
+  const show = (host: string[]) => replaceQuery(encode({ host, ...timeFields(selection) }), "push");
 
   const { data: all, error } = useQuery((abort) => get("/api/strobe/v1/hosts", {}, abort), [], { retryMs: RETRY_MS });
   const hosts = useMemo(() => findHosts(ids, all ?? []), [ids.join(), all]);
   const shownIds = hosts.map(({ id }) => id);
-  const remove = (id: string) =>
-    show(
-      shownIds.filter((other) => other !== id),
-      selection,
-    );
+  const remove = (id: string) => show(shownIds.filter((other) => other !== id));
 
   return (
     <div class="page compare-page">
@@ -63,7 +59,7 @@ export default function ComparePage({ query }: PageProps): VNode {
           ))}
         </ul>
         {all && hosts.length < COMPARED_HOSTS_MAX && (
-          <HostPicker all={all} shownIds={shownIds} onPick={(id) => show([...shownIds, id], selection)} />
+          <HostPicker all={all} shownIds={shownIds} onPick={(id) => show([...shownIds, id])} />
         )}
       </div>
       {error && <Notice tone="alarm">{`Cannot load the hosts: ${error}`}</Notice>}
@@ -73,7 +69,7 @@ export default function ComparePage({ query }: PageProps): VNode {
         </Notice>
       )}
       {hosts.length > 0 ? (
-        <Charts hosts={hosts} selection={selection} onSelect={(time, mode) => show(ids, time, mode)} />
+        <Charts hosts={hosts} selection={selection} />
       ) : (
         all && <EmptyState title="No hosts to compare">Add some above, or select them on the fleet page.</EmptyState>
       )}
@@ -128,10 +124,9 @@ function HostPicker({ all, shownIds, onPick }: HostPickerProps): VNode {
 interface ChartsProps {
   hosts: ComparedHost[];
   selection: TimeSelection;
-  onSelect(selection: TimeSelection, mode?: "push" | "replace"): void;
 }
 
-function Charts({ hosts, selection, onSelect }: ChartsProps): VNode {
+function Charts({ hosts, selection }: ChartsProps): VNode {
   const load = async (abort: AbortSignal) => {
     const window = currentWindow(selection);
     return { window, charts: await loadComparisons(hosts, window, abort) };
@@ -148,7 +143,8 @@ function Charts({ hosts, selection, onSelect }: ChartsProps): VNode {
 
   return (
     <>
-      <TimeToolbar selection={selection} shown={shown} cursorMs={cursorMs} onChange={onSelect} />
+      <TimeToolbar selection={selection} shown={shown} cursorMs={cursorMs} />
+      <DialogOutlet />
       <h2 class="sr">Charts</h2>
       <div class="grid">
         {COMPARISONS.map((spec, i) => (
@@ -160,8 +156,8 @@ function Charts({ hosts, selection, onSelect }: ChartsProps): VNode {
             isBusy={isLoading}
             window={window}
             subject={() => ({ labels: { instance: hosts.map(({ name }) => name) } })}
-            onZoom={(zoomed) => onSelect(fixedAt(selection, zoomed))}
-            onReset={() => onSelect({ ...selection, fixed: null })}
+            onZoom={(zoomed) => selectTime(fixedAt(selection, zoomed))}
+            onReset={() => backToLive(selection)}
             onCursor={(ms) => (cursorMs.value = ms)}
           />
         ))}

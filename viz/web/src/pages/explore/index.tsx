@@ -3,13 +3,12 @@
 import type { VNode } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { currentQuery, link, replaceQuery } from "../../app/router";
+import { TimeControls, urlSelection } from "../../app/time-toolbar";
 import { Actions, Button, LinkButton } from "../../ui/button";
-import { copyText } from "../../ui/copy";
 import { Page } from "../../ui/page";
 import { type ExploreQuery, QUERIES_MAX, queriesOf, queryName, withQueries } from "./queries";
 import { QueryRow } from "./query-row";
 import { Results } from "./results";
-import { UrlTimeToolbar } from "./url-time";
 
 const EXAMPLES: Record<string, ExploreQuery> = {
   "CPU time by mode": { language: "promql", text: "sum by (mode) (rate(node_cpu_seconds_total[1m]))" },
@@ -32,15 +31,11 @@ export default function ExplorePage(): VNode {
     if (JSON.stringify(queries) === runningKey) setRunCount(runCount + 1);
     else replaceQuery(withQueries(currentQuery(), queries), mode);
   };
-  const copyLink = () => {
-    const hash = link("/explore", withQueries(currentQuery(), drafts));
-    return copyText(new URL(hash, location.href).href, "the link");
-  };
+  const time = <TimeControls selection={urlSelection()} query={() => withQueries(currentQuery(), drafts)} />;
 
   return (
-    <Page title="Explore" class="query-page" actions={<Button onClick={copyLink}>Copy link</Button>}>
+    <Page title="Explore" class="query-page" actions={time}>
       <div class="column">
-        <UrlTimeToolbar />
         <div class="sheet">
           {drafts.map((query, index) => (
             <QueryRow

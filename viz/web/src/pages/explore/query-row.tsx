@@ -3,15 +3,15 @@
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { account } from "../../api/account";
-import { alertsLink, link } from "../../app/links";
+import { link, newRuleLink } from "../../app/links";
 import { timeFields } from "../../app/time-selection";
+import { urlSelection } from "../../app/time-toolbar";
 import { Actions, Button, LinkButton, Switch } from "../../ui/button";
 import { RadioGroup } from "../../ui/field";
 import { QueryEditor, type QueryLanguage } from "../../ui/query-editor";
 import { canChangeRules } from "../alerts/rights";
 import { Builder } from "./builder";
 import { type ExploreQuery, returnsLines } from "./queries";
-import { urlSelection } from "./url-time";
 
 interface QueryRowProps {
   name: string;
@@ -93,21 +93,10 @@ function QueryLinks({ query }: { query: ExploreQuery }): VNode {
         </LinkButton>
       )}
       {canChangeRules() && (
-        <LinkButton
-          variant="plain"
-          href={alertsLink("edit-rule", {
-            expr: ruleExpression(text),
-            language: language === "logql" ? language : null,
-          })}
-        >
+        <LinkButton variant="plain" href={newRuleLink(text, language)}>
           Create alert rule
         </LinkButton>
       )}
     </>
   );
-}
-
-/** A rule has no chart whose step could set these variables. */
-function ruleExpression(text: string): string {
-  return text.replace(/\$\{?__((rate_)?interval|auto)\b\}?/g, "5m");
 }

@@ -4,6 +4,7 @@ import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { currentQuery, setQuery } from "../../app/router";
 import { currentWindow, fixedAt, selectionKey, type TimeSelection } from "../../app/time-selection";
+import { selectTime, urlSelection } from "../../app/time-toolbar";
 import { StandalonePanel } from "../../charts/panels/standalone";
 import type { PanelData, TimeRange } from "../../dashboards/frame";
 import type { JsonObject, Panel, Target } from "../../dashboards/model";
@@ -15,7 +16,6 @@ import { counted, format } from "../../ui/format";
 import { Notice } from "../../ui/status";
 import { joinFacts, sentence } from "../../ui/text";
 import { type ExploreQuery, queryName, returnsLines } from "./queries";
-import { selectTime, urlSelection } from "./url-time";
 
 interface ResultsProps {
   queries: ExploreQuery[];

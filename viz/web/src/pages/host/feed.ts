@@ -136,7 +136,7 @@ export class HostFeed {
     if (!point) return;
 
     const { from, to } = this.window.peek();
-    const start = point.t - (to - from);
+    const start = this.selection.texts ? currentWindow(this.selection).from : point.t - (to - from);
     this.window.value = { from: start, to: point.t };
 
     const readings = readingsByMetric(point, this.info);

@@ -7,21 +7,20 @@
 import { useSignal } from "@preact/signals";
 import { Fragment, type VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { encode, get } from "../../api/client";
+import { get } from "../../api/client";
 import type { ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
 import { hostLink } from "../../app/links";
-import { type PageProps, replaceQuery, setQuery, useTitle } from "../../app/router";
+import { forgetTime, type PageProps, setQuery, useTitle } from "../../app/router";
 import {
   currentWindow,
   fixedAt,
   parseTimeSelection,
   parseTimestamp,
   selectionKey,
-  type TimeSelection,
   timeFields,
 } from "../../app/time-selection";
-import { TimeToolbar } from "../../app/time-toolbar";
+import { backToLive, selectTime, TimeToolbar } from "../../app/time-toolbar";
 import { rangeMs, type TimeWindow } from "../../app/time-window";
 import { useStrobeMarks } from "../../charts/marks";
 import { Switch } from "../../ui/button";
@@ -80,8 +79,6 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
   const selection = parseTimeSelection(query);
   const burstMs = parseTimestamp(query.get("burst"));
   const week = query.has("lastWeek") ? "1" : null;
-  const select = (next: TimeSelection, mode: "push" | "replace" = "push") =>
-    replaceQuery(encode({ ...timeFields(next), burst: burstMs, lastWeek: week }), mode);
   const burstLink = (burst: number | null) => hostLink(id, { ...timeFields(selection), burst, lastWeek: week });
 
   const charts = useRef<HTMLDivElement>(null);
@@ -93,12 +90,14 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
     return () => feed.stop();
   }, [selectionKey(selection)]);
 
-  // A lost host opens at its last minutes. This happens only once, so that "Back to live" works.
+  // A lost host opens at its last minutes. This happens only once, so that "Back to live" works. Nobody chose
+  // that time, so the next page does not get it.
   useLayoutEffect(() => {
     if (info?.state !== "lost" || !info.last_seen_ms || selection.fixed) return;
     const length = rangeMs(selection.range)!;
     const to = info.last_seen_ms + length * SHARE_AFTER_LAST_SAMPLE;
-    select(fixedAt(selection, { from: to - length, to }), "replace");
+    selectTime(fixedAt(selection, { from: to - length, to }), "replace");
+    forgetTime();
   }, [info !== undefined]);
 
   const alerts = useHostAlerts(info?.instance, selection);
@@ -110,8 +109,8 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
     marks: alerts.data?.marks,
     events,
     subject: () => ({ labels: { instance: info ? [info.instance] : [] } }),
-    onZoom: (window: TimeWindow) => select(fixedAt(selection, window)),
-    onReset: () => select({ ...selection, fixed: null }),
+    onZoom: (window: TimeWindow) => selectTime(fixedAt(selection, window)),
+    onReset: () => backToLive(selection),
     onCursor: (ms: number | null) => {
       cursorMs.value = ms;
     },
@@ -121,7 +120,7 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
     <>
       {info && <HostAlerts instance={info.instance} query={alerts} />}
       <div hidden={isHidden}>
-        <TimeToolbar selection={selection} shown={feed.window} cursorMs={cursorMs} onChange={select}>
+        <TimeToolbar selection={selection} shown={feed.window} cursorMs={cursorMs}>
           <Switch label="Last week" isOn={week !== null} onToggle={() => setQuery({ lastWeek: week ? null : "1" })} />
         </TimeToolbar>
         {week && <p class="note last-week-note">{describeLastWeek(lastWeek)}</p>}

@@ -3,6 +3,7 @@
 import { postJson } from "../../api/client";
 import { useQuery } from "../../api/query";
 import { currentWindow, selectionKey, type TimeSelection } from "../../app/time-selection";
+import { rangeMs } from "../../app/time-window";
 import type { ChartData } from "../../charts/data";
 import { GROUPS, TERMS } from "./chart-specs";
 import { assemble, historyTerm } from "./terms";
@@ -18,8 +19,7 @@ const PIXELS = 600;
 
 export function useLastWeek(hostId: string, selection: TimeSelection, isEnabled: boolean): LastWeek {
   // Last week's future is known, so a live page loads a quarter more than it shows, and reloads before it runs out.
-  const { from, to } = currentWindow(selection);
-  const aheadMs = selection.fixed ? 0 : Math.min(WEEK_MS, Math.round((to - from) / 4));
+  const aheadMs = selection.fixed ? 0 : Math.min(WEEK_MS, Math.round(rangeMs(selection.range)! / 4));
   const { data, error } = useQuery(
     (signal) => load(hostId, selection, aheadMs, signal),
     [hostId, selectionKey(selection)],

@@ -13,5 +13,8 @@ export function bucketsOf(selection: TimeSelection): Buckets {
   const { from, to } = currentWindow(selection);
   const stepMs = Math.ceil((to - from) / BUCKET_COUNT);
   if (selection.fixed) return { from: Math.max(0, to - BUCKET_COUNT * stepMs), to, stepMs };
+
+  // "Today" must not reach back into yesterday.
+  if (selection.texts) return { from, to: from + BUCKET_COUNT * stepMs, stepMs };
   return { from: Math.floor(from / stepMs) * stepMs, to: Math.ceil(to / stepMs) * stepMs, stepMs };
 }

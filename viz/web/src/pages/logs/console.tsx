@@ -5,14 +5,17 @@
 
 import type { VNode } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
+import { newRuleLink } from "../../app/links";
 import { currentQuery, link, replaceQuery, setQuery } from "../../app/router";
 import { currentWindow, fixedAt, selectionKey, type TimeSelection, timeFields } from "../../app/time-selection";
-import { Actions, Button, LinkButton } from "../../ui/button";
+import { selectTime, TimeControls, urlSelection } from "../../app/time-toolbar";
+import { Button, LinkButton } from "../../ui/button";
 import { RadioGroup } from "../../ui/field";
+import { useIsPhone } from "../../ui/phone";
 import { QueryEditor } from "../../ui/query-editor";
 import { isLogQuery } from "../../ui/query-editor/tokens";
 import { EmptyState } from "../../ui/status";
-import { selectTime, UrlTimeToolbar, urlSelection } from "../explore/url-time";
+import { canChangeRules } from "../alerts/rights";
 import { bucketsOf } from "./buckets";
 import { Facets, shorten } from "./facets";
 import type { FeedOptions } from "./feed";
@@ -26,15 +29,17 @@ import { WidenedNotice, Widener } from "./widen";
 interface LogConsoleProps {
   /** Labels that every line must have. */
   scope?: Record<string, string>;
-  /** False if the page has a time toolbar of its own, which keeps the time in the URL. */
-  hasToolbar?: boolean;
+  /** The page's heading, which shares a row with the time controls. */
+  heading?: VNode;
 }
 
 const SOURCE_LABELS = ["instance", "service_name"];
 const VIEWS = { lines: "Lines", patterns: "Patterns", top: "Top values" };
 
-export function LogConsole({ scope = {}, hasToolbar = true }: LogConsoleProps): VNode {
+export function LogConsole({ scope = {}, heading }: LogConsoleProps): VNode {
   const [runCount, setRunCount] = useState(0);
+  const [isUnfolded, setUnfolded] = useState(false);
+  const isPhone = useIsPhone();
   const text = currentQuery().get("q") ?? "";
   const filters = urlFilters();
   const selection = urlSelection();
@@ -50,26 +55,28 @@ export function LogConsole({ scope = {}, hasToolbar = true }: LogConsoleProps): 
   };
 
   return (
-    <div class="column log-console">
-      {hasToolbar && <UrlTimeToolbar />}
-      <SearchBox text={text} onRun={run} />
-      <Actions>
-        <RadioGroup
-          label="Show"
-          choices={VIEWS}
-          value={urlView()}
-          onValue={(view) => setQuery({ show: view === "lines" ? null : view }, "push")}
-        />
-        {filters.map((filter) => (
-          <FilterChip key={formatFilter(filter)} filter={filter} />
-        ))}
-        <span class="hint grow one-line" title={query}>
-          <code>{query}</code>
-        </span>
-        <LinkButton variant="plain" href={exploreLink}>
-          Open in Explore
-        </LinkButton>
-      </Actions>
+    <div class="column log-console" data-folded={(isPhone && !isUnfolded) || undefined}>
+      <div class="log-head">
+        {heading}
+        <div class="actions log-filters">
+          {filters.map((filter) => (
+            <FilterChip key={formatFilter(filter)} filter={filter} />
+          ))}
+          <span class="hint grow one-line foldable" title={query}>
+            <code>{query}</code>
+          </span>
+        </div>
+        <TimeControls selection={selection} />
+      </div>
+      <div class="log-controls">
+        <SearchBox text={text} onRun={run} />
+        {isPhone && (
+          <Button aria-label="Options" aria-expanded={isUnfolded} onClick={() => setUnfolded(!isUnfolded)}>
+            ⋯
+          </Button>
+        )}
+        <ViewControls query={query} exploreLink={exploreLink} />
+      </div>
       {isLogQuery(query) ? (
         <Search {...{ query, selection, runCount }} sourceLabels={SOURCE_LABELS.filter((name) => !(name in scope))} />
       ) : (
@@ -81,8 +88,30 @@ export function LogConsole({ scope = {}, hasToolbar = true }: LogConsoleProps): 
   );
 }
 
+function ViewControls({ query, exploreLink }: { query: string; exploreLink: string }): VNode {
+  return (
+    <div class="actions foldable">
+      <RadioGroup
+        label="Show"
+        choices={VIEWS}
+        value={urlView()}
+        onValue={(view) => setQuery({ show: view === "lines" ? null : view }, "push")}
+      />
+      <LinkButton variant="plain" href={exploreLink}>
+        Open in Explore
+      </LinkButton>
+      {canChangeRules() && (
+        <LinkButton variant="plain" href={newRuleLink(query, "logql")}>
+          Create alert
+        </LinkButton>
+      )}
+    </div>
+  );
+}
+
 function SearchBox({ text, onRun }: { text: string; onRun(text: string): void }): VNode {
   const [typed, setTyped] = useState(text);
+  const placeholder = useIsPhone() ? "Words or LogQL" : 'Words, "a phrase", -excluded, or LogQL';
   useLayoutEffect(() => setTyped(text), [text]);
   return (
     <search class="log-search">
@@ -90,7 +119,7 @@ function SearchBox({ text, onRun }: { text: string; onRun(text: string): void })
         language="logql"
         allowsWords
         label="Search logs"
-        placeholder={'Words, "a phrase", -excluded, or LogQL'}
+        placeholder={placeholder}
         value={typed}
         onChange={setTyped}
         onRun={() => onRun(typed)}

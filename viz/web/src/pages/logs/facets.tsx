@@ -35,7 +35,7 @@ export function Facets(props: FacetsProps): VNode {
 
   const facets = error === null ? (data ?? []) : [];
   return (
-    <details class="sheet log-facets" open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
+    <details class="sheet log-facets foldable" open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>Filters</summary>
       <FacetGroup title="Labels" facets={facets.filter(({ source }) => source === "label")} {...props} />
       <FacetGroup title="Fields" facets={facets.filter(({ source }) => source !== "label")} {...props} />

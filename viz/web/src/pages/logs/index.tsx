@@ -1,13 +1,14 @@
 // The Logs page: a search in the logs of all hosts and services.
 
 import type { VNode } from "preact";
-import { Page } from "../../ui/page";
+import { DialogOutlet } from "../../ui/dialog";
 import { LogConsole } from "./console";
 
 export default function LogsPage(): VNode {
   return (
-    <Page title="Logs" class="query-page">
-      <LogConsole />
-    </Page>
+    <div class="page sheets query-page">
+      <LogConsole heading={<h1 tabIndex={-1}>Logs</h1>} />
+      <DialogOutlet />
+    </div>
   );
 }

@@ -4,7 +4,7 @@
 import type { RefObject, VNode } from "preact";
 import { useCallback, useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { startPolling } from "../../api/polling";
-import { Actions, Button } from "../../ui/button";
+import { Button } from "../../ui/button";
 import { counted } from "../../ui/format";
 import { highlightsOf } from "../../ui/logs/highlight";
 import { LineRow } from "../../ui/logs/line-row";
@@ -51,11 +51,11 @@ export function Results({ search, sourceLabels, onFilter, onReverse }: ResultsPr
         <h2>{state.lines.length > 0 ? describeCount(state, search) : "Lines"}</h2>
         {search.isLive && !state.error && <Tag tone={isHeld ? "quiet" : "good"}>{isHeld ? "Held" : "Live"}</Tag>}
         {state.isStorm && !isHeld && <span class="hint">Too fast to follow, so this skips to the newest.</span>}
-        <Actions end>
-          {state.removedCount > 0 && <Button onClick={resume}>Back to the start</Button>}
+        {state.removedCount > 0 && <Button onClick={resume}>Back to the start</Button>}
+        <div class="actions end foldable">
           <Button onClick={onReverse}>Show {search.isOldestFirst ? "newest" : "oldest"} first</Button>
           <DownloadButton search={search} />
-        </Actions>
+        </div>
       </header>
       <Problems {...state} />
       {state.lines.length > 0 && (

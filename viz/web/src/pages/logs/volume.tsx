@@ -21,7 +21,7 @@ interface VolumeChartProps {
   onZoom(range: TimeRange): void;
 }
 
-const HEIGHT_PX = 150;
+const HEIGHT_PX = 96;
 const LIVE_EVERY_MS_MIN = 3000;
 const RETRY_MS = 30_000;
 /** Each refresh scans the whole range, so a long range is refreshed less often. */
@@ -44,7 +44,7 @@ const PANEL: Panel = {
   type: "timeseries",
   title: "Lines by level",
   gridPos: { x: 0, y: 0, w: 24, h: 4 },
-  options: { legend: { showLegend: true, displayMode: "list", placement: "bottom", calcs: ["sum"] } },
+  options: { legend: { showLegend: true, displayMode: "list", placement: "right", calcs: ["sum"] } },
   fieldConfig: {
     defaults: {
       min: 0,
@@ -72,7 +72,10 @@ export function VolumeChart({ query, selection, searchKey, onZoom }: VolumeChart
     const volume = await loadVolume(query, bucketsOf(selection), signal);
     return { ...volume, query, tookMs: performance.now() - startMs };
   };
-  const liveEveryMs = Math.max(LIVE_EVERY_MS_MIN, bucketsOf(selection).stepMs / REFRESHES_PER_BUCKET);
+  const liveEveryMs = useMemo(
+    () => Math.max(LIVE_EVERY_MS_MIN, bucketsOf(selection).stepMs / REFRESHES_PER_BUCKET),
+    [searchKey],
+  );
   const timing = selection.fixed ? {} : { everyMs: liveEveryMs, retryMs: RETRY_MS };
   const { data: newest, error, isLoading } = useQuery(load, [searchKey], { ...timing, keepsData: true });
   const panelData = useMemo(() => newest && panelDataOf(newest), [newest]);
@@ -87,8 +90,9 @@ export function VolumeChart({ query, selection, searchKey, onZoom }: VolumeChart
         <h2>{data ? counted(total, "matching line") : "Volume"}</h2>
         <Hint>
           {error !== null && describeError(error)}
-          {error === null && data && joinFacts(`${span(data.stepMs)} per bar`, cost, ...data.warnings)}
+          {data && joinFacts(...data.warnings)}
         </Hint>
+        <p class="hint foldable">{data && joinFacts(`${span(data.stepMs)} per bar`, cost)}</p>
       </div>
       {error === null && <StandalonePanel panel={PANEL} data={panelData} height={HEIGHT_PX} onZoom={onZoom} />}
     </section>

@@ -4,6 +4,7 @@ import { account } from "../../../api/account";
 import { get, post } from "../../../api/client";
 import type { AlertPage, ListedSilence } from "../../../api/generated";
 import { useQuery } from "../../../api/query";
+import { parseZoned } from "../../../app/time-zone";
 import { FormDialog } from "../../../ui/dialog";
 import { FieldRow, SelectField, TextArea, TextField, useFields } from "../../../ui/field";
 import { counted, moment } from "../../../ui/format";
@@ -36,8 +37,8 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
     if (!values.to) throw new Error("Enter the end time.");
 
     // The field has no seconds, and an active silence whose start changed would become a new one.
-    const startsMs = values.from === fieldTime(draft.starts_ms) ? draft.starts_ms : Date.parse(values.from);
-    return { starts_ms: startsMs || null, ends_ms: Date.parse(values.to) };
+    const startsMs = values.from === fieldTime(draft.starts_ms) ? draft.starts_ms : parseZoned(values.from);
+    return { starts_ms: startsMs || null, ends_ms: parseZoned(values.to) };
   };
   const submit = async () => {
     const { by, comment } = values;

@@ -28,6 +28,7 @@ const GENERAL: OptionSpec[] = [
   { label: "Tags", path: "tags", kind: "list", help: "Comma-separated." },
   { label: "Default start", path: "time.from", fallback: DEFAULT_TIME.from },
   { label: "Default end", path: "time.to", fallback: DEFAULT_TIME.to },
+  { label: "Time zone", path: "timezone", fallback: "browser", help: "For example: utc or Europe/Berlin" },
   { label: "Default refresh interval", path: "refresh", choices: { "": "Off", ...INTERVALS } },
 ];
 

@@ -50,11 +50,15 @@ export function variableParameters(variables: VariableSet): [string, string][] {
   );
 }
 
+export function queryWithVariables(variables: VariableSet): URLSearchParams {
+  const others = [...(visit.peek()?.query ?? [])].filter(([name]) => !name.startsWith(PREFIX));
+  return new URLSearchParams([...others, ...variableParameters(variables)]);
+}
+
 /** Call it after the user has changed a variable. Back undoes the change. */
 export function writeVariablesToUrl(variables: VariableSet, mode: "push" | "replace" = "push"): void {
   changed.add(variables);
-  const others = [...(visit.peek()?.query ?? [])].filter(([name]) => !name.startsWith(PREFIX));
-  const query = new URLSearchParams([...others, ...variableParameters(variables)]);
+  const query = queryWithVariables(variables);
   written.set(variables, JSON.stringify(urlValuesOf(query)));
   replaceQuery(query, mode);
 }

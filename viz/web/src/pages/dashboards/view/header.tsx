@@ -4,7 +4,9 @@ import type { VNode } from "preact";
 import { postJson } from "../../../api/client";
 import { useQuery } from "../../../api/query";
 import { currentQuery, link, setQuery } from "../../../app/router";
+import { ShareButton } from "../../../app/share";
 import type { Dashboard } from "../../../dashboards/model";
+import type { VariableSet } from "../../../dashboards/variables";
 import { Button } from "../../../ui/button";
 import { download } from "../../../ui/download";
 import { FormError, useSubmission } from "../../../ui/form";
@@ -14,19 +16,22 @@ import { Notice, Tag } from "../../../ui/status";
 import { errorSentence } from "../../../ui/text";
 import { toast } from "../../../ui/toast";
 import { listDashboards, loadDashboard, type SavedDashboard } from "../api";
+import { queryWithVariables } from "./environment";
 import type { DashboardTime } from "./time";
-import { TimeControls } from "./time-controls";
+import { DashboardTimeControls } from "./time-controls";
 
 interface HeaderProps {
   saved: SavedDashboard;
   dashboard: Dashboard;
   time: DashboardTime;
+  variables: VariableSet;
   mode: "view" | "edit" | "kiosk";
   /** Absent if the user may not edit. */
   onEdit: (() => void) | undefined;
 }
 
-export function Header({ saved, dashboard, time, mode, onEdit }: HeaderProps): VNode {
+export function Header({ saved, dashboard, time, variables, mode, onEdit }: HeaderProps): VNode {
+  const shown = () => ({ from: time.range.peek().fromMs, to: time.range.peek().toMs });
   return (
     <div class="dashboard-head">
       <div class="dashboard-name">
@@ -41,8 +46,9 @@ export function Header({ saved, dashboard, time, mode, onEdit }: HeaderProps): V
         {saved.is_provisioned && mode === "view" && <Tag tone="quiet">Provisioned</Tag>}
       </div>
       <div class="actions">
-        <TimeControls time={time} />
+        <DashboardTimeControls time={time} />
         {mode === "kiosk" && <Button onClick={() => setQuery({ kiosk: null })}>Exit kiosk</Button>}
+        {mode === "view" && <ShareButton time={time} shown={shown} query={() => queryWithVariables(variables)} />}
         {mode === "view" && onEdit && <Button onClick={onEdit}>Edit</Button>}
         {mode === "view" && <MoreMenu saved={saved} title={dashboard.title} canEdit={onEdit !== undefined} />}
       </div>

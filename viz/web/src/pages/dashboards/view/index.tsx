@@ -6,11 +6,10 @@ import { useQuery } from "../../../api/query";
 import { type PageProps, setQuery, useTitle } from "../../../app/router";
 import { preloadPanelModule } from "../../../charts/panel-module";
 import type { Dashboard, Panel } from "../../../dashboards/model";
-import { timeZoneNote } from "../../../dashboards/time-range";
 import { upgradeDashboard } from "../../../dashboards/upgrade";
 import { DialogOutlet } from "../../../ui/dialog";
 import { Page } from "../../../ui/page";
-import { EmptyState, Hint, Loading, Notice } from "../../../ui/status";
+import { EmptyState, Loading, Notice } from "../../../ui/status";
 import { sentence } from "../../../ui/text";
 import { loadDashboard, type SavedDashboard } from "../api";
 import type { EditorProps } from "../edit/editor";
@@ -24,7 +23,6 @@ import { VariableBar } from "./variable-bar";
 /** A screen that nobody touches picks up other people's changes. */
 const RELOAD_MS = 30_000;
 const RETRY_MS = 5000;
-const BROWSER_ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 // Nearly every dashboard has one, so its code loads while the dashboard does.
 preloadPanelModule("timeseries");
@@ -83,7 +81,6 @@ function LoadedDashboard({ saved, query, isOld, reload }: LoadedDashboardProps):
   };
   const grid = { panels: dashboard.panels, environment, onEditPanel: canEdit && !isKiosk ? edit : undefined };
   const panelKey = query.get("viewPanel");
-  const zoneNote = timeZoneNote(dashboard.timezone, BROWSER_ZONE);
 
   const content = () => {
     if (draft) return <LazyEditor {...start} {...{ saved, draft, setDraft, environment, time, reload }} />;
@@ -97,11 +94,11 @@ function LoadedDashboard({ saved, query, isOld, reload }: LoadedDashboardProps):
         saved={saved}
         dashboard={dashboard}
         time={time}
+        variables={environment.variables}
         mode={draft ? "edit" : isKiosk ? "kiosk" : "view"}
         onEdit={canEdit ? () => edit(null) : undefined}
       />
       {isOld && <OldVersionNotice saved={saved} />}
-      {zoneNote && <Hint>{zoneNote}</Hint>}
       <VariableBar dashboard={dashboard} environment={environment} time={time} hidesControls={isKiosk} />
       {content()}
       <DialogOutlet />

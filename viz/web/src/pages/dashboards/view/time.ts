@@ -4,16 +4,11 @@ import { type ReadonlySignal, type Signal, useSignal } from "@preact/signals";
 import { useLayoutEffect, useMemo } from "preact/hooks";
 import { now } from "../../../api/clock";
 import { setQuery } from "../../../app/router";
-import { windowOf } from "../../../app/time-window";
+import { resolveTexts, type TimeTexts } from "../../../app/time-selection";
+import { rangeMs, windowOf } from "../../../app/time-window";
+import { dashboardZone, timeZone, validZone } from "../../../app/time-zone";
 import type { TimeRange } from "../../../dashboards/frame";
 import type { Dashboard } from "../../../dashboards/model";
-import { parseTime } from "../../../dashboards/time-range";
-
-/** Each is a time such as `now-6h`, a date, or Unix milliseconds. */
-export interface TimeTexts {
-  from: string;
-  to: string;
-}
 
 export interface DashboardTime extends TimeTexts {
   /** An interval such as `5s`, or "off". */
@@ -31,8 +26,10 @@ const REFRESH_MS_MAX = 86_400_000;
 const UNIT_MS: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 export function useDashboardTime(dashboard: Dashboard, query: URLSearchParams): DashboardTime {
+  useDashboardZone(query.get("timezone") ?? dashboard.timezone);
   const saved = dashboard.time && resolveRange(dashboard.time) ? dashboard.time : DEFAULT_TIME;
-  const wanted = { from: query.get("from") ?? saved.from, to: query.get("to") ?? saved.to };
+  const last = rangeMs(query.get("range") ?? "") === null ? saved : { from: `now-${query.get("range")}`, to: "now" };
+  const wanted = { from: query.get("from") ?? last.from, to: query.get("to") ?? last.to };
   const { from, to } = resolveRange(wanted) ? wanted : saved;
   const refresh = query.get("refresh") ?? String(dashboard.refresh);
   const everyMs = refreshMs(refresh);
@@ -62,17 +59,23 @@ export function useDashboardTime(dashboard: Dashboard, query: URLSearchParams): 
       clearInterval(timer);
       document.removeEventListener("visibilitychange", tick);
     };
-  }, [from, to, everyMs]);
+  }, [from, to, everyMs, timeZone.value]);
 
   return { from, to, refresh: everyMs === null ? "off" : refresh, range, reloadCount, reload };
 }
 
-/** Null if either end is malformed, or the range is empty. */
-export function resolveRange({ from, to }: TimeTexts): TimeRange | null {
-  const nowMs = now();
-  const fromMs = parseTime(String(from), nowMs, false) ?? Number.NaN;
-  const toMs = parseTime(String(to), nowMs, true) ?? Number.NaN;
-  return fromMs < toMs ? { fromMs, toMs, refreshedAtMs: nowMs } : null;
+function useDashboardZone(name: unknown): void {
+  useLayoutEffect(() => {
+    dashboardZone.value = validZone(name);
+    return () => {
+      dashboardZone.value = "";
+    };
+  }, [name]);
+}
+
+function resolveRange(texts: TimeTexts): TimeRange | null {
+  const window = resolveTexts(texts);
+  return window && { fromMs: window.from, toMs: window.to, refreshedAtMs: now() };
 }
 
 export function showRange({ fromMs, toMs }: TimeRange): void {

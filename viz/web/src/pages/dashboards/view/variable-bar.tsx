@@ -4,9 +4,12 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Dashboard } from "../../../dashboards/model";
 import type { VariableSet, VariableState } from "../../../dashboards/variables";
+import { ALL_VALUE } from "../../../dashboards/variables/scope";
+import { selectedOptions } from "../../../dashboards/variables/state";
 import { Actions } from "../../../ui/button";
+import { useIsPhone } from "../../../ui/phone";
 import { Notice } from "../../../ui/status";
-import { sentence } from "../../../ui/text";
+import { joinFacts, sentence } from "../../../ui/text";
 import { AdHocFilters } from "./ad-hoc-filters";
 import { type DashboardEnvironment, writeVariablesToUrl } from "./environment";
 import { DashboardLinks } from "./links";
@@ -28,6 +31,8 @@ const PROBLEMS_MAX = 5;
 
 export function VariableBar({ dashboard, environment, time, hidesControls }: VariableBarProps): VNode {
   const { variables } = environment;
+  const [isUnfolded, setUnfolded] = useState(false);
+  const isPhone = useIsPhone();
   const states = variables.list.value;
   const problems = states.flatMap(({ definition, error, warning }) =>
     error || warning ? [`$${definition.name}: ${sentence((error || warning)!)}`] : [],
@@ -37,7 +42,17 @@ export function VariableBar({ dashboard, environment, time, hidesControls }: Var
 
   return (
     <>
-      <div class="variable-bar" hidden={hidesControls}>
+      {isPhone && !hidesControls && (
+        <button
+          type="button"
+          class="action dropdown variable-summary"
+          aria-expanded={isUnfolded}
+          onClick={() => setUnfolded(!isUnfolded)}
+        >
+          <span>Options</span> <span class="grow one-line">{summarize(states)}</span>
+        </button>
+      )}
+      <div class="variable-bar" hidden={hidesControls || (isPhone && !isUnfolded)}>
         {states.filter(isShown).map((state) => (
           <VariableControl key={state.definition.name} state={state} variables={variables} />
         ))}
@@ -51,6 +66,20 @@ export function VariableBar({ dashboard, environment, time, hidesControls }: Var
       </div>
     </>
   );
+}
+
+/** The folded bar still says what the panels are about. */
+function summarize(states: VariableState[]): string {
+  const values = states.filter(isShown).map((state) => {
+    if (state.filters.length > 0)
+      return state.filters.map(({ key, operator, value }) => key + operator + value).join(", ");
+    return state.selected.includes(ALL_VALUE)
+      ? "All"
+      : selectedOptions(state)
+          .map(({ text }) => text)
+          .join(", ");
+  });
+  return joinFacts(...values);
 }
 
 /** Strobe is the only data source, so there is nothing to choose in a data source variable. */
