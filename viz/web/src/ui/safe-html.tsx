@@ -1,18 +1,15 @@
-// Turns untrusted HTML into Preact nodes. The browser parses it into an inert document, from which only the listed
-// elements, attributes and styles are copied. No parsed node ever joins the page.
+// Turns untrusted HTML into Preact nodes. DOMPurify removes all but the listed elements and attributes. What is left
+// is rendered with the same links, headings and images as Markdown.
 
+import DOMPurify from "dompurify";
 import { type ComponentChildren, h } from "preact";
 import { safeUrl } from "./safe-url";
 
-const KEPT = new Set(
-  `b blockquote br caption code dd del details div dl dt em hr i ins kbd li mark ol p pre s small span strong sub summary
-  sup table tbody td tfoot th thead tr u ul`.split(/\s+/),
-);
-/** These go with their content. Of any other element, the content stays. */
-const DROPPED = new Set(
-  "audio canvas embed iframe math noscript object script select style svg template textarea title video".split(" "),
-);
-/** Nothing here loads a resource or leaves the panel. Colours are left out, because they assume one theme. */
+const ALLOWED_TAGS =
+  `a b blockquote br caption center code dd del details div dl dt em h1 h2 h3 h4 h5 h6 hr i img ins kbd li
+  mark ol p pre s small span strong sub summary sup table tbody td tfoot th thead tr u ul`.split(/\s+/);
+const ALLOWED_ATTR = ["align", "alt", "colspan", "data-style", "href", "rowspan", "src"];
+/** DOMPurify does not check CSS. Nothing here loads a resource or leaves the panel, and colours assume one theme. */
 const STYLES = /^(text-align|text-decoration|font-(size|weight|style)|vertical-align|padding(-[a-z]+)?)$/;
 const DEPTH_MAX = 40;
 
@@ -23,7 +20,7 @@ export function htmlNodes(html: string): ComponentChildren {
     .replace(/<(\/?)style\b/gi, "<$1script")
     .replace(/<base\b/gi, "<wbr")
     .replace(/<[a-z][^<>]*/gi, (tag) => tag.replace(/([\s"'])(style|on[a-z]+)(?=\s*=)/gi, "$1data-$2"));
-  return copyChildren(new DOMParser().parseFromString(quiet, "text/html").body, 0);
+  return copyChildren(DOMPurify.sanitize(quiet, { ALLOWED_TAGS, ALLOWED_ATTR, RETURN_DOM_FRAGMENT: true }), 0);
 }
 
 export function TextLink({ url, children }: { url: unknown; children: ComponentChildren }) {
@@ -52,11 +49,8 @@ export function TextImage({ url, alt }: { url: string; alt: string }) {
 }
 
 function copyChildren(parent: Node, depth: number): ComponentChildren {
-  // A form's fields can shadow its properties, so the getter comes from the prototype.
-  const children: NodeListOf<Node> = Reflect.get(Node.prototype, "childNodes", parent);
-  return Array.from(children, (node) => {
+  return Array.from(parent.childNodes, (node) => {
     if (node instanceof Text) return node.data;
-    if (node instanceof HTMLFormElement && depth < DEPTH_MAX) return copyChildren(node, depth + 1);
     return node instanceof HTMLElement && depth < DEPTH_MAX ? copyElement(node, depth) : null;
   });
 }
@@ -64,7 +58,6 @@ function copyChildren(parent: Node, depth: number): ComponentChildren {
 function copyElement(element: HTMLElement, depth: number): ComponentChildren {
   const tag = element.localName;
   const attribute = (name: string) => element.getAttribute(name) ?? "";
-  if (DROPPED.has(tag)) return null;
   if (tag === "img") return <TextImage url={attribute("src")} alt={attribute("alt")} />;
   if (tag === "br" || tag === "hr") return h(tag, null);
 
@@ -80,7 +73,7 @@ function copyElement(element: HTMLElement, depth: number): ComponentChildren {
     );
 
   const spans = element instanceof HTMLTableCellElement && { colSpan: element.colSpan, rowSpan: element.rowSpan };
-  return KEPT.has(tag) ? h(tag, { style, ...spans }, children) : children;
+  return h(tag, { style, ...spans }, children);
 }
 
 function safeStyle(declarations: string): Record<string, string> {
