@@ -20,7 +20,8 @@ export function htmlNodes(html: string): ComponentChildren {
     .replace(/<(\/?)style\b/gi, "<$1script")
     .replace(/<base\b/gi, "<wbr")
     .replace(/<[a-z][^<>]*/gi, (tag) => tag.replace(/([\s"'])(style|on[a-z]+)(?=\s*=)/gi, "$1data-$2"));
-  return copyChildren(DOMPurify.sanitize(quiet, { ALLOWED_TAGS, ALLOWED_ATTR, RETURN_DOM_FRAGMENT: true }), 0);
+  const clean = DOMPurify.sanitize(quiet, { ALLOWED_TAGS, ALLOWED_ATTR, RETURN_DOM_FRAGMENT: true });
+  return clean && copyChildren(clean, 0);
 }
 
 export function TextLink({ url, children }: { url: unknown; children: ComponentChildren }) {
