@@ -10,7 +10,7 @@ import { timeZone } from "../app/time-zone";
 import type { PanelData, TimeRange } from "../dashboards/frame";
 import type { Panel } from "../dashboards/model";
 import type { PanelModule, PanelProps, TimeMark } from "../dashboards/panel-type";
-import { usePanelData } from "../dashboards/queries";
+import { useEmptyReason, usePanelData } from "../dashboards/queries";
 import { unsupportedFeatures } from "../dashboards/support";
 import { extendScope, interpolate, type VariableSet } from "../dashboards/variables";
 import type { VariableOption, VariableScope } from "../dashboards/variables/scope";
@@ -94,7 +94,11 @@ function PanelCard(props: PanelFrameProps & { isVisible: boolean; wasSeen: boole
   const { range, refreshKey, marks, showsLastWeek } = shared;
   const isEnabled = isVisible && shared.isReady && size.width > 0 && module !== undefined && !module.isStatic;
   const request = { panel, scope, range, refreshKey, widthPx: size.width };
-  const { data, isLoading } = usePanelData({ ...request, isEnabled });
+  const loaded = usePanelData({ ...request, isEnabled });
+  const { data, isLoading } = loaded;
+
+  // A panel with its own text for "no value" expects to be empty.
+  const reason = useEmptyReason(loaded, isEnabled && !panel.fieldConfig?.defaults?.noValue);
   const lastWeek = usePanelData({ ...request, isEnabled: isEnabled && showsLastWeek, shiftMs: WEEK_MS }).data;
 
   const expand = useInterpolation(scope);
@@ -124,6 +128,11 @@ function PanelCard(props: PanelFrameProps & { isVisible: boolean; wasSeen: boole
           )}
         </div>
       </div>
+      {reason && (
+        <p class="panel-reason" title={reason} data-low={panel.gridPos.h < NOTE_HEIGHT_MIN || undefined}>
+          {reason}
+        </p>
+      )}
       <Note unsupported={unsupported} data={failure || panel.gridPos.h < NOTE_HEIGHT_MIN ? undefined : shown} />
     </div>
   );

@@ -4,4 +4,5 @@ export { useAnnotations } from "./annotations";
 export { isLogQuery, languageOf, sourceType } from "./data-sources";
 export { planPanel } from "./plan";
 export { type QueryStats, runPanel } from "./run";
+export { useEmptyReason } from "./use-empty-reason";
 export { type PanelDataOptions, type PanelDataState, usePanelData } from "./use-panel-data";

@@ -93,6 +93,10 @@ export async function labelValues(label: string, selector: string, lookup: Looku
   return { values: items, warnings };
 }
 
+export async function hasSeries(selector: string, lookup: Lookup): Promise<boolean> {
+  return (await fetchList("series", selector, lookup, 1)).items.length > 0;
+}
+
 async function expandQuery(template: string, scope: VariableScope, { language, range }: Lookup): Promise<string> {
   const assumed = interpolate(template, scope, language);
   if (language !== "promql" || !template.includes("__rate_interval")) return assumed;
@@ -106,6 +110,7 @@ async function fetchList<T>(
   route: string,
   selector: string,
   lookup: Lookup,
+  limit = FETCHED_VALUES_MAX + 1,
 ): Promise<{ items: T[]; warnings: string[] }> {
   const { language, range, signal } = lookup;
   const isLoki = language === "logql";
@@ -114,7 +119,7 @@ async function fetchList<T>(
     [isLoki && route !== "series" ? "query" : "match[]"]: selector && selector !== "{}" ? selector : null,
     start: toTime(range.fromMs),
     end: toTime(range.toMs),
-    limit: isLoki ? null : FETCHED_VALUES_MAX + 1,
+    limit: isLoki ? null : limit,
   };
   const response = await fetchApi<ApiResponse<T[]>>(`${isLoki ? "/loki" : ""}/api/v1/${route}`, fields, signal);
 

@@ -8,7 +8,7 @@ import { selectTime, urlSelection } from "../../app/time-toolbar";
 import { StandalonePanel } from "../../charts/panels/standalone";
 import type { PanelData, TimeRange } from "../../dashboards/frame";
 import type { JsonObject, Panel, Target } from "../../dashboards/model";
-import { usePanelData } from "../../dashboards/queries";
+import { useEmptyReason, usePanelData } from "../../dashboards/queries";
 import { EMPTY_SCOPE } from "../../dashboards/variables/scope";
 import { Actions, Button } from "../../ui/button";
 import { RadioGroup } from "../../ui/field";
@@ -85,7 +85,9 @@ function Result({ title, panel, range, runCount }: ResultProps): VNode {
     isEnabled: true,
     refreshKey: runCount,
   };
-  const { data, isLoading, tookMs, stats } = usePanelData(request);
+  const loaded = usePanelData(request);
+  const { data, isLoading, tookMs, stats } = loaded;
+  const reason = useEmptyReason(loaded);
   const isEmpty = data !== undefined && data.frames.length === 0 && data.errors.length > 0;
   const facts = joinFacts(
     panel.type === "logs" ? counted(stats.lines, "line") : `${stats.series.toLocaleString("en")} series`,
@@ -111,6 +113,7 @@ function Result({ title, panel, range, runCount }: ResultProps): VNode {
         </Actions>
       </header>
       <div class="log-problems" role="status">
+        {reason && <Notice tone="info">{reason}</Notice>}
         {data?.errors.map((error) => (
           <Notice key={error} tone="alarm">
             {sentence(error)}
