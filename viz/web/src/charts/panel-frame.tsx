@@ -41,6 +41,7 @@ export interface PanelFrameProps {
   actions?: MenuItem[];
   /** Shown before the title. */
   handle?: ComponentChildren;
+  onPickColor?: PanelProps["onPickColor"];
 }
 
 interface Size {
@@ -109,7 +110,14 @@ function PanelCard(props: PanelFrameProps & { isVisible: boolean; wasSeen: boole
   const emptyData = useMemo(() => ({ ...NO_DATA, range }), [range]);
   const shown: PanelData | undefined = module?.isStatic ? emptyData : data;
   const failure = moduleError ?? upgradeError ?? queryFailure(shown);
-  const view = { panel, marks, interpolate: expand, onZoom: environment.onZoom, ...size };
+  const view = {
+    panel,
+    marks,
+    interpolate: expand,
+    onZoom: environment.onZoom,
+    onPickColor: props.onPickColor,
+    ...size,
+  };
   const state = failure ? "failed" : module && shown && size.width > 0 ? "drawn" : "waiting";
 
   return (

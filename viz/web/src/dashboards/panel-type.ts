@@ -17,6 +17,13 @@ export interface PanelProps {
   /** Replaces the dashboard's variables in a text. `extra` adds some, and `format` is their default format. */
   interpolate: (text: string, extra?: Record<string, string>, format?: string) => string;
   onZoom?: ((range: TimeRange) => void) | undefined;
+  /** Lets the user choose the colour of a series. Absent if the panel cannot be edited. */
+  onPickColor?: ((series: NamedColor) => void) | undefined;
+}
+
+export interface NamedColor {
+  name: string;
+  color: string;
 }
 
 /** An event on the time axis. */

@@ -6,6 +6,7 @@ import { asObject, asTexts } from "../../dashboards/json";
 import type { PanelProps } from "../../dashboards/panel-type";
 import { inkOn } from "../fields/color-math";
 import { formatUnit } from "../fields/units";
+import { ColorButton } from "./chart/color-button";
 import { type Slice, slicesOf, totalSize } from "./pie-slices";
 import { clamp, textWidth, widest } from "./values/fit-text";
 import { ValueLinks } from "./values/value-links";
@@ -73,7 +74,7 @@ export function View(props: PanelProps) {
           data-table={isTable || undefined}
           style={{ [isBeside ? "width" : "maxHeight"]: `${legendPx}px` }}
         >
-          <LegendRows {...shared} slices={listed} parts={parts} onToggle={toggle} />
+          <LegendRows {...shared} slices={listed} parts={parts} onToggle={toggle} onPickColor={props.onPickColor} />
         </ul>
       )}
       {omitted > 0 && <p class="value-omitted">{omitted.toLocaleString("en")} more values are not counted.</p>}
@@ -149,7 +150,8 @@ function LegendRows({
   active,
   onActive,
   onToggle,
-}: PieProps & { onToggle: (key: string) => void }) {
+  onPickColor,
+}: PieProps & Pick<PanelProps, "onPickColor"> & { onToggle: (key: string) => void }) {
   return (
     <>
       {slices.map((slice) => (
@@ -159,8 +161,9 @@ function LegendRows({
           onPointerEnter={() => onActive(slice.isInPie ? slice.key : undefined)}
           onPointerLeave={() => onActive(undefined)}
         >
+          {onPickColor && <ColorButton series={slice} onPick={onPickColor} />}
           <button type="button" aria-pressed={slice.isInPie} title={slice.name} onClick={() => onToggle(slice.key)}>
-            <i style={{ background: slice.color }} />
+            {!onPickColor && <i style={{ background: slice.color }} />}
             <span class="value-name">{slice.name}</span>
           </button>
           {parts.map((part) => (

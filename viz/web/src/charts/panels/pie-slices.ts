@@ -1,7 +1,7 @@
 // The slices of a pie chart, and the settings of the plugin that came before it.
 
-import { asNumber, asObject, asText } from "../../dashboards/json";
-import type { FieldConfig, Panel } from "../../dashboards/model";
+import { asNumber, asObject, asObjects, asText } from "../../dashboards/json";
+import type { FieldConfig, FieldOverride, Panel } from "../../dashboards/model";
 import type { PanelProps } from "../../dashboards/panel-type";
 import { displayValue } from "../fields/display";
 import type { ResolvedLink } from "../fields/links";
@@ -76,7 +76,14 @@ export function upgradePie(panel: Panel): Panel {
     matcher: { id: "byName", options: name },
     properties: [{ id: "color", value: { mode: "fixed", fixedColor } }],
   }));
-  return { ...panel, options, fieldConfig: { defaults: oldUnit(panel, "format"), overrides } };
+  return {
+    ...panel,
+    options,
+    fieldConfig: {
+      defaults: oldUnit(panel, "format"),
+      overrides: [...overrides, ...(asObjects(panel.fieldConfig?.overrides) as unknown as FieldOverride[])],
+    },
+  };
 }
 
 function sliceOf({ name, number = 0, display, field, links }: Reading, index: number): Slice {

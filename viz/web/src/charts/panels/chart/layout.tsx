@@ -80,7 +80,7 @@ export function ChartLayout(props: ChartLayoutProps): VNode {
         {note && <p class="chart-note">{note}</p>}
       </div>
       {isLegendShown(panel.options?.["legend"]) && items.length > 0 && (
-        <ChartLegend options={legend} items={items} visibility={visibility} />
+        <ChartLegend options={legend} items={items} visibility={visibility} onPickColor={panelProps.onPickColor} />
       )}
     </div>
   );

@@ -6,9 +6,11 @@ import { useMemo, useState } from "preact/hooks";
 import type { Field, FieldValue } from "../../../dashboards/frame";
 import { asObject, asText, asTexts } from "../../../dashboards/json";
 import type { JsonObject } from "../../../dashboards/model";
+import type { PanelProps } from "../../../dashboards/panel-type";
 import { reduceField, reducerName } from "../../../dashboards/reducers";
 import { displayValue } from "../../fields/display";
 import { formatUnit } from "../../fields/units";
+import { ColorButton } from "./color-button";
 import { isHiddenFrom, type PanelSeries } from "./series";
 
 export interface LegendItem {
@@ -30,6 +32,7 @@ export interface LegendProps {
   items: LegendItem[];
   /** Without it, the legend only explains colours. */
   visibility?: Visibility | undefined;
+  onPickColor?: PanelProps["onPickColor"];
 }
 
 interface Row extends LegendItem {
@@ -74,7 +77,7 @@ export function isLegendShown(options: unknown): boolean {
   return options !== false && showLegend !== false && displayMode !== "hidden";
 }
 
-export function ChartLegend({ options, items, visibility }: LegendProps): VNode {
+export function ChartLegend({ options, items, visibility, onPickColor }: LegendProps): VNode {
   const [chosenOrder, setOrder] = useState<Order | null>(null);
   const order = chosenOrder ?? { column: asText(options["sortBy"]), isDescending: options["sortDesc"] === true };
   const calculations = items.some(({ field }) => field) ? asTexts(options["calcs"]).slice(0, CALCULATIONS_MAX) : [];
@@ -87,26 +90,32 @@ export function ChartLegend({ options, items, visibility }: LegendProps): VNode 
   return (
     <div class="chart-legend" tabIndex={visibility ? undefined : 0}>
       {options["displayMode"] === "table" ? (
-        <Table rows={shown} calculations={calculations} visibility={visibility} order={order} onSort={setOrder} />
+        <Table
+          rows={shown}
+          calculations={calculations}
+          {...{ visibility, onPickColor }}
+          order={order}
+          onSort={setOrder}
+        />
       ) : (
-        <List rows={shown} calculations={calculations} visibility={visibility} />
+        <List rows={shown} calculations={calculations} {...{ visibility, onPickColor }} />
       )}
       {shown.length < rows.length && <p>{rows.length - shown.length} more series are not listed</p>}
     </div>
   );
 }
 
-interface RowsProps extends Pick<LegendProps, "visibility"> {
+interface RowsProps extends Pick<LegendProps, "visibility" | "onPickColor"> {
   rows: Row[];
   calculations: string[];
 }
 
-function List({ rows, calculations, visibility }: RowsProps): VNode {
+function List({ rows, calculations, visibility, onPickColor }: RowsProps): VNode {
   return (
     <ul>
       {rows.map((row) => (
         <li key={row.key}>
-          <Name item={row} visibility={visibility} />
+          <Name item={row} {...{ visibility, onPickColor }} />
           {calculations.map((id, i) => (
             <span key={id} class="calculation">
               {reducerName(id)} <span class="value">{formatResult(row, id, i)}</span>
@@ -119,7 +128,7 @@ function List({ rows, calculations, visibility }: RowsProps): VNode {
 }
 
 function Table(props: RowsProps & { order: Order; onSort(order: Order): void }): VNode {
-  const { rows, calculations, visibility, order, onSort } = props;
+  const { rows, calculations, visibility, onPickColor, order, onSort } = props;
   const header = (column: string) => {
     const isSorted = order.column === column;
     const isDescending = isSorted ? !order.isDescending : column !== "Name";
@@ -143,7 +152,7 @@ function Table(props: RowsProps & { order: Order; onSort(order: Order): void }):
         {rows.map((row) => (
           <tr key={row.key}>
             <td>
-              <Name item={row} visibility={visibility} />
+              <Name item={row} {...{ visibility, onPickColor }} />
             </td>
             {calculations.map((id, i) => (
               <td key={id}>{formatResult(row, id, i)}</td>
@@ -155,9 +164,10 @@ function Table(props: RowsProps & { order: Order; onSort(order: Order): void }):
   );
 }
 
-function Name({ item, visibility }: { item: LegendItem; visibility: Visibility | undefined }): VNode {
+function Name({ item, visibility, onPickColor }: { item: LegendItem } & Omit<LegendProps, "options" | "items">): VNode {
+  const picker = visibility && onPickColor && <ColorButton series={item} onPick={onPickColor} />;
   const content = [
-    <i key="swatch" class="swatch" style={{ background: item.color }} />,
+    !picker && <i key="swatch" class="swatch" style={{ background: item.color }} />,
     <span key="name" class="name">
       {item.name.trim() || "(no name)"}
     </span>,
@@ -165,15 +175,18 @@ function Name({ item, visibility }: { item: LegendItem; visibility: Visibility |
   if (!visibility) return <span class="series">{content}</span>;
 
   return (
-    <button
-      type="button"
-      class="series"
-      title={item.name}
-      aria-pressed={visibility.isShown(item.key)}
-      onClick={(event) => visibility.toggle(item.key, event.ctrlKey || event.metaKey || event.shiftKey)}
-    >
-      {content}
-    </button>
+    <span class="legend-entry">
+      {picker}
+      <button
+        type="button"
+        class="series"
+        title={item.name}
+        aria-pressed={visibility.isShown(item.key)}
+        onClick={(event) => visibility.toggle(item.key, event.ctrlKey || event.metaKey || event.shiftKey)}
+      >
+        {content}
+      </button>
+    </span>
   );
 }
 

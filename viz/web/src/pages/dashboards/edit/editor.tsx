@@ -24,6 +24,8 @@ export interface EditorProps {
   saved: SavedDashboard;
   /** The version that the draft began as. */
   base: SavedDashboard;
+  /** `base` in the current model. The first draft may already differ from it. */
+  original: Dashboard;
   draft: Dashboard;
   /** Null ends the editing. */
   setDraft(draft: Dashboard | null): void;
@@ -40,11 +42,10 @@ const NEW_ROW = { type: "row", title: "New row", collapsed: false };
 
 export function Editor(props: EditorProps): VNode {
   const { saved, base, draft, setDraft, firstPanel, environment } = props;
-  const [firstDraft] = useState(draft);
-  const { change, undo, canUndo } = useUndo(draft, setDraft);
+  const { change, undo, canUndo } = useUndo(props);
   const [panel, setPanel] = useState(firstPanel);
   const [showsSettings, setShowsSettings] = useState(false);
-  const isChanged = draft !== firstDraft;
+  const isChanged = draft !== props.original;
   const existing = allPanels(draft.panels).find(({ id }) => id === panel?.id);
   useLeaveWarning(isChanged || (panel !== null && panel !== firstPanel));
 
@@ -97,8 +98,8 @@ export function Editor(props: EditorProps): VNode {
   );
 }
 
-function useUndo(draft: Dashboard, setDraft: (draft: Dashboard) => void) {
-  const [undoSteps, setUndoSteps] = useState<Dashboard[]>([]);
+function useUndo({ original, draft, setDraft }: EditorProps) {
+  const [undoSteps, setUndoSteps] = useState(draft === original ? [] : [original]);
   const change = (next: Dashboard) => {
     setUndoSteps([...undoSteps.slice(1 - UNDO_STEPS_MAX), draft]);
     setDraft(next);

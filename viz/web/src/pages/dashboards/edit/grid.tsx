@@ -13,6 +13,7 @@ import { openDialog } from "../../../ui/dialog";
 import { Menu } from "../../../ui/popover";
 import { Hint } from "../../../ui/status";
 import { COLUMN_COUNT, HEIGHT_MAX } from "../layout";
+import { colorPicker } from "../pick-color";
 import { firstRepeat, RowHeader } from "../view/grid";
 import * as edit from "./operations";
 import { RowDialog } from "./row-dialog";
@@ -87,6 +88,7 @@ function Item({ panel, panels, environment, onChange, onEditPanel }: EditGridPro
   );
   const remove = { label: "Remove", onSelect: () => onChange(edit.removePanel(panels, panel.id)) };
   const repeated = firstRepeat(panel, environment.variables);
+  const apply = (changed: Panel) => onChange(edit.replacePanel(panels, changed));
 
   if (!isRow) {
     const actions = [
@@ -94,10 +96,18 @@ function Item({ panel, panels, environment, onChange, onEditPanel }: EditGridPro
       { label: "Duplicate", onSelect: () => onChange(edit.duplicatePanel(panels, panel)) },
       remove,
     ];
-    return <PanelFrame panel={panel} environment={environment} repeated={repeated} handle={handle} actions={actions} />;
+    return (
+      <PanelFrame
+        panel={panel}
+        environment={environment}
+        repeated={repeated}
+        handle={handle}
+        actions={actions}
+        onPickColor={colorPicker(panel, apply)}
+      />
+    );
   }
 
-  const apply = (row: Panel) => onChange(edit.replacePanel(panels, row));
   const settings = () => openDialog(<RowDialog row={panel} variables={environment.variables} onApply={apply} />);
   return (
     <div class="row-line">

@@ -12,12 +12,15 @@ import { Actions, Button } from "../../../ui/button";
 import { RadioGroup, SelectField } from "../../../ui/field";
 import { Hint } from "../../../ui/status";
 import { useDebounced } from "../../../ui/use-debounced";
+import { colorPicker } from "../pick-color";
 import { firstRepeat } from "../view/grid";
 import { JsonEditor } from "./json-editor";
 import { OptionFields, optionsOf } from "./option-field";
+import { OverridesEditor } from "./overrides";
 import * as options from "./panel-options";
 import { Queries } from "./queries";
 import { ThresholdsEditor, withSortedThresholds } from "./thresholds";
+import { TransformationsEditor } from "./transformations";
 
 interface PanelEditorProps {
   panel: Panel;
@@ -27,6 +30,7 @@ interface PanelEditorProps {
   onCancel(): void;
 }
 
+const TABS = { queries: "Queries", transformations: "Transformations", overrides: "Overrides", json: "JSON" };
 const TYPING_MS = 400;
 const UNIT = { label: "Unit", path: "fieldConfig.defaults.unit", choices: { "": "None", ...UNIT_CHOICES } };
 
@@ -62,18 +66,16 @@ export function PanelEditor({ panel, environment, onChange, onApply, onCancel }:
         <div class="panel-preview">
           <PanelFrame
             panel={preview}
+            onPickColor={colorPicker(panel, onChange)}
             environment={environment}
             repeated={firstRepeat(preview, environment.variables)}
           />
         </div>
-        <RadioGroup
-          label="Part of the panel"
-          value={tab}
-          onValue={setTab}
-          choices={{ queries: "Queries", json: "JSON" }}
-        />
+        <RadioGroup label="Part of the panel" value={tab} onValue={setTab} choices={TABS} />
         {tab === "json" && <JsonEditor label="Panel JSON" value={panel} onChange={applyJson} />}
-        {tab === "queries" && isStatic && <Hint>This type of panel has no queries.</Hint>}
+        {tab === "transformations" && !isStatic && <TransformationsEditor {...{ panel, environment, onChange }} />}
+        {tab === "overrides" && !isStatic && <OverridesEditor {...{ panel, environment, onChange }} />}
+        {tab !== "json" && isStatic && <Hint>This type of panel has no queries.</Hint>}
         {tab === "queries" && !isStatic && (
           <Queries panel={panel} scope={environment.variables.scope()} onChange={onChange} onRun={run} />
         )}

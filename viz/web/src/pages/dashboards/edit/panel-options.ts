@@ -8,7 +8,16 @@ const SERIES = ["timeseries"];
 const WITH_LEGEND = ["timeseries", "barchart", "histogram", "piechart", "state-timeline", "status-history"];
 const REDUCING = ["stat", "gauge", "bargauge", "piechart"];
 const STACKING = { none: "Off", normal: "Normal", percent: "100 %" };
-const CALCULATIONS = {
+export const COLORS = {
+  green: "Green",
+  yellow: "Yellow",
+  orange: "Orange",
+  red: "Red",
+  blue: "Blue",
+  purple: "Purple",
+};
+export const DRAW_STYLES = { line: "Lines", bars: "Bars", points: "Points" };
+export const CALCULATIONS = {
   lastNotNull: "Last",
   mean: "Mean",
   min: "Minimum",
@@ -25,7 +34,7 @@ export const GENERAL_OPTIONS: OptionSpec[] = [
 
 // biome-ignore format: one line per option
 export const DISPLAY_OPTIONS: OptionSpec[] = [
-  { label: "Style", path: `${CUSTOM}.drawStyle`, types: SERIES, fallback: "line", choices: { line: "Lines", bars: "Bars", points: "Points" } },
+  { label: "Style", path: `${CUSTOM}.drawStyle`, types: SERIES, fallback: "line", choices: DRAW_STYLES },
   { label: "Stacking", path: `${CUSTOM}.stacking.mode`, types: SERIES, fallback: "none", choices: STACKING },
   { label: "Fill opacity (0–100)", path: `${CUSTOM}.fillOpacity`, types: SERIES, kind: "number", fallback: "0" },
   { label: "Show thresholds", path: `${CUSTOM}.thresholdsStyle.mode`, types: SERIES, fallback: "off", choices: { off: "Off", line: "As lines", area: "As areas" } },

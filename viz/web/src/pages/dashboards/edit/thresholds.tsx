@@ -6,10 +6,10 @@ import { Actions, Button } from "../../../ui/button";
 import { FieldRow, SelectField } from "../../../ui/field";
 import { withValue } from "./operations";
 import { OptionField } from "./option-field";
+import { COLORS } from "./panel-options";
 
 type Step = NonNullable<NonNullable<FieldConfig["thresholds"]>["steps"]>[number];
 
-const COLORS = { green: "Green", yellow: "Yellow", orange: "Orange", red: "Red", blue: "Blue", purple: "Purple" };
 const BASE: Step = { value: null, color: "green" };
 
 export function ThresholdsEditor({ panel, onChange }: { panel: Panel; onChange(panel: Panel): void }): VNode {

@@ -10,12 +10,15 @@ import { Actions, Button } from "../../../ui/button";
 import { counted } from "../../../ui/format";
 import { Notice } from "../../../ui/status";
 import { layOut, type PlacedPanel, type RepeatValues, toSections } from "../layout";
+import { colorPicker } from "../pick-color";
 
 interface GridProps {
   panels: Panel[];
   environment: PanelEnvironment;
   /** Absent if the user may not edit. */
   onEditPanel: ((panel: Panel) => void) | undefined;
+  /** Begins editing with this change made. Absent if the user may not edit. */
+  onChangePanel: ((panel: Panel) => void) | undefined;
 }
 
 /** What the grid returns to after one panel has been enlarged, or after editing. */
@@ -25,7 +28,13 @@ export interface GridMemory {
   scrollY: number;
 }
 
-export function Grid({ panels, environment, onEditPanel, memory }: GridProps & { memory: GridMemory }): VNode {
+export function Grid({
+  panels,
+  environment,
+  onEditPanel,
+  onChangePanel,
+  memory,
+}: GridProps & { memory: GridMemory }): VNode {
   const { variables } = environment;
   const [toggled, setToggled] = useState(memory.toggled);
   memory.toggled = toggled;
@@ -65,7 +74,7 @@ export function Grid({ panels, environment, onEditPanel, memory }: GridProps & {
           )}
           <div class="panel-grid">
             {panels.map((placed) => (
-              <Cell key={placed.key} placed={placed} environment={environment} onEditPanel={onEditPanel} />
+              <Cell key={placed.key} placed={placed} environment={environment} {...{ onEditPanel, onChangePanel }} />
             ))}
           </div>
         </section>
@@ -75,7 +84,13 @@ export function Grid({ panels, environment, onEditPanel, memory }: GridProps & {
 }
 
 /** One panel, enlarged. `panelKey` is a `PlacedPanel.key`, or Grafana's `panel-ID`. */
-export function SinglePanel({ panelKey, panels, environment, onEditPanel }: GridProps & { panelKey: string }): VNode {
+export function SinglePanel({
+  panelKey,
+  panels,
+  environment,
+  onEditPanel,
+  onChangePanel,
+}: GridProps & { panelKey: string }): VNode {
   const [id = "", ...values] = panelKey.replace(/^panel-/, "").split("=");
   const isWanted = (panel: Panel) => String(panel.id) === id;
   const section = toSections(panels).find((it) => it.panels.some(isWanted));
@@ -101,6 +116,7 @@ export function SinglePanel({ panelKey, panels, environment, onEditPanel }: Grid
             panel={panel}
             environment={environment}
             repeated={Object.fromEntries(repeated)}
+            onPickColor={onChangePanel && colorPicker(panel, onChangePanel)}
             actions={onEditPanel ? [{ label: "Edit", onSelect: () => onEditPanel(panel) }] : []}
           />
         </div>
@@ -134,7 +150,12 @@ export function firstRepeat(panel: Panel | null, variables: VariableSet): Repeat
   return first === undefined ? {} : { [panel!.repeat!]: first };
 }
 
-function Cell({ placed, environment, onEditPanel }: Omit<GridProps, "panels"> & { placed: PlacedPanel }): VNode {
+function Cell({
+  placed,
+  environment,
+  onEditPanel,
+  onChangePanel,
+}: Omit<GridProps, "panels"> & { placed: PlacedPanel }): VNode {
   const { key, panel, gridPos, repeated } = placed;
   const style = { "--x": gridPos.x + 1, "--y": gridPos.y + 1, "--w": gridPos.w, "--h": gridPos.h };
   const actions = [
@@ -144,7 +165,13 @@ function Cell({ placed, environment, onEditPanel }: Omit<GridProps, "panels"> & 
   const isSmall = gridPos.w <= 6 && ["stat", "singlestat", "gauge"].includes(panel.type);
   return (
     <div class="panel-cell" style={style} data-small={isSmall || undefined}>
-      <PanelFrame panel={panel} environment={environment} repeated={repeated} actions={actions} />
+      <PanelFrame
+        panel={panel}
+        environment={environment}
+        repeated={repeated}
+        onPickColor={onChangePanel && colorPicker(panel, onChangePanel)}
+        actions={actions}
+      />
     </div>
   );
 }

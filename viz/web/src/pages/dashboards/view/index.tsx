@@ -13,6 +13,7 @@ import { EmptyState, Loading, Notice } from "../../../ui/status";
 import { sentence } from "../../../ui/text";
 import { loadDashboard, type SavedDashboard } from "../api";
 import type { EditorProps } from "../edit/editor";
+import { replacePanel } from "../edit/operations";
 import { usePanelEnvironment } from "./environment";
 import { Grid, type GridMemory, SinglePanel } from "./grid";
 import { Header, OldVersionNotice } from "./header";
@@ -65,7 +66,7 @@ function LoadedDashboard({ saved, query, isOld, reload }: LoadedDashboardProps):
   const upgraded = useMemo(() => upgradeDashboard(saved.dashboard), [saved.version, saved.updated_ms]);
   const canEdit = saved.can_edit && !saved.is_provisioned && !isOld;
   const [draft, setDraft] = useState<Dashboard | null>(canEdit && query.has("edit") ? upgraded : null);
-  const [start, setStart] = useState({ base: saved, firstPanel: null as Panel | null });
+  const [start, setStart] = useState({ base: saved, original: upgraded, firstPanel: null as Panel | null });
   const memory = useMemo((): GridMemory => ({ toggled: new Map(), scrollY: 0 }), []);
   const dashboard = draft ?? upgraded;
 
@@ -76,10 +77,20 @@ function LoadedDashboard({ saved, query, isOld, reload }: LoadedDashboardProps):
   useEffect(() => void (query.has("edit") && setQuery({ edit: null })), []);
 
   const edit = (panel: Panel | null) => {
-    setStart({ base: saved, firstPanel: panel });
+    setStart({ base: saved, original: upgraded, firstPanel: panel });
     setDraft(upgraded);
   };
-  const grid = { panels: dashboard.panels, environment, onEditPanel: canEdit && !isKiosk ? edit : undefined };
+  const change = (panel: Panel) => {
+    edit(null);
+    setDraft({ ...upgraded, panels: replacePanel(upgraded.panels, panel) });
+  };
+  const isEditable = canEdit && !isKiosk;
+  const grid = {
+    panels: dashboard.panels,
+    environment,
+    onEditPanel: isEditable ? edit : undefined,
+    onChangePanel: isEditable ? change : undefined,
+  };
   const panelKey = query.get("viewPanel");
 
   const content = () => {
