@@ -1,6 +1,6 @@
 # Two commands: `make run` and `make test`. Both do all their own set-up.
 # And `make cluster`: three brokers with Redis and Sentinels on this machine.
-.PHONY: run cluster test web api lint compat perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-lint setup-bench setup-perf setup-package clean
+.PHONY: run cluster test web api lint compat release-check tune perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-lint setup-bench setup-perf setup-package clean
 
 run: setup-run web
 	cargo build --profile quick --package strobe
@@ -11,7 +11,7 @@ cluster: setup-cluster web
 	cargo build --profile quick --bin strobe --bin strobe-agent --bin strobe-broker --bin strobe-viz
 	exec scripts/cluster $(ARGS)
 
-# ARGS=WORD runs only the tests with WORD in their name.
+# ARGS selects tests: see `scripts/test --help`.
 test: setup-test web
 	scripts/test $(ARGS)
 
@@ -21,6 +21,19 @@ lint: setup-lint web
 	npm --prefix viz/web run lint
 	cargo clippy --workspace --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --document-private-items
+
+# Before a release: all tests with every seed, the builds that users make, the public API, and the agents' sizes.
+release-check: setup-test web
+	STROBE_ALL_SEEDS=1 NEXTEST_PROFILE=release-check scripts/test
+	scripts/compat
+	scripts/agent-small
+	@rustup target list --installed | grep -q -- -linux-musl || \
+		{ echo "release-check: the agents' size limits were not checked, for lack of Rust's musl target" >&2; exit 1; }
+
+# One optimized program for profiling, in target/tune.
+PROGRAM = strobe
+tune: setup-run web
+	cargo build --profile tune --bin $(PROGRAM)
 
 # Fails if the public Rust API of the last release is broken.
 compat: setup-run
@@ -32,9 +45,9 @@ web: viz/web/dist/index.html
 viz/web/dist/index.html: docs/runbooks.md $(shell find viz/web -path viz/web/node_modules -prune -o -path viz/web/dist -prune -o -type f -print)
 	cd viz/web && npm ci --no-audit --no-fund && npm run build
 
-# After a change to a route: rewrites docs/api.md, docs/openapi.json and the web app's types.
+# After a change to a route: rewrites docs/reference/api.md, docs/openapi.json and the web app's types.
 api: web
-	STROBE_BLESS=1 cargo test --workspace --lib api::route_tests
+	STROBE_BLESS=1 scripts/test broker/ api::route_tests
 	npm --prefix viz/web run generate
 
 bench: setup-bench

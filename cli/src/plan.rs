@@ -234,7 +234,7 @@ const REDIS_INDEX_BYTES_PER_BLOCK: f64 = 190.0;
 const REDIS_BYTES_PER_STREAM: f64 = 880_000.0;
 /// Keys expire between 0 and 5 % after their retention.
 const REDIS_EXPIRY_FACTOR: f64 = 1.025;
-/// The rollups of 175 series, as in `docs/storage.md`.
+/// The rollups of 175 series, as in `docs/metrics/storage.md`.
 const MINUTE_BYTES_PER_DAY: f64 = 0.9e6;
 const HOUR_BYTES_PER_DAY: f64 = 0.07e6;
 const BASE_MEMORY_BYTES: f64 = 32.0 * MIB;
@@ -366,7 +366,7 @@ mod tests {
     fn the_manual_has_what_the_command_says() {
         let plans = ["1000", "10000", "100000", "1000000"]
             .map(|hosts| run(&args(&format!("--hosts {hosts}")).unwrap()));
-        let page = repository_file("docs/capacity.md");
+        let page = repository_file("docs/operate/capacity.md");
 
         for line in 1..=9 {
             let cells = |plan: &'_ String| {
@@ -375,7 +375,7 @@ mod tests {
             };
             let needs = plans.each_ref().map(|plan| cells(plan)[1].clone()).join(" | ");
             let row = format!("| {} | {needs} |", cells(&plans[0])[0]);
-            assert!(page.contains(&row), "docs/capacity.md lacks:\n{row}");
+            assert!(page.contains(&row), "docs/operate/capacity.md lacks:\n{row}");
         }
     }
 

@@ -70,7 +70,7 @@ pub fn read_at_recorder_rate(files: &[PathBuf]) -> io::Result<()> {
     }
 }
 
-/// Returns how often an agent reads the file (docs/collectors.md).
+/// Returns how often an agent reads the file (docs/reference/collectors.md).
 fn interval_s(path: &Path) -> Option<u64> {
     // On a host with few disks, the agent reads each disk's own file.
     if path.starts_with("/sys/devices") && path.ends_with("stat") {

@@ -1,4 +1,4 @@
-//! The catalog against what must agree with it: the files of this folder and docs/collectors.md.
+//! The catalog against what must agree with it: the files of this folder and docs/reference/collectors.md.
 
 use super::CATALOG;
 use super::common::{Collector, HOUR_MS, MINUTE_MS, SECOND_MS};
@@ -20,7 +20,7 @@ fn every_file_is_a_collector_of_the_catalog() {
 /// The first three cells of a row follow from the entry; the others hold sources and measurements.
 #[test]
 fn the_tables_of_the_docs_are_the_catalog() {
-    let docs = include_str!("../../../docs/collectors.md");
+    let docs = include_str!("../../../docs/reference/collectors.md");
 
     for (heading, on) in [("On by default", true), ("On request", false)] {
         let section = docs.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
@@ -34,7 +34,7 @@ fn the_tables_of_the_docs_are_the_catalog() {
         let stale: Vec<_> = found.difference(&wanted).collect();
         assert!(
             found == wanted,
-            "docs/collectors.md, {heading}: add {missing:#?}, remove {stale:#?}"
+            "docs/reference/collectors.md, {heading}: add {missing:#?}, remove {stale:#?}"
         );
     }
 }

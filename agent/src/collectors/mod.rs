@@ -1,7 +1,7 @@
 //! The collectors: one file each, named as node_exporter names it, and the [`CATALOG`] that lists them.
 //!
 //! To add one, copy the file that is most like it, and name the copy below: as a `mod`, and at the end of the
-//! catalog. Leave out any `read_order`. A test then asks for its row in docs/collectors.md.
+//! catalog. Leave out any `read_order`. A test then asks for its row in docs/reference/collectors.md.
 //!
 //! | it reads | its entry begins with | example |
 //! |---|---|---|

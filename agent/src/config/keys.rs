@@ -24,7 +24,7 @@ pub(super) const HOST_KEYS: &[SettingKey] = &[
         flag: "collector.filesystem.mount-points-exclude",
         env: "STROBE_FILESYSTEM_MOUNT_POINTS_EXCLUDE",
         default: "default",
-        help: "Regular expression of mount points to exclude; default selects node_exporter's (docs/collectors.md).",
+        help: "Regular expression of mount points to exclude; default selects node_exporter's (docs/reference/collectors.md).",
     },
     #[cfg(feature = "inputs")]
     SettingKey {
@@ -97,7 +97,7 @@ pub(super) const HOST_KEYS: &[SettingKey] = &[
         flag: "collector.*",
         env: "STROBE_COLLECTORS_ENABLE",
         default: "",
-        help: "Collectors to enable in addition to the defaults (docs/collectors.md).",
+        help: "Collectors to enable in addition to the defaults (docs/reference/collectors.md).",
     },
     SettingKey {
         name: "agent.collectors.disable",

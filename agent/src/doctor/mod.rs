@@ -54,7 +54,7 @@ pub fn examine(
         let found =
             format!("{columns} series or series components exceed the budget and are dropped");
         DoctorFinding::new("collector", name, found)
-            .less("the per-host budgets are listed in docs/collectors.md")
+            .less("the per-host budgets are listed in docs/reference/collectors.md")
     }));
     findings.extend(probe::check(config));
     findings.extend(host::pressure(config));

@@ -390,7 +390,7 @@ fn version_1_only_grows() {
 #[test]
 fn the_docs_list_every_route() {
     const HEAD: &str = "| route | access | audited | parameters | |\n|---|---|---|---|---|\n";
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/api.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/api.md");
     let found = std::fs::read_to_string(path).unwrap();
 
     let mut wanted = found.split(HEAD).next().unwrap().to_owned() + HEAD;
@@ -413,6 +413,9 @@ fn the_docs_list_every_route() {
 
     match std::env::var_os("STROBE_BLESS") {
         Some(_) => std::fs::write(path, wanted).unwrap(),
-        None => assert!(found == wanted, "docs/api.md is out of date; STROBE_BLESS=1 rewrites it"),
+        None => assert!(
+            found == wanted,
+            "docs/reference/api.md is out of date; STROBE_BLESS=1 rewrites it"
+        ),
     }
 }

@@ -53,7 +53,7 @@ pub(super) enum RouteHandler {
     Forwarded,
 }
 
-/// Every route. `dispatch.rs` enforces the table, and the OpenAPI document and `docs/api.md` are generated from it.
+/// Every route. `dispatch.rs` enforces the table, and the OpenAPI document and `docs/reference/api.md` are generated from it.
 pub(super) static ROUTES: LazyLock<Vec<RouteEntry<RouteHandler>>> = LazyLock::new(|| {
     let mut all = Vec::from_iter(
         store_routes().into_iter().map(|route| route.map_handler(RouteHandler::Store)),

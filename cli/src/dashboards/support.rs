@@ -1,7 +1,7 @@
 //! Names the options of a panel that the web app does not implement.
 //!
 //! This is the twin of `viz/web/src/dashboards/support.ts`. Both read the same rules, and are tested with the same
-//! cases. `docs/dashboard-files.md` describes the format.
+//! cases. `docs/reference/grafana.md` describes the format.
 
 use crate::client::cell;
 use serde::Deserialize;

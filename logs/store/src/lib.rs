@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Start with `open`. The store reads no clock and keeps no threads. Its caller runs the writer and the maintenance
-//! on one thread each. docs/log-storage.md describes the files and the limits.
+//! on one thread each. docs/internals/log-storage.md describes the files and the limits.
 
 // Only Strobe's own programs use this crate, so its API may change in any release.
 #![doc(hidden)]

@@ -157,7 +157,7 @@ struct ClusterArguments {
     /// All brokers write to a redis-server of this run's own.
     #[arg(long)]
     redis: bool,
-    /// Every so many seconds a broker, drawn by --seed, is killed or held still for up to 5.5 s; 0: none is.
+    /// Every so many seconds a broker, drawn by --seed, is killed or paused for up to 5.5 s; 0: none is.
     #[arg(long, default_value_t = 0.0)]
     blows_every: f64,
     /// So many blows, of any process (the Redis, too), however many are down already; then the run ends.

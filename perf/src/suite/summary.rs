@@ -65,7 +65,8 @@ fn page(results: &[(String, Value)], dir: &Path) -> String {
 }
 
 fn target_table(results: &[(String, Value)]) -> MarkdownTable {
-    let head = ["what", "bar", "aim", "found", "in"].map(String::from).to_vec();
+    let head =
+        ["measurement", "required", "goal", "result", "benchmark"].map(String::from).to_vec();
     let row = |target: &TargetFigure| {
         let value = results.iter().find(|(name, _)| name == target.file);
         let number = value.and_then(|(_, value)| value.pointer(target.pointer)?.as_f64());
@@ -255,7 +256,7 @@ const TARGETS: &[TargetFigure] = &[
         digits: 0,
     },
     TargetFigure {
-        what: "Brokers killed and held still: rows twice on disk, of which queries see one",
+        what: "Brokers killed and paused: rows twice on disk, of which queries see one",
         bar: "",
         aim: "",
         file: "cluster-3x1000x200-hurt",
@@ -263,7 +264,7 @@ const TARGETS: &[TargetFigure] = &[
         digits: 0,
     },
     TargetFigure {
-        what: "Brokers killed and held still: longest gap of a host in all of the run, p99 s",
+        what: "Brokers killed and paused: longest gap of a host in all of the run, p99 s",
         bar: "",
         aim: "",
         file: "cluster-3x1000x200-hurt",
@@ -287,7 +288,7 @@ const TARGETS: &[TargetFigure] = &[
         digits: 2,
     },
     TargetFigure {
-        what: "1,000 blows at brokers and their Redis, several down at once: frames lost",
+        what: "1,000 faults in brokers and their Redis, several down at once: frames lost",
         bar: "0",
         aim: "0",
         file: "cluster-3x200x200-blows",
@@ -343,7 +344,7 @@ const TARGETS: &[TargetFigure] = &[
         digits: 0,
     },
     TargetFigure {
-        what: "leader killed 200 times: changes untold",
+        what: "leader killed 200 times: missed notifications",
         bar: "–",
         aim: "0",
         file: "alerts-failover",
@@ -351,7 +352,7 @@ const TARGETS: &[TargetFigure] = &[
         digits: 0,
     },
     TargetFigure {
-        what: "the same: told twice, other than as a marked repeat",
+        what: "the same: sent twice, other than as a marked repeat",
         bar: "–",
         aim: "0",
         file: "alerts-failover",

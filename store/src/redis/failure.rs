@@ -130,7 +130,7 @@ fn advice_for_code(code: &str) -> Option<FailureAdvice> {
     let (problem, remedy) = match code {
         "NOPERM" => (
             "accepted the credentials, but the user lacks permissions",
-            "grant the permissions listed in docs/redis.md with ACL SETUSER",
+            "grant the permissions listed in docs/operate/redis.md with ACL SETUSER",
         ),
         "NOREPLICAS" => (
             "rejects writes because too few replicas are connected",
@@ -163,7 +163,7 @@ pub const TROUBLES: [RedisFailure; 6] = [
 ];
 const UNKNOWN_COMMAND: FailureAdvice = FailureAdvice {
     problem: "has a required command disabled or renamed",
-    remedy: "allow the commands listed in docs/redis.md",
+    remedy: "allow the commands listed in docs/operate/redis.md",
 };
 /// The code of [`undecryptable`]. No server sends it.
 const UNDECRYPTABLE: &str = "UNDECRYPTABLE";

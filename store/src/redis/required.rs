@@ -39,7 +39,7 @@ pub fn check_commands(config: &RedisConfig, durability: Durability) -> Result<()
     Err(RedisError::Unreachable {
         why: format!(
             "Redis at {} does not allow {} ({reply}), which Strobe requires: remove rename-command from \
-             its configuration or grant the permissions listed in docs/redis.md",
+             its configuration or grant the permissions listed in docs/operate/redis.md",
             target.address,
             names.join(", ")
         ),

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "./strobe-kit.mjs";
 
-const MANUAL = readFileSync(new URL("../../../docs/https.md", import.meta.url), "utf8");
+const MANUAL = readFileSync(new URL("../../../docs/security/https.md", import.meta.url), "utf8");
 /** The `location` block that the manual recommends. It passes /strobe/ on to 127.0.0.1:7800. */
 export const [, RECIPE] = /```nginx\n([^`]+)```/.exec(MANUAL);
 

@@ -1,4 +1,4 @@
-// The dashboard behind a real nginx, with the recipe of docs/https.md and with each common mistake in it.
+// The dashboard behind a real nginx, with the recipe of docs/security/https.md and with each common mistake in it.
 // Build the program first.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -15,7 +15,7 @@ const doc = (name) => readFileSync(new URL(name, DOCS), "utf8");
 const SITE = "strobe.localhost";
 /** The recipe's other flags; every Strobe here has `--sign-in always`. */
 const FLAGS = /^strobe up --sign-in always (.*trusted_proxies.*)$/m
-  .exec(doc("https.md"))[1]
+  .exec(doc("security/https.md"))[1]
   .replace("strobe.example.com", SITE)
   .split(" ");
 
@@ -41,7 +41,7 @@ async function open(t, { change = (recipe) => recipe, flags = FLAGS, scheme = "h
 const without = (pattern) => (recipe) => recipe.replaceAll(new RegExp(`^.*(${pattern}).*\n`, "gm"), "");
 
 test("the docs have one recipe for nginx", () => {
-  const pages = readdirSync(DOCS).filter((name) => name.endsWith(".md"));
+  const pages = readdirSync(DOCS, { recursive: true }).filter((name) => name.endsWith(".md"));
   assert.equal(pages.map(doc).join().split("```nginx").length - 1, 1);
 });
 
@@ -102,7 +102,7 @@ test("a proxy that drops the WebSocket is named as the cause", async (t) => {
 test("the command that the docs name for a lost password lets an administrator in again", async (t) => {
   const { strobe, page } = await open(t, {});
   await strobe.addUser("ada", "administrator");
-  const [, command] = /lost password[^`]*`strobe ([^`]+)`/.exec(doc("access.md"));
+  const [, command] = /lost password[^`]*`strobe ([^`]+)`/.exec(doc("security/access.md"));
   const file = join(strobe.state, "../password");
   writeFileSync(file, "another long password", { mode: 0o600 });
   await strobe.command(...command.replace("NAME", "ada").split(" "), "--password-file", file);

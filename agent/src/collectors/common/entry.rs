@@ -104,7 +104,7 @@ impl Collector {
         }
     }
 
-    /// Says in a few words what it reports, for the table in docs/collectors.md.
+    /// Says in a few words what it reports, for the table in docs/reference/collectors.md.
     #[cfg_attr(not(test), expect(unused_variables, reason = "only the docs' test reads it"))]
     pub(crate) const fn help(self, help: &'static str) -> Self {
         Self {

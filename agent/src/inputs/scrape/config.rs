@@ -50,7 +50,7 @@ pub(crate) const KEY: SettingKey = SettingKey {
     flag: "scrape.*",
     env: "STROBE_SCRAPE",
     default: "",
-    help: "Targets to scrape (docs/collectors.md): --scrape.web \"http://HOST:PORT/PATH interval=15s\".",
+    help: "Targets to scrape (docs/reference/collectors.md): --scrape.web \"http://HOST:PORT/PATH interval=15s\".",
 };
 
 /// Returns the configured targets.

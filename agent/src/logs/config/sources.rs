@@ -184,7 +184,7 @@ pub(super) const PATHS_KEY: SettingKey = SettingKey {
     flag: "logs",
     env: "STROBE_LOGS",
     default: "",
-    help: "Log files to collect, as quoted globs such as '/var/log/**/*.log'; the flag can be repeated (docs/logs.md).",
+    help: "Log files to collect, as quoted globs such as '/var/log/**/*.log'; the flag can be repeated (docs/logs/collecting.md).",
 };
 
 pub(super) const EXCLUDE_KEY: SettingKey = SettingKey {

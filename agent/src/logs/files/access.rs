@@ -168,7 +168,7 @@ pub(super) fn remedy_for_denial(fs: &mut FileSystem, path: &Path) -> String {
     });
     let Some(gid) = group.map(|stat| Gid::from_raw(stat.group)) else {
         return "no group but root's may read it; grant access with setfacl, or give the service \
-                CAP_DAC_READ_SEARCH (docs/logs.md)"
+                CAP_DAC_READ_SEARCH (docs/logs/collecting.md)"
             .to_owned();
     };
 

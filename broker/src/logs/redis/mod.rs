@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Both follow the store on threads of their own, so the writer never waits for Redis. Only the replies to batches
-//! of the class `wal+redis` do. docs/redis.md has the layout, and docs/durability.md the guarantees.
+//! of the class `wal+redis` do. docs/operate/redis.md has the layout, and docs/operate/durability.md the guarantees.
 
 mod classes;
 mod copy;

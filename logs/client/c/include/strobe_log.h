@@ -1,4 +1,4 @@
-/* Sends a program's log records to Strobe. For C99 and C++11 or later; docs/log-client.md is the manual.
+/* Sends a program's log records to Strobe. For C99 and C++11 or later; docs/logs/client.md is the manual.
  *
  * Link with -lstrobe_log_c, or use pkg-config strobe-log. The static library also needs -lpthread -ldl -lm, and a
  * plugin that contains it needs -Wl,-z,nodelete, because the library's threads can outlive a dlclose().

@@ -13,7 +13,7 @@
 //! ```
 //!
 //! A step is a table with one key that names its kind (`step::KINDS`), that kind's options, and optionally a condition
-//! `when`. Every pipeline that matches a stream applies, in the order of the text. `docs/log-pipelines.md` is the manual.
+//! `when`. Every pipeline that matches a stream applies, in the order of the text. `docs/logs/pipelines.md` is the manual.
 //!
 //! ```text
 //! TOML ─▶ PipelineSet ─▶ PipelineRunner: run ─▶ line ─▶ each step ─▶ placement ─▶ runs

@@ -220,18 +220,14 @@ fn figures(system: &'static str, clusters: &[ChangeCounts]) -> SystemFigures {
     let mut figures = SystemFigures::new(system);
     figures.count("kills", "kills", sum(|it| it.kills));
     figures.count("changes", "changes", sum(|it| it.changes));
-    figures.count("untold", "changes untold", sum(|it| it.untold));
-    figures.count("duplicates", "told again, unmarked or with another id", sum(|it| it.duplicates));
+    figures.count("untold", "missed notifications", sum(|it| it.untold));
+    figures.count("duplicates", "sent again, unmarked or with another id", sum(|it| it.duplicates));
     figures.count(
         "marked_repeats",
-        "told again, marked and with the same id",
+        "sent again, marked and with the same id",
         sum(|it| it.marked_repeats),
     );
-    figures.count(
-        "early",
-        "told before they were true",
-        delays_ms.iter().filter(|ms| **ms < 0.0).count(),
-    );
+    figures.count("early", "sent too early", delays_ms.iter().filter(|ms| **ms < 0.0).count());
     figures.spread("delay_ms", "change → webhook, ms", delays_ms);
     figures
 }

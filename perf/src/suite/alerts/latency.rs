@@ -118,7 +118,7 @@ fn figures(system: &'static str, receiver: &WebhookReceiver, planted_ms: &[i64])
         );
     }
 
-    figures.count("untold", "alerts that were not told", untold);
+    figures.count("untold", "missed notifications", untold);
     figures
 }
 

@@ -173,7 +173,7 @@ fn report(
     let mut rows = vec![
         row("Seconds", format_number(Some(outcome.seconds), 0)),
         row(
-            "Killed (SIGKILL), held still (SIGSTOP); of these the Redis",
+            "Killed (SIGKILL), paused (SIGSTOP); of these the Redis",
             format!("{}, {}; {}", faults.kills, faults.stops, faults.of_redis),
         ),
         row(

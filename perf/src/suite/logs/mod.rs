@@ -1,6 +1,6 @@
 //! Logs: storage, search, the agent's cost and latency, beside VictoriaLogs, zstd, rg and rsyslog.
 //!
-//! docs/performance.md describes the method. A ratio is reported only after both sides gave the expected counts.
+//! docs/internals/performance.md describes the method. A ratio is reported only after both sides gave the expected counts.
 
 mod corpus;
 mod deployment;

@@ -1,6 +1,6 @@
 //! Log patterns: how well lines are grouped, and how well new errors are told from the rest.
 //!
-//! docs/log-patterns.md describes the method. Only the speed depends on the machine.
+//! docs/logs/patterns.md describes the method. Only the speed depends on the machine.
 
 mod accuracy;
 mod planted;

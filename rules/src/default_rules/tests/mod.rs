@@ -195,6 +195,6 @@ fn any_rules_can_be_left_out() {
 }
 
 fn assert_documented(text: &str) {
-    let page = include_str!("../../../../docs/default-rules.md");
-    assert!(page.contains(text), "docs/default-rules.md lacks:\n{text}");
+    let page = include_str!("../../../../docs/reference/default-rules.md");
+    assert!(page.contains(text), "docs/reference/default-rules.md lacks:\n{text}");
 }

@@ -1,7 +1,7 @@
 // Names the options of a panel that Strobe does not implement.
 //
 // The rules are the JSON files in support/. `strobe dashboards check` reads the same files, and
-// test/support-cases.json holds both readers to the same results. docs/dashboard-files.md describes the format.
+// test/support-cases.json holds both readers to the same results. docs/reference/grafana.md describes the format.
 
 import type { Panel } from "./model";
 import charts from "./support/charts.json";
