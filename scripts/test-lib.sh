@@ -1,4 +1,4 @@
-# Sourced by package-test and install-test. `work` is their temporary directory, which is removed on exit.
+# Sourced by the tests of installation. `work` is their temporary directory, which is removed on exit.
 
 fail() { echo "${0##*/}: $*" >&2; exit 1; }
 free() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }

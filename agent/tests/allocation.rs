@@ -3,6 +3,7 @@
 #![expect(unsafe_code, reason = "a global allocator that counts is an unsafe trait")]
 
 #[expect(clippy::unwrap_used, reason = "helpers of a test may panic as it may")]
+#[path = "agent/tree/mod.rs"]
 mod tree;
 
 use std::alloc::{GlobalAlloc, Layout, System};

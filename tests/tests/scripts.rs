@@ -11,6 +11,16 @@ mod installation {
     fn packages() {
         run("scripts/package-test");
     }
+}
+
+/// Each of these compiles Strobe once more, so only `make release-check` runs them.
+mod release {
+    use super::run;
+
+    #[test]
+    fn small_agent() {
+        run("scripts/small-agent-test");
+    }
 
     #[test]
     fn from_source() {

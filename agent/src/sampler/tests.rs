@@ -1,6 +1,6 @@
 //! The sampler on trees that change.
 
-#[path = "../../tests/tree/mod.rs"]
+#[path = "../../tests/agent/tree/mod.rs"]
 mod tree;
 
 use super::*;

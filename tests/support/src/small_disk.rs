@@ -29,6 +29,10 @@ pub fn on_small_disk(name: &str, size_mib: u32, test: fn(&Path)) {
          user namespaces or run as root):\n{}",
         String::from_utf8_lossy(&outcome.stderr)
     );
+
+    // A name that selects no test is a success to the test harness.
+    let report = String::from_utf8_lossy(&outcome.stdout);
+    assert!(report.contains(" 1 passed;"), "{name} is not the full name of a test:\n{report}");
 }
 
 /// The environment variable that is set inside the namespace.

@@ -1,4 +1,4 @@
-//! Tests of the running input, on a socket of their own. The real library is the sender in `tests/tests/logs/`.
+//! Tests of the running input, on a socket of their own. The real library is the sender in `tests/tests/programs/logs/`.
 
 use super::config::LogSocketConfig;
 use crate::logs::record_sink::{RecordSink, RunningInput};

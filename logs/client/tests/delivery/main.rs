@@ -1,4 +1,4 @@
-//! The public API against a socket that fails on demand. `tests/tests/logs/` has the real agent and broker.
+//! The public API against a socket that fails on demand. `tests/tests/programs/logs/` has the real agent and broker.
 
 #![expect(clippy::unwrap_used, reason = "a failed step should stop the test where it happens")]
 

@@ -1,0 +1,86 @@
+//! Users, keys and sessions across restarts, in a cluster, and at a broker that is cut off.
+
+use crate::access::client::{HttpClient, repeat};
+use crate::access::support::{PATIENCE_S, StrobeSetup, TestStrobe, until_available};
+use strobe_tests::wait;
+
+const READ: &str = "live/grant";
+
+/// Returns a client with the same credentials for another broker.
+fn at(strobe: &TestStrobe, client: &HttpClient) -> HttpClient {
+    HttpClient { headers: client.headers.clone(), ..strobe.http.clone() }
+}
+
+fn wait_for_status(all: &[TestStrobe], client: &HttpClient, status: u16) {
+    for strobe in all {
+        repeat(|| at(strobe, client).get(READ), |answer| answer.status == status);
+    }
+}
+
+#[test]
+fn every_broker_lets_in_the_same_people_even_while_it_is_cut_off() {
+    let mut all = TestStrobe::start_cluster("same-people", &[]);
+    all[0].add_user("on-call", "operator", "");
+    let key = all[2].with_key(&all[1].create_key("grafana", "viewer", ""));
+    let earlier = all[1].sign_in("on-call");
+    wait_for_status(&all, &key, 200);
+    wait_for_status(&all, &earlier, 200);
+
+    // Two of the three forward this, and the rights and the name go along.
+    let silence = [("filter", "a=b"), ("duration", "1h"), ("comment", "test"), ("by", "typed")];
+    for strobe in &all {
+        assert_eq!(at(strobe, &key).post("silences", &silence).status, 403);
+        until_available(|| at(strobe, &earlier).post("silences", &silence));
+    }
+    let silences = key.json("/api/v2/silences");
+    let silences = silences.as_array().expect("a list");
+    assert!(3 <= silences.len() && silences.iter().all(|one| one["createdBy"] == "on-call"));
+
+    // The last broker is alone now, and is even restarted before it can tell anybody.
+    all[..2].iter_mut().for_each(|strobe| strobe.broker.kill());
+    let (earlier, later) = (at(&all[2], &earlier), all[2].sign_in("on-call"));
+    let statuses = || [&key, &later, &earlier].map(|client| client.get(READ).status);
+    assert_eq!(statuses(), [200, 200, 200]);
+    earlier.post("sign-out", &[]).json();
+    assert_eq!(statuses(), [200, 200, 401]);
+    all[2].broker.kill();
+    all[2].restart();
+    assert_eq!(statuses(), [200, 200, 401]);
+
+    all[..2].iter_mut().for_each(TestStrobe::restart);
+    wait_for_status(&all, &earlier, 401);
+    wait_for_status(&all, &later, 200);
+
+    // The restart has lost the record of the later session. Using it lists it again, so it can be ended.
+    let id = later.json("whoami")["session"].as_str().expect("an id").to_owned();
+    repeat(|| all[0].owner("POST", "sessions/end", &[("id", &id)]), |answer| answer.status == 200);
+    wait_for_status(&all, &later, 401);
+
+    let revoke = || all[0].owner("POST", "keys/revoke", &[("name", "grafana")]);
+    repeat(revoke, |answer| answer.status == 404);
+    wait_for_status(&all, &key, 401);
+}
+
+#[test]
+fn a_founder_keeps_its_accounts_and_no_change_stops_an_older_member() {
+    let mut founder = TestStrobe::start("founder", &[]);
+    founder.add_user("reader", "viewer", "");
+    let session = founder.sign_in("reader");
+    founder.broker.kill();
+    founder.restart();
+    assert_eq!(session.get(READ).status, 200);
+
+    let setup = StrobeSetup { env: &[("STROBE_TEST_PREVIOUS", "1")], ..StrobeSetup::default() };
+    let older = TestStrobe::start_with("older-member", &setup);
+    founder.command(&["cluster", "init", "--address", &founder.quic]).expect("a cluster of one");
+    wait("the broker joins", PATIENCE_S, || {
+        let Ok(token) = founder.command(&["cluster", "token"]) else { return false };
+        let join = ["cluster", "join", &founder.quic, "--address", &older.quic, "--token", &token];
+        older.command(&join).is_ok()
+    });
+
+    let change = || founder.owner("POST", "users/set", &[("name", "reader"), ("role", "viewer")]);
+    let refusal = repeat(change, |answer| answer.text.contains("cannot use accounts yet: broker"));
+    assert_eq!(refusal.status, 503);
+    assert_eq!([session, founder.sign_in("reader")].map(|one| one.get(READ).status), [200; 2]);
+}

@@ -1,0 +1,19 @@
+//! Sign-in, roles, the audit log and encryption in the real programs.
+
+mod audit;
+mod channel_form;
+pub(crate) mod client;
+mod cluster;
+mod commands;
+mod dashboards;
+mod encryption;
+mod https;
+mod label_rights;
+mod programs;
+mod restart;
+mod secrets;
+mod series_limits;
+mod sso;
+mod stored_dashboards;
+pub(crate) mod support;
+mod upgrade;

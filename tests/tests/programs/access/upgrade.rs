@@ -1,0 +1,220 @@
+//! State directories that released versions wrote, opened by this one.
+
+use crate::access::client::HttpClient;
+use crate::access::support::{PASSWORD, StrobeSetup, TestStrobe, now_ms};
+use serde_json::Value;
+use std::process::Command;
+use strobe_tests::{Folder, Process, escape};
+
+#[test]
+fn a_released_broker_keeps_its_data_its_agents_and_its_open_dashboard() {
+    let folder = unpack("d495816");
+    let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap();
+    let (config, answers) = (read("strobe.toml"), read("answers"));
+
+    // The agent's certificate lasts a month, so the programs run on the day that the state was saved.
+    let (library, offset) = (faketime_library(), format!("{:+}", SAVED_S + 3600 - now_ms() / 1000));
+    let env = [
+        ("LD_PRELOAD", library.as_str()),
+        ("FAKETIME", &offset),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+        ("STROBE_SIGN_IN", "auto"),
+    ];
+    let setup = StrobeSetup { config: &config, env: &env, ..StrobeSetup::default() };
+    let mut strobe = TestStrobe::start_in(folder, &setup);
+
+    // It has no token: only the certificate of the released version lets it in.
+    let (dir, procfs) = (strobe.dir() + "/agent", format!("{FIXTURES}/proc/6.18"));
+    let file = format!("{}/strobe.toml", strobe.folder.text());
+    let args = ["--dir", &dir, "--procfs", &procfs, "--config", &file, "--broker", &strobe.quic];
+    let _agent = Process::start_with("strobe-agent", &env, &args);
+
+    assert!(strobe.http.tls.is_none() && !strobe.output().contains("first administrator"));
+    assert_eq!(strobe.http.get("/").status, 200);
+    assert_has_all(&strobe.http, &answers);
+
+    strobe.add_user("first", "administrator", "");
+    assert_eq!(strobe.http.get("hosts").status, 200, "a user does not close an open dashboard");
+    assert!(strobe.broker.terminate());
+    strobe.command_line.args(["--sign-in", "always"]);
+    strobe.restart();
+
+    assert_eq!(strobe.http.get("hosts").status, 401);
+    assert_has_all(&strobe.sign_in("first"), &answers);
+    strobe.command(&["audit", "--verify"]).unwrap();
+}
+
+#[test]
+fn an_encrypted_released_broker_keeps_its_accounts_alerts_and_audit_log() {
+    let folder = unpack("a4b82a4");
+    let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap().trim().to_owned();
+    let [config, answers, objects, cookie, viewer_key, revoked_key, saved_s] =
+        ["strobe.toml", "answers", "objects", "cookie", "viewer.key", "revoked.key", "saved"]
+            .map(read);
+
+    // The session lasts an hour, so the clock is set to a minute after the state was saved.
+    let offset = format!("{:+}", saved_s.parse::<i64>().unwrap() + 60 - now_ms() / 1000);
+    let library = faketime_library();
+    let env = [
+        ("LD_PRELOAD", library.as_str()),
+        ("FAKETIME", &offset),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+    ];
+    let key_file = format!("{}/storage.key", folder.text());
+    let args = ["--encryption-key-file", &key_file];
+    let setup = StrobeSetup { args: &args, config: &config, env: &env, viz_args: None };
+    let mut strobe = TestStrobe::start_in(folder, &setup);
+
+    // The rules must have run again, or lost alert states would not show yet.
+    let alice = strobe.http.with_header("Cookie", &cookie);
+    let now_s = alice.json(&query_path("time()"))["data"]["result"][0].clone();
+    let evaluated = query_path(&format!("timestamp(released:constant) > {now_s} + 3"));
+    alice.wait_for(&evaluated, |answer| answer["data"]["result"][0].is_object());
+
+    assert_eq!(objects.lines().count(), 8);
+    for line in objects.lines() {
+        let (path, released) = line.split_once(' ').expect("a path and its answer");
+        assert_contains(&alice.json(path), &serde_json::from_str(released).unwrap(), path);
+    }
+
+    let host_count = |client: &HttpClient| client.json("hosts").as_array().unwrap().len();
+    assert_eq!(host_count(&strobe.sign_in("alice")), 1);
+    assert_eq!(host_count(&strobe.sign_in("bob")), 0, "bob is limited to other labels");
+    let disabled = [("name", "carol"), ("password", PASSWORD)];
+    assert_eq!(strobe.http.post("sign-in", &disabled).status, 401);
+    assert_eq!(strobe.http.with_key(&revoked_key).get("hosts").status, 401);
+    strobe.command(&["audit", "--verify"]).unwrap();
+    strobe.command(&["encryption", "status"]).unwrap();
+
+    // A separate agent has no storage key, so it cannot use the identity of the built-in one.
+    assert!(strobe.broker.terminate());
+    strobe.command_line = with_agent(&strobe.command_line);
+    strobe.restart();
+    assert_has_all(&strobe.with_key(&viewer_key), &answers);
+}
+
+#[test]
+fn a_released_broker_keeps_its_logs_read_positions_and_dashboards() {
+    let folder = unpack("20e18f63");
+    let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap().trim().to_owned();
+    let [config, objects, saved_s] = ["strobe.toml", "objects", "saved"].map(read);
+
+    let offset = format!("{:+}", saved_s.parse::<i64>().unwrap() + 60 - now_ms() / 1000);
+    let library = faketime_library();
+    let env = [
+        ("LD_PRELOAD", library.as_str()),
+        ("FAKETIME", &offset),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+        ("STROBE_SIGN_IN", "auto"),
+    ];
+    let setup = StrobeSetup { config: &config, env: &env, ..StrobeSetup::default() };
+    let mut strobe = TestStrobe::start_in(folder, &setup);
+
+    assert_eq!(objects.lines().count(), 5);
+    for line in objects.lines() {
+        let (path, released) = line.split_once(' ').expect("a path and its answer");
+        let found = strobe.http.json(path);
+        assert_contains(&found, &serde_json::from_str(released).unwrap(), path);
+        assert!(found["warnings"][0].is_null(), "{found}");
+    }
+    assert!(strobe.broker.terminate());
+    strobe.command(&["store", "check"]).unwrap();
+
+    // Read positions name their files by path, so the agent must find them where they were.
+    let file = strobe.folder.path().join("logs/app.log");
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + "after the upgrade\n").unwrap();
+    let up = with_agent(&strobe.command_line);
+    let mut mounted = Command::new("unshare");
+    mounted.args(["-Urm", "sh", "-c", r#"mount --bind "$0/logs" /var/log && exec "$@""#]);
+    mounted.arg(strobe.folder.path()).arg(up.get_program()).args(up.get_args());
+    mounted.args(["--logs", "/var/log/*.log", "--default-rules", "false"]).envs(env);
+    strobe.command_line = mounted;
+    strobe.restart();
+
+    let count = |filter: &str| {
+        let query = format!(r#"sum(count_over_time({{filename=~".+"}} {filter} [10y]))"#);
+        let path = format!("/loki/api/v1/query?query={}", escape(&query));
+        let answer = strobe.http.wait_for(&path, |it| it["data"]["result"][0].is_object());
+        answer["data"]["result"][0]["value"][1].clone()
+    };
+    assert_eq!(count(r#"|= "after the upgrade""#), "1");
+    assert_eq!(count(""), "291", "300 lines, less 10 deleted ones, and the new one");
+}
+
+/// Returns a folder with the contents of a release's archive.
+fn unpack(commit: &str) -> Folder {
+    let folder = Folder::new(&format!("access-upgrade-{commit}"));
+    let archive = format!("{FIXTURES}/released/{commit}.tar.gz");
+    let tar = Command::new("tar").args(["-xof", &archive, "-C", folder.text()]).status();
+    assert!(tar.expect("tar runs").success());
+    folder
+}
+
+/// Returns the same `strobe up` command with its built-in agent turned on.
+fn with_agent(up: &Command) -> Command {
+    let mut command = Command::new(up.get_program());
+    command.args(up.get_args().filter(|arg| *arg != "--no-agent"));
+    command.args(["--set", &format!("agent.procfs={FIXTURES}/proc/6.18")]);
+    command.envs(up.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    command
+}
+
+/// Checks that an answer has all that the released version answered. It may have more fields, and newer audit
+/// entries.
+fn assert_contains(found: &Value, released: &Value, place: &str) {
+    match (found, released) {
+        (Value::Object(found), Value::Object(released)) => {
+            for (name, value) in released {
+                let place = format!("{place}.{name}");
+                let found = found.get(name).unwrap_or_else(|| panic!("{place} is missing"));
+                if !VOLATILE_FIELDS.contains(&name.as_str()) {
+                    assert_contains(found, value, &place);
+                }
+            }
+        }
+        (Value::Array(found), Value::Array(released)) => {
+            let is_audit_log = place == "audit/entries.entries";
+            let newer = if is_audit_log { found.len().saturating_sub(released.len()) } else { 0 };
+            assert_eq!(found.len() - newer, released.len(), "{place}: {found:?}");
+            for (index, (found, released)) in found.iter().skip(newer).zip(released).enumerate() {
+                assert_contains(found, released, &format!("{place}[{index}]"));
+            }
+        }
+        _ => assert_eq!(found, released, "{place}"),
+    }
+}
+
+/// Checks the answers that the released version gave, and that its one host sends again.
+fn assert_has_all(client: &HttpClient, answers: &str) {
+    assert_eq!(answers.lines().count(), 4);
+    for line in answers.lines() {
+        let (wanted, expression) = line.split_once(' ').expect("a value and an expression");
+        assert_eq!(
+            client.json(&query_path(expression))["data"]["result"][0]["value"][1],
+            wanted,
+            "{line}"
+        );
+    }
+
+    let hosts = client.wait_for("hosts", |hosts| hosts[0]["state"] == "fresh");
+    assert!(hosts[1].is_null(), "{hosts}");
+
+    // Only a sample from now on is sure to have come through this run of the broker.
+    let now_s = client.json(&query_path("time()"))["data"]["result"][0].clone();
+    let newer = format!("timestamp(node_load1) > {now_s}");
+    client.wait_for(&query_path(&newer), |answer| answer["data"]["result"][0].is_object());
+}
+
+fn query_path(expression: &str) -> String {
+    format!("/api/v1/query?query={}", escape(expression))
+}
+
+fn faketime_library() -> String {
+    let printed = Command::new("faketime").args(["-m", "now", "printenv", "LD_PRELOAD"]).output();
+    String::from_utf8_lossy(&printed.expect("scripts/setup installs it").stdout).trim().to_owned()
+}
+
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
+const SAVED_S: i64 = 1_798_138_850;
+/// These depend on the time of the request, or on the port.
+const VOLATILE_FIELDS: [&str; 3] = ["now_ms", "generator_url", "stats"];

@@ -1,0 +1,121 @@
+//! One message for each change, when a broker dies, loses its quorum, cannot write, or comes from a backup.
+
+use crate::alerts::receiver::{ReceivedMessage, WebhookReceiver, WebhookReply};
+use crate::alerts::reload::firing;
+use crate::alerts::support::{AlertingSetup, PATIENCE_S, TestStrobe, routing_to};
+use serde_json::json;
+use std::collections::BTreeSet;
+use strobe_tests::wait;
+
+#[test]
+fn a_successor_repeats_only_what_was_under_way_and_a_lost_quorum_is_told() {
+    let hook = WebhookReceiver::start();
+    let setup =
+        AlertingSetup { rules: &firing("Steady"), routing: &routing_to(&hook.url()), args: &[] };
+    let mut all = TestStrobe::start_cluster("failover", setup);
+    hook.wait_for("/ops", |message| message.fires("Steady"));
+
+    hook.reply("/ops", WebhookReply::Never);
+    all[1].http.fire(&[json!({ "alertname": "UnderWay" })]);
+    hook.wait_for("/ops", |message| message.fires("UnderWay"));
+    let mut active = None;
+    wait("a broker does the alerting", PATIENCE_S, || {
+        active = all.iter().position(|strobe| has_metric(strobe, "alerting_active 1"));
+        active.is_some()
+    });
+    all.swap(0, active.unwrap());
+
+    hook.reply("/ops", WebhookReply::Status(200));
+    all[0].broker.kill();
+    let repeat = hook.wait_for("/ops", |m| m.fires("UnderWay") && m.reply != WebhookReply::Never);
+    assert!(is_marked(&repeat), "{repeat:?}");
+
+    all[1].broker.kill();
+    hook.wait_for("/ops", |message| message.fires("NoLeader"));
+    all[0].restart();
+    hook.wait_for("/ops", |message| message.resolves("NoLeader"));
+
+    pass_a_message(&all[0], &hook, "Last");
+    for name in ["Steady", "UnderWay"] {
+        assert_told_once(&hook, name);
+    }
+}
+
+#[test]
+fn a_disk_that_takes_nothing_holds_back_no_message() {
+    let hook = WebhookReceiver::start();
+    let setup = AlertingSetup { routing: &routing_to(&hook.url()), ..AlertingSetup::default() };
+    let mut strobe = TestStrobe::start("unsaved", setup);
+
+    // A clean stop leaves no log. With a folder in its place, every write to it fails.
+    assert!(strobe.broker.terminate());
+    strobe.restart();
+    let log = strobe.folder.path().join("state/agreed.log");
+    std::fs::create_dir(&log).unwrap();
+
+    let alerts = json!([{ "labels": { "alertname": "Unsaved" } }]);
+    assert_eq!(strobe.http.post_json("/api/v2/alerts", &alerts).status, 503);
+    hook.wait_for("/ops", |message| message.fires("Unsaved"));
+    assert!(has_metric(&strobe, "alerting_unsaved 1"));
+
+    std::fs::remove_dir(&log).unwrap();
+    pass_a_message(&strobe, &hook, "Saved");
+    strobe.broker.kill();
+    strobe.restart();
+    assert!(strobe.http.json("/api/v2/alerts").to_string().contains("Unsaved"));
+    pass_a_message(&strobe, &hook, "Last");
+    assert_told_once(&hook, "Unsaved");
+}
+
+#[test]
+fn a_restored_backup_tells_nobody_until_it_is_resumed() {
+    for kind in ["standalone", "cluster"] {
+        let hook = WebhookReceiver::start();
+        let setup = AlertingSetup { routing: &routing_to(&hook.url()), ..AlertingSetup::default() };
+        let mut strobe = TestStrobe::start(&format!("restored-{kind}"), setup);
+        if kind == "cluster" {
+            strobe.command(&["cluster", "init"]).unwrap();
+        }
+        pass_a_message(&strobe, &hook, "Before");
+
+        let backup = format!("{}/backup", strobe.folder.text());
+        strobe.command(&["backup", &backup]).unwrap();
+        strobe.broker.kill();
+        std::fs::remove_dir_all(strobe.folder.path().join("state")).unwrap();
+        assert!(strobe.command(&["restore", &backup]).unwrap().contains("strobe alerts resume"));
+        strobe.restart();
+
+        strobe.http.fire(&[json!({ "alertname": "After" })]);
+        let page = strobe.http.json("/api/strobe/v1/alerts").to_string();
+        assert!(page.contains("Before") && page.contains("restored from a backup"), "{page}");
+        assert!(has_metric(&strobe, "notifications_queued 0"));
+        assert!(!hook.messages("/ops").iter().any(|message| message.fires("After")));
+
+        strobe.command(&["alerts", "resume"]).unwrap();
+        hook.wait_for("/ops", |message| message.fires("After"));
+    }
+}
+
+/// Fires an alert and waits for its message, by when any message that was due earlier has been begun.
+fn pass_a_message(strobe: &TestStrobe, hook: &WebhookReceiver, name: &str) {
+    strobe.http.fire(&[json!({ "alertname": name })]);
+    hook.wait_for("/ops", |message| message.fires(name));
+}
+
+/// Any election may cause a repeat, which must have the same id and say that it may be one.
+fn assert_told_once(hook: &WebhookReceiver, name: &str) {
+    let mut messages = hook.messages("/ops");
+    messages.retain(|message| message.fires(name) || message.resolves(name));
+    let ids: BTreeSet<_> =
+        messages.iter().map(|message| &message.headers["idempotency-key"]).collect();
+    assert_eq!(ids.len(), 1, "{messages:?}");
+    assert!(messages.iter().filter(|message| !is_marked(message)).count() <= 1, "{messages:?}");
+}
+
+fn is_marked(message: &ReceivedMessage) -> bool {
+    message.json["strobe"]["mayBeRepeat"] == true
+}
+
+fn has_metric(strobe: &TestStrobe, line: &str) -> bool {
+    strobe.http.get("/metrics").text.contains(&format!("\nstrobe_broker_{line}\n"))
+}

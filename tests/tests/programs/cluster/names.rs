@@ -1,0 +1,46 @@
+//! What hosts are called, when several brokers have series of them.
+
+use crate::support::Cluster;
+use std::path::Path;
+use strobe_tests::{Folder, Process, fake_procfs, run, wait};
+use strobe_wire::shard::capacity;
+
+/// The broker that had it before went on answering for the old name, and the host counted twice.
+#[test]
+fn a_renamed_host_has_one_name_at_all_brokers() {
+    let cluster = Cluster::start("names", 3);
+    let folder = Folder::new("names-agent");
+    let names =
+        |at: usize| cluster.query(at, "count by (instance) (last_over_time(node_load1[1h]))").0;
+    let mut agent = start(&cluster, folder.path(), "old");
+    wait("it has rows", 30, || (0..3).all(|at| names(at) == [("old".to_owned(), 1)].into()));
+
+    let find_home = || (0..3).find(|at| cluster.sessions(*at) == 1);
+    wait("it is somewhere", 20, || find_home().is_some());
+    let home = find_home().expect("it was there a moment ago");
+    let status = cluster.status(0);
+    let has_room = |to: &u64| status.shards(*to) < capacity(3) as u64;
+    let others = (1..=3).filter(|to| *to != home as u64 + 1 && has_room(to));
+    let to = others.min_by_key(|to| status.shards(*to)).expect("somebody has room").to_string();
+    let (ok, said, why) = run("strobe", &["cluster", "move", "old", &to, "--dir", &cluster.dir(0)]);
+    assert!(ok, "{said}{why}");
+    wait("it has moved", 20, || cluster.sessions(home) == 0);
+    assert!(agent.terminate());
+
+    let mut agent = start(&cluster, folder.path(), "new");
+    wait("all call it so", 40, || (0..3).all(|at| names(at) == [("new".to_owned(), 1)].into()));
+    assert!(agent.terminate());
+}
+
+/// An agent in a process of its own; the second time it is enrolled.
+fn start(cluster: &Cluster, folder: &Path, name: &str) -> Process {
+    let (ok, token, why) = run("strobe", &["token", "create", "--dir", &cluster.dir(0)]);
+    assert!(ok, "{why}");
+    let text = |name: &str| folder.join(name).display().to_string();
+    fake_procfs(&folder.join("proc"));
+    std::fs::create_dir_all(folder.join("sys")).expect("writable");
+    let (dir, proc, sys) = (text("state"), text("proc"), text("sys"));
+    let words = ["--dir", &dir, "--broker", cluster.address(0), "--token", token.trim()];
+    let files = ["--procfs", &proc, "--sysfs", &sys, "--instance", name];
+    Process::start("strobe-agent", &[&words[..], &files].concat())
+}

@@ -1,0 +1,48 @@
+//! Any broker answers for all, and says which one it could not ask.
+
+use super::{ALL, TailSocket, loki_url, push_now, texts};
+use crate::access::client::{PATIENCE_S, repeat};
+use crate::access::support::TestStrobe;
+use nix::sys::signal::Signal;
+use strobe_tests::wait;
+
+#[test]
+fn a_stopped_broker_is_named_and_a_tail_catches_up_with_it() {
+    let mut all = TestStrobe::start_cluster("log-queries", &[]);
+    let key = all[0].create_key("admin", "administrator", "");
+    let clients = all.each_ref().map(|strobe| strobe.with_key(&key));
+    for (index, http) in clients.iter().enumerate() {
+        push_now(http, "app", &[format!("at {}", index + 1)]);
+    }
+
+    let url = loki_url("query_range", &[("query", ALL), ("direction", "forward")]);
+    let complete = |index: usize| {
+        let answer = repeat(|| clients[index].get(&url), |it| it.json()["warnings"].is_null());
+        texts(&answer.json()["data"]["result"])
+    };
+    for index in 0..3 {
+        assert_eq!(complete(index), ["at 1", "at 2", "at 3"]);
+    }
+    let mut tail = TailSocket::open(&clients[0], &[("query", ALL)]).unwrap();
+    assert_eq!(tail.lines(3), ["at 1", "at 2", "at 3"]);
+
+    all[2].broker.signal(Signal::SIGSTOP);
+    let answer = clients[0].json(&url);
+    assert_eq!(texts(&answer["data"]["result"]), ["at 1", "at 2"]);
+    let warning = format!("broker 3 ({}) is not ", all[2].quic);
+    assert!(answer["warnings"].to_string().contains(&warning), "{answer}");
+    while !tail.message().unwrap()["warnings"].to_string().contains(&warning) {}
+    push_now(&clients[1], "app", &["meanwhile"]);
+    assert_eq!(tail.lines(1), ["meanwhile"]);
+
+    all[2].broker.signal(Signal::SIGCONT);
+    push_now(&clients[2], "app", &["resumed"]);
+    assert_eq!(tail.lines(1), ["resumed"]);
+
+    // A broker that misses a deletion fetches it when it is back.
+    all[2].broker.kill();
+    all[0].command(&["logs", "delete", &format!("{ALL} |= `at`"), "--from", "1h", "-y"]).unwrap();
+    assert_eq!(texts(&clients[1].json(&url)["data"]["result"]), ["meanwhile"]);
+    all[2].restart();
+    wait("the deletion is fetched", PATIENCE_S, || complete(2) == ["meanwhile", "resumed"]);
+}

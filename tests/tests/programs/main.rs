@@ -1,0 +1,32 @@
+//! Tests of whole programs: real processes, disks and networks.
+
+mod support;
+
+mod access;
+mod alerts;
+mod burst;
+mod cluster;
+mod config;
+mod disks;
+mod doctor;
+mod drains;
+mod end_to_end;
+mod faults;
+mod hangs;
+mod hosts;
+mod inputs;
+mod kills;
+mod linear;
+mod liveness;
+mod logs;
+mod metrics;
+mod model;
+mod operator;
+mod recipe;
+mod refusals;
+mod renewal;
+mod separate;
+mod sim;
+mod spool;
+mod surface;
+mod upgrade;

@@ -1,0 +1,135 @@
+//! Reads the metrics of a running `strobe up`.
+
+use crate::metrics::collectors::{fixture_host, root_flags};
+use crate::metrics::family::{MetricFamilies, parse_exposition};
+use std::collections::BTreeSet;
+use std::net::TcpStream;
+use std::process::Command;
+use strobe_tests::{Folder, Process, http_get, query, reserve_address, run, wait};
+
+pub(crate) const BROKER: &str = "Broker";
+pub(crate) const VIZ: &str = "Viz";
+pub(crate) const GENERATED: &str = "Series that the broker generates";
+
+/// Returns `/metrics` of a broker that has a host and a Redis and leads a cluster. Each of these adds metrics.
+pub(crate) fn families() -> MetricFamilies {
+    let folder = Folder::new("metrics-redis");
+    let redis_address = reserve_address();
+    let (_, port) = redis_address.split_once(':').unwrap();
+    let mut redis = Command::new("redis-server");
+    redis.args(["--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", folder.text()]);
+    let _redis = Process::start_logged(&mut redis, &folder.path().join("log"));
+    wait("Redis listens", WAIT_S, || TcpStream::connect(&redis_address).is_ok());
+
+    let store = format!("redis://{redis_address}");
+    let strobe = RunningStrobe::start("metrics-own", &["--store", &store, &archive_flag()]);
+
+    let mut families = MetricFamilies::new();
+    wait("the broker reports its optional metrics", WAIT_S, || {
+        let Ok((200, text)) = http_get(&strobe.address, "/metrics") else { return false };
+        families = parse_exposition(&text, BROKER);
+        OPTIONAL.iter().all(|name| families.contains_key(*name))
+    });
+
+    for (name, family) in &mut families {
+        if name.starts_with("strobe_viz_") {
+            VIZ.clone_into(&mut family.source);
+        }
+    }
+    for name in BY_REASON {
+        families.get_mut(name).expect(name).labels.insert("reason".to_owned());
+    }
+    families
+}
+
+/// Checks that a broker generates the series listed for it, and stores no series that is not listed.
+pub(crate) fn assert_stored_series_are_listed(families: &MetricFamilies) {
+    let folder = Folder::new("metrics-rules");
+    let rules = format!("{}/rules.yml", folder.text());
+    std::fs::write(&rules, RULES).unwrap();
+    // A default rule that becomes pending on a busy machine would add its labels to `ALERTS`.
+    let strobe = RunningStrobe::start(
+        "metrics-stored",
+        &["--rules", &rules, "--default-rules", "false", &archive_flag()],
+    );
+
+    let (_, port) = strobe.address.split_once(':').unwrap();
+    let check = format!("tcp:{port}");
+    let details = ["--address", "127.0.0.1", "--group", "db", "--tag", "eu", "--check", &check];
+    strobe.command(&[&["hosts", "add", "db1"], &details[..]].concat());
+
+    for (name, family) in families.iter().filter(|(_, family)| family.source == GENERATED) {
+        let what = format!("{name} appears with the labels {:?}", family.labels);
+        wait(&what, WAIT_S, || {
+            let series = query(&strobe.address, name);
+            !series.is_empty() && own_labels(&series) == family.labels
+        });
+    }
+
+    for series in query(&strobe.address, r#"{__name__=~".+"}"#) {
+        let name = series["metric"]["__name__"].as_str().unwrap();
+        assert!(families.contains_key(name), "{name} is stored: add it to described.txt");
+    }
+}
+
+/// The log archive has its metrics even while its database is down.
+fn archive_flag() -> String {
+    format!("--set=broker.mysql.url=mysql://strobe@{}/logs", reserve_address())
+}
+
+/// Returns the names of the labels that the page lists for these series.
+fn own_labels(series: &[serde_json::Value]) -> BTreeSet<String> {
+    let labels = series.iter().flat_map(|series| series["metric"].as_object().unwrap().keys());
+    labels
+        .filter(|label| !["__name__", "job", "instance"].contains(&label.as_str()))
+        .cloned()
+        .collect()
+}
+
+/// A cluster of one `strobe up`, whose agent reads the fixtures. The process is dropped before its directories.
+struct RunningStrobe {
+    _process: Process,
+    _host: Folder,
+    state: Folder,
+    address: String,
+}
+
+impl RunningStrobe {
+    fn start(name: &str, flags: &[&str]) -> Self {
+        let host = fixture_host(&format!("{name}-host"));
+        let state = Folder::new(name);
+        let address = reserve_address();
+        let broker = reserve_address();
+        let settings: Vec<String> =
+            root_flags(&host).iter().map(|flag| flag.replacen("--", "--set=agent.", 1)).collect();
+
+        let mut args =
+            vec!["up", "--dir", state.text(), "--listen", &address, "--broker-listen", &broker];
+        args.extend(settings.iter().map(String::as_str));
+        args.extend(flags);
+        let process = Process::start("strobe", &args);
+        wait("the agent sends", WAIT_S, || !query(&address, "node_load1").is_empty());
+
+        let strobe = Self { _process: process, _host: host, state, address };
+        strobe.command(&["cluster", "init"]);
+        strobe
+    }
+
+    fn command(&self, args: &[&str]) {
+        let (succeeded, _, errors) = run("strobe", &[args, &["--dir", self.state.text()]].concat());
+        assert!(succeeded, "strobe {args:?}: {errors}");
+    }
+}
+
+/// One metric of each group that a broker exposes only in some states.
+const OPTIONAL: [&str; 4] = [
+    "strobe_broker_alerts",
+    "strobe_broker_cluster_peers_connected",
+    "strobe_broker_hosts_certificate_expiry_seconds",
+    "strobe_broker_redis_connected",
+];
+/// These have no series, and so show no label, until something is refused or lost.
+const BY_REASON: [&str; 2] = ["strobe_broker_frames_lost_total", "strobe_broker_refused_total"];
+const RULES: &str =
+    "groups: [{name: a, interval: 1s, rules: [{alert: Always, expr: vector(1), for: 1h}]}]";
+const WAIT_S: u64 = 90;

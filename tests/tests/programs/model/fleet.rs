@@ -1,0 +1,251 @@
+//! The brokers and the Redis of a run, and what an operator does with them.
+
+use crate::model::clock::SteppedClock;
+use crate::model::plan::Setup;
+use crate::support::redis::Server;
+use std::process::Command;
+use std::time::Duration;
+use strobe_broker::control;
+use strobe_tests::ledger::post_remote_write;
+use strobe_tests::{Folder, Process, http_get, pause, reserve_address, wait};
+use strobe_wire::message::ApiRequest;
+
+pub(crate) struct Fleet {
+    pub(crate) brokers: Vec<BrokerProcess>,
+    pub(crate) clock: SteppedClock,
+    redis: Option<Server>,
+    setup: Setup,
+    folder: Folder,
+}
+
+pub(crate) struct BrokerProcess {
+    /// Another one for each empty broker, so that no query reaches it before it has joined.
+    pub(crate) http: String,
+    quic: String,
+    dir: String,
+    process: Option<Process>,
+}
+
+impl Fleet {
+    pub(crate) fn start(name: &str, setup: Setup) -> Self {
+        let folder = Folder::new(&format!("model-{name}"));
+        let broker = |at| BrokerProcess::empty(format!("{}/broker-{at}", folder.text()));
+        let mut fleet = Self {
+            brokers: (0..setup.brokers).map(broker).collect(),
+            clock: SteppedClock::new(folder.path()),
+            redis: setup.has_redis.then(Server::start),
+            setup,
+            folder,
+        };
+
+        fleet.launch(0);
+        if setup.brokers > 1 {
+            fleet.command(0, &["cluster", "init", "--address", &fleet.brokers[0].quic]);
+        }
+        for at in 1..setup.brokers {
+            fleet.launch(at);
+            fleet.join(at, 0);
+        }
+        fleet.await_voters();
+        fleet
+    }
+
+    /// Sends a request until it is answered for good, as Prometheus does. Returns the status.
+    pub(crate) fn write(&self, at: usize, body: &[u8]) -> u16 {
+        let mut status = 0;
+        wait("a write is answered", PATIENCE_S, || {
+            status = post_remote_write(&self.brokers[at].http, body).unwrap_or(0);
+            (200..500).contains(&status)
+        });
+        status
+    }
+
+    pub(crate) fn advance(&mut self, by_ms: i64) {
+        // Redis runs by the real clock, so its keys are aged by hand.
+        if let Some(redis) = &self.redis {
+            let mut command = Command::new("redis-cli");
+            command.args(["-u", &redis.url(), "eval", AGE_KEYS, "0", &by_ms.to_string()]);
+            assert_eq!(command.output().unwrap().stdout, b"aged\n");
+        }
+        self.clock.advance(by_ms);
+    }
+
+    /// Waits until no broker writes or removes files, and Redis has all of them.
+    pub(crate) fn rest(&self) {
+        let mut before = Vec::new();
+        let mut quiet_polls = 0;
+        wait("the brokers come to rest", PATIENCE_S, || {
+            pause(200);
+            let state: Vec<String> =
+                self.brokers.iter().flat_map(BrokerProcess::activity).collect();
+            let is_behind = |line: &String| line.contains("_lag_") && !line.ends_with(" 0");
+            let is_quiet = state == before && !state.iter().any(is_behind);
+            quiet_polls = if is_quiet { quiet_polls + 1 } else { 0 };
+            before = state;
+            quiet_polls == QUIET_POLLS
+        });
+    }
+
+    pub(crate) fn terminate(&mut self, at: usize) {
+        assert!(self.brokers[at].process.take().unwrap().terminate(), "SIGTERM ends it well");
+        self.launch(at);
+    }
+
+    pub(crate) fn kill(&mut self, at: usize) {
+        self.brokers[at].process = None;
+        self.launch(at);
+    }
+
+    pub(crate) fn restore(&mut self, after_ms: i64) {
+        let backup = format!("{}/backup", self.folder.text());
+        self.command(0, &["backup", &backup]);
+        self.lose(0);
+        self.advance(after_ms);
+
+        self.command(0, &["restore", &backup]);
+        std::fs::remove_dir_all(backup).unwrap();
+        self.launch(0);
+    }
+
+    pub(crate) fn drain(&mut self, at: usize) {
+        let other = (at + 1) % self.brokers.len();
+        let id = self.brokers[at].member_id();
+        self.command(other, &["cluster", "drain", &id]);
+        wait("the drained broker has left", PATIENCE_S, || {
+            self.brokers[other].members().len() == self.brokers.len() - 1
+        });
+
+        self.lose(at);
+        self.launch(at);
+        self.join(at, other);
+    }
+
+    pub(crate) fn replace(&mut self, at: usize) {
+        if self.brokers.len() == 1 {
+            self.lose(at);
+            return self.launch(at);
+        }
+
+        let other = (at + 1) % self.brokers.len();
+        let id = self.brokers[at].member_id();
+        self.lose(at);
+        self.command(other, &["cluster", "remove", &id]);
+        self.launch(at);
+        self.join(at, other);
+    }
+
+    /// Returns the last lines that each broker has logged.
+    pub(crate) fn log_tails(&self) -> String {
+        let tail = |broker: &BrokerProcess| {
+            let log = std::fs::read_to_string(format!("{}.log", broker.dir)).unwrap_or_default();
+            let lines: Vec<&str> = log.lines().collect();
+            format!("{}:\n{}\n", broker.dir, lines[lines.len().saturating_sub(12)..].join("\n"))
+        };
+        self.brokers.iter().map(tail).collect()
+    }
+
+    fn launch(&mut self, at: usize) {
+        let broker = &mut self.brokers[at];
+        let mut command = self.clock.strobe();
+        command
+            .args(["up", "--no-agent", "--set", "broker.head_max=1MiB"])
+            .args(["--set", "broker.certificate_life=365d"])
+            .args(["--dir", &broker.dir, "--listen", &broker.http, "--broker-listen", &broker.quic])
+            .args(["--set", &format!("broker.retention={}d", self.setup.retention_days)]);
+        if let Some(redis) = &self.redis {
+            command.args(["--store", &redis.url()]);
+        }
+
+        let log = format!("{}.log", broker.dir);
+        let process = broker.process.insert(Process::start_logged(&mut command, log.as_ref()));
+        wait("the broker is ready", PATIENCE_S, || {
+            assert!(process.is_running(), "the broker has ended");
+            matches!(http_get(&broker.http, "/metrics"), Ok((200, _)))
+        });
+    }
+
+    fn lose(&mut self, at: usize) {
+        let broker = &mut self.brokers[at];
+        broker.process = None;
+        std::fs::remove_dir_all(&broker.dir).unwrap();
+        if self.setup.brokers > 1 {
+            *broker = BrokerProcess::empty(broker.dir.clone());
+        }
+    }
+
+    fn join(&self, at: usize, seed: usize) {
+        let token = self.command(seed, &["cluster", "token"]);
+        self.command(at, &["cluster", "join", &self.brokers[seed].quic, "--token", token.trim()]);
+    }
+
+    /// Waits until a new member has a vote, without which the loss of another could leave no majority.
+    pub(crate) fn await_voters(&self) {
+        wait("all members vote", PATIENCE_S, || {
+            let members = self.brokers[0].members();
+            let voters = members.iter().filter(|member| member["stage"] == "voter");
+            self.brokers.len() == 1 || voters.count() == self.brokers.len()
+        });
+    }
+
+    /// Repeats a command until it succeeds, since a cluster refuses changes during an election.
+    fn command(&self, at: usize, args: &[&str]) -> String {
+        let mut error = String::new();
+        for _ in 0..10 {
+            let mut command = self.clock.strobe();
+            let output =
+                command.args(args).args(["--dir", &self.brokers[at].dir]).output().unwrap();
+            if output.status.success() {
+                return String::from_utf8(output.stdout).unwrap();
+            }
+            error = String::from_utf8_lossy(&output.stderr).into_owned();
+            pause(1000);
+        }
+        panic!("strobe {args:?}: {error}");
+    }
+}
+
+impl BrokerProcess {
+    fn empty(dir: String) -> Self {
+        Self { http: reserve_address(), quic: reserve_address(), dir, process: None }
+    }
+
+    fn member_id(&self) -> String {
+        let about = self.request("GET", "/api/strobe/v1/cluster");
+        let me = about["members"].as_array().unwrap().iter().find(|member| member["me"] == true);
+        me.expect("it is a member")["id"].to_string()
+    }
+
+    fn members(&self) -> Vec<serde_json::Value> {
+        let status = self.request("POST", "/api/strobe/v1/cluster/status");
+        status["members"].as_array().cloned().unwrap_or_default()
+    }
+
+    fn request(&self, method: &str, path: &str) -> serde_json::Value {
+        let request = ApiRequest { method: method.into(), path: path.into(), ..Default::default() };
+        let answer = control::ask(self.dir.as_ref(), request, Duration::from_secs(20)).unwrap();
+        serde_json::from_slice(&answer.body).unwrap_or_default()
+    }
+
+    /// Returns the lines of `/metrics` that change while there is maintenance to do.
+    fn activity(&self) -> Vec<String> {
+        let (_, text) = http_get(&self.http, "/metrics").unwrap_or_default();
+        let is_activity = |line: &&str| ACTIVITY.iter().any(|name| line.starts_with(name));
+        text.lines().filter(is_activity).map(str::to_owned).collect()
+    }
+}
+
+pub(crate) const PATIENCE_S: u64 = 120;
+/// Longer than the two seconds between passes of retention.
+const QUIET_POLLS: usize = 10;
+const ACTIVITY: [&str; 3] = [
+    "strobe_broker_blocks_sealed_total",
+    "strobe_broker_segment_bytes",
+    "strobe_broker_redis_lag_segments",
+];
+/// PEXPIRE removes a key whose time to live is not positive.
+const AGE_KEYS: &str = "
+    for _, key in ipairs(redis.call('keys', '*')) do
+        local left = redis.call('pttl', key)
+        if left >= 0 then redis.call('pexpire', key, string.format('%d', left - ARGV[1])) end
+    end
+    return 'aged'";

@@ -1,0 +1,104 @@
+//! Real brokers against a model: a plain map of every acknowledged sample.
+//!
+//! ```text
+//!   plan ──▶ writes, clock steps, restarts, restores, drains, replacements ──▶ brokers, Redis
+//!                └─▶ map ◀── compare ◀── a reader that queries all the time ◀───────┘
+//! ```
+//!
+//! At any moment an answer equals the model's or carries a warning. After each step the warnings must also
+//! end, so that a broker cannot pass by always warning. The seed decides the steps and the queries, but not
+//! how they interleave. `STROBE_SEED=N STROBE_SEEDS=COUNT` runs other seeds.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on says where")]
+
+mod clock;
+mod fleet;
+mod plan;
+mod query;
+mod random;
+#[expect(clippy::print_stdout, reason = "the steps so far explain a failure")]
+mod run;
+mod samples;
+
+use clock::{DAY_MS, HOUR_MS, MINUTE_MS};
+use plan::{Plan, Setup, Step};
+
+#[test]
+fn random_plans_agree_with_the_model() {
+    let number = |name, default: u64| {
+        std::env::var(name).map_or(default, |text| text.parse().expect("a whole number"))
+    };
+    let first = number("STROBE_SEED", 0);
+
+    for seed in first..first + number("STROBE_SEEDS", 4) {
+        run::check(&format!("seed-{seed}"), &Plan::random(seed));
+    }
+}
+
+/// While the head was sealed, about one `count` in ten was too low.
+#[test]
+fn answers_are_whole_during_a_seal() {
+    let round = [Step::WriteWide, Step::Advance(11 * MINUTE_MS)];
+    let setup = Setup { brokers: 1, has_redis: false, retention_days: 7 };
+
+    run::check("seal", &Plan { seed: 1, setup, steps: round.repeat(6) });
+}
+
+/// Each restart, and a restore ten days later, added old samples to the rollups once more.
+#[test]
+fn old_samples_count_once_after_restarts_and_a_restore() {
+    let steps = vec![
+        Step::Write { age_ms: 20 * DAY_MS },
+        Step::Terminate,
+        Step::Rest,
+        Step::Kill,
+        Step::Rest,
+        Step::Advance(HOUR_MS),
+        Step::Rest,
+        Step::Write { age_ms: HOUR_MS },
+        Step::Restore { after_ms: 10 * DAY_MS },
+        Step::Rest,
+    ];
+    let setup = Setup { brokers: 1, has_redis: false, retention_days: 7 };
+
+    run::check("restarts", &Plan { seed: 2, setup, steps });
+}
+
+/// A broker with an empty directory took the rollups in Redis for samples, so it missed maxima and counts.
+#[test]
+fn a_replacement_reads_what_the_lost_broker_wrote() {
+    let steps = vec![
+        Step::Write { age_ms: 20 * DAY_MS },
+        Step::Advance(2 * HOUR_MS),
+        Step::Rest,
+        Step::Replace,
+        Step::Advance(8 * DAY_MS),
+    ];
+    let setup = Setup { brokers: 1, has_redis: true, retention_days: 7 };
+
+    run::check("replacement", &Plan { seed: 3, setup, steps });
+}
+
+/// A drain left its samples to Redis alone, which keeps them for a shorter time than the brokers do.
+#[test]
+fn a_drain_keeps_samples_that_redis_does_not() {
+    let steps = vec![Step::Write { age_ms: 20 * DAY_MS }, Step::Drain, Step::Advance(8 * DAY_MS)];
+    let setup = Setup { brokers: 3, has_redis: true, retention_days: 90 };
+
+    run::check("drain", &Plan { seed: 4, setup, steps });
+}
+
+/// The keys that describe a series expired after 30 days, long before its rollups.
+#[test]
+fn ended_series_stay_in_redis_as_long_as_their_rollups() {
+    let steps = vec![
+        Step::Write { age_ms: HOUR_MS },
+        Step::Advance(2 * HOUR_MS),
+        Step::Rest,
+        Step::Advance(35 * DAY_MS),
+        Step::Replace,
+    ];
+    let setup = Setup { brokers: 1, has_redis: true, retention_days: 7 };
+
+    run::check("metadata", &Plan { seed: 5, setup, steps });
+}
