@@ -3,6 +3,7 @@
 use super::standing_world::TwoStores;
 use std::sync::atomic::Ordering::Relaxed;
 use strobe_promql::{Deadline, QueryError, QueryLimits, QueryOutput, StandingQuery};
+use strobe_test_support::few_or_all;
 
 struct TestRule {
     text: String,
@@ -12,7 +13,8 @@ struct TestRule {
 /// `STROBE_SEEDS=200` runs more.
 #[test]
 fn standing_queries_equal_instant_ones_whatever_is_written() {
-    let seeds = std::env::var("STROBE_SEEDS").map_or(3, |seeds| seeds.parse().unwrap());
+    let seeds = std::env::var("STROBE_SEEDS")
+        .map_or_else(|_| few_or_all(1, 3), |seeds| seeds.parse().unwrap());
     for seed in 0..seeds {
         println!("seed {seed}");
         let mut world = TwoStores::new("equal", seed);

@@ -31,6 +31,8 @@ fn each_crate_gets_the_features_of_the_workspace() {
 fn builds(selection: &[&str]) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))
         .args(["tree", "--frozen", "--prefix=none", "--format={p} [{f}]"])
+        // `cargo tree` confuses a build dependency with the same crate in a program.
+        .arg("--edges=normal,dev,no-proc-macro")
         .args(selection)
         .output()
         .expect("Cargo runs");

@@ -72,22 +72,24 @@ fn planted_bugs_are_found() {
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
     let mut missed = Vec::new();
-    for plant in [
-        PlantedBug::SendBeforePersist,
-        PlantedBug::AckEarly,
-        PlantedBug::NoSync,
-        PlantedBug::ApplyApart,
-        PlantedBug::ForgetDedup,
-        PlantedBug::ForgetEpoch,
-        PlantedBug::KeepEpoch,
-        PlantedBug::ReuseId,
-        PlantedBug::ForgetVote,
-        PlantedBug::SnapshotWithoutState,
-        PlantedBug::ForgetConf,
-        PlantedBug::ReadStale,
-        PlantedBug::GuessOutcome,
+
+    // Each comes with a seed that finds it. If a change makes that run differently, the search begins anew.
+    for (plant, known) in [
+        (PlantedBug::SendBeforePersist, 1),
+        (PlantedBug::AckEarly, 1),
+        (PlantedBug::NoSync, 6),
+        (PlantedBug::ApplyApart, 1),
+        (PlantedBug::ForgetDedup, 1),
+        (PlantedBug::ForgetEpoch, 9),
+        (PlantedBug::KeepEpoch, 1),
+        (PlantedBug::ReuseId, 6),
+        (PlantedBug::ForgetVote, 46),
+        (PlantedBug::SnapshotWithoutState, 1),
+        (PlantedBug::ForgetConf, 1),
+        (PlantedBug::ReadStale, 1),
+        (PlantedBug::GuessOutcome, 1),
     ] {
-        let found = (1..=300).find_map(|seed| {
+        let found = std::iter::once(known).chain(1..=300).find_map(|seed| {
             let run = || World::new(seed, Some(plant)).run();
             Some((seed, catch_unwind(AssertUnwindSafe(run)).err()?))
         });

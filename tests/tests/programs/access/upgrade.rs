@@ -4,7 +4,7 @@ use crate::access::client::HttpClient;
 use crate::access::support::{PASSWORD, StrobeSetup, TestStrobe, now_ms};
 use serde_json::Value;
 use std::process::Command;
-use strobe_tests::{Folder, Process, escape};
+use strobe_tests::{Folder, Process, escape, run};
 
 #[test]
 fn a_released_broker_keeps_its_data_its_agents_and_its_open_dashboard() {
@@ -118,7 +118,8 @@ fn a_released_broker_keeps_its_logs_read_positions_and_dashboards() {
         assert!(found["warnings"][0].is_null(), "{found}");
     }
     assert!(strobe.broker.terminate());
-    strobe.command(&["store", "check"]).unwrap();
+    let (is_intact, report, _) = run("strobe", &["store", "check", &strobe.dir()]);
+    assert!(is_intact, "{report}");
 
     // Read positions name their files by path, so the agent must find them where they were.
     let file = strobe.folder.path().join("logs/app.log");

@@ -22,6 +22,7 @@ mod samples;
 
 use clock::{DAY_MS, HOUR_MS, MINUTE_MS};
 use plan::{Plan, Setup, Step};
+use strobe_test_support::few_or_all;
 
 #[test]
 fn random_plans_agree_with_the_model() {
@@ -30,7 +31,7 @@ fn random_plans_agree_with_the_model() {
     };
     let first = number("STROBE_SEED", 0);
 
-    for seed in first..first + number("STROBE_SEEDS", 4) {
+    for seed in first..first + number("STROBE_SEEDS", few_or_all(2, 4)) {
         run::check(&format!("seed-{seed}"), &Plan::random(seed));
     }
 }

@@ -9,6 +9,7 @@ use crate::model::samples::{BatchShape, SampleMap};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use strobe_test_support::few_or_all;
 use strobe_tests::{pause, wait};
 
 struct Runner<'a> {
@@ -199,7 +200,7 @@ fn read_until(is_over: &AtomicBool, view: &Mutex<ReaderView>, seed: u64) -> usiz
     let mut compared = 0;
 
     while !is_over.load(Ordering::Relaxed) {
-        pause(5);
+        pause(few_or_all(25, 5));
         let before = view.lock().unwrap().clone();
         let Some(query) = Query::random(&before.model, &mut random) else { continue };
         let address = &before.addresses[random.index(before.addresses.len())];

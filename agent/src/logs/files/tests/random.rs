@@ -6,13 +6,14 @@ use std::collections::VecDeque;
 use std::fs::{self, File};
 use std::io::Write;
 use strobe_test_support::TestDir;
+use strobe_test_support::few_or_all;
 
 #[test]
 fn every_line_is_stored_once_and_in_order() {
     let variable =
         |name, default| std::env::var(name).map_or(default, |text| text.parse::<u64>().unwrap());
     let first = variable("STROBE_SEED", 0);
-    for seed in first..first + variable("STROBE_SEEDS", 60) {
+    for seed in first..first + variable("STROBE_SEEDS", few_or_all(20, 60)) {
         println!("STROBE_SEED={seed}");
         run(seed);
     }
