@@ -25,9 +25,14 @@ export async function fetchLogSeries(
   const { stepMs, isBucketed } = query;
   const headEndMs = Math.min(toMs, Math.ceil(fromMs / stepMs) * stepMs);
   const tailStartMs = Math.max(headEndMs, Math.floor(toMs / stepMs) * stepMs);
-  const fetchEnd = (startMs: number, endMs: number) => {
+  const fetchEnd = async (startMs: number, endMs: number) => {
+    if (endMs <= startMs) return undefined;
     const expr = isBucketed ? withWindows(query.expr, endMs - startMs) : query.expr;
-    return endMs > startMs ? fetchInstant({ ...query, expr }, endMs, signal) : undefined;
+    const result = await fetchInstant({ ...query, expr }, endMs, signal);
+
+    // The point stays on the grid, because bars are as wide as the smallest distance between points.
+    const times = [Math.ceil(endMs / stepMs) * stepMs];
+    return { ...result, series: result.series.map((series) => ({ ...series, times })) };
   };
 
   const whole = { fromMs: headEndMs + stepMs, toMs: tailStartMs };
