@@ -15,8 +15,8 @@ export function Copyable({ text }: { text: string }): VNode {
       await navigator.clipboard.writeText(text);
       setOutcome({ text, label: "Copied" });
     } catch {
-      // Without HTTPS a page has no clipboard, so the user has to copy the selection.
-      setOutcome({ text, label: "Selected" });
+      // Without HTTPS a page has no clipboard, but it may be allowed to copy the selection.
+      setOutcome({ text, label: document.execCommand("copy") ? "Copied" : "Selected" });
     }
   };
   return (
