@@ -49,8 +49,12 @@ export function Header({ saved, dashboard, time, variables, mode, onEdit }: Head
         <DashboardTimeControls time={time} />
         {mode === "kiosk" && <Button onClick={() => setQuery({ kiosk: null })}>Exit kiosk</Button>}
         {mode === "view" && <ShareButton time={time} shown={shown} query={() => queryWithVariables(variables)} />}
-        {mode === "view" && onEdit && <Button onClick={onEdit}>Edit</Button>}
-        {mode === "view" && <MoreMenu saved={saved} title={dashboard.title} canEdit={onEdit !== undefined} />}
+        {mode === "view" && (
+          <div class="actions foldable">
+            {onEdit && <Button onClick={onEdit}>Edit</Button>}
+            <MoreMenu saved={saved} title={dashboard.title} canEdit={onEdit !== undefined} />
+          </div>
+        )}
       </div>
     </div>
   );

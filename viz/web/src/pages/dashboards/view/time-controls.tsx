@@ -14,7 +14,7 @@ export function DashboardTimeControls({ time }: { time: DashboardTime }): VNode 
   return (
     <>
       <TimePicker value={time} onChange={({ from, to }) => setQuery({ from, to, range: null }, "push")} />
-      <fieldset class="joined" aria-label="Refresh">
+      <fieldset class="joined foldable" aria-label="Refresh">
         <IconButton icon="↻" label="Refresh now" onClick={time.reload} />
         <Menu class="action dropdown" button={describeRefresh(time.refresh)} items={intervals} />
       </fieldset>
