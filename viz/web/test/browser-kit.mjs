@@ -80,6 +80,12 @@ export async function hostPath(url, instance, query = "range=5m") {
   return `#/host/${host.id}?${query}`;
 }
 
+/** Chooses an entry of the time picker. */
+export async function pickTime(page, name) {
+  await page.locator(".time-range .dropdown").click();
+  await page.locator(".time-range .popover-box").getByRole("button", { name, exact: true }).click();
+}
+
 /** Once `ready` is on the page: axe finds nothing, and nothing sticks out at the side. */
 export async function checkAccessibility(page, ready) {
   await page.locator(ready).first().waitFor();

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { checkAccessibility, hostPath, launch, visitPage } from "./browser-kit.mjs";
+import { checkAccessibility, hostPath, launch, pickTime, visitPage } from "./browser-kit.mjs";
 import { chartsLoaded, countHoles, expectDrawn } from "./chart-kit.mjs";
 import { startFleet } from "./fleet-kit.mjs";
 import { burstSeries, busiestSeries } from "./fleet-samples.mjs";
@@ -125,7 +125,9 @@ test("the page works from the keyboard alone", async () =>
       }
       assert.fail(`Tab never reaches ${label}`);
     };
-    await reach("15m: the last 15 minutes");
+    await reach("Last 5 minutes");
+    await page.keyboard.press("Enter");
+    await reach("Last 15 minutes");
     await page.keyboard.press("Enter");
     await page.waitForURL(/range=15m/);
     await reach("Zoom in");
@@ -133,7 +135,7 @@ test("the page works from the keyboard alone", async () =>
     await page.waitForURL(/from=\d+/);
     const outline = await page.evaluate(() => getComputedStyle(document.activeElement).outlineStyle);
     assert.equal(outline, "solid");
-    for (const before of [/range=15m$/, /range=5m$/, /#\/$/]) {
+    for (const before of [/range=15m$/, /#\/host\/[^?]+$/, /#\/$/]) {
       await page.goBack();
       await page.waitForURL(before);
     }
@@ -260,7 +262,7 @@ test("everything a chart draws comes by its one socket", async () =>
     const asked = [];
     page.on("request", (request) => asked.push(new URL(request.url()).pathname));
     await chartsLoaded(page);
-    await page.getByRole("button", { name: "15m: the last 15 minutes" }).click();
+    await pickTime(page, "Last 15 minutes");
     await page.waitForURL(/range=15m/);
     await chartsLoaded(page);
     assert.deepEqual(
@@ -329,14 +331,14 @@ test("a burst that cannot be read says so", async () =>
 test("a custom window can be typed", async () =>
   visit(await host(), async (page) => {
     await chartsLoaded(page);
-    await page.getByRole("button", { name: "Custom… time range" }).click();
+    await pickTime(page, "Custom…");
     const to = new Date(Date.now() - 60_000);
     const text = (date) => new Date(date - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
-    await page.locator("#to").fill(text(new Date(to - 600_000)));
-    await page.locator("#from").fill(text(to));
+    await page.getByLabel("To", { exact: true }).fill(text(new Date(to - 600_000)));
+    await page.getByLabel("From", { exact: true }).fill(text(to));
     await page.locator("dialog .primary").click();
     await page.getByText("The start must be before the end.").waitFor();
-    await page.locator("#from").fill(text(new Date(to - 900_000)));
+    await page.getByLabel("From", { exact: true }).fill(text(new Date(to - 900_000)));
     await page.locator("dialog .primary").click();
     await page.waitForURL(/from=\d+/);
     const [, from, end] = /from=(\d+)&to=(\d+)/.exec(page.url());

@@ -112,7 +112,8 @@ test("the legend isolates a series, last week is overlaid, and the keyboard read
     ["Lines"],
     async (page) => {
       const panel = panelNamed(page, "Lines");
-      await panel.getByRole("button", { name: "/search" }).click();
+      await panel.getByRole("button", { name: "/search", exact: true }).click();
+      await page.getByRole("button", { name: "Options" }).click();
       await page.getByRole("switch", { name: "Last week" }).click();
       await panel.getByText("Dotted: last week").waitFor();
       await panel.locator(".u-over").press("Home");
@@ -127,7 +128,10 @@ test("the legend isolates a series, last week is overlaid, and the keyboard read
 
       const href = (name) => page.locator(".chart-links").getByRole("link", { name }).getAttribute("href");
       assert.equal(await href("What changed?"), `#/changes?${window}&instance=web-1`);
-      assert.equal(decodeURIComponent(await href("Logs")), `#/logs?${window}&q={instance="web-1"}`);
+      assert.equal(
+        decodeURIComponent(await href("Logs")),
+        `#/logs?${window}&q={instance="web-1"}&widen=instance=web-1`,
+      );
       await checkAccessibility(page, ".chart-links");
       await page.keyboard.press("Escape");
       await page.locator(".chart-links").waitFor({ state: "detached" });
@@ -155,7 +159,7 @@ test("a host's chart is saved as PNG and CSV, and a drag leads to the host's log
     const png = await saved(page, card.getByRole("button", { name: /as PNG/ }));
     assert.equal(png.readUInt32BE(16), Math.ceil((await card.boundingBox()).width));
     const csv = String(await saved(page, card.getByRole("button", { name: /as CSV/ })));
-    assert.match(csv, /^Time,1 minute,5 minutes,15 minutes\r\n/);
+    assert.match(csv, /^\ufeffTime,1 minute,5 minutes,15 minutes\r\n/);
     assert.match(csv, /Z,[\d.]+,[\d.]+,[\d.]+\r\n/);
 
     await page.getByRole("switch", { name: "Last week" }).click();

@@ -2,7 +2,7 @@
 // Build the programs first.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { hostPath, launch, visitPage } from "./browser-kit.mjs";
+import { hostPath, launch, pickTime, visitPage } from "./browser-kit.mjs";
 import { chartsLoaded, expectDrawn } from "./chart-kit.mjs";
 import { RECIPE, startNginx } from "./nginx-kit.mjs";
 import { startSeparateDashboard, startStrobe, until } from "./strobe-kit.mjs";
@@ -76,7 +76,7 @@ test("the host and cluster pages say why they have no data, and recover without 
 
     await whileDown(strobe, "SIGTERM", async () => {
       await reasons[1].waitFor();
-      await host.getByRole("button", { name: "15m: the last 15 minutes" }).click();
+      await pickTime(host, "Last 15 minutes");
       await reasons[0].waitFor();
     });
     for (const reason of reasons) await reason.waitFor({ state: "hidden" });

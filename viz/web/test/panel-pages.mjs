@@ -80,7 +80,7 @@ test("the panels show the API's numbers", () =>
     const sharesOf = (rows) =>
       rows.map(({ value }) => `${Number(((100 * value) / rows.reduce((sum, it) => sum + it.value, 0)).toFixed(1))}%`);
     assert.deepEqual(await textsOf(page, "Pie", "[data-part=percent]"), sharesOf(usage));
-    await panelNamed(page, "Pie").getByRole("button", { name: usage[0].host }).press("Enter");
+    await panelNamed(page, "Pie").getByRole("button", { name: usage[0].host, exact: true }).press("Enter");
     await panelNamed(page, "Pie").getByText("–").waitFor();
     assert.deepEqual(await textsOf(page, "Pie", "[data-part=percent]"), ["–", ...sharesOf(usage.slice(1))]);
 
