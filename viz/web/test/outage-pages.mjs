@@ -93,7 +93,7 @@ test("a separate dashboard below the path of a proxy shows this machine, live an
     await page.locator(".broker .badge").waitFor();
     await page.getByRole("link", { name: "Fleet" }).click();
     await page.getByRole("link", { name: "this-machine" }).click();
-    await page.getByRole("button", { name: /^1m:/ }).click();
+    await pickTime(page, "Last 1 minute");
     await chartsLoaded(page);
 
     // A real machine may have no swap or no disk, and its chart then says so.

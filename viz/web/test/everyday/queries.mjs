@@ -84,7 +84,7 @@ test("the rate interval follows the data, whether it has a sample every second o
   ]);
   const rate = (name, window = "$__rate_interval") => `sum(rate(${name}[${window}]))`;
   const cases = [
-    [statOf("60 s", rate("slow_total")), "2"],
+    [statOf("60 s", `${rate("slow_total")} or vector(0)`, "min"), "2"],
     [statOf("1 s", rate("fast_total"), "max"), "100"],
     [statOf("5 min", rate("rare_total")), "3"],
     [statOf("Mixed", rate("mixed_total"), "min"), "5"],
