@@ -55,9 +55,7 @@ async function probe(selector: string, range: TimeRange): Promise<number | null>
     (ms) =>
       `(timestamp(${selector}) - timestamp(${selector} offset ${ms + 1}ms)) / count_over_time(${selector}[${ms}ms])`,
   );
-
-  // A rollup counts all its samples, but `rate` sees only the last. This term makes the broker warn of rollups.
-  const query = `max(${gaps.join(" or ")} or quantile_over_time(0, ${selector}[1s]) * 0)`;
+  const query = `max(${gaps.join(" or ")})`;
   const endMs = Math.min(range.toMs, now());
   const spanMs = Math.max(0, endMs - range.fromMs);
   const partCount = Math.min(RANGE_PARTS_MAX, Math.floor(spanMs / WINDOWS_MS[0]!));
@@ -73,5 +71,8 @@ async function probe(selector: string, range: TimeRange): Promise<number | null>
   );
   const seconds = Math.max(0, ...(data?.result?.[0]?.values ?? []).map(([, value]) => Number(value) || 0));
   if (seconds === 0) return null;
-  return Math.max(Math.round(seconds) * 1000, warnings?.length ? FALLBACK_MS : 1000);
+
+  // The shortest window gets a warning where only rollups are left. Those answer only windows of whole minutes.
+  const unitMs = warnings?.length ? FALLBACK_MS : 1000;
+  return Math.max(1, Math.round((seconds * 1000) / unitMs)) * unitMs;
 }
