@@ -16,7 +16,7 @@ export interface ChartSubject {
 export const HOST_LABELS = ["instance", "host", "hostname", "node", "nodename"];
 export const WORKLOAD_LABELS = ["namespace", "pod", "container"];
 export const SERVICE_LABELS = ["service_name", "service", "app", "job"];
-export const SUBJECT_LABELS = [...HOST_LABELS, ...WORKLOAD_LABELS, ...SERVICE_LABELS];
+export const SUBJECT_LABELS = ["agent_host", ...HOST_LABELS, ...WORKLOAD_LABELS, ...SERVICE_LABELS];
 
 export function logsLink({ labels, logQuery }: ChartSubject, { from, to }: TimeWindow): string {
   const known = Object.fromEntries(Object.entries(labels).filter(([name]) => SUBJECT_LABELS.includes(name)));
@@ -26,13 +26,23 @@ export function logsLink({ labels, logQuery }: ChartSubject, { from, to }: TimeW
 /** The streams that may belong to series with these labels, most specific first. */
 export function logSelectors(labels: ChartSubject["labels"]): string[] {
   const valuesOf = (names: string[]) => names.flatMap((name) => labels[name] ?? []);
-  const hosts = valuesOf(HOST_LABELS).flatMap(hostNames);
+  const hosts = [...valuesOf(["agent_host"]), ...targetsOf(labels, HOST_LABELS).flatMap(hostNames)];
   const candidates = [
     WORKLOAD_LABELS.flatMap((name) => matcher(name, valuesOf([name])) || []).join(", "),
     ...HOST_LABELS.map((name) => matcher(name, hosts)),
     ...["service_name", "job"].map((name) => matcher(name, valuesOf(SERVICE_LABELS))),
   ];
   return candidates.filter(Boolean).map((matchers) => `{${matchers}}`);
+}
+
+/** The values of the labels `names`, without loopback addresses if `agent_host` says which machine they are on. */
+export function targetsOf(labels: ChartSubject["labels"], names: string[]): string[] {
+  const targets = names.flatMap((name) => labels[name] ?? []);
+  return labels["agent_host"]?.length ? targets.filter((target) => !isLoopback(target)) : targets;
+}
+
+export function isLoopback(address: string): boolean {
+  return /^(127\.|::1$|localhost$)/.test(withoutPort(address));
 }
 
 export function withoutPort(address: string): string {

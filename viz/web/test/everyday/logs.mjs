@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { panelNamed, panelOf } from "../dashboard-kit.mjs";
+import { until } from "../strobe-kit.mjs";
 import {
   button,
   checkLayouts,
@@ -33,6 +34,9 @@ test("a selection in any chart leads to its lines, and says if the search was wi
   await strobe.writeAll([
     series("hits", { job: "cache", instance: "127.0.0.1:9121" }, 60, () => 1),
     series("node_uname_info", { instance: "192.0.2.7:9100", nodename: "db-1" }, 60, () => 1),
+    series("open", { instance: "127.0.0.1:9100", agent_host: "db-1" }, 60, () => 1),
+    series("open", { instance: "localhost:9113", agent_host: "edge-1" }, 60, () => 2),
+    series("open", { instance: "127.0.0.1:9100", agent_host: "batch-1" }, 60, () => 3),
     ...["192.0.2.7:9100", "batch-1", "unknown"].map((instance) => series("heat", { instance }, 60, () => 1)),
   ]);
   const cases = [
@@ -44,6 +48,10 @@ test("a selection in any chart leads to its lines, and says if the search was wi
     ['heat{instance="192.0.2.7:9100"}', 3, 'to {instance="db-1"}.'],
     ['heat{instance="batch-1"}', 5, "by 5 min on each side."],
     ['heat{instance="unknown"}', 607, "to all logs."],
+    ["open == 1", 3],
+    ['sum(open{agent_host="edge-1"})', 4],
+    ['sum(open{instance="localhost:9113"})', 4, 'to {instance="edge-1"}.'],
+    ["open == 3", 5, "by 5 min on each side."],
   ];
   const list = [{ name: "host", type: "custom", query: "web-1,web-2", includeAll: true }];
   const path = await dashboardOf(
@@ -81,6 +89,9 @@ test("stats and legends count exactly the lines in the range, whatever their ste
   await visit(`${path}?from=${FROM_MS + 7000}&to=${TO_MS - 16_000}&refresh=1s`, async (page) => {
     await expectTexts(page.locator(".value-text"), [...times(6, () => "577"), "60"]);
     await expectTexts(page.locator(".chart-legend .value"), ["577", "577"]);
+
+    await page.goto(`${strobe.url}/${path}?from=now-7d&to=now`);
+    await expectTexts(page.locator(".chart-legend .value"), ["1000", "1000"]);
   });
 });
 
@@ -112,3 +123,26 @@ test("the lines come first on a laptop and on a phone, and a search becomes an a
     },
     { axe: true },
   ));
+
+test("a host's Logs tab has room for 5 long lines on a phone, and its link can be copied", async () => {
+  const { id, instance } = await until("the agent has connected", async () =>
+    (await strobe.get("hosts")).find((host) => host.last_seen_ms),
+  );
+  const from = FROM_MS - 120 * MINUTE_MS;
+  const lines = times(9, (i) => [from + 1000 + i, `backup ${i} of /var/lib/postgresql finished after 12 seconds`]);
+  await pushLines({ service_name: "backup", instance }, lines);
+  await visit(
+    `#/host/${id}?tab=logs&from=${from}&to=${from + MINUTE_MS}`,
+    async (page) => {
+      await heading(page, "9 matching lines");
+      const { y, height } = await page.locator(".log-line").nth(4).boundingBox();
+      assert.ok(y + height <= PHONE.height, `the fifth line ends at ${y + height} px`);
+
+      await button(page, "Share").click();
+      await button(page, "Copy").click();
+      await button(page, "Copied").waitFor();
+      assert.equal(await page.evaluate(() => navigator.clipboard.readText()), page.url());
+    },
+    { viewport: PHONE, permissions: ["clipboard-read", "clipboard-write"] },
+  );
+});

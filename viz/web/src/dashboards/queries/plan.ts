@@ -62,7 +62,8 @@ interface StepChoice {
 }
 
 const QUERIES_MAX = 100;
-const POINTS_MAX = 10_000;
+/** Enough for a week of minutes, and below the 11,000 that the broker allows. */
+const POINTS_MAX = 10_500;
 const LINES_DEFAULT = 1000;
 const LINES_MAX = 5000;
 /** These draw a cell, bar or row for each point, so their dashboards rely on Grafana's smallest step. */

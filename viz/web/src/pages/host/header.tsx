@@ -48,7 +48,7 @@ export function HostHeader({ id, info, tab, selection }: HostHeaderProps): VNode
 
   return (
     <>
-      <div class="host-head" ref={header}>
+      <div class="host-head" data-tab={tab} ref={header}>
         <div class="host-title">
           <h1 tabIndex={-1} title={info?.instance}>
             {info?.instance ?? "Host"}

@@ -5,7 +5,7 @@ import type { VNode } from "preact";
 import { useLayoutEffect } from "preact/hooks";
 import { get } from "../../api/client";
 import { useQuery } from "../../api/query";
-import { type ChartSubject, logSelectors, SUBJECT_LABELS, withoutPort } from "../../app/log-links";
+import { isLoopback, logSelectors, SUBJECT_LABELS, targetsOf, withoutPort } from "../../app/log-links";
 import { currentQuery, setQuery } from "../../app/router";
 import type { TimeWindow } from "../../app/time-window";
 import { duration } from "../../ui/format";
@@ -60,7 +60,7 @@ async function findLines(first: LogSearch, encodedLabels: string, abort: AbortSi
 
   const parameters = new URLSearchParams(encodedLabels);
   const labels = Object.fromEntries(SUBJECT_LABELS.map((name) => [name, parameters.getAll(name)]));
-  const machines = logSelectors({ instance: await machinesOf(labels, abort) }).slice(0, 1);
+  const machines = logSelectors({ instance: await machinesOf(targetsOf(labels, ["instance"]), abort) }).slice(0, 1);
   const related = [...new Set([first.query, selectorOf(first.query), ...machines, ...logSelectors(labels)])];
 
   // The right host's lines from a little earlier say more than the rest of the fleet's.
@@ -73,16 +73,18 @@ async function findLines(first: LogSearch, encodedLabels: string, abort: AbortSi
 }
 
 /** The names of the machines behind targets that are scraped by their address. */
-async function machinesOf({ instance = [] }: ChartSubject["labels"], abort: AbortSignal): Promise<string[]> {
+async function machinesOf(instance: string[], abort: AbortSignal): Promise<string[]> {
   if (instance.length === 0) return [];
-  const [hosts, systems] = await Promise.all([
+  const selector = logSelectors({ instance })[0]!;
+  const [hosts, systems, scrapers] = await Promise.all([
     get("/api/strobe/v1/hosts", {}, abort),
-    labelValues("promql", "nodename", `node_uname_info${logSelectors({ instance })[0]}`),
+    labelValues("promql", "nodename", `node_uname_info${selector}`),
+    labelValues("promql", "agent_host", selector),
   ]);
 
   // Every machine has the loopback address, so it identifies none.
-  const addresses = instance.map(withoutPort).filter((address) => !/^(127\.|::1$|localhost$)/.test(address));
+  const addresses = instance.filter((address) => !isLoopback(address)).map(withoutPort);
   const isTarget = (address: string | null | undefined) => addresses.includes(withoutPort(address ?? ""));
   const agents = hosts.filter((host) => isTarget(host.address) || isTarget(host.remote_address));
-  return [...agents.map((host) => host.instance), ...systems];
+  return [...agents.map((host) => host.instance), ...systems, ...scrapers];
 }
