@@ -135,6 +135,7 @@ pub(crate) fn mounts(
         &sampler_config,
         config.mount_filter(),
         clock,
+        clock,
         Arc::new(SchemaTableState::new()),
     );
     let text = exposition::sample(&mut sampler, now, wait);

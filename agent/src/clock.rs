@@ -24,6 +24,11 @@ pub fn monotonic_ns() -> u64 {
     read(ClockId::CLOCK_MONOTONIC)
 }
 
+/// The CPU time that the calling thread has used, in ns.
+pub(crate) fn thread_cpu_ns() -> u64 {
+    read(ClockId::CLOCK_THREAD_CPUTIME_ID)
+}
+
 /// Returns the time from `now_ns` to the next multiple of `every`, offset by `after`. It is at least a
 /// quarter of `every`, so that a slewed clock does not repeat the tick that has just happened.
 #[must_use]

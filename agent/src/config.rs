@@ -250,7 +250,13 @@ impl AgentConfig {
     #[doc(hidden)]
     #[must_use]
     pub fn sampler(&self, clock: fn() -> u64, table: Arc<SchemaTableState>) -> Sampler {
-        Sampler::with_mount_filter(&self.sampler_config(), self.mount_filter(), clock, table)
+        Sampler::with_mount_filter(
+            &self.sampler_config(),
+            self.mount_filter(),
+            clock,
+            crate::clock::thread_cpu_ns,
+            table,
+        )
     }
 
     pub(crate) fn mount_filter(&self) -> MountFilter {

@@ -76,13 +76,14 @@ impl Sampler {
     /// is measured.
     #[must_use]
     pub fn new(config: &SamplerConfig, clock: fn() -> u64, table: Arc<SchemaTableState>) -> Self {
-        Self::with_mount_filter(config, MountFilter::default(), clock, table)
+        Self::with_mount_filter(config, MountFilter::default(), clock, clock, table)
     }
 
     pub(crate) fn with_mount_filter(
         config: &SamplerConfig,
         mount_filter: MountFilter,
         clock: fn() -> u64,
+        cpu_clock: fn() -> u64,
         table: Arc<SchemaTableState>,
     ) -> Self {
         let (roots, choice) = (config.roots(mount_filter), &config.choice);
@@ -91,7 +92,7 @@ impl Sampler {
             buffer: ReadBuffer::new(),
             notes: roots.notes.clone(),
             every_tick: TickCollectors::new(roots.clone(), choice),
-            slow: SlowCollectors::new(roots, choice, clock, Arc::clone(&table)),
+            slow: SlowCollectors::new(roots, choice, clock, cpu_clock, Arc::clone(&table)),
             table,
             scoring: choice.scoring,
             edge: SampledSection::new("edge", ScoringMode::Off),

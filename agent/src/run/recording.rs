@@ -10,6 +10,7 @@
 use super::error::{AgentError, io_error};
 use super::stop::StopHandle;
 use crate::clock;
+use crate::clock::thread_cpu_ns;
 use crate::recorder::pressure::PressureWatches;
 use crate::recorder::throttle::RecorderThrottle;
 use crate::recorder::{BurstReason, BurstTrigger, FlightRecorder};
@@ -147,13 +148,6 @@ impl RecorderPoll {
         }
         Ok(seen)
     }
-}
-
-/// Returns the CPU time of the calling thread.
-pub(super) fn thread_cpu_ns() -> u64 {
-    let clock = ClockId::CLOCK_THREAD_CPUTIME_ID;
-    let used = nix::time::clock_gettime(clock).map_or(Duration::ZERO, Duration::from);
-    u64::try_from(used.as_nanos()).unwrap_or(u64::MAX)
 }
 
 const STOP: u64 = 0;

@@ -76,7 +76,7 @@ impl ReloadSlot {
     /// Counts a tick. It must be called on the sampler's thread, whose CPU time it records.
     pub(super) fn ticked(&self) {
         self.ticks.fetch_add(1, Relaxed);
-        self.cost_ns.store(recording::thread_cpu_ns(), Relaxed);
+        self.cost_ns.store(clock::thread_cpu_ns(), Relaxed);
     }
 
     /// Combines the sampler's figures with the uplink's.

@@ -20,6 +20,8 @@ pub(super) struct BlockingCollector {
     pub(super) status: CollectorStatus,
     /// How many columns had no room at that reading.
     pub(super) refused: u64,
+    /// Whether every request yields a row, as a scrape of the agent needs.
+    pub(super) repeats_rows: bool,
     worker: CollectorWorker,
     /// There is nothing to read while this is empty or missing.
     directory: PathBuf,
@@ -41,6 +43,7 @@ impl BlockingCollector {
             // On a host without its devices it is never read, and this status stays.
             status: CollectorStatus::new(name, absence.is_fine(roots)),
             refused: 0,
+            repeats_rows: false,
             directory,
             interval_ns: inner.interval_ns,
             next_ns: 0,
@@ -101,6 +104,10 @@ impl BlockingCollector {
         sink: &mut impl FnMut(SectionRow<'_>),
     ) -> bool {
         let Some(mut job) = self.worker.take() else { return false };
+        if job.was_skipped && !self.repeats_rows {
+            return false;
+        }
+
         let changed = std::mem::take(&mut job.changed);
         let collector = &job.collector;
 
@@ -109,9 +116,7 @@ impl BlockingCollector {
         }
         self.section.emit(|_, index| collector.found.value(index), pass, sink);
 
-        let status = collector.status();
-        let spent_ns = self.status.spent_ns.saturating_add(status.cost_ns);
-        self.status = CollectorStatus { spent_ns, ..status };
+        self.status = collector.status();
         self.refused = collector.found.refused();
         changed
     }

@@ -6,7 +6,7 @@
 //! under half of it CHEAP_READINGS times in a row ─▶ twice as often (down to its own interval)
 //! ```
 //!
-//! On the sampler's thread a reading may take [`READ_NS`]; on a thread of its own a collector may use `1
+//! The budget is CPU time. On the sampler's thread a reading may take [`READ_NS`]; on a thread of its own a collector may use `1
 //! / SHARE` of a core. Discovery, which is rare, does not count.
 
 /// The budget and the current interval of one collector.

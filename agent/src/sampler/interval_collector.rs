@@ -26,6 +26,8 @@ pub(super) struct IntervalCollector {
     /// 0 if it is read whenever its section is due.
     next_read_ns: u64,
     governor: CostGovernor,
+    /// Measures readings for the governor. Elapsed time would charge a collector for waiting on a busy host.
+    cpu_clock: fn() -> u64,
     has_discovered: bool,
     /// What its [`AbsencePolicy`] said at the last discovery.
     is_absence_fine: bool,
@@ -41,7 +43,12 @@ struct DirectoryWatch {
 }
 
 impl IntervalCollector {
-    pub(super) fn new(collector: &'static Collector, interval_ns: u64, roots: &FileRoots) -> Self {
+    pub(super) fn new(
+        collector: &'static Collector,
+        interval_ns: u64,
+        roots: &FileRoots,
+        cpu_clock: fn() -> u64,
+    ) -> Self {
         let watched = match collector.source {
             CollectorSource::Discovered { watched, .. } => watched,
             CollectorSource::ListedFiles(_) | CollectorSource::Polled(_) => None,
@@ -57,6 +64,7 @@ impl IntervalCollector {
             next_discovery_ns: 0,
             next_read_ns: 0,
             governor: CostGovernor::new(interval_ns, thread),
+            cpu_clock,
             has_discovered: false,
             is_absence_fine: false,
             cost_ns: 0,
@@ -75,6 +83,7 @@ impl IntervalCollector {
         buffer: &mut ReadBuffer,
     ) -> bool {
         let start_ns = clock();
+        let start_cpu_ns = (self.cpu_clock)();
         let was_due = self.is_due(now_ns);
         let planned_discovery_ns = self.next_discovery_ns;
 
@@ -86,6 +95,8 @@ impl IntervalCollector {
             changed |= self.read_files(now_ns, reader, buffer);
         }
 
+        let cpu_ns = (self.cpu_clock)().saturating_sub(start_cpu_ns);
+
         // A call that had nothing to do must not replace the cost of the last real reading.
         let cost_ns = clock().saturating_sub(start_ns);
         let involved_discovery = planned_discovery_ns != self.next_discovery_ns;
@@ -96,7 +107,7 @@ impl IntervalCollector {
 
         // A longer interval would not make discovery cheaper, so the governor sees plain readings only.
         if was_due && !involved_discovery && !self.found.is_empty() {
-            self.governor.record(cost_ns);
+            self.governor.record(cpu_ns);
         }
         changed
     }
@@ -117,6 +128,18 @@ impl IntervalCollector {
             succeeded: self.succeeds(),
             stretch: self.governor.stretch(),
         }
+    }
+
+    /// Returns whether its next reading is not due, so that it has no sample to give. Facts that are read seldom
+    /// by design, such as the kernel's version, are repeated instead.
+    pub(super) fn is_waiting(&self, now_ns: u64) -> bool {
+        let has_facts = self.collector.interval_ms.saturating_mul(1_000_000) > ROW_NS_MAX;
+        !has_facts && !self.is_due(now_ns)
+    }
+
+    /// Makes a reading due now.
+    pub(super) fn stop_waiting(&mut self) {
+        self.next_read_ns = 0;
     }
 
     fn is_due(&self, now_ns: u64) -> bool {
@@ -168,7 +191,7 @@ impl IntervalCollector {
         buffer: &mut ReadBuffer,
     ) -> bool {
         // Its section usually sets the pace. It needs a deadline of its own only when it is read less often
-        // than rows are emitted, which then repeat its last values.
+        // than its section is due.
         let skips_rows = ROW_NS_MAX < self.interval_ns || 1 < self.governor.factor();
         self.next_read_ns =
             if skips_rows { now_ns.saturating_add(self.governor.wait_ns()) } else { 0 };

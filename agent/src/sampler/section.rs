@@ -23,7 +23,7 @@ pub(super) struct SampledSection {
     /// Whether this tick has a row of it.
     pub(super) due: bool,
     pub(super) refused: u64,
-    scoring: ScoringMode,
+    pub(super) scoring: ScoringMode,
     /// Parts that the last rebuild dropped, and that are still owed their last row.
     ended: Vec<SectionPart>,
 }

@@ -54,6 +54,7 @@ impl SlowCollectors {
         roots: FileRoots,
         choice: &CollectorChoice,
         clock: fn() -> u64,
+        cpu_clock: fn() -> u64,
         table: Arc<SchemaTableState>,
     ) -> Self {
         let mut this = Self {
@@ -72,17 +73,22 @@ impl SlowCollectors {
 
         for collector in CATALOG {
             if choice.is_enabled(collector) && !choice.is_read_every_tick(collector) {
-                this.add(collector, choice);
+                this.add(collector, choice, cpu_clock);
             }
         }
         this
     }
 
-    fn add(&mut self, collector: &'static Collector, choice: &CollectorChoice) {
+    fn add(
+        &mut self,
+        collector: &'static Collector,
+        choice: &CollectorChoice,
+        cpu_clock: fn() -> u64,
+    ) {
         let interval_ms = choice.interval_ms(collector);
         let interval_ns = interval_ms.saturating_mul(1_000_000);
         let scoring = if collector.is_scored { choice.scoring } else { ScoringMode::Off };
-        let member = IntervalCollector::new(collector, interval_ns, &self.roots);
+        let member = IntervalCollector::new(collector, interval_ns, &self.roots, cpu_clock);
 
         // Its values come whenever its thread is done, so it cannot share a row.
         if let Some(directory) = collector.may_hang {
@@ -121,15 +127,18 @@ impl SlowCollectors {
         sink: &mut impl FnMut(SectionRow<'_>),
     ) {
         let now_ns = pass.now.boottime_ns;
+        self.separate_throttled(now_ns);
         for (index, group) in self.groups.iter_mut().enumerate() {
-            if now_ns.saturating_add(SLACK_NS) < group.next_ns {
+            let is_due = group.is_due(now_ns);
+            if is_due {
+                group.schedule_next(index, now_ns);
+            }
+            if !is_due || group.members.iter().any(|member| member.is_waiting(now_ns)) {
                 if self.emits_all_rows {
                     group.section.repeat(sink);
                 }
                 continue;
             }
-
-            group.schedule_next(index, now_ns);
 
             for member in &mut group.members {
                 let (roots, reader) = (&self.roots, &mut self.reader);
@@ -148,6 +157,7 @@ impl SlowCollectors {
         }
 
         for collector in &mut self.blocking {
+            collector.repeats_rows = self.emits_all_rows;
             if self.emits_all_rows && collector.can_repeat_row(now_ns) {
                 collector.section.repeat(sink);
             }
@@ -199,6 +209,30 @@ impl SlowCollectors {
         sections.map(|section| (section.name, section.refused)).chain(members).chain(blocking)
     }
 
+    /// Gives each throttled collector a section of its own. In a shared row it would have to repeat old values,
+    /// since a missing value ends its series.
+    fn separate_throttled(&mut self, now_ns: u64) {
+        let mut separated = Vec::new();
+        for group in self.groups.iter_mut().filter(|it| it.members.len() > 1 && it.is_due(now_ns)) {
+            let name = group.section.name;
+            let must_leave =
+                |it: &mut IntervalCollector| it.is_waiting(now_ns) && it.collector.name != name;
+            for mut member in group.members.extract_if(.., must_leave) {
+                // Its series end in the old section at this tick, and must continue in the new one.
+                member.stop_waiting();
+                separated.push(CollectorGroup {
+                    section: SampledSection::new(member.collector.name, group.section.scoring),
+                    interval_ns: group.interval_ns,
+                    next_ns: group.next_ns,
+                    members: vec![member],
+                });
+                group.section.changed = true;
+                self.status_section.changed = true;
+            }
+        }
+        self.groups.append(&mut separated);
+    }
+
     /// Emits the status row once a minute, and at once when a collector of every tick fails or recovers.
     fn emit_statuses(
         &mut self,
@@ -215,7 +249,7 @@ impl SlowCollectors {
         self.failed = failed;
         self.next_status_ns = now_ns.saturating_add(ROW_NS_MAX);
 
-        // A sampler's set of collectors is fixed, so this section is built only once.
+        // A sampler's set of collectors is fixed, so this section is built again only if their order changes.
         let all = || every_tick.iter().copied().chain(statuses(&self.groups, &self.blocking));
         if self.status_section.changed {
             let columns = all().map(CollectorStatus::columns).chain([vec![build_info_column()]]);
@@ -230,6 +264,10 @@ impl SlowCollectors {
 }
 
 impl CollectorGroup {
+    fn is_due(&self, now_ns: u64) -> bool {
+        self.next_ns <= now_ns.saturating_add(SLACK_NS)
+    }
+
     /// Sets when it is due again. `index` is its place among the groups.
     fn schedule_next(&mut self, index: usize, now_ns: u64) {
         // Only the first wait is shortened, which shifts the group against the others for good.

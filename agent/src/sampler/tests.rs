@@ -484,22 +484,25 @@ fn a_dear_collector_is_read_less_often_until_it_is_cheap_again() {
     let mut age = |from: u64, seconds: u64, step_ns: u64| {
         STEP_NS.store(step_ns, std::sync::atomic::Ordering::Relaxed);
         let mut oldest = 0.0_f64;
+        let mut samples = 0;
         let mut told = None;
         for second in from..from + seconds {
             set(second);
             let found = rows(&mut sampler, second);
             let of = |section: &str, name: &str| found.get(section)?.get(name).copied();
-            if let Some(value) = of("slow", "node_entropy_available_bits{}") {
+            let entropy = "node_entropy_available_bits{}";
+            if let Some(value) = of("slow", entropy).or_else(|| of("entropy", entropy)) {
+                samples += 1;
                 oldest = oldest.max(second as f64 - value);
             }
             let factor = "strobe_collector_interval_factor{entropy}";
             told = of("collectors", factor).or(told);
         }
-        (oldest, told)
+        (oldest, samples, told)
     };
-    assert_eq!(age(1, 120, 100_000), (0.0, None));
+    assert_eq!(age(1, 120, 100_000), (0.0, 8, None));
     age(121, 1000, 3_000_000);
-    assert_eq!(age(1121, 900, 3_000_000), (225.0, Some(16.0)));
-    age(2021, 2500, 100_000);
-    assert_eq!(age(4521, 300, 100_000), (0.0, Some(1.0)));
+    assert_eq!(age(1121, 960, 3_000_000), (0.0, 4, Some(16.0)));
+    age(2081, 2440, 100_000);
+    assert_eq!(age(4521, 300, 100_000), (0.0, 20, Some(1.0)));
 }

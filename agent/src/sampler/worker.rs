@@ -49,6 +49,8 @@ pub(super) struct BlockingJob {
     pub(super) collector: IntervalCollector,
     /// Whether its set of columns has changed since a reading was last taken.
     pub(super) changed: bool,
+    /// Whether the last request came before the collector was due, which left its values as they were.
+    pub(super) was_skipped: bool,
     reader: AttributeReader,
     buffer: ReadBuffer,
 }
@@ -69,7 +71,13 @@ pub(super) enum ReadingStatus {
 impl CollectorWorker {
     pub(super) fn new(collector: IntervalCollector, roots: FileRoots, clock: fn() -> u64) -> Self {
         let (reader, buffer) = (AttributeReader::new(), ReadBuffer::new());
-        let job = Mutex::new(BlockingJob { collector, changed: false, reader, buffer });
+        let job = Mutex::new(BlockingJob {
+            collector,
+            changed: false,
+            was_skipped: false,
+            reader,
+            buffer,
+        });
         let (requested, done) = (Condvar::new(), Condvar::new());
         let shared = Arc::new(WorkerShared { signal: Mutex::default(), requested, done, job });
         Self { shared, roots, clock, started: false, requested_ns: None }
@@ -152,8 +160,11 @@ fn run_worker(shared: &WorkerShared, roots: &FileRoots, clock: fn() -> u64) {
         drop(signal);
         {
             let mut job = lock(&shared.job);
-            let BlockingJob { collector, changed, reader, buffer } = &mut *job;
-            *changed |= collector.read(roots, now_ns, clock, reader, buffer);
+            let BlockingJob { collector, changed, was_skipped, reader, buffer } = &mut *job;
+            *was_skipped = collector.is_waiting(now_ns);
+            if !*was_skipped {
+                *changed |= collector.read(roots, now_ns, clock, reader, buffer);
+            }
         }
 
         signal = lock(&shared.signal);

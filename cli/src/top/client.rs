@@ -124,7 +124,10 @@ impl<'a> TopClient<'a> {
                 let matcher = format!("instance={}", Value::from(instance.as_str()));
                 let query = figures::file_system_query(&matcher, "mountpoint");
                 slow.file_systems = self.query(&query)?.ranked(&["mountpoint"]);
-                let query = format!("irate(strobe_process_cpu_seconds_total{{{matcher}}}[15s])");
+
+                // A throttled collector has a sample only every 80 s. `and` leaves out the processes that have ended.
+                let seconds = format!("strobe_process_cpu_seconds_total{{{matcher}}}");
+                let query = format!("irate({seconds}[3m]) and {seconds}");
                 slow.processes = self.query(&query)?.ranked(&["comm", "pid"]);
             }
             DataRequest::Alerts | DataRequest::Logs { .. } => {}
