@@ -192,7 +192,7 @@ fn set_up(
         state,
         identity,
         token,
-        hello,
+        hello: hello.clone(),
         ring,
         table: Arc::clone(&table),
         spool,
@@ -214,7 +214,8 @@ fn set_up(
         spool: spool_section,
         reload_slot,
         #[cfg(feature = "inputs")]
-        inputs: inputs::start(&config.inputs, &table, &stop)?.map(|i| i.outbox()),
+        inputs: inputs::start(&config.inputs, Some(hello.instance), &table, &stop)?
+            .map(|i| i.outbox()),
         #[cfg(feature = "logs")]
         logs: LogSection::new(Arc::clone(&status.logs), &table, status.derived_rows.clone()),
     };

@@ -4,7 +4,8 @@
 //! series is scanned once, and only one value for each step is kept. Many sources are spread over two threads.
 //!
 //! The same labels may come from two sources (a host that also remote-writes itself). Then both
-//! columns are merged by time first, the earlier source winning where both have a sample.
+//! columns are merged by time first, the earlier source winning where both have a sample. If both write at the
+//! same time, the result carries a warning.
 
 use crate::context::Evaluation;
 use crate::error::QueryError;
@@ -193,12 +194,21 @@ impl Evaluation<'_> {
 
         let mut indices: HashMap<SeriesLabels, usize> = HashMap::with_capacity(scanned.len());
         let mut all: Vec<RawSeries> = Vec::with_capacity(scanned.len());
+        let mut contested = None;
         for raw in scanned {
             let index = *indices.entry(raw.labels.clone()).or_insert(all.len());
             match all.get_mut(index) {
-                Some(first) => merge(first, &raw),
+                Some(first) => {
+                    if contested.is_none() && are_concurrent(first, &raw) {
+                        contested = Some(raw.labels.clone());
+                    }
+                    merge(first, &raw);
+                }
                 None => all.push(raw),
             }
+        }
+        if let Some(labels) = contested {
+            self.store.note(format!("two senders write the series {labels}, and their samples are mixed; give each a label of its own"));
         }
 
         all.sort_by(|a, b| a.labels.cmp(&b.labels));
@@ -297,6 +307,29 @@ impl Evaluation<'_> {
         self.meter.spend(PART_WORK)?;
         self.count_samples(buffers.samples() - samples_before)
     }
+}
+
+/// Returns whether two sources write a series side by side. One that takes over from the other, as a reinstalled
+/// host does, or one that repeats the other's samples, is no conflict.
+fn are_concurrent(first: &RawSeries, second: &RawSeries) -> bool {
+    let first = without_stale(&first.times, &first.values);
+    let second = without_stale(&second.times, &second.values);
+
+    let mut gaps_entered = 0;
+    let mut last_gap = 0;
+    for (time, value) in second.times.iter().zip(&second.values) {
+        match first.times.binary_search(time) {
+            Ok(at) if first.values.get(at).is_some_and(|it| it.to_bits() != value.to_bits()) => {
+                return true;
+            }
+            Err(gap) if gap > last_gap && gap < first.times.len() => {
+                gaps_entered += 1;
+                last_gap = gap;
+            }
+            _ => {}
+        }
+    }
+    gaps_entered > 1
 }
 
 fn merge(first: &mut RawSeries, second: &RawSeries) {

@@ -35,12 +35,13 @@ mod http;
 #[cfg(feature = "inputs")]
 pub(crate) mod latest;
 #[cfg(feature = "inputs")]
+mod local_targets;
+#[cfg(feature = "inputs")]
 mod options;
 #[cfg(feature = "inputs")]
 pub mod outbox;
 #[cfg(feature = "inputs")]
 mod schedule;
-#[cfg(feature = "inputs")]
 pub(crate) mod series_budget;
 #[cfg(feature = "inputs")]
 pub(crate) mod series_table;

@@ -1,4 +1,4 @@
-//! The limit `agent.inputs.series`, which all inputs share.
+//! The limit `agent.inputs.series`, which all inputs share, and the name of the host whose limit it is.
 //!
 //! Only active series reserve a place. One that has ended may keep its column for a while, in case it comes
 //! back, and its table evicts it early when the budget [is crowded](SeriesBudget::is_crowded).
@@ -13,6 +13,7 @@ pub(crate) struct SeriesBudget(Arc<BudgetCounts>);
 
 #[derive(Debug)]
 struct BudgetCounts {
+    host: Option<String>,
     series_max: usize,
     reserved: AtomicUsize,
     /// The columns of all tables, including those of ended series.
@@ -21,7 +22,16 @@ struct BudgetCounts {
 
 impl SeriesBudget {
     pub(crate) fn new(series_max: usize) -> Self {
-        Self(Arc::new(BudgetCounts { series_max, reserved: 0.into(), columns: 0.into() }))
+        Self::of_host(None, series_max)
+    }
+
+    pub(crate) fn of_host(host: Option<String>, series_max: usize) -> Self {
+        Self(Arc::new(BudgetCounts { host, series_max, reserved: 0.into(), columns: 0.into() }))
+    }
+
+    /// Returns the host's `instance`, if the series go to a broker.
+    pub(super) fn host(&self) -> Option<&str> {
+        self.0.host.as_deref()
     }
 
     /// Returns how many more series may be active.

@@ -11,6 +11,7 @@
 //! [`SeriesTable::expire`] finds it silent. That frees its place in the budget at once. It keeps its column
 //! for [`FORGET_NS`] or longer, unless the budget is crowded.
 
+use super::local_targets::{is_local, with_host};
 use super::outbox::{InputRow, RowOutbox};
 use super::series_budget::SeriesBudget;
 use crate::sampler::TickTime;
@@ -355,6 +356,11 @@ impl SeriesTable {
         SeriesName { name, labels }: SeriesName,
         has_room: bool,
     ) -> Result<Option<usize>, PutOutcome> {
+        let labels = match self.budget.host() {
+            Some(host) if labels.value("instance").is_some_and(is_local) => with_host(labels, host),
+            _ => labels,
+        };
+
         // One invalid column would make the broker refuse the whole schema, and the agent with it.
         let column = Column { name, labels, kind: ColumnKind::Float };
         if column.check().is_err() {

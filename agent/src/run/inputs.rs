@@ -75,13 +75,14 @@ pub(crate) fn read_inputs(
     inputs: &InputsConfig,
     stop: &StopHandle,
 ) -> Result<InputThread, AgentError> {
-    let reading = start(inputs, &Arc::new(SchemaTableState::new()), stop)?;
+    let reading = start(inputs, None, &Arc::new(SchemaTableState::new()), stop)?;
     reading.ok_or(AgentError::NoInput)
 }
 
 /// Starts the thread, unless no input is configured.
 pub(super) fn start(
     inputs: &InputsConfig,
+    host: Option<String>,
     schemas: &Arc<SchemaTableState>,
     stop: &StopHandle,
 ) -> Result<Option<InputThread>, AgentError> {
@@ -90,7 +91,7 @@ pub(super) fn start(
     }
 
     let outbox = RowOutbox::default();
-    let mut all = InputLoop::new(inputs, schemas, outbox.clone(), stop)?;
+    let mut all = InputLoop::new(inputs, host, schemas, outbox.clone(), stop)?;
     let stop = stop.clone();
     // However the loop ends, no command is left running.
     let thread = spawn("strobe-inputs", move || {
@@ -105,6 +106,7 @@ pub(super) fn start(
 impl InputLoop {
     fn new(
         inputs: &InputsConfig,
+        host: Option<String>,
         schemas: &Arc<SchemaTableState>,
         outbox: RowOutbox,
         stop: &StopHandle,
@@ -117,7 +119,7 @@ impl InputLoop {
             .map_err(io_error("register with the poller"))?;
 
         let now_ns = clock::boottime_ns();
-        let budget = SeriesBudget::new(inputs.series_max);
+        let budget = SeriesBudget::of_host(host, inputs.series_max);
 
         // The counters have a budget of their own, so they are still reported when the inputs have used up
         // theirs.

@@ -11,6 +11,7 @@
 
 use super::config::ScrapeConfig;
 use super::response::{ScrapeResponse, ScrapedSample};
+use crate::inputs::local_targets::{is_local, with_host};
 use crate::inputs::outbox::RowOutbox;
 use crate::inputs::series_budget::SeriesBudget;
 use crate::inputs::series_table::{AbsentSeriesPolicy, PutOutcome, SeriesTable, TimedSample};
@@ -56,10 +57,15 @@ struct ScrapeStats {
 
 impl ScrapeTarget {
     pub(crate) fn new(
-        config: ScrapeConfig,
+        mut config: ScrapeConfig,
         budget: SeriesBudget,
         schemas: Arc<SchemaTableState>,
     ) -> Self {
+        // The address decides, because a fleet's configuration gives every host the same `instance=` too.
+        if let Some(host) = budget.host().filter(|_| is_local(&config.authority)) {
+            config.labels = with_host(config.labels, host);
+        }
+
         Self {
             series_table: SeriesTable::new(
                 format!("scrape.{}", config.name),

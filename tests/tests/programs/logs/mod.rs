@@ -4,7 +4,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed step should stop the test where it happens")]
 
-mod harness;
+pub(crate) mod harness;
 mod python;
 
 mod alerts;
