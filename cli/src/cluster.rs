@@ -1,6 +1,7 @@
 //! `strobe cluster …`: forms a cluster of brokers, changes it and reports on it.
 
 use crate::ask::{BrokerTarget, call, percent_encode};
+use crate::client::{items, parse_answer};
 use crate::output::{print, table};
 use clap::Subcommand;
 use serde_json::Value;
@@ -153,7 +154,12 @@ pub(crate) fn run(args: &ClusterArgs) -> Result<ExitCode, String> {
         ClusterCommand::Token { lifetime } => post("token", &lifetime_query(lifetime)?),
         ClusterCommand::Status { json } => {
             let body = call(&to, "GET", "/api/strobe/v1/cluster/status", "")?;
-            if *json { Ok(body) } else { format_status(&body) }
+            if *json {
+                Ok(body)
+            } else {
+                let findings = call(&to, "GET", "/api/strobe/v1/cluster/doctor", "")?;
+                Ok(format_status(&body)? + &silent_members(&parse_answer(&findings)?))
+            }
         }
         // The only command whose exit code depends on what a successful response says.
         ClusterCommand::Doctor => {
@@ -204,6 +210,12 @@ fn format_status(body: &str) -> Result<String, String> {
         number(&status, "committed"),
         table(&["BROKER", "ADDRESS", "STAGE", "STATE", "SHARDS", ""], &rows)
     ))
+}
+
+/// Returns a line for each member that the leader hears from, but that does not answer this broker's queries.
+fn silent_members(findings: &Value) -> String {
+    let silent = items(findings).iter().filter(|finding| finding["code"] == "broker-mute");
+    silent.filter_map(|finding| Some(format!("\nWarning: {}.", finding["why"].as_str()?))).collect()
 }
 
 fn member_row(member: &Value) -> Vec<String> {

@@ -15,6 +15,7 @@
 mod command_log;
 pub(crate) mod feature_gate;
 pub(crate) mod feature_support;
+mod peer_names;
 mod plane;
 mod report;
 pub(crate) mod run;

@@ -10,12 +10,12 @@ mod requests;
 
 pub use requests::{PlaneRequest, PlaneResponse, StateVisitor};
 
+use super::peer_names::PeerNames;
 use super::trial_watchdog::TrialWatchdog;
 use super::{ClusterReport, ShardMap};
 use crate::settings::desired::DesiredConfig;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
@@ -26,7 +26,6 @@ use strobe_cluster::{
     ProposalOutcome, RaftStore, ReadTicket,
 };
 use strobe_wire::ids::HostId;
-use strobe_wire::lookup;
 
 /// The state machine around this broker's Raft node.
 #[derive(Debug)]
@@ -46,8 +45,7 @@ pub struct ControlPlane {
     versions_mark: Option<u128>,
     watchdog: TrialWatchdog,
     map: Arc<ShardMap>,
-    /// Each peer's address, and what it resolves to.
-    names: BTreeMap<u64, (String, Vec<SocketAddr>)>,
+    names: PeerNames,
     /// Whether the local state has been confirmed current since start. Until then its owners may be
     /// outdated.
     is_confirmed: bool,
@@ -55,7 +53,6 @@ pub struct ControlPlane {
     /// change.
     left_to: Option<(u64, Instant)>,
     check_at: Instant,
-    resolve_at: Instant,
     dropped: u64,
 }
 
@@ -163,11 +160,10 @@ impl ControlPlane {
             versions_mark: None,
             watchdog: TrialWatchdog::default(),
             map: Arc::default(),
-            names: BTreeMap::new(),
+            names: PeerNames::default(),
             is_confirmed: false,
             left_to: None,
             check_at: now,
-            resolve_at: now,
             dropped: 0,
         };
 
@@ -205,7 +201,10 @@ impl ControlPlane {
                 self.node.peer_ended(now, from)
             }
             PlaneCommand::Heard { from, bytes } => self.node.step(now, from, &bytes),
-            PlaneCommand::Unreachable(peer) => self.node.unreachable(now, peer),
+            PlaneCommand::Unreachable(peer) => {
+                self.names.on_unreachable(peer);
+                self.node.unreachable(now, peer)
+            }
             PlaneCommand::Dropped => {
                 self.dropped += 1;
                 Ok(())
@@ -251,6 +250,10 @@ impl ControlPlane {
             self.node.on_timeout(now)?;
         }
 
+        if self.names.poll(now) {
+            self.publish_map();
+        }
+
         if self.check_at <= now {
             self.check_at = now + CHECK_EVERY;
 
@@ -261,12 +264,6 @@ impl ControlPlane {
                 if let Some(ticket) = self.node.read(now)? {
                     self.reading.insert(ticket, ReadWaiter::Confirm);
                 }
-            }
-
-            // Rebuilding the map retries the names that did not resolve.
-            if self.resolve_at <= now && self.names.values().any(|(_, at)| at.is_empty()) {
-                (self.resolve_at, self.placement_mark) = (now + RESOLVE_EVERY, None);
-                self.publish_changes();
             }
 
             self.register_hosts(now)?;
@@ -389,18 +386,8 @@ impl ControlPlane {
     fn publish_map(&mut self) {
         let mut map = ShardMap::of(self.identity.broker, self.node.state());
 
-        for (id, address) in map.addresses.iter().filter(|(id, _)| *id != map.me) {
-            let known = self.names.get(id).filter(|(name, at)| name == address && !at.is_empty());
-            if known.is_none() {
-                // A plain address needs no lookup, but a name server may block the thread. That is why
-                // names are resolved here and not in the network loop.
-                let at = lookup::addresses(address).unwrap_or_default();
-                self.names.insert(*id, (address.clone(), at));
-            }
-        }
-        self.names.retain(|id, _| map.addresses.iter().any(|(known, _)| known == id));
-        let resolved = self.names.iter().flat_map(|(id, (_, at))| at.iter().map(|at| (*id, *at)));
-        map.peers = resolved.collect();
+        self.names.set(&map);
+        map.peers = self.names.addresses().collect();
 
         // Shards may have moved while this broker was down. The addresses are still needed to find that
         // out.
@@ -485,5 +472,3 @@ const HOSTS_AT_ONCE: usize = 16;
 /// A peer that said this broker has left repeats it within an election or two, if it is still there.
 const LEFT_TO_KEPT: Duration = Duration::from_secs(10);
 const CHECK_EVERY: Duration = Duration::from_millis(200);
-/// How often a name that did not resolve is looked up again.
-const RESOLVE_EVERY: Duration = Duration::from_secs(5);

@@ -90,7 +90,7 @@ impl ClusterLink {
             let peer =
                 self.peers.entry(*id).or_insert_with(|| PeerConnection::new(remotes.clone(), now));
             if !remotes.iter().all(|remote| peer.remotes.contains(remote)) {
-                log::debug!("broker {id} is now at {address}");
+                log::info!("broker {id} ({address}) is now at {remotes:?}");
                 (peer.remotes, peer.was_reached) = (remotes, false);
             }
         }

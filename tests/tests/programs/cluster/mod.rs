@@ -5,6 +5,7 @@
 
 mod backed_up;
 mod joining;
+mod moved;
 mod names;
 mod shared;
 
