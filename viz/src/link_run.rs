@@ -22,7 +22,9 @@ use strobe_wire::link::{
     QuicLink, SocketConfig, SocketProgress,
 };
 use strobe_wire::lookup::AddressTurns;
-use strobe_wire::pki::{self, CertificateRole, CertificateSubject, PkiError, TlsIdentity};
+use strobe_wire::pki::{
+    self, CertificateRequest, CertificateRole, CertificateSubject, PkiError, TlsIdentity,
+};
 
 use crate::brokers::BrokerRotation;
 use crate::clock::{clock, wall_s};
@@ -256,6 +258,7 @@ impl LinkLoop {
 
             // Save it before anything else can fail: the token is spent.
             identity.save(&self.settings.dir)?;
+            CertificateRequest::remove(&self.settings.dir);
             log::info!("enrolled with {broker}");
             link.set_identity(identity.clone())?;
             self.identity = Some(identity);
@@ -286,7 +289,9 @@ impl LinkLoop {
     ) -> Result<TlsIdentity, BrokerLinkError> {
         let token = self.settings.token.ok_or(BrokerLinkError::NoToken)?;
         let subject = CertificateSubject { role: CertificateRole::Viz, host: HostId(0) };
-        let mut enrol = EnrolmentClient::begin(clock(), link, broker, token, subject)?;
+        let request = CertificateRequest::load_or_create(&self.settings.dir)?;
+        let mut enrol =
+            EnrolmentClient::begin_with(clock(), link, broker, token, subject, request)?;
         let port_probe = PortProbe::send(broker);
         let mut events = Events::with_capacity(16);
 

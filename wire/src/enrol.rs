@@ -86,7 +86,23 @@ impl EnrolmentClient {
         token: EnrolmentToken,
         subject: CertificateSubject,
     ) -> Result<Self, EnrolError> {
-        let CertificateRequest { key_der, csr_der } = CertificateRequest::generate()?;
+        Self::begin_with(now, link, broker, token, subject, CertificateRequest::generate()?)
+    }
+
+    /// Like [`Self::begin`], with a key that outlasts this attempt.
+    ///
+    /// # Errors
+    /// The connection could not be started.
+    #[doc(hidden)]
+    pub fn begin_with(
+        now: Instant,
+        link: &mut QuicLink,
+        broker: SocketAddr,
+        token: EnrolmentToken,
+        subject: CertificateSubject,
+        request: CertificateRequest,
+    ) -> Result<Self, EnrolError> {
+        let CertificateRequest { key_der, csr_der } = request;
         let conn =
             link.connect(now, broker, &DialMode::Enrol { fingerprint: token.fingerprint })?;
 

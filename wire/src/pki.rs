@@ -218,6 +218,35 @@ impl CertificateAuthority {
 }
 
 impl CertificateRequest {
+    /// Returns the request of an unfinished enrolment in `dir`, or generates and saves one. A broker accepts a used
+    /// token again for the same request.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    #[doc(hidden)]
+    pub fn load_or_create(dir: &Path) -> Result<Self, PkiError> {
+        if let Some(file) = read_pem(dir, ENROLMENT_FILE)?
+            && let (Ok(key_der), Some(csr_der)) = (file.key(), file.request())
+        {
+            return Ok(Self { key_der, csr_der });
+        }
+
+        let request = Self::generate()?;
+        let text =
+            pem("PRIVATE KEY", &request.key_der) + &pem("CERTIFICATE REQUEST", &request.csr_der);
+        write_private(dir, ENROLMENT_FILE, text.as_bytes())?;
+        Ok(request)
+    }
+
+    /// Removes the saved request. Call it once the certificate is saved.
+    #[doc(hidden)]
+    pub fn remove(dir: &Path) {
+        let path = dir.join(ENROLMENT_FILE);
+        if let Err(why) = std::fs::remove_file(&path) {
+            log::warn!("cannot remove {}: {why}", path.display());
+        }
+    }
+
     /// Generates a key and a request signed with it.
     ///
     /// # Errors
@@ -361,6 +390,8 @@ fn identity_file(role: CertificateRole) -> &'static str {
 const AUTHORITY_FILE: &str = "authority.pem";
 const AUTHORITY_LIFETIME_S: u64 = 20 * 365 * 86_400;
 const YEAR_4000_S: u64 = 64_060_588_800;
+
+const ENROLMENT_FILE: &str = "enrolment.pem";
 
 #[cfg(test)]
 mod tests {

@@ -40,7 +40,8 @@ use strobe_wire::lookup::AddressTurns;
 use strobe_wire::message::ControlMessage;
 use strobe_wire::message::Hello;
 use strobe_wire::pki::{
-    CertificateRole, CertificateSubject, EnrolmentToken, TlsIdentity, fingerprint,
+    CertificateRequest, CertificateRole, CertificateSubject, EnrolmentToken, TlsIdentity,
+    fingerprint,
 };
 
 /// Connects the uplink's state machine to the socket, the spool and the state directory.
@@ -316,7 +317,15 @@ impl NetworkDriver {
                         role: CertificateRole::Agent,
                         host: self.parts.state.host,
                     };
-                    EnrolmentClient::begin(now, &mut self.link, remote, *token, subject)
+                    let request = CertificateRequest::load_or_create(&self.parts.state.dir)?;
+                    EnrolmentClient::begin_with(
+                        now,
+                        &mut self.link,
+                        remote,
+                        *token,
+                        subject,
+                        request,
+                    )
                 })
                 .map(|enrol| {
                     *attempt = Some(Box::new(enrol));
@@ -330,6 +339,7 @@ impl NetworkDriver {
                 // The token is spent, so an identity that cannot be saved is an error, unlike a
                 // renewal.
                 identity.save(&self.parts.state.dir).map_err(StateError::from)?;
+                CertificateRequest::remove(&self.parts.state.dir);
                 log::info!("enrolled as host {}", self.parts.state.host);
                 self.addresses.worked();
                 self.link.set_identity(identity.clone())?;

@@ -16,9 +16,11 @@
 
 use crate::storage::registry::HostRegistry;
 use crate::storage::trust::CertificateStanding;
+use sha2::{Digest, Sha256};
 use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;
 use std::sync::Arc;
+use strobe_cluster::kinds::tokens::TokenClaimant;
 use strobe_wire::ids::HostId;
 use strobe_wire::message::ControlMessage;
 use strobe_wire::pki::{
@@ -297,7 +299,8 @@ impl<P: Copy + Ord + Hash> CertificateIssuer<P> {
     ) -> Result<Vec<u8>, String> {
         // The role is checked first, so that a wrong one does not use up the token.
         requested_role(request)?;
-        registry.redeem_token(&request.secret, now_ms).map_err(|why| why.to_string())?;
+        let claimant = Some(claimant(request, registry));
+        registry.claim_token(&request.secret, claimant, now_ms).map_err(|why| why.to_string())?;
         self.sign_enrolment(registry, request, now_ms)
     }
 
@@ -322,6 +325,19 @@ impl<P: Copy + Ord + Hash> CertificateIssuer<P> {
     fn enrolled_message(&self, certificate: Vec<u8>) -> ControlMessage {
         ControlMessage::Enrolled { certificate, ca: self.authority.certificate_der().to_vec() }
     }
+}
+
+/// Identifies a request by its key, host and role. A revocation changes the result, so that a revoked host cannot
+/// come back with its old token.
+pub(crate) fn claimant(request: &EnrolmentRequest, registry: &HostRegistry) -> TokenClaimant {
+    let is_dashboard = requested_role(request) == Ok(CertificateRole::Viz);
+    let host = if is_dashboard { HostId(0) } else { request.host };
+    let hash = Sha256::new()
+        .chain_update(host.0.to_le_bytes())
+        .chain_update(registry.standing(host).refused_s.to_le_bytes())
+        .chain_update([u8::from(is_dashboard)])
+        .chain_update(&request.csr);
+    TokenClaimant::new(hash.finalize().into())
 }
 
 fn requested_role(request: &EnrolmentRequest) -> Result<CertificateRole, String> {

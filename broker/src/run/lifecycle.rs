@@ -8,6 +8,7 @@ use crate::cluster::feature_gate::FeatureGate;
 use crate::cluster::run::{PlaneHandle, RAFT_FILE};
 use crate::hosts::certificates::CertificateIssuer;
 use crate::hosts::check_service::{CheckMessage, CheckService};
+use crate::hosts::run::token_claims;
 use crate::logs;
 use crate::metrics::ingest::Ingest;
 use crate::metrics::live_feed::LiveFeed;
@@ -109,6 +110,7 @@ impl RunningBroker {
             SessionParts { link, ingest, registry, hub: live_feed.clone(), certificates };
         let mut sessions = SessionServer::new(session_parts, monotonic());
         sessions.begin_at(store_writer.synced());
+        sessions.follow_token_claims(token_claims::start(&parts)?);
         sessions.trust_dashboards(trusted_dashboards(&parts.config.settings).unwrap_or_default());
 
         let confirmed = services.storage.redis.confirmed.clone();

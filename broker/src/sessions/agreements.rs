@@ -14,9 +14,13 @@ use super::enrolment::EnrolmentService;
 use super::stream::{OutgoingMessage, StreamAddress};
 use crate::cluster::{PlaneCommand, join_hash};
 use crate::hosts::certificates::EnrolmentRequest;
+use crate::hosts::certificates::claimant;
+use crate::storage::registry::HostRegistry;
 use crate::storage::tokens::TokenHash;
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use strobe_cluster::ProposalOutcome;
 use strobe_cluster::kinds::{EncodedCommand, members, tokens};
 use strobe_wire::message::ControlMessage;
@@ -26,6 +30,8 @@ use strobe_wire::message::ControlMessage;
 pub(super) struct PendingAgreements {
     waiting: BTreeMap<u64, (StreamAddress, AgreementStep)>,
     next_ticket: u64,
+    /// Whether every member supports [`tokens::CLAIMS`].
+    pub(super) may_claim: Arc<AtomicBool>,
 }
 
 /// A broker that asks to join.
@@ -49,9 +55,14 @@ impl PendingAgreements {
         cluster: &mut ClusterLink,
         address: StreamAddress,
         request: EnrolmentRequest,
+        registry: &HostRegistry,
         now_ms: i64,
     ) -> Result<(), String> {
-        let command = tokens::TokenChange::redeem(TokenHash::of(&request.secret).0, now_ms);
+        let TokenHash(hash) = TokenHash::of(&request.secret);
+        let command = match self.may_claim.load(Relaxed) {
+            true => tokens::TokenChange::claim(hash, claimant(&request, registry), now_ms),
+            false => tokens::TokenChange::redeem(hash, now_ms),
+        };
         self.propose(cluster, address, AgreementStep::RedeemForEnrolment(request), command)
     }
 

@@ -35,6 +35,7 @@ use crate::storage::remote_config::HostQuestion;
 use crate::storage::trust::REVOKED;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use strobe_journal::JournalPosition;
 use strobe_promql::CallerHandle;
@@ -120,6 +121,11 @@ impl SessionServer {
             questions: PeerQuestions::default(),
             registry,
         }
+    }
+
+    /// Sets the flag that says whether enrolments in a cluster can be made repeatable.
+    pub(crate) fn follow_token_claims(&mut self, may_claim: Arc<AtomicBool>) {
+        self.agreements.may_claim = may_claim;
     }
 
     /// Sets the log's end at start. Hosts of class `wal+redis` are not told that earlier frames are stored

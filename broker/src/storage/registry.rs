@@ -27,6 +27,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use strobe_cluster::kinds::tokens::TokenClaimant;
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::message::{Hello, HostInfo};
 
@@ -418,10 +419,20 @@ impl HostRegistry {
     /// # Errors
     /// The token is not valid, or its use could not be saved (it is used up all the same).
     pub fn redeem_token(&self, secret: &[u8], now_ms: i64) -> Result<(), RegistryError> {
+        self.claim_token(secret, None, now_ms)
+    }
+
+    /// Like [`Self::redeem_token`], but the same claimant may repeat it.
+    pub(crate) fn claim_token(
+        &self,
+        secret: &[u8],
+        claimant: Option<TokenClaimant>,
+        now_ms: i64,
+    ) -> Result<(), RegistryError> {
         let hash = TokenHash::of(secret);
 
         // Checking and marking happen under one lock, so two clients cannot both redeem the token.
-        let entry = self.lock().tokens.redeem(hash, now_ms)?;
+        let entry = self.lock().tokens.claim(hash, claimant, now_ms)?;
         self.write(|tables| {
             tables.tokens.insert(hash.0, (entry.expires_ms, entry.used_ms))?;
             Ok(())

@@ -9,6 +9,7 @@ pub use crate::system::state_errors::TokenError;
 use crate::system::state_errors::TOKENS_MAX;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
+use strobe_cluster::kinds::tokens::TokenClaimant;
 
 #[doc(hidden)]
 pub use crate::deprecated::names::in_tokens::*;
@@ -22,7 +23,7 @@ pub struct TokenHash(pub [u8; 32]);
 pub struct TokenEntry {
     /// When it expires, in ms since the epoch.
     pub expires_ms: i64,
-    /// When it was used; 0 if it was not.
+    /// When it was used; 0 if it was not. A negative number identifies the request that used it.
     pub used_ms: i64,
 }
 
@@ -86,8 +87,19 @@ impl TokenTable {
     /// # Errors
     /// The token is unknown, used or expired.
     pub fn redeem(&mut self, hash: TokenHash, now_ms: i64) -> Result<TokenEntry, TokenError> {
+        self.claim(hash, None, now_ms)
+    }
+
+    /// Like [`Self::redeem`], but the same claimant may repeat it until the token expires.
+    pub(crate) fn claim(
+        &mut self,
+        hash: TokenHash,
+        claimant: Option<TokenClaimant>,
+        now_ms: i64,
+    ) -> Result<TokenEntry, TokenError> {
+        let mark = claimant.map(TokenClaimant::mark);
         let entry = self.entries.get_mut(&hash).ok_or(TokenError::Unknown)?;
-        if entry.used_ms != 0 {
+        if entry.used_ms != 0 && Some(entry.used_ms) != mark {
             return Err(TokenError::Used);
         }
         if entry.expires_ms <= now_ms {
@@ -95,7 +107,7 @@ impl TokenTable {
         }
 
         // Zero means unused, so it must not be stored even if the clock says so.
-        entry.used_ms = now_ms.max(1);
+        entry.used_ms = mark.unwrap_or_else(|| now_ms.max(1));
         Ok(*entry)
     }
 

@@ -132,7 +132,7 @@ pub(crate) fn apply(
 #[doc(hidden)]
 #[must_use]
 pub fn feature_names() -> BTreeSet<String> {
-    let without_kind = [versions::LOGS_FEATURE, documents::LOG_RULES];
+    let without_kind = [versions::LOGS_FEATURE, documents::LOG_RULES, tokens::CLAIMS];
     let features = KINDS.iter().filter_map(|kind| kind.feature).chain(without_kind);
     features.map(|feature| feature.name().to_owned()).collect()
 }

@@ -1,6 +1,6 @@
 //! Enrolment tokens. A token can be redeemed once, until it expires or is revoked. Only its hash is stored.
 
-use crate::records::{AgreedKind, EncodedCommand, decode_command, key, load, save};
+use crate::records::{AgreedKind, ClusterFeature, EncodedCommand, decode_command, key, load, save};
 use crate::refusal::CommandRefusal;
 use crate::state::AgreedState;
 use bytes::Bytes;
@@ -15,13 +15,20 @@ pub struct TokenRecord {
     /// When it expires.
     #[prost(int64, tag = "1")]
     pub expires_ms: i64,
-    /// When it was redeemed, or 0.
+    /// When it was redeemed, or 0. A negative number is the `TokenClaimant` that redeemed it.
     #[prost(int64, tag = "2")]
     pub used_ms: i64,
     /// Whether it was revoked.
     #[prost(bool, tag = "3")]
     pub revoked: bool,
 }
+
+/// Identifies the request that redeems a token, so that the same request can be repeated.
+///
+/// It is stored where the time of use would be. It is negative, and every version takes it for a use.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct TokenClaimant(i64);
 
 /// A change of one token.
 #[derive(Clone, PartialEq, Message)]
@@ -35,6 +42,9 @@ pub struct TokenChange {
     /// The proposer's clock. Nodes must not read their own, or they could disagree on an expiry.
     #[prost(int64, tag = "4")]
     now_ms: i64,
+    /// A [`TokenClaimant`], or 0. Setting it needs [`CLAIMS`].
+    #[prost(sfixed64, tag = "5")]
+    claimant: i64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, prost::Enumeration)]
@@ -44,6 +54,20 @@ enum TokenVerb {
     Issue = 1,
     Redeem = 2,
     Revoke = 3,
+}
+
+impl TokenClaimant {
+    /// Takes 63 bits of a request's hash. They can only be guessed by asking a broker.
+    #[must_use]
+    pub fn new(hash: [u8; 32]) -> Self {
+        Self(i64::from_le_bytes(*hash.first_chunk().expect("32 bytes include 8")) | i64::MIN)
+    }
+
+    /// Returns the number that is stored.
+    #[must_use]
+    pub fn mark(self) -> i64 {
+        self.0
+    }
 }
 
 impl TokenChange {
@@ -59,6 +83,13 @@ impl TokenChange {
         Self::new(hash, TokenVerb::Redeem, now_ms).command()
     }
 
+    /// Like [`Self::redeem`], but the same claimant may repeat it until the token expires or is revoked.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn claim(hash: [u8; 32], claimant: TokenClaimant, now_ms: i64) -> EncodedCommand {
+        Self { claimant: claimant.0, ..Self::new(hash, TokenVerb::Redeem, now_ms) }.command()
+    }
+
     /// Revokes a token, so that it cannot be redeemed.
     #[must_use]
     pub fn revoke(hash: [u8; 32], now_ms: i64) -> EncodedCommand {
@@ -66,7 +97,7 @@ impl TokenChange {
     }
 
     fn new(hash: [u8; 32], verb: TokenVerb, now_ms: i64) -> Self {
-        Self { hash: hash.to_vec(), verb: verb.into(), expires_ms: 0, now_ms }
+        Self { hash: hash.to_vec(), verb: verb.into(), expires_ms: 0, now_ms, claimant: 0 }
     }
 
     fn command(&self) -> EncodedCommand {
@@ -104,12 +135,14 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
         (TokenVerb::Revoke, Some(token)) => TokenRecord { revoked: true, ..token },
         (TokenVerb::Redeem, Some(token)) => {
             let has_expired = token.expires_ms <= change.now_ms;
-            if token.revoked || token.used_ms != 0 || has_expired {
+            let is_taken = token.used_ms != 0 && token.used_ms != change.claimant;
+            if token.revoked || is_taken || has_expired {
                 return Err(CommandRefusal::Spent);
             }
 
             // A time of 0 would mean that the token is still unused.
-            TokenRecord { used_ms: change.now_ms.max(1), ..token }
+            let used_ms = if change.claimant < 0 { change.claimant } else { change.now_ms.max(1) };
+            TokenRecord { used_ms, ..token }
         }
     };
 
@@ -128,6 +161,16 @@ fn remove_expired(state: &mut AgreedState, now_ms: i64) {
     expired_keys.iter().for_each(|key| state.remove(key));
 }
 
+fn has_claims(state: &AgreedState) -> bool {
+    state
+        .scan(&[KIND])
+        .any(|(_, value)| TokenRecord::decode(value).is_ok_and(|token| token.used_ms < 0))
+}
+
+/// An older broker would ignore the claimant, and its state would differ from the others'.
+#[doc(hidden)]
+pub const CLAIMS: ClusterFeature =
+    ClusterFeature { name: "repeatable enrolment", is_in_use: has_claims };
 pub(super) const ENTRY: AgreedKind =
     AgreedKind { number: KIND, feature: None, apply, is_kept_from_standalone: false };
 const KIND: u8 = super::numbers::TOKENS;
@@ -154,5 +197,22 @@ mod tests {
         assert_eq!(run(TokenChange::redeem([9; 32], 53)), Err(CommandRefusal::Missing));
         assert_eq!(run(TokenChange::issue([4; 32], 300, 200)), Ok(0));
         assert_eq!(token(&state, a), None, "what ended is forgotten");
+    }
+
+    #[test]
+    fn only_its_claimant_repeats_a_token_and_only_while_it_is_valid() {
+        let mut state = AgreedState::default();
+        let mut run = |command| state.run(&command);
+        let hash = [1; 32];
+        let [first, second] = [[0; 32], [3; 32]].map(TokenClaimant::new);
+        run(TokenChange::issue(hash, 100, 1)).unwrap();
+
+        assert_eq!(run(TokenChange::claim(hash, first, 2)), Ok(0));
+        assert_eq!(run(TokenChange::claim(hash, second, 3)), Err(CommandRefusal::Spent));
+        assert_eq!(run(TokenChange::redeem(hash, 3)), Err(CommandRefusal::Spent));
+        assert_eq!(run(TokenChange::claim(hash, first, 4)), Ok(0));
+        assert_eq!(run(TokenChange::claim(hash, first, 100)), Err(CommandRefusal::Spent));
+        run(TokenChange::revoke(hash, 5)).unwrap();
+        assert_eq!(run(TokenChange::claim(hash, first, 6)), Err(CommandRefusal::Spent));
     }
 }

@@ -4,6 +4,7 @@ use super::error::PkiError;
 use crate::at_rest;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use rustls_pki_types::CertificateSigningRequestDer;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use std::fs;
@@ -74,6 +75,10 @@ impl PemFile {
             .and_then(Result::ok)
             .map(|der| der.to_vec())
             .ok_or_else(|| self.lacks(["certificate", "CA certificate"][index]))
+    }
+
+    pub(super) fn request(&self) -> Option<Vec<u8>> {
+        Some(CertificateSigningRequestDer::from_pem_slice(&self.text).ok()?.to_vec())
     }
 
     fn lacks(&self, wanted: &'static str) -> PkiError {

@@ -3,6 +3,7 @@
 pub(crate) mod checks;
 pub(crate) mod discovery;
 pub(crate) mod liveness;
+pub(crate) mod token_claims;
 
 use super::HostServices;
 use super::check_service::CheckMessage;

@@ -370,7 +370,13 @@ impl SessionServer {
                 if let Some(cluster) = &mut self.cluster
                     && !self.registry.knows_token(&request.secret)
                 {
-                    return self.agreements.enrol(cluster, address, request, now_ms);
+                    return self.agreements.enrol(
+                        cluster,
+                        address,
+                        request,
+                        &self.registry,
+                        now_ms,
+                    );
                 }
 
                 let answer = self.enrolment.enrol(&mut self.link, address.conn, &request, now_ms);
