@@ -9,6 +9,7 @@ use crate::filter::LineFilter;
 use crate::manifest::Manifest;
 use crate::segment::index::IndexedBlock;
 use crate::segment::reader::{Segment, SegmentFile};
+use crate::write::extents::WalExtents;
 use crate::write::wal::{ValidBytes, WalRecord};
 use std::path::Path;
 use std::sync::Arc;
@@ -94,9 +95,14 @@ fn check_wal(
     report: &mut LogCheckReport,
 ) -> Result<(), LogStoreError> {
     let wal = dir.wal();
+    let extents = WalExtents::load(dir, sealed_through);
+    for number in extents.numbers().filter(|&number| !dir.wal_file(number).exists()) {
+        report.note(extents.check(dir, number, 0))?;
+    }
     if !wal.exists() {
         return Ok(());
     }
+
     let damage = Journal::verify(&wal)?.damage;
     let mut decryptor = dir.cipher.decryptor();
     for file in dir.wal_numbers()?.into_iter().filter(|&file| file > sealed_through) {
@@ -122,11 +128,7 @@ fn check_wal(
         )?;
 
         report.note(error.map_or(Ok(()), Err))?;
-        for place in damage.iter().filter(|place| place.path == path && !valid.is_torn_tail(place))
-        {
-            let why = format!("at byte {}: {}", place.offset, place.why);
-            report.damage.push(damaged(&path, why).to_string());
-        }
+        report.note(valid.check(dir, file, &damage, &extents))?;
     }
     Ok(())
 }

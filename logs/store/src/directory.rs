@@ -5,6 +5,7 @@
 //! manifest                         the segments, and the sources' coverage
 //! deletions                        exists after the first deletion
 //! wal/                             a journal; its lock protects the whole directory
+//! wal-extents                      how much of each WAL file was committed
 //! segments/0000000000000001.seg    immutable
 //! segments/0000000000000001.gone   empty; retention removed the segment while the manifest could not be written
 //! ```

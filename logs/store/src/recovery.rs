@@ -8,7 +8,7 @@ use crate::directory::{
     DELETIONS_FILE, GONE_EXTENSION, MANIFEST_FILE, SEGMENT_EXTENSION, StoreDirectory,
     remove_if_present, sync_dir,
 };
-use crate::error::{LogStoreError, damaged, io_error};
+use crate::error::{LogStoreError, io_error};
 use crate::head::Head;
 use crate::maintenance::catalog::PendingRepairs;
 use crate::manifest::{DataLoss, Manifest, WalCheckpoint};
@@ -16,6 +16,7 @@ use crate::segment::index::SegmentSummary;
 use crate::segment::reader::SegmentFile;
 use crate::state::FrozenHead;
 use crate::write::Coverage;
+use crate::write::extents::WalExtents;
 use crate::write::intake::Intake;
 use crate::write::wal::{ValidBytes, Wal, WalRecord};
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,7 +46,8 @@ struct WalReplay {
     head: Head,
     valid_bytes: BTreeMap<u64, ValidBytes>,
     plain_files: BTreeSet<u64>,
-    errors: Vec<LogStoreError>,
+    /// The first error of each file.
+    errors: BTreeMap<u64, LogStoreError>,
 }
 
 pub(crate) fn recover(
@@ -69,15 +71,20 @@ pub(crate) fn recover(
     remove_leftovers(dir, &mut manifest, &mut repairs)?;
 
     let sealed_through = manifest.checkpoint.wal_through;
-    journal.skip_numbers_through(sealed_through);
+    let extents = WalExtents::load(dir, sealed_through);
+    let present = journal.closed().iter().map(|&(number, _)| number);
+    let unsealed: BTreeSet<u64> =
+        present.chain(extents.numbers()).filter(|&number| number > sealed_through).collect();
+    let last = unsealed.last().copied();
+    journal.skip_numbers_through(last.unwrap_or(sealed_through));
+
     let mut replay = WalReplay::run(dir, &journal, &manifest.checkpoint, sizes)?;
-    let warnings = replay.losses(dir, &journal, &damage, sealed_through)?;
+    let losses = replay.losses(dir, &unsealed, &damage, &extents, now_ns)?;
     for &number in replay.valid_bytes.keys() {
-        make_durable(dir, &mut journal, number, &warnings)?;
+        make_durable(dir, &mut journal, number, &losses)?;
     }
-    for warning in warnings {
-        let times = replay.head.pages.iter().map(|page| page.times);
-        add_loss(&mut manifest, times.fold(TimeBounds::at(now_ns), TimeBounds::union), warning);
+    for DataLoss { times, warning } in losses {
+        add_loss(&mut manifest, times, warning);
     }
     let WalReplay { intake, head, plain_files, .. } = replay;
     if dir.cipher.has_keys() {
@@ -89,7 +96,6 @@ pub(crate) fn recover(
     let epochs = epochs.chain(head.chunks().map(|chunk| chunk.epoch));
     deletions.last_number = epochs.fold(deletions.last_number, u64::max);
 
-    let last = journal.closed().last().map(|&(last, _)| last).filter(|&last| last > sealed_through);
     repairs.wal_through = last.unwrap_or_default();
     let replayed = last.map(|wal_through| {
         let checkpoint = WalCheckpoint { wal_through, coverage: intake.coverage.encode() };
@@ -97,6 +103,7 @@ pub(crate) fn recover(
     });
 
     let mut wal = Wal::new(dir.clone(), Some(journal));
+    wal.extents = extents;
     wal.remove_through(sealed_through)?;
     Ok(RecoveredStore { manifest, deletions, wal, intake, replayed, repairs })
 }
@@ -135,8 +142,8 @@ impl WalReplay {
             let added = WalRecord::decode(stored, &mut decryptor)
                 .map_err(|why| io_error("read", &dir.wal_file(position.file))(why))
                 .and_then(|record| replay.add(&record, sizes));
-            if replay.errors.len() < LOSSES_MAX {
-                replay.errors.extend(added.err());
+            if let Err(error) = added {
+                replay.errors.entry(position.file).or_insert(error);
             }
             VisitFlow::More
         })?;
@@ -158,28 +165,39 @@ impl WalReplay {
     fn losses(
         &mut self,
         dir: &StoreDirectory,
-        journal: &Journal,
+        numbers: &BTreeSet<u64>,
         damage: &[JournalDamage],
-        sealed_through: u64,
-    ) -> Result<Vec<String>, LogStoreError> {
-        for &(number, _) in journal.closed().iter().filter(|(number, _)| *number > sealed_through) {
-            let path = dir.wal_file(number);
+        extents: &WalExtents,
+        now_ns: i64,
+    ) -> Result<Vec<DataLoss>, LogStoreError> {
+        let mut losses = Vec::new();
+        for &number in numbers {
             let valid = self.valid_bytes.get(&number).copied().unwrap_or_default();
-            for place in damage.iter().filter(|place| place.path == path) {
-                let why = format!("at byte {}: {}", place.offset, place.why);
-                if valid.is_torn_tail(place) {
-                    log::warn!("{}: skipped an unfinished commit {why}", path.display());
-                } else {
-                    self.errors.push(damaged(&path, why));
+            match self
+                .errors
+                .remove(&number)
+                .or_else(|| valid.check(dir, number, damage, extents).err())
+            {
+                Some(error @ LogStoreError::Io { .. }) => return Err(error),
+                Some(error) => {
+                    // The surviving entries say nothing of the lost ones' times, and the extents may be behind.
+                    let times = extents.times(number).unwrap_or_else(|| TimeBounds::at(i64::MIN));
+                    let warning = format!("log lines may be missing from this result: {error}");
+                    losses.push(DataLoss { times: times.union(TimeBounds::at(now_ns)), warning });
+                }
+                None => {
+                    for JournalDamage { path, offset, why } in
+                        damage.iter().filter(|it| it.path == dir.wal_file(number))
+                    {
+                        log::warn!(
+                            "{}: skipped an unfinished commit at byte {offset}: {why}",
+                            path.display()
+                        );
+                    }
                 }
             }
         }
-
-        let warnings = self.errors.drain(..).map(|error| match error {
-            LogStoreError::Io { .. } => Err(error),
-            _ => Ok(format!("log lines may be missing from this result: {error}")),
-        });
-        warnings.collect()
+        Ok(losses)
     }
 }
 
@@ -191,7 +209,7 @@ fn make_durable(
     dir: &StoreDirectory,
     journal: &mut Journal,
     number: u64,
-    losses: &[String],
+    losses: &[DataLoss],
 ) -> Result<(), LogStoreError> {
     if losses.is_empty() {
         let copied = journal.rewrite(number, &mut |record, copy| {

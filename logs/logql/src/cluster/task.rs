@@ -139,7 +139,12 @@ impl LocalScan<'_> {
         time_ns: Range<i64>,
     ) -> Result<Vec<StreamVolume>, LogQueryError> {
         self.note_recovery(&time_ns);
-        self.read_streams(matchers, time_ns)
+        let streams = self.read_streams(matchers, time_ns.clone())?;
+        if self.archive.is_none() {
+            let warnings = self.snapshot.listing_warnings(matchers, time_ns)?;
+            self.notes.add(ScanNotes { warnings, ..ScanNotes::default() });
+        }
+        Ok(streams)
     }
 
     fn read_streams(

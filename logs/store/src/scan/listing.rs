@@ -1,11 +1,11 @@
 //! Questions that the indexes answer without reading a block.
 
 use super::rank::ScanWindow;
-use super::request::{SourceCoverage, StreamVolume};
+use super::request::{ScanSummary, SourceCoverage, StreamVolume};
 use super::selector::SelectedChunk;
 use super::snapshot::LogSnapshot;
 use crate::chunk::TimeBounds;
-use crate::error::LogStoreError;
+use crate::error::{LogStoreError, damaged};
 use crate::head::HeadChunk;
 use foldhash::HashMap;
 use std::collections::BTreeMap;
@@ -64,6 +64,34 @@ impl LogSnapshot {
         Ok(sources.map(|(source, positions)| SourceCoverage { source, positions }).collect())
     }
 
+    /// Returns a warning for each damage because of which [`Self::streams`] may be incomplete. Call it after that.
+    ///
+    /// # Errors
+    /// As [`Self::streams`].
+    pub fn listing_warnings(
+        &self,
+        matchers: &[LabelMatcher],
+        time_ns: Range<i64>,
+    ) -> Result<Vec<String>, LogStoreError> {
+        let mut summary = ScanSummary::default();
+        for loss in self.view.losses.iter().filter(|loss| loss.times.overlaps(&time_ns)) {
+            summary.warn(loss.warning.clone());
+        }
+
+        // The listing has marked the files concerned, so no index of an intact one is read again.
+        let selector = self.selector(matchers)?;
+        let window = ScanWindow::new(time_ns);
+        for segment in self.view.segments.iter().filter(|segment| segment.file.is_damaged()) {
+            if selector.may_select(segment.summary.times, &window) {
+                summary.warn(format!(
+                    "log lines may be missing from this result: {} is damaged",
+                    segment.file.path.display()
+                ));
+            }
+        }
+        Ok(summary.warnings)
+    }
+
     fn visit_chunks(
         &self,
         matchers: &[LabelMatcher],
@@ -79,7 +107,13 @@ impl LogSnapshot {
                 Err(LogStoreError::Damaged { .. }) => continue,
                 loaded => loaded?,
             };
-            for block in index.blocks.iter().filter(|block| block.location.stored_bytes > 0) {
+            for block in &index.blocks {
+                if block.location.stored_bytes == 0 {
+                    segment
+                        .file
+                        .note_error(&damaged(&segment.file.path, "it lists a block that was lost"));
+                    continue;
+                }
                 let chunks = selector.select_in_block(block, segment.summary.epoch, window);
                 chunks.iter().for_each(|chunk| visit(chunk, None));
             }

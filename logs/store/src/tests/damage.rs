@@ -2,6 +2,7 @@
 
 use super::support::*;
 use crate::config::HOUR_NS;
+use crate::write::extents::EXTENTS_FILE;
 use crate::*;
 use std::fs;
 use std::path::Path;
@@ -70,6 +71,8 @@ fn an_unreadable_segment_warns_and_does_not_stop_compaction() {
         let found = test.read();
         assert_eq!(found.texts, texts("web", 0..10));
         assert!(found.summary.warnings[0].contains("0000000000000001.seg is damaged"));
+        assert_eq!(listing_warnings(&test, START_NS - HOUR_NS).len(), 1);
+        assert_eq!(listing_warnings(&test, START_NS), [""; 0]);
         assert_eq!(recent_warnings(&test), [""; 0]);
         assert_eq!(check(&dir).unwrap().damage.len(), 1);
     }
@@ -103,10 +106,14 @@ fn a_lost_manifest_is_rebuilt_without_the_segments_that_were_replaced() {
 fn a_damaged_wal_record_warns_but_a_torn_tail_does_not() {
     let dir = TestDir::in_memory("log-wal");
     let mut test = TestStore::open(&dir);
-    for number in 0..3 {
-        test.add(&run("api", number..number + 1));
-    }
+    test.add(&run("api", 0..1));
+    test.add(&run("api", 1..2));
+    let extents = fs::read(dir.join(EXTENTS_FILE)).unwrap();
+    test.add(&run("api", 2..3));
     drop(test);
+
+    // A crash during the third commit leaves the extents of the second.
+    fs::write(dir.join(EXTENTS_FILE), extents).unwrap();
 
     let path = files_named(&dir, "log").remove(0);
     let bytes = fs::read(&path).unwrap();
@@ -121,6 +128,43 @@ fn a_damaged_wal_record_warns_but_a_torn_tail_does_not() {
         test.compact();
         assert_eq!(test.read().texts, texts("api", 1..2));
         assert_eq!(recent_warnings(&test).len(), 1);
+    }
+}
+
+fn listing_warnings(test: &TestStore, at_ns: i64) -> Vec<String> {
+    let snapshot = test.store.snapshot();
+    snapshot.streams(&[], at_ns..at_ns + 1).unwrap();
+    snapshot.listing_warnings(&[], at_ns..at_ns + 1).unwrap()
+}
+
+/// A missing file and a damaged last record passed for a crash, and a damaged first one warned only of later times.
+#[test]
+fn every_loss_of_committed_wal_records_warns_for_their_time() {
+    let damages: [fn(&Path); 6] = [
+        |path| fs::remove_file(path).unwrap(),
+        |path| fs::remove_dir_all(path.parent().unwrap()).unwrap(),
+        |path| fs::write(path, b"").unwrap(),
+        |path| fs::write(path, &fs::read(path).unwrap()[..50]).unwrap(),
+        |path| flip(path, 30),
+        |path| flip(path, fs::read(path).unwrap().len() - 1),
+    ];
+    for damage in damages {
+        let dir = TestDir::in_memory("log-wal-loss");
+        let mut test = TestStore::open(&dir);
+        test.add(&run_at("api", 0..10, START_NS - HOUR_NS));
+        test.add(&run("web", 0..10));
+        drop(test);
+
+        damage(&files_named(&dir, "log")[0]);
+        for round in 0..2 {
+            assert_eq!(check(&dir).unwrap().damage.len(), 1);
+            let mut test = TestStore::open(&dir);
+            test.add(&run("new", round..round + 1));
+            test.compact();
+            assert_eq!(test.read().summary.warnings.len(), 1);
+            assert_eq!(listing_warnings(&test, START_NS - HOUR_NS).len(), 1);
+            assert_eq!(listing_warnings(&test, START_NS - 2 * HOUR_NS), [""; 0]);
+        }
     }
 }
 

@@ -7,8 +7,10 @@
 //! With encryption a record is one message, whose first byte is never 1. Records of a failed commit may survive a
 //! crash, so replay drops overlaps just as an append does.
 
+use super::extents::WalExtents;
+use crate::chunk::TimeBounds;
 use crate::directory::{StoreDirectory, remove_if_present, sync_dir};
-use crate::error::{LogStoreError, io_error};
+use crate::error::{LogStoreError, damaged, io_error};
 use crate::head::HeadChunk;
 use crate::manifest::Manifest;
 use std::io::{self, ErrorKind};
@@ -25,6 +27,7 @@ pub(crate) struct Wal {
     journal: Option<Journal>,
     /// Files up to this number are gone, although the journal may still list one.
     removed_through: u64,
+    pub(crate) extents: WalExtents,
 }
 
 /// A decoded record.
@@ -48,7 +51,7 @@ struct ClosedFile {
 
 impl Wal {
     pub(crate) fn new(dir: StoreDirectory, journal: Option<Journal>) -> Self {
-        Self { dir, journal, removed_through: 0 }
+        Self { dir, journal, removed_through: 0, extents: WalExtents::default() }
     }
 
     /// Creates and locks the store's directory, unless that has been done.
@@ -73,9 +76,17 @@ impl Wal {
     ) -> Result<(), LogStoreError> {
         let encryptor = self.dir.cipher.encryptor().map_err(io_error("encrypt", &self.dir.root))?;
         let journal = self.create_store()?;
+        let mut times = TimeBounds::EMPTY;
+        let chunks = &mut chunks.inspect(|chunk| times = times.union(chunk.info.times));
         let committed = append(journal, encryptor, chunks).and_then(|()| journal.commit());
         journal.discard();
-        Ok(committed?)
+        committed?;
+
+        let end = journal.synced();
+        if times != TimeBounds::EMPTY {
+            self.extents.extend(&self.dir, end, times);
+        }
+        Ok(())
     }
 
     /// Ends the current file. Returns the number of the last file that has ended.
@@ -84,6 +95,7 @@ impl Wal {
     }
 
     pub(crate) fn remove_through(&mut self, through: u64) -> Result<(), LogStoreError> {
+        self.extents.remove_through(&self.dir, through);
         let numbers = self.closed().map(|file| file.number).filter(|&number| number <= through);
         let numbers: Vec<_> = numbers.collect();
         for &number in &numbers {
@@ -142,9 +154,22 @@ impl ValidBytes {
         self.0 += RECORD_HEADER_BYTES + record.len() as u64;
     }
 
-    /// Returns whether no valid record follows the damage.
-    pub(crate) fn is_torn_tail(self, damage: &JournalDamage) -> bool {
-        damage.offset >= FILE_HEADER_BYTES + self.0
+    /// Fails if committed records of the file `number` are missing. `damage` is that of all files.
+    pub(crate) fn check(
+        self,
+        dir: &StoreDirectory,
+        number: u64,
+        damage: &[JournalDamage],
+        extents: &WalExtents,
+    ) -> Result<(), LogStoreError> {
+        let path = dir.wal_file(number);
+        let valid_bytes = FILE_HEADER_BYTES + self.0;
+
+        // A crash tears only the end of a file, so no valid record follows there.
+        match damage.iter().find(|place| place.path == path && place.offset < valid_bytes) {
+            Some(place) => Err(damaged(&path, format!("at byte {}: {}", place.offset, place.why))),
+            None => extents.check(dir, number, valid_bytes),
+        }
     }
 }
 
