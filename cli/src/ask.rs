@@ -238,6 +238,11 @@ pub(crate) fn revoke_token(to: &LocalBroker, token: &str) -> Result<String, Stri
     to.call("POST", "/api/strobe/v1/tokens/revoke", &format!("token={}", percent_encode(token)))
 }
 
+/// `strobe store resume-expiry`.
+pub(crate) fn resume_expiry(to: &LocalBroker) -> Result<String, String> {
+    to.call("POST", "/api/strobe/v1/store/resume-expiry", "")
+}
+
 /// `strobe hosts revoke`.
 pub(crate) fn revoke_host(to: &LocalBroker, host: &str) -> Result<String, String> {
     to.call("POST", "/api/strobe/v1/revoke", &format!("host={}", percent_encode(host)))

@@ -80,7 +80,12 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<String, String> {
     let manifest = restored.map_err(|why| why.to_string())?;
 
     let next_step = match &manifest.cluster {
-        _ if *alone => {
+        Some(_) if *alone => {
+            "Start the broker with this --dir, then run `strobe cluster join` on it. Nothing \
+             expires until it has joined."
+                .to_owned()
+        }
+        None if *alone => {
             "Start the broker with this --dir, then run `strobe cluster join` on it.".to_owned()
         }
         None => "Start the broker with this --dir.".to_owned(),

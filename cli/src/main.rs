@@ -173,6 +173,11 @@ enum StoreCommand {
         #[command(flatten)]
         keys: encryption::KeyFileArgs,
     },
+    /// Confirm a running broker's clock and retention after a clock jump or a restore, so that old data expires.
+    ResumeExpiry {
+        #[command(flatten)]
+        to: ask::LocalBroker,
+    },
 }
 
 fn run(command: Command) -> Result<ExitCode, String> {
@@ -218,6 +223,9 @@ fn run(command: Command) -> Result<ExitCode, String> {
         Command::Restore(args) => output::print(&backup::restore(&args)?),
         Command::Encryption(command) => return encryption::run(&command),
         Command::Store(StoreCommand::Check { dir, keys }) => return store_check(&dir, &keys),
+        Command::Store(StoreCommand::ResumeExpiry { to }) => {
+            output::print(&ask::resume_expiry(&to)?);
+        }
         Command::Completions { shell } => {
             // clap_complete panics if a write fails, as it would on a closed pipe. So it writes to memory.
             let mut script = Vec::new();

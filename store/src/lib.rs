@@ -34,6 +34,7 @@ mod config;
 mod counts;
 mod directory;
 mod error;
+mod expiry_limit;
 mod labels;
 mod open;
 mod state;
@@ -58,6 +59,8 @@ pub use compact::worker::MaintenanceWorker;
 pub use config::StoreConfig;
 pub use counts::{SegmentSummary, StoreCounts};
 pub use error::StoreError;
+#[doc(hidden)]
+pub use expiry_limit::ExpiryLimit;
 pub use open::OpenedStore;
 pub use read::handle::Store;
 #[doc(hidden)]

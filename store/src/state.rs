@@ -3,6 +3,7 @@
 use crate::compact::horizon::RetentionHorizon;
 use crate::compact::level::{HOURS, MINUTES, RollupLevel};
 use crate::directory::{SCHEMAS_FILE, SEGMENTS_DIR, SPILL_FILE, segment_files};
+use crate::expiry_limit::ExpiryLimit;
 use crate::labels::{INSTANCE, has_guests};
 use crate::read::block_cache::BlockCache;
 use crate::read::snapshot::{OpenSnapshots, StoreSnapshot};
@@ -38,6 +39,8 @@ pub(crate) struct StoreState {
     hidden: Mutex<Option<Arc<Vec<Arc<Segment>>>>>,
     /// Set with `Release` before another broker is asked to adopt the segments.
     pub(crate) is_handing_over: AtomicBool,
+    /// The segment files that could not be opened at the start, and are in no listing.
+    pub(crate) unopened_segments: Mutex<Vec<PathBuf>>,
     pub(crate) snapshots: OpenSnapshots,
     pub(crate) counts: Mutex<StoreCounts>,
     pub(crate) horizon: Mutex<RetentionHorizon>,
@@ -55,6 +58,7 @@ pub(crate) struct StoreState {
     pub(crate) copied: CopiedRange,
     /// How many WAL files are left from before encryption. Relaxed: it guards no other data.
     pub(crate) plain_wal_files: AtomicUsize,
+    pub(crate) expiry: ExpiryLimit,
     /// The highest segment number so far. Relaxed: the writer and its worker use it in turns.
     pub(crate) last_number: AtomicU64,
     /// The anomaly score series of each schema, by schema id. Most schemas have none.
@@ -84,6 +88,7 @@ impl StoreState {
             segments: RwLock::default(),
             hidden: Mutex::default(),
             is_handing_over: AtomicBool::new(false),
+            unopened_segments: Mutex::default(),
             snapshots: OpenSnapshots::default(),
             counts: Mutex::default(),
             horizon: Mutex::new(horizon),
@@ -93,6 +98,7 @@ impl StoreState {
             synced: Mutex::default(),
             copied: CopiedRange::default(),
             plain_wal_files: AtomicUsize::new(0),
+            expiry: ExpiryLimit::default(),
             last_number: AtomicU64::new(0),
             scores: Mutex::default(),
             seals: AtomicU64::new(0),

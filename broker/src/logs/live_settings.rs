@@ -43,7 +43,7 @@ impl LiveLogSettings {
     }
 
     /// Applies the fleet's current version. Returns false while that is unknown, when nothing may expire.
-    pub(super) fn refresh(&self) -> bool {
+    pub(crate) fn refresh(&self) -> bool {
         // The version is read under the lock, so that an older one never follows a newer.
         let mut state = lock(&self.state);
         let Some(version) = self.versions.current() else { return false };

@@ -7,6 +7,7 @@
 //!    viz.pem, agreed.state, audit.log, log-patterns      copied as they are
 //!    store/, registry.redb                               as at the snapshot (`WriteCommand::Link`)
 //!    logs/                                               all log entries that were committed then
+//!    agent/logs/                                         how far the built-in agent had read for those entries
 //!    cluster.image                                       what the cluster had agreed on
 //!    keyring, keyring.copy                               if the directory is encrypted
 //! ```
@@ -21,6 +22,8 @@
 //! write. `cluster.redb`: an old vote must not be cast again, so a restored broker forms a cluster of its
 //! own from the agreed state.
 
+use super::expiry_guard;
+use super::read_positions::ReadPositions;
 use crate::alerting::documents::mark_restored;
 use crate::cluster::ALONE_FILE;
 use crate::logs::analysis::state_file::PATTERNS_FILE;
@@ -343,7 +346,11 @@ pub fn restore(
 /// The backup is not good, or `dir` is not empty.
 pub fn restore_alone(from: &Path, dir: &Path) -> Result<BackupManifest, BackupError> {
     let manifest = check(from)?;
-    restore_files(&manifest, from, dir)?;
+    let _lock = restore_files(&manifest, from, dir)?;
+    if manifest.cluster.is_some() {
+        expiry_guard::suspend_until_join(dir, manifest.made_ms)
+            .map_err(io_error("write to", dir))?;
+    }
     Ok(manifest)
 }
 
@@ -386,6 +393,8 @@ fn restore_files(
         save_standalone_image(dir, dir, &image)?;
     }
 
+    expiry_guard::set_restored_clock(dir, manifest.made_ms).map_err(io_error("write to", dir))?;
+
     // This marker makes the first start recover what Redis has of the last day's log since the backup.
     let store = dir.join("store");
     create_dir(&store)?;
@@ -408,6 +417,23 @@ pub(crate) fn save_standalone_image(
 ) -> Result<(), BackupError> {
     remove(&to.join(ALONE_FILE));
     write_encrypted(dir, &to.join(ALONE_FILE), image)
+}
+
+/// Adds the read positions of the agent in `dir` to a backup.
+pub(super) fn save_read_positions(
+    dir: &Path,
+    to: &Path,
+    positions: &ReadPositions,
+) -> Result<(), BackupError> {
+    for (name, bytes) in &positions.0 {
+        let to = to.join(name);
+        to.parent().map_or(Ok(()), create_dir)?;
+        match DirectoryKeys::of(dir) {
+            Some(_) => write_encrypted(dir, &to.with_added_extension(ENCRYPTED_COPY), bytes)?,
+            None => write(&to, bytes)?,
+        }
+    }
+    Ok(())
 }
 
 /// Adds the wrapped data keys to a backup, if there are any.

@@ -1,6 +1,7 @@
 //! Makes a backup of a running broker. [`crate::operations::backup`] has the format and the work on files.
 
 use super::backup::{self, BackupManifest, BackupOrigin};
+use super::read_positions::PositionedLogs;
 use crate::cluster::run::PlaneHandle;
 use crate::cluster::{PlaneRequest, PlaneResponse};
 use crate::http::error::ServiceError;
@@ -58,7 +59,12 @@ impl BackupService {
         // The writer only links the files. The slow copying is done on this thread, while ingest goes on.
         self.writes.link_files(links.clone()).map_err(ServiceError::refused)?;
         let made_ms = wall_ms();
-        self.logs.back_up(&to.join(backup::LOGS)).map_err(ServiceError::refused)?;
+        let logs = PositionedLogs::take(&self.dir, &self.logs).map_err(|why| {
+            ServiceError::refused(format!("cannot copy the agent's log read positions: {why}"))
+        })?;
+        logs.snapshot.back_up(&to.join(backup::LOGS)).map_err(ServiceError::refused)?;
+        backup::save_read_positions(&self.dir, to, &logs.positions)
+            .map_err(ServiceError::refused)?;
         backup::gather(&self.dir, &links, to).map_err(ServiceError::refused)?;
         if let Some(cluster) = &cluster {
             backup::save_cluster_image(&self.dir, to, &cluster.image)

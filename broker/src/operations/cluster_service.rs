@@ -48,7 +48,7 @@ impl ClusterService {
     pub(crate) fn findings_without_report(&self, report: &VitalsReport) -> Vec<ClusterFinding> {
         let mut found = Vec::new();
         findings::of_broker("this broker", &report.vitals, &mut found);
-        findings::of_log_archive("this broker", report, &mut found);
+        findings::of_stored_data("this broker", report, &mut found);
 
         // In a cluster, the missing report is itself a finding.
         if self.plane.is_clustered() {

@@ -131,7 +131,7 @@ impl BrokerSurvey<'_> {
             // The doctor's judgement is used, so that a rule and the Cluster page never disagree.
             let mut found = Vec::new();
             findings::of_broker("", &answer.vitals, &mut found);
-            findings::of_log_archive("", answer, &mut found);
+            findings::of_stored_data("", answer, &mut found);
             for code in findings::BROKER_CODES.into_iter().chain(findings::LOG_ARCHIVE_CODES) {
                 conditions.insert(key(code, broker), found.iter().any(|it| it.code == code));
             }
@@ -140,6 +140,10 @@ impl BrokerSurvey<'_> {
             let credible = self.asked.start_ms - CLOCK_MS_MAX..=self.asked.end_ms + CLOCK_MS_MAX;
             conditions.extend([
                 (key("clocks-differ", broker), !credible.contains(&answer.vitals.now_ms)),
+                (
+                    key(findings::EXPIRY_DELAYED, broker),
+                    answer.expiry_delay.as_ref().is_some_and(|it| it.needs_action),
+                ),
                 (key("frames-lost", broker), answer.has_lost_frames),
                 (key("damage-found", broker), answer.has_found_damage),
                 (key("series-refused", broker), answer.has_refused_series),

@@ -87,7 +87,7 @@ pub const CODES: [&str; 21] = [
 pub(crate) const BROKER_CODES: [&str; 5] =
     [STORE_REFUSES, ACKS_SLOW, REDIS_AWAY, REDIS_BEHIND, REDIS_FENCED];
 
-/// The codes that [`of_log_archive`] gives. They have headings too.
+/// The codes that [`of_stored_data`] gives to a log archive. They have headings too.
 pub(crate) const LOG_ARCHIVE_CODES: [&str; 2] = [LOG_OUTPUT_BEHIND, LOG_ARCHIVE_GAP];
 
 /// Like [`of_cluster`], with what only the full reports tell.
@@ -98,13 +98,18 @@ pub(crate) fn of_reports(
     let vitals = answers.iter().map(|(&id, answer)| (id, answer.vitals.clone()));
     let mut found = of_cluster(report, &vitals.collect());
     for (id, answer) in answers {
-        of_log_archive(&format!("broker {id}"), answer, &mut found);
+        of_stored_data(&format!("broker {id}"), answer, &mut found);
     }
     found
 }
 
-/// Adds the findings of one broker's log archive.
-pub(crate) fn of_log_archive(name: &str, report: &VitalsReport, found: &mut Vec<ClusterFinding>) {
+/// Adds the findings of one broker's retention and log archive.
+pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<ClusterFinding>) {
+    if let Some(delay) = &report.expiry_delay {
+        let kind = if delay.needs_action { FindingSeverity::Bad } else { FindingSeverity::Note };
+        let why = format!("{name} delays expiry: {}", delay.why);
+        found.push(ClusterFinding { kind, code: EXPIRY_DELAYED, why });
+    }
     if report.log_archive_lag_s > LOG_OUTPUT_LAG_S_MAX {
         let minutes = report.log_archive_lag_s / 60;
         let why = format!("the log archive lacks lines that {name} has had for {minutes} min");
@@ -329,6 +334,7 @@ const REDIS_NOT_SHARED: &str = "redis-not-shared";
 const VERSIONS_DIFFER: &str = "versions-differ";
 const SCALE_OUT: &str = "scale-out";
 const SCALE_IN: &str = "scale-in";
+pub(crate) const EXPIRY_DELAYED: &str = "expiry-delayed";
 const LOG_OUTPUT_BEHIND: &str = "log-output-behind";
 const LOG_ARCHIVE_GAP: &str = "log-archive-gap";
 /// The threshold of the default rule `LogOutputBehind`.

@@ -1,5 +1,6 @@
 //! How this broker and the others are doing: counters for `/metrics`, and vitals for findings and scaling.
 
+use super::expiry_guard::ExpiryGuard;
 use super::finding_series::CounterWatch;
 use super::scaling::ScalingProposal;
 use super::vitals::{BrokerVitals, VitalsReport};
@@ -38,6 +39,7 @@ pub(crate) struct HealthService {
     pub(super) scaling_proposal: Mutex<Option<ScalingProposal>>,
     /// What a draining broker waits for before it leaves its cluster.
     pub(super) drain_status: Mutex<Option<String>>,
+    pub(super) expiry: Arc<ExpiryGuard>,
     pub(super) registry: HostRegistry,
     pub(super) certificate_life_s: u64,
     pub(super) lost_frames: Mutex<CounterWatch>,
@@ -119,6 +121,7 @@ impl HealthService {
             has_found_damage: lock(&self.damaged_blocks).has_risen(damaged, wall_ms()),
             has_deferred_logs: lock(&self.deferred_logs).has_risen(deferred, wall_ms()),
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
+            expiry_delay: self.expiry.delay(),
             log_archive_lag_s: archive.lag_s,
             has_unarchived_logs: lock(&self.unarchived_logs)
                 .has_risen(archive.lost_lines, wall_ms()),

@@ -1,8 +1,20 @@
-//! The keys for scaling the cluster.
+//! The keys for expiry and for scaling the cluster.
 
-use strobe_wire::settings::SettingKey;
+use strobe_wire::settings::{SettingKey, Settings, SettingsError, duration_within};
 
-pub(crate) const SCALING_KEYS: &[SettingKey] = &[
+pub(crate) fn clock_jump_ms_max(settings: &Settings) -> Result<u64, SettingsError> {
+    settings
+        .parse("broker.clock_jump_max", |text| duration_within(text, 300_000, 3650 * 86_400_000))
+}
+
+pub(crate) const OPERATION_KEYS: &[SettingKey] = &[
+    SettingKey {
+        name: "broker.clock_jump_max",
+        flag: "clock-jump-max",
+        env: "STROBE_CLOCK_JUMP_MAX",
+        default: "1h",
+        help: "After a larger jump of the clock, or a longer stop, expiry is delayed; 5m to 3650d.",
+    },
     SettingKey {
         name: "broker.scale_agents",
         flag: "scale-agents",

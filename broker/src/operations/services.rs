@@ -4,6 +4,7 @@ use super::backup_service::BackupService;
 use super::cluster_service::ClusterService;
 use super::config_preview_service::ConfigPreviewService;
 use super::config_service::ConfigService;
+use super::expiry_guard::ExpiryGuard;
 use super::health_service::HealthService;
 use super::redis_sharing_service::RedisSharingService;
 use super::takeover_service::TakeoverService;
@@ -101,6 +102,7 @@ impl OperationServices {
             net_counts: host_feature.net_counts.clone(),
             scaling_proposal: Mutex::default(),
             drain_status: Mutex::default(),
+            expiry: Arc::new(ExpiryGuard::new(parts, logs.live_settings.clone())),
             registry: registry.clone(),
             certificate_life_s: config.certificate_life_s,
             lost_frames: Mutex::default(),

@@ -1,5 +1,6 @@
 //! A broker's health and load, as it reports them to other brokers and to operators.
 
+use super::expiry_guard::ExpiryDelay;
 use super::scaling::ScalingProposal;
 use crate::hosts::session_counts::SessionCounts;
 use crate::peers::{PeerClient, VITALS_PATH};
@@ -67,6 +68,7 @@ pub(crate) struct VitalsReport {
     pub(crate) has_refused_series: bool,
     /// Whether it could not store logs within the last hour.
     pub(crate) has_deferred_logs: bool,
+    pub(crate) expiry_delay: Option<ExpiryDelay>,
     /// How long the oldest line that the log archive lacks has waited.
     pub(crate) log_archive_lag_s: u64,
     /// Whether it has removed lines before they were archived, within the last hour.

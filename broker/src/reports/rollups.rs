@@ -29,7 +29,7 @@ impl RollupWriter<'_> {
         should_stop: &dyn Fn() -> bool,
     ) -> Result<(), MysqlError> {
         let due_ns = due_through_ns(now_ns);
-        let cutoff_ns = self.archive.settings.cutoff_ns(now_ns);
+        let cutoff_ns = self.archive.cutoff_ns(now_ns);
         let sql = "SELECT value FROM strobe_state WHERE name = 'rollups_through_ns'";
         let done_ns: Option<i64> = connection.query_first(sql)?;
 

@@ -101,7 +101,7 @@ impl ReportLoop {
             && let Ok(periods) = self.alerts.read(|dispatcher, _| AlertPeriods::of(dispatcher))
             && written.alerts.as_ref() != Some(&periods)
         {
-            let cutoff_ms = settings.cutoff_ns(now_ns) / 1_000_000;
+            let cutoff_ms = self.archive.cutoff_ns(now_ns) / 1_000_000;
             let times = AlertTimes { now_ms: now_ns / 1_000_000, cutoff_ms };
             periods.write(&mut self.connect()?, written.alerts.as_ref(), times)?;
             written.alerts = Some(periods);
@@ -121,6 +121,8 @@ impl ReportLoop {
             }
         }
 
+        // Hours that a wrong clock marks as done would never be written.
+        let now_ns = self.archive.trusted_ns(now_ns);
         if let Some(pattern) = &settings.rollups
             && written.rollups_through_ns != due_through_ns(now_ns)
         {

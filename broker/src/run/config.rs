@@ -13,7 +13,7 @@ use crate::logs::mysql::settings::MysqlSettings;
 use crate::logs::settings::LogSettings;
 use crate::metrics::series_limits::SeriesLimits;
 use crate::metrics::series_limits::keys::SERIES_KEYS;
-use crate::operations::keys::SCALING_KEYS;
+use crate::operations::keys::OPERATION_KEYS;
 use crate::settings::config::{
     BrokerConfig, Durability, HotSettings, StoreChoice, address, audit_bytes_max, count, file,
     fit_defaults, parse_store, prefix, raft_timing, redis_identity, retention_ms, split_list,
@@ -37,6 +37,7 @@ impl BrokerConfig {
         SeriesLimits::of(settings, memory_bytes)?;
         LogSettings::of(settings)?;
         MysqlSettings::of(settings)?;
+        crate::operations::keys::clock_jump_ms_max(settings)?;
 
         let age = |name| settings.parse(name, |text| retention_ms(text, 3_600_000));
         let url = settings.parse("broker.store", parse_store)?;
@@ -110,7 +111,7 @@ pub const KEYS: &[SettingKey] = &{
 const KEY_LISTS: &[&[SettingKey]] = &[
     GENERAL_KEYS,
     HOST_KEYS,
-    SCALING_KEYS,
+    OPERATION_KEYS,
     ALERTING_KEYS,
     DASHBOARD_KEYS,
     SERIES_KEYS,

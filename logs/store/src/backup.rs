@@ -4,6 +4,7 @@
 
 use crate::directory::{SEGMENT_EXTENSION, StoreDirectory, sync_dir};
 use crate::error::{LogStoreError, io_error};
+use crate::scan::snapshot::LogSnapshot;
 use crate::segment::reader::Segment;
 use crate::state::{SharedState, StoreView};
 use crate::write::wal::Wal;
@@ -26,11 +27,25 @@ pub struct BackupSummary {
     pub linked_bytes: u64,
 }
 
-pub(crate) fn back_up(shared: &SharedState, to: &Path) -> Result<BackupSummary, LogStoreError> {
+impl LogSnapshot {
+    /// Like [`crate::LogStore::back_up`], for this snapshot's entries.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn back_up(&self, to: &Path) -> Result<BackupSummary, LogStoreError> {
+        back_up(&self.shared, &self.view, to)
+    }
+}
+
+fn back_up(
+    shared: &SharedState,
+    view: &StoreView,
+    to: &Path,
+) -> Result<BackupSummary, LogStoreError> {
     if fs::read_dir(to).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(io_error("back up logs to", to)(ErrorKind::DirectoryNotEmpty.into()));
     }
-    let view = shared.view();
+
     if !shared.dir.check_version()? {
         return Ok(BackupSummary::default());
     }
@@ -48,7 +63,7 @@ pub(crate) fn back_up(shared: &SharedState, to: &Path) -> Result<BackupSummary, 
     }
     sync_dir(&copy.segments())?;
 
-    write_wal(&view, &copy)?;
+    write_wal(view, &copy)?;
     if !view.deletions.deletions.is_empty() {
         view.deletions.save(&copy)?;
     }

@@ -15,6 +15,7 @@ use crate::write::writer::LogWriter;
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
+use strobe_store::ExpiryLimit;
 
 /// The three parts of an open store. The directory stays locked until they and all snapshots are dropped.
 #[derive(Debug)]
@@ -63,6 +64,7 @@ pub(crate) fn open_with_sizes(
         segments: Arc::new(segments.collect()),
         checkpoint: manifest.checkpoint,
         losses: Arc::new(manifest.losses),
+        is_expiry_suspended: false,
         sequence: 0,
     };
     let counters = StoreCounters {
@@ -83,6 +85,7 @@ pub(crate) fn open_with_sizes(
         deleting: Mutex::new(()),
         indexes: IndexCache::default(),
         counters,
+        expiry: ExpiryLimit::default(),
     });
 
     let catalog = SegmentCatalog::new(Arc::clone(&shared), repairs);

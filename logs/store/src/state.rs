@@ -14,6 +14,7 @@ use crate::write::wal::Wal;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use strobe_store::ExpiryLimit;
 
 /// The open store.
 #[derive(Debug)]
@@ -28,6 +29,7 @@ pub(crate) struct SharedState {
     pub(crate) deleting: Mutex<()>,
     pub(crate) indexes: IndexCache,
     pub(crate) counters: StoreCounters,
+    pub(crate) expiry: ExpiryLimit,
 }
 
 /// What changes with a commit.
@@ -51,6 +53,8 @@ pub(crate) struct StoreView {
     /// Belongs to the last head that was sealed.
     pub(crate) checkpoint: Arc<WalCheckpoint>,
     pub(crate) losses: Arc<Vec<DataLoss>>,
+    /// Whether `config` may not be the one in force, so that nothing expires or is evicted.
+    pub(crate) is_expiry_suspended: bool,
     /// The number of entries committed since the store was opened.
     pub(crate) sequence: u64,
 }
@@ -103,6 +107,11 @@ impl SharedState {
 
     pub(crate) fn update(&self, change: impl FnOnce(&mut StoreView)) {
         change(Arc::make_mut(&mut lock(&self.live).view));
+    }
+
+    /// Returns the time from which the retention of `view` counts.
+    pub(crate) fn expiry_ns(&self, view: &StoreView) -> i64 {
+        if view.is_expiry_suspended { 0 } else { self.expiry.clamp_ns(self.now_ns()) }
     }
 
     pub(crate) fn now_ns(&self) -> i64 {

@@ -1,6 +1,6 @@
 //! The handle through which any thread reads and manages the store.
 
-use crate::backup::{BackupSummary, back_up};
+use crate::backup::BackupSummary;
 use crate::block::BlockEncoding;
 use crate::config::{CompiledConfig, LogStoreConfig};
 use crate::deletion::{DeletionList, DeletionStatus, LogDeletion};
@@ -13,6 +13,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use strobe_store::ExpiryLimit;
 
 /// An open log store.
 #[derive(Clone, Debug)]
@@ -71,7 +72,21 @@ impl LogStore {
     #[must_use]
     pub fn snapshot(&self) -> LogSnapshot {
         let shared = Arc::clone(&self.shared);
-        LogSnapshot { view: shared.view(), now_ns: shared.now_ns(), shared }
+        let view = shared.view();
+        LogSnapshot { now_ns: shared.expiry_ns(&view), view, shared }
+    }
+
+    /// Returns the limit on the time from which retention counts, for the store and its outputs.
+    #[must_use]
+    pub fn expiry_limit(&self) -> &ExpiryLimit {
+        &self.shared.expiry
+    }
+
+    /// Stops or resumes all removal, by age and by size.
+    pub fn set_expiry_suspended(&self, is_suspended: bool) {
+        // It is part of the view, so that work which began with earlier settings does not apply them.
+        self.shared.update(|view| view.is_expiry_suspended = is_suspended);
+        self.shared.expiry.set_suspended(is_suspended);
     }
 
     /// Changes the settings. Invalid ones are logged and ignored; see [`LogStoreConfig::validate`].
@@ -181,6 +196,6 @@ impl LogStore {
     /// # Errors
     /// The directory is not empty, or an I/O operation failed. The caller removes the incomplete copy.
     pub fn back_up(&self, to: &Path) -> Result<BackupSummary, LogStoreError> {
-        back_up(&self.shared, to)
+        self.snapshot().back_up(to)
     }
 }

@@ -320,6 +320,14 @@ groups:
           description: 'Its log says why. Free disk space, or raise the limit that it names.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=logs-refused'
 
+      - alert: ExpiryDelayed
+        expr: strobe_finding{code="expiry-delayed"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} keeps data beyond its retention'
+          description: 'Its clock has jumped, or it does not know the retention in force. Its log says which.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=expiry-delayed'
+
       - alert: LogOutputBehind
         expr: strobe_log_output_lag_seconds > 300
         labels: {severity: warning}

@@ -1,5 +1,6 @@
 //! Changes the limits of an open store, and previews what a change would remove.
 
+use crate::expiry_limit::ExpiryLimit;
 use crate::{Store, StoreConfig};
 use std::sync::{Arc, PoisonError};
 
@@ -13,6 +14,13 @@ pub struct RemovalEstimate {
 }
 
 impl Store {
+    /// Returns what restrains its retention, here and in Redis.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn expiry_limit(&self) -> &ExpiryLimit {
+        &self.shared.expiry
+    }
+
     /// Changes the limits. The writer applies them at its next retention check.
     pub fn retune(&self, change: impl FnOnce(&mut StoreConfig)) {
         let mut config = self.shared.config.write().unwrap_or_else(PoisonError::into_inner);

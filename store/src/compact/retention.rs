@@ -35,11 +35,11 @@ impl RetentionPass {
             _ => {}
         }
 
-        let has_removed = self.remove_segments(shared)?;
+        let has_removed = !shared.expiry.is_suspended() && self.remove_segments(shared)?;
         if has_removed {
             // A rollup may have waited only for input that is gone now.
             self.remove_segments(shared)?;
-            forget_expired_sections(shared, self.now_ms);
+            forget_expired_sections(shared, shared.expiry.clamp_ms(self.now_ms));
         }
         unload(&shared.segments(), LOADED_MAX, LOADED_BYTES_MAX);
         if self.is_rest_due {
@@ -66,10 +66,11 @@ impl RetentionPass {
         let (in_minutes, in_hours) = (through(MINUTES), through(HOURS));
 
         // Segments are sorted by time, so the size cap takes the oldest, of whichever level.
+        let now_ms = shared.expiry.clamp_ms(self.now_ms);
         let mut removed = 0;
         for segment in segments.iter() {
             let kept_ms = config.retention_ms(segment.step_ms);
-            let expired = segment.last_ms < self.now_ms.saturating_sub(kept_ms);
+            let expired = segment.last_ms < now_ms.saturating_sub(kept_ms);
             let over = config.bytes_max < bytes;
             let (next, through) =
                 if segment.step_ms == 0 { (MINUTES, in_minutes) } else { (HOURS, in_hours) };

@@ -254,6 +254,13 @@ impl Store {
         SegmentSummary { newest: newest.unwrap_or(0), count: segments.len() }
     }
 
+    /// Returns the time of the newest sample in a segment.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn newest_sealed_ms(&self) -> Option<i64> {
+        self.shared.segments().iter().map(|segment| segment.last_ms).max()
+    }
+
     /// Returns the longest retention of any level. An older sample would not be kept.
     pub fn age_max_ms(&self) -> i64 {
         let config = self.shared.config();

@@ -102,7 +102,9 @@ impl RedisMirror {
             details: Some(details),
         };
 
-        let gone_ms = now_ms.saturating_sub(block_life_max_ms(&self.config, &self.shared.config()));
+        let expiry_ms = self.shared.expiry.expiry_ms(now_ms);
+        let gone_ms =
+            expiry_ms.saturating_sub(block_life_max_ms(&self.config, &self.shared.config()));
         let ttl_s = self.catalog.ttl_s();
         let writes =
             self.marks.stores.announce(&self.keys, self.store_id.id, written, gone_ms, ttl_s);

@@ -53,7 +53,7 @@ impl RedisMirror {
         let entries: Vec<FooterEntry> = loaded.entries().iter().filter(lacking).copied().collect();
         let fence = &mut self.fence;
         let cipher = &self.catalog.cipher;
-        self.catalog.write(&entries, now_ms, &mut |writes| {
+        self.catalog.write(&entries, self.shared.expiry.expiry_ms(now_ms), &mut |writes| {
             cipher.exchange_keys(link)?;
             fence.send(link, writes)
         })?;
@@ -138,6 +138,7 @@ impl RedisMirror {
 
     /// Removes expired blocks from a host's index.
     fn prune_index(&self, writes: &mut ShardWrites, source: u128, step_ms: u32, now_ms: i64) {
+        let now_ms = self.shared.expiry.expiry_ms(now_ms);
         let keep_ms = self.retention_ms(step_ms);
         // Jitter lets a key live up to a twentieth longer.
         let gone_ms = now_ms.saturating_sub(keep_ms.saturating_add(keep_ms / 20));
@@ -154,6 +155,7 @@ impl RedisMirror {
     /// Returns the seconds that remain of a block's retention, or `None` if it is over.
     fn left_s(&self, step_ms: u32, last_ms: i64, now_ms: i64) -> Option<u64> {
         let keep_ms = self.retention_ms(step_ms);
+        let now_ms = self.shared.expiry.clamp_ms(now_ms);
         let left_ms = last_ms.saturating_add(keep_ms).saturating_sub(now_ms);
 
         // A block from a clock that runs ahead gets no more than the full retention.

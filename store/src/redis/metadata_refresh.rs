@@ -54,7 +54,11 @@ impl RedisMirror {
             let fence = &mut self.fence;
             if !lacking.is_empty() {
                 self.catalog.cipher.exchange_keys(link)?;
-                self.catalog.write(&lacking, now_ms, &mut |writes| fence.send(link, writes))?;
+                self.catalog.write(
+                    &lacking,
+                    self.shared.expiry.expiry_ms(now_ms),
+                    &mut |writes| fence.send(link, writes),
+                )?;
             }
         }
         self.refresh.hosts.truncate(from);

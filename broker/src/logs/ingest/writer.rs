@@ -166,7 +166,7 @@ impl LogWriteLoop {
         host_labels: &[LogLabel],
         now_ns: i64,
     ) -> Result<(), LogReply> {
-        let accepted_ns = self.settings.accepted_ns(now_ns);
+        let accepted_ns = self.settings.accepted_ns(now_ns, self.writer.expiry_limit());
         let mut outcome = Ok(());
         for mut run in batch.runs {
             admit::attribute_to_host(&mut run, host, host_labels);
@@ -190,8 +190,11 @@ impl LogWriteLoop {
     fn append_from_client(&mut self, mut run: LogRun, now_ns: i64) -> Result<(), LogReply> {
         self.client_sources.admit(run.source, now_ns)?;
 
-        let restamped =
-            admit::restamp(&mut run.entries, &self.settings.accepted_ns(now_ns), now_ns);
+        let restamped = admit::restamp(
+            &mut run.entries,
+            &self.settings.accepted_ns(now_ns, self.writer.expiry_limit()),
+            now_ns,
+        );
         self.ingest.counts().add(LogIngestEvent::Restamped, restamped as u64);
 
         let mut stream = PushedStream { labels: run.labels, entries: run.entries };

@@ -45,7 +45,7 @@ impl<'a> ArchiveCopier<'a> {
     pub(super) fn copy(mut self, stage: CopyStage, now_ns: i64) -> Result<CopyStage, MysqlError> {
         let archive = self.archive;
         let filter = LineFilter::default();
-        let time_ns = archive.settings.cutoff_ns(now_ns)..i64::MAX;
+        let time_ns = archive.cutoff_ns(now_ns)..i64::MAX;
         let request = ScanRequest { time_ns, ..ScanRequest::all(&filter) };
         if stage == CopyStage::Comparing {
             self.compare(&request)?;

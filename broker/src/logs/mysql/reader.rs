@@ -87,7 +87,7 @@ impl<'a> ArchiveReader<'a> {
         let end_ns = end_ns.max(incomplete_ns).max(by_rules.unwrap_or_default());
         Self {
             archive,
-            time_ns: archive.settings.cutoff_ns(now_ns)..end_ns.saturating_add(OVERLAP_NS),
+            time_ns: archive.cutoff_ns(now_ns)..end_ns.saturating_add(OVERLAP_NS),
             incomplete_before_ns: incomplete_ns,
             session: RefCell::default(),
         }

@@ -100,7 +100,7 @@ impl ArchiveWriteLoop {
 
         let now_ns = wall_ns();
         let oldest_ns = archive.store.stats().oldest_ns.unwrap_or(now_ns);
-        let oldest_ns = oldest_ns.max(archive.settings.cutoff_ns(now_ns)).min(now_ns);
+        let oldest_ns = oldest_ns.max(archive.cutoff_ns(now_ns)).min(now_ns);
         schema::create(&mut connection, UtcDay::of(oldest_ns)..=UtcDay::of(now_ns))?;
 
         let mut session = WriteSession {
@@ -165,7 +165,7 @@ impl WriteSession {
         // This forgets the sources that are gone, and tries blocks again that could not be read.
         self.stage = CopyStage::Comparing;
 
-        let kept = UtcDay::of(archive.settings.cutoff_ns(now_ns))..=UtcDay::of(now_ns);
+        let kept = UtcDay::of(archive.cutoff_ns(now_ns))..=UtcDay::of(now_ns);
         match schema::expire(&mut self.connection, kept) {
             // Somebody's long query holds the table, or a privilege is missing. Lines can still be written.
             Err(why) if why.is_refusal() => {
@@ -247,7 +247,7 @@ fn count_losses(archive: &MysqlArchive, earlier: &LossWatch, later: &LossWatch) 
         after: &later.snapshot,
         has_evicted: later.evicted != earlier.evicted,
         archived: archived.unwrap_or_default(),
-        since_ns: since_ns.max(archive.settings.cutoff_ns(later.snapshot.now_ns())),
+        since_ns: since_ns.max(archive.cutoff_ns(later.snapshot.now_ns())),
     };
 
     match check.lost_lines() {

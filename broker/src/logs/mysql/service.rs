@@ -89,6 +89,16 @@ impl MysqlArchive {
         ArchiveCounts { lag_s, ..state.counts }
     }
 
+    /// Returns the wall clock's time, or an earlier one if the clock has jumped.
+    pub(crate) fn trusted_ns(&self, now_ns: i64) -> i64 {
+        self.store.expiry_limit().clamp_ns(now_ns)
+    }
+
+    /// Returns the oldest timestamp that the archive keeps.
+    pub(crate) fn cutoff_ns(&self, now_ns: i64) -> i64 {
+        self.settings.cutoff_ns(self.trusted_ns(now_ns))
+    }
+
     pub(crate) fn count_failed_report(&self) {
         lock(&self.state).counts.failed_reports += 1;
     }

@@ -71,7 +71,7 @@ impl MysqlSettings {
     }
 
     /// Returns the oldest time that the database keeps.
-    pub(crate) fn cutoff_ns(&self, now_ns: i64) -> i64 {
+    pub(super) fn cutoff_ns(&self, now_ns: i64) -> i64 {
         now_ns.saturating_sub(self.retention_ms * 1_000_000).max(0)
     }
 }

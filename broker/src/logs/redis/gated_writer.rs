@@ -10,6 +10,7 @@ use crate::logs::ingest::queue::LogReply;
 use std::sync::Arc;
 use strobe_log_store::{AppendedRun, LogStoreError, LogWriter};
 use strobe_store::Durability;
+use strobe_store::ExpiryLimit;
 use strobe_wire::logs::{EntryBuffer, LogLabel, LogRun};
 
 #[derive(Debug)]
@@ -94,6 +95,10 @@ impl GatedLogWriter {
 
     pub(crate) fn seal_now(&mut self) -> Result<(), LogStoreError> {
         self.writer.seal_now()
+    }
+
+    pub(crate) fn expiry_limit(&self) -> &ExpiryLimit {
+        self.writer.expiry_limit()
     }
 
     pub(crate) fn is_backlogged(&self) -> bool {

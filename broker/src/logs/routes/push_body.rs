@@ -37,7 +37,8 @@ pub(super) fn store<T>(
         (!scope.allows(value)).then(|| format!("the stream's labels do not match {scope}"))
     };
     let now_ns = wall_ns();
-    let policy = PushPolicy { now_ns, accepted_ns: settings.accepted_ns(now_ns), forbid: &forbid };
+    let accepted_ns = settings.accepted_ns(now_ns, call.services.store.expiry_limit());
+    let policy = PushPolicy { now_ns, accepted_ns, forbid: &forbid };
 
     let mut collector = PushCollector::new(policy);
     let decoded = decompress(call.request)

@@ -58,14 +58,7 @@ pub(crate) fn start(
 
     let requests = Arc::clone(&services.compactions);
     let stopping = parts.threads.stop_flag();
-    let settings = Arc::clone(&services.live_settings);
-    parts.threads.spawn("strobe-log-seal", move || {
-        // The fleet's retention may be longer than the broker's own, with which the store was opened.
-        while !stopping.is_set() && !settings.refresh() {
-            std::thread::park_timeout(COMMIT_INTERVAL);
-        }
-        maintain(maintenance, &requests, &stopping);
-    })
+    parts.threads.spawn("strobe-log-seal", move || maintain(maintenance, &requests, &stopping))
 }
 
 /// Wakes both threads so that they end. The broker's stop flag must be set.

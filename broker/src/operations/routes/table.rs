@@ -1,7 +1,9 @@
 //! This feature's routes, in the order of the documentation.
 
 use super::audit_subjects::{CLUSTER, FLEET_CONFIG};
-use super::{backup, cluster, config, health, metrics, overview, peer_fleet, peer_handover};
+use super::{
+    backup, cluster, config, expiry, health, metrics, overview, peer_fleet, peer_handover,
+};
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::response::JSON;
 use crate::http::route_entry::RouteAccess::{Anybody, Owner, Peer, Read};
@@ -34,6 +36,9 @@ fn broker_routes() -> Vec<RouteEntry<ServiceHandler<OperationServices>>> {
             .returns("text/plain"),
         route(LaxGet, "/api/strobe/v1/cluster", Read, Refused, overview::cluster)
             .summary("Returns the brokers with their vitals and hosts, and the current findings."),
+        route(Post, "/api/strobe/v1/store/resume-expiry", Owner, Refused, expiry::resume)
+            .summary("Confirms this broker's clock and limits, so that data expires by them.")
+            .audit(Always),
         route(LaxPost, "/api/strobe/v1/backup", Owner, Refused, backup::create)
             .summary("Backs up the broker to a directory on its machine.")
             .audit(Always),

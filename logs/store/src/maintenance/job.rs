@@ -205,7 +205,7 @@ fn select_blocks(
     view: &StoreView,
     inputs: &[Segment],
 ) -> Result<Vec<InputBlock>, LogStoreError> {
-    let mut selector = ChunkSelector::new(view, shared.now_ns(), StreamSelector::default());
+    let mut selector = ChunkSelector::new(view, shared.expiry_ns(view), StreamSelector::default());
     let window = ScanWindow::new(ALL_TIME);
     let mut blocks = Vec::new();
     for input in inputs {
@@ -246,8 +246,11 @@ fn find_newest(
 ) -> Result<Option<EntryKey>, LogStoreError> {
     let segments = Arc::new(inputs.to_vec());
     let view = StoreView { head: Head::default(), frozen: Vec::new(), segments, ..view.clone() };
-    let snapshot =
-        LogSnapshot { shared: Arc::clone(shared), view: Arc::new(view), now_ns: shared.now_ns() };
+    let snapshot = LogSnapshot {
+        shared: Arc::clone(shared),
+        now_ns: shared.expiry_ns(&view),
+        view: Arc::new(view),
+    };
 
     let filter = LineFilter::default();
     let request = ScanRequest { order: ScanOrder::Backward, ..ScanRequest::all(&filter) };

@@ -98,6 +98,10 @@ impl SegmentExpiry {
 
 /// Returns the segments that must go for the store to fit its size limit: those whose newest entry is oldest.
 pub(super) fn over_size_limit(view: &StoreView, wal_bytes: u64) -> Vec<Segment> {
+    if view.is_expiry_suspended {
+        return Vec::new();
+    }
+
     // A burst may swell the WAL for a moment, but sealing shrinks it again.
     let bytes_max = view.config.bytes_max();
     let bytes = view.segment_bytes() + wal_bytes.min(bytes_max / 4);

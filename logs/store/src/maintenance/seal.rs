@@ -29,7 +29,7 @@ pub(super) fn seal(
     let mut chunks: Vec<_> = head.chunks().collect();
     chunks.sort_by(|a, b| a.info.storage_order(&b.info));
 
-    let mut selector = ChunkSelector::new(view, now_ns, StreamSelector::default());
+    let mut selector = ChunkSelector::new(view, shared.expiry_ns(view), StreamSelector::default());
     let window = ScanWindow::new(ALL_TIME);
     for chunk in chunks {
         let Some(selected) = selector.select(0, &chunk.info, chunk.epoch, &window) else {

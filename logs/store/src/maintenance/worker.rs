@@ -130,8 +130,8 @@ impl LogMaintenance {
     /// Returns whether more indexes wait to be read for the retention rules.
     fn apply_retention(&mut self) -> bool {
         let counters = &self.shared.counters;
-        let now_ns = self.shared.now_ns();
         let view = self.shared.view();
+        let now_ns = self.shared.expiry_ns(&view);
         let has_more = self.expiry.refresh(&view, &self.shared.indexes, now_ns);
 
         let is_expired = |segment: &&Segment| now_ns > self.expiry.expiry(segment).remove_ns;
@@ -201,7 +201,7 @@ impl LogMaintenance {
         let needs_rewrite = |segment: &&Segment| {
             affected.contains(&segment.summary.number)
                 || shared.dir.cipher.has_keys() && !segment.summary.is_encrypted
-                || now_ns > self.expiry.expiry(segment).rewrite_ns
+                || shared.expiry_ns(view) > self.expiry.expiry(segment).rewrite_ns
         };
 
         let merge = match mode {

@@ -30,7 +30,7 @@ pub(crate) fn tail(
         |sequence| TailSummary { cursor: ArrivalCursor { run: shared.run, sequence }, dropped };
 
     let streams = StreamSelector::new(request.matchers)?;
-    let mut selector = ChunkSelector::new(&view, shared.now_ns(), streams);
+    let mut selector = ChunkSelector::new(&view, shared.expiry_ns(&view), streams);
     selector.exclude(request.excluded);
     let window = ScanWindow::of(request);
     let query = EntryQuery { window: &window, filter: request.filter, content: request.content };

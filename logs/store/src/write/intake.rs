@@ -134,11 +134,12 @@ impl Intake {
         pending.chunks
     }
 
-    pub(crate) fn forget_idle(&mut self) {
+    /// `trusted_ns` is the time by which sources count as idle. One that is forgotten early may be stored twice.
+    pub(crate) fn forget_idle(&mut self, trusted_ns: i64) {
         let cutoff_ns = self.now_ns.saturating_sub(HOUR_NS);
         self.streams.retain(|_, active| active.written_ns >= cutoff_ns);
-        self.coverage.forget_sources(self.now_ns);
-        self.coverage.forget_pushes(self.now_ns);
+        self.coverage.forget_sources(trusted_ns);
+        self.coverage.forget_pushes(trusted_ns);
     }
 
     pub(crate) fn stream_count(&self) -> usize {

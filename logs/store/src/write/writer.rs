@@ -8,6 +8,7 @@ use crate::manifest::WalCheckpoint;
 use crate::state::{FrozenHead, SharedState, StoreView, TailChunk, lock};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use strobe_store::ExpiryLimit;
 use strobe_wire::logs::{EntryBuffer, LogLabel, LogRun};
 
 /// The one writer of a store. Call [`Self::append`] for any number of runs, [`Self::commit`], then [`Self::on_tick`].
@@ -22,7 +23,8 @@ pub struct LogWriter {
 impl LogWriter {
     pub(crate) fn new(shared: Arc<SharedState>, mut intake: Intake) -> Self {
         intake.now_ns = shared.now_ns();
-        intake.forget_idle();
+        // Whether the clock is right is not known yet.
+        intake.forget_idle(0);
         let writer = Self { shared, swept_ns: intake.now_ns, intake };
         writer.publish_counts();
         writer
@@ -82,7 +84,7 @@ impl LogWriter {
         self.shared.counters.now_ns.store(now_ns, Relaxed);
         if now_ns.abs_diff(self.swept_ns) >= MINUTE_NS.unsigned_abs() {
             self.swept_ns = now_ns;
-            self.intake.forget_idle();
+            self.intake.forget_idle(self.shared.expiry.clamp_ns(now_ns));
             self.publish_counts();
         }
 
@@ -115,6 +117,12 @@ impl LogWriter {
             view.frozen.push(Arc::new(FrozenHead { head, checkpoint }));
         });
         Ok(())
+    }
+
+    /// See [`crate::LogStore::expiry_limit`].
+    #[must_use]
+    pub fn expiry_limit(&self) -> &ExpiryLimit {
+        &self.shared.expiry
     }
 
     /// Returns whether sealing lags. The caller should then wait; much further on, appends are refused.

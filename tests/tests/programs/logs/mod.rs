@@ -22,3 +22,4 @@ mod push;
 mod queries;
 mod redis;
 mod refusals;
+mod restore;

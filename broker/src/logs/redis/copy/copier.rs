@@ -229,7 +229,8 @@ impl KnownCopy {
         now_ms: i64,
     ) -> Result<(), LogRedisError> {
         let snapshot = session.store.snapshot();
-        let start_ns = now_ms.saturating_sub(session.retention_ms).saturating_mul(1_000_000);
+        let trusted_ms = session.store.expiry_limit().clamp_ms(now_ms);
+        let start_ns = trusted_ms.saturating_sub(session.retention_ms).saturating_mul(1_000_000);
         let filter = LineFilter::default();
         let stopping = session.stopping.clone();
 
@@ -344,7 +345,10 @@ impl<'a> PartWriter<'a> {
 
         let entries = || collected.batch.runs.iter().flat_map(|run| run.entries.iter());
         let kept_from_ms = match self.origin {
-            LineOrigin::Tail => self.now_ms,
+            // With a clock that was set back, the page would expire as soon as that is corrected.
+            LineOrigin::Tail => {
+                self.now_ms.max(self.session.store.expiry_limit().trusted_ms().unwrap_or(0))
+            }
             LineOrigin::Scan => entries().map(|it| it.time_ns / 1_000_000 + 1).max().unwrap_or(0),
         };
         self.known.append(self.session, collected, kept_from_ms, self.now_ms)

@@ -230,6 +230,8 @@ impl CopyIndex {
         header: PageHeader,
         now_ms: i64,
     ) -> Result<(), LogRedisError> {
+        let now_ms = session.store.expiry_limit().clamp_ms(now_ms);
+
         // The margin lets the owner remove a page before it could be taken for a lost one.
         let ttl_s = header.expires_ms.saturating_sub(now_ms).max(0) / 1000 + EXPIRY_MARGIN_S;
         transaction.cmd("EXPIRE", &session.keys.copy_page(self.store, number)).arg(ttl_s);

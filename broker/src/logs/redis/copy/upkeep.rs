@@ -112,6 +112,8 @@ impl TendedCopy {
     }
 
     fn expire(&mut self, session: &mut CopySession, now_ms: i64) -> Result<(), LogRedisError> {
+        let now_ms = session.store.expiry_limit().clamp_ms(now_ms);
+
         // The retention may have been lowered since a page was written.
         let has_expired = |header: &PageHeader| {
             header.expires_ms.min(header.kept_from_ms.saturating_add(session.retention_ms)) < now_ms
@@ -127,7 +129,9 @@ impl TendedCopy {
         let statuses = session.store.deletions();
         let all = statuses.iter().map(|status| &status.deletion);
         let ids = all.clone().map(|deletion| deletion.id.clone()).collect();
-        let new: Vec<_> = all.filter(|each| !self.index.deletions.contains(&each.id)).collect();
+        let new = all.filter(|each| !self.index.deletions.contains(&each.id));
+        let new: Vec<_> =
+            new.filter(|each| !session.store.is_inherited_deletion(&each.id)).collect();
         let eraser = LineEraser::new(&new)?;
 
         let pages = self.index.pages.iter();

@@ -1,0 +1,223 @@
+//! Keeps the stores and their outputs from removing data by a wrong clock, or by limits that are not the ones in force.
+//!
+//! The stores open with the broker's own limits, which the fleet's configuration may raise. So they remove nothing
+//! until that is applied. After `strobe restore --alone` it comes only with the join.
+
+use super::keys::clock_jump_ms_max;
+use super::trusted_clock::{ClockJump, ClockObservation, TrustedClock};
+use crate::http::error::ServiceError;
+use crate::http::time::moment;
+use crate::logs::live_settings::LiveLogSettings;
+use crate::parts::BrokerParts;
+use crate::settings::live::LiveSettings;
+use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
+use crate::system::threads::lock;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+use strobe_log_store::LogStore;
+use strobe_store::Store;
+use strobe_wire::at_rest;
+use strobe_wire::pki::write_private;
+
+/// Create it before any thread of the stores starts, and call [`Self::update`] regularly.
+#[derive(Debug)]
+pub(crate) struct ExpiryGuard {
+    dir: PathBuf,
+    store: Store,
+    logs: LogStore,
+    settings: LiveSettings,
+    log_settings: Arc<LiveLogSettings>,
+    jump_ms_max: u64,
+    started_at: Instant,
+    state: Mutex<GuardState>,
+}
+
+/// Why data is kept beyond its retention, for the operator.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct ExpiryDelay {
+    pub(crate) why: String,
+    /// False for a delay that soon ends by itself, such as after a stop over night.
+    pub(crate) needs_action: bool,
+}
+
+#[derive(Debug)]
+struct GuardState {
+    clock: TrustedClock,
+    /// The broker's running time at the last update.
+    running_ms: u64,
+    /// When the backup was made, while a broker that was restored without its cluster has not joined one.
+    backup_ms: Option<i64>,
+    /// Why the retention in force is unknown. Once it is known, it stays so.
+    unknown_retention: Option<&'static str>,
+}
+
+impl ExpiryGuard {
+    pub(super) fn new(parts: &BrokerParts, log_settings: Arc<LiveLogSettings>) -> Self {
+        let dir = parts.config.dir.clone();
+        let state = GuardState {
+            clock: load(&dir, CLOCK_FILE).unwrap_or_else(|| TrustedClock::at(wall_ms())),
+            running_ms: 0,
+            backup_ms: dir.join(JOIN_FILE).exists().then(|| load(&dir, JOIN_FILE).unwrap_or(0)),
+            unknown_retention: Some(UNCONFIRMED),
+        };
+        let guard = Self {
+            dir,
+            store: parts.store.clone(),
+            logs: parts.logs.clone(),
+            settings: parts.settings.clone(),
+            log_settings,
+            jump_ms_max: clock_jump_ms_max(&parts.config.settings)
+                .expect("checked with the config"),
+            started_at: monotonic(),
+            state: Mutex::new(state),
+        };
+        guard.set_suspended(true);
+        guard.update();
+        guard
+    }
+
+    /// Reads the clocks and the settings, and tells the stores what may expire. Returns the trusted time.
+    pub(super) fn update(&self) -> i64 {
+        let state = &mut *lock(&self.state);
+        let running_ms = elapsed_ms(self.started_at);
+        let elapsed_ms = (running_ms - state.running_ms).cast_signed();
+        state.running_ms = running_ms;
+        state.clock.advance(ClockObservation { wall_ms: wall_ms(), elapsed_ms }, self.jump_ms_max);
+        self.store.expiry_limit().set_trusted_ms(state.clock.trusted_ms);
+        self.logs.expiry_limit().set_trusted_ms(state.clock.trusted_ms);
+
+        if state.unknown_retention.is_some() {
+            match self.check_retention_known(state) {
+                Ok(()) => self.accept_retention(state),
+                Err(why) => state.unknown_retention = Some(why),
+            }
+        }
+        state.clock.trusted_ms
+    }
+
+    /// Saves the trusted time, so that the next start notices a jump.
+    pub(super) fn save(&self) -> io::Result<()> {
+        let clock = lock(&self.state).clock;
+        save(&self.dir, CLOCK_FILE, &clock)
+    }
+
+    pub(super) fn delay(&self) -> Option<ExpiryDelay> {
+        let state = lock(&self.state);
+        let is_starting = |why: &str| why == UNCONFIRMED && state.running_ms < START_MS_MAX;
+        if let Some(why) = state.unknown_retention.filter(|why| !is_starting(why)) {
+            return Some(ExpiryDelay { why: why.to_owned(), needs_action: true });
+        }
+
+        let ClockJump { ahead_ms, wait_ms } = state.clock.jump.filter(|jump| jump.ahead_ms > 0)?;
+        let why = format!(
+            "its clock jumped ahead by {}, or it was stopped for that long. If the clock is right, run \
+             `strobe store resume-expiry` there, or wait {}",
+            rounded(ahead_ms),
+            rounded(wait_ms),
+        );
+        Some(ExpiryDelay { why, needs_action: ahead_ms > DAY_MS })
+    }
+
+    /// Takes the operator's word that the clock and the present limits are right. Returns what has changed.
+    pub(crate) fn resume(&self) -> Result<String, ServiceError> {
+        self.update();
+        let state = &mut *lock(&self.state);
+        if state.unknown_retention == Some(UNCONFIRMED) {
+            return Err(ServiceError::unavailable(format!(
+                "this broker cannot expire data yet: {UNCONFIRMED}"
+            )));
+        }
+        if state.unknown_retention.is_none() && state.clock.jump.is_none() {
+            return Ok("Expiry is not delayed on this broker.".to_owned());
+        }
+
+        state.clock = TrustedClock::at(wall_ms());
+        self.accept_retention(state);
+        let now = moment(state.clock.trusted_ms);
+        Ok(format!(
+            "Expiry resumes, by this broker's present limits and its clock, which reads {now}."
+        ))
+    }
+
+    fn check_retention_known(&self, state: &GuardState) -> Result<(), &'static str> {
+        // The store of samples gets its limits under this lock.
+        let live = self.settings.lock();
+        if !live.desired.is_known() {
+            return Err(UNCONFIRMED);
+        }
+        // Broker 1 has founded its cluster, which has no configuration but its own.
+        if state.backup_ms.is_some() && live.me <= 1 {
+            return Err(NOT_JOINED);
+        }
+        if live.running.version == 0 && live.desired.version_for_broker(live.me).number != 0 {
+            return Err(NOT_APPLIED);
+        }
+        Ok(())
+    }
+
+    fn accept_retention(&self, state: &mut GuardState) {
+        self.log_settings.refresh();
+        self.set_suspended(false);
+        state.unknown_retention = None;
+
+        let path = self.dir.join(JOIN_FILE);
+        if state.backup_ms.take().is_some()
+            && let Err(why) = std::fs::remove_file(&path)
+        {
+            log::warn!("cannot remove {}: {why}", path.display());
+        }
+    }
+
+    fn set_suspended(&self, is_suspended: bool) {
+        self.store.expiry_limit().set_suspended(is_suspended);
+        self.logs.set_expiry_suspended(is_suspended);
+    }
+}
+
+/// Makes a restored directory count from the time of its backup, as if the broker had been stopped since.
+pub(super) fn set_restored_clock(dir: &Path, backup_ms: i64) -> io::Result<()> {
+    save(dir, CLOCK_FILE, &TrustedClock::at(backup_ms))
+}
+
+/// Makes a restored directory keep all its data until it has joined a cluster.
+pub(super) fn suspend_until_join(dir: &Path, backup_ms: i64) -> io::Result<()> {
+    save(dir, JOIN_FILE, &backup_ms)
+}
+
+fn load<T: DeserializeOwned>(dir: &Path, name: &str) -> Option<T> {
+    let path = dir.join(name);
+    let loaded = at_rest::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+    if let Err(why) = &loaded
+        && why.kind() != io::ErrorKind::NotFound
+    {
+        log::warn!("cannot read {}: {why}", path.display());
+    }
+    loaded.ok()
+}
+
+fn save(dir: &Path, name: &str, value: &impl Serialize) -> io::Result<()> {
+    write_private(dir, name, &serde_json::to_vec(value)?).map_err(io::Error::other)
+}
+
+fn rounded(duration_ms: i64) -> String {
+    match duration_ms.saturating_add(HOUR_MS / 2) / HOUR_MS {
+        hours @ ..48 => format!("{} h", hours.max(1)),
+        hours => format!("{} days", (hours + 12) / 24),
+    }
+}
+
+const CLOCK_FILE: &str = "expiry-clock";
+const JOIN_FILE: &str = "awaiting-join";
+const HOUR_MS: i64 = 3_600_000;
+const DAY_MS: i64 = 24 * HOUR_MS;
+/// By then a broker has heard from its cluster, unless something is wrong.
+const START_MS_MAX: u64 = 60_000;
+const UNCONFIRMED: &str = "a quorum has not confirmed the fleet configuration since it started";
+const NOT_JOINED: &str = "it was restored with --alone, and lacks its cluster's retention. Join it to the cluster, or \
+     set its retention and run `strobe store resume-expiry` there";
+const NOT_APPLIED: &str = "it cannot apply the fleet configuration, which may set the retention; see \
+     `strobe config status`";

@@ -1,0 +1,45 @@
+//! The thread that keeps the [`ExpiryGuard`] up to date, and logs what it decides.
+
+use crate::operations::expiry_guard::ExpiryGuard;
+use crate::parts::BrokerParts;
+use crate::system::error::BrokerError;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub(super) fn start(parts: &BrokerParts, guard: Arc<ExpiryGuard>) -> Result<(), BrokerError> {
+    let stopping = parts.threads.stop_flag();
+    parts.threads.spawn("strobe-expiry", move || {
+        let mut logged = None;
+        let mut saved_ms = 0;
+        // Queries show expired lines until the retention is known, so the first turns follow each other closely.
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let is_last_turn = stopping.is_set();
+            let trusted_ms = guard.update();
+            if trusted_ms.abs_diff(saved_ms) >= SAVE_INTERVAL_MS {
+                saved_ms = trusted_ms;
+                if let Err(why) = guard.save() {
+                    log::warn!("cannot save the time, so the next start may delay expiry: {why}");
+                }
+            }
+            if is_last_turn {
+                return;
+            }
+
+            let delay = guard.delay();
+            match &delay {
+                _ if delay == logged => {}
+                Some(delay) => log::warn!("this broker delays expiry: {}", delay.why),
+                None => log::info!("data expires on time again"),
+            }
+            logged = delay;
+
+            std::thread::park_timeout(pause);
+            pause = (pause * 2).min(PAUSE_MAX);
+        }
+    })
+}
+
+const FIRST_PAUSE: Duration = Duration::from_millis(5);
+const PAUSE_MAX: Duration = Duration::from_millis(500);
+const SAVE_INTERVAL_MS: u64 = 60_000;
