@@ -10,10 +10,12 @@ use crate::cluster::run::PlaneHandle;
 use crate::cluster::{ClusterReport, MemberReport, PlaneRequest};
 use crate::http::error::ServiceError;
 use crate::storage::registry::HostRegistry;
+use crate::system::clock::wall_ns;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use strobe_cluster::kinds::members::{MemberChange, MemberStage};
 use strobe_cluster::{NodeIdentity, NodeRole};
+use strobe_log_store::JoiningData;
 use strobe_wire::ids::HostId;
 use strobe_wire::message::HostInfo;
 use strobe_wire::pki::EnrolmentToken;
@@ -109,7 +111,23 @@ impl ClusterService {
         token: EnrolmentToken,
         address: Option<&str>,
     ) -> Result<NodeIdentity, ServiceError> {
-        let identity = self.plane.join(seed, token, address).map_err(ServiceError::refused)?;
+        let HealthService { log_store, log_archive, expiry, .. } = &*self.health;
+        if !self.plane.is_clustered()
+            && log_archive.as_ref().is_some_and(|it| it.has_pending_deletions())
+        {
+            return Err(ServiceError::refused(ARCHIVE_IS_DELETING));
+        }
+
+        // Only the backups of one cluster share a certificate authority.
+        let data = match self.plane.authority().fingerprint() == token.fingerprint {
+            true => JoiningData::Restored {
+                backup_ns: expiry.backup_ms().unwrap_or(0).saturating_mul(1_000_000),
+            },
+            false => JoiningData::Foreign { now_ns: wall_ns() },
+        };
+        let prepare = || log_store.prepare_join(data).map_err(|why| why.to_string());
+        let identity =
+            self.plane.join(seed, token, address, prepare).map_err(ServiceError::refused)?;
         log::warn!("this broker joined a cluster as broker {}", identity.broker);
         Ok(identity)
     }
@@ -267,3 +285,5 @@ fn check_is_live_voter(member: &MemberReport) -> Result<(), ServiceError> {
 
 const HAS_LEFT: &str =
     "this broker is no longer a member of the cluster: use one that `strobe cluster status` lists";
+const ARCHIVE_IS_DELETING: &str = "a log deletion has not finished in this broker's archive, and would be abandoned: \
+     check that the database is up, and try again";

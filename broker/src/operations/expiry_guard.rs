@@ -59,7 +59,7 @@ impl ExpiryGuard {
     pub(super) fn new(parts: &BrokerParts, log_settings: Arc<LiveLogSettings>) -> Self {
         let dir = parts.config.dir.clone();
         let state = GuardState {
-            clock: load(&dir, CLOCK_FILE).unwrap_or_else(|| TrustedClock::at(wall_ms())),
+            clock: load(&dir, CLOCK_FILE).unwrap_or_else(|| clock_from_data(parts)),
             running_ms: 0,
             backup_ms: dir.join(JOIN_FILE).exists().then(|| load(&dir, JOIN_FILE).unwrap_or(0)),
             unknown_retention: Some(UNCONFIRMED),
@@ -103,6 +103,11 @@ impl ExpiryGuard {
     pub(super) fn save(&self) -> io::Result<()> {
         let clock = lock(&self.state).clock;
         save(&self.dir, CLOCK_FILE, &clock)
+    }
+
+    /// Returns the time of the backup, if this broker was restored without its cluster and has not joined one.
+    pub(super) fn backup_ms(&self) -> Option<i64> {
+        lock(&self.state).backup_ms
     }
 
     pub(super) fn delay(&self) -> Option<ExpiryDelay> {
@@ -186,6 +191,13 @@ pub(super) fn set_restored_clock(dir: &Path, backup_ms: i64) -> io::Result<()> {
 /// Makes a restored directory keep all its data until it has joined a cluster.
 pub(super) fn suspend_until_join(dir: &Path, backup_ms: i64) -> io::Result<()> {
     save(dir, JOIN_FILE, &backup_ms)
+}
+
+/// Older versions saved no clock. Their newest data tells when they last ran.
+fn clock_from_data(parts: &BrokerParts) -> TrustedClock {
+    let newest_ms =
+        parts.logs.newest_ns().map(|ns| ns / 1_000_000).max(parts.store.newest_sealed_ms());
+    TrustedClock::at(newest_ms.unwrap_or(i64::MAX).min(wall_ms()))
 }
 
 fn load<T: DeserializeOwned>(dir: &Path, name: &str) -> Option<T> {

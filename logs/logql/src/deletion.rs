@@ -143,13 +143,12 @@ impl LogEngine<'_> {
         let known = own.into_iter().map(|status| status.deletion.id).collect();
         let answers = QueryRun::new(self).ask_all(&DeletionsTask { known }, TaskCost::Lookup)?;
 
-        let mut applied = BTreeSet::new();
-        for DeletionStatus { deletion, .. } in answers.into_values().flatten() {
-            if deletion.created_ns >= since_ns && applied.insert(deletion.id.clone()) {
-                self.store.delete(deletion)?;
-            }
+        // Its own answer says nothing of what the cluster had deleted before a join.
+        if answers.keys().all(|&broker| broker == self.broker) {
+            return Ok(0);
         }
-        Ok(applied.len())
+        let missed = answers.into_values().flatten().map(|status| status.deletion);
+        Ok(self.store.catch_up(missed.filter(|it| it.created_ns >= since_ns).collect())?)
     }
 }
 

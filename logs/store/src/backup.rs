@@ -64,7 +64,7 @@ fn back_up(
     sync_dir(&copy.segments())?;
 
     write_wal(view, &copy)?;
-    if !view.deletions.deletions.is_empty() {
+    if !view.deletions.deletions.is_empty() || view.deletions.join.is_some() {
         view.deletions.save(&copy)?;
     }
     view.manifest().save(&copy)?;

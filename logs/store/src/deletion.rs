@@ -3,6 +3,13 @@
 //! Deletions are numbered from 1. Every chunk of a head and every segment has an *epoch*: the number of the last
 //! deletion that it need not heed, because its entries arrived later or because that deletion was applied to it.
 //! Scans hide what the deletions after the epoch select. A deletion is processed when no file has a lower epoch.
+//!
+//! A deletion concerns only the data of the cluster in which it was made. So a join makes the store's own deletions
+//! private, and those that the cluster made earlier are listed here without selecting anything.
+//!
+//! ```text
+//! file: (number | request) … and after a join: 0 | time of the join | is it pending | each deletion's reach
+//! ```
 
 #![deny(clippy::indexing_slicing)]
 
@@ -29,7 +36,7 @@ pub struct LogDeletion {
     pub conditions: Vec<LineCondition>,
     /// Selects the timestamps.
     pub time_ns: Range<i64>,
-    /// When it was requested, for display.
+    /// When it was requested.
     pub created_ns: i64,
 }
 
@@ -49,6 +56,26 @@ pub(crate) struct NumberedDeletion {
     pub(crate) request: LogDeletion,
     pub(crate) selector: StreamSelector,
     pub(crate) filter: LineFilter,
+    pub(crate) reach: DeletionReach,
+}
+
+/// Whose entries a deletion selects. The numbers are stored.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum DeletionReach {
+    /// Those of every broker in the cluster.
+    Cluster = 0,
+    /// This store's alone: it was made before the broker joined.
+    Private = 1,
+    /// The other brokers' alone: they made it before this one joined.
+    Inherited = 2,
+}
+
+/// The join of a cluster whose earlier deletions do not concern this store.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClusterJoin {
+    pub(crate) joined_ns: i64,
+    /// Whether the cluster's deletions have yet to be fetched for the first time.
+    pub(crate) is_pending: bool,
 }
 
 /// The deletions, oldest first.
@@ -57,6 +84,7 @@ pub(crate) struct DeletionList {
     pub(crate) deletions: Vec<Arc<NumberedDeletion>>,
     /// The epoch of what is committed now.
     pub(crate) last_number: u64,
+    pub(crate) join: Option<ClusterJoin>,
 }
 
 /// The file of deletions as it was found.
@@ -68,8 +96,24 @@ pub(crate) struct StoredDeletions {
 }
 
 impl NumberedDeletion {
+    fn new(
+        number: u64,
+        request: LogDeletion,
+        reach: DeletionReach,
+    ) -> Result<Arc<Self>, LogStoreError> {
+        let selector = StreamSelector::new(&request.matchers)?;
+        let filter = LineFilter::new(&request.conditions)?;
+        Ok(Arc::new(Self { number, request, selector, filter, reach }))
+    }
+
+    pub(crate) fn with_reach(&self, reach: DeletionReach) -> Arc<Self> {
+        Self::new(self.number, self.request.clone(), reach).expect("it was compiled before")
+    }
+
     pub(crate) fn may_affect(&self, chunk: &ChunkInfo) -> bool {
-        chunk.times.overlaps(&self.request.time_ns) && self.selector.matches(&chunk.origin.stream)
+        self.reach != DeletionReach::Inherited
+            && chunk.times.overlaps(&self.request.time_ns)
+            && self.selector.matches(&chunk.origin.stream)
     }
 }
 
@@ -80,19 +124,42 @@ impl DeletionList {
         self.deletions.get(first..).unwrap_or_default()
     }
 
-    /// Adds a deletion. If the list is full, the oldest makes room, provided that it is processed.
+    /// Returns the deletions of the cluster that the broker is in.
+    pub(crate) fn shared(&self) -> impl Iterator<Item = &Arc<NumberedDeletion>> {
+        self.deletions.iter().filter(|deletion| deletion.reach != DeletionReach::Private)
+    }
+
+    /// Adds a deletion, and returns whether that changed the list. If the list is full, the oldest makes room,
+    /// provided that it is processed.
     pub(crate) fn add(
         &mut self,
         request: LogDeletion,
+        reach: DeletionReach,
         processed_through: u64,
-    ) -> Result<(), LogStoreError> {
+    ) -> Result<bool, LogStoreError> {
+        if let Some(known) = self.deletions.iter_mut().find(|known| known.request.id == request.id)
+        {
+            match (known.reach, reach) {
+                // A restored broker has rejoined. Applying it again would take the entries that came after it.
+                (DeletionReach::Private, _) => {
+                    *known = known.with_reach(DeletionReach::Cluster);
+                    return Ok(true);
+                }
+                // It was made just after the join, and the first fetch overtook the request.
+                (DeletionReach::Inherited, DeletionReach::Cluster) => {
+                    self.deletions.retain(|known| known.request.id != request.id);
+                }
+                _ => return Ok(false),
+            }
+        }
+
         if self.deletions.len() >= DELETIONS_MAX {
             if self.deletions.first().is_some_and(|oldest| oldest.number > processed_through) {
                 return Err(LogStoreError::TooManyDeletions(DELETIONS_MAX));
             }
             self.deletions.remove(0);
         }
-        self.push(self.last_number.saturating_add(1), request)
+        self.push(self.last_number.saturating_add(1), request, reach).map(|()| true)
     }
 
     /// Reads the file. The list is empty if there is none.
@@ -109,22 +176,44 @@ impl DeletionList {
             varint::put(&mut out, deletion.number);
             encode_request(&deletion.request, &mut out);
         }
+        if self.join.is_some() || self.deletions.iter().any(|it| it.reach != DeletionReach::Cluster)
+        {
+            out.push(0);
+            varint::put_signed(&mut out, self.join.map_or(i64::MIN, |join| join.joined_ns));
+            out.push(u8::from(self.join.is_some_and(|join| join.is_pending)));
+            out.extend(self.deletions.iter().map(|deletion| deletion.reach as u8));
+        }
         dir.save(DELETIONS_FILE, &out)
     }
 
     fn decode(mut input: &[u8]) -> Option<Self> {
         let mut list = Self::default();
-        while !input.is_empty() && list.deletions.len() < DELETIONS_MAX {
+        while input.first().is_some_and(|&byte| byte != 0) && list.deletions.len() < DELETIONS_MAX {
             let number = varint::take(&mut input).filter(|&number| number > list.last_number)?;
-            list.push(number, take_request(&mut input)?).ok()?;
+            list.push(number, take_request(&mut input)?, DeletionReach::Cluster).ok()?;
+        }
+
+        if let Some(rest) = input.strip_prefix(&[0]) {
+            input = rest;
+            let joined_ns = varint::take_signed(&mut input)?;
+            list.join = Some(ClusterJoin { joined_ns, is_pending: *input.split_off_first()? != 0 });
+            for deletion in &mut list.deletions {
+                let reaches =
+                    [DeletionReach::Cluster, DeletionReach::Private, DeletionReach::Inherited];
+                Arc::get_mut(deletion)?.reach =
+                    *reaches.get(usize::from(*input.split_off_first()?))?;
+            }
         }
         input.is_empty().then_some(list)
     }
 
-    fn push(&mut self, number: u64, request: LogDeletion) -> Result<(), LogStoreError> {
-        let selector = StreamSelector::new(&request.matchers)?;
-        let filter = LineFilter::new(&request.conditions)?;
-        self.deletions.push(Arc::new(NumberedDeletion { number, request, selector, filter }));
+    fn push(
+        &mut self,
+        number: u64,
+        request: LogDeletion,
+        reach: DeletionReach,
+    ) -> Result<(), LogStoreError> {
+        self.deletions.push(NumberedDeletion::new(number, request, reach)?);
         self.last_number = number;
         Ok(())
     }

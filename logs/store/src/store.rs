@@ -3,12 +3,11 @@
 use crate::backup::BackupSummary;
 use crate::block::BlockEncoding;
 use crate::config::{CompiledConfig, LogStoreConfig};
-use crate::deletion::{DeletionList, DeletionStatus, LogDeletion};
 use crate::error::LogStoreError;
 use crate::scan::request::{ArrivalCursor, ScanRequest, ScannedEntry, TailSummary};
 use crate::scan::snapshot::LogSnapshot;
 use crate::scan::tail::tail;
-use crate::state::{SharedState, lock};
+use crate::state::SharedState;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
@@ -143,37 +142,6 @@ impl LogStore {
         let segments = view.segments.iter().map(|segment| segment.summary.times.min_ns);
         stats.oldest_ns = pages.chain(segments).min();
         stats
-    }
-
-    /// Records a deletion durably. Its entries are hidden at once, and the maintenance removes them from the disk.
-    ///
-    /// # Errors
-    /// It is invalid, too many are pending, or it cannot be written. In the last case it may still take effect at
-    /// the next start.
-    pub fn delete(&self, deletion: LogDeletion) -> Result<(), LogStoreError> {
-        let shared = &self.shared;
-        let _deleting = lock(&shared.deleting);
-        let mut list = DeletionList::clone(&shared.view().deletions);
-        if list.deletions.iter().any(|known| known.request.id == deletion.id) {
-            return Ok(());
-        }
-        list.add(deletion, shared.counters.processed_through.load(Relaxed))?;
-        lock(&shared.wal).create_store()?;
-        list.save(&shared.dir)?;
-        shared.update(|view| view.deletions = Arc::new(list));
-        Ok(())
-    }
-
-    /// Returns the last 1000 deletions, oldest first.
-    #[must_use]
-    pub fn deletions(&self) -> Vec<DeletionStatus> {
-        let processed_through = self.shared.counters.processed_through.load(Relaxed);
-        let view = self.shared.view();
-        let statuses = view.deletions.deletions.iter().map(|each| DeletionStatus {
-            deletion: each.request.clone(),
-            is_processed: each.number <= processed_through,
-        });
-        statuses.collect()
     }
 
     /// Calls `visit` with the selected entries that were committed after the cursor, in arrival order. If it breaks,

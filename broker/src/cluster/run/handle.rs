@@ -101,11 +101,14 @@ impl PlaneHandle {
     }
 
     /// Joins the cluster of the broker at `seed`. `address` is where others will reach this one.
+    ///
+    /// `prepare` runs when the cluster has admitted this broker, and before it acts as a member.
     pub(crate) fn join(
         &self,
         seed: &str,
         token: EnrolmentToken,
         address: Option<&str>,
+        prepare: impl FnOnce() -> Result<(), String>,
     ) -> Result<NodeIdentity, String> {
         let mut membership = lock(&self.membership);
         if membership.raft.is_some() {
@@ -115,6 +118,7 @@ impl PlaneHandle {
         let JoinedCluster { cluster, broker, authority } =
             self.ask_seed(seed, token, address, disk)?;
         let identity = NodeIdentity { cluster, broker, disk };
+        prepare()?;
 
         // The authority is saved first: with it and no Raft store, this is a single broker that can try again.
         let ca = self.dir.join("ca");

@@ -72,10 +72,13 @@ impl ArchiveDeletions {
                     || began_ns <= deletion.created_ns && !done_by.contains(&writer_id)
             };
             let own = writers.own;
+
+            // The lines that a broker had archived before it joined are not the request's. The members of that time do the work.
+            let is_exempt = archive.store.is_inherited_deletion(&deletion.id);
             if is_due(&done_by, own.writer_id, own.began_ns) {
                 let running = self.running.take().filter(|it| it.deletion.id == deletion.id);
                 let mut running = running.unwrap_or_else(|| RunningDeletion::new(&deletion));
-                if !running.advance(archive, connection, is_turn_over)? {
+                if !is_exempt && !running.advance(archive, connection, is_turn_over)? {
                     self.running = Some(running);
                     has_more = true;
                     break;

@@ -99,6 +99,13 @@ impl MysqlArchive {
         self.settings.cutoff_ns(self.trusted_ns(now_ns))
     }
 
+    /// Returns whether a deletion has yet to be carried out in the database.
+    pub(crate) fn has_pending_deletions(&self) -> bool {
+        let deletions = self.store.deletions();
+        let state = lock(&self.state);
+        deletions.iter().any(|status| !state.finished_deletions.contains(&status.deletion.id))
+    }
+
     pub(crate) fn count_failed_report(&self) {
         lock(&self.state).counts.failed_reports += 1;
     }

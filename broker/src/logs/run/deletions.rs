@@ -8,14 +8,19 @@ use std::time::Duration;
 pub(super) fn start(parts: &BrokerParts, queries: LogQueryService) -> Result<(), BrokerError> {
     let stopping = parts.threads.stop_flag();
     let peers = parts.peers.clone();
+    let store = parts.logs.clone();
     parts.threads.spawn("strobe-log-sync", move || {
         // Deleted lines show again until the first success, so the first attempts follow each other closely.
         let mut pause = FIRST_PAUSE;
         while !stopping.is_set() {
-            if peers.reach().is_some() {
+            let is_member = peers.reach().is_some();
+            if is_member {
                 fetch(&queries);
             }
-            std::thread::park_timeout(pause);
+            if !is_member || store.awaits_deletions() {
+                pause = FIRST_PAUSE;
+            }
+            std::thread::park_timeout(if is_member { pause } else { STANDALONE_PAUSE });
             pause = pause.mul_f32(1.5).min(PAUSE_MAX);
         }
     })
@@ -30,4 +35,6 @@ fn fetch(queries: &LogQueryService) {
 }
 
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
+/// A broker may join a cluster at any time.
+const STANDALONE_PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(30);

@@ -4,6 +4,7 @@ mod damage;
 mod encryption;
 mod faulty_disk;
 mod full_disk;
+mod joining;
 mod model;
 mod reading;
 mod retention;
