@@ -1,24 +1,29 @@
-//! Copies a leaving broker's logs to a member that stays.
+//! Copies a leaving broker's logs to a member that stays, segment by segment.
 //!
-//! The runs are sent as they are stored, with their sources and positions. The receiver drops what it has already, and
-//! queries count once what both have. So a handover can be interrupted and repeated at any point.
+//! The receiver drops what it has already, and queries count once what both have. So a handover can be interrupted
+//! and repeated at any point. It goes on only while the receiver has room for all that is left, and keeps it as long.
 
 use super::ingest::queue::{LogIngest, LogPayload, LogReply};
+use super::query_service::LogQueryService;
 use crate::parts::BrokerParts;
 use crate::peers::PeerClient;
 use crate::system::threads::{StopFlag, lock};
-use std::collections::HashMap;
-use std::ops::ControlFlow;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use strobe_log_store::LogStore;
-use strobe_wire::logs::{BATCH_BYTES_MAX, LogBatch, LogRun, LogSourceId, PositionSet};
+use strobe_log_store::{
+    LogSnapshot, LogStore, LogStoreConfig, PortableSegment, RetentionRule, SourceCoverage,
+};
+use strobe_store::LabelMatcher;
+use strobe_wire::logs::{LogSourceId, PositionSet};
 
 /// The sending side. Only the drain's thread calls it.
 #[derive(Debug)]
 pub(crate) struct LogHandover {
     store: LogStore,
     ingest: LogIngest,
+    queries: LogQueryService,
     peers: PeerClient,
     stopping: StopFlag,
     progress: Mutex<Option<HandoverProgress>>,
@@ -26,37 +31,61 @@ pub(crate) struct LogHandover {
     is_complete: AtomicBool,
 }
 
-#[derive(Debug)]
+/// What a broker can take over, and how long it would keep it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct LogCapacity {
+    pub(super) room_bytes: u64,
+    pub(super) retention_ms: i64,
+    pub(super) retention_rules: Vec<StreamRetention>,
+    /// The ids of the deletions that it knows.
+    pub(super) deletions: Vec<String>,
+}
+
+/// A retention rule between brokers.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct StreamRetention {
+    pub(super) matchers: Vec<LabelMatcher>,
+    pub(super) retention_ms: i64,
+}
+
+#[derive(Debug, Default)]
 struct HandoverProgress {
     receiver: u64,
     /// What the receiver has acknowledged.
-    sent: HashMap<LogSourceId, PositionSet>,
-    is_complete: bool,
+    sent: BTreeMap<LogSourceId, PositionSet>,
+    sent_entries: u64,
+    sent_bytes: u64,
+    /// Why some entries could not be read in the last pass.
+    unreadable: Option<String>,
 }
 
 impl LogHandover {
-    pub(super) fn new(parts: &BrokerParts, ingest: LogIngest) -> Self {
-        let store = parts.logs.clone();
-        let peers = parts.peers.clone();
+    pub(super) fn new(parts: &BrokerParts, ingest: LogIngest, queries: LogQueryService) -> Self {
         Self {
-            store,
+            store: parts.logs.clone(),
             ingest,
-            peers,
+            queries,
+            peers: parts.peers.clone(),
             stopping: parts.threads.stop_flag(),
             progress: Mutex::default(),
             is_complete: AtomicBool::new(false),
         }
     }
 
-    /// Returns once one of the `staying` members has all logs, and no more are taken here. The error says what the
-    /// handover waits for. `on_status` is told of the progress, and returns whether to go on.
+    /// Returns once one of the `staying` members has all readable logs, and no more are taken here. The error says
+    /// what the handover waits for. `on_status` is told of the progress, and returns whether to go on.
     pub(crate) fn complete(
         &self,
         staying: &[u64],
         on_status: &dyn Fn(String) -> bool,
     ) -> Result<(), String> {
         let mut state = lock(&self.progress);
-        state.take_if(|progress| !staying.contains(&progress.receiver));
+        if state.take_if(|progress| !staying.contains(&progress.receiver)).is_some() {
+            self.is_complete.store(false, Ordering::Relaxed);
+        }
+        if self.is_complete() {
+            return Ok(());
+        }
 
         // Most is sent while pushes are still taken, and the rest after they have been shut out.
         self.send_all(&mut state, staying, on_status)?;
@@ -69,11 +98,14 @@ impl LogHandover {
         }
         self.send_all(&mut state, staying, on_status)?;
 
-        if let Some(progress) = &mut *state {
-            progress.is_complete = true;
-        }
-        self.is_complete.store(true, Ordering::Relaxed);
+        let is_whole = state.as_ref().is_none_or(|progress| progress.unreadable.is_none());
+        self.is_complete.store(is_whole, Ordering::Relaxed);
         Ok(())
+    }
+
+    /// Returns why [`Self::complete`] had to leave some logs out.
+    pub(crate) fn unreadable(&self) -> Option<String> {
+        lock(&self.progress).as_ref()?.unreadable.clone()
     }
 
     /// Returns whether another member has all of this broker's logs.
@@ -101,98 +133,151 @@ impl LogHandover {
         on_status: &dyn Fn(String) -> bool,
     ) -> Result<(), String> {
         let stats = self.store.stats();
-        if stats.entries == 0 || state.as_ref().is_some_and(|progress| progress.is_complete) {
+        if stats.entries == 0 && stats.damaged == 0 {
             return Ok(());
         }
+        self.sync_deletions()?;
+        let snapshot = self.store.snapshot();
         let progress = match state {
-            Some(progress) => progress,
+            Some(progress) => {
+                self.ask_room(progress.receiver, &snapshot)?;
+                progress
+            }
             None => {
-                let receiver = self.choose_receiver(staying, stats.bytes)?;
-                state.insert(HandoverProgress {
-                    receiver,
-                    sent: HashMap::new(),
-                    is_complete: false,
-                })
+                let receiver = self.choose_receiver(staying, &snapshot, stats.bytes)?;
+                state.insert(HandoverProgress { receiver, ..HandoverProgress::default() })
             }
         };
 
-        let mut batch = LogBatch::default();
-        let mut batch_bytes = 0;
-        let mut entries = 0;
-        let mut outcome = Ok(());
-        let exported = self.store.snapshot().export(&mut |run| {
-            entries += run.entries.len() as u64;
-            if !progress.has(&run) {
-                batch_bytes += encoded_bytes(&run);
-                batch.runs.push(run);
+        let to = progress.receiver;
+        let sent = progress.sent.clone().into_iter();
+        let sent: Vec<_> =
+            sent.map(|(source, positions)| SourceCoverage { source, positions }).collect();
+        let unreadable = snapshot.send_segments(&sent, &mut |segment| {
+            let percent = (100 * progress.sent_entries / stats.entries.max(1)).min(99);
+            if !on_status(format!("copying its logs to broker {to}: {percent} %"))
+                || self.stopping.is_set()
+            {
+                return Err("the copying of its logs was interrupted".to_owned());
             }
-            if batch_bytes >= BATCH_BYTES_MAX / 4 {
-                batch_bytes = 0;
-                let percent = (100 * entries / stats.entries).min(99);
-                let status =
-                    format!("copying its logs to broker {}: {percent} %", progress.receiver);
-                outcome = match on_status(status) && !self.stopping.is_set() {
-                    true => self.send(&mut batch, progress),
-                    false => Err("the copying of its logs was interrupted".to_owned()),
-                };
-            }
-            if outcome.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-        });
 
-        let summary = exported.map_err(|why| format!("reading its logs: {why}"))?;
-        summary
-            .warnings
-            .iter()
-            .for_each(|why| log::warn!("not all logs can be handed over: {why}"));
-        outcome.and_then(|()| self.send(&mut batch, progress))
+            // The receiver's own logs grow meanwhile.
+            let room_bytes = self.peers.ask_json(to, ROOM_PATH, &())?;
+            check_room(to, room_bytes, stats.bytes.saturating_sub(progress.sent_bytes))?;
+            self.send(segment, progress)
+        })?;
+        progress.unreadable = unreadable.map(|why| why.to_string());
+        Ok(())
     }
 
-    fn choose_receiver(&self, staying: &[u64], bytes: u64) -> Result<u64, String> {
-        let room = |&id: &u64| Some((self.peers.ask_json::<u64>(id, ROOM_PATH, &()).ok()?, id));
-        match staying.iter().filter_map(room).max() {
-            Some((room_bytes, id)) if room_bytes >= bytes => Ok(id),
-            Some((room_bytes, _)) => Err(format!(
-                "no other broker has room for its {} MiB of logs (at most {} MiB is available): increase \
-                 broker.logs.size_max or the disk size on one of them",
-                bytes.div_ceil(1 << 20),
-                room_bytes >> 20
+    /// Both sides have to know the cluster's deletions. One that either learned later would also take the lines that
+    /// arrived after it.
+    pub(super) fn sync_deletions(&self) -> Result<(), String> {
+        let synced = self.queries.run_internal(|engine| engine.sync_deletions());
+        synced.map_err(|why| format!("fetching log deletions: {why}"))?;
+        if self.store.awaits_deletions() {
+            Err("fetching log deletions".to_owned())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns the suitable member with the most room, or why each one is unsuitable.
+    fn choose_receiver(
+        &self,
+        staying: &[u64],
+        snapshot: &LogSnapshot,
+        bytes: u64,
+    ) -> Result<u64, String> {
+        let mut best = None;
+        let mut obstacles = Vec::new();
+        for &id in staying {
+            match self
+                .ask_room(id, snapshot)
+                .and_then(|room| check_room(id, room, bytes).map(|()| room))
+            {
+                Ok(room_bytes) => best = best.max(Some((room_bytes, id))),
+                Err(why) => obstacles.push(why),
+            }
+        }
+        match best {
+            Some((_, id)) => Ok(id),
+            None if obstacles.is_empty() => Err("no other broker is up".to_owned()),
+            None => Err(format!("no other broker can keep its logs: {}", obstacles.join("; "))),
+        }
+    }
+
+    /// Returns a broker's room, or fails if it would not keep the snapshot's entries.
+    fn ask_room(&self, id: u64, snapshot: &LogSnapshot) -> Result<u64, String> {
+        let capacity: LogCapacity = self.peers.ask_json(id, CAPACITY_PATH, &()).map_err(|why| {
+            format!("broker {id} is not ready for logs, or needs an upgrade ({why})")
+        })?;
+        // The newest one stands for all, since a full list forgets its oldest.
+        let newest = self.store.deletions().into_iter().max_by_key(|it| it.deletion.created_ns);
+        if newest.is_some_and(|it| !capacity.deletions.contains(&it.deletion.id)) {
+            return Err(format!("broker {id} is fetching log deletions"));
+        }
+
+        let rules = capacity.retention_rules.into_iter();
+        let config = LogStoreConfig {
+            retention_ms: capacity.retention_ms,
+            retention_rules: rules
+                .map(|it| RetentionRule { matchers: it.matchers, retention_ms: it.retention_ms })
+                .collect(),
+            ..*snapshot.config()
+        };
+        match snapshot
+            .is_kept_shorter_by(config)
+            .map_err(|why| format!("reading its logs: {why}"))?
+        {
+            false => Ok(capacity.room_bytes),
+            true => Err(format!(
+                "broker {id} keeps logs for a shorter time: raise broker.logs.retention or \
+                 broker.logs.retention_rules there, or lower it here"
             )),
-            None => Err("no other broker that supports logs is responding; upgrade one".to_owned()),
         }
     }
 
-    fn send(&self, batch: &mut LogBatch, progress: &mut HandoverProgress) -> Result<(), String> {
-        if batch.runs.is_empty() {
-            return Ok(());
-        }
-        let mut encoded = Vec::new();
-        batch.encode(&mut encoded);
-        let compressed = zstd::bulk::compress(&encoded, 1).map_err(|why| why.to_string())?;
+    fn send(
+        &self,
+        segment: PortableSegment,
+        progress: &mut HandoverProgress,
+    ) -> Result<(), String> {
+        let coverage = segment.coverage();
+        let entries = segment.entries();
+        let body = segment.encode();
+        let bytes = body.len() as u64;
 
         let to = progress.receiver;
-        let sent = self.peers.ask_while(to, HANDOVER_PATH, compressed, || !self.stopping.is_set());
+        let sent = self.peers.ask_while(to, SEGMENT_PATH, body, || !self.stopping.is_set());
         sent.map_err(|why| format!("copying its logs to broker {to}: {why}"))?;
-        for run in batch.runs.drain(..) {
-            progress.sent.entry(run.source).or_default().insert(run.start..run.end());
+
+        progress.sent_entries += entries;
+        progress.sent_bytes += bytes;
+        for SourceCoverage { source, positions } in coverage {
+            let sent = progress.sent.entry(source).or_default();
+            positions.ranges().iter().for_each(|range| sent.insert(range.clone()));
         }
         Ok(())
     }
 }
 
-impl HandoverProgress {
-    fn has(&self, run: &LogRun) -> bool {
-        let positions = run.start..run.end();
-        let known = self.sent.get(&run.source).map(|sent| sent.overlapping(&positions));
-        matches!(known, Some([range]) if range.start <= positions.start && positions.end <= range.end)
+fn check_room(id: u64, room_bytes: u64, needed_bytes: u64) -> Result<(), String> {
+    if room_bytes >= needed_bytes {
+        return Ok(());
     }
+    Err(format!(
+        "broker {id} has room for {} of {} MiB of logs: increase broker.logs.size_max or the disk size there",
+        room_bytes >> 20,
+        needed_bytes.div_ceil(1 << 20),
+    ))
 }
 
-fn encoded_bytes(run: &LogRun) -> usize {
-    let labels = run.labels.iter().map(|label| label.name.len() + label.value.len() + 4);
-    labels.sum::<usize>() + run.entries.as_bytes().len() + 40
-}
-
+/// Asks a broker for its [`LogCapacity`].
+pub(super) const CAPACITY_PATH: &str = "/peer/v1/logs/capacity";
 /// Asks a broker how many bytes of logs it can take without removing any.
 pub(super) const ROOM_PATH: &str = "/peer/v1/logs/room";
-/// Gives a broker a batch of a leaving broker's logs.
+/// Gives a broker a [`PortableSegment`].
+pub(super) const SEGMENT_PATH: &str = "/peer/v1/logs/segment";
+/// Gives a broker a batch of logs. Only older versions send it.
 pub(super) const HANDOVER_PATH: &str = "/peer/v1/logs/handover";

@@ -42,11 +42,12 @@ impl LogServices {
         let ingest = LogIngest::default();
         let series = LogSeriesWriter::default();
         let archive = MysqlArchive::new(parts);
-        let handover = Arc::new(LogHandover::new(parts, ingest.clone()));
+
         let redis = Arc::new(LogRedisService::new(parts, settings.redis));
         let queries = LogQueryService::new(parts, parts.logs.clone(), settings.queries)
             .with_archive(archive.clone())
             .with_redis(Arc::clone(&redis));
+        let handover = Arc::new(LogHandover::new(parts, ingest.clone(), queries.clone()));
 
         let pipelines = Arc::new(LogPipelines::new(parts));
         let source = Arc::clone(&pipelines);

@@ -130,6 +130,7 @@ impl OperationServices {
             peers: peers.clone(),
             writes: writes.clone(),
             stopping: threads.stop_flag(),
+            settings: settings.clone(),
             chosen_by: Mutex::default(),
             sending: Mutex::default(),
         });

@@ -15,6 +15,7 @@ use crate::cluster::{ClusterReport, MemberReport};
 use crate::metrics::write_service::WriteService;
 use crate::metrics::writer::HandoverCommand;
 use crate::peers::{self, PeerClient};
+use crate::settings::live::LiveSettings;
 use crate::storage::registry::HostRegistry;
 use crate::system::clock::monotonic;
 use crate::system::threads::{StopFlag, lock};
@@ -32,6 +33,7 @@ use strobe_wire::message::HostInfo;
 pub(crate) struct TakeoverService {
     pub(super) store: Store,
     pub(super) registry: HostRegistry,
+    pub(super) settings: LiveSettings,
     pub(super) plane: Arc<PlaneHandle>,
     pub(super) peers: PeerClient,
     pub(super) writes: Arc<WriteService>,
@@ -61,6 +63,9 @@ pub(crate) struct TakeoverCapacity {
     pub(crate) announced: Option<AnnouncedStore>,
     /// The segments that are complete on the receiver's disk.
     pub(crate) held: BTreeSet<SegmentId>,
+    /// See [`TakeoverService::retentions_ms`]. An older version does not send it.
+    #[serde(default)]
+    pub(crate) retentions_ms: Option<[i64; 3]>,
 }
 
 /// Tells the receiver that a broker's hosts and segments are its own from now on.
@@ -90,7 +95,14 @@ impl TakeoverService {
             has_redis: self.store.has_redis(),
             announced: self.store.announced_in_redis(),
             held,
+            retentions_ms: Some(self.retentions_ms()),
         }
+    }
+
+    /// Returns how long this broker keeps samples, minutes and hours.
+    pub(crate) fn retentions_ms(&self) -> [i64; 3] {
+        let hot = self.settings.hot();
+        [hot.raw_retention_ms, hot.minute_retention_ms, hot.hour_retention_ms]
     }
 
     /// Lists every segment of this broker.

@@ -34,6 +34,7 @@ mod segment;
 mod state;
 mod store;
 mod stream;
+mod transfer;
 mod write;
 
 pub use backup::BackupSummary;
@@ -54,6 +55,7 @@ pub use scan::request::{
 pub use scan::snapshot::LogSnapshot;
 pub use store::{LogStore, LogStoreStats};
 pub use stream::LogStream;
+pub use transfer::portable::PortableSegment;
 pub use write::intake::AppendedRun;
 pub use write::writer::LogWriter;
 

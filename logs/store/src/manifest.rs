@@ -51,12 +51,7 @@ impl Manifest {
         varint::put(&mut out, self.segments.len() as u64);
         self.segments.iter().for_each(|summary| summary.encode(&mut out));
 
-        varint::put(&mut out, self.losses.len() as u64);
-        for loss in &self.losses {
-            loss.times.encode(0, &mut out);
-            varint::put_bytes(&mut out, loss.warning.as_bytes());
-        }
-
+        DataLoss::encode_all(&self.losses, &mut out);
         varint::put(&mut out, self.checkpoint.wal_through);
         varint::put_bytes(&mut out, &self.checkpoint.coverage);
         dir.save(MANIFEST_FILE, &out)
@@ -67,15 +62,39 @@ impl Manifest {
         let segments = (0..varint::take(input)?).map(|_| SegmentSummary::take(input));
         let segments = segments.collect::<Option<_>>()?;
 
-        let losses = (0..varint::take(input)?).map(|_| {
-            let times = TimeBounds::take(input, 0)?;
-            Some(DataLoss { times, warning: varint::take_text(input)?.to_owned() })
-        });
-        let losses = losses.collect::<Option<_>>()?;
-
+        let losses = DataLoss::take_all(input)?;
         let wal_through = varint::take(input)?;
         let checkpoint =
             Arc::new(WalCheckpoint { wal_through, coverage: varint::take_bytes(input)?.to_vec() });
         input.is_empty().then_some(Self { segments, checkpoint, losses, is_plain: false })
     }
 }
+
+impl DataLoss {
+    /// Adds it to a list. If that is full, the first one covers its time too.
+    pub(crate) fn add_to(self, losses: &mut Vec<Self>) {
+        let is_full = losses.len() >= LOSSES_MAX;
+        match losses.iter_mut().find(|loss| is_full || loss.warning == self.warning) {
+            Some(loss) => loss.times = loss.times.union(self.times),
+            None => losses.push(self),
+        }
+    }
+
+    pub(crate) fn encode_all(losses: &[Self], out: &mut Vec<u8>) {
+        varint::put(out, losses.len() as u64);
+        for loss in losses {
+            loss.times.encode(0, out);
+            varint::put_bytes(out, loss.warning.as_bytes());
+        }
+    }
+
+    pub(crate) fn take_all(input: &mut &[u8]) -> Option<Vec<Self>> {
+        let losses = (0..varint::take(input)?).map(|_| {
+            let times = TimeBounds::take(input, 0)?;
+            Some(Self { times, warning: varint::take_text(input)?.to_owned() })
+        });
+        losses.collect()
+    }
+}
+
+const LOSSES_MAX: usize = 100;

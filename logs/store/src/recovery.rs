@@ -99,7 +99,7 @@ pub(crate) fn recover(
     repairs.wal_through = last.unwrap_or_default();
     let replayed = last.map(|wal_through| {
         let checkpoint = WalCheckpoint { wal_through, coverage: intake.coverage.encode() };
-        FrozenHead { head, checkpoint: Arc::new(checkpoint) }
+        FrozenHead { head, checkpoint: Arc::new(checkpoint), adoption: None }
     });
 
     let mut wal = Wal::new(dir.clone(), Some(journal));
@@ -330,11 +330,5 @@ fn remove_leftovers(
 
 fn add_loss(manifest: &mut Manifest, times: TimeBounds, warning: String) {
     log::error!("{warning}");
-    let is_full = manifest.losses.len() >= LOSSES_MAX;
-    match manifest.losses.iter_mut().find(|loss| is_full || loss.warning == warning) {
-        Some(loss) => loss.times = loss.times.union(times),
-        None => manifest.losses.push(DataLoss { times, warning }),
-    }
+    DataLoss { times, warning }.add_to(&mut manifest.losses);
 }
-
-const LOSSES_MAX: usize = 100;

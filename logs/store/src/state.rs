@@ -10,6 +10,7 @@ use crate::head::{Head, HeadChunk};
 use crate::manifest::{DataLoss, Manifest, WalCheckpoint};
 use crate::segment::cache::IndexCache;
 use crate::segment::reader::Segment;
+use crate::transfer::portable::PendingAdoption;
 use crate::write::wal::Wal;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
@@ -64,6 +65,8 @@ pub(crate) struct StoreView {
 pub(crate) struct FrozenHead {
     pub(crate) head: Head,
     pub(crate) checkpoint: Arc<WalCheckpoint>,
+    /// Another store's segment, in which case `head` is empty.
+    pub(crate) adoption: Option<PendingAdoption>,
 }
 
 /// The last committed chunks. When it is full the oldest leave, and tails that lag count them as dropped.
@@ -95,6 +98,7 @@ pub(crate) struct StoreCounters {
     pub(crate) expired: AtomicU64,
     pub(crate) evicted: AtomicU64,
     pub(crate) compactions: AtomicU64,
+    pub(crate) adopted: AtomicU64,
     pub(crate) is_full: AtomicBool,
     /// The number of files from before encryption that the next manifest disposes of.
     pub(crate) plain_files: AtomicU64,

@@ -54,6 +54,8 @@ pub struct LogStoreStats {
     pub expired: u64,
     /// The entries that were removed to stay within `bytes_max`.
     pub evicted: u64,
+    /// The entries that were adopted from other stores. A tail does not see them.
+    pub adopted: u64,
     /// The merges and rewrites of segments.
     pub compactions: u64,
     /// The files that are known to be damaged.
@@ -115,6 +117,7 @@ impl LogStore {
             duplicates: counters.duplicates.load(Relaxed),
             expired: counters.expired.load(Relaxed),
             evicted: counters.evicted.load(Relaxed),
+            adopted: counters.adopted.load(Relaxed),
             compactions: counters.compactions.load(Relaxed),
             damaged: view.losses.len() as u64,
             pending_deletions: pending.len() as u64,
@@ -142,6 +145,15 @@ impl LogStore {
         let segments = view.segments.iter().map(|segment| segment.summary.times.min_ns);
         stats.oldest_ns = pages.chain(segments).min();
         stats
+    }
+
+    /// Returns the timestamp of the newest stored entry.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn newest_ns(&self) -> Option<i64> {
+        let view = self.shared.view();
+        let pages = view.heads().flat_map(|head| &head.pages).map(|page| page.times.max_ns);
+        pages.chain(view.segments.iter().map(|segment| segment.summary.times.max_ns)).max()
     }
 
     /// Calls `visit` with the selected entries that were committed after the cursor, in arrival order. If it breaks,

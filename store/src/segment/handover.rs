@@ -26,8 +26,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
 use strobe_journal::disk;
 use strobe_journal::free_bytes;
 
@@ -141,6 +141,14 @@ impl Store {
         // As in retention, the WAL counts for at most half of the size cap.
         let log_bytes = counts.wal_bytes.min(config.bytes_max / 2);
         free.min(config.bytes_max.saturating_sub(counts.segment_bytes.saturating_add(log_bytes)))
+    }
+
+    /// Returns a segment file that a handover would leave behind, because it could not be opened at the start.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unopened_segment(&self) -> Option<PathBuf> {
+        let unopened = self.shared.unopened_segments.lock().unwrap_or_else(PoisonError::into_inner);
+        unopened.iter().find(|path| path.symlink_metadata().is_ok()).cloned()
     }
 
     /// Makes reads of rollups warn from now on. Call it before another broker is asked to adopt the segments.

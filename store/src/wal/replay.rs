@@ -25,7 +25,7 @@ use crate::write::seal::SealJob;
 use crate::write::source_placement::{has_room_for_source, shared_labels, shared_source_id};
 use crate::{DurableFrames, RecoveryReport, StoreError, wal};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use strobe_journal::{JournalDamage, JournalPosition};
 use strobe_wire::at_rest::is_encrypted;
 use strobe_wire::frame::{self, FramePayload};
@@ -235,7 +235,11 @@ impl WalReplay {
                     self.cuts.extend(segment.cut.map(|cut| (cut.cut_ms, cut.wal_through)));
                     self.shared.add_segment(segment);
                 }
-                Err(error) => self.report_damage(error.to_string()),
+                Err(error) => {
+                    self.report_damage(error.to_string());
+                    let unopened = &self.shared.unopened_segments;
+                    unopened.lock().unwrap_or_else(PoisonError::into_inner).push(path);
+                }
             }
         }
 

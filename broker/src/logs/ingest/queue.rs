@@ -9,10 +9,11 @@ use crate::system::threads::{WakeSignal, lock};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::fmt;
-use std::sync::mpsc::sync_channel;
+use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use strobe_formats::log_push::PushedStream;
+use strobe_log_store::PortableSegment;
 use strobe_wire::ids::HostId;
 use strobe_wire::logs::{LogLabel, LogRun};
 
@@ -32,8 +33,10 @@ pub(crate) struct LogJob {
 pub(crate) enum LogPayload {
     /// An encoded `LogBatch` in zstd, with the sender's identity and labels.
     AgentBatch { compressed: Bytes, host: HostId, labels: Arc<[LogLabel]> },
-    /// The same form from a broker that leaves. Its runs are stored as they are.
+    /// The same form from Redis, or from a broker of an older version that leaves. Its runs are stored as they are.
     Handover(Bytes),
+    /// From a broker that leaves. The reply says only that it is queued; `done` gets a message when it is durable.
+    Segment { segment: PortableSegment, done: SyncSender<()> },
     /// Entries without a source.
     Pushed(Vec<PushedStream>),
     /// Runs of the client library, whose labels have been checked.
@@ -149,7 +152,11 @@ impl LogPayload {
     fn queued_bytes(&self) -> usize {
         match self {
             Self::AgentBatch { compressed, .. } => compressed.len() + JOB_OVERHEAD_BYTES,
-            Self::Handover(_) | Self::Pushed(_) | Self::Client(_) | Self::Seal => 0,
+            Self::Handover(_)
+            | Self::Segment { .. }
+            | Self::Pushed(_)
+            | Self::Client(_)
+            | Self::Seal => 0,
         }
     }
 }

@@ -72,10 +72,15 @@ impl LogWriteLoop {
         self.writer.begin_group();
         let mut wants_seal = false;
         let mut outcomes = Vec::new();
+        let mut adoptions = Vec::new();
         while self.group_bytes < GROUP_BYTES_MAX
             && outcomes.len() < GROUP_JOBS_MAX
             && let Some(LogJob { payload, reply }) = self.ingest.take()
         {
+            if let LogPayload::Segment { segment, done } = payload {
+                adoptions.push((segment, done, reply));
+                continue;
+            }
             wants_seal |= matches!(payload, LogPayload::Seal);
             outcomes.push((self.append(payload, now_ns), self.writer.finish_job(), reply));
         }
@@ -94,6 +99,10 @@ impl LogWriteLoop {
                 LogReply::Stored if durability.is_copied() => self.writer.hold(reply, now_ns),
                 _ => reply(outcome),
             }
+        }
+
+        for (segment, done, reply) in adoptions {
+            reply(self.writer.adopt(segment, done).map_or_else(failure, |()| LogReply::Stored));
         }
         self.group_bytes
     }
@@ -138,7 +147,8 @@ impl LogWriteLoop {
             LogPayload::Client(runs) => {
                 runs.into_iter().try_for_each(|run| self.append_from_client(run, now_ns))
             }
-            LogPayload::Seal => Ok(()),
+            // These follow the commit.
+            LogPayload::Seal | LogPayload::Segment { .. } => Ok(()),
         }
     }
 

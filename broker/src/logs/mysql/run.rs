@@ -35,6 +35,8 @@ struct WriteSession {
     stage: CopyStage,
     deletions: ArchiveDeletions,
     maintained_ns: i64,
+    /// The store's count of adopted entries at the last comparison.
+    adopted: u64,
     saved: Option<WriterRecord>,
 }
 
@@ -108,6 +110,7 @@ impl ArchiveWriteLoop {
             stage: CopyStage::Comparing,
             deletions: ArchiveDeletions::default(),
             maintained_ns: 0,
+            adopted: 0,
             saved: None,
         };
         while !self.stopping.is_set() {
@@ -146,6 +149,12 @@ impl ArchiveWriteLoop {
         let connection = &mut session.connection;
         let is_deleting =
             session.deletions.work(archive, connection, writers, &self.time_slice())?;
+
+        // A drained broker may not have archived all that it has handed over.
+        let adopted = archive.store.stats().adopted;
+        if std::mem::replace(&mut session.adopted, adopted) != adopted {
+            session.stage = CopyStage::Comparing;
+        }
 
         let is_turn_over = &self.time_slice();
         let copier = ArchiveCopier::new(archive, connection, is_turn_over);

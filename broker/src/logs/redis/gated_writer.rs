@@ -8,7 +8,8 @@ use super::gate::OverdueLogReplies;
 use super::service::LogRedisService;
 use crate::logs::ingest::queue::LogReply;
 use std::sync::Arc;
-use strobe_log_store::{AppendedRun, LogStoreError, LogWriter};
+use std::sync::mpsc::SyncSender;
+use strobe_log_store::{AppendedRun, LogStoreError, LogWriter, PortableSegment};
 use strobe_store::Durability;
 use strobe_store::ExpiryLimit;
 use strobe_wire::logs::{EntryBuffer, LogLabel, LogRun};
@@ -60,7 +61,7 @@ impl GatedLogWriter {
         run: &LogRun,
         now_ns: i64,
     ) -> Result<AppendedRun, LogStoreError> {
-        let appended = self.writer.append(run)?;
+        let appended = self.writer.append_history(run)?;
         if let Some(redis) = self.redis.as_ref().filter(|_| appended.entries > 0) {
             redis.add_inherited(run, now_ns);
         }
@@ -91,6 +92,14 @@ impl GatedLogWriter {
     pub(crate) fn on_tick(&mut self, now_ns: i64) -> Result<(), LogStoreError> {
         self.redis.iter().for_each(|redis| redis.forget_inherited(now_ns));
         self.writer.on_tick(now_ns)
+    }
+
+    pub(crate) fn adopt(
+        &mut self,
+        segment: PortableSegment,
+        done: SyncSender<()>,
+    ) -> Result<(), LogStoreError> {
+        self.writer.adopt(segment, done)
     }
 
     pub(crate) fn seal_now(&mut self) -> Result<(), LogStoreError> {

@@ -8,7 +8,7 @@ use crate::http::route_entry::RouteMethods::{Get, Post, Put};
 use crate::http::route_entry::RouteScope::{Filtered, Refused, Unaffected};
 use crate::http::route_entry::{RouteAudit, RouteEntry};
 use crate::logs::LogServices;
-use crate::logs::handover::{HANDOVER_PATH, ROOM_PATH};
+use crate::logs::handover::{CAPACITY_PATH, HANDOVER_PATH, ROOM_PATH, SEGMENT_PATH};
 
 pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<LogServices>>> {
     let mut all = Vec::from_iter(query_table::routes());
@@ -71,6 +71,12 @@ fn storage_routes() -> Vec<RouteEntry<ServiceHandler<LogServices>>> {
             .summary("Says whether a compaction has finished."),
         route(Post, ROOM_PATH, Peer, Refused, handover::room)
             .summary("Returns how many bytes of logs this broker can take over."),
+        route(Post, CAPACITY_PATH, Peer, Refused, handover::capacity)
+            .summary("Returns the room, the retention and the deletions of this broker's logs.")
+            .returns(JSON),
+        route(Post, SEGMENT_PATH, Peer, Refused, handover::adopt)
+            .summary("Stores a log segment of a broker that leaves.")
+            .body("application/octet-stream"),
         route(Post, HANDOVER_PATH, Peer, Refused, handover::receive)
             .summary("Stores a batch of the logs of a broker that leaves.")
             .body("application/octet-stream"),

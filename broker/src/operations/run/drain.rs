@@ -43,8 +43,8 @@ struct DrainLoop {
     writes: Arc<WriteService>,
     logs: Arc<LogHandover>,
     adopted: Option<AdoptedSegments>,
-    /// Turns in a row in which this broker was no member.
-    turns_since_left: u32,
+    /// Whether writes are refused for good.
+    is_closed: bool,
 }
 
 /// This broker's segments after another has adopted them. Queries here no longer read them.
@@ -73,8 +73,15 @@ pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
         writes: Arc::clone(&services.writes),
         logs: Arc::clone(&services.log_handover),
         adopted: None,
-        turns_since_left: 0,
+        is_closed: false,
     };
+
+    // A broker may never learn from its own state that it has left, so one that was draining takes no more writes.
+    if let Ok(report) = drain.plane.report()
+        && (report.left || own_draining_member(&report).is_some())
+    {
+        drain.close();
+    }
 
     let stopping = parts.threads.stop_flag();
     parts.threads.spawn("strobe-drain", move || {
@@ -92,23 +99,12 @@ impl DrainLoop {
 
         if report.left {
             self.health.publish_drain_status(None);
-            self.turns_since_left += 1;
-            if self.turns_since_left == TURNS_UNTIL_SURELY_LEFT {
-                self.logs.close();
-            }
-            // No query would find what is still written here, so writers are refused from now on.
-            if self.turns_since_left == TURNS_UNTIL_SURELY_LEFT
-                && let Err(why) = self.writes.hand_over(HandoverCommand::Complete)
-            {
-                log::warn!("this broker has left and cannot seal its samples: {why}");
-            }
+            self.close();
             return IDLE_WAIT;
         }
-        self.turns_since_left = 0;
 
         let is_taking_over = self.takeover.fetch_offered(&report);
-        let me = report.members.iter().find(|member| member.id == report.me);
-        let draining = me.filter(|me| me.stage == MemberStage::Draining);
+        let draining = own_draining_member(&report);
         self.store.set_leaving(draining.is_some());
         if draining.is_none() {
             self.logs.cancel();
@@ -118,6 +114,16 @@ impl DrainLoop {
         let wait = if waits_for.is_some() || is_taking_over { BUSY_WAIT } else { IDLE_WAIT };
         self.health.publish_drain_status(waits_for);
         wait
+    }
+
+    /// Refuses writes from now on, since no query would find them here.
+    fn close(&mut self) {
+        self.logs.close();
+        if !std::mem::replace(&mut self.is_closed, true)
+            && let Err(why) = self.writes.hand_over(HandoverCommand::Complete)
+        {
+            log::warn!("this broker is leaving and cannot seal its samples: {why}");
+        }
     }
 
     /// Goes through the steps of leaving. The error, here and below, says what the broker still waits for.
@@ -132,9 +138,31 @@ impl DrainLoop {
             return Err(format!("{} agents are moving to other brokers", counts.sessions));
         }
 
+        // The other brokers' limits are compared with the ones in force.
+        if self.store.expiry_limit().is_suspended() {
+            return Err("its retention is not known yet".to_owned());
+        }
+
+        if let Some(path) = self.store.unopened_segment() {
+            return Err(format!(
+                "the samples in {} cannot be read: restore the file and restart this broker, or delete the file \
+                 to give them up",
+                path.display()
+            ));
+        }
+
         self.hand_over_logs(report)?;
         let successor = self.hand_over_to_member(report)?;
         self.check_peers_know_successor(successor, report)?;
+
+        // This comes last, so that an operator who gives the file up loses nothing else.
+        if let Some(why) = self.logs.unreadable() {
+            return Err(format!(
+                "some of its logs cannot be read ({why}). All other data is handed over: repair or restore the \
+                 file, or give it up with `strobe cluster remove {} --force`",
+                me.id
+            ));
+        }
 
         log::warn!("this broker's data has been handed over: leaving the cluster");
         let left = self.plane.propose_to_cluster(MemberChange::leave(me.id));
@@ -294,11 +322,21 @@ impl DrainLoop {
 
         // The member that holds most already wins, which keeps an earlier choice. Otherwise most room wins.
         let (mut best, mut room_bytes_max, mut with_redis) = (None, 0, None);
+        let mut keeps_less = None;
         for &MemberReport { id, ref address, .. } in staying_members(report) {
             let capacity = self.peers.ask_json(id, peers::OFFER_PATH, &offer);
-            let Ok(TakeoverCapacity { room_bytes, has_redis, announced, held }) = capacity else {
+            let Ok(TakeoverCapacity { room_bytes, has_redis, announced, held, retentions_ms }) =
+                capacity
+            else {
                 continue;
             };
+            let own_ms = self.takeover.retentions_ms();
+            if !listings.is_empty()
+                && retentions_ms.iter().flatten().zip(own_ms).any(|(ms, own)| *ms < own)
+            {
+                keeps_less = Some(id);
+                continue;
+            }
             if has_redis && !self.redis.is_attached() {
                 with_redis = Some(id);
                 continue;
@@ -318,6 +356,12 @@ impl DrainLoop {
             }
         }
 
+        if let Some(id) = keeps_less.filter(|_| best.is_none()) {
+            return Err(format!(
+                "broker {id} keeps samples for a shorter time: raise broker.retention, broker.minute_retention or \
+                 broker.hour_retention there, or lower it here"
+            ));
+        }
         match (best, with_redis) {
             (Some(candidate), _) => Ok(candidate.id),
             (None, Some(id)) => Err(format!(
@@ -334,6 +378,10 @@ impl DrainLoop {
     }
 }
 
+fn own_draining_member(report: &ClusterReport) -> Option<&MemberReport> {
+    report.members.iter().find(|it| it.id == report.me && it.stage == MemberStage::Draining)
+}
+
 /// Returns the other members that are up and are not leaving.
 fn staying_members(report: &ClusterReport) -> impl Iterator<Item = &MemberReport> {
     report.members.iter().filter(|member| {
@@ -344,5 +392,3 @@ fn staying_members(report: &ClusterReport) -> impl Iterator<Item = &MemberReport
 const IDLE_WAIT: Duration = Duration::from_secs(1);
 /// The wait between turns while a handover is under way.
 const BUSY_WAIT: Duration = Duration::from_millis(500);
-/// A peer that lags may say for a moment that a new member is none.
-const TURNS_UNTIL_SURELY_LEFT: u32 = 15;

@@ -27,7 +27,7 @@ mod string_list;
 mod tests;
 
 pub(crate) use builder::{BlockBuilder, BlockEncoding};
-pub(crate) use decoder::BlockDecoder;
+pub(crate) use decoder::{BlockDecoder, BlockError};
 pub use fuzz::fuzz_block;
 pub(crate) use limits::BLOCK_RAW_BYTES;
 pub use query::EntryContent;

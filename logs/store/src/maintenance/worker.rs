@@ -13,6 +13,7 @@ use crate::error::LogStoreError;
 use crate::manifest::DataLoss;
 use crate::segment::reader::Segment;
 use crate::state::{SharedState, StoreView};
+use crate::transfer::portable::PendingAdoption;
 use foldhash::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -161,6 +162,10 @@ impl LogMaintenance {
 
     fn seal_oldest(&mut self, view: &StoreView) -> Result<(), LogStoreError> {
         let Some(frozen) = view.frozen.first() else { return Ok(()) };
+        if let Some(adoption) = &frozen.adoption {
+            return self.adopt(view, adoption);
+        }
+
         let number = self.catalog.next_number();
         let sealed = seal(&self.shared, view, &frozen.head, number);
         let segment = self.keep_or_discard(number, sealed)?;
@@ -173,6 +178,27 @@ impl LogMaintenance {
             view.checkpoint = Arc::clone(&view.frozen.remove(0).checkpoint);
             Arc::make_mut(&mut view.segments).extend(segment);
         });
+        Ok(())
+    }
+
+    fn adopt(&mut self, view: &StoreView, adoption: &PendingAdoption) -> Result<(), LogStoreError> {
+        let PendingAdoption { segment: portable, received, done } = adoption;
+        let number = self.catalog.next_number();
+        let written = portable.write(&self.shared, view, received, number);
+        let segment = self.keep_or_discard(number, written)?;
+
+        let entries = count_entries(segment.as_slice());
+        self.catalog.update(|view| {
+            view.checkpoint = Arc::clone(&view.frozen.remove(0).checkpoint);
+            Arc::make_mut(&mut view.segments).extend(segment);
+            let losses = Arc::make_mut(&mut view.losses);
+            portable.losses.iter().for_each(|loss| loss.clone().add_to(losses));
+        });
+        self.shared.counters.adopted.fetch_add(entries, Relaxed);
+        self.flush()?;
+
+        // A sender that has stopped waiting sends the segment again.
+        let _ = done.try_send(());
         Ok(())
     }
 

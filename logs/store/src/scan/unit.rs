@@ -3,7 +3,7 @@
 use super::decoded::DecodedUnit;
 use super::rank::ScanWindow;
 use super::selector::SelectedChunk;
-use crate::block::{BlockDecoder, BlockEntry, BlockQuery, EntryContent};
+use crate::block::{BlockDecoder, BlockEntry, BlockError, BlockQuery, EntryContent};
 use crate::error::{LogStoreError, damaged};
 use crate::filter::LineFilter;
 use crate::head::HeadPage;
@@ -118,37 +118,48 @@ impl UnitReader {
         query: EntryQuery<'_>,
         decoded: &mut DecodedUnit,
     ) -> Result<(), LogStoreError> {
-        // An exclusion may cut an entry, and a piece may pass a filter that the whole entry does not.
-        let is_cut = chunks.iter().any(|chunk| chunk.mask.excluded.is_some());
-        // An entry that is deleted or expired must not stand in for others.
-        let may_hide = |chunk: &SelectedChunk| {
-            !chunk.mask.deletions.is_empty() || chunk.info.times.min_ns < chunk.mask.cutoff_ns
-        };
-        let needs_text = chunks.iter().any(|chunk| chunk.mask.needs_text())
-            || query.content == EntryContent::Exemplar && chunks.iter().any(may_hide);
-        let no_filter = LineFilter::default();
-        let indexes: Vec<_> = chunks.iter().map(|chunk| chunk.index).collect();
-        let block_query = BlockQuery {
-            filter: if is_cut { &no_filter } else { query.filter },
-            chunks: &indexes,
-            time_ns: query.window.time_ns.clone(),
-            content: if needs_text { EntryContent::Full } else { query.content },
-        };
-        let query = EntryQuery { filter: if is_cut { query.filter } else { &no_filter }, ..query };
-
         let block = segment.read_block(location, &mut self.stored)?;
-        let mut slot = 0;
-        let mut visit = |found: BlockEntry<'_>| {
-            while indexes.get(slot).is_some_and(|&index| index < found.chunk) {
-                slot += 1;
-            }
-            let Some(chunk) = chunks.get(slot) else { return };
-            let start = chunk.info.positions.start.saturating_add(found.offset);
-            let placed = PlacedEntry { start, entry: found.entry };
-            query.admit(chunk, placed, |piece| decoded.push(slot, &piece));
-        };
-        self.decoder.scan(block, &block_query, &mut visit).map_err(|why| {
+        decode_block(&mut self.decoder, block, chunks, query, decoded).map_err(|why| {
             damaged(&segment.file.path, format!("at byte {}: {why}", location.offset))
         })
     }
+}
+
+/// Adds the wanted entries of an encoded block to `decoded`.
+pub(crate) fn decode_block(
+    decoder: &mut BlockDecoder,
+    block: &[u8],
+    chunks: &[SelectedChunk],
+    query: EntryQuery<'_>,
+    decoded: &mut DecodedUnit,
+) -> Result<(), BlockError> {
+    // An exclusion may cut an entry, and a piece may pass a filter that the whole entry does not.
+    let is_cut = chunks.iter().any(|chunk| chunk.mask.excluded.is_some());
+    // An entry that is deleted or expired must not stand in for others.
+    let may_hide = |chunk: &SelectedChunk| {
+        !chunk.mask.deletions.is_empty() || chunk.info.times.min_ns < chunk.mask.cutoff_ns
+    };
+    let needs_text = chunks.iter().any(|chunk| chunk.mask.needs_text())
+        || query.content == EntryContent::Exemplar && chunks.iter().any(may_hide);
+    let no_filter = LineFilter::default();
+    let indexes: Vec<_> = chunks.iter().map(|chunk| chunk.index).collect();
+    let block_query = BlockQuery {
+        filter: if is_cut { &no_filter } else { query.filter },
+        chunks: &indexes,
+        time_ns: query.window.time_ns.clone(),
+        content: if needs_text { EntryContent::Full } else { query.content },
+    };
+    let query = EntryQuery { filter: if is_cut { query.filter } else { &no_filter }, ..query };
+
+    let mut slot = 0;
+    let mut visit = |found: BlockEntry<'_>| {
+        while indexes.get(slot).is_some_and(|&index| index < found.chunk) {
+            slot += 1;
+        }
+        let Some(chunk) = chunks.get(slot) else { return };
+        let start = chunk.info.positions.start.saturating_add(found.offset);
+        let placed = PlacedEntry { start, entry: found.entry };
+        query.admit(chunk, placed, |piece| decoded.push(slot, &piece));
+    };
+    decoder.scan(block, &block_query, &mut visit)
 }

@@ -112,7 +112,7 @@ impl SegmentIndex {
     }
 
     /// Completes the summary from the blocks, and returns the encoded index.
-    pub(super) fn finish(&mut self) -> Vec<u8> {
+    pub(crate) fn finish(&mut self) -> Vec<u8> {
         let mut numbers = HashMap::<&LogStream, u64>::default();
         let mut streams = Vec::new();
         let mut blocks = Vec::new();

@@ -14,7 +14,7 @@ pub(crate) mod index;
 pub(crate) mod reader;
 pub(crate) mod writer;
 
-const MAGIC: [u8; 4] = *b"SLS1";
+pub(crate) const MAGIC: [u8; 4] = *b"SLS1";
 
 /// Returns the encryption context that ties a block or an index to its place.
 fn place_context(number: u64, offset: u64) -> [u8; 16] {

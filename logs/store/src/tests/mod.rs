@@ -9,4 +9,5 @@ mod model;
 mod reading;
 mod retention;
 mod support;
+mod transfer;
 mod writing;

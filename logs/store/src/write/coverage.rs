@@ -60,6 +60,21 @@ impl Coverage {
         self.sources.insert(source, SourceState { positions, written_ns });
     }
 
+    /// Adds positions that another store had received by `written_ns`.
+    pub(crate) fn add_history(
+        &mut self,
+        source: LogSourceId,
+        added: &PositionSet,
+        written_ns: i64,
+    ) {
+        let mut state = self
+            .sources
+            .remove(&source)
+            .unwrap_or_else(|| SourceState { positions: PositionSet::default(), written_ns });
+        added.ranges().iter().for_each(|range| state.positions.insert(range.clone()));
+        self.set_positions(source, state.positions, state.written_ns.max(written_ns));
+    }
+
     pub(crate) fn add_push(&mut self, hash: u64, arrival_ns: i64) {
         if self.push_hashes.insert(hash) {
             self.pushes.push_back(RecentPush { hash, arrival_ns });

@@ -70,6 +70,20 @@ impl Intake {
         self.add_positioned(run)
     }
 
+    /// Like [`Self::add_run`], for entries that another store had first. Their stream does not become active.
+    pub(crate) fn add_history(&mut self, run: &LogRun) -> Result<AppendedRun, LogStoreError> {
+        let id = LogStream::new(run.labels.clone()).id;
+        let was_active = self.streams.contains_key(&id);
+        let streams_max = std::mem::replace(&mut self.streams_max, usize::MAX);
+        let appended = self.add_run(run);
+
+        self.streams_max = streams_max;
+        if !was_active {
+            self.streams.remove(&id);
+        }
+        appended
+    }
+
     /// Adds a record of the WAL. `push_hash` is 0 unless its entries were pushed.
     pub(crate) fn add_replayed(
         &mut self,

@@ -3,11 +3,13 @@
 use super::intake::{AppendedRun, Intake, PendingCommit};
 use crate::config::MINUTE_NS;
 use crate::error::LogStoreError;
-use crate::head::HeadChunk;
+use crate::head::{Head, HeadChunk};
 use crate::manifest::WalCheckpoint;
 use crate::state::{FrozenHead, SharedState, StoreView, TailChunk, lock};
+use crate::transfer::portable::{PendingAdoption, PortableSegment};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::mpsc::SyncSender;
 use strobe_store::ExpiryLimit;
 use strobe_wire::logs::{EntryBuffer, LogLabel, LogRun};
 
@@ -37,6 +39,49 @@ impl LogWriter {
     pub fn append(&mut self, run: &LogRun) -> Result<AppendedRun, LogStoreError> {
         self.prepare_append()?;
         self.intake.add_run(run)
+    }
+
+    /// Like [`Self::append`], for entries that another store had first. The limit on streams does not apply.
+    ///
+    /// # Errors
+    /// As [`Self::append`].
+    pub fn append_history(&mut self, run: &LogRun) -> Result<AppendedRun, LogStoreError> {
+        self.prepare_append()?;
+        self.intake.add_history(run)
+    }
+
+    /// Hands another store's segment to the maintenance, which sends a message to `done` when it is durable.
+    ///
+    /// # Errors
+    /// An earlier one is still waiting, or the store cannot be written.
+    ///
+    /// # Panics
+    /// Something is appended and not committed.
+    pub fn adopt(
+        &mut self,
+        segment: PortableSegment,
+        done: SyncSender<()>,
+    ) -> Result<(), LogStoreError> {
+        assert!(self.intake.pending.chunks.is_empty(), "a commit would overwrite the new coverage");
+        if self.shared.view().frozen.iter().any(|frozen| frozen.adoption.is_some()) {
+            return Err(LogStoreError::Backlog);
+        }
+
+        // The new coverage includes the head's, so the head has to be sealed before it is saved.
+        lock(&self.shared.wal).create_store()?;
+        self.seal_now()?;
+        let received = segment.add_to(&mut self.intake.coverage, self.intake.now_ns);
+        self.intake.forget_idle(self.shared.expiry.clamp_ns(self.intake.now_ns));
+
+        let coverage = self.intake.coverage.encode();
+        let adoption = Some(PendingAdoption { segment, received, done });
+        self.shared.update(|view| {
+            let wal_through =
+                view.frozen.last().map_or(&view.checkpoint, |last| &last.checkpoint).wal_through;
+            let checkpoint = Arc::new(WalCheckpoint { wal_through, coverage });
+            view.frozen.push(Arc::new(FrozenHead { head: Head::default(), checkpoint, adoption }));
+        });
+        Ok(())
     }
 
     /// Adds entries that have no source to the next commit, unless the same ones were pushed within the last hour.
@@ -114,12 +159,12 @@ impl LogWriter {
         let checkpoint = Arc::new(WalCheckpoint { wal_through, coverage });
         self.shared.update(|view| {
             let head = std::mem::take(&mut view.head);
-            view.frozen.push(Arc::new(FrozenHead { head, checkpoint }));
+            view.frozen.push(Arc::new(FrozenHead { head, checkpoint, adoption: None }));
         });
         Ok(())
     }
 
-    /// See [`crate::LogStore::expiry_limit`].
+    /// Returns what restrains the retention of this store.
     #[must_use]
     pub fn expiry_limit(&self) -> &ExpiryLimit {
         &self.shared.expiry

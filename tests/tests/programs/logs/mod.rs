@@ -11,6 +11,7 @@ mod alerts;
 mod archive;
 mod delivery;
 mod deployment;
+mod drain;
 mod exports;
 mod failover;
 mod inputs;
