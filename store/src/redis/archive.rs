@@ -60,6 +60,8 @@ pub(crate) struct RedisArchive {
     pub(super) is_leaving: AtomicBool,
     /// When a member left the cluster, until `stores` has been read after that; otherwise `i64::MIN`.
     pub(super) member_left_ms: AtomicI64,
+    /// The ids of the cluster's members; empty while they are unknown.
+    pub(super) members: Mutex<Vec<u64>>,
 }
 
 /// A recent failure. Until it expires, queries get its warning without asking Redis.
@@ -105,7 +107,14 @@ impl RedisArchive {
             catalog_cut_ms: AtomicI64::new(i64::MIN),
             is_leaving: AtomicBool::new(false),
             member_left_ms: AtomicI64::new(i64::MIN),
+            members: Mutex::default(),
         })
+    }
+
+    /// Returns whether a broker is known to be no member of the cluster any more.
+    pub(super) fn has_left(&self, broker: u64) -> bool {
+        let members = self.members.lock().unwrap_or_else(PoisonError::into_inner);
+        broker != 0 && !members.is_empty() && !members.contains(&broker)
     }
 
     /// Ends the warning about a member that left at `left_ms`, unless another has left since.

@@ -275,7 +275,7 @@ impl RedisMirror {
         let has_more_segments = self.copy_next_segment(&mut link, now_ms)?;
         self.note_fenced();
         self.link = Some(link);
-        Ok(has_more || is_converting || has_more_segments)
+        Ok(has_more || is_converting || has_more_segments || self.has_unrolled_work())
     }
 
     /// Writes or imports the oldest segment that Redis lacks. Returns whether more are waiting.

@@ -65,6 +65,14 @@ impl Store {
         }
     }
 
+    /// Names the cluster's members, so that the mirror looks after the blocks of a removed one at once.
+    #[doc(hidden)]
+    pub fn note_members(&self, ids: Vec<u64>) {
+        if let Some(archive) = self.shared.archive.get() {
+            *archive.members.lock().unwrap_or_else(PoisonError::into_inner) = ids;
+        }
+    }
+
     /// Makes queries warn until the mirror has read what a member, which nobody asks any more, wrote last.
     #[doc(hidden)]
     pub fn note_member_left(&self, now_ms: i64) {

@@ -20,6 +20,11 @@ use redis::RedisResult;
 use std::collections::BTreeMap;
 
 impl RedisMirror {
+    /// Returns whether a search is under way and can go on. It begins anew after a restart, so it runs without pauses.
+    pub(super) fn has_unrolled_work(&self) -> bool {
+        !self.unrolled.stores.is_empty() && self.fence.refused() == 0
+    }
+
     /// Does a bounded part of the work, if a store has stopped.
     pub(super) fn keep_unrolled(&mut self, link: &mut RedisLink, now_ms: i64) -> RedisResult<()> {
         // A refused shard would be skipped, so the search waits until this broker knows the epochs.
@@ -77,7 +82,9 @@ impl RedisMirror {
             let is_predecessor = written.broker == 0 && self.broker() == 0;
             let is_quiet = has_watched && QUIET_MS < written.last_ms.abs_diff(now_ms);
             let is_done = self.unrolled.done.get(&store) == Some(&written.segments);
-            if is_done || !(is_predecessor || is_quiet) || stores.running.contains(&store) {
+            let has_left = self.shared.archive.get().is_some_and(|it| it.has_left(written.broker));
+            let is_silent = (is_predecessor || is_quiet) && !stores.running.contains(&store);
+            if is_done || !(has_left || is_silent) {
                 continue;
             }
 

@@ -195,6 +195,11 @@ impl NetworkLoop {
                         self.store.note_member_left(now_ms);
                     }
                     self.peers.set_members(map.me, &map.addresses);
+                    // A list without this broker is from before it joined.
+                    if map.addresses.iter().any(|(id, _)| *id == map.me) {
+                        self.store.note_members(map.addresses.iter().map(|(id, _)| *id).collect());
+                    }
+
                     // The epochs of all shards are followed: samples taken in for a shard may be sealed and
                     // written after it has moved on. Redis refuses only a broker whose epochs are out of date.
                     self.epochs.follow(map);
