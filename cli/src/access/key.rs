@@ -1,6 +1,6 @@
 //! `strobe key`: the keys by which programs are let in.
 
-use super::rights::{RightsArgs, describe};
+use super::rights::{RightsArgs, describe, explain_scope};
 use crate::ask::BrokerTarget;
 use crate::client::{BrokerRequest, ListingArgs, cell, items, time_cell};
 use crate::output::{complain, table};
@@ -46,6 +46,7 @@ pub(crate) fn run(command: &KeyCommand) -> Result<String, String> {
             // Standard output gets only the key, so that it can go straight into a file or a variable.
             let (key, end) = (describe(&answer["key"]), expiry(&answer["key"]));
             complain(&format!("created {key}; expires: {end}. The key is shown only once."));
+            explain_scope(rights.only.as_ref().filter(|_| rights.role != "writer"));
             Ok(cell(&answer["secret"]))
         }
         KeyCommand::List(args) => BrokerRequest::to("keys").list(args, format_keys),

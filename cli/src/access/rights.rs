@@ -32,6 +32,13 @@ pub(super) fn parse_only(text: &str) -> Result<String, &'static str> {
     Ok(text.to_owned())
 }
 
+/// Tells an administrator who sets a scope what it does not hide.
+pub(super) fn explain_scope(only: Option<&String>) {
+    if only.is_some() {
+        strobe_wire::program::complain(SCOPE_LIMITS);
+    }
+}
+
 /// Returns the name and the rights of a user or key, as the broker has recorded them.
 pub(super) fn describe(account: &Value) -> String {
     let only = account["only"].as_str().map(|only| format!(", only {only}")).unwrap_or_default();
@@ -39,3 +46,6 @@ pub(super) fn describe(account: &Value) -> String {
     let text = format!("{} ({}{only}{state})", cell(&account["name"]), cell(&account["role"]));
     foreign::line(&text).into_owned()
 }
+
+const SCOPE_LIMITS: &str = "note: a scope trusts labels. A rule that gives its alerts these labels can show them text from \
+     any log, and stored logs stay visible after their host gets other labels; see docs/security/label-rights.md";

@@ -2,7 +2,7 @@
 
 use super::certificate::{self, CertificateArgs};
 use super::password;
-use super::rights::{RightsArgs, describe, parse_only, role_parser};
+use super::rights::{RightsArgs, describe, explain_scope, parse_only, role_parser};
 use crate::ask::{BrokerTarget, LocalBroker};
 use crate::client::{BrokerRequest, ListingArgs, cell, items, parse_answer, time_cell};
 use crate::output::table;
@@ -91,7 +91,9 @@ pub(crate) fn run(command: &UserCommand) -> Result<String, String> {
                 .with("role", [&rights.role])
                 .with("only", &rights.only)
                 .with("password", password.transpose()?);
-            Ok(format!("Added {}.", describe(&user.post(request)?["user"])))
+            let answer = user.post(request)?;
+            explain_scope(rights.only.as_ref());
+            Ok(format!("Added {}.", describe(&answer["user"])))
         }
         UserCommand::List(args) => BrokerRequest::to("users").list(args, format_users),
         UserCommand::Set { user, change } => {
@@ -101,7 +103,9 @@ pub(crate) fn run(command: &UserCommand) -> Result<String, String> {
                 .with("only", &change.only)
                 .with("only", change.all_labels.then_some(""))
                 .with("disabled", (change.disable || change.enable).then_some(change.disable));
-            Ok(format!("Changed {}.", describe(&user.post(request)?["user"])))
+            let answer = user.post(request)?;
+            explain_scope(change.only.as_ref());
+            Ok(format!("Changed {}.", describe(&answer["user"])))
         }
         UserCommand::Password { user, password_file } => {
             let password = password::read(password_file.as_deref())?;

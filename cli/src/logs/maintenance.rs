@@ -78,6 +78,7 @@ pub(super) fn delete(api: &LogApi<'_>, args: &DeleteArgs) -> Result<(), String> 
         .with_seconds("end", range.end);
     let outcome = api.post("/api/strobe/v1/logs/delete", params)?;
     print(&format!("Deleted {what} (request {}).", cell(&outcome["id"])));
+    complain(DERIVED_TEXT);
     print_warnings(&outcome);
     Ok(())
 }
@@ -104,3 +105,5 @@ fn confirm(question: &str) -> Result<(), String> {
 
 const COMPACT_PATH: &str = "/api/strobe/v1/logs/compact";
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const DERIVED_TEXT: &str = "note: text that was copied from these lines stays in the labels of stored metrics (such as \
+     `pattern`), in alerts and their history, and in backups; see docs/logs/retention.md";
