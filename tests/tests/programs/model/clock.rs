@@ -33,7 +33,7 @@ impl SteppedClock {
     /// Returns a `strobe` command that runs by this clock.
     pub(crate) fn strobe(&self) -> Command {
         let library = LIBRARIES.iter().find(|path| Path::new(path).exists());
-        let mut command = Command::new(strobe_tests::binary("strobe"));
+        let mut command = Command::new(crate::logs::harness::program_path("strobe"));
         command
             .env_remove("STROBE_DIR")
             .env("LD_PRELOAD", library.expect("libfaketime is installed; run scripts/setup test"))

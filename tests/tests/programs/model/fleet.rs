@@ -1,6 +1,6 @@
 //! The brokers and the Redis of a run, and what an operator does with them.
 
-use crate::model::clock::SteppedClock;
+use crate::model::clock::{DAY_MS, SteppedClock};
 use crate::model::plan::Setup;
 use crate::support::redis::Server;
 use std::process::Command;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use strobe_broker::control;
 use strobe_tests::ledger::post_remote_write;
 use strobe_tests::{Folder, Process, http_get, pause, reserve_address, wait};
-use strobe_wire::message::ApiRequest;
+use strobe_wire::message::{ApiRequest, ApiResponse};
 
 pub(crate) struct Fleet {
     pub(crate) brokers: Vec<BrokerProcess>,
@@ -16,13 +16,15 @@ pub(crate) struct Fleet {
     redis: Option<Server>,
     setup: Setup,
     folder: Folder,
+    /// Whether the retention is in the fleet's configuration, and no longer on the command line.
+    is_configured: bool,
 }
 
 pub(crate) struct BrokerProcess {
     /// Another one for each empty broker, so that no query reaches it before it has joined.
     pub(crate) http: String,
     quic: String,
-    dir: String,
+    pub(crate) dir: String,
     process: Option<Process>,
 }
 
@@ -36,6 +38,7 @@ impl Fleet {
             redis: setup.has_redis.then(Server::start),
             setup,
             folder,
+            is_configured: false,
         };
 
         fleet.launch(0);
@@ -68,6 +71,61 @@ impl Fleet {
             assert_eq!(command.output().unwrap().stdout, b"aged\n");
         }
         self.clock.advance(by_ms);
+        self.confirm_clock();
+    }
+
+    pub(crate) fn set_wrong_clock(&mut self, with_restart: bool) {
+        if with_restart {
+            self.brokers[0].process = None;
+        }
+        self.clock.advance(WRONG_CLOCK_MS);
+        if with_restart {
+            self.launch(0);
+        }
+
+        // Longer than the time between two passes of retention.
+        pause(3000);
+        self.clock.advance(-WRONG_CLOCK_MS);
+    }
+
+    pub(crate) fn configure(&mut self, log_days: i64) {
+        let days = self.setup.retention_days;
+        let file = format!("{}/fleet.toml", self.folder.text());
+        std::fs::write(
+            &file,
+            format!("[broker]\nretention = '{days}d'\n[broker.logs]\nretention = '{log_days}d'\n"),
+        )
+        .unwrap();
+        self.command(0, &["config", "apply", &file, "--now", "--reason", "the plan"]);
+        self.is_configured = true;
+    }
+
+    pub(crate) fn restore_cluster(&mut self) {
+        let backups: Vec<_> =
+            self.brokers.iter().map(|broker| format!("{}.backup", broker.dir)).collect();
+        for (at, backup) in backups.iter().enumerate() {
+            self.command(at, &["backup", backup]);
+        }
+        (0..backups.len()).for_each(|at| self.lose(at));
+
+        for (at, backup) in backups.iter().enumerate() {
+            let how =
+                if at == 0 { &["--address", &self.brokers[0].quic][..] } else { &["--alone"] };
+            self.command(at, &[&["restore", backup], how].concat());
+            std::fs::remove_dir_all(backup).unwrap();
+            self.launch(at);
+        }
+        self.rest();
+        (1..backups.len()).for_each(|at| self.join(at, 0));
+    }
+
+    /// Tells the running brokers that time has really passed.
+    fn confirm_clock(&self) {
+        for broker in self.brokers.iter().filter(|broker| broker.process.is_some()) {
+            wait("the broker knows its retention", PATIENCE_S, || {
+                broker.ask("POST", "/api/strobe/v1/store/resume-expiry").status != 503
+            });
+        }
     }
 
     /// Waits until no broker writes or removes files, and Redis has all of them.
@@ -79,7 +137,9 @@ impl Fleet {
             let state: Vec<String> =
                 self.brokers.iter().flat_map(BrokerProcess::activity).collect();
             let is_behind = |line: &String| line.contains("_lag_") && !line.ends_with(" 0");
-            let is_quiet = state == before && !state.iter().any(is_behind);
+            let is_quiet = state == before
+                && !state.iter().any(is_behind)
+                && !self.brokers.iter().any(BrokerProcess::is_writing_segment);
             quiet_polls = if is_quiet { quiet_polls + 1 } else { 0 };
             before = state;
             quiet_polls == QUIET_POLLS
@@ -105,19 +165,25 @@ impl Fleet {
         self.command(0, &["restore", &backup]);
         std::fs::remove_dir_all(backup).unwrap();
         self.launch(0);
+        self.confirm_clock();
     }
 
-    pub(crate) fn drain(&mut self, at: usize) {
-        let other = (at + 1) % self.brokers.len();
-        let id = self.brokers[at].member_id();
-        self.command(other, &["cluster", "drain", &id]);
-        wait("the drained broker has left", PATIENCE_S, || {
-            self.brokers[other].members().len() == self.brokers.len() - 1
-        });
+    pub(crate) fn begin_drain(&self, at: usize) {
+        self.command(self.next(at), &["cluster", "drain", &self.brokers[at].member_id()]);
+    }
 
-        self.lose(at);
-        self.launch(at);
-        self.join(at, other);
+    pub(crate) fn has_left(&self, at: usize) -> bool {
+        self.brokers[self.next(at)].members().len() == self.brokers.len() - 1
+    }
+
+    /// Returns what `strobe cluster doctor` knows at a broker.
+    pub(crate) fn findings(&self, at: usize) -> String {
+        self.brokers[at].request("POST", "/api/strobe/v1/cluster/doctor").to_string()
+    }
+
+    /// Returns the index of another broker.
+    pub(crate) fn next(&self, at: usize) -> usize {
+        (at + 1) % self.brokers.len()
     }
 
     pub(crate) fn replace(&mut self, at: usize) {
@@ -126,7 +192,7 @@ impl Fleet {
             return self.launch(at);
         }
 
-        let other = (at + 1) % self.brokers.len();
+        let other = self.next(at);
         let id = self.brokers[at].member_id();
         self.lose(at);
         self.command(other, &["cluster", "remove", &id]);
@@ -144,14 +210,23 @@ impl Fleet {
         self.brokers.iter().map(tail).collect()
     }
 
-    fn launch(&mut self, at: usize) {
+    pub(crate) fn launch(&mut self, at: usize) {
         let broker = &mut self.brokers[at];
         let mut command = self.clock.strobe();
         command
             .args(["up", "--no-agent", "--set", "broker.head_max=1MiB"])
             .args(["--set", "broker.certificate_life=365d"])
-            .args(["--dir", &broker.dir, "--listen", &broker.http, "--broker-listen", &broker.quic])
-            .args(["--set", &format!("broker.retention={}d", self.setup.retention_days)]);
+            .args([
+                "--dir",
+                &broker.dir,
+                "--listen",
+                &broker.http,
+                "--broker-listen",
+                &broker.quic,
+            ]);
+        if !self.is_configured {
+            command.args(["--set", &format!("broker.retention={}d", self.setup.retention_days)]);
+        }
         if let Some(redis) = &self.redis {
             command.args(["--store", &redis.url()]);
         }
@@ -164,7 +239,7 @@ impl Fleet {
         });
     }
 
-    fn lose(&mut self, at: usize) {
+    pub(crate) fn lose(&mut self, at: usize) {
         let broker = &mut self.brokers[at];
         broker.process = None;
         std::fs::remove_dir_all(&broker.dir).unwrap();
@@ -173,7 +248,7 @@ impl Fleet {
         }
     }
 
-    fn join(&self, at: usize, seed: usize) {
+    pub(crate) fn join(&self, at: usize, seed: usize) {
         let token = self.command(seed, &["cluster", "token"]);
         self.command(at, &["cluster", "join", &self.brokers[seed].quic, "--token", token.trim()]);
     }
@@ -188,7 +263,7 @@ impl Fleet {
     }
 
     /// Repeats a command until it succeeds, since a cluster refuses changes during an election.
-    fn command(&self, at: usize, args: &[&str]) -> String {
+    pub(crate) fn command(&self, at: usize, args: &[&str]) -> String {
         let mut error = String::new();
         for _ in 0..10 {
             let mut command = self.clock.strobe();
@@ -221,9 +296,12 @@ impl BrokerProcess {
     }
 
     fn request(&self, method: &str, path: &str) -> serde_json::Value {
+        serde_json::from_slice(&self.ask(method, path).body).unwrap_or_default()
+    }
+
+    fn ask(&self, method: &str, path: &str) -> ApiResponse {
         let request = ApiRequest { method: method.into(), path: path.into(), ..Default::default() };
-        let answer = control::ask(self.dir.as_ref(), request, Duration::from_secs(20)).unwrap();
-        serde_json::from_slice(&answer.body).unwrap_or_default()
+        control::ask(self.dir.as_ref(), request, Duration::from_secs(20)).unwrap()
     }
 
     /// Returns the lines of `/metrics` that change while there is maintenance to do.
@@ -232,9 +310,20 @@ impl BrokerProcess {
         let is_activity = |line: &&str| ACTIVITY.iter().any(|name| line.starts_with(name));
         text.lines().filter(is_activity).map(str::to_owned).collect()
     }
+
+    /// A seal of many hosts is paced, and changes no metric until it ends.
+    fn is_writing_segment(&self) -> bool {
+        let files = std::fs::read_dir(format!("{}/store/segments", self.dir));
+        files
+            .into_iter()
+            .flatten()
+            .flatten()
+            .any(|file| file.path().extension().is_some_and(|it| it == "part"))
+    }
 }
 
 pub(crate) const PATIENCE_S: u64 = 120;
+const WRONG_CLOCK_MS: i64 = 40 * DAY_MS;
 /// Longer than the two seconds between passes of retention.
 const QUIET_POLLS: usize = 10;
 const ACTIVITY: [&str; 3] = [

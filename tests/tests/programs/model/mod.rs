@@ -1,4 +1,4 @@
-//! Real brokers against a model: a plain map of every acknowledged sample.
+//! Real brokers against a model: a plain map of every acknowledged sample and log line.
 //!
 //! ```text
 //!   plan ──▶ writes, clock steps, restarts, restores, drains, replacements ──▶ brokers, Redis
@@ -13,6 +13,7 @@
 
 mod clock;
 mod fleet;
+mod lines;
 mod plan;
 mod query;
 mod random;
@@ -21,7 +22,7 @@ mod run;
 mod samples;
 
 use clock::{DAY_MS, HOUR_MS, MINUTE_MS};
-use plan::{Plan, Setup, Step};
+use plan::{LogStep, Plan, Setup, Step};
 use strobe_test_support::few_or_all;
 
 #[test]
@@ -103,3 +104,73 @@ fn ended_series_stay_in_redis_as_long_as_their_rollups() {
 
     run::check("metadata", &Plan { seed: 5, setup, steps });
 }
+
+/// A standalone broker's deletion erased the lines of the cluster that it joined, and the other way round.
+#[test]
+fn a_join_keeps_the_lines_of_both_sides() {
+    let steps = [
+        LogStep::Push { age_ms: HOUR_MS },
+        LogStep::Delete,
+        LogStep::JoinWithHistory,
+        LogStep::Delete,
+    ];
+    let steps = steps.map(Step::Logs).into_iter().chain([Step::Drain]).collect();
+
+    run::check("join", &Plan { seed: 6, setup: CLUSTER, steps });
+}
+
+/// Brokers expired data by their own retention before they knew the fleet's.
+#[test]
+fn the_retention_of_the_fleet_holds_through_restarts_and_a_restore() {
+    let steps = vec![
+        Step::Configure { log_days: 365 },
+        Step::Write { age_ms: 60 * DAY_MS },
+        Step::Logs(LogStep::Push { age_ms: 60 * DAY_MS }),
+        Step::Advance(2 * HOUR_MS),
+        Step::Rest,
+        Step::RestoreCluster,
+        Step::Kill,
+        Step::Configure { log_days: 10 },
+    ];
+
+    run::check("fleet-retention", &Plan { seed: 7, setup: CLUSTER, steps });
+}
+
+/// A drain skipped a segment that it could not open, and reported success.
+#[test]
+fn a_drain_waits_for_an_unreadable_segment() {
+    let steps = [LogStep::Push { age_ms: 0 }, LogStep::DrainUnreadable].map(Step::Logs).to_vec();
+
+    run::check("unreadable", &Plan { seed: 8, setup: CLUSTER, steps });
+}
+
+/// A few seconds with a wrong clock erased all logs and raw samples.
+#[test]
+fn a_wrong_clock_expires_nothing() {
+    let steps = vec![
+        Step::Write { age_ms: 3 * HOUR_MS },
+        Step::Logs(LogStep::Push { age_ms: HOUR_MS }),
+        Step::WrongClock { with_restart: false },
+        Step::WrongClock { with_restart: true },
+        Step::Write { age_ms: 0 },
+        Step::Advance(35 * DAY_MS),
+        Step::Rest,
+    ];
+    let setup = Setup { brokers: 1, has_redis: true, retention_days: 7 };
+
+    run::check("wrong-clock", &Plan { seed: 9, setup, steps });
+}
+
+/// A replacement took 10 s to extend the keys of 300 hosts that were not rolled up, and began anew at each start.
+#[test]
+fn a_short_lived_replacement_keeps_what_was_not_rolled_up() {
+    for brokers in [1, 3] {
+        let mut steps = [Step::WriteWide].repeat(2 * brokers - 1);
+        steps.extend([Step::Replace, Step::Kill, Step::Advance(10 * DAY_MS), Step::Rest]);
+        let setup = Setup { brokers, has_redis: true, retention_days: 7 };
+
+        run::check("unrolled", &Plan { seed: 10, setup, steps });
+    }
+}
+
+const CLUSTER: Setup = Setup { brokers: 3, has_redis: false, retention_days: 90 };

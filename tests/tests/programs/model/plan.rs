@@ -21,7 +21,9 @@ pub(crate) struct Setup {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Step {
     /// Sends each broker samples of a few series, from about this long ago.
-    Write { age_ms: i64 },
+    Write {
+        age_ms: i64,
+    },
     /// Sends current samples of so many series that a seal takes a while.
     WriteWide,
     /// Sends an earlier request again.
@@ -35,11 +37,36 @@ pub(crate) enum Step {
     /// Restarts a broker with SIGKILL.
     Kill,
     /// Backs up the only broker, loses its disk, and restores it this much later.
-    Restore { after_ms: i64 },
+    Restore {
+        after_ms: i64,
+    },
     /// Drains a broker, loses its disk, and has an empty one join.
     Drain,
     /// Loses a broker's disk once Redis has its samples, and starts an empty one.
     Replace,
+    /// Moves the retention into the fleet's configuration, and sets that of logs.
+    Configure {
+        log_days: i64,
+    },
+    /// Backs up every broker, loses all disks, and restores the cluster as the manual says.
+    RestoreCluster,
+    /// Sets the clock far ahead for some seconds.
+    WrongClock {
+        with_restart: bool,
+    },
+    Logs(LogStep),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum LogStep {
+    /// Sends each broker lines from about this long ago, or from as long ago as it keeps them.
+    Push { age_ms: i64 },
+    /// Deletes the lines of one kind.
+    Delete,
+    /// Drains a broker. Its successor stores and deletes lines on its own before it joins.
+    JoinWithHistory,
+    /// Drains a broker whose log segments are away at first, and deletes lines meanwhile.
+    DrainUnreadable,
 }
 
 impl Plan {
@@ -52,8 +79,12 @@ impl Plan {
             retention_days: random.pick(&[7, 90]),
         };
 
+        // With a generator of their own, the later kinds of steps leave each seed's earlier ones as they were.
+        let mut more = Random::new(seed ^ u64::MAX >> 1);
         let mut steps = Vec::new();
         for _ in 0..ROUNDS {
+            steps.push(Step::Logs(LogStep::Push { age_ms: more.pick(&AGES_MS) }));
+            steps.push(random_operation(setup, &mut more));
             steps.push(Step::Write { age_ms: random.pick(&AGES_MS) });
             steps.push(random.pick(&[Step::WriteWide, Step::Resend, Step::Write { age_ms: 0 }]));
             steps.extend(random_wait(&mut random));
@@ -71,6 +102,22 @@ fn random_wait(random: &mut Random) -> Vec<Step> {
         1 => vec![advance],
         _ => vec![advance, Step::Rest],
     }
+}
+
+fn random_operation(setup: Setup, random: &mut Random) -> Step {
+    let mut steps =
+        vec![Step::Logs(LogStep::Delete), Step::WrongClock { with_restart: random.below(2) == 0 }];
+    if setup.brokers > 1 {
+        steps.extend([LogStep::JoinWithHistory, LogStep::DrainUnreadable].map(Step::Logs));
+    }
+    // A single broker that is replaced has lost its configuration.
+    if setup.brokers > 1 || !setup.has_redis {
+        steps.push(Step::Configure { log_days: random.pick(&[10, 365, 365]) });
+    }
+    if setup.brokers > 1 && !setup.has_redis {
+        steps.push(Step::RestoreCluster);
+    }
+    random.pick(&steps)
 }
 
 fn random_fault(setup: Setup, random: &mut Random) -> Step {

@@ -1,11 +1,15 @@
 //! Takes the steps of a plan, while another thread queries the brokers.
 
+mod logs;
+
 use crate::model::clock::{DAY_MS, HOUR_MS, MINUTE_MS};
 use crate::model::fleet::{Fleet, PATIENCE_S};
+use crate::model::lines::LineMap;
 use crate::model::plan::{Plan, Step};
 use crate::model::query::{Answer, Function, Query};
 use crate::model::random::Random;
 use crate::model::samples::{BatchShape, SampleMap};
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -23,12 +27,18 @@ struct Runner<'a> {
     raw_from_ms: i64,
     /// Shorter than the brokers' own once Redis has the only copy of some samples.
     retention_days: i64,
+    log_days: i64,
+    /// For the steps of logs.
+    log_random: Random,
 }
 
 /// What the reader needs to know.
 #[derive(Clone, Default)]
 struct ReaderView {
     model: Arc<SampleMap>,
+    lines: Arc<LineMap>,
+    /// The times of which no line has expired.
+    line_times_ms: Range<i64>,
     /// Counts the starts and the ends of writes, so it is odd during one.
     write_edges: u64,
     addresses: Vec<String>,
@@ -47,6 +57,8 @@ pub(crate) fn check(name: &str, plan: &Plan) {
         requests: vec![Vec::new(); plan.setup.brokers],
         raw_from_ms: 0,
         retention_days: plan.setup.retention_days,
+        log_days: 30,
+        log_random: Random::new(plan.seed),
     };
     runner.publish();
 
@@ -60,6 +72,7 @@ pub(crate) fn check(name: &str, plan: &Plan) {
                 runner.take(*step);
                 runner.publish();
                 runner.check_every_broker();
+                runner.check_lines();
                 runner.fleet.await_voters();
             }
         }));
@@ -78,8 +91,20 @@ pub(crate) fn check(name: &str, plan: &Plan) {
 
 impl Runner<'_> {
     fn take(&mut self, step: Step) {
-        let at = self.random.index(self.plan.setup.brokers);
+        let random = match step {
+            Step::Configure { .. }
+            | Step::RestoreCluster
+            | Step::WrongClock { .. }
+            | Step::Logs(_) => &mut self.log_random,
+            _ => &mut self.random,
+        };
+        let at = random.index(self.plan.setup.brokers);
+
         match step {
+            Step::Logs(step) => self.take_log_step(step, at),
+            Step::Configure { log_days } => self.configure(log_days),
+            Step::RestoreCluster => self.fleet.restore_cluster(),
+            Step::WrongClock { with_restart } => self.fleet.set_wrong_clock(with_restart),
             Step::Write { age_ms } => {
                 (0..self.requests.len()).for_each(|at| self.write(at, age_ms));
             }
@@ -97,11 +122,13 @@ impl Runner<'_> {
                 self.fleet.restore(after_ms);
             }
             Step::Drain => {
-                self.fleet.drain(at);
-                self.requests[at].clear();
+                self.fleet.begin_drain(at);
+                self.finish_drain(at);
+                self.fleet.join(at, self.fleet.next(at));
             }
             Step::Replace => {
-                // Only sealed samples are promised to outlive the disk.
+                // Only sealed samples are promised to outlive the disk, and no lines.
+                self.delete(at, "kind=");
                 self.fleet.advance(11 * MINUTE_MS);
                 self.fleet.rest();
                 self.retention_days = REDIS_RETENTION_DAYS;
@@ -164,7 +191,12 @@ impl Runner<'_> {
         // The margin covers the time that a step takes, and windows that are rounded to hours.
         let kept_ms = self.retention_days * DAY_MS - 2 * HOUR_MS;
         self.raw_from_ms = self.raw_from_ms.max(self.fleet.clock.now_ms() + after_ms - kept_ms);
-        self.view.lock().unwrap().raw_from_ms = self.raw_from_ms;
+        let mut view = self.view.lock().unwrap();
+        view.raw_from_ms = self.raw_from_ms;
+
+        let then_ms = self.fleet.clock.now_ms() + after_ms;
+        let from_ms = then_ms - self.log_days * DAY_MS + HOUR_MS;
+        view.line_times_ms = from_ms..then_ms + DAY_MS;
     }
 
     fn publish(&mut self) {
@@ -201,6 +233,10 @@ fn read_until(is_over: &AtomicBool, view: &Mutex<ReaderView>, seed: u64) -> usiz
 
     while !is_over.load(Ordering::Relaxed) {
         pause(few_or_all(25, 5));
+        if random.below(4) == 0 {
+            compared += logs::read_once(view, &mut random);
+        }
+
         let before = view.lock().unwrap().clone();
         let Some(query) = Query::random(&before.model, &mut random) else { continue };
         let address = &before.addresses[random.index(before.addresses.len())];
