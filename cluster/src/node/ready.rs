@@ -62,6 +62,9 @@ impl ClusterNode {
         // After a crash, entries are applied again only once there is a leader. Until then a revoked key would work.
         batch.sync |= access_mark != kinds::access_mark(self.raft.store().state());
 
+        // With the members of before a change, there may never be a leader again: the removed one has stopped.
+        batch.sync |= batch.conf.is_some();
+
         // A Ready with nothing but messages, such as heartbeats, does not touch the disk.
         if batch.hard.is_some()
             || !batch.entries.is_empty()
