@@ -47,6 +47,11 @@ mod browser {
     }
 
     #[test]
+    fn everyday() {
+        run("npm --prefix viz/web run test:everyday");
+    }
+
+    #[test]
     fn panels() {
         run("npm --prefix viz/web run test:panels");
     }

@@ -64,8 +64,9 @@ fn plugin<'a>(dashboard: &'a Value, source: &'a Value) -> Option<&'a str> {
 }
 
 /// Fields that give away the data source of a query without `expr`.
-const QUERY_FIELDS: [[&str; 2]; 5] = [
+const QUERY_FIELDS: [[&str; 2]; 6] = [
     ["rawSql", "SQL"],
+    ["expression", "__expr__"],
     ["bucketAggs", "elasticsearch"],
     ["measurement", "influxdb"],
     ["metricName", "cloudwatch"],

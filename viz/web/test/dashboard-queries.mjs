@@ -276,3 +276,14 @@ test("annotations mark spans and lines", async () => {
     { kind: "annotation", text: "Start: n=0", fromMs: RANGE.fromMs + 1 },
   ]);
 });
+
+test("a total over more windows than a query may have carries a warning", () => {
+  const warningsOf = (days, window) =>
+    plan([{ expr: `count_over_time({app="a"}[${window}])`, datasource: { type: "loki" } }], {
+      type: "stat",
+      options: { reduceOptions: { calcs: ["sum"] } },
+      range: { fromMs: 0, toMs: days * 86_400_000 },
+    }).warnings;
+  assert.match(warningsOf(30, "1m")[0], /too low/);
+  assert.deepEqual([...warningsOf(7, "1m"), ...warningsOf(30, "$__auto")], []);
+});

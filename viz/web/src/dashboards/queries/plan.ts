@@ -44,6 +44,8 @@ export interface PlannedQuery extends SentQuery {
   needsLatest: boolean;
   /** Each point of this LogQL range query covers exactly its own step. */
   isBucketed: boolean;
+  /** The panel adds up windows that are shorter than the step. */
+  hasPartialTotal?: boolean;
   /** A window is as long as the range, so the query must be evaluated at its end even if that is in the future. */
   spansRange: boolean;
   /** Plans it again for the measured scrape interval. Absent if that makes no difference. */
@@ -59,6 +61,7 @@ interface StepChoice {
   stepMs: number;
   variables: Record<string, string>;
   isBucketed?: boolean;
+  hasPartialTotal?: boolean;
 }
 
 const QUERIES_MAX = 100;
@@ -103,6 +106,9 @@ export function planPanel(request: PanelRequest): PanelPlan {
       plan.queries.push(...planTarget(named, type, { ...request, panel: owner, scope: rangeScope, range }));
     }
   }
+
+  if (plan.queries.some((query) => query.hasPartialTotal))
+    plan.warnings.push("The total is too low: the range holds too many windows. Count over [$__auto] instead.");
 
   const inherited = source && panel.targets?.[0]?.["withTransforms"] ? asObjects(source.transformations) : [];
   const steps = [...inherited, ...asObjects(panel.transformations)].filter(({ disabled }) => !disabled);
@@ -156,6 +162,7 @@ function planTarget(target: Target & { refId: string }, type: string, request: P
       stepMs,
       variables,
       isBucketed = false,
+      hasPartialTotal,
     } = language === "logql"
       ? chooseLogStep(target, request, (own) => expand(template, own))
       : chooseStep(target, request, scrapeMs);
@@ -169,6 +176,7 @@ function planTarget(target: Target & { refId: string }, type: string, request: P
       stepMs: kind === "range" ? stepMs : 0,
       needsLatest: language === "promql" && stepMs >= SCRAPE_INTERVAL_MS && showsLastValue(request.panel),
       isBucketed,
+      ...(hasPartialTotal && kind === "range" && { hasPartialTotal }),
       spansRange: !(isBucketed && kind === "range") && expr.includes(`[${rangeVariables(range)["__range"]}`),
       format: asText(target.format),
       legendFormat: interpolate(asText(target.legendFormat), scope),
@@ -228,6 +236,7 @@ function chooseLogStep(
   // A total is right only if the windows neither overlap nor leave gaps. Otherwise it depends on the panel's width.
   const isCount = /\b(count|bytes|sum)_over_time\b/.test(withoutStrings(expr));
   if (isCount && showsTotal(panel) && windowMs >= leastMs) return { stepMs: windowMs, variables, isBucketed: true };
+  if (isCount && showsTotal(panel)) return { stepMs, variables, hasPartialTotal: true };
 
   // A rate over a sliver of a step would be mostly noise, so only counts are cut at the ends of the range.
   const followsStep = expr !== expand(intervalVariables(1, SCRAPE_INTERVAL_MS));
