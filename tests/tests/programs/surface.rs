@@ -270,6 +270,7 @@ const OWNER_SESSION: &[&str] = &[
     "config/running",
     "config/rollback",
     "backup?to=DIR/first",
+    "store/resume-expiry",
     "audit?verify=1",
     "setup/link",
     "encryption",

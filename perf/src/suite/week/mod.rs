@@ -170,7 +170,8 @@ impl WeekRun {
     }
 }
 
-const RETENTION: &[&str] = &["--retention=6h", "--minute-retention=1d", "--hour-retention=2d"];
+const RETENTION: &[&str] =
+    &["--retention=6h", "--minute-retention=1d", "--hour-retention=2d", "--clock-jump-max=4h"];
 /// By the hour of the week. The days that are compared have the same faults.
 const FAULTS: &[(u16, WeekFault)] = &[
     (1, WeekFault::Kill),

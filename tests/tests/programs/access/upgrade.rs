@@ -2,6 +2,7 @@
 
 use crate::access::client::HttpClient;
 use crate::access::support::{PASSWORD, StrobeSetup, TestStrobe, now_ms};
+use crate::logs::harness::{Server, wall_ns};
 use serde_json::Value;
 use std::process::Command;
 use strobe_tests::{Folder, Process, escape, run};
@@ -124,6 +125,11 @@ fn a_released_broker_keeps_its_logs_read_positions_and_dashboards() {
     // Read positions name their files by path, so the agent must find them where they were.
     let file = strobe.folder.path().join("logs/app.log");
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + "after the upgrade\n").unwrap();
+
+    // The archive keeps no inodes, and a small file is recognised by its content only under a rotated name.
+    std::fs::rename(file.with_extension("log.1"), file.with_extension("log.2")).unwrap();
+    std::fs::rename(&file, file.with_extension("log.1")).unwrap();
+    std::fs::write(&file, "").unwrap();
     let up = with_agent(&strobe.command_line);
     let mut mounted = Command::new("unshare");
     mounted.args(["-Urm", "sh", "-c", r#"mount --bind "$0/logs" /var/log && exec "$@""#]);
@@ -140,6 +146,28 @@ fn a_released_broker_keeps_its_logs_read_positions_and_dashboards() {
     };
     assert_eq!(count(r#"|= "after the upgrade""#), "1");
     assert_eq!(count(""), "291", "300 lines, less 10 deleted ones, and the new one");
+}
+
+#[test]
+fn a_wrong_clock_at_the_first_start_after_an_upgrade_expires_nothing() {
+    let folder = Folder::new("upgrade-clock");
+    let mut server = Server::start(&folder, &[]);
+    let stream =
+        serde_json::json!({"stream": {"app": "a"}, "values": [[wall_ns().to_string(), "kept"]]});
+    let body = serde_json::json!({"streams": [stream]});
+    assert_eq!(HttpClient::new(&server.http).post_json("/loki/api/v1/push", &body).status, 204);
+    server.program.stop();
+    std::fs::remove_file(server.dir.join("expiry-clock")).unwrap();
+
+    server.program.command().env("LD_PRELOAD", faketime_library());
+    server.program.command().envs([("FAKETIME", "+40d"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")]);
+    server.restart();
+    assert!(run("strobe", &["logs", "compact", "--dir", server.dir.to_str().unwrap()]).0);
+    server.program.stop();
+
+    server.program.command().env_remove("LD_PRELOAD");
+    server.restart();
+    assert_eq!(server.lines(r#"{app="a"}"#), ["kept"]);
 }
 
 /// Returns a folder with the contents of a release's archive.
