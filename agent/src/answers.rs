@@ -135,7 +135,7 @@ pub(crate) fn mounts(
         &sampler_config,
         config.mount_filter(),
         clock,
-        clock,
+        None,
         Arc::new(SchemaTableState::new()),
     );
     let text = exposition::sample(&mut sampler, now, wait);

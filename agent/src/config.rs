@@ -254,7 +254,7 @@ impl AgentConfig {
             &self.sampler_config(),
             self.mount_filter(),
             clock,
-            crate::clock::thread_cpu_ns,
+            Some(crate::clock::thread_cpu_ns),
             table,
         )
     }

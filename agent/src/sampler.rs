@@ -76,14 +76,14 @@ impl Sampler {
     /// is measured.
     #[must_use]
     pub fn new(config: &SamplerConfig, clock: fn() -> u64, table: Arc<SchemaTableState>) -> Self {
-        Self::with_mount_filter(config, MountFilter::default(), clock, clock, table)
+        Self::with_mount_filter(config, MountFilter::default(), clock, None, table)
     }
 
     pub(crate) fn with_mount_filter(
         config: &SamplerConfig,
         mount_filter: MountFilter,
         clock: fn() -> u64,
-        cpu_clock: fn() -> u64,
+        cpu_clock: Option<fn() -> u64>,
         table: Arc<SchemaTableState>,
     ) -> Self {
         let (roots, choice) = (config.roots(mount_filter), &config.choice);

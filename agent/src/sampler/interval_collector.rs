@@ -27,7 +27,7 @@ pub(super) struct IntervalCollector {
     next_read_ns: u64,
     governor: CostGovernor,
     /// Measures readings for the governor. Elapsed time would charge a collector for waiting on a busy host.
-    cpu_clock: fn() -> u64,
+    cpu_clock: Option<fn() -> u64>,
     has_discovered: bool,
     /// What its [`AbsencePolicy`] said at the last discovery.
     is_absence_fine: bool,
@@ -47,7 +47,7 @@ impl IntervalCollector {
         collector: &'static Collector,
         interval_ns: u64,
         roots: &FileRoots,
-        cpu_clock: fn() -> u64,
+        cpu_clock: Option<fn() -> u64>,
     ) -> Self {
         let watched = match collector.source {
             CollectorSource::Discovered { watched, .. } => watched,
@@ -83,7 +83,7 @@ impl IntervalCollector {
         buffer: &mut ReadBuffer,
     ) -> bool {
         let start_ns = clock();
-        let start_cpu_ns = (self.cpu_clock)();
+        let start_cpu_ns = self.cpu_clock.map_or(0, |read| read());
         let was_due = self.is_due(now_ns);
         let planned_discovery_ns = self.next_discovery_ns;
 
@@ -95,7 +95,7 @@ impl IntervalCollector {
             changed |= self.read_files(now_ns, reader, buffer);
         }
 
-        let cpu_ns = (self.cpu_clock)().saturating_sub(start_cpu_ns);
+        let cpu_ns = self.cpu_clock.map(|read| read().saturating_sub(start_cpu_ns));
 
         // A call that had nothing to do must not replace the cost of the last real reading.
         let cost_ns = clock().saturating_sub(start_ns);
@@ -107,7 +107,7 @@ impl IntervalCollector {
 
         // A longer interval would not make discovery cheaper, so the governor sees plain readings only.
         if was_due && !involved_discovery && !self.found.is_empty() {
-            self.governor.record(cpu_ns);
+            self.governor.record(cpu_ns.unwrap_or(cost_ns));
         }
         changed
     }

@@ -54,7 +54,7 @@ impl SlowCollectors {
         roots: FileRoots,
         choice: &CollectorChoice,
         clock: fn() -> u64,
-        cpu_clock: fn() -> u64,
+        cpu_clock: Option<fn() -> u64>,
         table: Arc<SchemaTableState>,
     ) -> Self {
         let mut this = Self {
@@ -83,7 +83,7 @@ impl SlowCollectors {
         &mut self,
         collector: &'static Collector,
         choice: &CollectorChoice,
-        cpu_clock: fn() -> u64,
+        cpu_clock: Option<fn() -> u64>,
     ) {
         let interval_ms = choice.interval_ms(collector);
         let interval_ns = interval_ms.saturating_mul(1_000_000);

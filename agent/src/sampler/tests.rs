@@ -500,7 +500,7 @@ fn a_dear_collector_is_read_less_often_until_it_is_cheap_again() {
         }
         (oldest, samples, told)
     };
-    assert_eq!(age(1, 120, 100_000), (0.0, 8, None));
+    assert_eq!(age(1, 120, 100_000), (0.0, 9, None), "at the start, then every 15 s");
     age(121, 1000, 3_000_000);
     assert_eq!(age(1121, 960, 3_000_000), (0.0, 4, Some(16.0)));
     age(2081, 2440, 100_000);

@@ -62,7 +62,10 @@ impl ScrapeTarget {
         schemas: Arc<SchemaTableState>,
     ) -> Self {
         // The address decides, because a fleet's configuration gives every host the same `instance=` too.
-        if let Some(host) = budget.host().filter(|_| is_local(&config.authority)) {
+        // Series under the host's own name are distinct already, and must match its other series.
+        if let Some(host) =
+            budget.host().filter(|host| is_local(&config.authority) && config.instance != *host)
+        {
             config.labels = with_host(config.labels, host);
         }
 
