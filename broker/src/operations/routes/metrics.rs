@@ -219,7 +219,7 @@ impl MetricsText {
         use LogIngestEvent::{Deferred, Demoted, Malformed, Rejected, Restamped};
 
         let counters = [
-            ("entries_stored", "Log entries committed.", store.committed),
+            ("entries_stored", "Log entries committed.", store.committed + store.adopted),
             ("text_bytes", "The size of their text.", store.committed_bytes),
             ("entries_duplicate", "Log entries that were already stored.", store.duplicates),
             ("entries_rejected", "Pushed log entries that were rejected.", ingest.total(Rejected)),

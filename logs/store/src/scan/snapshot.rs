@@ -107,7 +107,12 @@ impl LogSnapshot {
     /// Returns the time from which their retention is counted.
     #[must_use]
     pub fn now_ns(&self) -> i64 {
-        self.now_ns
+        // An output must know what will go before it goes, and expiry may resume at any moment.
+        if self.view.is_expiry_suspended {
+            self.shared.expiry.clamp_ns(self.shared.now_ns())
+        } else {
+            self.now_ns
+        }
     }
 
     /// Returns the newest timestamp of the segment that the size limit removes next. Those that it has removed end
