@@ -77,7 +77,7 @@ fn a_dead_brokers_rollups_are_answered() {
         let rows = if at == 0 { 0..183 } else { 183..360 };
         fill_more(dir, rows, end_ms);
     };
-    let short = ["--store", &url, "--retention", "1h", "--redis-retention", "1h"];
+    let short = ["--store", &url, "--retention=1h", "--redis-retention=1h", "--clock-jump-max=1d"];
     let mut cluster = Cluster::sharing("rolled", (2, &short), fill);
     wait_until_all_is_there(&cluster, &[0, 1]);
     let count = format!("count_over_time(node_load1[30m] @ {})", (end_ms - 1_200_000) / 1000);

@@ -139,7 +139,7 @@ impl Fleet {
             let is_behind = |line: &String| line.contains("_lag_") && !line.ends_with(" 0");
             let is_quiet = state == before
                 && !state.iter().any(is_behind)
-                && !self.brokers.iter().any(BrokerProcess::is_writing_segment);
+                && !self.brokers.iter().any(BrokerProcess::is_sealing);
             quiet_polls = if is_quiet { quiet_polls + 1 } else { 0 };
             before = state;
             quiet_polls == QUIET_POLLS
@@ -312,13 +312,12 @@ impl BrokerProcess {
     }
 
     /// A seal of many hosts is paced, and changes no metric until it ends.
-    fn is_writing_segment(&self) -> bool {
+    fn is_sealing(&self) -> bool {
         let files = std::fs::read_dir(format!("{}/store/segments", self.dir));
-        files
-            .into_iter()
-            .flatten()
-            .flatten()
-            .any(|file| file.path().extension().is_some_and(|it| it == "part"))
+        files.into_iter().flatten().flatten().any(|file| {
+            file.file_name().to_string_lossy().starts_with("raw-")
+                && file.path().extension().is_some_and(|it| it == "part")
+        })
     }
 }
 

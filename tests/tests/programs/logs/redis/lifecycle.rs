@@ -23,9 +23,9 @@ fn queries_warn_until_the_lines_of_their_time_are_recovered() {
     server.program.kill();
     std::fs::remove_dir_all(&server.dir).unwrap();
 
-    // The limit on streams stops the recovery halfway.
+    // A full disk stops the recovery.
     let mut server =
-        Server::start(&folder, &["--store", &url, "--set", "broker.logs.streams_max=1"]);
+        Server::start(&folder, &["--store", &url, "--set", "broker.free_min=1000000GiB"]);
     wait_for("the copy is adopted", || figure(&server, "pages_to_recover") > 0);
     assert!(warns_of_recovery(&server.loki("query_range", &range_query(SHOP, 0))));
     assert!(warns_of_recovery(&server.loki("labels", "")));
