@@ -24,7 +24,9 @@ impl RedisMirror {
             details.newest_raw = details.newest_raw.max(segment.number);
         }
 
-        let expiry = ExpiryTimes::at(now_ms, self.config.raw_ms, &self.shared.config());
+        // By the clock that sets the times to live, or blocks that are kept would be announced as lost for good.
+        let trusted_ms = self.shared.expiry.clamp_ms(now_ms);
+        let expiry = ExpiryTimes::at(trusted_ms, self.config.raw_ms, &self.shared.config());
         for entry in entries {
             let span = TimeRange::new(entry.first_ms, entry.last_ms);
             details.extent.note_block(segment.step_ms, span, expiry);

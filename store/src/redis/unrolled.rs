@@ -137,7 +137,8 @@ impl RedisMirror {
         now_ms: i64,
     ) {
         let life_ms = block_life_max_ms(&self.config, &self.shared.config());
-        let kept = TimeRange::new(now_ms.saturating_sub(life_ms), i64::MAX);
+        let kept =
+            TimeRange::new(self.shared.expiry.clamp_ms(now_ms).saturating_sub(life_ms), i64::MAX);
 
         for (step_ms, address) in store.unrolled_blocks(kept).addresses {
             let left_ms = address.last_ms.saturating_sub(kept.start_ms).min(life_ms);

@@ -32,7 +32,7 @@ fn random_plans_agree_with_the_model() {
     };
     let first = number("STROBE_SEED", 0);
 
-    for seed in first..first + number("STROBE_SEEDS", few_or_all(2, 4)) {
+    for seed in first..first + number("STROBE_SEEDS", few_or_all(1, 4)) {
         run::check(&format!("seed-{seed}"), &Plan::random(seed));
     }
 }
@@ -153,6 +153,7 @@ fn a_wrong_clock_expires_nothing() {
         Step::WrongClock { with_restart: false },
         Step::WrongClock { with_restart: true },
         Step::Write { age_ms: 0 },
+        Step::Replace,
         Step::Advance(35 * DAY_MS),
         Step::Rest,
     ];
