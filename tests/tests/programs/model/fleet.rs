@@ -91,11 +91,13 @@ impl Fleet {
     pub(crate) fn configure(&mut self, log_days: i64) {
         let days = self.setup.retention_days;
         let file = format!("{}/fleet.toml", self.folder.text());
-        std::fs::write(
-            &file,
-            format!("[broker]\nretention = '{days}d'\n[broker.logs]\nretention = '{log_days}d'\n"),
-        )
-        .unwrap();
+        let text =
+            format!("[broker]\nretention = '{days}d'\n[broker.logs]\nretention = '{log_days}d'\n");
+        // The active version cannot be applied again.
+        if std::fs::read_to_string(&file).is_ok_and(|active| active == text) {
+            return;
+        }
+        std::fs::write(&file, text).unwrap();
         self.command(0, &["config", "apply", &file, "--now", "--reason", "the plan"]);
         self.is_configured = true;
     }

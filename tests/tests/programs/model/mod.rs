@@ -154,6 +154,7 @@ fn a_wrong_clock_expires_nothing() {
         Step::WrongClock { with_restart: true },
         Step::Write { age_ms: 0 },
         Step::Replace,
+        Step::WrongClock { with_restart: false },
         Step::Advance(35 * DAY_MS),
         Step::Rest,
     ];
