@@ -68,7 +68,7 @@ fn what_is_acknowledged_is_stored_once_whatever_fails() {
         println!("seed {seed}: {:?}", strobe_sim::run(RunPlan::of(seed, None), &keys, trace));
         return;
     }
-    let seeds = number("STROBE_SIM_SEEDS").unwrap_or_else(|| few_or_all(14, 60));
+    let seeds = number("STROBE_SIM_SEEDS").unwrap_or_else(|| few_or_all(7, 60));
     let (sum, failed) = all(&keys, seeds);
     println!("{seeds} seeds: {sum:?}");
     // Printed, since the test of the planted bugs silences every panic while it runs.
@@ -98,7 +98,7 @@ fn an_hour_without_a_broker_costs_nothing_and_delays_nothing() {
 fn no_kill_leaves_an_agent_alone() {
     let keys = keys();
     let (first, seeds) =
-        (number("STROBE_SIM_SEED"), number("STROBE_ROUNDS").unwrap_or_else(|| few_or_all(4, 20)));
+        (number("STROBE_SIM_SEED"), number("STROBE_ROUNDS").unwrap_or_else(|| few_or_all(2, 20)));
     let mut all = Vec::new();
     for seed in first.unwrap_or(1)..first.unwrap_or(1) + seeds {
         let gaps = strobe_sim::kills(&RunPlan::of(seed, None), &keys, 10, TraceSink::default());
@@ -117,7 +117,7 @@ fn no_kill_leaves_an_agent_alone() {
 #[test]
 fn the_same_seed_is_the_same_run() {
     let keys = [keys(), keys()];
-    for seed in 1..=few_or_all(5, 20) {
+    for seed in 1..=few_or_all(2, 20) {
         let [one, two] = keys.each_ref().map(|keys| tried(keys, seed, None).expect("it is well"));
         assert_eq!(one, two, "seed {seed}");
     }

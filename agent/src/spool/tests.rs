@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use strobe_journal::disk::{CallOutcome, DiskCall, watch};
 use strobe_journal::{Journal, JournalPosition, RecoveredJournal, ScanBounds, VisitFlow};
 use strobe_test_support::TestDir;
+use strobe_test_support::few_or_all;
 use strobe_wire::frame::{FrameKind, FramePayload, RowPayload};
 use strobe_wire::ids::Seq;
 use strobe_wire::limits::FRAME_BYTES_MAX;
@@ -340,7 +341,7 @@ fn map(dir: &std::path::Path) -> Vec<(u64, Range<u64>, (u128, u64))> {
 /// Truncations, bit flips, torn writes of any file of it, the version and the lock too: it starts each
 /// time, and gives each frame whose record was not touched.
 #[test]
-fn ten_thousand_broken_spools_start_and_lose_what_was_hit() {
+fn broken_spools_start_and_lose_what_was_hit() {
     let folder = Folder::new("broken");
     let mut config = folder.config();
     config.disk_bytes_max = 1 << 20;
@@ -361,7 +362,8 @@ fn ten_thousand_broken_spools_start_and_lose_what_was_hit() {
     assert!(5 <= files.len(), "{}", files.len());
     let mut dice = Dice(0x2545_f491_4f6c_dd1d);
     let mut hits = 0;
-    for turn in 0..10_000 {
+    let turns = few_or_all(1_500, 10_000);
+    for turn in 0..turns {
         let _ = fs::remove_dir_all(&config.dir);
         let _ = fs::remove_dir_all(config.dir.with_extension("aside"));
         fs::create_dir_all(&config.dir).unwrap();
@@ -395,7 +397,7 @@ fn ten_thousand_broken_spools_start_and_lose_what_was_hit() {
             assert_eq!(orphans(&mut spool), 0, "each schema is there twice");
         }
     }
-    assert!(20_000 < hits, "{hits}");
+    assert!(2 * turns < hits, "{hits}");
 }
 
 /// A file that is alone, whose first record is the schema of half its rows.

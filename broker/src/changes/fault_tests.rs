@@ -6,6 +6,7 @@ use super::grid::ComparisonGrid;
 use super::ranking::{ChangeRanking, GridSeries, RankedChange, SeriesPresence};
 use super::test_fleet::{ModelSeries, NoiseKind, SeededRandom, model_host};
 use std::collections::BTreeMap;
+use strobe_test_support::few_or_all;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum FaultKind {
@@ -40,7 +41,7 @@ const FAULTS: [(FaultKind, f64); 14] = [
 fn planted_faults_are_in_the_top_five() {
     let number = |name, default| std::env::var(name).map_or(default, |it| it.parse().unwrap());
     let first_seed: usize = number("STROBE_SEED", 100_000);
-    let seed_count = number("STROBE_SEEDS", 70);
+    let seed_count = number("STROBE_SEEDS", few_or_all(28, 70));
 
     // For each fault: the trials, and those in which it was found on its host and in the fleet.
     let mut counts = BTreeMap::<usize, [u32; 3]>::new();

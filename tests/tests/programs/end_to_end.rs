@@ -1,6 +1,7 @@
 //! The program as its users run it: real processes, a real /proc, real kills.
 
 use std::collections::BTreeSet;
+use strobe_test_support::few_or_all;
 use strobe_tests::{Folder, Process, fake_procfs, free_address, http_get, pause, query, run, wait};
 
 fn up(dir: &str, viz: &str, broker: &str, more: &[&str]) -> Process {
@@ -33,11 +34,12 @@ fn one_command_shows_this_host() {
 /// Whatever a person saw stored must be there after the next start, once, whenever the kill came.
 /// Kill times come from a fixed seed (splitmix64) so that a failure can be run again.
 #[test]
-fn nothing_stored_is_lost_by_one_hundred_kills() {
+fn nothing_stored_is_lost_by_repeated_kills() {
     let (dir, viz, broker) = (Folder::new("kill"), free_address(), free_address());
     let mut before = BTreeSet::new();
     let mut seed = 0x5eed_u64;
-    for round in 0..100 {
+    let rounds = few_or_all(30, 100);
+    for round in 0..rounds {
         let mut strobe = up(dir.text(), &viz, &broker, &["--set", "agent.interval=100ms"]);
         let mut after = None;
         wait("the store answers", 20, || {
@@ -53,7 +55,7 @@ fn nothing_stored_is_lost_by_one_hundred_kills() {
         before = stored(&viz).unwrap_or(after);
         strobe.kill();
     }
-    assert!(before.len() > 100, "only {} samples in 100 rounds", before.len());
+    assert!(before.len() > rounds, "only {} samples in {rounds} rounds", before.len());
 }
 
 #[test]

@@ -35,7 +35,7 @@ fn the_control_plane_stays_right_whatever_fails() {
         return;
     }
     let (seeds, next) =
-        (number("STROBE_SIM_SEEDS").unwrap_or_else(|| few_or_all(12, 120)), AtomicU64::new(1));
+        (number("STROBE_SIM_SEEDS").unwrap_or_else(|| few_or_all(6, 120)), AtomicU64::new(1));
     let work = || {
         let mut sum = Tally::default();
         loop {
@@ -61,7 +61,7 @@ fn the_control_plane_stays_right_whatever_fails() {
 
 #[test]
 fn the_same_seed_is_the_same_run() {
-    for seed in 1..=few_or_all(3, 10) {
+    for seed in 1..=few_or_all(2, 10) {
         assert_eq!(run(seed), run(seed), "seed {seed}");
     }
 }
