@@ -47,6 +47,11 @@ impl ExpiryLimit {
         self.is_suspended.load(Ordering::Acquire)
     }
 
+    /// Returns whether `now_ms` is further ahead of the trusted time than the pause between two updates explains.
+    pub(crate) fn is_after_jump(&self, now_ms: i64) -> bool {
+        now_ms - self.clamp_ms(now_ms) > 60_000
+    }
+
     /// Like [`Self::clamp_ms`], but 0 while suspended, when nothing is old.
     pub(crate) fn expiry_ms(&self, now_ms: i64) -> i64 {
         if self.is_suspended() { 0 } else { self.clamp_ms(now_ms) }

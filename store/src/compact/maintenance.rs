@@ -245,7 +245,7 @@ fn next_task(writer: &mut StoreWriter, now_ms: i64) -> Result<Option<Maintenance
     if let Some(task) = start_due_rollup(writer, now_ms)? {
         return Ok(Some(task));
     }
-    if let Some(task) = start_late_rollup_for_redis(writer, now_ms)? {
+    if let Some(task) = start_late_rollup(writer, now_ms)? {
         return Ok(Some(task));
     }
 
@@ -435,13 +435,13 @@ fn start_due_rollup(
 
 /// Rolls up late rows without waiting for the next window. Redis does not take those that are older than their
 /// level's retention there, so until then this disk would have their only copy.
-fn start_late_rollup_for_redis(
+///
+/// A clock that was ahead may also have put the next window far into the future, and until then all rows are late.
+fn start_late_rollup(
     writer: &mut StoreWriter,
     now_ms: i64,
 ) -> Result<Option<MaintenanceTask>, StoreError> {
-    if writer.shared.archive.get().is_none() {
-        return Ok(None);
-    }
+    let has_redis = writer.shared.archive.get().is_some();
 
     let segments = writer.shared.segments();
     let Maintenance { next_minutes_ms, next_hours_ms, .. } = writer.maintenance;
@@ -450,6 +450,9 @@ fn start_late_rollup_for_redis(
         [(MINUTES, next_minutes_ms, i64::MAX), (HOURS, next_hours_ms, minutes_expire_ms)]
     {
         let Some(start_ms) = next_ms else { continue };
+        let current_ms = level.window_start(now_ms);
+        let ended_ms = (start_ms > current_ms + level.window_ms).then_some(current_ms);
+        let Some(before_ms) = has_redis.then_some(before_ms).max(ended_ms) else { continue };
         let late =
             level.unseen_inputs(&segments).filter(|it| it.first_ms < start_ms.min(before_ms));
         let newest = late.map(|segment| segment.number).max().unwrap_or(0);

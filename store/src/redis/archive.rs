@@ -44,6 +44,8 @@ pub(crate) struct RedisArchive {
     elsewhere_ms: AtomicI64,
     /// The wall time of the mirror's last pass.
     seen_ms: AtomicI64,
+    /// Redis' clock has jumped as far as the wall clock.
+    pub(super) is_jump_confirmed: AtomicBool,
     /// Whether hosts and schemas were read.
     pub(super) has_catalog: AtomicBool,
     /// The other stores' progress when their hosts and schemas were last read.
@@ -99,6 +101,7 @@ impl RedisArchive {
             stores: Mutex::default(),
             elsewhere_ms: AtomicI64::new(now_ms),
             seen_ms: AtomicI64::new(now_ms),
+            is_jump_confirmed: AtomicBool::new(false),
             has_catalog: AtomicBool::new(false),
             catalog_stores: Mutex::default(),
             awaited: AtomicBool::new(false),

@@ -8,25 +8,15 @@ use super::link::RedisLink;
 use crate::ExpiryLimit;
 use ::redis::RedisResult;
 
-/// Returns the time by which blocks in Redis count as expired.
-///
-/// After a jump of the wall clock, they have if the broker was stopped for that long, and have not if the clock is
-/// wrong. Redis' own clock tells which.
-pub(super) fn expiry_clock_ms(
+/// Returns whether the wall clock has jumped, and Redis' clock with it. The broker was then stopped for that long.
+pub(super) fn confirms_jump(
     link: &mut RedisLink,
     limit: &ExpiryLimit,
     now_ms: i64,
-) -> RedisResult<i64> {
-    /// The trusted time is updated only now and then.
-    const LAG_MS_MAX: i64 = 60_000;
-
-    let trusted_ms = limit.clamp_ms(now_ms);
-    if now_ms - trusted_ms < LAG_MS_MAX {
-        return Ok(now_ms);
-    }
-    let is_wrong =
-        link.clock_ms()?.is_some_and(|server_ms| server_ms < trusted_ms.midpoint(now_ms));
-    Ok(if is_wrong { trusted_ms } else { now_ms })
+) -> RedisResult<bool> {
+    let halfway_ms = limit.clamp_ms(now_ms).midpoint(now_ms);
+    Ok(limit.is_after_jump(now_ms)
+        && link.clock_ms()?.is_some_and(|server_ms| server_ms > halfway_ms))
 }
 
 /// How far Redis' clock is ahead of ours, at least.

@@ -27,6 +27,8 @@ pub(super) struct LevelExtent {
 /// For each level, the time before which its blocks may have expired in Redis.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ExpiryTimes {
+    /// The wall time from which the others are counted.
+    pub(super) now_ms: i64,
     pub(super) raw_ms: i64,
     pub(super) minutes_ms: i64,
     pub(super) hours_ms: i64,
@@ -101,6 +103,7 @@ impl ExpiryTimes {
     pub(super) fn at(now_ms: i64, raw_keep_ms: i64, store: &StoreConfig) -> Self {
         let before = |keep_ms: i64| now_ms.saturating_sub(keep_ms).saturating_add(TTL_UNIT_MS);
         Self {
+            now_ms,
             raw_ms: before(raw_keep_ms),
             minutes_ms: before(store.minute_retention_ms),
             hours_ms: before(store.hour_retention_ms),

@@ -41,6 +41,19 @@ impl Store {
         }
     }
 
+    /// Warns if blocks in Redis count as expired by a clock that may be wrong.
+    pub(crate) fn warn_of_clock_jump(&self, others: &OtherReaders) {
+        let is_doubtful =
+            |archive: &RedisArchive| !archive.is_jump_confirmed.load(Ordering::Relaxed);
+        if self.shared.archive.get().is_some_and(is_doubtful)
+            && self
+                .visible_stores(others)
+                .is_some_and(|it| self.shared.expiry.is_after_jump(it.now_ms()))
+        {
+            self.note("this broker's clock has jumped ahead: samples stored only in Redis are read as rollups".to_owned());
+        }
+    }
+
     /// Returns from when the levels of this directory are complete, here or in Redis.
     pub(crate) fn held_horizon(&self, others: &OtherReaders) -> RetentionHorizon {
         let local = self.horizon();

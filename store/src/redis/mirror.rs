@@ -5,7 +5,7 @@ use super::activity::{HEARTBEAT_EVERY_MS, HeartbeatWatch, write_heartbeat};
 use super::archive::RedisArchive;
 use super::batch::ShardWrites;
 use super::catalog::{HostScope, RedisCatalog};
-use super::clock::expiry_clock_ms;
+use super::clock::confirms_jump;
 use super::config::RedisConfig;
 use super::confirmed::ConfirmedPosition;
 use super::conversion::{ConversionParts, ValueConversion};
@@ -467,7 +467,10 @@ impl RedisMirror {
     fn reconcile(&mut self, link: &mut RedisLink, now_ms: i64) -> RedisResult<()> {
         let shared = Arc::clone(&self.shared);
         let Some(archive) = shared.archive.get() else { return Ok(()) };
-        archive.set_seen(expiry_clock_ms(link, &shared.expiry, now_ms)?);
+        archive.set_seen(now_ms);
+        archive
+            .is_jump_confirmed
+            .store(confirms_jump(link, &shared.expiry, now_ms)?, Ordering::Relaxed);
         archive.set_stores(&self.marks.stores);
         archive.set_broker(self.broker());
 
