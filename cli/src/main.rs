@@ -31,7 +31,7 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
-    match run(cli.command) {
+    match cli.start_logging().and_then(|()| run(cli.command)) {
         Ok(code) => code,
         Err(why) => {
             output::complain(&why);
@@ -44,8 +44,27 @@ fn main() -> ExitCode {
 #[derive(Debug, Parser)]
 #[command(name = "strobe", version, propagate_version = true)]
 struct Cli {
+    /// What to log: error, warn, info or debug [default: warn].
+    #[arg(
+        long,
+        global = true,
+        value_name = "LEVEL",
+        env = "STROBE_LOG_LEVEL",
+        display_order = 900
+    )]
+    log_level: Option<String>,
     #[command(subcommand)]
     command: Command,
+}
+
+impl Cli {
+    fn start_logging(&self) -> Result<(), String> {
+        let Some(level) = self.log_level.as_deref().filter(|it| !it.is_empty()) else {
+            return Ok(());
+        };
+        strobe_wire::program::log_to_stderr("strobe", log::LevelFilter::Warn);
+        strobe_wire::program::set_log_level(level).map_err(|why| why.to_string())
+    }
 }
 
 #[derive(Debug, Subcommand)]

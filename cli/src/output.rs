@@ -1,6 +1,6 @@
 //! Terminal output: lines, tables and sparklines.
 
-use strobe_wire::foreign;
+pub(crate) use strobe_wire::foreign::table;
 
 /// Prints a line to standard output.
 pub(crate) fn print(text: &str) {
@@ -10,31 +10,6 @@ pub(crate) fn print(text: &str) {
 /// Prints an error to standard error. It may have several lines, as when a parser points at a position.
 pub(crate) fn complain(why: &str) {
     strobe_wire::program::complain(&format!("strobe: {}", why.trim_end()));
-}
-
-/// Formats a table whose columns are as wide as their widest cell.
-pub(crate) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
-    // Cells hold text from other machines. Line breaks and terminal escapes in it are made visible.
-    let cells: Vec<Vec<String>> =
-        std::iter::once(head.iter().map(|h| (*h).to_owned()).collect())
-            .chain(rows.iter().map(|row| {
-                row.iter().map(|cell| foreign::line(cell).into_owned()).collect::<Vec<_>>()
-            }))
-            .collect();
-
-    // Widths are counted in characters, as `format!` pads: a sparkline's bars take three bytes each.
-    let mut widths = vec![0; head.len()];
-    for row in &cells {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = cell.chars().count().max(*width);
-        }
-    }
-
-    let lines = cells.iter().map(|row| {
-        let padded = row.iter().zip(&widths).map(|(cell, &width)| format!("{cell:width$}"));
-        padded.collect::<Vec<_>>().join("  ").trim_end().to_owned()
-    });
-    lines.collect::<Vec<_>>().join("\n")
 }
 
 /// Draws one character per value, from `▁` for the lowest to `█` for the highest. A gap is a space.

@@ -24,6 +24,33 @@ pub fn lines(text: &str) -> Cow<'_, str> {
     })
 }
 
+/// Formats a table whose columns are as wide as their widest cell.
+#[doc(hidden)]
+#[must_use]
+pub fn table(head: &[&str], rows: &[Vec<String>]) -> String {
+    // Cells hold text from other machines. Line breaks and terminal escapes in it are made visible.
+    let cells: Vec<Vec<String>> = std::iter::once(head.iter().map(|h| (*h).to_owned()).collect())
+        .chain(
+            rows.iter()
+                .map(|row| row.iter().map(|cell| line(cell).into_owned()).collect::<Vec<_>>()),
+        )
+        .collect();
+
+    // Widths are counted in characters, as `format!` pads: a sparkline's bars take three bytes each.
+    let mut widths = vec![0; head.len()];
+    for row in &cells {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = cell.chars().count().max(*width);
+        }
+    }
+
+    let lines = cells.iter().map(|row| {
+        let padded = row.iter().zip(&widths).map(|(cell, &width)| format!("{cell:width$}"));
+        padded.collect::<Vec<_>>().join("  ").trim_end().to_owned()
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
 /// Escapes each character for which `must_escape`, given it and the text after it, returns true.
 fn escaped(text: &str, must_escape: impl Fn(char, &str) -> bool) -> Cow<'_, str> {
     let mut out = String::new();

@@ -21,9 +21,15 @@ use crate::{foreign, text_file, utc};
 pub fn settings(keys: &[SettingKey], args: &[String]) -> Result<Settings, SettingsError> {
     let env = |name: &str| std::env::var(name).ok();
 
-    // `--config` is in no table of keys, so it is taken out before the other flags are parsed.
+    // These flags are in no table of keys, so they are taken out before the others are parsed.
     let mut args = args.to_vec();
-    let path = take_config(&mut args)?.or_else(|| env("STROBE_CONFIG"));
+    let path = take_flag(&mut args, "config")?.or_else(|| env("STROBE_CONFIG"));
+    if let Some(value) = take_flag(&mut args, "log-level")?
+        .or_else(|| env("STROBE_LOG_LEVEL"))
+        .filter(|it| !it.is_empty())
+    {
+        set_log_level(&value)?;
+    }
     let text = match &path {
         None => None,
         Some(path) => Some(
@@ -36,7 +42,27 @@ pub fn settings(keys: &[SettingKey], args: &[String]) -> Result<Settings, Settin
     Settings::from_sources(keys, file, &env, &args)
 }
 
-/// Sends log records down to `level` to standard error, each prefixed with `name`.
+/// Applies `--log-level`, before or after [`log_to_stderr`].
+///
+/// # Errors
+/// It is not the name of a level.
+#[doc(hidden)]
+pub fn set_log_level(name: &str) -> Result<(), SettingsError> {
+    let level = name
+        .parse()
+        .ok()
+        .or_else(|| name.eq_ignore_ascii_case("warning").then_some(LevelFilter::Warn));
+    let level = level.ok_or_else(|| SettingsError::Value {
+        place: "--log-level or STROBE_LOG_LEVEL".to_owned(),
+        key: "log-level",
+        value: name.to_owned(),
+        why: "expected error, warn, info or debug".to_owned(),
+    })?;
+    log::set_max_level(*CHOSEN_LEVEL.get_or_init(|| level));
+    Ok(())
+}
+
+/// Sends log records down to `level`, or to that of `--log-level`, to standard error. Each is prefixed with `name`.
 pub fn log_to_stderr(name: &'static str, level: LevelFilter) {
     // Only lines in a file get a timestamp. A terminal is read live, and journald adds its own.
     let stderr = std::io::stderr().as_fd().try_clone_to_owned().map(File::from);
@@ -44,7 +70,7 @@ pub fn log_to_stderr(name: &'static str, level: LevelFilter) {
 
     // Only the first call takes effect: a process has one logger.
     if log::set_logger(STDERR.get_or_init(|| StderrLogger { name, is_file })).is_ok() {
-        log::set_max_level(level);
+        log::set_max_level(CHOSEN_LEVEL.get().copied().unwrap_or(level));
     }
 }
 
@@ -91,7 +117,8 @@ pub fn complain(line: &str) {
 pub fn help(keys: &[SettingKey]) -> String {
     let mut out =
         "Flags override environment variables, which override the configuration file.\n\n\
-         \u{20} --config FILE\n      Configuration file in TOML (STROBE_CONFIG).\n"
+         \u{20} --config FILE\n      Configuration file in TOML (STROBE_CONFIG).\n\
+         \u{20} --log-level LEVEL\n      error, warn, info or debug (STROBE_LOG_LEVEL); default: info\n"
             .to_owned();
     for SettingKey { name, flag, env, default, help } in keys {
         // A key that defaults to `false` is a switch, whose flag takes no value.
@@ -103,21 +130,19 @@ pub fn help(keys: &[SettingKey]) -> String {
     out + "  --version, --help\n"
 }
 
-/// Takes `--config FILE` out of the arguments.
-fn take_config(args: &mut Vec<String>) -> Result<Option<String>, SettingsError> {
-    let Some(at) = args.iter().position(|arg| arg == "--config" || arg.starts_with("--config="))
-    else {
-        return Ok(None);
-    };
+/// Takes `--NAME VALUE` out of the arguments.
+fn take_flag(args: &mut Vec<String>, name: &str) -> Result<Option<String>, SettingsError> {
+    let is_it =
+        |arg: &String| arg.strip_prefix("--").and_then(|arg| arg.split('=').next()) == Some(name);
+    let Some(at) = args.iter().position(is_it) else { return Ok(None) };
 
-    let flag = args.remove(at);
-    if let Some(path) = flag.strip_prefix("--config=") {
-        return Ok(Some(path.to_owned()));
+    if let Some((_, value)) = args.remove(at).split_once('=') {
+        return Ok(Some(value.to_owned()));
     }
     if at < args.len() {
         Ok(Some(args.remove(at)))
     } else {
-        Err(SettingsError::NoValue("config".to_owned()))
+        Err(SettingsError::NoValue(name.to_owned()))
     }
 }
 
@@ -142,7 +167,9 @@ impl StderrLogger {
 
 impl Log for StderrLogger {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+        // The debug records of libraries have URLs and headers, and so secrets.
         metadata.level() <= log::max_level()
+            && (metadata.level() <= log::Level::Info || metadata.target().starts_with("strobe"))
     }
 
     fn log(&self, record: &Record<'_>) {
@@ -157,6 +184,7 @@ impl Log for StderrLogger {
     fn flush(&self) {}
 }
 
+static CHOSEN_LEVEL: OnceLock<LevelFilter> = OnceLock::new();
 static STDERR: OnceLock<StderrLogger> = OnceLock::new();
 
 #[cfg(test)]
@@ -183,7 +211,7 @@ mod tests {
     fn the_file_is_taken_out_of_the_arguments() {
         let take = |args: &[&str]| {
             let mut args: Vec<String> = args.iter().map(|arg| (*arg).to_owned()).collect();
-            take_config(&mut args).map(|path| (path, args.join(" ")))
+            take_flag(&mut args, "config").map(|path| (path, args.join(" ")))
         };
         assert_eq!(take(&["--a", "1"]), Ok((None, "--a 1".to_owned())));
         assert_eq!(take(&["--a", "--config", "f", "1"]), Ok((Some("f".into()), "--a 1".into())));
