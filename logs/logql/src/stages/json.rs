@@ -1,10 +1,10 @@
 //! `json` and `unpack`. Fields before a syntax error are kept, and text after the object is ignored.
 
 use super::error::PipelineError;
-use super::json_reader::{JsonReader, JsonSyntaxError, JsonValue, unescape};
 use super::labels::{LineLabels, push_sanitized};
-use super::quoting::unquote;
 use crate::syntax::ast::LabelExtraction;
+use strobe_log_syntax::json::{JsonReader, JsonSyntaxError, JsonValue, unescape};
+use strobe_log_syntax::quoting::unquote;
 
 /// The buffers of the parsers that make up label names.
 #[derive(Debug, Default)]

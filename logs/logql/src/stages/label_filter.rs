@@ -3,9 +3,9 @@
 use super::error::PipelineError;
 use super::ip::IpRange;
 use super::labels::{ERROR, LabelDemand, LineLabels};
-use super::quantity::{parse_bytes, parse_go_duration_ns};
 use super::regexes::compile_matcher;
 use crate::syntax::ast::{Comparison, LabelFilterExpr, Quantity};
+use strobe_log_syntax::quantity::{parse_bytes, parse_go_duration_ns};
 use strobe_store::CompiledMatcher;
 
 #[derive(Debug)]

@@ -1,15 +1,11 @@
 //! `logfmt`: pairs such as `a=1 b="two words" flag`.
 
 use super::json::ParserBuffers;
-use super::json_reader::{take_quoted, unescape};
 use super::labels::{LineLabels, push_sanitized};
 use crate::syntax::ast::LogfmtExpr;
-
-struct LogfmtPair<'a> {
-    key: &'a [u8],
-    value: &'a [u8],
-    is_quoted: bool,
-}
+use strobe_log_syntax::Strictness;
+use strobe_log_syntax::json::unescape;
+use strobe_log_syntax::logfmt::{LogfmtPair, take_pair, take_while};
 
 pub(super) fn extract(
     stage: &LogfmtExpr,
@@ -28,7 +24,7 @@ pub(super) fn extract(
         if rest.is_empty() {
             return;
         }
-        match take_pair(&mut rest) {
+        match take_pair(&mut rest, Strictness::Loki) {
             Ok(pair) => extract_pair(stage, &pair, labels, buffers),
             Err(why) if stage.is_strict => {
                 let position = line.len() - rest.len() + 1;
@@ -49,7 +45,8 @@ fn extract_pair(
     let ParserBuffers { name, unescaped } = buffers;
     name.clear();
     push_sanitized(name, pair.key);
-    let value = if pair.is_quoted { unescape(pair.value, unescaped) } else { pair.value };
+    let value = pair.value.unwrap_or_default();
+    let value = if pair.is_quoted { unescape(value, unescaped) } else { value };
 
     if stage.extractions.is_empty() && !name.is_empty() && (stage.keeps_empty || !value.is_empty())
     {
@@ -60,33 +57,4 @@ fn extract_pair(
             labels.extract(&extraction.label, value);
         }
     }
-}
-
-/// On an error, `rest` begins at the byte that is wrong.
-fn take_pair<'a>(rest: &mut &'a [u8]) -> Result<LogfmtPair<'a>, &'static str> {
-    let is_plain = |byte| byte > b' ' && byte != b'=' && byte != b'"';
-    let key = take_while(rest, is_plain);
-    let mut value: &[u8] = b"";
-    if let Some(after) = rest.strip_prefix(b"=").filter(|_| !key.is_empty()) {
-        *rest = after;
-        if let Some(after) = rest.strip_prefix(b"\"") {
-            *rest = after;
-            let value = take_quoted(rest).ok_or_else(|| {
-                *rest = b"";
-                "unterminated quoted value"
-            })?;
-            return Ok(LogfmtPair { key, value, is_quoted: true });
-        }
-        value = take_while(rest, is_plain);
-    }
-    match rest.first() {
-        Some(b'=') => Err("unexpected '='"),
-        Some(b'"') => Err("unexpected '\"'"),
-        _ => Ok(LogfmtPair { key, value, is_quoted: false }),
-    }
-}
-
-fn take_while<'a>(rest: &mut &'a [u8], belongs: impl Fn(u8) -> bool) -> &'a [u8] {
-    let length = rest.iter().position(|byte| !belongs(*byte)).unwrap_or(rest.len());
-    rest.split_off(..length).unwrap_or_default()
 }

@@ -11,11 +11,9 @@
 
 #![deny(clippy::indexing_slicing)]
 
-mod decolorize;
 mod error;
 pub(crate) mod ip;
 mod json;
-mod json_reader;
 mod label_edits;
 mod label_filter;
 pub(crate) mod labels;
@@ -24,8 +22,6 @@ mod logfmt;
 mod pattern;
 mod pipeline;
 mod processor;
-pub(crate) mod quantity;
-pub(crate) mod quoting;
 pub(crate) mod regexes;
 pub(crate) mod step;
 mod template;
@@ -37,4 +33,4 @@ pub use labels::{LabelCategory, LineLabel};
 pub use line_filter::deletion_conditions;
 pub use pipeline::Pipeline;
 pub use processor::{LineProcessor, ProcessedLine};
-pub use quantity::{parse_bytes, parse_go_duration_ns};
+pub use strobe_log_syntax::quantity::{parse_bytes, parse_go_duration_ns};

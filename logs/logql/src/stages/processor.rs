@@ -1,17 +1,17 @@
 //! Takes one entry after another through the steps of a pipeline.
 
-use super::decolorize::decolorize;
 use super::json::{self, ParserBuffers};
 use super::label_edits::PendingValues;
 use super::label_filter::conversion_details;
 use super::labels::{ERROR, LabelBuffer, LineLabel, LineLabels};
 use super::logfmt;
 use super::pipeline::{Pipeline, SampleSource, SamplingPlan};
-use super::quantity::{parse_bytes, parse_seconds};
 use super::step::PipelineStep;
 use super::template::{TEMPLATE_ERROR, TemplateInput, TemplateState};
 use crate::syntax::ast::UnwrapConversion;
 use regex::{CaptureLocations, Regex};
+use strobe_log_syntax::decolorize::decolorize;
+use strobe_log_syntax::quantity::{parse_bytes, parse_seconds};
 use strobe_wire::logs::{LogEntry, LogLabel};
 
 /// A pipeline with the buffers that it works in.

@@ -9,10 +9,10 @@ use crate::engine::{LogEngine, Selection, parse_log_query};
 use crate::error::LogQueryError;
 use crate::metric::steps::StepRange;
 use crate::stages::Pipeline;
-use crate::stages::quoting::quoted;
 use std::ops::{ControlFlow, Range};
 use strobe_log_patterns::PatternId;
 use strobe_log_store::{EntryContent, ScanOrder};
+use strobe_log_syntax::quoting::quoted;
 use strobe_wire::logs::{LogEntry, LogLevel};
 
 /// A request for patterns.

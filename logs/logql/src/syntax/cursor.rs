@@ -1,7 +1,8 @@
 //! The parser's place among the tokens, its limits, and the pieces that all parts of a query share.
 
 use super::error::ParseError;
-use super::lexer::{Token, TokenKind, tokenize};
+use strobe_log_syntax::Strictness;
+use strobe_log_syntax::lexer::{Token, TokenKind, tokenize};
 use strobe_store::{CompiledMatcher, LabelMatcher, MatchOp, compile_pattern};
 
 #[derive(Debug)]
@@ -20,7 +21,9 @@ impl<'a> TokenCursor<'a> {
                 format!("the query has {} bytes; the limit is {QUERY_BYTES_MAX}", query.len());
             return Err(ParseError::new(query, 0, &message));
         }
-        Ok(Self { query, tokens: tokenize(query)?, next: 0, depth: 0, regex_count: 0 })
+        let tokens = tokenize(query, Strictness::Loki)
+            .map_err(|it| ParseError::new(query, it.offset, &it.why))?;
+        Ok(Self { query, tokens, next: 0, depth: 0, regex_count: 0 })
     }
 
     /// Returns a token as written, or an empty text after the last. A string keeps its quotes.

@@ -6,8 +6,8 @@ use super::ast::{
     MetricExpr, Quantity, RangeAggregation, Stage, UnwrapConversion, UnwrapExpr, VectorAggregation,
 };
 use super::names::{LINE_OPERATORS, STAGES_WITHOUT_ARGUMENTS};
-use crate::stages::quoting::quoted;
 use std::fmt::{Display, Formatter, Result, from_fn};
+use strobe_log_syntax::quoting::quoted;
 use strobe_store::{LabelMatcher, MatchOp};
 
 impl Display for LogQlExpr {

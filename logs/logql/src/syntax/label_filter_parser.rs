@@ -1,19 +1,46 @@
-//! Parses label filters. `and`, a comma and a space mean the same, and bind tighter than `or`.
+//! Parses the predicates of label filters.
 
 use super::ast::{Comparison, LabelFilterExpr, Quantity};
 use super::cursor::{HEIGHT_MAX, TokenCursor, finite_number};
 use super::error::ParseError;
-use super::lexer::TokenKind;
 use crate::stages::ip::IpRange;
-use crate::stages::quantity::{parse_bytes, parse_duration_ns};
+use strobe_log_syntax::filter::{Connective, FilterParser, filter};
+use strobe_log_syntax::lexer::TokenKind;
+use strobe_log_syntax::quantity::{parse_bytes, parse_duration_ns};
 
-pub(super) fn label_filter(cursor: &mut TokenCursor<'_>) -> Result<LabelFilterExpr, ParseError> {
-    let mut filter = conjunction(cursor)?;
-    while cursor.accept("or") {
-        filter = LabelFilterExpr::Or(filter.into(), conjunction(cursor)?.into());
-        check_height(cursor, &filter)?;
+impl FilterParser for TokenCursor<'_> {
+    type Filter = LabelFilterExpr;
+    type Error = ParseError;
+
+    fn accept(&mut self, text: &str) -> bool {
+        Self::accept(self, text)
     }
-    Ok(filter)
+
+    fn is_at_operand(&self) -> bool {
+        is_at_predicate(self) || self.is_at("(")
+    }
+
+    fn group(&mut self) -> Result<LabelFilterExpr, ParseError> {
+        let inner = self.nested(filter)?;
+        self.expect(")")?;
+        Ok(inner)
+    }
+
+    fn predicate(&mut self) -> Result<LabelFilterExpr, ParseError> {
+        predicate(self)
+    }
+
+    fn join(
+        &self,
+        connective: Connective,
+        [left, right]: [LabelFilterExpr; 2],
+    ) -> Result<LabelFilterExpr, ParseError> {
+        let joined = match connective {
+            Connective::And => LabelFilterExpr::And(left.into(), right.into()),
+            Connective::Or => LabelFilterExpr::Or(left.into(), right.into()),
+        };
+        if height(&joined) > HEIGHT_MAX { Err(self.too_deep()) } else { Ok(joined) }
+    }
 }
 
 /// Returns whether a label name and a comparison come next.
@@ -31,25 +58,6 @@ pub(super) fn ip_range(cursor: &mut TokenCursor<'_>) -> Result<String, ParseErro
     IpRange::parse(&range).map_err(|why| cursor.error_at(offset, &why.to_string()))?;
     cursor.expect(")")?;
     Ok(range)
-}
-
-fn conjunction(cursor: &mut TokenCursor<'_>) -> Result<LabelFilterExpr, ParseError> {
-    let mut filter = operand(cursor)?;
-    while is_at_predicate(cursor) || cursor.is_at("(") || cursor.accept("and") || cursor.accept(",")
-    {
-        filter = LabelFilterExpr::And(filter.into(), operand(cursor)?.into());
-        check_height(cursor, &filter)?;
-    }
-    Ok(filter)
-}
-
-fn operand(cursor: &mut TokenCursor<'_>) -> Result<LabelFilterExpr, ParseError> {
-    if !cursor.accept("(") {
-        return predicate(cursor);
-    }
-    let filter = cursor.nested(label_filter)?;
-    cursor.expect(")")?;
-    Ok(filter)
 }
 
 fn predicate(cursor: &mut TokenCursor<'_>) -> Result<LabelFilterExpr, ParseError> {
@@ -78,10 +86,6 @@ fn predicate(cursor: &mut TokenCursor<'_>) -> Result<LabelFilterExpr, ParseError
             .or_else(|| parse_bytes(text).map(Quantity::Bytes))
     })?;
     Ok(LabelFilterExpr::Quantity { name, comparison, value })
-}
-
-fn check_height(cursor: &TokenCursor<'_>, filter: &LabelFilterExpr) -> Result<(), ParseError> {
-    if height(filter) > HEIGHT_MAX { Err(cursor.too_deep()) } else { Ok(()) }
 }
 
 fn height(filter: &LabelFilterExpr) -> usize {

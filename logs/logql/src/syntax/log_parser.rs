@@ -6,10 +6,11 @@ use super::ast::{
 };
 use super::cursor::TokenCursor;
 use super::error::ParseError;
-use super::label_filter_parser::{ip_range, is_at_predicate, label_filter};
+use super::label_filter_parser::{ip_range, is_at_predicate};
 use super::names::{LINE_OPERATORS, LineOperator, STAGES_WITHOUT_ARGUMENTS};
-use crate::stages::quantity::parse_duration_ns;
 use crate::stages::step::PipelineStep;
+use strobe_log_syntax::filter::filter;
+use strobe_log_syntax::quantity::parse_duration_ns;
 
 /// What may stand between the parentheses of a range aggregation.
 #[derive(Default)]
@@ -56,7 +57,7 @@ fn pipeline(cursor: &mut TokenCursor<'_>, parts: &mut LogRangeParts) -> Result<(
                 return Err(cursor.error("only label filters may follow unwrap"));
             }
             cursor.check_length(unwrap.filters.len())?;
-            unwrap.filters.push(label_filter(cursor)?);
+            unwrap.filters.push(filter(cursor)?);
             continue;
         }
         if !is_at_label_filter(cursor) && cursor.accept("unwrap") {
@@ -75,7 +76,7 @@ fn pipeline(cursor: &mut TokenCursor<'_>, parts: &mut LogRangeParts) -> Result<(
                 let LineOperator { kind, is_negated, .. } = *operator;
                 Stage::LineFilter(LineFilterExpr { kind, is_negated, any_of })
             }
-            None if is_at_label_filter(cursor) => Stage::LabelFilter(label_filter(cursor)?),
+            None if is_at_label_filter(cursor) => Stage::LabelFilter(filter(cursor)?),
             None => named_stage(cursor)?,
         };
         // Compiling it here gives its errors a place.

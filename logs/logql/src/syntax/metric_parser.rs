@@ -6,9 +6,9 @@ use super::ast::{
 };
 use super::cursor::{HEIGHT_MAX, TokenCursor};
 use super::error::ParseError;
-use super::lexer::TokenKind;
 use super::log_parser::{LogRangeParts, log_range};
 use crate::stages::labels::is_label_name;
+use strobe_log_syntax::lexer::TokenKind;
 
 pub(super) fn metric_expr(cursor: &mut TokenCursor<'_>) -> Result<MetricExpr, ParseError> {
     cursor.nested(|cursor| operation(cursor, 0))

@@ -14,7 +14,6 @@ mod cursor;
 mod display;
 mod error;
 mod label_filter_parser;
-mod lexer;
 mod log_parser;
 mod metric_parser;
 mod names;
@@ -22,6 +21,6 @@ mod query;
 #[cfg(test)]
 mod tests;
 
-pub use crate::stages::quantity::parse_duration_ns;
 pub use error::ParseError;
 pub use query::{parse, parse_labels, parse_selector};
+pub use strobe_log_syntax::quantity::parse_duration_ns;

@@ -7,8 +7,11 @@
 
 use super::header::{LineSeverity, level_severity};
 use super::message;
-use super::values::{Quotation, token_len};
+use super::values::token_len;
 use crate::writer::PatternWriter;
+use strobe_log_syntax::Strictness;
+use strobe_log_syntax::json::{JsonItems, JsonReader, JsonValue};
+use strobe_log_syntax::logfmt::take_pair;
 
 /// A field of a JSON or logfmt line.
 #[derive(Clone, Copy, Debug)]
@@ -103,28 +106,38 @@ fn mask_keys(line: &str, writer: &mut PatternWriter) {
     writer.variable();
 }
 
-/// Returns the fields of a JSON text at any depth, up to where it is malformed.
+/// Returns the fields of a JSON text, also nested ones, up to where it is malformed.
 fn json_fields(line: &str) -> impl Iterator<Item = StructuredField<'_>> {
-    let mut rest = line;
-    let mut depth = 0_usize;
+    let mut reader = JsonReader::lenient(line.as_bytes());
+    let mut open: [Option<JsonItems>; NESTING_MAX] = Default::default();
+    open[0] = reader.begin_object().ok();
+    let mut top = 0_usize;
     std::iter::from_fn(move || {
         loop {
-            let start = rest.bytes().position(|byte| matches!(byte, b'"' | b'{' | b'}'))?;
-            let text = rest.split_at(start).1;
-            if !text.starts_with('"') {
-                depth = if text.starts_with('{') { depth + 1 } else { depth.checked_sub(1)? };
-                rest = text.split_at(1).1;
+            let items = open.get_mut(top)?.as_mut()?;
+            if !reader.has_next(items).ok()? {
+                top = top.checked_sub(1)?;
                 continue;
             }
 
-            let key = Quotation::parse(text)?;
-            rest = text.split_at(key.len()).1;
-            let Some(value) = rest.trim_start_matches(' ').strip_prefix(':') else { continue };
-            rest = value.trim_start_matches(' ');
-            let value_start = text.len() - rest.len();
-            let field = read_value(text, value_start, &[',', '}', '{', '[', ' '])?;
-            rest = text.split_at(field.len()).1;
-            return Some(StructuredField { key: key.content, depth, ..field });
+            let text = line.get(line.len() - reader.rest().trim_ascii_start().len()..)?;
+            let key = if items.is_object() { text.get(1..=reader.key().ok()?.len()) } else { None };
+            let depth =
+                open.iter().take(top + 1).flatten().filter(|items| items.is_object()).count();
+            let start = text.len() - reader.rest().trim_ascii_start().len();
+            let mut length = 0;
+            match (reader.value().ok()?, open.get_mut(top + 1)) {
+                (JsonValue::Text(value) | JsonValue::Literal(value), _) => length = value.len(),
+                (JsonValue::Null, _) => length = "null".len(),
+                (_, None) => _ = reader.skip_container().ok()?,
+                (_, Some(inner)) => {
+                    *inner = reader.begin_object().or_else(|_| reader.begin_array()).ok();
+                    top += 1;
+                }
+            }
+            if let Some(key) = key {
+                return Some(StructuredField { key, depth, ..field_at(text, start, length)? });
+            }
         }
     })
 }
@@ -133,12 +146,12 @@ fn json_fields(line: &str) -> impl Iterator<Item = StructuredField<'_>> {
 fn logfmt_fields(line: &str) -> impl Iterator<Item = StructuredField<'_>> {
     let mut rest = line;
     std::iter::from_fn(move || {
-        let (key, after) = rest.split_at(token_len(rest));
-        if key.is_empty() || !after.starts_with('=') {
-            return None;
-        }
-        let field = read_value(rest, key.len() + 1, &[' '])?;
-        rest = rest.split_at(field.len()).1.trim_start_matches(' ');
+        let mut after = rest.as_bytes();
+        let pair = take_pair(&mut after, Strictness::Lenient).ok()?;
+        let field = field_at(rest, pair.key.len() + 1, pair.value?.len())?;
+        let key = rest.get(..pair.key.len()).filter(|key| key.len() == token_len(rest))?;
+        rest = rest.get(rest.len() - after.trim_ascii_start().len()..)?;
+
         // An unquoted message with spaces is not logfmt, and its first word would stand for all of it.
         let is_followed_by_text =
             !rest.trim_end().is_empty() && !rest.split_at(token_len(rest)).1.starts_with('=');
@@ -146,24 +159,15 @@ fn logfmt_fields(line: &str) -> impl Iterator<Item = StructuredField<'_>> {
     })
 }
 
-/// Reads the value of the field with which a text begins. An unquoted one extends to one of `ends`.
-fn read_value<'a>(text: &'a str, start: usize, ends: &[char]) -> Option<StructuredField<'a>> {
-    let rest = text.split_at(start).1;
-    let is_quoted = rest.starts_with('"');
-    let value = match is_quoted {
-        true => Quotation::parse(rest)?.content,
-        false => rest.split(ends).next().unwrap_or_default(),
-    };
-    let opening = text.split_at(start + usize::from(is_quoted)).0;
-    Some(StructuredField { key: "", opening, value, is_quoted, depth: 1 })
+/// Returns the field with which a text begins. Its value is at `start`, and has `length` bytes besides its quotes.
+fn field_at(text: &str, start: usize, length: usize) -> Option<StructuredField<'_>> {
+    let is_quoted = text.get(start..)?.starts_with('"');
+    let (opening, rest) = text.split_at(start + usize::from(is_quoted));
+    Some(StructuredField { key: "", opening, value: rest.get(..length)?, is_quoted, depth: 1 })
 }
 
-impl StructuredField<'_> {
-    fn len(&self) -> usize {
-        self.opening.len() + self.value.len() + usize::from(self.is_quoted)
-    }
-}
-
+/// Deeper objects and arrays are skipped.
+const NESTING_MAX: usize = 16;
 /// In the order of preference. `@mt` and `@m` are Serilog's, `short_message` is GELF's.
 const MESSAGE_KEYS: [&str; 10] = [
     "msg",

@@ -1,8 +1,8 @@
 //! Template functions on numbers. They also take numbers in strings, since every label is one.
 
 use super::values::{to_float, to_integer};
-use crate::stages::quantity::{parse_bytes, parse_seconds};
 use gotmpl::Value;
+use strobe_log_syntax::quantity::{parse_bytes, parse_seconds};
 
 /// Returns `None` if no such function takes these arguments.
 pub(super) fn call(name: &str, arguments: &[Value]) -> Result<Option<Value>, String> {

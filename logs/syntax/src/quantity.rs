@@ -44,7 +44,8 @@ pub fn parse_bytes(text: &str) -> Option<u64> {
 }
 
 /// Reads a duration as Go does, in seconds.
-pub(super) fn parse_seconds(text: &str) -> Option<f64> {
+#[must_use]
+pub fn parse_seconds(text: &str) -> Option<f64> {
     parse_go_duration_ns(text).map(|ns| ns as f64 / 1e9)
 }
 

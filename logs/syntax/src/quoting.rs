@@ -3,7 +3,7 @@
 use std::fmt::{Display, Write, from_fn};
 
 /// Decodes the literal in double quotes or backticks that `rest` begins with, and moves past it.
-pub(crate) fn unquote(rest: &mut &str) -> Result<Vec<u8>, String> {
+pub fn unquote(rest: &mut &str) -> Result<Vec<u8>, String> {
     if let Some(raw) = rest.strip_prefix('`') {
         let (text, after) = raw.split_once('`').ok_or("the string has no closing `")?;
         *rest = after;
@@ -26,8 +26,34 @@ pub(crate) fn unquote(rest: &mut &str) -> Result<Vec<u8>, String> {
     Ok(bytes)
 }
 
+/// Like [`unquote`], but also for single quotes. A backslash before anything but a quote, a backslash, `n`, `r` or `t`
+/// stays, for regular expressions.
+pub(crate) fn unquote_leniently(rest: &mut &str) -> Result<Vec<u8>, String> {
+    let mut letters = rest.chars();
+    let quote = letters.next();
+    let mut text = String::new();
+    while let Some(letter) = letters.next() {
+        if Some(letter) == quote {
+            *rest = letters.as_str();
+            return Ok(text.into_bytes());
+        }
+        if letter != '\\' || quote == Some('`') {
+            text.push(letter);
+            continue;
+        }
+        match letters.next() {
+            Some('n') => text.push('\n'),
+            Some('r') => text.push('\r'),
+            Some('t') => text.push('\t'),
+            Some(plain @ ('\\' | '"' | '\'')) => text.push(plain),
+            other => text.extend(['\\'].into_iter().chain(other)),
+        }
+    }
+    Err("the quote is not closed".to_owned())
+}
+
 /// Prints bytes as a literal that [`unquote`] reads back.
-pub(crate) fn quoted<T: AsRef<[u8]> + ?Sized>(text: &T) -> impl Display {
+pub fn quoted<T: AsRef<[u8]> + ?Sized>(text: &T) -> impl Display {
     from_fn(move |f| {
         f.write_char('"')?;
         for chunk in text.as_ref().utf8_chunks() {
@@ -72,7 +98,7 @@ fn unescape(input: &mut &[u8], bytes: &mut Vec<u8>) -> Option<()> {
 }
 
 /// Reads a number of exactly `count` digits, at most 8.
-pub(super) fn take_digits(input: &mut &[u8], count: usize, radix: u32) -> Option<u32> {
+pub(crate) fn take_digits(input: &mut &[u8], count: usize, radix: u32) -> Option<u32> {
     let mut digits = input.split_off(..count)?.iter().map(|byte| char::from(*byte).to_digit(radix));
     digits.try_fold(0, |number, digit| Some(number * radix + digit?))
 }

@@ -2,14 +2,17 @@
 //! written, and gives what comes before an error, such as the fields of a truncated line.
 
 use super::quoting::take_digits;
+use crate::Strictness;
 
-pub(super) struct JsonReader<'a> {
+#[derive(Debug)]
+pub struct JsonReader<'a> {
+    strictness: Strictness,
     rest: &'a [u8],
 }
 
 /// The start of a value. An object or an array is left unread.
-#[derive(Clone, Copy)]
-pub(super) enum JsonValue<'a> {
+#[derive(Clone, Copy, Debug)]
+pub enum JsonValue<'a> {
     /// What stands between the quotes.
     Text(&'a [u8]),
     /// A number, `true` or `false`.
@@ -22,20 +25,42 @@ pub(super) enum JsonValue<'a> {
 /// What is wrong with a line.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("{0}")]
-pub(super) struct JsonSyntaxError(pub &'static str);
+pub struct JsonSyntaxError(pub &'static str);
 
 /// Where a reader is within an object or an array.
-pub(super) struct JsonItems {
+#[derive(Debug)]
+pub struct JsonItems {
     close: u8,
     is_first: bool,
 }
 
+impl JsonItems {
+    #[must_use]
+    pub fn is_object(&self) -> bool {
+        self.close == b'}'
+    }
+}
+
 impl<'a> JsonReader<'a> {
-    pub(super) fn new(text: &'a [u8]) -> Self {
-        Self { rest: text }
+    #[must_use]
+    pub fn new(text: &'a [u8]) -> Self {
+        Self { rest: text, strictness: Strictness::Loki }
     }
 
-    pub(super) fn value(&mut self) -> Result<JsonValue<'a>, JsonSyntaxError> {
+    /// Also takes `NaN` and `Infinity`, which Python writes for floats that JSON cannot express.
+    #[must_use]
+    pub fn lenient(text: &'a [u8]) -> Self {
+        Self { rest: text, strictness: Strictness::Lenient }
+    }
+
+    /// Returns what has not been read.
+    #[must_use]
+    pub fn rest(&self) -> &'a [u8] {
+        self.rest
+    }
+
+    #[inline]
+    pub fn value(&mut self) -> Result<JsonValue<'a>, JsonSyntaxError> {
         self.rest = self.rest.trim_ascii_start();
         match self.rest.first() {
             Some(b'{') => return Ok(JsonValue::Object),
@@ -51,6 +76,9 @@ impl<'a> JsonReader<'a> {
         let is_numeric = |byte: &u8| byte.is_ascii_digit() || b"+-.eE".contains(byte);
         match word {
             b"null" => Ok(JsonValue::Null),
+            b"NaN" | b"Infinity" | b"-Infinity" if self.strictness == Strictness::Lenient => {
+                Ok(JsonValue::Literal(word))
+            }
             b"true" | b"false" => Ok(JsonValue::Literal(word)),
             [b'0'..=b'9', ..] | [b'-', b'0'..=b'9', ..] if word.iter().all(is_numeric) => {
                 Ok(JsonValue::Literal(word))
@@ -59,18 +87,19 @@ impl<'a> JsonReader<'a> {
         }
     }
 
-    pub(super) fn begin_object(&mut self) -> Result<JsonItems, JsonSyntaxError> {
+    pub fn begin_object(&mut self) -> Result<JsonItems, JsonSyntaxError> {
         self.expect(b'{', "expected a JSON object")?;
         Ok(JsonItems { close: b'}', is_first: true })
     }
 
-    pub(super) fn begin_array(&mut self) -> Result<JsonItems, JsonSyntaxError> {
+    pub fn begin_array(&mut self) -> Result<JsonItems, JsonSyntaxError> {
         self.expect(b'[', "expected a JSON array")?;
         Ok(JsonItems { close: b']', is_first: true })
     }
 
     /// Moves to the next item, or past the closing bracket.
-    pub(super) fn has_next(&mut self, items: &mut JsonItems) -> Result<bool, JsonSyntaxError> {
+    #[inline]
+    pub fn has_next(&mut self, items: &mut JsonItems) -> Result<bool, JsonSyntaxError> {
         if let Some(rest) = self.rest.trim_ascii_start().strip_prefix(&[items.close]) {
             self.rest = rest;
             return Ok(false);
@@ -82,14 +111,15 @@ impl<'a> JsonReader<'a> {
     }
 
     /// Reads a key and its colon. The key still has its escapes.
-    pub(super) fn key(&mut self) -> Result<&'a [u8], JsonSyntaxError> {
+    #[inline]
+    pub fn key(&mut self) -> Result<&'a [u8], JsonSyntaxError> {
         let key = self.string()?;
         self.expect(b':', "expected a colon after a key")?;
         Ok(key)
     }
 
     /// Moves past an object or an array, and returns its text. Only its brackets are checked.
-    pub(super) fn skip_container(&mut self) -> Result<&'a [u8], JsonSyntaxError> {
+    pub fn skip_container(&mut self) -> Result<&'a [u8], JsonSyntaxError> {
         let start = self.rest;
         let mut depth = 0_usize;
         loop {
@@ -108,18 +138,20 @@ impl<'a> JsonReader<'a> {
         }
     }
 
-    pub(super) fn skip_value(&mut self) -> Result<(), JsonSyntaxError> {
+    pub fn skip_value(&mut self) -> Result<(), JsonSyntaxError> {
         if matches!(self.value()?, JsonValue::Object | JsonValue::Array) {
             self.skip_container()?;
         }
         Ok(())
     }
 
+    #[inline]
     fn string(&mut self) -> Result<&'a [u8], JsonSyntaxError> {
         self.expect(b'"', "expected a quoted key")?;
         take_quoted(&mut self.rest).ok_or(CUT)
     }
 
+    #[inline]
     fn expect(&mut self, byte: u8, error: &'static str) -> Result<(), JsonSyntaxError> {
         let rest = self.rest.trim_ascii_start();
         let error = if rest.is_empty() { CUT } else { JsonSyntaxError(error) };
@@ -129,7 +161,8 @@ impl<'a> JsonReader<'a> {
 }
 
 /// Returns the text up to the closing quote, and moves past that.
-pub(super) fn take_quoted<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+#[inline]
+pub fn take_quoted<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let mut end = 0;
     loop {
         end += memchr::memchr2(b'"', b'\\', rest.get(end..)?)?;
@@ -142,7 +175,7 @@ pub(super) fn take_quoted<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 /// Decodes the escapes of a string, in `buffer` if it has any. An unknown escape stays as it is.
-pub(super) fn unescape<'a>(mut text: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+pub fn unescape<'a>(mut text: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
     if memchr::memchr(b'\\', text).is_none() {
         return text;
     }

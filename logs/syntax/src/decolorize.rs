@@ -1,7 +1,7 @@
 //! `decolorize`: removes terminal escape sequences (ECMA-48).
 
 /// Appends the line without its sequences. An unfinished sequence stays.
-pub(super) fn decolorize(mut line: &[u8], output: &mut Vec<u8>) {
+pub fn decolorize(mut line: &[u8], output: &mut Vec<u8>) {
     while let Some(start) = memchr::memchr(ESCAPE, line) {
         let (text, mut rest) = line.split_at(start + 1);
         output.extend_from_slice(text);
@@ -15,7 +15,8 @@ pub(super) fn decolorize(mut line: &[u8], output: &mut Vec<u8>) {
 }
 
 /// Returns what follows the sequence whose escape character has been read.
-fn skip_sequence(text: &[u8]) -> Option<&[u8]> {
+#[must_use]
+pub fn skip_sequence(text: &[u8]) -> Option<&[u8]> {
     match text {
         // A control sequence, such as a colour: parameters, then one final byte.
         [b'[', rest @ ..] => skip_to_final(rest, 0x40),

@@ -1,10 +1,10 @@
-//! Splits a query into tokens, and decodes its strings.
+//! Splits a query or a condition into tokens, and decodes its strings.
 
-use super::error::ParseError;
-use crate::stages::quoting::unquote;
+use crate::Strictness;
+use crate::quoting::{unquote, unquote_leniently};
 
 #[derive(Debug)]
-pub(super) struct Token<'a> {
+pub struct Token<'a> {
     pub kind: TokenKind,
     /// As written.
     pub text: &'a str,
@@ -12,7 +12,7 @@ pub(super) struct Token<'a> {
 }
 
 #[derive(PartialEq, Eq, Debug)]
-pub(super) enum TokenKind {
+pub enum TokenKind {
     /// A label name or a keyword. No word is reserved.
     Word,
     /// A number with any unit. Its place in the query decides how it is read.
@@ -22,7 +22,15 @@ pub(super) enum TokenKind {
     Symbol,
 }
 
-pub(super) fn tokenize(query: &str) -> Result<Vec<Token<'_>>, ParseError> {
+#[derive(Debug, thiserror::Error)]
+#[error("{why}")]
+pub struct TokenError {
+    pub offset: usize,
+    pub why: String,
+}
+
+/// If lenient, a value needs no quotes, so `web-1` and `-1.5` are words.
+pub fn tokenize(query: &str, strictness: Strictness) -> Result<Vec<Token<'_>>, TokenError> {
     let mut tokens = Vec::new();
     let mut rest = query;
     loop {
@@ -30,15 +38,32 @@ pub(super) fn tokenize(query: &str) -> Result<Vec<Token<'_>>, ParseError> {
         if rest.is_empty() {
             return Ok(tokens);
         }
-        if rest.starts_with('#') {
+        if rest.starts_with('#') && strictness == Strictness::Loki {
             rest = rest.split_once('\n').map_or("", |(_, after)| after);
             continue;
         }
 
         let offset = query.len() - rest.len();
         let start = rest;
-        let kind = take_token(&mut rest).map_err(|why| ParseError::new(query, offset, &why))?;
+        let kind = match strictness {
+            Strictness::Loki => take_token(&mut rest),
+            Strictness::Lenient => take_lenient_token(&mut rest),
+        };
+        let kind = kind.map_err(|why| TokenError { offset, why })?;
         tokens.push(Token { kind, text: start.split_at(start.len() - rest.len()).0, offset });
+    }
+}
+
+fn take_lenient_token(rest: &mut &str) -> Result<TokenKind, String> {
+    let is_word = |letter: char| letter.is_alphanumeric() || "_.+-".contains(letter);
+    if rest.starts_with(is_word) {
+        *rest = rest.trim_start_matches(is_word);
+        return Ok(TokenKind::Word);
+    }
+    if rest.starts_with(['"', '\'', '`']) {
+        unquote_leniently(rest).map(TokenKind::Text)
+    } else {
+        take_token(rest)
     }
 }
 

@@ -1,0 +1,25 @@
+//! The syntax that queries, pipelines and patterns share, so that they read a line or a filter alike.
+//!
+//! It is apart from LogQL because an agent needs it, and must not link a store.
+
+// Only Strobe's own programs use this crate, so its API may change in any release.
+#![doc(hidden)]
+#![deny(clippy::indexing_slicing)]
+
+pub mod decolorize;
+pub mod json;
+pub mod logfmt;
+
+pub mod filter;
+pub mod lexer;
+pub mod quantity;
+pub mod quoting;
+
+/// How closely text has to follow Loki's syntax.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Strictness {
+    /// A query fails wherever it does in Loki.
+    Loki,
+    /// Collection also takes what programs and operators commonly write.
+    Lenient,
+}
