@@ -286,8 +286,9 @@ impl AgentConfig {
 pub fn help() -> String {
     "Monitors this host: reads /proc and sends the metrics to a Strobe broker, or serves them to \
      Prometheus.\n\n\
-     Usage: strobe-agent [doctor [--json]] [--config FILE] [FLAGS]\n\n     doctor reports what the agent \
-     can read on this host, what is denied, and how to fix it.\n\n"
+     Usage: strobe-agent [doctor [--json] | sources] [--config FILE] [FLAGS]\n\n     doctor reports what the agent \
+     can read on this host, what is denied, and how to fix it.\n     sources lists the logs that the running agent \
+     collects.\n\n"
         .to_owned()
         + &strobe_wire::program::help(KEYS)
 }

@@ -50,6 +50,18 @@ fn run_command(args: &[String]) -> Result<CommandOutput, Box<dyn std::error::Err
         return doctor(rest, &env);
     }
 
+    #[cfg(feature = "logs")]
+    if let [word, rest @ ..] = args
+        && word == "sources"
+    {
+        use strobe_agent::logs::sources::{COLUMNS, ask};
+        let dir = AgentConfig::new(&settings(rest)?, &env)?.dir;
+        let rows = ask(&dir).map_err(|why| {
+            format!("no agent that collects logs answers in {}: {why}; see --dir", dir.display())
+        })?;
+        return good(foreign::table(&COLUMNS, &rows) + "\n");
+    }
+
     let config = AgentConfig::new(&settings(args)?, &env)?;
 
     // Neither of these two opens the state directory, so both work beside a running agent.

@@ -17,10 +17,10 @@ use strobe_wire::settings::duration_ms;
 pub(crate) struct BrokerTarget {
     /// State directory of the running broker (or `strobe up`).
     #[arg(long, value_name = "PATH", env = "STROBE_DIR")]
-    dir: Option<PathBuf>,
+    pub(crate) dir: Option<PathBuf>,
     /// Connect over HTTP instead of using --dir, such as http://127.0.0.1:7800.
     #[arg(long, value_name = "URL", env = "STROBE_URL", hide_env_values = true)]
-    url: Option<String>,
+    pub(crate) url: Option<String>,
     #[command(flatten)]
     credentials: HttpCredentials,
 }

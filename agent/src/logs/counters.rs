@@ -2,6 +2,7 @@
 //!
 //! They publish no other data, so all accesses are `Relaxed`.
 
+use super::source_status::SourceBoard;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -34,11 +35,20 @@ pub(crate) struct LogCounters {
     pub(crate) skipped_sources: LogCounter,
     /// Gauge: bytes that were written but not read yet.
     pub(crate) unread_bytes: LogCounter,
+    pub(crate) board: SourceBoard,
 }
 
 /// One counter or gauge.
 #[derive(Debug, Default)]
 pub(crate) struct LogCounter(AtomicU64);
+
+impl LogCounters {
+    /// Counts an error, and keeps its text for `strobe logs sources`.
+    pub(crate) fn add_error(&self, why: impl std::fmt::Display) {
+        self.errors.add(1);
+        self.board.set_last_error(why.to_string());
+    }
+}
 
 impl LogCounter {
     pub(crate) fn add(&self, count: u64) {

@@ -27,6 +27,8 @@ mod driver;
 mod metrics;
 pub(crate) mod pipelines;
 mod run;
+mod source_status;
+pub mod sources;
 mod uplink;
 
 pub use backlog::ResolvedBatch;

@@ -252,6 +252,10 @@ impl LogQueue {
         Arc::clone(&self.lock().lanes[receipt.lane].counters)
     }
 
+    pub(crate) fn wake_inputs(&self) {
+        self.lock().lanes.iter().for_each(|lane| wake(&lane.waker));
+    }
+
     /// Tells the inputs to stop.
     pub(crate) fn begin_stop(&self) {
         let mut state = self.lock();

@@ -10,6 +10,8 @@ use super::driver::{LogDestination, LogDriver};
 use super::metrics::{LogInputKind, LogReport};
 use super::pipelines::{PipelineControl, PipelineStage};
 use super::queue::LogQueue;
+use super::source_status::lock;
+use super::sources::{self, SourceListener};
 use super::uplink::LogRoute;
 use crate::clock;
 use crate::config::AgentConfig;
@@ -21,7 +23,7 @@ use mio::{Events, Poll, Token, Waker};
 use std::fs::DirBuilder;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use strobe_wire::link::ConnId;
@@ -54,6 +56,7 @@ struct LogLoop {
     queue: Arc<LogQueue>,
     destination: Arc<Mutex<Option<LogDestination>>>,
     inputs: Vec<JoinHandle<()>>,
+    sources: Option<SourceListener>,
 }
 
 impl LogCollector {
@@ -78,6 +81,11 @@ impl LogCollector {
 
         let mut log_loop = LogLoop::new(Arc::clone(report), stage.map_err(io::Error::other)?)?;
         let queue = Arc::clone(&log_loop.queue);
+        let sources =
+            SourceListener::bind(&agent.dir, &config, report, &queue, log_loop.poll.registry());
+        log_loop.sources = sources
+            .inspect_err(|why| log::warn!("`strobe logs sources` will not work here: {why}"))
+            .ok();
         let destination = Arc::clone(&log_loop.destination);
         let mut collector = Self { thread: None, queue, route: None, destination, pipelines };
 
@@ -87,7 +95,7 @@ impl LogCollector {
             match start_input(kind, &config, context) {
                 Ok(thread) => log_loop.inputs.extend(thread),
                 Err(error) => {
-                    report.counters(kind).errors.add(1);
+                    report.counters(kind).add_error(&error);
                     log::error!("cannot start the log input \"{}\": {error}", kind.name());
                 }
             }
@@ -173,7 +181,14 @@ impl LogLoop {
                 driver.is_lazy() && driver.turn(now()).is_ok() && driver.is_lazy()
             })
         }));
-        Ok(Self { poll, driver, queue, destination: Arc::default(), inputs: Vec::new() })
+        Ok(Self {
+            poll,
+            driver,
+            queue,
+            destination: Arc::default(),
+            inputs: Vec::new(),
+            sources: None,
+        })
     }
 
     /// Delivers batches until a stop, and then until the inputs have ended or no acknowledgement is to be expected.
@@ -185,6 +200,10 @@ impl LogLoop {
             match self.poll.poll(&mut events, wait) {
                 Err(error) if error.kind() != io::ErrorKind::Interrupted => return Err(error),
                 _ => {}
+            }
+
+            if events.iter().any(|event| event.token() == sources::TOKEN) {
+                self.sources.iter().for_each(SourceListener::accept);
             }
 
             let mut driver = lock(&self.driver);
@@ -267,10 +286,6 @@ fn start_input(
 #[expect(clippy::disallowed_methods, reason = "this is the loop that reads the clock")]
 fn now() -> Instant {
     Instant::now()
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 const WAKER: Token = Token(1);

@@ -397,7 +397,7 @@ fn broken_spools_start_and_lose_what_was_hit() {
             assert_eq!(orphans(&mut spool), 0, "each schema is there twice");
         }
     }
-    assert!(2 * turns < hits, "{hits}");
+    assert!(2 * usize::try_from(turns).unwrap() < hits, "{hits}");
 }
 
 /// A file that is alone, whose first record is the schema of half its rows.

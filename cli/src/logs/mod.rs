@@ -13,6 +13,7 @@ mod pipeline_test;
 mod printer;
 mod query_text;
 mod search;
+mod sources;
 mod statistics;
 mod time_range;
 
@@ -70,6 +71,8 @@ enum LogsCommand {
     Export(export::LogExportArgs),
     /// List the patterns, the services, or the values of a field that have the most lines.
     Top(statistics::LogTopArgs),
+    /// List this host's log sources, with their position, lag and last error.
+    Sources(sources::SourcesArgs),
     /// Seal and compact a broker's logs now, and wait until that is done.
     Compact,
     /// Delete lines permanently.
@@ -99,6 +102,7 @@ pub(crate) fn run(args: &LogsArgs) -> Result<(), String> {
         Some(LogsCommand::Export(args)) => export::run(&api()?, args),
         Some(LogsCommand::Patterns(args)) => patterns::run(args, api),
         Some(LogsCommand::Top(args)) => statistics::top(&api()?, args),
+        Some(LogsCommand::Sources(own)) => sources::run(&args.to, own),
         Some(LogsCommand::Compact) => maintenance::compact(&api()?),
         Some(LogsCommand::Delete(args)) => maintenance::delete(&api()?, args),
         Some(LogsCommand::Test(args)) => pipeline_test::run(args),

@@ -24,6 +24,8 @@ pub struct PipelineOptions {
 #[derive(Debug)]
 pub struct PipelineConfig {
     pub(crate) zone: TimeZone,
+    /// No zone is configured, so `zone` is only the first guess.
+    pub(crate) detects_zone: bool,
     pub(crate) timestamp: Detection,
     pub(crate) timestamp_format: Option<String>,
     pub(crate) level: Detection,
@@ -97,6 +99,7 @@ impl PipelineConfig {
 
         Ok(Self {
             zone: parse_zone(options.zone.as_deref())?,
+            detects_zone: matches!(options.zone.as_deref(), None | Some("auto")),
             timestamp: Detection::parse("timestamp", options.timestamp_pattern.as_deref())?,
             timestamp_format: options.timestamp_format.clone(),
             level: Detection::parse("level", options.level_pattern.as_deref())?,

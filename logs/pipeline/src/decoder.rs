@@ -7,7 +7,7 @@
 use crate::binary::BinaryTest;
 use crate::config::{FileFormat, PipelineConfig};
 use crate::encoding::{HEAD_BYTES_MAX, TextEncoding, Utf16Decoder};
-use crate::entry::{DecodedEntry, DecoderCounts, ReadTimes};
+use crate::entry::{DecodedEntry, DecoderCounts, ReadTimes, TimeHints};
 use crate::lines::{LineSplitter, RawLine};
 use crate::router::LineRouter;
 use crate::state::{DecoderState, ResumePoint};
@@ -72,6 +72,27 @@ impl FileDecoder {
             bytes = bytes.get(detected.mark_bytes.saturating_sub(held)..).unwrap_or_default();
         }
         self.decode(bytes, times, emit);
+    }
+
+    /// Sets what applies to the following bytes.
+    pub fn set_hints(&mut self, hints: TimeHints) {
+        self.router.hints = hints;
+    }
+
+    /// Returns whether a container's line lacks its last piece.
+    #[must_use]
+    pub fn has_partial_line(&self) -> bool {
+        self.router.has_partial_line()
+    }
+
+    /// Emits such a line with `rest`, the first entry of its channel in the file that follows this one. Returns false
+    /// if `rest` has to be emitted by itself.
+    pub fn complete_partial_line(
+        &mut self,
+        rest: &DecodedEntry<'_>,
+        emit: &mut dyn FnMut(DecodedEntry<'_>),
+    ) -> bool {
+        self.router.complete_partial_line(rest, emit)
     }
 
     /// Emits the records that are waiting for more lines.

@@ -92,7 +92,7 @@ impl Utf16Decoder {
     }
 }
 
-pub(crate) fn push_char(out: &mut Vec<u8>, character: char) {
+fn push_char(out: &mut Vec<u8>, character: char) {
     out.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
 }
 

@@ -13,6 +13,24 @@ pub struct ReadTimes {
     pub is_live: bool,
 }
 
+/// What the reader of a file has found out about the times of its lines.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct TimeHints {
+    /// The writer's zone, if it is not the host's.
+    pub zone_offset_s: Option<i32>,
+    /// `None` if the lines are read as they are written.
+    pub unwatched: Option<UnwatchedWrites>,
+}
+
+/// The part of a file that was written while its reader was stopped or behind.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct UnwatchedWrites {
+    /// None of it is older.
+    pub since_ns: i64,
+    /// The file's size at its modification time.
+    pub end_offset: u64,
+}
+
 /// An entry, and the source of the file that it belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DecodedEntry<'a> {

@@ -36,7 +36,7 @@ impl LineHeader {
         Self { time, level }
     }
 
-    fn detect(line: &[u8]) -> Self {
+    pub(crate) fn detect(line: &[u8]) -> Self {
         if line.starts_with(b"{") {
             return Self::from_fields(&mut json_fields(line));
         }

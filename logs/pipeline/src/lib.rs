@@ -45,12 +45,15 @@ mod client_batch;
 pub use client_batch::{CLIENT_BATCH_BYTES_MAX, ClientBatchError, decode_client_batch};
 pub use config::{PipelineConfig, PipelineError, PipelineOptions};
 pub use decoder::FileDecoder;
-pub use entry::{DecodedEntry, DecoderCounts, OutputChannel, ReadTimes};
+pub use entry::{
+    DecodedEntry, DecoderCounts, OutputChannel, ReadTimes, TimeHints, UnwatchedWrites,
+};
 pub use header::detect_level;
 pub use level::parse_level;
+pub use multiline::{LineRole, TraceDetector};
 pub use state::DecoderState;
 pub use steps::{PipelineRunner, PipelineSet, PipelineSetError, StepOutcome, StepReport};
-pub use timestamp::parse_timestamp;
+pub use timestamp::{SenderClock, WriterZone};
 
 #[cfg(test)]
 mod tests;

@@ -3,10 +3,12 @@
 //! A line joins only on evidence: it is part of a stack trace in a known form, or it is indented under a line with a
 //! timestamp. A line with a timestamp of its own always begins a record.
 
+use crate::header::LineHeader;
 use strobe_wire::logs::LogLevel;
 
+/// What a line is to the record before it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum LineRole {
+pub enum LineRole {
     /// It begins a record.
     First,
     /// It is a whole record, so there is no need to wait for more.
@@ -47,6 +49,31 @@ pub(crate) enum TraceState {
     RustHeader,
     RustMessage,
     RustFrames,
+}
+
+/// Finds stack traces among lines that come one by one, as those of the journal do.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct TraceDetector(TraceState);
+
+impl TraceDetector {
+    /// Returns the role of the next line. Only a trace, a warning or an error is `First`, and so worth waiting after.
+    pub fn advance(&mut self, text: &[u8]) -> LineRole {
+        let LineHeader { time, level } = LineHeader::detect(text);
+        // JavaScript's errors have no package, so only their frames show what they are.
+        let may_go_on = |state: TraceState| {
+            state.is_trace() || level >= LogLevel::Warn || leading_name(text).ends_with(b"Error")
+        };
+        match self.0.advance(&LineShape { text, has_timestamp: time.is_some(), level }) {
+            LineRole::First if !may_go_on(self.0) => LineRole::Alone,
+            role => role,
+        }
+    }
+
+    /// Returns whether the lines since the last `First` have a stack trace.
+    #[must_use]
+    pub fn is_trace(self) -> bool {
+        self.0.is_trace()
+    }
 }
 
 impl TraceState {

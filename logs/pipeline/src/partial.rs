@@ -3,12 +3,12 @@
 use crate::config::PipelineConfig;
 use crate::container::{ContainerContent, ContainerLine};
 use crate::entry::{DecodedEntry, OutputChannel};
-use crate::fields::unescape_json;
 use crate::header::LineHeader;
 use crate::records::{PlacedLine, RecordBuilder};
 use crate::state::{ResumePoint, StreamCursor};
 use std::mem::take;
-use strobe_wire::logs::{ENTRY_TEXT_BYTES_MAX, EntryMarks};
+use strobe_log_syntax::json::unescape;
+use strobe_wire::logs::{ENTRY_TEXT_BYTES_MAX, EntryMarks, LogEntry};
 
 #[derive(Debug)]
 pub(crate) struct ContainerStream {
@@ -55,8 +55,7 @@ impl ContainerStream {
             }
             ContainerContent::Escaped(escaped) => {
                 let mut text = take(&mut self.unescaped);
-                unescape_json(escaped, &mut text);
-                let mut rest = text.as_slice();
+                let mut rest = unescape(escaped, &mut text);
                 while let Some(newline) = memchr::memchr(b'\n', rest) {
                     let piece = rest.get(..newline).unwrap_or_default();
                     self.append(piece.strip_suffix(b"\r").unwrap_or(piece), origin, cursor);
@@ -81,6 +80,23 @@ impl ContainerStream {
         if !text.is_empty() {
             self.records.emit_alone(&self.place(config, &text, cursor), 0, emit);
         }
+    }
+
+    /// Ends the unfinished line with `rest`, and emits it. Returns false if there is none, or it would be too long.
+    pub(crate) fn complete(
+        &mut self,
+        config: &PipelineConfig,
+        rest: &LogEntry<'_>,
+        cursor: &mut StreamCursor,
+        emit: &mut dyn FnMut(DecodedEntry<'_>),
+    ) -> bool {
+        if self.partial.is_empty() || cursor.line_bytes + rest.text.len() > ENTRY_TEXT_BYTES_MAX {
+            return false;
+        }
+        self.append(rest.text, &PieceOrigin { marks: rest.marks, ..self.partial_origin }, cursor);
+        self.end_line(config, cursor, emit);
+        self.records.flush(emit);
+        true
     }
 
     /// Frees the buffers that hold nothing.

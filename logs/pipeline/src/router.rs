@@ -2,12 +2,13 @@
 
 use crate::config::{FileFormat, PipelineConfig};
 use crate::container::{self, ContainerLine};
-use crate::entry::{DecodedEntry, DecoderCounts, OutputChannel, ReadTimes};
+use crate::entry::{DecodedEntry, DecoderCounts, OutputChannel, ReadTimes, TimeHints};
 use crate::header::LineHeader;
 use crate::lines::RawLine;
 use crate::partial::{ContainerStream, PieceOrigin};
 use crate::records::{PlacedLine, RecordBuilder};
 use crate::state::{FormatGuess, ResumePoint};
+use crate::timestamp::{ParsedTime, WriterZone};
 use std::sync::Arc;
 use strobe_wire::logs::EntryMarks;
 
@@ -19,6 +20,7 @@ pub(crate) struct LineRouter {
     plain: RecordBuilder,
     container: Option<Box<ContainerStreams>>,
     counts: DecoderCounts,
+    pub(crate) hints: TimeHints,
 }
 
 #[derive(Debug)]
@@ -30,19 +32,26 @@ struct ContainerStreams {
 impl LineRouter {
     pub(crate) fn new(config: Arc<PipelineConfig>, point: ResumePoint) -> Self {
         let plain = RecordBuilder::new(OutputChannel::Plain);
-        Self { config, point, plain, container: None, counts: DecoderCounts::default() }
+        Self {
+            config,
+            point,
+            plain,
+            container: None,
+            counts: DecoderCounts::default(),
+            hints: TimeHints::default(),
+        }
     }
 
     /// Finds a time for the lines of a backlog that come before its first timestamp.
     pub(crate) fn look_ahead(&mut self, bytes: &[u8], times: ReadTimes) {
-        if times.is_live || self.point.clock.is_set() {
+        if times.is_live && self.hints.unwatched.is_none() || self.point.clock.is_set() {
             return;
         }
         let beginning = bytes.get(..LOOK_AHEAD_BYTES).unwrap_or(bytes);
         for line in beginning.split_inclusive(|&byte| byte == b'\n') {
             let Some(line) = line.strip_suffix(b"\n") else { return };
             if let Some(time) = LineHeader::read(&self.config, line).time
-                && self.point.clock.try_set(time, &self.config.zone, times)
+                && self.point.clock.try_set(self.with_zone(time, times), &self.config.zone, times)
             {
                 return;
             }
@@ -100,6 +109,20 @@ impl LineRouter {
             streams.stdout.flush_partial(&self.config, self.point.stdout, emit);
             streams.stderr.flush_partial(&self.config, self.point.stderr, emit);
         }
+    }
+
+    pub(crate) fn complete_partial_line(
+        &mut self,
+        rest: &DecodedEntry<'_>,
+        emit: &mut dyn FnMut(DecodedEntry<'_>),
+    ) -> bool {
+        let Some(streams) = &mut self.container else { return false };
+        let (stream, cursor) = match rest.channel {
+            OutputChannel::Plain => return false,
+            OutputChannel::Stdout => (&mut streams.stdout, &mut self.point.stdout),
+            OutputChannel::Stderr => (&mut streams.stderr, &mut self.point.stderr),
+        };
+        stream.complete(&self.config, &rest.placed.entry, cursor, emit)
     }
 
     pub(crate) fn has_pending_record(&self) -> bool {
@@ -187,10 +210,29 @@ impl LineRouter {
         self.counts.cut_lines += std::mem::take(&mut stream.cut_lines);
     }
 
+    fn with_zone(&self, time: ParsedTime, times: ReadTimes) -> ParsedTime {
+        let Some(offset_s) = self.hints.zone_offset_s else { return time };
+        // Writers in several zones may share a file, as the senders of a syslog daemon do.
+        let is_new = times.is_live && self.hints.unwatched.is_none();
+        match is_new.then(|| WriterZone::of(&self.config, time, times.now_ns)).flatten() {
+            Some(WriterZone::Host) => time,
+            Some(WriterZone::Other { offset_s }) => time.in_zone(offset_s),
+            _ => time.in_zone(offset_s),
+        }
+    }
+
     /// Returns the part of a plain line that has not been flushed.
     fn place<'a>(&mut self, line: RawLine<'a>, times: ReadTimes) -> PlacedLine<'a> {
         let header = LineHeader::read(&self.config, line.text);
-        let stamp = self.point.clock.stamp(header.time, &self.config.zone, times);
+        let time = header.time.map(|time| self.with_zone(time, times));
+        let clock = &mut self.point.clock;
+        let offsets = line.file_offset..line.file_offset + line.text.len() as u64 + 1;
+        let estimate = self
+            .hints
+            .unwatched
+            .filter(|_| time.is_none())
+            .and_then(|it| clock.estimate(&offsets, it, times));
+        let stamp = estimate.unwrap_or_else(|| clock.stamp(time, &self.config.zone, times));
         self.counts.implausible_times += u64::from(stamp.is_restamped);
 
         PlacedLine {

@@ -1,10 +1,11 @@
 //! Decides what a file is that matches no generation: a new log, a generation that was written and rotated unseen, a
 //! copy of another file, or history from before the configuration.
 
-use super::family::{FamilyChangedError, FamilyMatch, FamilyMember, MemberStatus};
+use super::family::{FamilyChangedError, FamilyMatch, FamilyMember, MemberKinship, MemberStatus};
 use super::fingerprint::{ContentMatch, Fingerprint};
 use super::generation::{Generation, GenerationKey, GenerationRole, ReadPosition, UNKNOWN_END};
 use super::names::Compression;
+use super::rotation::REPLACED_BYTES_MIN;
 use super::selection::SelectedFile;
 use super::state::TailState;
 use crate::logs::config::StartPosition;
@@ -31,9 +32,9 @@ impl TailState {
             let Some(member) = family.members.get(index) else { continue };
             let adopted = match member.status {
                 MemberStatus::Unknown => self.adopt(family, member),
-                MemberStatus::Known(key) if self.table[key].role == GenerationRole::Copy => {
-                    self.review_copy(family, member, key).map(|()| Some(key))
-                }
+                MemberStatus::Known(key) if self.table[key].role == GenerationRole::Copy => self
+                    .review_copy(family, member, key)
+                    .map(|()| self.release_relative(member, key)),
                 _ => continue,
             };
 
@@ -88,6 +89,12 @@ impl TailState {
         generation.stamp = member.stat.stamp;
         generation.is_rotated = choice.is_rotated;
         generation.run.source = glob.source;
+        generation.run.unread_since_ns = match (self.stopped_ns, member.stat.birth_ns) {
+            _ if member.stat.birth_ns > self.started_ns => self.now.wall_ns,
+            (0, 0) => member.stat.stamp.modified_ns,
+            (0, birth_ns) => birth_ns,
+            (stopped_ns, _) => stopped_ns,
+        };
         generation.run.device = Some(member.stat.device);
         generation.run.active_ms = self.now.monotonic_ms;
 
@@ -98,6 +105,14 @@ impl TailState {
             Compression::Gzip if choice.is_skipped => generation.role = GenerationRole::Skip,
             _ => self.examine(family, member, key, &mut generation)?,
         }
+        if member.kinship == MemberKinship::Relative && generation.role != GenerationRole::Copy {
+            self.handles.close(key);
+            return Ok(None);
+        }
+        if generation.role == GenerationRole::Copy && !choice.is_rotated {
+            self.unsettle_after(&family.base, COPY_MS_MAX);
+        }
+        log_adoption(&generation, choice.is_skipped);
         if choice.is_skipped && generation.role == GenerationRole::Read {
             let emitted = generation.end;
             generation.committed =
@@ -118,9 +133,9 @@ impl TailState {
         member: &FamilyMember,
         key: GenerationKey,
     ) -> io::Result<()> {
-        // An unchanged copy stays one, also when its original is gone.
         let generation = &self.table[key];
         if generation.examined_size == member.stat.stamp.size {
+            self.review_unchanged_copy(family, member, key);
             return Ok(());
         }
 
@@ -137,8 +152,48 @@ impl TailState {
         generation.end = examined.end;
         generation.examined_size = examined.examined_size;
         generation.sequence = sequence;
+        generation.run.active_ms = self.now.monotonic_ms;
+        self.unsettle_after(&family.base, COPY_MS_MAX);
         self.enqueue(key);
         Ok(())
+    }
+
+    /// It stays a copy, also when its original is gone. But two workers may begin `w.log` and `w.1.log` alike, and a
+    /// rotation would have truncated the original by now.
+    fn review_unchanged_copy(
+        &mut self,
+        family: &FamilyMatch,
+        member: &FamilyMember,
+        key: GenerationKey,
+    ) {
+        let generation = &self.table[key];
+        let has_own_name = member.name.is_infix || member.kinship == MemberKinship::Relative;
+        if !has_own_name || generation.is_rotated || generation.end >= REPLACED_BYTES_MIN {
+            return;
+        }
+        match (generation.run.active_ms + COPY_MS_MAX).checked_sub(self.now.monotonic_ms) {
+            None | Some(0) => {
+                self.table.edit(key).role = GenerationRole::Read;
+                log_adoption(&self.table[key], false);
+                self.enqueue(key);
+            }
+            Some(left_ms) => self.unsettle_after(&family.base, left_ms),
+        }
+    }
+
+    /// Leaves a relative to its own family if it has turned out to be no copy. Otherwise returns the key.
+    fn release_relative(
+        &mut self,
+        member: &FamilyMember,
+        key: GenerationKey,
+    ) -> Option<GenerationKey> {
+        if member.kinship != MemberKinship::Relative || self.table[key].role == GenerationRole::Copy
+        {
+            return Some(key);
+        }
+        self.forget(key);
+        self.offer(member, None, member.path.with_file_name(&member.name.base).into());
+        None
     }
 
     /// Takes the fingerprint of a new generation, and finds out whether it is a copy.
@@ -190,6 +245,25 @@ impl TailState {
 
     /// Returns `None` if no glob selects the file or the name that it had before rotation.
     fn choose_stream(&self, family: &FamilyMatch, member: &FamilyMember) -> Option<StreamChoice> {
+        match member.kinship {
+            MemberKinship::Named => {}
+            MemberKinship::Relative => {
+                let own = || {
+                    self.selection
+                        .select(&self.globs, &member.path.with_file_name(&member.name.base))
+                };
+                let selected =
+                    member.selected.clone().or_else(own).filter(|_| self.is_offered(member))?;
+                return Some(StreamChoice { selected, is_skipped: false, is_rotated: false });
+            }
+            MemberKinship::Rolled => {
+                let selected = self.selection.select(&self.globs, &family.base)?;
+                let is_skipped =
+                    member.stat.stamp.modified_ns < self.glob_ages.get(&selected.glob)?.since_ns;
+                return Some(StreamChoice { selected, is_skipped, is_rotated: true });
+            }
+        }
+
         let original = family.original_name_of(member);
         let origin = match member.path == family.base {
             true => None,
@@ -223,5 +297,25 @@ impl TailState {
     }
 }
 
+fn log_adoption(generation: &Generation, is_skipped: bool) {
+    let decision = match generation.role {
+        _ if generation.compression() == Compression::Unsupported => {
+            "is skipped: only gzip archives can be read"
+        }
+        _ if is_skipped && generation.is_rotated => {
+            "is skipped: it was rotated before its glob was configured"
+        }
+        _ if is_skipped => "was found, and is read from its end (from = \"end\")",
+        GenerationRole::Copy => {
+            "is skipped for now: it repeats another file, as the copy of a rotation does"
+        }
+        _ if generation.is_rotated => "was rotated before it was seen, and is read from its start",
+        _ => "was found, and is read from its start",
+    };
+    log::info!("log file {} {decision}", generation.place.path.display());
+}
+
+/// How long after the end of its copy a rotation has truncated the original.
+const COPY_MS_MAX: u64 = 2000;
 /// A generation takes about 500 bytes of memory.
 const GENERATIONS_MAX: usize = 100_000;

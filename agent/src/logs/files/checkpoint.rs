@@ -129,6 +129,13 @@ impl CheckpointWriter {
         Ok(())
     }
 
+    /// Makes the file's time tell the next process since when nobody has looked, even if there is nothing to save.
+    pub(super) fn note_stop(&mut self) {
+        if self.file.as_mut().is_some_and(|file| write_record(file, &[SNAPSHOT_END]).is_err()) {
+            self.file = None;
+        }
+    }
+
     fn append(
         &mut self,
         file: File,

@@ -3,7 +3,7 @@
 use super::family::MemberStatus;
 use super::file_system::{FileStamp, is_absent};
 use super::generation::{FilePresence, GenerationKey};
-use super::names::{Compression, LogFileName};
+use super::names::{Compression, LogFileName, former_names};
 use super::problems::ProblemKind;
 use super::reading::BINARY_ADVICE;
 use super::scan::ScanScope;
@@ -77,6 +77,7 @@ impl FileDiscovery {
             self.search(state, is_full);
         }
         self.scan(state);
+        state.expire_offers();
 
         if is_search {
             let size = (state.selection.entry_count / 8 + state.selection.directories.len()) as u64;
@@ -131,6 +132,7 @@ impl FileDiscovery {
             (WatchEvent::Written(_), Some(key))
                 if state.table[key].run.presence == FilePresence::Present =>
             {
+                state.table[key].run.has_write_event = true;
                 return state.refresh(key);
             }
             (WatchEvent::NameChanged(_), _) => {
@@ -143,6 +145,11 @@ impl FileDiscovery {
         }
 
         key.into_iter().for_each(|key| state.doubt(key));
+        if matches!(event, WatchEvent::NameChanged(_)) {
+            let former = former_names(name).into_iter().map(|name| directory.join(name));
+            let known: Vec<_> = former.filter(|it| !state.table.family(it).is_empty()).collect();
+            known.into_iter().for_each(|family| state.unsettle(&family.into()));
+        }
         let family = directory.join(LogFileName::parse(name).base);
         if state.is_wanted_family(&family) || state.selection.select(&state.globs, path).is_some() {
             state.unsettle(&family.into());
@@ -302,12 +309,13 @@ impl FileDiscovery {
     }
 
     fn scan_directory(&mut self, state: &mut TailState, directory: &Path, scope: ScanScope) {
-        let Some(listing) = state.list_families(directory, scope) else { return };
+        let Some(mut listing) = state.list_families(directory, scope) else { return };
         self.is_search_wanted |= listing.has_new_link;
-        for (base, paths) in listing.families {
+        for (base, paths) in std::mem::take(&mut listing.families) {
             let base: Arc<Path> = directory.join(base).into();
             let is_selected = |path: &PathBuf| state.selection.select(&state.globs, path).is_some();
             if !state.is_wanted_family(&base) && !paths.iter().any(is_selected) {
+                state.answer_offers(&base, &[]);
                 continue;
             }
 
@@ -317,13 +325,12 @@ impl FileDiscovery {
                 .family(&base)
                 .first()
                 .map_or_else(|| base.clone(), |&key| Arc::clone(&state.table[key].family));
-            let matched = state.collect_family(Arc::clone(&base), paths, &listing.inodes).and_then(
-                |family| {
+            let matched =
+                state.collect_family(Arc::clone(&base), paths, &listing).and_then(|family| {
                     family
                         .map(|mut family| state.match_family(&mut family).map(|()| family))
                         .transpose()
-                },
-            );
+                });
             let members = match matched {
                 Ok(family) => family.map(|family| family.members).unwrap_or_default(),
                 Err(_) => {
@@ -332,6 +339,7 @@ impl FileDiscovery {
                 }
             };
 
+            state.answer_offers(&base, &members);
             for member in members {
                 let MemberStatus::Known(key) = member.status else { continue };
                 let has_events =

@@ -5,10 +5,10 @@ use super::file_system::{FileStat, is_absent};
 use super::generation::{FilePlace, FilePresence, GenerationKey};
 use super::names::{Compression, LogFileName};
 use super::problems::ProblemKind;
+use super::scan::LogDirectoryListing;
 use super::selection::SelectedFile;
 use super::state::TailState;
-use std::collections::{BTreeSet, HashMap};
-use std::ffi::OsString;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -32,6 +32,18 @@ pub(super) struct FamilyMember {
     pub(super) stat: FileStat,
     pub(super) selected: Option<SelectedFile>,
     pub(super) status: MemberStatus,
+    pub(super) kinship: MemberKinship,
+}
+
+/// What ties a file to a family. See `relatives.rs`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum MemberKinship {
+    /// It has the family's name, or one that rotation makes of that.
+    Named,
+    /// Its name is only similar.
+    Relative,
+    /// It is a relative, and the family has been seen to roll to such paths.
+    Rolled,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -54,7 +66,7 @@ impl TailState {
         &mut self,
         base: Arc<Path>,
         paths: Vec<PathBuf>,
-        inodes: &HashMap<u64, OsString>,
+        listing: &LogDirectoryListing,
     ) -> Result<Option<FamilyMatch>, FamilyChangedError> {
         let mut members = Vec::new();
         for path in paths {
@@ -63,13 +75,15 @@ impl TailState {
                 Err(error) => return self.check_failure(&path, &error).map(|()| None),
             }
         }
+        let relatives = base.file_name().and_then(|name| listing.relatives.get(name));
+        self.add_relatives(&base, relatives.map_or(&[], Vec::as_slice), &mut members)?;
         self.add_unlisted_originals(&base, &mut members);
 
         let listed: BTreeSet<u64> = members.iter().map(|member| member.stat.inode).collect();
         for key in self.table.family(&base).to_vec() {
             let place = &self.table[key].place;
             let Some(inode) = place.inode.filter(|inode| !listed.contains(inode)) else { continue };
-            let renamed = inodes.get(&inode).map(|name| base.with_file_name(name));
+            let renamed = listing.inodes.get(&inode).map(|name| base.with_file_name(name));
             let moved = self.handles.get(key).and_then(|handle| handle.content.file.current_path());
             for path in [Some(place.path.to_path_buf()), moved, renamed].into_iter().flatten() {
                 let is_of_another =
@@ -127,6 +141,23 @@ impl TailState {
         let place = self.place_of(member);
         let known = &self.table[key].place;
         let has_moved = known.path != place.path;
+        if has_moved {
+            let level =
+                if self.table[key].is_rotated { log::Level::Debug } else { log::Level::Info };
+            let evidence = if known.inode == place.inode { "inode" } else { "content" };
+            log::log!(
+                level,
+                "log file {} was rotated to {}, which has its {evidence}",
+                known.path.display(),
+                place.path.display()
+            );
+        } else if self.table[key].run.device.is_none() && !self.table[key].is_rotated {
+            log::info!(
+                "log file {} is resumed at byte {}, its saved position",
+                place.path.display(),
+                self.table[key].read_end()
+            );
+        }
         if has_moved || known.inode != place.inode || self.table.at_path(&place.path) != Some(key) {
             self.table.set_place(key, place);
         }
@@ -134,6 +165,7 @@ impl TailState {
         let generation = &mut self.table[key];
         generation.run.presence = FilePresence::Present;
         generation.run.device = Some(member.stat.device);
+        generation.run.is_rewritten = false;
         if has_moved {
             generation.is_rotated = true;
             generation.run.active_ms = self.now.monotonic_ms;
@@ -145,17 +177,24 @@ impl TailState {
     fn add_unlisted_originals(&mut self, base: &Arc<Path>, members: &mut Vec<FamilyMember>) {
         let listed: BTreeSet<&Path> = members.iter().map(|member| &*member.path).collect();
         let archives = members.iter().filter(|it| it.name.compression != Compression::None);
-        let originals = archives.map(|archive| archive.path.with_extension(""));
-        let unlisted: BTreeSet<PathBuf> = originals.filter(|it| !listed.contains(&**it)).collect();
-
-        for path in unlisted {
+        let originals = archives.map(|archive| (archive.path.with_extension(""), archive.kinship));
+        let unlisted: BTreeMap<PathBuf, _> =
+            originals.filter(|(it, _)| !listed.contains(&**it)).collect();
+        for (path, kinship) in unlisted {
             if let Ok(stat) = self.fs.stat(&path) {
-                members.extend(self.member(base, &path, stat));
+                members.extend(
+                    self.member(base, &path, stat).map(|it| FamilyMember { kinship, ..it }),
+                );
             }
         }
     }
 
-    fn member(&mut self, base: &Arc<Path>, path: &Path, stat: FileStat) -> Option<FamilyMember> {
+    pub(super) fn member(
+        &mut self,
+        base: &Arc<Path>,
+        path: &Path,
+        stat: FileStat,
+    ) -> Option<FamilyMember> {
         let selected = self.selection.select(&self.globs, path);
         if !stat.file_type.is_file() {
             // A wildcard also matches directories, but a path without one is meant to be a file.
@@ -180,7 +219,14 @@ impl TailState {
 
         let name = LogFileName::parse(path.file_name()?);
         let path = if *path == **base { Arc::clone(base) } else { path.into() };
-        Some(FamilyMember { path, name, stat, selected, status: MemberStatus::Unknown })
+        Some(FamilyMember {
+            path,
+            name,
+            stat,
+            selected,
+            status: MemberStatus::Unknown,
+            kinship: MemberKinship::Named,
+        })
     }
 }
 

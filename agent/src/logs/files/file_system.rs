@@ -43,6 +43,7 @@ pub(super) struct FileStat {
     /// 0 if the file system does not record it.
     pub(super) birth_ns: i64,
     pub(super) changed_ns: i64,
+    pub(super) accessed_ns: i64,
     pub(super) stamp: FileStamp,
     pub(super) link_count: u64,
     pub(super) owner: u32,
@@ -57,7 +58,7 @@ pub(super) struct FileStamp {
     pub(super) modified_ns: i64,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ListedName {
     pub(super) name: OsString,
     pub(super) inode: u64,
@@ -156,6 +157,8 @@ impl FileSystem {
             if !is_wanted(fs::symlink_metadata(path)?) {
                 return Err(ErrorKind::NotFound.into());
             }
+            #[cfg(test)]
+            BEFORE_CALL.get()();
             let file = open(path)?;
             if is_wanted(file.metadata()?) { Ok(file) } else { Err(ErrorKind::NotFound.into()) }
         })?;
@@ -167,6 +170,8 @@ impl FileSystem {
         path: &Path,
         operation: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
+        #[cfg(test)]
+        BEFORE_CALL.get()();
         let Some(worker) = self.worker(path)? else { return operation(path) };
         let path = path.to_owned();
         worker.call(move || operation(&path))
@@ -219,6 +224,11 @@ impl OpenLogFile {
     /// Returns where the file is now, or `None` if it has been deleted.
     pub(super) fn current_path(&self) -> Option<PathBuf> {
         self.stat().ok().filter(|stat| stat.link_count > 0)?;
+        self.last_path()
+    }
+
+    /// Returns where the file is or was. A deleted file has a suffix after its name.
+    pub(super) fn last_path(&self) -> Option<PathBuf> {
         fs::read_link(format!("/proc/self/fd/{}", self.file.as_ref()?.as_raw_fd())).ok()
     }
 
@@ -227,6 +237,8 @@ impl OpenLogFile {
         operation: impl FnOnce(&File) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let file = self.file.as_ref().expect("only `drop` takes the file");
+        #[cfg(test)]
+        BEFORE_CALL.get()();
         let Some(worker) = &self.worker else { return operation(file) };
         let file = Arc::clone(file);
         worker.call(move || operation(&file))
@@ -252,6 +264,7 @@ impl FileStat {
             device: metadata.dev(),
             inode: metadata.ino(),
             birth_ns: birth.and_then(|since| i64::try_from(since.as_nanos()).ok()).unwrap_or(0),
+            accessed_ns: ns(metadata.atime(), metadata.atime_nsec()),
             changed_ns: ns(metadata.ctime(), metadata.ctime_nsec()),
             stamp: FileStamp {
                 size: metadata.len(),
@@ -318,3 +331,9 @@ const WORKERS_MAX: usize = 16;
 /// The kernel's limit.
 const LINKS_MAX: usize = 40;
 const NAMES_MAX: usize = 200_000;
+
+#[cfg(test)]
+thread_local! {
+    /// Lets a test change the files between any two calls.
+    pub(super) static BEFORE_CALL: std::cell::Cell<fn()> = const { std::cell::Cell::new(|| {}) };
+}

@@ -4,6 +4,7 @@
 use super::checkpoint::{CheckpointContent, CheckpointWriter, FILE_NAME, SaveDurability};
 use super::discovery::FileDiscovery;
 use super::file_system::{FileSystem, is_absent};
+use super::generation::FilePresence;
 use super::handles::HandleCache;
 use super::mounts::LogMountTable;
 use super::outbox::FileOutbox;
@@ -15,7 +16,7 @@ use super::watcher::DirectoryWatcher;
 use crate::logs::config::FilesConfig;
 use crate::logs::counters::LogCounters;
 use crate::logs::queue::LogSender;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -77,6 +78,10 @@ impl FileFollower {
             unsettled: BTreeMap::new(),
             polled: BTreeSet::new(),
             other_links: BTreeMap::new(),
+            offers: BTreeMap::new(),
+            recently_missing: VecDeque::new(),
+            stopped_ns: 0,
+            started_ns: now.wall_ns - FILE_CLOCK_LAG_NS,
             counters,
         };
         state.fs.set_mounts(mounts);
@@ -121,6 +126,7 @@ impl FileFollower {
         if is_first {
             // Where `from = "end"` has put each file must not be decided a second time.
             state.glob_ages.values_mut().for_each(|age| age.is_new = false);
+            state.warn_of_unused_globs();
             producer.save(state, SaveDurability::Synced);
         }
 
@@ -186,7 +192,15 @@ impl FileFollower {
     /// Saves the acknowledged positions.
     pub(super) fn finish(&mut self) {
         self.producer.commit(&mut self.state);
+        // The next process must not think that these were lost during the stop.
+        let TailState { table, handles, polled, .. } = &mut self.state;
+        for &key in polled.iter().filter(|&&key| handles.is_deleted(key)) {
+            if table[key].run.presence != FilePresence::Present && !table[key].has_unread() {
+                table.forget_inode(key);
+            }
+        }
         self.producer.save_failed_ms = None;
+        self.producer.checkpoint.note_stop();
         self.producer.save(&mut self.state, SaveDurability::Synced);
     }
 }
@@ -197,6 +211,7 @@ fn restore(state: &mut TailState, dir: &Path) -> io::Result<CheckpointContent> {
     let saved = CheckpointContent::read(dir).map_err(|error| {
         io::Error::new(error.kind(), format!("cannot read {}: {error}", path.display()))
     })?;
+    state.stopped_ns = state.fs.stat(&path).map_or(0, |stat| stat.stamp.modified_ns);
     if saved.is_damaged {
         state.counters.errors.add(1);
         let copy = path.with_extension("damaged");
@@ -231,6 +246,10 @@ fn restore(state: &mut TailState, dir: &Path) -> io::Result<CheckpointContent> {
         let format = state.globs.source(glob.source).pipeline.format.as_deref();
         generation.is_binary &= matches!(format, None | Some("auto"));
         generation.run.source = glob.source;
+        // Lines may have been sent after the last save, and those that follow them must not get earlier times.
+        let was_behind = generation.unread_bytes() > SENT_BYTES_MAX;
+        generation.run.unread_since_ns =
+            if was_behind { 0 } else { state.stopped_ns + SAVE_MS.cast_signed() * 1_000_000 };
         generation.run.saved_end = generation.fingerprint.end;
         generation.run.is_id_durable = generation.id.is_some();
         generation.run.active_ms = state.now.monotonic_ms;
@@ -245,3 +264,5 @@ const CHECK_MS: u64 = 100;
 const SAVE_MS: u64 = 2000;
 /// File times come from a coarse clock, which is up to one tick behind.
 const FILE_CLOCK_LAG_NS: i64 = 20_000_000;
+/// About as much of a file as may be on its way to the broker.
+const SENT_BYTES_MAX: u64 = 1 << 20;

@@ -92,6 +92,7 @@ pub(super) enum LossCause {
 
 /// What is known of a generation only while the agent runs.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(super) struct GenerationRun {
     /// The index of its source in the configuration.
     pub(super) source: usize,
@@ -101,6 +102,15 @@ pub(super) struct GenerationRun {
     /// Its content has been compared since the last event on its name.
     pub(super) is_verified: bool,
     pub(super) is_id_durable: bool,
+    /// inotify has reported a write since the last look.
+    pub(super) has_write_event: bool,
+    /// Its file was truncated, and the same bytes were written again.
+    pub(super) is_rewritten: bool,
+    /// Its unread bytes were written after this time.
+    pub(super) unread_since_ns: i64,
+    /// The zone of its writer, if that is not the host's, and the `end` at which that was last checked.
+    pub(super) zone_offset_s: Option<i32>,
+    pub(super) zone_checked_end: u64,
     /// The `end` of its fingerprint in the checkpoint.
     pub(super) saved_end: u64,
     /// When it last grew or was moved.
@@ -185,6 +195,11 @@ impl Generation {
     pub(super) fn has_pending_text(&self) -> bool {
         let decoder = self.run.reader.as_ref().map(|reader| &reader.decoder);
         decoder.is_some_and(|decoder| decoder.has_pending_record() || decoder.has_pending_line())
+    }
+
+    /// Returns whether it ends within a container's line, whose rest may be in the next generation.
+    pub(super) fn has_partial_line(&self) -> bool {
+        self.run.reader.as_ref().is_some_and(|reader| reader.decoder.has_partial_line())
     }
 
     /// Returns whether a file can be this generation, judging by its inode alone.

@@ -23,12 +23,14 @@ mod watcher;
 mod adoption;
 mod family;
 mod names;
+mod relatives;
 mod rotation;
 
 mod labels;
 mod outbox;
 mod read_queue;
 mod reading;
+mod times;
 
 mod checkpoint;
 mod fingerprint;
@@ -40,6 +42,7 @@ mod file_system;
 mod handles;
 mod mounts;
 mod problems;
+mod status;
 
 pub(crate) mod access;
 #[cfg(any(test, fuzzing, feature = "fuzz"))]

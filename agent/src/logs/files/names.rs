@@ -9,6 +9,7 @@
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::path::Path;
 
 /// A file name, split into the name before rotation and what rotation added.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -34,8 +35,7 @@ pub(super) enum Compression {
 impl LogFileName {
     pub(super) fn parse(name: &OsStr) -> Self {
         let compression = Compression::of(name);
-        let whole = name.as_bytes();
-        let plain = if compression == Compression::None { whole } else { without_extension(whole) };
+        let plain = uncompressed(name);
         let unsuffixed = match WORD_SUFFIXES.iter().find_map(|word| plain.strip_suffix(*word)) {
             Some(rest) if !rest.is_empty() => rest,
             _ => without_number(plain),
@@ -81,6 +81,35 @@ impl Compression {
     }
 }
 
+/// Returns the names that a logging library may have rolled to this one, the most similar first: `app.log` for
+/// `app-1.log.gz` and `app1.log`. These may just as well be logs of their own.
+pub(super) fn former_names(name: &OsStr) -> Vec<OsString> {
+    let base = LogFileName::parse(name).base;
+    let plain = uncompressed(name);
+    let stem = without_extension(plain);
+    let extension = plain.get(stem.len()..).unwrap_or_default();
+
+    let is_numeric = |byte: &&u8| byte.is_ascii_digit() || b"-_".contains(byte);
+    let first = stem.len() - stem.iter().rev().take_while(is_numeric).count();
+    let cuts = (first.max(1)..stem.len())
+        .rev()
+        .filter(|_| plain == base.as_bytes())
+        .map(|at| stem.split_at(at));
+    let cuts = cuts.filter(|(kept, added)| {
+        kept.len() == first || !added.first().is_some_and(u8::is_ascii_digit)
+    });
+    let shorter = cuts.map(|(kept, _)| OsString::from_vec([kept, extension].concat()));
+    (base != name).then(|| base.clone()).into_iter().chain(shorter).collect()
+}
+
+/// Returns what all paths of one rolling pattern have in common: the path without its numbers and compression.
+pub(super) fn rolling_pattern(path: &Path) -> Vec<u8> {
+    let mask = |&byte: &u8| if byte.is_ascii_digit() { b'0' } else { byte };
+    let mut pattern: Vec<u8> = uncompressed(path.as_os_str()).iter().map(mask).collect();
+    pattern.dedup_by(|next, last| *next == b'0' && *last == b'0');
+    pattern
+}
+
 /// Returns whether a directory's name suggests that rotated files are moved into it.
 pub(super) fn is_archive_directory(name: &OsStr) -> bool {
     let name = name.to_string_lossy().to_lowercase();
@@ -88,6 +117,14 @@ pub(super) fn is_archive_directory(name: &OsStr) -> bool {
     words.any(|word| {
         ["old", "archiv", "rotate", "backup"].iter().any(|start| word.starts_with(start))
     })
+}
+
+fn uncompressed(name: &OsStr) -> &[u8] {
+    if Compression::of(name) == Compression::None {
+        name.as_bytes()
+    } else {
+        without_extension(name.as_bytes())
+    }
 }
 
 fn without_extension(name: &[u8]) -> &[u8] {

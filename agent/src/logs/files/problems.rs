@@ -19,6 +19,7 @@ pub(super) struct ProblemList {
 struct PathProblem {
     kind: ProblemKind,
     is_logged: bool,
+    why: String,
     /// It has occurred since the last [`ProblemList::sweep`].
     is_recent: bool,
 }
@@ -42,7 +43,7 @@ impl ProblemList {
         // logrotate creates a file before it sets its owner, so a single denial means nothing.
         let is_denied = error.kind() == ErrorKind::PermissionDenied;
         if is_denied && !self.problems.contains_key(path) {
-            self.record(path, kind);
+            self.record(path, kind).into_iter().for_each(|problem| problem.why = error.to_string());
             return;
         }
 
@@ -61,6 +62,7 @@ impl ProblemList {
         if std::mem::replace(&mut problem.is_logged, true) {
             return;
         }
+        why.clone_into(&mut problem.why);
         if kind != ProblemKind::Skipped {
             self.counters.errors.add(1);
         }
@@ -86,6 +88,10 @@ impl ProblemList {
         self.problems.contains_key(path)
     }
 
+    pub(super) fn reasons(&self) -> impl Iterator<Item = (&Path, &str)> {
+        self.problems.iter().map(|(path, problem)| (path.as_path(), problem.why.as_str()))
+    }
+
     pub(super) fn paths(&self, kind: ProblemKind) -> impl Iterator<Item = &Path> {
         let of_kind = self.problems.iter().filter(move |(_, problem)| problem.kind == kind);
         of_kind.map(|(path, _)| path.as_path())
@@ -108,8 +114,10 @@ impl ProblemList {
 
     fn record(&mut self, path: &Path, kind: ProblemKind) -> Option<&mut PathProblem> {
         if !self.problems.contains_key(path) && self.problems.len() < PROBLEMS_MAX {
-            self.problems
-                .insert(path.to_owned(), PathProblem { kind, is_logged: false, is_recent: true });
+            self.problems.insert(
+                path.to_owned(),
+                PathProblem { kind, is_logged: false, why: String::new(), is_recent: true },
+            );
             self.counters.skipped_sources.set(self.problems.len() as u64);
         }
         let problem = self.problems.get_mut(path)?;

@@ -4,9 +4,11 @@
 //! before its first entry is sent. While a file is small, and so may look like its successor, its growing fingerprint
 //! is written before each batch too.
 
+mod archives;
+
 use super::checkpoint::{CheckpointWriter, SaveDurability};
 use super::generation::{
-    FileLoss, FilePresence, FileReader, GenerationKey, LossCause, ReadPosition, UNKNOWN_END,
+    FileLoss, FilePresence, FileReader, Generation, GenerationKey, ReadPosition, UNKNOWN_END,
 };
 use super::labels::{is_docker_log, parse_docker_name, stream_labels};
 use super::names::Compression;
@@ -18,7 +20,7 @@ use crate::logs::gap::LogGap;
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
-use strobe_log_pipeline::{DecoderState, FileDecoder, PipelineConfig, ReadTimes};
+use strobe_log_pipeline::{DecodedEntry, DecoderState, FileDecoder, PipelineConfig};
 use strobe_wire::logs::LogSourceId;
 
 #[derive(Debug)]
@@ -110,7 +112,13 @@ impl BatchProducer {
             // Unread lines may continue the record, unless the file has not been readable for a while.
             let is_stuck =
                 quiet_ms >= LINE_QUIET_MS && state.problems.contains(&generation.place.path);
-            if generation.has_unread() && !is_stuck {
+            let family = state.table.family(&generation.family).iter().rev().take(PREDECESSORS_MAX);
+            let mut next =
+                family.map(|&it| &state.table[it]).filter(|it| may_continue(generation, it));
+            let is_continued = next.any(|it| {
+                it.has_pending_text() || it.has_unread() && !state.problems.contains(&it.place.path)
+            });
+            if is_continued || generation.has_unread() && !is_stuck {
                 continue;
             }
             let input = match has_line {
@@ -292,58 +300,11 @@ impl BatchProducer {
             state.doubt(key);
             return Ok(TurnOutcome::Parked);
         }
+
+        let pipeline =
+            self.pipelines.get(state.table[key].run.source).expect("each source has one");
+        state.detect_zone(key, pipeline, offset, &bytes)?;
         self.decode(state, key, DecoderInput::Bytes(&bytes));
-        Ok(TurnOutcome::More)
-    }
-
-    fn read_archive(
-        &mut self,
-        state: &mut TailState,
-        key: GenerationKey,
-        offset: u64,
-    ) -> io::Result<TurnOutcome> {
-        let generation = &state.table[key];
-        let limit = generation
-            .stamp
-            .size
-            .saturating_mul(EXPANSION_MAX)
-            .saturating_add(EXPANSION_ALLOWANCE_BYTES);
-        let limit = limit.max(generation.fingerprint.end);
-        let now_ms = state.now.monotonic_ms;
-        if generation.run.damaged_ms.is_some_and(|since_ms| now_ms < since_ms + ARCHIVE_WAIT_MS) {
-            return Ok(TurnOutcome::Parked);
-        }
-
-        // The part that has been read before is skipped over several turns.
-        let content = state.open(key)?;
-        let start = offset.min(content.inflated_bytes() + SKIPPED_BYTES_MAX);
-        let bytes = content.read(start, if start < offset { 1 } else { PIECE_BYTES })?;
-        let is_damaged = content.is_damaged();
-        if !bytes.is_empty() && offset <= limit {
-            if start == offset {
-                self.decode(state, key, DecoderInput::Bytes(&bytes));
-            }
-            return Ok(TurnOutcome::More);
-        }
-
-        // The compressor may still be at work.
-        state.handles.close(key);
-        let generation = state.table.edit(key);
-        if is_damaged && generation.run.damaged_ms.is_none() {
-            generation.run.damaged_ms = Some(now_ms);
-            return Ok(TurnOutcome::Parked);
-        }
-        let unread = generation.unread_bytes();
-        generation.end = generation.read_end();
-        let cause = match bytes.is_empty() {
-            false => Some(LossCause::OversizedArchive),
-            true if is_damaged => Some(LossCause::DamagedArchive),
-            true => (unread > 0).then_some(LossCause::ShortCopy),
-        };
-        if let Some(cause) = cause {
-            state.record_loss(key, FileLoss { cause, bytes: unread });
-        }
-        self.decode(state, key, DecoderInput::EndOfLine);
         Ok(TurnOutcome::More)
     }
 
@@ -358,19 +319,30 @@ impl BatchProducer {
             state.table[*other].sequence < generation.sequence
                 && state.table[*other].filename == generation.filename
         };
-        if let Some(older) = self.pending.iter().copied().find(is_predecessor) {
+        // With thousands of new files, looking at all that hold text would take seconds.
+        let family = state.table.family(&generation.family).iter().rev().take(PREDECESSORS_MAX);
+        let holding = family
+            .clone()
+            .filter(|it| self.pending.contains(it))
+            .chain(self.pending.iter().take(PREDECESSORS_MAX));
+        if let Some(older) = holding
+            .copied()
+            .filter(is_predecessor)
+            .find(|&older| !may_continue(&state.table[older], generation))
+        {
             self.decode(state, older, DecoderInput::EndOfLine);
             self.pending.remove(&older);
             return false;
         }
 
-        let family = state.table.family(&generation.family).iter().rev().take(PREDECESSORS_MAX);
         let latest_ns = family
             .copied()
             .filter(is_predecessor)
             .map(|older| state.table[older].run.written_ns)
             .max();
-        state.table[key].run.written_ns = latest_ns.unwrap_or(0);
+        let run = &mut state.table[key].run;
+        run.written_ns = latest_ns.unwrap_or(0);
+        run.unread_since_ns = run.unread_since_ns.max(run.written_ns);
         true
     }
 
@@ -394,24 +366,58 @@ impl BatchProducer {
         })
     }
 
+    /// Decodes, and joins the first entry of a container's stream with the line that a rotation has split.
+    ///
+    /// The whole line goes to the older source, whose positions it continues.
     fn decode(&mut self, state: &mut TailState, key: GenerationKey, input: DecoderInput<'_>) {
-        let now = state.now;
-        let generation = &mut state.table[key];
-        let run = &mut generation.run;
-        let (Some(id), Some(reader)) = (generation.id, &mut run.reader) else { return };
+        let mut older = state
+            .table
+            .family(&state.table[key].family)
+            .iter()
+            .rev()
+            .take(PREDECESSORS_MAX)
+            .copied();
+        let Some(older) = older.find(|&older| may_continue(&state.table[older], &state.table[key]))
+        else {
+            return self.decode_except(state, key, input, &mut |_, _| false);
+        };
 
-        // Lines without a timestamp must not go back in time, also when they are in the next generation.
-        let is_live =
-            run.behind_since_ms.is_none_or(|since_ms| now.monotonic_ms < since_ms + LIVE_MS)
-                && now.wall_ns.saturating_sub(generation.stamp.modified_ns) < LIVE_NS;
-        let modified_ns = generation.stamp.modified_ns.max(run.written_ns);
-        let times = ReadTimes { now_ns: now.wall_ns, modified_ns, is_live };
-        run.written_ns = if is_live { now.wall_ns } else { modified_ns.min(now.wall_ns) };
+        let generation = &mut state.table[older];
+        let (Some(id), Some(mut reader)) = (generation.id, generation.run.reader.take()) else {
+            unreachable!("it has a partial line")
+        };
+        self.decode_except(state, key, input, &mut |outbox, rest| {
+            rest.placed.start == 0
+                && reader.decoder.complete_partial_line(rest, &mut |entry| {
+                    outbox.push_entry(id, &reader.labels, &entry);
+                })
+        });
+        state.table[older].run.reader = Some(reader);
+        self.decode_except(state, older, DecoderInput::EndOfRecord, &mut |_, _| false);
+    }
+
+    /// Decodes, and sends the entries that `take` does not.
+    fn decode_except(
+        &mut self,
+        state: &mut TailState,
+        key: GenerationKey,
+        input: DecoderInput<'_>,
+        take: &mut dyn FnMut(&mut FileOutbox, &DecodedEntry<'_>) -> bool,
+    ) {
+        let generation = &mut state.table[key];
+        let Some(id) = generation.id.filter(|_| generation.run.reader.is_some()) else { return };
+        let times = generation.advance_times(state.now);
+        let hints = generation.time_hints(state.now);
+        let run = &mut generation.run;
+        let Some(reader) = &mut run.reader else { return };
+        reader.decoder.set_hints(hints);
 
         let emitted = generation.committed.emitted;
         let FileReader { decoder, offset, labels, is_at_buffer_end } = &mut **reader;
-        let emit = &mut |entry: strobe_log_pipeline::DecodedEntry<'_>| {
-            self.outbox.push_entry(id, labels, &entry);
+        let emit = &mut |entry: DecodedEntry<'_>| {
+            if !take(&mut self.outbox, &entry) {
+                self.outbox.push_entry(id, labels, &entry);
+            }
         };
         match input {
             DecoderInput::Bytes(bytes) => {
@@ -461,8 +467,9 @@ impl BatchProducer {
         let (Some(source), Some(loss)) = (generation.id, generation.loss) else { return };
 
         // It goes where the missing lines would be.
-        let time_ns =
-            generation.stamp.modified_ns.max(generation.run.written_ns).min(state.now.wall_ns);
+        let run = &generation.run;
+        let since_ns = if run.device.is_none() { run.unread_since_ns } else { run.written_ns };
+        let time_ns = generation.stamp.modified_ns.max(since_ns).min(state.now.wall_ns);
         let text = &loss.describe(&generation.filename);
         self.outbox.push_run(
             LogGap { labels: &labels, source, position: loss.cause as u64, time_ns, text }.to_run(),
@@ -483,6 +490,15 @@ impl BatchProducer {
     }
 }
 
+/// Returns whether the rest of a container's line in `older` may yet come at the start of `newer`.
+fn may_continue(older: &Generation, newer: &Generation) -> bool {
+    older.sequence < newer.sequence
+        && older.has_partial_line()
+        && !older.has_unread()
+        && newer.read_end() < SPLIT_LINE_BYTES_MAX
+        && older.filename == newer.filename
+}
+
 /// A generation that has been compressed is still read from the deleted file while that is open.
 fn generation_is_plain(state: &TailState, key: GenerationKey) -> bool {
     state.table[key].compression() == Compression::None || state.handles.is_deleted(key)
@@ -499,6 +515,8 @@ pub(super) const BINARY_ADVICE: &str =
 
 /// What one stream reads in one turn.
 const PIECE_BYTES: usize = 32 << 10;
+/// The longest line, with its escapes.
+const SPLIT_LINE_BYTES_MAX: u64 = 1 << 20;
 const TURNS_MAX: usize = 1024;
 /// No header is this long.
 const SMALL_FILE_BYTES: u64 = 32 << 10;
@@ -518,14 +536,5 @@ const BUFFERED_LINE_QUIET_MS: u64 = 600_000;
 /// C's stdio and Go's bufio write multiples of this to a file, wherever the lines end.
 const WRITER_BUFFER_BYTES: u64 = 4096;
 const _: () = assert!((PIECE_BYTES as u64).is_multiple_of(WRITER_BUFFER_BYTES));
-/// Bytes count as new for this long after they were written.
-const LIVE_MS: u64 = 2000;
-const LIVE_NS: i64 = 2_000_000_000;
-
 /// Each takes about 80 KiB of memory.
 const ARCHIVES_OPEN_MAX: usize = 4;
-const SKIPPED_BYTES_MAX: u64 = 128 << 10;
-const ARCHIVE_WAIT_MS: u64 = 5000;
-/// Real logs shrink to between a fifth and a fiftieth. Deflate's limit is about 1,000.
-const EXPANSION_MAX: u64 = 100;
-const EXPANSION_ALLOWANCE_BYTES: u64 = 64 << 20;

@@ -3,17 +3,23 @@
 //!
 //! 1. A file is a known generation if it has its inode and still begins with its content.
 //! 2. A generation that was not found that way is looked for by content: it may have been copied or compressed.
-//! 3. The other files are new generations (`adoption.rs`).
+//! 3. The other files are new generations (`adoption.rs`), unless they are another family's (`relatives.rs`).
 //! 4. A generation that stays missing is gone, and what was unread is lost.
 
-use super::family::{FamilyChangedError, FamilyMatch, FamilyMember, MemberStatus};
+use super::family::{FamilyChangedError, FamilyMatch, FamilyMember, MemberKinship, MemberStatus};
+use super::file_system::{FileStat, is_absent};
 use super::fingerprint::{ContentMatch, Fingerprint};
-use super::generation::{FileLoss, FilePresence, GenerationKey, GenerationRole, LossCause};
+use super::generation::{
+    FileLoss, FilePlace, FilePresence, Generation, GenerationKey, GenerationRole, LossCause,
+};
 use super::handles::HandleNeed;
 use super::names::Compression;
+use super::relatives::is_relative;
 use super::state::TailState;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 impl TailState {
@@ -21,6 +27,7 @@ impl TailState {
         &mut self,
         family: &mut FamilyMatch,
     ) -> Result<(), FamilyChangedError> {
+        let unseen = self.unseen_generations(family);
         let mut members = std::mem::take(&mut family.members);
         for member in &mut members {
             if let Err(error) = self.match_by_inode(family, member) {
@@ -29,6 +36,7 @@ impl TailState {
             }
         }
         family.members = members;
+        self.confirm_relatives(family);
 
         // An open file that was empty at the last look could not be recognised in its archive, and both would be read.
         for key in self.missing_generations(family) {
@@ -39,23 +47,25 @@ impl TailState {
         }
 
         let missing = self.missing_generations(family);
-        let was_unseen = |key: &GenerationKey| {
-            self.table[*key].run.device.is_none() && !self.table[*key].is_rotated
-        };
-        let unseen: Vec<GenerationKey> = missing.iter().copied().filter(was_unseen).collect();
         for wanted in [ContentMatch::Same, ContentMatch::Shorter] {
             for &key in &missing {
                 self.match_by_content(family, key, wanted)?;
             }
         }
+        for &key in &missing {
+            self.match_longer_copy(family, key)?;
+        }
+        self.confirm_relatives(family);
+        self.offer_unknown(family);
+        self.match_strangers(family)?;
         self.adopt_unknown(family)?;
 
         for key in self.missing_generations(family) {
-            // If later generations were written and rotated while the agent was stopped, so was the end of this one.
-            if family.has_missed_generation && unseen.contains(&key) {
+            // Nothing shows what was written to it while the agent was stopped.
+            if unseen.contains(&key) {
                 self.table.edit(key).has_unseen_writes = true;
             }
-            if family.has_missed_generation && self.was_adopted_anew(family, key) {
+            if self.was_adopted_anew(family, key) {
                 self.table.edit(key).has_unseen_writes = false;
             }
             self.handle_missing(family, key);
@@ -63,12 +73,31 @@ impl TailState {
         Ok(())
     }
 
+    /// Returns the generations that were being written when the agent stopped, and have not been seen since.
+    fn unseen_generations(&self, family: &FamilyMatch) -> BTreeSet<GenerationKey> {
+        let is_unseen = |&key: &GenerationKey| {
+            let generation = &self.table[key];
+            let FilePlace { path, inode, .. } = &generation.place;
+            // A cleanup removes the files of past days, which are finished although they were never renamed.
+            let is_finished =
+                || *path != family.base && self.stopped_ns - generation.stamp.modified_ns > DAY_NS;
+            generation.run.device.is_none()
+                && !generation.is_rotated
+                && inode.is_some()
+                && generation.compression() == Compression::None
+                && !is_finished()
+        };
+        self.table.family(&family.base).iter().copied().filter(is_unseen).collect()
+    }
+
     /// A generation that was empty when it was last seen cannot be recognised in its copy, which is read as a new
     /// generation. Rotation removes the oldest file first, so that copy exists if an older generation still does.
     fn was_adopted_anew(&self, family: &FamilyMatch, key: GenerationKey) -> bool {
         let generation = &self.table[key];
-        let is_older = |other: &GenerationKey| self.table[*other].sequence < generation.sequence;
-        generation.fingerprint.end == 0 && family.found.iter().any(is_older)
+        let found = || family.found.iter().filter_map(|&other| self.table.get(other));
+        generation.fingerprint.end == 0
+            && found().any(|it| it.sequence < generation.sequence)
+            && found().any(|it| it.sequence > generation.sequence && it.is_rotated)
     }
 
     /// Returns those with the longest fingerprint first: a generation that is only a header matches any file.
@@ -112,10 +141,29 @@ impl TailState {
                 return Ok(());
             }
 
+            // A relative stays in the family that has its inode.
+            let owner = Arc::clone(&self.table[key].family);
+            if !is_own && member.kinship != MemberKinship::Named {
+                member.status = MemberStatus::Ignored;
+                continue;
+            }
+            if !is_own
+                && is_relative(member.path.file_name().unwrap_or_default(), &owner)
+                && !self.is_declined(member)
+            {
+                if self.table.at_path(&member.path) != Some(key) {
+                    self.offer(member, Some(owner), Arc::clone(&family.base));
+                }
+                member.status = MemberStatus::Ignored;
+                return Ok(());
+            }
+
             // An empty file of another family may just have left its inode number to this one.
             let generation = &self.table[key];
-            let is_recognisable =
-                is_own || generation.fingerprint.end > 0 || self.handles.get(key).is_some();
+            let is_recognisable = is_own
+                || generation.stamp.size > 0 && generation.stamp == member.stat.stamp
+                || generation.fingerprint.end > 0
+                || self.handles.get(key).is_some();
             if !is_recognisable || generation.compression() != member.name.compression {
                 continue;
             }
@@ -124,9 +172,7 @@ impl TailState {
             family.found.insert(key);
             if self.verify_at(key, member)? {
                 if !is_own {
-                    let mut generation = self.table.remove(key);
-                    generation.family = Arc::clone(&family.base);
-                    self.table.insert(key, generation);
+                    self.table.set_family(key, &family.base);
                 }
                 member.status = MemberStatus::Known(key);
                 self.enqueue(key);
@@ -191,7 +237,7 @@ impl TailState {
         Ok(is_same)
     }
 
-    fn match_by_content(
+    pub(super) fn match_by_content(
         &mut self,
         family: &mut FamilyMatch,
         key: GenerationKey,
@@ -204,38 +250,111 @@ impl TailState {
         }
         let twins = family.compressed_twins();
         for (index, member) in family.members.iter_mut().enumerate() {
-            if twins.contains(&index) || !self.can_be_copy(key, member, wanted) {
+            if twins.contains(&index) || !self.can_be_copy(&family.base, key, member, wanted) {
                 continue;
             }
-            let fingerprint = self.table[key].fingerprint;
-            let compared =
-                self.open_member(member).and_then(|mut content| fingerprint.compare(&mut content));
-            let moved = match compared {
-                Ok(found) if found == wanted => self.move_to_copy(key, member, wanted),
-                other => other.map(|_| false),
-            };
-            match moved {
-                Ok(false) => {}
-                Ok(true) => {
-                    if let MemberStatus::Known(copy) = member.status {
-                        self.forget(copy);
-                    }
-                    self.place_at(key, member);
-                    member.status = MemberStatus::Known(key);
-                    family.found.insert(key);
-                    self.enqueue(key);
-                    break;
-                }
-                Err(error) => {
-                    self.check_failure(&member.path, &error)?;
-                    member.status = MemberStatus::Unreadable;
-                }
+            if self.move_if_matching(key, member, wanted)? {
+                family.found.insert(key);
+                break;
             }
         }
         Ok(())
     }
 
-    fn can_be_copy(&self, key: GenerationKey, member: &FamilyMember, wanted: ContentMatch) -> bool {
+    /// A small file that is nowhere else has been replaced by a copy, if the new file under its name has more after
+    /// the same lines, or has its modification time.
+    fn match_longer_copy(
+        &mut self,
+        family: &mut FamilyMatch,
+        key: GenerationKey,
+    ) -> Result<(), FamilyChangedError> {
+        let is_wanted = |it: &&Generation| {
+            it.role == GenerationRole::Read
+                && !it.is_rotated
+                && !it.run.is_rewritten
+                && it.fingerprint.end > 0
+        };
+        let Some(generation) =
+            self.table.get(key).filter(is_wanted).filter(|_| !family.found.contains(&key))
+        else {
+            return Ok(());
+        };
+        let Some(member) = family.members.iter_mut().find(|it| it.path == generation.place.path)
+        else {
+            return Ok(());
+        };
+
+        // `cp` truncates first, and the empty file may have been taken for a new generation.
+        let is_free = match member.status {
+            MemberStatus::Known(other) => {
+                self.table[other].id.is_none() && self.table[other].loss.is_none()
+            }
+            status => status == MemberStatus::Unknown,
+        };
+        let is_latest =
+            self.table.family(&family.base).iter().map(|&it| &self.table[it]).all(|it| {
+                it.filename != generation.filename
+                    || it.sequence <= generation.sequence
+                    || it.id.is_none()
+            });
+        let is_kept = member.stat.stamp == generation.stamp
+            && member.stat.stamp.modified_ns < member.stat.changed_ns;
+        let is_copy = member.stat.stamp.size > generation.stamp.size || is_kept;
+        if is_free
+            && is_latest
+            && is_copy
+            && self.move_if_matching(key, member, ContentMatch::Same)?
+        {
+            log::info!(
+                "log file {} was replaced by a copy, and is resumed after the lines that it repeats",
+                member.path.display()
+            );
+            family.found.insert(key);
+        }
+        Ok(())
+    }
+
+    /// Makes a member the generation's file, if its content compares as wanted.
+    fn move_if_matching(
+        &mut self,
+        key: GenerationKey,
+        member: &mut FamilyMember,
+        wanted: ContentMatch,
+    ) -> Result<bool, FamilyChangedError> {
+        let fingerprint = self.table[key].fingerprint;
+        let compared =
+            self.open_member(member).and_then(|mut content| fingerprint.compare(&mut content));
+        match compared
+            .and_then(|found| Ok(found == wanted && self.move_to_copy(key, member, wanted)?))
+        {
+            Ok(true) => {}
+            Ok(false) => return Ok(false),
+            Err(error) if member.kinship == MemberKinship::Relative && !is_absent(&error) => {
+                return Ok(false);
+            }
+            Err(error) => {
+                self.check_failure(&member.path, &error)?;
+                member.status = MemberStatus::Unreadable;
+                return Ok(false);
+            }
+        }
+
+        if let MemberStatus::Known(copy) = member.status {
+            self.forget(copy);
+        }
+        self.place_at(key, member);
+        member.status = MemberStatus::Known(key);
+        self.enqueue(key);
+        Ok(true)
+    }
+
+    fn can_be_copy(
+        &self,
+        base: &Arc<Path>,
+        key: GenerationKey,
+        member: &FamilyMember,
+        wanted: ContentMatch,
+    ) -> bool {
         let generation = &self.table[key];
         let is_free = match member.status {
             MemberStatus::Unknown => true,
@@ -250,6 +369,28 @@ impl TailState {
             || member.stat.stamp.size == 0
         {
             return false;
+        }
+
+        // Where the name is no evidence, the times have to fit a copy, which is made after the last write.
+        let is_stranger = generation.family != *base;
+        if is_stranger || member.kinship == MemberKinship::Relative {
+            let FileStat { stamp, birth_ns, .. } = member.stat;
+            let written_ns = generation.stamp.modified_ns;
+            let is_archive = member.name.compression == Compression::Gzip;
+            let is_distinctive = generation.fingerprint.end >= DISTINCTIVE_BYTES_MIN;
+
+            // The next run of a program may print the same banner to another file.
+            let is_whole = stamp.size == generation.stamp.size
+                && birth_ns >= written_ns
+                && (is_distinctive || !is_stranger);
+            let is_copy = is_archive
+                || is_whole
+                || stamp.modified_ns < birth_ns
+                || generation.fingerprint.end >= REPLACED_BYTES_MIN
+                || !is_stranger && is_distinctive && birth_ns >= written_ns;
+            return wanted == ContentMatch::Same
+                && is_copy
+                && stamp.modified_ns > written_ns - RECENT_NS;
         }
 
         // A new file under the original name is a new generation even if it begins alike. Only if it repeats a lot
@@ -341,6 +482,7 @@ impl TailState {
             _ => now_ms,
         };
         run.presence = FilePresence::Missing { since_ms };
+        self.note_missing(key);
         if self.keep_deleted(key) {
             return;
         }
@@ -361,6 +503,13 @@ impl TailState {
     /// Stops following a generation, and reports what was unread.
     pub(super) fn give_up(&mut self, key: GenerationKey) {
         let generation = &self.table[key];
+        if generation.role == GenerationRole::Read && !generation.is_rotated {
+            log::info!(
+                "log file {} was deleted, truncated or moved away after {} bytes",
+                generation.place.path.display(),
+                generation.read_end()
+            );
+        }
         let is_text = generation.role == GenerationRole::Read && !generation.is_binary;
         if generation.has_unread() || is_text && generation.has_unseen_writes {
             self.record_loss(
@@ -390,5 +539,9 @@ impl TailState {
 /// A directory listing can miss a file that is being renamed.
 const MISSING_GRACE_MS: u64 = 1000;
 const HIDDEN_GRACE_MS: u64 = 24 * 3600 * 1000;
-const REPLACED_BYTES_MIN: u64 = 16 << 10;
+pub(super) const REPLACED_BYTES_MIN: u64 = 16 << 10;
 const COPY_DELAY_NS_MAX: i64 = 60_000_000_000;
+const DAY_NS: i64 = 86_400_000_000_000;
+/// Less may be equal by chance, in logs that have nothing to do with each other.
+const DISTINCTIVE_BYTES_MIN: u64 = 256;
+const RECENT_NS: i64 = 2_000_000_000;

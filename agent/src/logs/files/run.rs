@@ -50,6 +50,7 @@ fn run(config: FilesConfig, context: LogContext) -> io::Result<()> {
     let mut is_listening = false;
     while !follower.producer.outbox.sender.is_stopping() {
         follower.step(now());
+        follower.state.counters.board.answer(|| follower.state.source_statuses());
 
         let next = follower.next_step();
         if let Some(inotify) = inotify.filter(|_| next.is_on_event != is_listening) {

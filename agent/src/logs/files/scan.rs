@@ -1,7 +1,7 @@
 //! Lists a directory, and groups its names and those in its directories of rotated files into families.
 
 use super::file_system::{ListedName, is_absent};
-use super::names::LogFileName;
+use super::names::{LogFileName, former_names};
 use super::problems::ProblemKind;
 use super::state::TailState;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -17,6 +17,8 @@ pub(super) struct LogDirectoryListing {
     pub(super) families: BTreeMap<OsString, Vec<PathBuf>>,
     /// The names of the directory's regular files, by inode.
     pub(super) inodes: HashMap<u64, OsString>,
+    /// The possible relatives of each family that has generations, by its base name.
+    pub(super) relatives: BTreeMap<OsString, Vec<ListedName>>,
     /// It has a symbolic link that the search for directories has not seen.
     pub(super) has_new_link: bool,
 }
@@ -68,6 +70,11 @@ impl TailState {
                 _ => {}
             }
             if entry.file_type.is_file() {
+                for former in
+                    former_names(&entry.name).into_iter().filter(|it| scope.bases.contains(it))
+                {
+                    listing.relatives.entry(former).or_default().push(entry.clone());
+                }
                 listing.inodes.insert(entry.inode, entry.name);
             }
         }

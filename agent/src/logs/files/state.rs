@@ -1,17 +1,18 @@
 //! The state that the steps of following files share, and the operations on one generation that they all use.
 
 use super::content::LogContent;
-use super::file_system::{FileSystem, is_absent};
+use super::file_system::{FileStat, FileSystem, is_absent};
 use super::fingerprint::{ContentMatch, Fingerprint};
 use super::generation::{FileLoss, FilePresence, GenerationKey, GenerationRole, UNKNOWN_END};
 use super::handles::HandleCache;
 use super::names::Compression;
 use super::problems::{ProblemKind, ProblemList};
 use super::read_queue::ReadQueue;
+
 use super::selection::{FileSelection, GlobIndex, GlobList};
 use super::table::GenerationTable;
 use crate::logs::counters::LogCounters;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
@@ -33,6 +34,12 @@ pub(super) struct TailState {
     pub(super) polled: BTreeSet<GenerationKey>,
     /// The family of another hard link to a generation.
     pub(super) other_links: BTreeMap<GenerationKey, Arc<Path>>,
+    pub(super) offers: BTreeMap<Arc<Path>, FileOffer>,
+    /// The newest first.
+    pub(super) recently_missing: VecDeque<GenerationKey>,
+    /// When the previous process last saved its positions; 0 at the first start.
+    pub(super) stopped_ns: i64,
+    pub(super) started_ns: i64,
     pub(super) counters: Arc<LogCounters>,
 }
 
@@ -48,6 +55,16 @@ pub(super) struct GlobAge {
     pub(super) since_ns: i64,
     /// It has not been scanned yet, so all its files are older than it.
     pub(super) is_new: bool,
+}
+
+/// A file that waits for another family to have a look at it.
+#[derive(Debug)]
+pub(super) struct FileOffer {
+    pub(super) stat: FileStat,
+    /// `None` once it is declined.
+    pub(super) to: Option<Arc<Path>>,
+    pub(super) from: Arc<Path>,
+    pub(super) made_ms: u64,
 }
 
 impl TailState {
@@ -90,13 +107,14 @@ impl TailState {
     pub(super) fn observe(&mut self, key: GenerationKey) -> io::Result<bool> {
         let known = self.table[key].fingerprint;
         let content = self.open(key)?;
-        let stamp = content.file.stat()?.stamp;
+        let stat = content.file.stat()?;
+        let stamp = stat.stamp;
         let end = content.written_end(known.end, stamp.size)?;
 
         // The old fingerprint is checked last. If it holds, the new one is not of a later generation.
         let fingerprint =
             if end > known.end { Fingerprint::take(content, end)? } else { Some(known) };
-        if known.compare(content)? != ContentMatch::Same {
+        if known.compare(content)? != ContentMatch::Same || self.detect_rewrite(key, &stat)? {
             return Ok(false);
         }
 
@@ -117,6 +135,33 @@ impl TailState {
         Ok(true)
     }
 
+    /// Returns whether a small file with unchanged content has been written anew, as by `echo FAILED > job.log`.
+    fn detect_rewrite(&mut self, key: GenerationKey, stat: &FileStat) -> io::Result<bool> {
+        let generation = &mut self.table[key];
+        let has_event = std::mem::take(&mut generation.run.has_write_event);
+        let size = stat.stamp.size;
+        let modified_ns = stat.stamp.modified_ns;
+        let is_alike = size == generation.stamp.size
+            && size == generation.end
+            && (1..REWRITTEN_BYTES_MAX).contains(&size);
+
+        // `touch` sets the access time too, and a program that sets an earlier time leaves a later change time.
+        let is_written = modified_ns > generation.stamp.modified_ns
+            && modified_ns == stat.changed_ns
+            && (stat.accessed_ns < modified_ns || has_event && stat.accessed_ns > modified_ns);
+        if is_alike
+            && is_written
+            && !generation.is_rotated
+            && !self.fs.is_remote(&generation.place.path)
+        {
+            // An append sets the time before the size. On ext4 and tmpfs a seek waits for its end, on XFS a read.
+            let file = &self.open(key)?.file;
+            file.read(file.leading_hole(), 1)?;
+            self.table[key].run.is_rewritten |= file.stat()?.stamp.size == size;
+        }
+        Ok(self.table[key].run.is_rewritten)
+    }
+
     /// Looks at a generation that may have been written to.
     pub(super) fn refresh(&mut self, key: GenerationKey) {
         let generation = &self.table[key];
@@ -125,6 +170,14 @@ impl TailState {
         if generation.role != GenerationRole::Read || !is_plain {
             return self.doubt(key);
         }
+        // What is written to an empty file may be a longer copy of the one that it replaces.
+        let is_missing = |&other: &GenerationKey| {
+            matches!(self.table[other].run.presence, FilePresence::Missing { .. })
+        };
+        if generation.id.is_none() && self.table.family(&generation.family).iter().any(is_missing) {
+            self.doubt(key);
+        }
+
         match self.observe(key) {
             Ok(true) => {}
             Ok(false) => self.doubt(key),
@@ -153,7 +206,15 @@ impl TailState {
             generation.run.presence == FilePresence::Present || self.handles.is_deleted(key);
         let can_read = generation.has_unread() && is_readable;
         if can_read {
-            generation.run.behind_since_ms.get_or_insert(self.now.monotonic_ms);
+            if generation.run.behind_since_ms.is_none() {
+                generation.run.behind_since_ms = Some(self.now.monotonic_ms);
+                // What was there at the start was written while nobody looked.
+                let was_watched = generation.stamp.modified_ns > self.started_ns + START_NS
+                    || generation.run.written_ns != 0;
+                if was_watched {
+                    generation.run.unread_since_ns = self.now.wall_ns;
+                }
+            }
             self.handles.set_unread(key, true);
         }
         let has_marker = generation.loss.is_some() && !generation.run.is_loss_sent;
@@ -182,3 +243,8 @@ impl TailState {
         generation.run.damaged_ms = None;
     }
 }
+
+/// An append to a full disk also changes only the time, but it first fills the last block.
+const REWRITTEN_BYTES_MAX: u64 = 4096;
+/// The first look at the files takes at most this long.
+const START_NS: i64 = 2_000_000_000;

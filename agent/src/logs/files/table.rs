@@ -1,7 +1,9 @@
 //! All generations, indexed by family, path and inode, and which of them the checkpoint lacks.
 
+use super::fingerprint::checksum;
 use super::generation::{FilePlace, Generation, GenerationKey};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ffi::OsStr;
 use std::ops::{Index, IndexMut};
 use std::path::Path;
 use std::sync::Arc;
@@ -14,6 +16,8 @@ pub(super) struct GenerationTable {
     /// The generation that was last seen at each path.
     paths: HashMap<Arc<Path>, GenerationKey>,
     inodes: BTreeSet<InodeEntry>,
+    /// The families by the checksums of their file names.
+    names: BTreeSet<NameEntry>,
     /// Changed or removed since the last save.
     pub(super) unsaved: BTreeSet<GenerationKey>,
     /// The highest key or sequence number so far.
@@ -24,6 +28,12 @@ pub(super) struct GenerationTable {
 struct InodeEntry {
     inode: u64,
     key: GenerationKey,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct NameEntry {
+    checksum: u32,
+    family: Arc<Path>,
 }
 
 impl GenerationTable {
@@ -45,6 +55,32 @@ impl GenerationTable {
 
     pub(super) fn families(&self) -> impl Iterator<Item = &Path> {
         self.families.keys().map(AsRef::as_ref)
+    }
+
+    /// Returns the family of this file name that has the most directories in common with `other`.
+    pub(super) fn nearest_family(&self, name: &OsStr, other: &Path) -> Option<Arc<Path>> {
+        let mut above = other
+            .ancestors()
+            .skip(1)
+            .filter_map(|directory| self.families.get_key_value(&*directory.join(name)));
+        let above = above.find(|(family, _)| ***family != *other).map(|(family, _)| family);
+
+        let entry = name_entry(&other.with_file_name(name).into());
+        let neighbours =
+            self.names.range(..&entry).rev().take(1).chain(self.names.range(&entry..).take(2));
+        let neighbours = neighbours
+            .map(|it| &it.family)
+            .filter(|it| it.file_name() == Some(name) && ***it != *other);
+        neighbours
+            .chain(above)
+            .max_by_key(|family| family.iter().zip(other).take_while(|(a, b)| a == b).count())
+            .cloned()
+    }
+
+    pub(super) fn set_family(&mut self, key: GenerationKey, family: &Arc<Path>) {
+        let mut generation = self.remove(key);
+        generation.family = Arc::clone(family);
+        self.insert(key, generation);
     }
 
     pub(super) fn at_path(&self, path: &Path) -> Option<GenerationKey> {
@@ -70,6 +106,7 @@ impl GenerationTable {
 
     pub(super) fn insert(&mut self, key: GenerationKey, generation: Box<Generation>) {
         self.reserve_number(key.0.max(generation.sequence));
+        self.names.insert(name_entry(&generation.family));
         let family = self.families.entry(Arc::clone(&generation.family));
         family.or_insert_with(|| Vec::with_capacity(1)).push(key);
         self.generations.insert(key, generation);
@@ -83,6 +120,7 @@ impl GenerationTable {
             family.retain(|member| *member != key);
             if family.is_empty() {
                 self.families.remove(&generation.family);
+                self.names.remove(&name_entry(&generation.family));
             }
         }
         self.unsaved.insert(key);
@@ -136,5 +174,12 @@ impl Index<GenerationKey> for GenerationTable {
 impl IndexMut<GenerationKey> for GenerationTable {
     fn index_mut(&mut self, key: GenerationKey) -> &mut Generation {
         self.generations.get_mut(&key).expect("a key is dropped with its generation")
+    }
+}
+
+fn name_entry(family: &Arc<Path>) -> NameEntry {
+    NameEntry {
+        checksum: checksum(family.file_name().unwrap_or_default().as_encoded_bytes()),
+        family: Arc::clone(family),
     }
 }

@@ -112,7 +112,7 @@ impl JournalCursor {
     }
 
     pub(super) fn report(&mut self, error: &JournalFileError, counters: &LogCounters) {
-        counters.errors.add(1);
+        counters.add_error(format_args!("{}: {error}", self.listed.path.display()));
         if !std::mem::replace(&mut self.is_reported, true) {
             let advice = match error {
                 JournalFileError::Xz => "set Compress=no in journald.conf",

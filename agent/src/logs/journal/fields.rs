@@ -6,6 +6,7 @@
 use super::file::{JournalEntry, JournalFile, JournalFileError};
 use crate::logs::records::{MetadataWriter, bounded_label_value, severity_level};
 use std::collections::HashMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use strobe_log_pipeline::detect_level;
 use strobe_wire::logs::{ENTRY_TEXT_BYTES_MAX, EntryMarks, LogEntry, LogLevel};
 
@@ -26,6 +27,12 @@ pub(super) struct EntryContent {
     pub(super) is_lost: bool,
     severity: Option<u8>,
     is_output: bool,
+    /// Docker has passed it on from a container's output.
+    is_from_container: bool,
+    /// Its line goes on in the next entry.
+    pub(super) is_partial: bool,
+    /// A hash of the fields that tell the outputs of one unit apart.
+    writer: u64,
     is_from_init: bool,
     unit: Vec<u8>,
     subject_unit: Vec<u8>,
@@ -98,6 +105,11 @@ impl EntryContent {
         names.into_iter().find(|name| !name.is_empty()).unwrap_or(b"journal")
     }
 
+    /// Identifies the output that it is a line of. Returns `None` for a message that was sent whole.
+    pub(super) fn output_writer(&self) -> Option<u64> {
+        ((self.is_output || self.is_from_container) && !self.is_lost).then_some(self.writer)
+    }
+
     pub(super) fn to_entry(&self, time_ns: i64) -> LogEntry<'_> {
         // journald gives every line of a service's output the priority "info", whatever the line says.
         let level = match self.severity {
@@ -132,6 +144,9 @@ impl EntryContent {
         self.is_lost = false;
         self.severity = None;
         self.is_output = false;
+        self.is_from_container = false;
+        self.is_partial = false;
+        self.writer = 0;
         self.is_from_init = false;
     }
 
@@ -140,12 +155,26 @@ impl EntryContent {
         let name = &field[..equals];
         let value = &field[equals + 1..];
         let keep = |label: &mut Vec<u8>| bounded_label_value(value).clone_into(label);
+        if matches!(name, b"_PID" | b"PRIORITY" | b"CONTAINER_ID") {
+            self.writer ^= BuildHasherDefault::<DefaultHasher>::new().hash_one(field);
+            self.is_from_container |= name == b"CONTAINER_ID";
+        }
         match name {
             b"MESSAGE" => {
                 self.is_truncated |= value.len() > ENTRY_TEXT_BYTES_MAX;
                 return value[..value.len().min(ENTRY_TEXT_BYTES_MAX)].clone_into(&mut self.text);
             }
             b"SYSLOG_TIMESTAMP" | b"SYSLOG_RAW" | b"COREDUMP" => return,
+            b"_LINE_BREAK" => self.is_partial |= value == b"line-max",
+            b"CONTAINER_PARTIAL_MESSAGE"
+            | b"CONTAINER_PARTIAL_LAST"
+            | b"CONTAINER_PARTIAL_ORDINAL" => {
+                self.is_from_container = true;
+                return self.is_partial |= matches!(
+                    field,
+                    b"CONTAINER_PARTIAL_MESSAGE=true" | b"CONTAINER_PARTIAL_LAST=false"
+                );
+            }
             b"_SYSTEMD_UNIT" => keep(&mut self.unit),
             b"UNIT" => keep(&mut self.subject_unit),
             b"SYSLOG_IDENTIFIER" => keep(&mut self.identifier),

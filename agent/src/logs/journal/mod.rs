@@ -21,6 +21,7 @@ mod fields;
 mod file;
 
 mod copies;
+mod joining;
 mod progress;
 mod streams;
 

@@ -14,6 +14,7 @@ use super::progress::{FileProgress, JournalProgress, SequenceProgress};
 use super::streams::{EntryPlace, JournalStreams};
 use crate::logs::counters::LogCounters;
 use crate::logs::records::RecordBatch;
+use crate::logs::source_status::SourceStatus;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
@@ -29,7 +30,7 @@ pub(super) struct JournalReader {
     files: Vec<JournalCursor>,
     has_unopened_files: bool,
     fields: FieldReader,
-    streams: JournalStreams,
+    pub(super) streams: JournalStreams,
     buffer: Vec<u8>,
     counters: Arc<LogCounters>,
 }
@@ -75,7 +76,7 @@ impl JournalReader {
         for (path, why) in &self.directories.problems {
             if reported.get(path) != Some(why) {
                 log::warn!("cannot read the journal in {}: {why}", path.display());
-                self.counters.errors.add(1);
+                self.counters.add_error(format_args!("{}: {why}", path.display()));
             }
         }
 
@@ -111,7 +112,9 @@ impl JournalReader {
     }
 
     /// Reads entries until the batch is full or there are no more.
-    pub(super) fn read_batch(&mut self) -> RecordBatch {
+    ///
+    /// `refreshed_ns` is the wall time before the last refresh. Newer entries may be held back for their next lines.
+    pub(super) fn read_batch(&mut self, refreshed_ns: i64) -> RecordBatch {
         while !self.streams.is_full() {
             let Some(index) = self.oldest() else {
                 if self.has_unopened_files {
@@ -135,7 +138,28 @@ impl JournalReader {
             }
             self.read_entry(index, missing);
         }
+        self.streams.release_complete(if self.streams.is_full() {
+            self.streams.last_ns
+        } else {
+            refreshed_ns
+        });
         self.streams.take_batch()
+    }
+
+    pub(super) fn status(&self) -> SourceStatus {
+        let files = self.progress.files.values();
+        let lag = files.clone().map(|file| file.entries.saturating_sub(file.next_index)).sum();
+        let state = match lag {
+            _ if self.counters.sources.value() == 0 => "no files",
+            0 => "current",
+            _ => "behind",
+        };
+        let position = Some(files.map(|file| file.next_index).sum());
+        SourceStatus {
+            position,
+            lag: Some(lag),
+            ..SourceStatus::new("journal", state, &self.counters.board.last_error())
+        }
     }
 
     /// Returns the index of the file whose next entry was written first.

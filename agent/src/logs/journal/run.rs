@@ -35,7 +35,9 @@ struct JournalInput {
 }
 
 struct JournalCheckpoint {
-    batch: BatchNumber,
+    /// `None` while entries of the readings before `reads` are held back.
+    batch: Option<BatchNumber>,
+    reads: u64,
     progress: JournalProgress,
 }
 
@@ -96,6 +98,7 @@ impl JournalInput {
                 self.rescan_at_ns = now_ns;
             }
             self.advance_checkpoint(now_ns);
+            self.context.counters.board.answer(|| vec![self.reader.status()]);
 
             let wake_ns = match self.blocked_since_ns {
                 Some(_) => now_ns + RESCAN_NS,
@@ -104,6 +107,13 @@ impl JournalInput {
             self.wait(&mut events, wake_ns.saturating_sub(clock::monotonic_ns()));
         }
 
+        // Without room, no position past the held entries is saved.
+        if self.reader.streams.held_since_read.is_some() && self.context.sender.has_room() {
+            self.reader.streams.release_complete(i64::MAX);
+            let batch = self.reader.streams.take_batch();
+            self.last_batch =
+                self.context.sender.try_send(batch.batch()).expect("the queue had room");
+        }
         while !self.context.sender.is_settled() {
             self.wait(&mut events, RESCAN_NS);
         }
@@ -137,6 +147,7 @@ impl JournalInput {
 
     /// Sends one batch, if one is due. The queue has room.
     fn read(&mut self, now_ns: u64) {
+        let wall_ns = clock::wall_ns();
         if now_ns >= self.rescan_at_ns {
             self.rescan(now_ns);
         } else if self.read_at_ns.is_some_and(|at_ns| now_ns >= at_ns) {
@@ -145,9 +156,12 @@ impl JournalInput {
             return;
         }
 
-        let batch = self.reader.read_batch();
+        let batch = self.reader.read_batch(wall_ns);
         self.last_read_ns = now_ns;
-        self.read_at_ns = batch.is_full().then_some(now_ns);
+        self.read_at_ns = batch
+            .is_full()
+            .then_some(now_ns)
+            .or_else(|| self.reader.streams.held_since_read.map(|_| now_ns + READ_INTERVAL_NS));
         if std::mem::take(&mut self.reader.has_new_range) {
             self.save();
         }
@@ -189,20 +203,28 @@ impl JournalInput {
         let acknowledged = self.context.sender.acknowledged();
         let is_due = now_ns >= self.checkpoint_at_ns;
         if is_due
-            && (self.checkpoint.is_none() || acknowledged == self.last_batch)
+            && (self.checkpoint.is_none()
+                || acknowledged == self.last_batch && self.reader.streams.held_since_read.is_none())
             && self.reader.progress != self.saved
         {
             self.checkpoint_at_ns = now_ns + CHECKPOINT_NS;
             self.checkpoint = Some(JournalCheckpoint {
-                batch: self.last_batch,
+                batch: None,
+                reads: self.reader.streams.reads,
                 progress: self.reader.progress.clone(),
             });
+        }
+        if let Some(JournalCheckpoint { batch: batch @ None, reads, .. }) = &mut self.checkpoint
+            && self.reader.streams.held_since_read.is_none_or(|held| held >= *reads)
+        {
+            *batch = Some(self.last_batch);
             if acknowledged < self.last_batch {
                 self.context.sender.wake_when_acknowledged(self.last_batch);
             }
         }
-        if let Some(checkpoint) =
-            self.checkpoint.take_if(|checkpoint| checkpoint.batch <= acknowledged)
+        if let Some(checkpoint) = self
+            .checkpoint
+            .take_if(|checkpoint| checkpoint.batch.is_some_and(|batch| batch <= acknowledged))
         {
             self.saved = checkpoint.progress;
             self.save();

@@ -5,6 +5,7 @@
 //! The units of lost entries are unknown. So every stream that has an entry in the hour after a loss gets a gap marker.
 
 use super::fields::EntryContent;
+use super::joining::EntryJoiner;
 use crate::logs::gap::LogGap;
 use crate::logs::records::{RecordBatch, bounded_label};
 use sha2::{Digest, Sha256};
@@ -23,6 +24,12 @@ pub(super) struct JournalStreams {
     lost_long_ago: u64,
     last_loss_ns: i64,
     is_marker_due: bool,
+    /// How many batches have been taken.
+    pub(super) reads: u64,
+    /// The first reading of which entries are still held back.
+    pub(super) held_since_read: Option<u64>,
+    /// The time of the last entry.
+    pub(super) last_ns: i64,
 }
 
 /// Where an entry is.
@@ -42,6 +49,7 @@ struct JournalStream {
     /// Its sources in the last few files.
     sources: Vec<StreamSource>,
     marked_lost: u64,
+    joiner: EntryJoiner,
     /// The entry in this batch before which a marker is due.
     unmarked: Option<EntryPlace>,
 }
@@ -86,7 +94,30 @@ impl JournalStreams {
         let start = std::mem::replace(&mut source.end, place.position + 1).min(place.position);
         let entry =
             LogEntry { span: place.position + 1 - start, ..content.to_entry(place.time_ns) };
-        self.batch.push(&stream.labels, id, &PlacedEntry { start, entry });
+        let emit = &mut |id, placed: &PlacedEntry<'_>| self.batch.push(&stream.labels, id, placed);
+        if stream.joiner.push(id, &PlacedEntry { start, entry }, content, emit) {
+            stream.joiner.since_read = self.reads;
+            self.held_since_read.get_or_insert(self.reads);
+        }
+        self.last_ns = place.time_ns;
+    }
+
+    /// Adds the held records to which nothing can be joined after `now_ns`, as far as the batch has room.
+    pub(super) fn release_complete(&mut self, now_ns: i64) {
+        if self.held_since_read.is_none() {
+            return;
+        }
+        let mut added_bytes = 0;
+        for JournalStream { labels, joiner, .. } in self.streams.values_mut() {
+            if added_bytes < RELEASED_BYTES_MAX && joiner.is_complete(now_ns) {
+                joiner.release(&mut |id, placed| {
+                    added_bytes += placed.entry.text.len() + placed.entry.metadata.0.len();
+                    self.batch.push(labels, id, placed);
+                });
+            }
+        }
+        let holding = self.streams.values().filter(|stream| stream.joiner.is_holding());
+        self.held_since_read = holding.map(|stream| stream.joiner.since_read).min();
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -115,8 +146,9 @@ impl JournalStreams {
         }
         // A stream that is forgotten only begins a new range of positions.
         if self.streams.len() > STREAMS_MAX {
-            self.streams.clear();
+            self.streams.retain(|_, stream| stream.joiner.is_holding());
         }
+        self.reads += 1;
         std::mem::take(&mut self.batch)
     }
 }
@@ -130,7 +162,13 @@ impl JournalStream {
         if !content.unit().is_empty() {
             labels.push(bounded_label("unit", content.unit()));
         }
-        Self { labels, sources: Vec::new(), marked_lost: 0, unmarked: None }
+        Self {
+            labels,
+            sources: Vec::new(),
+            marked_lost: 0,
+            joiner: EntryJoiner::default(),
+            unmarked: None,
+        }
     }
 
     fn source(&mut self, place: &EntryPlace) -> &mut StreamSource {
@@ -166,3 +204,4 @@ impl JournalStream {
 const MARKED_FOR_NS: u64 = 3600 * 1_000_000_000;
 const STREAMS_MAX: usize = 2048;
 const SOURCES_MAX: usize = 8;
+const RELEASED_BYTES_MAX: usize = 256 << 10;

@@ -291,7 +291,7 @@ impl LogSocketInput {
     }
 
     fn report(&mut self, text: &str, now_ns: u64) {
-        self.context.counters.errors.add(1);
+        self.context.counters.add_error(text);
         if now_ns >= self.warn_at_ns {
             self.warn_at_ns = now_ns + WARNING_INTERVAL_NS;
             log::warn!("log socket {}: {text}", self.config.path.display());

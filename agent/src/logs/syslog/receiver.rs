@@ -249,7 +249,7 @@ impl SyslogReceiver {
             Err(error) if error.kind() == ErrorKind::WouldBlock => connection.is_queued = false,
             Err(error) if error.kind() == ErrorKind::Interrupted => self.readable.push_back(token),
             Err(error) => {
-                self.counters.errors.add(1);
+                self.counters.add_error(format_args!("{}: {error}", connection.peer));
                 if time.monotonic_ns >= self.next_warning_ns {
                     self.next_warning_ns = time.monotonic_ns + WARNING_INTERVAL_NS;
                     log::warn!("the syslog connection from {} failed: {error}", connection.peer);
@@ -298,7 +298,6 @@ impl ListenerSlot {
     }
 
     fn report(&mut self, error: &io::Error, counters: &LogCounters) {
-        counters.errors.add(1);
         let advice = match (error.kind(), &self.address) {
             (ErrorKind::PermissionDenied, SyslogAddress::Unix(_)) => {
                 "; choose a directory that the agent can write"
@@ -310,6 +309,7 @@ impl ListenerSlot {
             _ => "",
         };
         let text = format!("{error}{advice}");
+        counters.add_error(format_args!("{}: {text}", self.address));
         if text != self.last_error {
             log::warn!("cannot receive syslog on {}: {text}", self.address);
             self.last_error = text;

@@ -152,7 +152,7 @@ impl SyslogInput {
                     .for_each(|number| self.context.sender.wake_when_acknowledged(number));
             }
             if take(&mut spool.is_damaged) {
-                self.context.counters.errors.add(1);
+                self.context.counters.add_error("the spool is damaged");
                 self.streams.add_spool_damage();
             }
         }
@@ -219,7 +219,7 @@ impl SyslogInput {
     }
 
     fn report(&mut self, error: &io::Error) {
-        self.context.counters.errors.add(1);
+        self.context.counters.add_error(format_args!("cannot use the spool: {error}"));
         let text = error.to_string();
         if text != self.last_spool_error {
             log::warn!("cannot use the syslog spool: {text}");

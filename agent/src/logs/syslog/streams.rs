@@ -15,7 +15,7 @@ use std::mem::take;
 use std::net::IpAddr;
 use std::sync::Arc;
 use strobe_formats::syslog::{SyslogMessage, SyslogOrigin};
-use strobe_log_pipeline::{PipelineConfig, detect_level, parse_timestamp};
+use strobe_log_pipeline::{PipelineConfig, SenderClock, detect_level};
 use strobe_wire::logs::{EntryMarks, LogEntry, LogLabel, LogSourceId, PlacedEntry};
 
 #[derive(Debug)]
@@ -64,6 +64,7 @@ struct SyslogStream {
     markers: u64,
     active_ns: u64,
     uses_udp: bool,
+    clock: SenderClock,
     /// Losses that have no marker yet.
     dropped: u64,
     overflowed: u64,
@@ -123,7 +124,7 @@ impl SyslogStreams {
             return self.counters.lost_records.add(1);
         }
 
-        let time_ns = parse_timestamp(&self.pipeline, message.timestamp, arrival.time.wall_ns);
+        let time_ns = stream.clock.parse(&self.pipeline, message.timestamp, arrival.time.wall_ns);
         let is_restamped = time_ns.is_none() && !message.timestamp.is_empty();
         self.counters.implausible_times.add(is_restamped.into());
         let entry = LogEntry {

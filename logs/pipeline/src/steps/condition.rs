@@ -1,8 +1,8 @@
-//! Conditions on a line, and the stream selectors that choose pipelines. Both are written as in LogQL.
+//! Conditions on a line, and the stream selectors that choose pipelines. They have the grammar of
+//! [`strobe_log_syntax::filter`], and a few more predicates than LogQL.
 //!
 //! ```text
-//! condition: term { "or" term }        term: factor { ("and" | ",") factor }
-//! factor:    "not" factor | "(" condition ")" | name operator value | ("|=" | "!=" | "|~" | "!~") value
+//! predicate: "not" operand | name operator value | ("|=" | "!=" | "|~" | "!~") value
 //! selector:  "{" name ("=" | "!=" | "=~" | "!~") string, … "}"
 //! ```
 
@@ -14,6 +14,10 @@ use crate::level::parse_level;
 use memchr::memmem::Finder;
 use regex_ascii::bytes::Regex;
 use std::cmp::Ordering;
+use strobe_log_syntax::Strictness;
+use strobe_log_syntax::filter::{self, Connective, FilterParser};
+use strobe_log_syntax::lexer::{Token, TokenKind, tokenize};
+use strobe_log_syntax::quantity::{parse_bytes, parse_seconds};
 use strobe_wire::logs::LogLevel;
 
 #[derive(Debug)]
@@ -30,13 +34,16 @@ pub(super) enum ValueTest {
     Contains(Box<Finder<'static>>),
     Matches(Regex),
     Number { accepted: &'static [Ordering], number: f64 },
+    Size { accepted: &'static [Ordering], bytes: u64 },
     Level { accepted: &'static [Ordering], level: LogLevel },
 }
 
 #[derive(Debug)]
 struct ConditionParser<'a> {
     whole: &'a str,
-    rest: &'a str,
+    tokens: Vec<Token<'a>>,
+    next: usize,
+    depth: usize,
     regexes: &'a mut RegexCompiler,
 }
 
@@ -48,22 +55,22 @@ struct Operand {
 
 impl LineCondition {
     pub(super) fn parse(text: &str, regexes: &mut RegexCompiler) -> Result<Self, String> {
-        let mut parser = ConditionParser { whole: text, rest: text, regexes };
-        let condition = parser.condition(0)?;
+        let mut parser = ConditionParser::new(text, regexes)?;
+        let condition = filter::filter(&mut parser)?;
         parser.end("`and`, `or` or the end")?;
         Ok(condition)
     }
 
     pub(super) fn parse_selector(text: &str, regexes: &mut RegexCompiler) -> Result<Self, String> {
-        let mut parser = ConditionParser { whole: text, rest: text, regexes };
-        if !parser.take("{") {
+        let mut parser = ConditionParser::new(text, regexes)?;
+        if !parser.accept("{") {
             return Err(parser.expected("a stream selector such as {service_name=\"nginx\"}"));
         }
 
         let mut matchers = Vec::new();
-        while !parser.take("}") {
+        while !parser.accept("}") {
             matchers.push(parser.matcher()?);
-            if !parser.take(",") && !parser.rest.starts_with('}') {
+            if !parser.accept(",") && parser.peek(0) != "}" {
                 return Err(parser.expected("`,` or `}`"));
             }
         }
@@ -102,6 +109,10 @@ impl ValueTest {
             Self::Number { accepted, number } => parse_number(value)
                 .and_then(|value| value.partial_cmp(number))
                 .is_some_and(|order| accepted.contains(&order)),
+            Self::Size { accepted, bytes } => str::from_utf8(value)
+                .ok()
+                .and_then(parse_bytes)
+                .is_some_and(|value| accepted.contains(&value.cmp(bytes))),
             // `level < info` must not drop the lines of a program that prints no levels.
             Self::Level { accepted, level } => {
                 let own = if own == LogLevel::Unknown { LogLevel::Info } else { own };
@@ -111,33 +122,49 @@ impl ValueTest {
     }
 }
 
-impl ConditionParser<'_> {
-    fn condition(&mut self, depth: usize) -> Result<LineCondition, String> {
-        let mut terms = Vec::new();
-        loop {
-            let mut factors = vec![self.factor(depth)?];
-            while self.take_word("and") || self.take(",") {
-                factors.push(self.factor(depth)?);
-            }
-            terms.push(LineCondition::All(factors));
-            if !self.take_word("or") {
-                return Ok(LineCondition::Any(terms));
-            }
-        }
+impl FilterParser for ConditionParser<'_> {
+    type Filter = LineCondition;
+    type Error = String;
+
+    fn accept(&mut self, text: &str) -> bool {
+        let is_next = self.peek(0) == text;
+        self.next += usize::from(is_next);
+        is_next
     }
 
-    fn factor(&mut self, depth: usize) -> Result<LineCondition, String> {
-        if depth > CONDITION_DEPTH_MAX {
-            return Err(self.error(&format!("it is nested over {CONDITION_DEPTH_MAX} deep")));
-        }
-        if self.take_word("not") {
-            return Ok(self.factor(depth + 1)?.negated_if(true));
-        }
-        if self.take("(") {
-            let inner = self.condition(depth + 1)?;
-            return if self.take(")") { Ok(inner) } else { Err(self.expected("`)`")) };
-        }
+    fn is_at_operand(&self) -> bool {
+        // `or != "x"` has a line filter, and no field named `or`.
+        self.peek(0) == "("
+            || COMPARISONS.contains(&self.peek(1))
+                && !["and", "or", ",", ")"].contains(&self.peek(0))
+    }
 
+    fn group(&mut self) -> Result<LineCondition, String> {
+        let inner = self.nested(filter::filter)?;
+        if self.accept(")") { Ok(inner) } else { Err(self.expected("`)`")) }
+    }
+
+    fn join(
+        &self,
+        connective: Connective,
+        [mut left, right]: [LineCondition; 2],
+    ) -> Result<LineCondition, String> {
+        // A long list must not become a deep tree.
+        Ok(match (connective, &mut left) {
+            (Connective::And, LineCondition::All(list))
+            | (Connective::Or, LineCondition::Any(list)) => {
+                list.push(right);
+                left
+            }
+            (Connective::And, _) => LineCondition::All(vec![left, right]),
+            (Connective::Or, _) => LineCondition::Any(vec![left, right]),
+        })
+    }
+
+    fn predicate(&mut self) -> Result<LineCondition, String> {
+        if self.accept("not") {
+            return Ok(self.nested(filter::operand)?.negated_if(true));
+        }
         let Some(operator) = self.take_any(&["|=", "!=", "|~", "!~"]) else {
             return self.comparison();
         };
@@ -149,11 +176,30 @@ impl ConditionParser<'_> {
         let found = LineCondition::Value { name: LINE.to_owned(), test };
         Ok(found.negated_if(operator.starts_with('!')))
     }
+}
+
+impl<'a> ConditionParser<'a> {
+    fn new(whole: &'a str, regexes: &'a mut RegexCompiler) -> Result<Self, String> {
+        let tokens = tokenize(whole, Strictness::Lenient)
+            .map_err(|it| error_at(whole, it.offset, &it.why))?;
+        Ok(Self { whole, tokens, next: 0, depth: 0, regexes })
+    }
+
+    fn nested(
+        &mut self,
+        rule: fn(&mut Self) -> Result<LineCondition, String>,
+    ) -> Result<LineCondition, String> {
+        if self.depth >= CONDITION_DEPTH_MAX {
+            return Err(self.error(&format!("it is nested over {CONDITION_DEPTH_MAX} deep")));
+        }
+        self.depth += 1;
+        rule(self).inspect(|_| self.depth -= 1)
+    }
 
     fn comparison(&mut self) -> Result<LineCondition, String> {
         let name = self.name()?;
         let operator = self
-            .take_any(&["==", "=~", "!~", "!=", "<=", ">=", "=", "<", ">"])
+            .take_any(&COMPARISONS)
             .ok_or_else(|| self.expected("one of ==, !=, =~, !~, <, <=, >, >="))?;
         let Operand { text, is_quoted } = self.operand()?;
 
@@ -177,8 +223,14 @@ impl ConditionParser<'_> {
                 level if is_ordered => ValueTest::Level { accepted, level },
                 level => ValueTest::Equals(level.name().to_owned()),
             }
+        } else if let Some(number) = number.filter(|_| operator == "!=") {
+            // As in LogQL, a line without a number fails every comparison with one.
+            let test = ValueTest::Number { accepted: &[Ordering::Less, Ordering::Greater], number };
+            return Ok(LineCondition::Value { name, test });
         } else if let Some(number) = number {
             ValueTest::Number { accepted, number }
+        } else if let Some(bytes) = parse_bytes(&text).filter(|_| is_ordered) {
+            ValueTest::Size { accepted, bytes }
         } else if is_ordered {
             return Err(format!("`{operator}` needs a number or a duration, but found {text:?}"));
         } else {
@@ -192,7 +244,7 @@ impl ConditionParser<'_> {
         let operator = self
             .take_any(&["=~", "!~", "!=", "="])
             .ok_or_else(|| self.expected("one of =, !=, =~, !~"))?;
-        let text = self.quoted()?.ok_or_else(|| self.expected("a value in quotes"))?;
+        let text = self.quoted().ok_or_else(|| self.expected("a value in quotes"))?;
 
         let test = match operator.ends_with('~') {
             true => ValueTest::Matches(self.regexes.compile_anchored(&text)?),
@@ -202,75 +254,40 @@ impl ConditionParser<'_> {
     }
 
     fn name(&mut self) -> Result<String, String> {
-        match self.take_while(|letter| letter.is_alphanumeric() || "_.-".contains(letter)) {
-            name if name.is_empty() => Err(self.expected("a name")),
-            name => check_name(&name),
-        }
+        check_name(self.word().ok_or_else(|| self.expected("a name"))?)
     }
 
     fn operand(&mut self) -> Result<Operand, String> {
-        if let Some(text) = self.quoted()? {
+        if let Some(text) = self.quoted() {
             return Ok(Operand { text, is_quoted: true });
         }
-        match self.take_while(|letter| letter.is_alphanumeric() || "_.+-".contains(letter)) {
-            text if text.is_empty() => Err(self.expected("a number, a word or a value in quotes")),
-            text => Ok(Operand { text, is_quoted: false }),
-        }
+        let word =
+            self.word().ok_or_else(|| self.expected("a number, a word or a value in quotes"))?;
+        Ok(Operand { text: word.to_owned(), is_quoted: false })
     }
 
-    /// Takes a string. A backslash before anything but a quote, a backslash, `n`, `r` or `t` stays, for patterns.
-    fn quoted(&mut self) -> Result<Option<String>, String> {
-        self.rest = self.rest.trim_start();
-        let mut letters = self.rest.chars();
-        let Some(quote @ ('"' | '\'' | '`')) = letters.next() else { return Ok(None) };
-
-        let mut text = String::new();
-        while let Some(letter) = letters.next() {
-            if letter == quote {
-                self.rest = letters.as_str();
-                return Ok(Some(text));
-            }
-            if letter != '\\' || quote == '`' {
-                text.push(letter);
-                continue;
-            }
-            match letters.next() {
-                Some('n') => text.push('\n'),
-                Some('r') => text.push('\r'),
-                Some('t') => text.push('\t'),
-                Some(plain @ ('\\' | '"' | '\'')) => text.push(plain),
-                other => text.extend(['\\'].into_iter().chain(other)),
-            }
-        }
-        Err(self.error("the quote is not closed"))
+    fn quoted(&mut self) -> Option<String> {
+        let TokenKind::Text(bytes) = &self.tokens.get(self.next)?.kind else { return None };
+        self.next += 1;
+        Some(String::from_utf8_lossy(bytes).into_owned())
     }
 
-    fn take_while(&mut self, is_wanted: impl Fn(char) -> bool) -> String {
-        let trimmed = self.rest.trim_start();
-        self.rest = trimmed.trim_start_matches(is_wanted);
-        trimmed.strip_suffix(self.rest).unwrap_or_default().to_owned()
+    fn word(&mut self) -> Option<&'a str> {
+        let token = self.tokens.get(self.next).filter(|token| token.kind == TokenKind::Word)?;
+        self.next += 1;
+        Some(token.text)
     }
 
-    fn take(&mut self, symbol: &str) -> bool {
-        self.rest = self.rest.trim_start();
-        self.rest.strip_prefix(symbol).map(|rest| self.rest = rest).is_some()
+    fn peek(&self, ahead: usize) -> &'a str {
+        self.tokens.get(self.next + ahead).map_or("", |token| token.text)
     }
 
     fn take_any(&mut self, symbols: &[&'static str]) -> Option<&'static str> {
-        symbols.iter().copied().find(|symbol| self.take(symbol))
-    }
-
-    fn take_word(&mut self, word: &str) -> bool {
-        let before = self.rest;
-        let is_word = self.take_while(|letter| letter.is_alphanumeric() || letter == '_') == word;
-        if !is_word {
-            self.rest = before;
-        }
-        is_word
+        symbols.iter().copied().find(|symbol| self.accept(symbol))
     }
 
     fn end(&self, wanted: &str) -> Result<(), String> {
-        if self.rest.trim().is_empty() { Ok(()) } else { Err(self.expected(wanted)) }
+        if self.peek(0).is_empty() { Ok(()) } else { Err(self.expected(wanted)) }
     }
 
     fn expected(&self, wanted: &str) -> String {
@@ -278,38 +295,28 @@ impl ConditionParser<'_> {
     }
 
     fn error(&self, why: &str) -> String {
-        let place = self.whole.chars().count() - self.rest.trim_start().chars().count() + 1;
-        format!("at character {place}: {why}")
+        error_at(
+            self.whole,
+            self.tokens.get(self.next).map_or(self.whole.len(), |token| token.offset),
+            why,
+        )
     }
+}
+
+fn error_at(text: &str, offset: usize, why: &str) -> String {
+    format!("at character {}: {why}", text.get(..offset).unwrap_or(text).chars().count() + 1)
 }
 
 /// Parses a number, or a duration such as `250ms` or `1m30.5s` as seconds.
 pub(super) fn parse_number(value: &[u8]) -> Option<f64> {
-    let mut rest = str::from_utf8(value).ok()?.trim();
-    if let Ok(number) = rest.parse::<f64>() {
-        return number.is_finite().then_some(number);
-    }
-
-    let is_digit = |letter: char| letter.is_ascii_digit() || letter == '.';
-    let mut seconds = 0.0;
-    loop {
-        let (number, after) = rest.split_at(rest.find(|letter| !is_digit(letter))?);
-        let (unit, after) = after.split_at(after.find(is_digit).unwrap_or(after.len()));
-        let number: f64 = number.parse().ok()?;
-        seconds += match unit.trim() {
-            "ns" => number / 1e9,
-            "us" | "µs" | "μs" => number / 1e6,
-            "ms" => number / 1e3,
-            "s" => number,
-            "m" => number * 60.0,
-            "h" => number * 3600.0,
-            _ => return None,
-        };
-        rest = after;
-        if rest.is_empty() {
-            return seconds.is_finite().then_some(seconds);
-        }
+    let text = str::from_utf8(value).ok()?.trim();
+    match text.parse::<f64>() {
+        Ok(number) => number.is_finite().then_some(number),
+        // Unlike Go, some programs put a space before the unit.
+        Err(_) if text.contains(' ') => parse_seconds(&text.replace(' ', "")),
+        Err(_) => parse_seconds(text),
     }
 }
 
+const COMPARISONS: [&str; 9] = ["==", "=~", "!~", "!=", "<=", ">=", "=", "<", ">"];
 const LEVELS: &str = "trace, debug, info, warn, error, critical or fatal";

@@ -6,7 +6,7 @@ use super::limits::{PIPELINES_MAX, SERIES_MAX, STEPS_MAX};
 use super::step::{PipelineStep, StepAction};
 use super::table::{PipelineSetError, TomlValue, line_at};
 use std::sync::Arc;
-use toml::de::DeTable;
+use toml::de::{DeTable, DeValue};
 
 /// Pipelines in the order in which they apply. It is cheap to clone.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -37,6 +37,29 @@ impl PipelineSet {
     /// # Errors
     /// The text is not TOML, or a pipeline is invalid or over a limit.
     pub fn parse(text: &str) -> Result<Self, PipelineSetError> {
+        Self::parse_checked(text, |_| Ok(()))
+    }
+
+    /// Like [`Self::parse`], for a file whose other tables nothing else may check. A misspelt name would turn a
+    /// redaction off.
+    ///
+    /// # Errors
+    /// Also if a table is neither a pipeline nor a section of the configuration.
+    pub fn parse_file(text: &str) -> Result<Self, PipelineSetError> {
+        Self::parse_checked(text, |table| match table.key {
+            KEY => Ok(()),
+            key if SECTIONS.contains(&key) && !has_steps(table.value.get_ref()) => Ok(()),
+            key if SECTIONS.contains(&key) => {
+                Err(table.error("it has `steps`; begin each pipeline with [[pipeline]]"))
+            }
+            _ => Err(table.error("unknown key; begin each pipeline with [[pipeline]]")),
+        })
+    }
+
+    fn parse_checked(
+        text: &str,
+        check: fn(&TomlValue<'_>) -> Result<(), PipelineSetError>,
+    ) -> Result<Self, PipelineSetError> {
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         let text = &text.replace("\r\n", "\n").replace('\r', "\n");
         let document = DeTable::parse(text).map_err(|error| PipelineSetError {
@@ -44,6 +67,9 @@ impl PipelineSet {
             key: "TOML".to_owned(),
             why: error.message().to_owned(),
         })?;
+        for (key, value) in document.get_ref() {
+            check(&TomlValue { text, path: key.get_ref().to_string(), key: key.get_ref(), value })?;
+        }
         let Some(value) = document.get_ref().get(KEY) else { return Ok(Self::default()) };
 
         let all = TomlValue { text, path: KEY.to_owned(), key: KEY, value };
@@ -178,6 +204,18 @@ impl SetReader {
     }
 }
 
+fn has_steps(value: &DeValue<'_>) -> bool {
+    match value {
+        DeValue::Array(items) => items.iter().any(|item| has_steps(item.get_ref())),
+        DeValue::Table(table) => {
+            table.get("steps").is_some_and(|steps| steps.get_ref().is_array())
+                || table.values().any(|inner| has_steps(inner.get_ref()))
+        }
+        _ => false,
+    }
+}
+
+const SECTIONS: [&str; 3] = ["agent", "broker", "viz"];
 const KEY: &str = "pipeline";
 const NAME_BYTES_MAX: usize = 64;
 const NO_SELECTOR: &str = "`match` is missing; give a selector such as '{service_name=\"nginx\"}', or '{}' for all streams";

@@ -14,6 +14,10 @@ fn the_common_forms_are_detected() {
         "2026-01-01 23:34:05 -0330 x",
         "2026-01-02 04:04:05+01 x",
         "2026-01-02 03:04:05 -10 degrees",
+        "2026-01-02 00:04:05 -03 [77] LOG:  x",
+        "2026-01-02 14:04:05 +11:10.0.0.1(5):ann@db",
+        "2026-01-02 04:04:05 CET [77] LOG:  x",
+        "2026-01-02 03:04:05 ESTABLISHED x",
         "2026/01/02 03:04:05 [error] x",
         "20260102T030405Z x",
         "[GIN] 2026/01/02 - 03:04:05 | 200",
@@ -159,4 +163,21 @@ fn invalid_settings_say_what_is_wrong() {
     assert!(
         error(PipelineOptions { format: Some("xml".into()), ..none() }).contains("cri or docker")
     );
+}
+
+#[test]
+fn a_syslog_sender_in_another_zone_is_corrected_but_a_replay_is_not() {
+    let config =
+        PipelineConfig { detects_zone: true, ..PipelineConfig::new(&in_zone("+02:00")).unwrap() };
+    let mut clock = SenderClock::default();
+    for [sent, expected] in [
+        ["14:00:00", "12:00:00"],
+        ["11:59:50", "11:59:50"],
+        ["21:00:05", "12:00:05"],
+        ["12:50:00", "10:50:00"],
+        ["13:00:00", "11:00:00"],
+    ] {
+        let found = clock.parse(&config, format!("Jan  3 {sent}").as_bytes(), instant(NOW));
+        assert_eq!(found, Some(instant(&format!("2026-01-03T{expected}Z"))), "{sent}");
+    }
 }

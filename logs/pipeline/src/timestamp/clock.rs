@@ -5,9 +5,11 @@
 
 use super::parse::{CivilTime, NS_PER_SECOND, ParsedTime};
 use crate::entry::ReadTimes;
+use crate::entry::UnwatchedWrites;
 use jiff::Timestamp;
 use jiff::civil::{Date, Time};
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
+use std::ops::Range;
 use strobe_wire::logs::varint;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -58,6 +60,28 @@ impl LineClock {
         }
     }
 
+    /// Estimates when the line at these offsets was written, if the file has no timestamps: the lines that nobody
+    /// watched are spread evenly over that time. With one time for all, a rate limit would take them for a flood.
+    pub(crate) fn estimate(
+        &mut self,
+        line: &Range<u64>,
+        unwatched: UnwatchedWrites,
+        times: ReadTimes,
+    ) -> Option<LineStamp> {
+        let left_bytes = unwatched
+            .end_offset
+            .checked_sub(line.start)
+            .filter(|&left| left > 0 && self.timestamp_read_ns == 0)?;
+        let until_ns = ReadTimes { is_live: false, ..times }.written_ns();
+        let since_ns = self.last_ns.min(times.now_ns).max(unwatched.since_ns.min(until_ns));
+
+        let byte_ns =
+            (until_ns.saturating_sub(since_ns) / left_bytes.cast_signed()).clamp(0, BYTE_NS_MAX);
+        let later_bytes = unwatched.end_offset.saturating_sub(line.end).cast_signed();
+        self.last_ns = (until_ns - later_bytes * byte_ns).max(since_ns);
+        Some(LineStamp { time_ns: self.last_ns, is_restamped: false })
+    }
+
     /// Starts from a timestamp that lies ahead in the file. Returns whether it is plausible.
     pub(crate) fn try_set(&mut self, own: ParsedTime, zone: &TimeZone, times: ReadTimes) -> bool {
         let Resolution::Plausible(last_ns) = self.resolve(own, zone, times) else { return false };
@@ -106,7 +130,12 @@ impl LineClock {
         }
     }
 
-    fn civil_seconds(&self, civil: &CivilTime, zone: &TimeZone, times: ReadTimes) -> Option<i64> {
+    pub(super) fn civil_seconds(
+        &self,
+        civil: &CivilTime,
+        zone: &TimeZone,
+        times: ReadTimes,
+    ) -> Option<i64> {
         let written_s = times.written_ns() / NS_PER_SECOND;
         let date = match civil.year {
             Some(year) => Date::new(year, civil.month, civil.day).ok()?,
@@ -157,3 +186,5 @@ const YEAR_2000_S: i64 = 946_684_800;
 const AHEAD_S_MAX: i64 = 600;
 /// How far the threads of one program may write their lines out of order.
 const DISORDER_S_MAX: i64 = 60;
+/// A few lines stay near the file's modification time, which is all that is known.
+const BYTE_NS_MAX: i64 = 1_000_000;

@@ -102,7 +102,7 @@ fn take_named(input: &mut &[u8]) -> Option<ParsedTime> {
     take_clock(input, &mut time)?;
     time.offset_s = take_zone(input);
     if has_weekday && time.year.is_none() {
-        // date(1) puts the zone's abbreviation before the year. Abbreviations are ambiguous, so the source's zone applies.
+        // date(1) puts the zone's abbreviation before the year. This one is ambiguous, so the source's zone applies.
         let letters = input.iter().skip(1).take_while(|byte| byte.is_ascii_uppercase()).count();
         let mut rest = if letters > 0 { input.get(letters + 1..)? } else { *input };
         time.year = take_year(&mut rest);
@@ -226,10 +226,20 @@ fn take_zone(input: &mut &[u8]) -> Option<i32> {
         if matches!(rest, [b'+' | b'-', ..]) { take_offset(&mut rest)? } else { 0 }
     } else if !is_apart && take_any(&mut rest, b"Zz").is_some() {
         0
+    } else if rest.first()?.is_ascii_uppercase() {
+        take_abbreviation(&mut rest).filter(|_| is_apart)?
     } else {
-        let length = rest.len();
-        // After a space, `-10` is more likely the start of the message.
-        take_offset(&mut rest).filter(|_| !is_apart || length - rest.len() >= 5)?
+        let start = rest;
+        let offset_s = take_offset(&mut rest)?;
+        // After a space, `-10` is more likely the start of the message, unless PostgreSQL's prefix goes on.
+        let is_zone = !is_apart
+            || start.len() - rest.len() >= 5
+            || matches!(
+                rest,
+                [] | [b' ', b'[', ..] | [b':' | b']' | b'"', ..] | [b',', b',' | b'"', ..]
+            )
+            || start.get(1) == Some(&b'0') && rest.starts_with(b" ");
+        is_zone.then_some(offset_s)?
     };
     is_word_end(rest).then(|| {
         *input = rest;
@@ -237,11 +247,40 @@ fn take_zone(input: &mut &[u8]) -> Option<i32> {
     })
 }
 
+/// Takes the name of a zone. Those that are words, or have several meanings such as `CST` and `IST`, do not count.
+fn take_abbreviation(input: &mut &[u8]) -> Option<i32> {
+    let length = input.iter().take(5).take_while(|byte| byte.is_ascii_uppercase()).count();
+    let hours = match input.split_off(..length)? {
+        b"HST" => -10,
+        b"AKST" => -9,
+        b"AKDT" => -8,
+        b"PDT" | b"MST" => -7,
+        b"MDT" => -6,
+        b"EST" => -5,
+        b"EDT" => -4,
+        b"CET" => 1,
+        b"CEST" | b"EET" | b"SAST" => 2,
+        b"EEST" | b"MSK" => 3,
+        b"WIB" => 7,
+        b"HKT" | b"AWST" => 8,
+        b"JST" | b"KST" => 9,
+        b"AEST" => 10,
+        b"AEDT" => 11,
+        b"NZST" => 12,
+        b"NZDT" => 13,
+        _ => return None,
+    };
+    Some(hours * 3600)
+}
+
 fn take_offset(input: &mut &[u8]) -> Option<i32> {
     let sign = if take_any(input, b"+-")? == b'-' { -1 } else { 1 };
     let hours: i32 = take_digits(input, 2)?;
     let mut minutes = 0;
-    if let [b':', b'0'..=b'9', ..] | [b'0'..=b'9', ..] = input {
+    // In `-03:10.0.0.1`, an address follows the zone.
+    if let [b':', b'0' | b'1' | b'3' | b'4', b'0' | b'5', ..] | [b'0'..=b'9', ..] = input
+        && !input.starts_with(b":10")
+    {
         take_any(input, b":");
         minutes = take_digits(input, 2)?;
     }

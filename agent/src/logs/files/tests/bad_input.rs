@@ -117,23 +117,16 @@ fn an_unreadable_file_is_reported_once_and_read_when_that_changes() {
     setfsuid(geteuid());
 }
 
-/// Returns false where this is not permitted.
-fn enter_mount_namespace() -> bool {
-    let private = MsFlags::MS_PRIVATE | MsFlags::MS_REC;
-    let has_entered = unshare(CloneFlags::CLONE_NEWNS).is_ok()
-        && mount(None::<&str>, "/", None::<&str>, private, None::<&str>).is_ok();
-    if !has_entered {
-        println!("skipped: mounting needs root");
-    }
-    has_entered
+fn enter_mount_namespace() {
+    unshare(CloneFlags::CLONE_NEWNS).expect("mounting needs root");
+    mount(None::<&str>, "/", None::<&str>, MsFlags::MS_PRIVATE | MsFlags::MS_REC, None::<&str>)
+        .unwrap();
 }
 
 #[test]
 fn a_hung_mount_stalls_only_its_own_files() {
-    let Ok(device) = File::options().read(true).write(true).open("/dev/fuse") else { return };
-    if !enter_mount_namespace() {
-        return;
-    }
+    let device = File::options().read(true).write(true).open("/dev/fuse").unwrap();
+    enter_mount_namespace();
     let mut rig = Rig::new("**/*.log");
     rig.write("hung/a.log", 0..10);
     rig.start();
@@ -159,9 +152,7 @@ fn a_hung_mount_stalls_only_its_own_files() {
 
 #[test]
 fn files_on_a_file_system_that_is_mounted_late_are_not_read_again() {
-    if !enter_mount_namespace() {
-        return;
-    }
+    enter_mount_namespace();
     let mut rig = Rig::new("data/*.log");
     let bind = |rig: &Rig| {
         mount(

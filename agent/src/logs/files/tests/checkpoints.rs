@@ -61,7 +61,7 @@ fn a_last_line_without_newline_is_sent_once_after_a_wait() {
     rig.stop();
     rig.remove("a.log");
     rig.start();
-    rig.assert_text("first\nlast\nnext\nunfinished\n");
+    assert_eq!(rig.text(), "first\nlast\nnext\nunfinished\n");
 }
 
 #[test]

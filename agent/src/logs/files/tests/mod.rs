@@ -7,4 +7,6 @@ mod parsers;
 mod random;
 mod rig;
 mod rotation;
+mod rotator;
 mod selection;
+mod writers;

@@ -192,7 +192,8 @@ fn a_reused_inode_is_a_new_file() {
     rig.rename("a.log", "b.log");
     fs::write(rig.path("b.log"), lines(10..40)).unwrap();
     rig.start();
-    rig.assert_lines(0..40);
+    assert_eq!(rig.text(), lines(0..40));
+    assert_eq!(rig.gaps().len(), 1, "the end of the old content is unknown");
     assert_eq!(rig.label_values("filename"), ["a.log", "b.log"]);
 }
 

@@ -63,7 +63,8 @@ fn fields_become_labels_a_level_and_metadata() {
     ];
     append(&dir.join("a.journal"), &entries.map(String::from), true);
 
-    let records = TestReader::new(&[&dir]).read().records.clone();
+    let mut records = TestReader::new(&[&dir]).read().records.clone();
+    records.sort_by_key(|record| record.key);
     let found: Vec<_> =
         records.iter().map(|record| (record.labels.as_str(), record.level)).collect();
     let expected = [
@@ -216,4 +217,51 @@ fn lz4_is_decoded_up_to_a_limit() {
         assert_eq!(decompress_lz4(&stored, limit).unwrap(), text[..limit.min(text.len())]);
     }
     assert_eq!(decompress_lz4(&stored[..stored.len() - 1], 100), None);
+}
+
+#[test]
+fn stack_traces_and_the_pieces_of_long_lines_are_joined() {
+    let dir = TestDir::in_memory("journal");
+    let output = |unit: &str, text: &str| {
+        format!("_TRANSPORT=stdout\n_COMM={unit}\nPRIORITY=6\nMESSAGE={text}")
+    };
+    let piece = |text: &str, is_last: bool| {
+        format!("CONTAINER_ID=1\nCONTAINER_PARTIAL_LAST={is_last}\nMESSAGE={text}")
+    };
+    let entries = [
+        output("py", "Traceback (most recent call last):"),
+        output("js", "TypeError: x"),
+        piece("a", false),
+        output("py", "  File \"a.py\", line 1"),
+        output("js", "    at f (/a.js:1:2)"),
+        piece("b", false),
+        piece("c", true),
+        output("py", "KeyError: 1"),
+        output("py", "next"),
+        output("long", "x\n_LINE_BREAK=line-max"),
+        output("long", "y"),
+        output("java", "a.BException: no frames"),
+        output("java", "other"),
+    ];
+    append(&dir.join("a.journal"), &entries, true);
+
+    // The second reading is that after a crash.
+    let mut reader = TestReader::new(&[&dir]);
+    reader.read();
+    reader.saved = None;
+    let mut texts = reader.read().texts();
+    texts.sort_unstable();
+    let python = "Traceback (most recent call last):\n  File \"a.py\", line 1\nKeyError: 1";
+    assert_eq!(
+        texts,
+        [
+            python,
+            "TypeError: x\n    at f (/a.js:1:2)",
+            "a.BException: no frames",
+            "abc",
+            "next",
+            "other",
+            "xy"
+        ]
+    );
 }

@@ -39,7 +39,7 @@ impl TestReader {
         );
         reader.rescan();
         loop {
-            let batch = reader.read_batch();
+            let batch = reader.read_batch(i64::MAX);
             self.sink.store(batch.batch());
             if !batch.is_full() {
                 break;

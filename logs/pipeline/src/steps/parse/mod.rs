@@ -8,11 +8,12 @@ use super::expression::RegexCompiler;
 use super::limits::{FIELDS_MAX, ITEMS_MAX};
 use super::line::{LINE, WorkingLine, append_name, is_reserved};
 use super::table::{PipelineSetError, TomlTable, TomlValue};
-use crate::fields::{RawField, unescape_json};
+use crate::fields::RawField;
 use crate::level::field_level;
 use grok::GrokLibrary;
 use regex_ascii::bytes::Regex;
 use std::ops::Range;
+use strobe_log_syntax::json::unescape;
 use strobe_wire::logs::LogLevel;
 use structured::{FoundField, FoundFields};
 
@@ -106,10 +107,8 @@ impl LineParser {
             }
 
             let mut value = input.get(field.value.clone()).unwrap_or_default();
-            if field.is_quoted && memchr::memchr(b'\\', value).is_some() {
-                unescaped.clear();
-                unescape_json(value, unescaped);
-                value = unescaped;
+            if field.is_quoted {
+                value = unescape(value, unescaped);
             }
             let level = field_level(&RawField { name: name.as_bytes(), value, is_quoted: true });
             if level != LogLevel::Unknown && name != "s" {

@@ -1,9 +1,11 @@
 //! Finds the fields of a line of JSON or logfmt, and where each value stands.
 
-use crate::fields::{take_json_value, take_string, unescape_json};
 use crate::steps::limits::{FIELDS_MAX, JSON_DEPTH_MAX};
 use crate::steps::line::append_name;
 use std::ops::Range;
+use strobe_log_syntax::Strictness;
+use strobe_log_syntax::json::{JsonReader, JsonSyntaxError, JsonValue, take_quoted, unescape};
+use strobe_log_syntax::logfmt::{LogfmtPair, take_pair};
 
 /// Holds at most one field more than a line can have, which shows that there were too many.
 #[derive(Debug, Default)]
@@ -24,13 +26,6 @@ pub(super) struct FoundField {
     pub(super) is_quoted: bool,
 }
 
-#[derive(Debug)]
-struct FieldScanner<'a> {
-    input: &'a [u8],
-    rest: &'a [u8],
-    found: &'a mut FoundFields,
-}
-
 impl FoundFields {
     pub(super) fn clear(&mut self) {
         self.fields.clear();
@@ -47,7 +42,10 @@ impl FoundFields {
         self.names.get(field.name.clone()).unwrap_or_default()
     }
 
-    fn push_at_path(&mut self, value: Range<usize>, is_quoted: bool) {
+    /// Adds a value that has been read up to `offset`, with its closing quote.
+    fn push_at_path(&mut self, value: &[u8], offset: usize, is_quoted: bool) {
+        let end = offset - usize::from(is_quoted);
+        let value = end - value.len()..end;
         if self.fields.len() <= FIELDS_MAX {
             let start = self.names.len();
             self.names.push_str(&self.path);
@@ -58,117 +56,66 @@ impl FoundFields {
 
 /// Finds the members of an object. Further lines, such as a stack trace, may follow it.
 pub(super) fn find_json(input: &[u8], found: &mut FoundFields) -> Option<()> {
-    let mut scanner = FieldScanner { input, rest: input, found };
-    scanner.object(1)?;
-    let after = scanner.rest.iter().find(|byte| !b" \t\r".contains(byte));
+    let mut reader = JsonReader::lenient(input);
+    add_members(input, &mut reader, 1, found).ok()?;
+    let after = reader.rest().iter().find(|byte| !b" \t\r".contains(byte));
     matches!(after, None | Some(b'\n')).then_some(())
 }
 
 /// Finds the `key=value` pairs of the first line. Words between them are skipped.
 pub(super) fn find_logfmt(input: &[u8], found: &mut FoundFields) -> Option<()> {
-    let mut scanner = FieldScanner { input, rest: input, found };
-    while let Some(&next) = scanner.rest.first().filter(|&&byte| byte != b'\n') {
-        let key = scanner.take_until(|byte| byte.is_ascii_whitespace() || b"=\"".contains(&byte));
-        if !key.is_empty() && scanner.rest.starts_with(b"=") {
-            scanner.rest.split_off_first();
-            scanner.found.path.clear();
-            append_name(key, &mut scanner.found.path);
-            scanner.logfmt_value()?;
-        } else if next == b'"' {
-            take_string(&mut scanner.rest)?;
-        } else if key.is_empty() {
-            scanner.rest.split_off_first();
-        }
-    }
-    (!scanner.found.fields.is_empty()).then_some(())
-}
-
-impl<'a> FieldScanner<'a> {
-    fn object(&mut self, depth: usize) -> Option<()> {
-        self.take_symbol(b'{')?;
-        if self.take_symbol(b'}').is_some() {
-            return Some(());
-        }
-
-        let path_bytes = self.found.path.len();
-        loop {
-            self.rest = self.rest.trim_ascii_start();
-            let key = take_string(&mut self.rest)?;
-            self.take_symbol(b':')?;
-            self.found.path.truncate(path_bytes);
-            self.append_key(key);
-            self.json_value(depth)?;
-            if self.take_symbol(b',').is_none() {
-                return self.take_symbol(b'}');
+    let mut rest = input;
+    while let Some((&next, after)) = rest.split_first().filter(|(byte, _)| **byte != b'\n') {
+        if matches!(next, 0..=b' ' | b'=' | b'"') {
+            rest = after;
+            if next == b'"' {
+                take_quoted(&mut rest)?;
             }
+            continue;
         }
-    }
-
-    fn append_key(&mut self, key: &[u8]) {
-        let path = &mut self.found.path;
-        if !path.is_empty() {
-            append_name(b"_", path);
-        }
-        if key.contains(&b'\\') {
-            let mut unescaped = Vec::new();
-            unescape_json(key, &mut unescaped);
-            return append_name(&unescaped, path);
-        }
-        append_name(key, path);
-    }
-
-    fn json_value(&mut self, depth: usize) -> Option<()> {
-        self.rest = self.rest.trim_ascii_start();
-        match self.rest.first()? {
-            b'{' if depth < JSON_DEPTH_MAX => return self.object(depth + 1),
-            b'"' => return self.string_value(),
+        match take_pair(&mut rest, Strictness::Lenient) {
+            Ok(LogfmtPair { key, value: Some(value), is_quoted }) => {
+                found.path.clear();
+                append_name(key, &mut found.path);
+                found.push_at_path(value, input.len() - rest.len(), is_quoted);
+            }
+            Err(_) if rest.is_empty() => return None,
             _ => {}
         }
+    }
+    (!found.fields.is_empty()).then_some(())
+}
 
-        // Arrays and deep objects are skipped by counting brackets, which needs no stack.
-        let start = self.offset();
-        let value = take_json_value(&mut self.rest)?;
-        let is_number = value.iter().all(|byte| byte.is_ascii_digit() || b"+-.eE".contains(byte));
-        match value {
-            b"null" => return Some(()),
-            [b'[', .., b']'] | [b'{', .., b'}'] | b"true" | b"false" => {}
-            // Python writes these for floats that JSON cannot express.
-            b"NaN" | b"Infinity" | b"-Infinity" => {}
-            [b'-' | b'0'..=b'9', ..] if is_number => {}
-            _ => return None,
+fn add_members(
+    input: &[u8],
+    reader: &mut JsonReader<'_>,
+    depth: usize,
+    found: &mut FoundFields,
+) -> Result<(), JsonSyntaxError> {
+    let mut members = reader.begin_object()?;
+    let path_bytes = found.path.len();
+    while reader.has_next(&mut members)? {
+        found.path.truncate(path_bytes);
+        if path_bytes > 0 {
+            append_name(b"_", &mut found.path);
         }
-        self.found.push_at_path(start..start + value.len(), false);
-        Some(())
-    }
+        append_name(unescape(reader.key()?, &mut Vec::new()), &mut found.path);
 
-    fn logfmt_value(&mut self) -> Option<()> {
-        if self.rest.starts_with(b"\"") {
-            return self.string_value();
-        }
-        let start = self.offset();
-        self.take_until(|byte| byte.is_ascii_whitespace());
-        self.found.push_at_path(start..self.offset(), false);
-        Some(())
+        let kind = reader.value()?;
+        let value = match kind {
+            JsonValue::Null => continue,
+            JsonValue::Object if depth < JSON_DEPTH_MAX => {
+                add_members(input, reader, depth + 1, found)?;
+                continue;
+            }
+            JsonValue::Object | JsonValue::Array => reader.skip_container()?,
+            JsonValue::Text(text) | JsonValue::Literal(text) => text,
+        };
+        found.push_at_path(
+            value,
+            input.len() - reader.rest().len(),
+            matches!(kind, JsonValue::Text(_)),
+        );
     }
-
-    fn string_value(&mut self) -> Option<()> {
-        let start = self.offset() + 1;
-        let value = take_string(&mut self.rest)?;
-        self.found.push_at_path(start..start + value.len(), true);
-        Some(())
-    }
-
-    fn take_symbol(&mut self, symbol: u8) -> Option<()> {
-        self.rest = self.rest.trim_ascii_start().strip_prefix(&[symbol])?;
-        Some(())
-    }
-
-    fn take_until(&mut self, is_end: impl Fn(u8) -> bool) -> &'a [u8] {
-        let length = self.rest.iter().position(|&byte| is_end(byte)).unwrap_or(self.rest.len());
-        self.rest.split_off(..length).unwrap_or_default()
-    }
-
-    fn offset(&self) -> usize {
-        self.input.len() - self.rest.len()
-    }
+    Ok(())
 }

@@ -13,6 +13,8 @@ enum KeyStyle {
     Query,
     /// `key=value` or `Key: value`
     Bare,
+    /// `Authorization: Scheme value`
+    Authorization,
 }
 
 pub(super) fn find_keyed_values(
@@ -20,6 +22,8 @@ pub(super) fn find_keyed_values(
     is_secret_key: &dyn Fn(&[u8]) -> bool,
     hits: &mut Vec<Range<usize>>,
 ) {
+    find_after_other_separators(text, is_secret_key, hits);
+
     let mut done = 0;
     for at in memchr::memchr2_iter(b':', b'=', text) {
         let (before, after) = text.split_at(at);
@@ -36,13 +40,89 @@ pub(super) fn find_keyed_values(
     }
 }
 
+/// Finds `<key>value<`, `key -> value`, `--key value`, `('key', 'value')` and `"name": "key", "value": "…"`.
+fn find_after_other_separators(
+    text: &[u8],
+    is_secret_key: &dyn Fn(&[u8]) -> bool,
+    hits: &mut Vec<Range<usize>>,
+) {
+    let mut done = 0;
+    for at in memchr::memchr3_iter(b'>', b'-', b',', text) {
+        if at >= done
+            && let Some(value) = value_after_other_separator(text, at, is_secret_key)
+        {
+            done = value.end;
+            hits.push(value);
+        }
+    }
+}
+
+fn value_after_other_separator(
+    text: &[u8],
+    at: usize,
+    is_secret_key: &dyn Fn(&[u8]) -> bool,
+) -> Option<Range<usize>> {
+    let (before, after) = text.split_at(at);
+    let rest = match (before, after) {
+        (_, [b'>', rest @ ..]) => {
+            let window = before.get(before.len().saturating_sub(TAG_BYTES_MAX)..)?;
+            let tag = window.get(memchr::memrchr2(b'<', b'>', window)?..)?.strip_prefix(b"<")?;
+            tag.split(|&byte| byte == b' ').next().filter(|name| {
+                !name.starts_with(b"/") && !tag.ends_with(b"/") && is_secret_key(name)
+            })?;
+            return Some(at + 1..at + 1 + memchr::memmem::find(rest, b"</").unwrap_or(rest.len()));
+        }
+        ([.., b' '], [b'-', b'>', b' ', rest @ ..]) => {
+            secret_key_style(before, is_secret_key).map(|_| rest)?
+        }
+        ([] | [.., b' '], [b'-', b'-' | b'a'..=b'z', ..]) => {
+            let (flag, rest) = after.split_at(
+                after
+                    .iter()
+                    .take(FIELD_NAME_BYTES_MAX)
+                    .take_while(|byte| is_key_byte(**byte))
+                    .count(),
+            );
+            rest.strip_prefix(b" ").filter(|rest| !rest.starts_with(b"-") && is_secret_key(flag))?
+        }
+        ([.., b'"' | b'\''], [b',', rest @ ..]) => {
+            let is_quoted_key = |byte: &&u8| is_key_byte(**byte) || b"\"'\\".contains(byte);
+            let (outside, key) = before.split_at(
+                before.len()
+                    - before
+                        .iter()
+                        .rev()
+                        .take(FIELD_NAME_BYTES_MAX)
+                        .take_while(is_quoted_key)
+                        .count(),
+            );
+            let rest = rest.trim_ascii_start();
+            let is_pair = outside.ends_with(b"(") || key.get(1..3) == Some(b"--");
+            let value = VALUE_KEYS
+                .iter()
+                .find_map(|it| rest.strip_prefix(*it))
+                .or_else(|| is_pair.then_some(rest))?;
+            secret_key_style(before, is_secret_key).map(|_| value.trim_ascii_start())?
+        }
+        _ => return None,
+    };
+    let start = text.len() - rest.len();
+    let value =
+        value_range(rest, if after.starts_with(b",") { KeyStyle::Quoted } else { KeyStyle::Bare });
+    Some(start + value.start..start + value.end)
+}
+
+fn is_key_byte(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || b"_.-".contains(&byte)
+}
+
 /// Returns the style of the key at the end of `before`, if it is a secret one.
 fn secret_key_style(before: &[u8], is_secret_key: &dyn Fn(&[u8]) -> bool) -> Option<KeyStyle> {
     let is_closing = |byte: &&u8| b" \"'\\]".contains(byte);
     let closing_bytes = before.iter().rev().take(CLOSING_BYTES_MAX).take_while(is_closing).count();
     let (before, closing) = before.split_at(before.len() - closing_bytes);
 
-    let is_key = |byte: &&u8| byte.is_ascii_alphanumeric() || b"_.-".contains(byte);
+    let is_key = |byte: &&u8| is_key_byte(**byte);
     let key_bytes = before.iter().rev().take(FIELD_NAME_BYTES_MAX).take_while(is_key).count();
     let (before, key) = before.split_at(before.len() - key_bytes);
 
@@ -55,6 +135,9 @@ fn secret_key_style(before: &[u8], is_secret_key: &dyn Fn(&[u8]) -> bool) -> Opt
     Some(match before.last() {
         _ if closing.iter().any(|byte| b"\"'".contains(byte)) => KeyStyle::Quoted,
         Some(b'?' | b'&') => KeyStyle::Query,
+        _ if key.last_chunk::<13>().is_some_and(|it| it.eq_ignore_ascii_case(b"authorization")) => {
+            KeyStyle::Authorization
+        }
         _ => KeyStyle::Bare,
     })
 }
@@ -64,7 +147,9 @@ fn skip_separator(after: &[u8], is_spaced: bool) -> Option<&[u8]> {
     let rest = match after {
         // A path in Rust or C++.
         [b':', b':', ..] => return None,
-        [b'=', b'>', rest @ ..] | [b':', rest @ ..] => rest,
+        // PHP's `var_dump` has the value on the next line.
+        [b'=', b'>', rest @ ..] => rest.trim_ascii_start(),
+        [b':', b'=', b' ', rest @ ..] | [b':', rest @ ..] => rest,
         // In `password= user=x` the value is empty.
         [_, rest @ ..] if !is_spaced => return Some(rest),
         [_, rest @ ..] => rest,
@@ -83,17 +168,86 @@ fn is_end_of_string(before: &[u8], rest: &[u8]) -> bool {
 
 /// Returns the value at the start of `rest`, without its quotes. One that is not closed reaches to the end.
 fn value_range(rest: &[u8], style: KeyStyle) -> Range<usize> {
+    let start = if style == KeyStyle::Query { 0 } else { wrapper_length(rest) };
+    let value = unwrapped_range(rest.get(start..).unwrap_or_default(), style);
+    start + value.start..start + value.end
+}
+
+/// Returns the length of what a language prints before a string: `Some(`, `Secret::new(`, `b`, `string(6) `, `<<`.
+fn wrapper_length(rest: &[u8]) -> usize {
+    let is_wrapper = |byte: &&u8| byte.is_ascii_alphanumeric() || b"_.:()<=@&*~ ".contains(byte);
+    let (wrapper, after) =
+        rest.split_at(rest.iter().take(WRAPPER_BYTES_MAX).take_while(is_wrapper).count());
+    let is_known = match wrapper {
+        [b'b' | b'u' | b'r' | b'@'] | b"<<" | b"~c" => true,
+        [.., b'('] | [.., b'(', b'b'] => !wrapper.contains(&b' '),
+        [.., b')', b' '] => wrapper.starts_with(b"string(") || wrapper.starts_with(b"(string)"),
+        _ => false,
+    };
+    // A quote before a comma or a brace ends the string that the key is in.
+    match after.iter().position(|&byte| byte != b'\\').and_then(|at| after.get(at..)) {
+        Some([b'"' | b'\'', next, ..]) if is_known && !b",} ".contains(next) => wrapper.len(),
+        _ => 0,
+    }
+}
+
+fn unwrapped_range(rest: &[u8], style: KeyStyle) -> Range<usize> {
     let backslashes = rest.iter().take_while(|&&byte| byte == b'\\').count();
     match rest.get(backslashes) {
-        Some(&quote @ (b'"' | b'\'')) if style != KeyStyle::Query => {
+        Some(&quote @ (b'"' | b'\'' | b'`')) if style != KeyStyle::Query => {
             let start = backslashes + 1;
             let inside = rest.get(start..).unwrap_or_default();
             start..start + quoted_length(inside, quote, backslashes)
         }
         Some(b'{' | b'[') if backslashes == 0 && style == KeyStyle::Quoted => {
-            0..bracketed_length(rest)
+            0..bracketed_length(rest).max(container_length(rest).unwrap_or(0))
         }
-        _ => 0..bare_length(rest, style),
+        _ if style == KeyStyle::Query => 0..bare_length(rest, style),
+        _ => 0..bare_length(rest, style).max(container_length(rest).unwrap_or(0)),
+    }
+}
+
+/// Returns the length of a value such as `[Bearer x]`, `Optional[a b]`, `[]string{"x"}` or `Secret { inner: "x" }`.
+fn container_length(rest: &[u8]) -> Option<usize> {
+    let window = rest.get(..CONTAINER_BYTES_MAX).unwrap_or(rest);
+    let named = window.strip_prefix(b"[]").unwrap_or(window);
+    let after = named.get(named.iter().take_while(|byte| is_key_byte(**byte)).count()..)?;
+    let after = after.strip_prefix(b" ").filter(|it| it.starts_with(b"{ ")).unwrap_or(after);
+    let closing = match after.first()? {
+        b'[' => b']',
+        b'(' => b')',
+        b'{' => b'}',
+        _ => return None,
+    };
+    // A password may have a bracket that never closes.
+    let end =
+        memchr::memchr2(closing, b'\n', after).filter(|&at| after.get(at) == Some(&closing))?;
+    let has_whole_strings = memchr::memchr_iter(b'"', after.get(..end)?).count().is_multiple_of(2);
+    has_whole_strings.then_some(window.len() - after.len() + end + 1)
+}
+
+/// Returns the length of the `a="b", c=d` with which Digest, OAuth 1 and AWS follow their schemes.
+fn parameters_length(rest: &[u8]) -> Option<usize> {
+    let mut length = None;
+    let mut at = 0;
+    loop {
+        let after = rest.get(at..)?;
+        let name_bytes = after.iter().take_while(|byte| is_key_byte(**byte)).count();
+        let Some([b'=', value @ ..]) = after.get(name_bytes..) else { return length };
+        let backslashes = value.iter().take_while(|&&byte| byte == b'\\').count();
+        let value_bytes = match value.get(backslashes..)? {
+            [b'"', inside @ ..] if inside.first().is_some_and(|it| !b",} ".contains(it)) => {
+                quoted_length(inside, b'"', backslashes) + 2 * (backslashes + 1)
+            }
+            _ => value
+                .iter()
+                .take_while(|byte| !byte.is_ascii_whitespace() && !b",\"\\".contains(byte))
+                .count(),
+        };
+        at += name_bytes + 1 + value_bytes.min(value.len());
+        length = Some(at);
+        let Some(next) = rest.get(at..)?.strip_prefix(b",") else { return length };
+        at = rest.len() - next.trim_ascii_start().len();
     }
 }
 
@@ -127,7 +281,7 @@ fn bare_length(rest: &[u8], style: KeyStyle) -> usize {
     let ends: &[u8] = match style {
         KeyStyle::Quoted => b"\",}])",
         KeyStyle::Query => b"\"&",
-        KeyStyle::Bare => b"\"",
+        KeyStyle::Bare | KeyStyle::Authorization => b"\"",
     };
 
     let mut length = 0;
@@ -141,16 +295,31 @@ fn bare_length(rest: &[u8], style: KeyStyle) -> usize {
         length += word.len();
 
         // An authorization header has a scheme before its token, and a cookie header has several cookies.
-        let is_scheme = SCHEMES.iter().any(|scheme| word.eq_ignore_ascii_case(scheme.as_bytes()));
+        let may_be_scheme = style == KeyStyle::Authorization
+            && length == word.len()
+            && (1..=SCHEME_BYTES_MAX).contains(&length)
+            && word.iter().all(|byte| is_key_byte(*byte));
+        let is_scheme = may_be_scheme
+            || SCHEMES.iter().any(|scheme| word.eq_ignore_ascii_case(scheme.as_bytes()));
         let continues = is_scheme || (word.ends_with(b";") && word.contains(&b'='));
         if !continues || !after.starts_with(b" ") {
             let escapes = word.iter().rev().take_while(|&&byte| byte == b'\\').count();
             return length - if after.starts_with(b"\"") { escapes } else { 0 };
         }
         length += 1;
+        if is_scheme && let Some(more) = rest.get(length..).and_then(parameters_length) {
+            return length + more;
+        }
     }
 }
 
 /// Quotes, their escapes and spaces between a key and its separator.
 const CLOSING_BYTES_MAX: usize = 16;
 const SCHEMES: [&str; 6] = ["bearer", "basic", "token", "apikey", "negotiate", "ntlm"];
+const SCHEME_BYTES_MAX: usize = 24;
+const WRAPPER_BYTES_MAX: usize = 64;
+const TAG_BYTES_MAX: usize = 256;
+const CONTAINER_BYTES_MAX: usize = 4096;
+/// What follows the name of a variable or a header in lists such as those of Kubernetes.
+const VALUE_KEYS: [&[u8]; 5] =
+    [br#""value":"#, br#"\"value\":"#, b"'value':", b"value:", b"Value:"];

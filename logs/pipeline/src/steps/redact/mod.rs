@@ -5,6 +5,7 @@
 //! and else by searching for the secret itself.
 
 mod cut;
+mod escapes;
 mod keyed;
 mod rules;
 

@@ -1,5 +1,6 @@
 //! What counts as a secret: tokens, mail addresses, card numbers, named fields and the operator's patterns.
 
+use super::escapes::PlainText;
 use super::keyed::find_keyed_values;
 use crate::steps::expression::RegexCompiler;
 use crate::steps::table::{PipelineSetError, TomlValue};
@@ -46,18 +47,36 @@ impl SecretRule {
     pub(super) fn covers_name(&self, name: &[u8]) -> bool {
         match self {
             Self::Tokens(_) => is_credential_name(name),
-            Self::Fields(names) => names.iter().any(|own| is_same_name(own, name)),
+            Self::Fields(names) => {
+                // A pushed field whose name is taken gets a number.
+                let digits = name.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
+                let stem =
+                    name.split_at(name.len() - digits).0.strip_suffix(b"_").filter(|_| digits > 0);
+                names.iter().any(|own| {
+                    is_same_name(own, name) || stem.is_some_and(|stem| is_same_name(own, stem))
+                })
+            }
             Self::Emails | Self::Cards | Self::Pattern(_) => false,
         }
     }
 
     /// Returns the places of secrets, in order and without overlaps.
     pub(super) fn find(&self, text: &[u8]) -> Vec<Range<usize>> {
+        let mut hits = self.find_as_written(text);
+        if let Some(plain) = PlainText::of(text) {
+            hits.extend(self.find_as_written(&plain.bytes).iter().map(|hit| plain.original(hit)));
+            merge(&mut hits);
+        }
+        hits
+    }
+
+    fn find_as_written(&self, text: &[u8]) -> Vec<Range<usize>> {
         let mut hits = Vec::new();
         match self {
             Self::Tokens(shapes) => {
                 find_matches(shapes, text, &mut hits);
                 find_keyed_values(text, &|name| self.covers_name(name), &mut hits);
+                hits.retain(|hit| !is_working_directory(text, hit.start));
             }
             Self::Emails => find_emails(text, &mut hits),
             Self::Cards => find_cards(text, &mut hits),
@@ -70,7 +89,12 @@ impl SecretRule {
 
     /// Returns the places of secrets in the value of a field or a label.
     pub(super) fn find_in_value(&self, name: &str, value: &str) -> Vec<Range<usize>> {
-        if self.covers_name(name.as_bytes()) && !matches!(value, "" | "true" | "false") {
+        let is_directory =
+            matches!((self, name), (Self::Tokens(_), "PWD" | "OLDPWD")) && value.starts_with('/');
+        if self.covers_name(name.as_bytes())
+            && !is_directory
+            && !matches!(value, "" | "true" | "false")
+        {
             return std::iter::once(0..value.len()).collect();
         }
         self.find(value.as_bytes())
@@ -107,11 +131,28 @@ fn find_matches(regex: &Regex, text: &[u8], hits: &mut Vec<Range<usize>>) {
 }
 
 fn is_credential_name(name: &[u8]) -> bool {
-    let letters = || name.iter().rev().filter(|byte| byte.is_ascii_alphanumeric());
+    // Forms have `password1` and `password2`.
+    let letters = || name.iter().rev().filter(|byte| byte.is_ascii_alphabetic());
     let ends_with =
         |word: &&str| letters().take(word.len()).map(u8::to_ascii_lowercase).eq(word.bytes().rev());
-    // In capitals, as sudo logs it, this is the working directory.
-    CREDENTIAL_NAMES.iter().any(ends_with) && !name.ends_with(b"PWD")
+    if CREDENTIAL_NAMES.iter().any(ends_with) {
+        return true;
+    }
+
+    // `DB_PASS` and `dbPass`, but neither `bypass` nor the `PASS:` of a test.
+    let start = name.iter().rposition(|byte| !byte.is_ascii_alphabetic()).map_or(0, |at| at + 1);
+    let word = name.get(start..).unwrap_or_default();
+    name != b"PASS"
+        && SHORT_CREDENTIAL_NAMES.iter().any(|it| word.eq_ignore_ascii_case(it.as_bytes()))
+        || word.ends_with(b"Pass")
+}
+
+/// Returns whether a value is the `PWD=/home/ann` of sudo or a shell. ODBC has a password under that key.
+fn is_working_directory(text: &[u8], start: usize) -> bool {
+    let (before, value) = text.split_at(start);
+    let mut words = before.rsplit(|byte| !byte.is_ascii_alphanumeric() && !b"_;".contains(byte));
+    value.starts_with(b"/")
+        && matches!(words.find(|word| !word.is_empty()), Some(b"PWD" | b"OLDPWD"))
 }
 
 /// Compares a field's name with a key as it is written in a line, or with the key's last dotted part.
@@ -164,11 +205,19 @@ fn domain_length(text: &[u8]) -> Option<usize> {
         let last = domain.get(dot + 1..)?;
         let letters =
             last.iter().take_while(|it| it.is_ascii_alphabetic() || !it.is_ascii()).count();
-        if letters >= 2 {
+        // `logo@2x.png` is a file, but `ann@example.org.pdf` still has an address.
+        let is_extension = FILE_EXTENSIONS.split(' ').any(|it| {
+            last.get(..letters).is_some_and(|last| last.eq_ignore_ascii_case(it.as_bytes()))
+        });
+        if letters >= 2 && !is_extension {
             // `user@1000.service` is a unit of systemd.
             let is_unit =
                 UNIT_TYPES.iter().any(|unit| last.get(..letters) == Some(unit.as_bytes()));
-            return (!is_unit).then_some(dot + 1 + letters);
+            // `pkg@1.2.3.zip` has a version, but 163.com is a domain.
+            let name = domain.get(..dot)?;
+            let is_version = name.contains(&b'.')
+                && name.iter().all(|it| it.is_ascii_digit() || b".v".contains(it));
+            return (!is_unit && !is_version).then_some(dot + 1 + letters);
         }
         domain = domain.get(..dot)?;
     }
@@ -195,12 +244,17 @@ fn find_cards(text: &[u8], hits: &mut Vec<Range<usize>>) {
             [.., last] => last.is_ascii_alphabetic(),
             [] => false,
         };
-        match card_length(rest).filter(|_| !is_within_word) {
+        // HDFS has `blk_-4980916519894289629`, and most other 64-bit ids have 19 digits too.
+        let unsigned = before.strip_suffix(b"-").unwrap_or(before);
+        let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
+        let is_id = unsigned.ends_with(b"blk_")
+            || digits == CARD_DIGITS_MAX && matches!(before, [.., b'_' | b'-']);
+        match card_length(rest).filter(|_| !is_within_word && !is_id) {
             Some(length) => {
                 hits.push(at..at + length);
                 at += length;
             }
-            None => at += rest.iter().take_while(|byte| byte.is_ascii_digit()).count(),
+            None => at += digits,
         }
     }
 }
@@ -251,6 +305,12 @@ const TOKEN_SHAPES: &str = concat!(
     r"eyJ[\w-]{8,}\.[\w-]{2,}\.[\w-]*",
     r"|(?i:bearer)(?: +|%20)(?<secret_bearer>[\w.~+/=-]{16,})",
     r#"|://[^\s/:@"]*:(?<secret_url>[^\s/"]+)@"#,
+    // A token as the user of a URL, Go's MySQL, Oracle's JDBC, signed URLs, SQL, and command lines.
+    r#"|://(?<secret_user>[\w-]{24,})@|\w:(?<secret_dsn>[^\s:"]+)@(?:tcp|unix)\(|:thin:\w+/(?<secret_jdbc>[^\s@]+)@"#,
+    r#"|[?&](?i:sig|signature|x-amz-signature|x-goog-signature)=(?<secret_signature>[^\s&"\\]+)"#,
+    r"|\b(?i:password|identified(?: with \w+)? by) '(?<secret_sql>(?:[^'\n]|'')+)'",
+    r#"| (?:-u|--user)[ =]["']?[A-Za-z][\w.@-]*:(?<secret_curl>[^\s"'\\]+)"#,
+    r#"|\b(?:mysql\w*|mariadb[\w-]*)(?: +[^\s"]+){0,8}? -p["']?(?<secret_mysql>[^\s"'\\]+)|sshpass -p ?(?<secret_ssh>\S+)"#,
     // AWS, Google, GitHub, GitLab, npm, Slack, Stripe, Vault, and the `sk-` of several others.
     r"|\b(?:A[KS]IA[0-9A-Z]{16}\b|AIza[\w-]{30,}|gh[pousr]_\w{20,}|github_pat_\w{20,}|glpat-[\w.-]{20,}",
     r"|npm_[[:alnum:]]{30,}|xox[a-z]-[\w-]{10,}|[sr]k_(?:live|test)_\w{10,}|hv[sb]\.[\w-]{20,}|sk-[\w-]{20,})",
@@ -260,7 +320,7 @@ const TOKEN_SHAPES: &str = concat!(
 );
 
 /// The endings of names whose values are credentials, without case and punctuation.
-const CREDENTIAL_NAMES: [&str; 15] = [
+const CREDENTIAL_NAMES: [&str; 24] = [
     "password",
     "passwd",
     "pwd",
@@ -276,7 +336,21 @@ const CREDENTIAL_NAMES: [&str; 15] = [
     "credential",
     "credentials",
     "sessionid",
+    "accountkey",
+    "signingkey",
+    "encryptionkey",
+    "masterkey",
+    "authkey",
+    "secretkeybase",
+    "passwordconfirmation",
+    "passwordhash",
+    "passcode",
 ];
+/// These count only as the last word of a name.
+const SHORT_CREDENTIAL_NAMES: [&str; 3] = ["pass", "pw", "psk"];
+/// None of them is a top-level domain.
+const FILE_EXTENSIONS: &str = "png jpg jpeg gif svg webp avif ico css js mjs cjs ts tsx jsx min json xml yml yaml toml \
+    html htm txt log csv pdf gz tgz xz zst tar jar deb rpm conf journal tmp bak lock sock";
 const UNIT_TYPES: [&str; 8] =
     ["service", "socket", "slice", "scope", "timer", "target", "mount", "device"];
 const ADDRESS_BYTES_MAX: usize = 255;

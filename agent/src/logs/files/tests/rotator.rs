@@ -1,0 +1,179 @@
+//! A program that writes and rolls its log, and may act between any two system calls of the follower.
+//! `STROBE_SEED` is the first seed, and `STROBE_SEEDS` their number.
+
+use super::random::SplitMix;
+use super::rig::{Rig, assert_same, gzip, lines};
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::fs::{self, File};
+use std::io::Write;
+use std::ops::Range;
+use std::path::PathBuf;
+use strobe_test_support::{TestDir, few_or_all};
+
+#[test]
+fn every_line_is_stored_once_whenever_the_rotator_acts() {
+    let variable =
+        |name, default| std::env::var(name).map_or(default, |text| text.parse::<u64>().unwrap());
+    crate::logs::files::file_system::BEFORE_CALL.set(before_system_call);
+    let first = variable("STROBE_SEED", 0);
+    (first..first + variable("STROBE_SEEDS", few_or_all(200, 5000))).for_each(run);
+}
+
+fn before_system_call() {
+    ROTATOR.with_borrow_mut(|rotator| {
+        if let Some(rotator) = rotator
+            && rotator.random.below(rotator.calls_per_turn) == 0
+        {
+            rotator.take_turn();
+        }
+    });
+}
+
+struct Rotator {
+    dir: PathBuf,
+    steps: VecDeque<RotatorStep>,
+    random: SplitMix,
+    calls_per_turn: usize,
+}
+
+#[derive(Debug)]
+enum RotatorStep {
+    Write(Range<usize>),
+    Rename(String, String),
+    /// Extends the second file to so many halves of the first, or of its archive.
+    Copy(String, String, usize),
+    Truncate,
+    Remove(String),
+}
+
+#[derive(Debug)]
+struct RollingPolicy {
+    /// With `N` for the number.
+    pattern: &'static str,
+    /// Older files get higher numbers. Otherwise each file keeps its name.
+    shifts: bool,
+    copies: bool,
+    compresses: bool,
+}
+
+fn run(seed: u64) {
+    let mut random = SplitMix(seed);
+    let pattern = [
+        "app.log.N",
+        "app.N.log",
+        "app-N.log",
+        "appN.log",
+        "archive/app-N.log",
+        "2026-12/app-2026-12-28-N.log",
+    ][random.below(6)];
+    let policy = RollingPolicy {
+        pattern,
+        shifts: random.below(2) == 0,
+        copies: pattern == "app.log.N" && random.below(2) == 0,
+        compresses: random.below(3) > 0,
+    };
+    let glob = ["app.log", "*.log", "**/*.log", "**/app*"][random.below(4)];
+    println!("STROBE_SEED={seed}: {glob}, {policy:?}");
+
+    // Unlike tmpfs, a disk gives inode numbers out again.
+    let mut rig = Rig::in_dir(
+        if seed % 8 == 7 { TestDir::new("files") } else { TestDir::in_memory("files") },
+        glob,
+    );
+    rig.has_inotify = random.below(4) > 0;
+    rig.write("app.log", 0..1);
+    rig.start();
+
+    let mut steps = VecDeque::new();
+    let mut count = 1;
+    for number in 1..=6 {
+        for write in 0..3 {
+            if write == 2 {
+                steps.extend(policy.roll(number));
+            }
+            let end = count + [1, 5, 400][random.below(3)];
+            steps.push_back(RotatorStep::Write(std::mem::replace(&mut count, end)..end));
+        }
+    }
+    let calls_per_turn = [3, 10, 40][random.below(3)];
+    ROTATOR.set(Some(Rotator {
+        dir: rig.path(""),
+        steps,
+        random: SplitMix(!seed),
+        calls_per_turn,
+    }));
+
+    while ROTATOR.with_borrow_mut(|rotator| rotator.as_mut().unwrap().take_turn()) {
+        if random.below(12) == 0 {
+            println!("kill");
+            rig.kill();
+            rig.launch();
+        }
+        rig.run_for(100);
+    }
+    rig.run_for(70_000);
+
+    rig.stored.retain(|entry| !entry.is_gap);
+    rig.stored
+        .sort_by_key(|entry| entry.text.split(' ').nth(1).and_then(|it| it.parse::<usize>().ok()));
+    assert_same(&rig.text(), &lines(0..count));
+}
+
+impl RollingPolicy {
+    fn roll(&self, number: usize) -> Vec<RotatorStep> {
+        use RotatorStep::*;
+        let plain = |number: usize| self.pattern.replace('N', &number.to_string());
+        let kept = |number| plain(number) + if self.compresses { ".gz" } else { "" };
+        let copy = |from: String, to: String| {
+            (0..=2).map(move |halves| Copy(from.clone(), to.clone(), halves))
+        };
+
+        let mut steps = Vec::from_iter(
+            (1..number).rev().filter(|_| self.shifts).map(|it| Rename(kept(it), kept(it + 1))),
+        );
+        let number = if self.shifts { 1 } else { number };
+        match self.copies {
+            true => steps.extend(copy("app.log".into(), plain(number)).chain([Truncate])),
+            false => steps.extend([Rename("app.log".into(), plain(number)), Write(0..0)]),
+        }
+        if self.compresses {
+            steps.extend(copy(plain(number), kept(number)).chain([Remove(plain(number))]));
+        }
+        steps
+    }
+}
+
+impl Rotator {
+    /// Returns whether steps are left.
+    fn take_turn(&mut self) -> bool {
+        let path = |name: &str| self.dir.join(name);
+        let open = |name: &str| File::options().create(true).append(true).open(path(name)).unwrap();
+        let count = [1, 1, 1, 2, 4, 12][self.random.below(6)].min(self.steps.len());
+        for step in self.steps.drain(..count) {
+            println!("{step:?}");
+            match step {
+                RotatorStep::Write(numbers) => {
+                    open("app.log").write_all(lines(numbers).as_bytes()).unwrap();
+                }
+                RotatorStep::Rename(from, to) => {
+                    fs::create_dir_all(path(&to).parent().unwrap()).unwrap();
+                    fs::rename(path(&from), path(&to)).unwrap();
+                }
+                RotatorStep::Copy(from, to, halves) => {
+                    let plain = fs::read(path(&from)).unwrap();
+                    let bytes = if from == "app.log" { plain } else { gzip(&plain) };
+                    let present = usize::try_from(open(&to).metadata().unwrap().len()).unwrap();
+                    open(&to).write_all(&bytes[present..bytes.len() * halves / 2]).unwrap();
+                }
+                RotatorStep::Truncate => open("app.log").set_len(0).unwrap(),
+                RotatorStep::Remove(name) => fs::remove_file(path(&name)).unwrap(),
+            }
+        }
+        !self.steps.is_empty()
+    }
+}
+
+thread_local! {
+    static ROTATOR: RefCell<Option<Rotator>> = const { RefCell::new(None) };
+}

@@ -1,0 +1,186 @@
+//! What scripts, workers and container runtimes do to their files, and the times of their lines.
+
+use super::rig::{Rig, lines};
+use crate::clock::wall_ns;
+use std::fs;
+use std::time::{Duration, UNIX_EPOCH};
+use strobe_wire::utc::moment;
+
+/// Waits until a write would give a file a later time.
+fn await_file_clock(rig: &Rig) {
+    let write = || {
+        rig.append("state/clock", "x");
+        rig.path("state/clock").metadata().unwrap().modified().unwrap()
+    };
+    let start = write();
+    while write() < start + Duration::from_millis(12) {}
+}
+
+#[test]
+fn a_line_that_replaces_itself_counts_each_time_but_a_touch_does_not() {
+    let mut rig = Rig::new("*.log");
+    rig.start();
+    for _ in 0..5 {
+        fs::write(rig.path("app.log"), "backup FAILED\n").unwrap();
+        rig.run_for(300);
+        await_file_clock(&rig);
+        assert!(
+            std::process::Command::new("touch")
+                .arg(rig.path("app.log"))
+                .status()
+                .unwrap()
+                .success()
+        );
+        rig.run_for(300);
+        await_file_clock(&rig);
+    }
+    rig.settle();
+    rig.assert_text(&"backup FAILED\n".repeat(5));
+}
+
+#[test]
+fn workers_that_begin_alike_are_all_read() {
+    let mut rig = Rig::new("*.log");
+    rig.start();
+    for name in ["w.log", "w.1.log", "w-2.log", "w3.log"] {
+        rig.append(name, "starting\n");
+        rig.settle();
+    }
+    rig.assert_text(&"starting\n".repeat(4));
+    assert_eq!(rig.label_values("filename"), ["w-2.log", "w.1.log", "w.log", "w3.log"]);
+}
+
+#[test]
+fn a_worker_that_no_glob_selects_is_not_taken_for_a_rotated_file() {
+    let mut rig = Rig::new("w.log");
+    rig.write("w.log", 0..1);
+    rig.start();
+    rig.write("w-1.log", 0..5);
+    rig.truncate("w.log");
+    rig.settle();
+    rig.assert_lines(0..1);
+}
+
+#[test]
+fn a_small_file_that_is_replaced_by_a_longer_copy_goes_on() {
+    let mut rig = Rig::new("*.log");
+    rig.write("app.log", 0..2);
+    rig.start();
+    rig.write("new", 0..4);
+    rig.rename("new", "app.log");
+    rig.settle();
+
+    rig.truncate("app.log");
+    rig.run_for(200);
+    rig.write("app.log", 0..6);
+    rig.settle();
+
+    rig.stop();
+    rig.write("new", 0..8);
+    rig.rename("new", "app.log");
+    rig.start();
+    rig.assert_lines(0..8);
+}
+
+#[test]
+fn an_archive_is_recognised_under_any_name() {
+    for name in ["a/other.log", "z/other.log", "other.log"] {
+        let mut rig = Rig::new("**/*.log*");
+        rig.write("m/app.log", 0..5);
+        rig.start();
+        rig.stop();
+        rig.write("m/app.log", 5..9);
+        drop(rig.open(name));
+        rig.rename("m/app.log", name);
+        rig.compress(name);
+        rig.start();
+        rig.assert_lines(0..9);
+    }
+}
+
+#[test]
+fn a_file_that_is_lost_during_a_stop_leaves_a_marker() {
+    let losses: [fn(&Rig); 3] = [
+        |rig| rig.truncate("app.log"),
+        |rig| rig.remove("app.log"),
+        |rig| rig.rename("app.log", "state/away"),
+    ];
+    for lose in losses {
+        let mut rig = Rig::new("*.log");
+        rig.write("app.log", 0..5);
+        rig.start();
+        rig.stop();
+        rig.append("app.log", "never read\n");
+        lose(&rig);
+        rig.write("app.log", 5..7);
+        rig.start();
+        assert_eq!(rig.text(), lines(0..7));
+        assert_eq!(rig.gaps().len(), 1);
+    }
+}
+
+#[test]
+fn a_line_of_a_container_that_rotation_splits_is_joined() {
+    let cri = [
+        "2026-01-02T03:04:05Z stdout P be\n",
+        "2026-01-02T03:04:06Z stderr F {}\n2026-01-02T03:04:06Z stdout P gin\n2026-01-02T03:04:06Z stdout F ning\n",
+    ];
+    let docker = |stream, text| {
+        format!(
+            "{{\"log\":\"{text}\",\"stream\":\"{stream}\",\"time\":\"2026-01-02T03:04:05Z\"}}\n"
+        )
+    };
+    for [old, new] in [
+        cri.map(String::from),
+        [docker("stdout", "be"), docker("stderr", "{}\\n") + &docker("stdout", "ginning\\n")],
+    ] {
+        let mut rig = Rig::new("0.log");
+        rig.start();
+        rig.append("0.log", old);
+        rig.run_for(200);
+        rig.rename("0.log", "0.log.20260102-030405");
+        rig.append("0.log", new);
+        rig.run_for(400);
+        rig.kill();
+        rig.start();
+        assert_eq!(rig.text(), "{}\nbeginning\n");
+    }
+}
+
+#[test]
+fn new_lines_in_another_zone_are_corrected_unless_one_is_configured() {
+    for (config, offset_minutes, expected_minutes) in
+        [("", -120, 0), ("", 330, 0), ("timezone = 'UTC'", -120, -120)]
+    {
+        let mut rig = Rig::new("*.log");
+        rig.config += &format!("\n{config}");
+        rig.start();
+        let line = format!("{} a line\n", moment(wall_ns() / 1_000_000 + offset_minutes * 60_000));
+        rig.append("app.log", line.repeat(3000));
+        rig.settle();
+        assert_eq!(rig.stored.len(), 3000);
+        for entry in &rig.stored {
+            assert_eq!((entry.key.time_ns - wall_ns()) / 60_000_000_000, expected_minutes);
+            assert_eq!(entry.key.time_ns % 1_000_000_000, 0, "it has its own timestamp");
+        }
+    }
+}
+
+#[test]
+fn lines_without_timestamps_are_spread_over_the_time_of_a_stop() {
+    let mut rig = Rig::new("*.log");
+    rig.write("app.log", 0..0);
+    rig.start();
+    rig.stop();
+    let stopped =
+        UNIX_EPOCH + Duration::from_nanos(wall_ns().cast_unsigned()) - Duration::from_secs(20);
+    rig.open("state/logs/files.checkpoint").set_modified(stopped).unwrap();
+    rig.write("app.log", 1000..5000);
+    rig.start();
+
+    rig.assert_lines(1000..5000);
+    let seconds =
+        rig.stored.chunk_by(|a, b| a.key.time_ns / 1_000_000_000 == b.key.time_ns / 1_000_000_000);
+    let busiest = seconds.map(<[_]>::len).max().unwrap();
+    assert!((100..=230).contains(&busiest), "{busiest}");
+}
