@@ -8,14 +8,14 @@ use strobe_wire::logs::{EntryBuffer, LogBatch};
 
 fuzz_target!(|data: &[u8]| {
     let Some((kind, body)) = data.split_first() else { return };
-    let policy = PushPolicy { now_ns: 5, accepted_ns: 0..=i64::MAX / 2, forbid: &|_| None };
+    let policy = PushPolicy { now_ns: 5, accepted_ns: &|_| 0..=i64::MAX / 2, forbid: &|_| None };
     let mut collector = PushCollector::new(policy);
     let parse_labels =
         |text: &str| strobe_logql::syntax::parse_labels(text).map_err(|why| why.to_string());
 
     // Any error is a valid outcome.
     let _ = match kind % 6 {
-        0 => loki::decode_json(body, &mut collector),
+        0 => loki::decode_json(body, parse_labels, &mut collector),
         1 => {
             let compressed = snap::raw::Encoder::new().compress_vec(body).expect("it is small");
             loki::decode_protobuf(&compressed, parse_labels, &mut collector)

@@ -60,7 +60,10 @@ static STORE: LazyLock<LogStore> = LazyLock::new(|| {
         entries.push(&LogEntry::new(index * NOW_NS / 8, text));
     }
     for app in ["a", "b"] {
-        opened.writer.append_pushed(&[LogLabel::new("app", app)], &entries).expect("there is room");
+        opened
+            .writer
+            .append_pushed(&[LogLabel::new("app", app)], &entries, &[])
+            .expect("there is room");
     }
     opened.writer.commit().expect("there is room");
     std::fs::remove_dir_all(dir).expect("it was just made");

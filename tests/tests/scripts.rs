@@ -82,6 +82,15 @@ mod browser {
     }
 }
 
+mod logs {
+    use super::run;
+
+    #[test]
+    fn real_senders() {
+        run("npm --prefix tests/senders test");
+    }
+}
+
 mod terminal {
     use super::run;
 

@@ -73,7 +73,9 @@ impl Router {
                     .header("Allow", "GET, HEAD, POST, OPTIONS")
             }
             "/-/healthy" => text(200, "Strobe viz is healthy.\n"),
-            "/-/ready" => self.readiness(context),
+            "/-/ready" => self.readiness(context, "Strobe viz is ready.\n"),
+            // Loki's path and answer.
+            "/ready" => self.readiness(context, "ready\n"),
             // Every TLS handshake shows both anyway, so they need no sign-in.
             "/-/certificate" => certificate_status(self.tls.current().as_deref()),
             "/authority.crt" => authority_file(self.tls.current().as_deref()),
@@ -98,7 +100,7 @@ impl Router {
             .header("Vary", "Accept-Encoding")
     }
 
-    fn readiness(&self, context: &RequestContext) -> HttpResponse {
+    fn readiness(&self, context: &RequestContext, ready: &str) -> HttpResponse {
         if let Some(why) = self.backend.trouble() {
             return text(503, &format!("{why}\n"));
         }
@@ -111,7 +113,7 @@ impl Router {
                 return broker_refusal(answer);
             }
         }
-        text(200, "Strobe viz is ready.\n")
+        text(200, ready)
     }
 
     /// Tells a page why its WebSocket was refused. It needs no sign-in, just as the refusal needed none.

@@ -134,4 +134,4 @@ fn has_logql(path: &Path) -> bool {
 }
 
 /// The tenant of a Loki without authentication.
-const SINGLE_TENANT: &str = "fake";
+pub(super) const SINGLE_TENANT: &str = "fake";

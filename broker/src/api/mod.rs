@@ -29,7 +29,8 @@ pub use crate::hosts::routes::history::PATH as HISTORY;
 pub use crate::http::form::FormParams;
 #[doc(hidden)]
 pub use crate::http::log_paths::{
-    CATEGORIZE_PARAM, LOKI_TAIL_PATH, LogRequestKind, is_elasticsearch_path, is_loki_path,
+    CATEGORIZE_PARAM, LOKI_TAIL_PATH, LogRequestKind, TENANT_PARAM, is_elasticsearch_path,
+    is_loki_path,
 };
 pub use crate::http::requester::{Requester, RequesterRole};
 pub use crate::http::response::{ApiOutcome, written};

@@ -38,7 +38,8 @@ const RIGHTS: &[[&str; 2]] = &[
     [
         "open writer operator administrator",
         "/loki/api/v1/push /otlp/v1/logs /v1/logs /elasticsearch /elasticsearch/ /elasticsearch/_bulk
-         /elasticsearch/{index}/_bulk /elasticsearch/_license /elasticsearch/_cluster/health logs/push",
+         /elasticsearch/{index}/_bulk /elasticsearch/_license /elasticsearch/_cluster/health logs/push
+         /api/prom/push /elasticsearch/{document} /elasticsearch/_cat/health",
     ],
     [
         "open viewer operator administrator",

@@ -36,8 +36,11 @@ const UNAUDITED: &[&str] = &[
 
 /// The public routes that take only POST, and that `broker.alerts.http_changes` does not close.
 const OPEN_POSTS: &[&str] = &[
+    "/api/prom/push",
     "/api/v1/write",
+    "/elasticsearch/",
     "/elasticsearch/_bulk",
+    "/elasticsearch/{document}",
     "/elasticsearch/{index}/_bulk",
     "/loki/api/v1/push",
     "/loki/api/v1/tail",

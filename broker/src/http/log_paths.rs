@@ -23,7 +23,7 @@ impl LogRequestKind {
     pub fn of(method: &str, path: &str) -> Option<Self> {
         match path {
             "/loki/api/v1/push" | "/otlp/v1/logs" | "/v1/logs" => Some(Self::Push),
-            "/api/strobe/v1/logs/push" => Some(Self::Push),
+            "/api/prom/push" | "/api/strobe/v1/logs/push" => Some(Self::Push),
             _ if is_elasticsearch_path(path) => Some(Self::Push),
             // A tail begins with a GET, which searches for the latest lines.
             LOKI_TAIL_PATH | TAIL_PATH if method == "POST" => Some(Self::TailPoll),
@@ -59,6 +59,9 @@ pub fn is_elasticsearch_path(path: &str) -> bool {
 /// if there is one.
 #[doc(hidden)]
 pub const LOKI_TAIL_PATH: &str = "/loki/api/v1/tail";
+/// The parameter into which viz turns the header `X-Scope-OrgID`.
+#[doc(hidden)]
+pub const TENANT_PARAM: &str = "tenant";
 /// The parameter into which viz turns the header `X-Loki-Response-Encoding-Flags: categorize-labels`.
 #[doc(hidden)]
 pub const CATEGORIZE_PARAM: &str = "categorize_labels";

@@ -6,7 +6,7 @@ use super::redis::settings::LogRedisSettings;
 use crate::settings::config::retention_ms;
 use strobe_log_store::{LogStoreConfig, RetentionRule};
 use strobe_logql::LogQueryLimits;
-use strobe_store::ExpiryLimit;
+
 use strobe_wire::settings::{Settings, SettingsError, duration_ms, size_bytes, size_within};
 
 /// The settings of ingest, storage and queries.
@@ -47,20 +47,6 @@ impl LogSettings {
             redis: LogRedisSettings::default(),
             analysis: AnalysisSettings::default(),
         }
-    }
-
-    /// Returns the timestamps that entries may have at `now_ns`. After a jump of the clock, either time may be right.
-    pub(crate) fn accepted_ns(
-        &self,
-        now_ns: i64,
-        limit: &ExpiryLimit,
-    ) -> std::ops::RangeInclusive<i64> {
-        let rules = self.store.retention_rules.iter().map(|rule| rule.retention_ms);
-        let longest_ms = rules.fold(self.store.retention_ms, i64::max);
-        let ahead_ns = strobe_wire::limits::TIME_AHEAD_MAX_MS * 1_000_000;
-        let trusted_ns = limit.trusted_ms().map_or(now_ns, |ms| ms.saturating_mul(1_000_000));
-        now_ns.min(trusted_ns).saturating_sub(longest_ms.saturating_mul(1_000_000))
-            ..=now_ns.max(trusted_ns).saturating_add(ahead_ns)
     }
 }
 

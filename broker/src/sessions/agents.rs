@@ -39,7 +39,7 @@ pub(super) struct AgentSessions {
     /// The streams of both kinds. Every acknowledgement looks here, and a tree would cost more cache misses.
     addresses: HashMap<SessionId, StreamAddress>,
     next_session: u64,
-    wrong_clocks: WrongClocks,
+    pub(super) wrong_clocks: WrongClocks,
     acks_sent: u64,
 }
 

@@ -9,6 +9,10 @@ use strobe_wire::ids::HostId;
 pub(super) struct WrongClocks(BTreeMap<HostId, i64>);
 
 impl WrongClocks {
+    pub(super) fn ahead_ns(&self, host: HostId) -> i64 {
+        self.0.get(&host).map_or(0, |ahead_s| ahead_s.saturating_mul(1_000_000_000))
+    }
+
     /// Notes how far a host's clock is ahead of the time at which its frame is stored; 0 if it is right.
     pub(super) fn note(&mut self, host: HostId, ahead_ns: i64, now_ms: i64, events: &HostEvents) {
         let ahead_s = ahead_ns.saturating_add(500_000_000).div_euclid(1_000_000_000);

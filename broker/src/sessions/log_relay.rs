@@ -45,7 +45,7 @@ impl LogRelay {
     /// Queues a batch for the writer. Returns false if the queue is full.
     #[must_use]
     pub fn try_submit(&self, batch: &ReceivedLogBatch) -> bool {
-        let ReceivedLogBatch { ticket, host, labels, compressed } = batch.clone();
+        let ReceivedLogBatch { ticket, host, labels, compressed, clock_ahead_ns } = batch.clone();
         let replies = Arc::clone(&self.replies);
         let waker = self.waker.clone();
         let reply = Box::new(move |reply| {
@@ -57,7 +57,7 @@ impl LogRelay {
                 wake(&waker);
             }
         });
-        let payload = LogPayload::AgentBatch { compressed, host, labels };
+        let payload = LogPayload::AgentBatch { compressed, host, labels, clock_ahead_ns };
         self.ingest.try_submit(LogJob { payload, reply }).is_ok()
     }
 
@@ -74,7 +74,7 @@ impl InlineLogWriter {
     pub fn new(writer: LogWriter, store: LogStoreConfig) -> Self {
         let ingest = LogIngest::default();
         let settings = LogSettings::for_writing(store, usize::MAX);
-        let writer = LogWriteLoop::new(writer, ingest.clone(), settings);
+        let writer = LogWriteLoop::new(writer, ingest.clone(), &settings);
         Self { relay: LogRelay::new(ingest, None), writer }
     }
 

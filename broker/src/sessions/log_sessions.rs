@@ -16,6 +16,7 @@
 //! The windows of all agents add up to [`WINDOWS_BYTES`], which bounds what waits in the transport. While the writer
 //! takes no batches, streams are not read.
 
+use super::clocks::WrongClocks;
 use super::stream::StreamAddress;
 use crate::logs::LogReply;
 use bytes::Bytes;
@@ -49,6 +50,8 @@ pub struct ReceivedLogBatch {
     pub labels: Arc<[LogLabel]>,
     /// The batch as it arrived.
     pub compressed: Bytes,
+    /// How far the host's clock is ahead, as its samples show.
+    pub(crate) clock_ahead_ns: i64,
 }
 
 /// Identifies one batch of one stream.
@@ -137,6 +140,7 @@ impl LogSessions {
         &mut self,
         address: StreamAddress,
         compressed: Bytes,
+        clocks: &WrongClocks,
     ) -> Result<(), String> {
         let session = self.streams.get_mut(&address).ok_or("the log stream is closed")?;
         if session.replies.len() >= UNANSWERED_MAX {
@@ -152,6 +156,7 @@ impl LogSessions {
             host: session.host,
             labels,
             compressed,
+            clock_ahead_ns: clocks.ahead_ns(session.host),
         });
         Ok(())
     }

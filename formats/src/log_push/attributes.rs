@@ -1,9 +1,12 @@
 //! Turns nested attributes into flat names and text values, as Loki's labels and structured metadata need them.
 
+use foldhash::fast::FixedState;
+use foldhash::{HashMap, HashSet};
 use serde_json::Value;
 use std::borrow::Cow;
+use std::hash::BuildHasher;
 use strobe_wire::limits::LABEL_NAME_BYTES_MAX;
-use strobe_wire::logs::MetadataField;
+use strobe_wire::logs::{LogMetadata, MetadataField};
 
 /// Passes on the leaves of a value. The keys of nested objects are joined by underscores.
 pub(super) fn flatten(name: &str, value: &Value, on_field: &mut dyn FnMut(MetadataField<'_>)) {
@@ -36,7 +39,50 @@ pub(super) fn label_name(name: &str) -> Cow<'_, str> {
         return Cow::Borrowed(name);
     }
 
+    // A name in another script would be all underscores, and equal to any other of its length.
+    if !name.is_ascii() && !name.contains(|character: char| character.is_ascii_alphabetic()) {
+        let code = |character: char| match character {
+            '0'..='9' => character.to_string(),
+            _ if character.is_ascii() => "_".to_owned(),
+            _ => format!("u{:04x}", u32::from(character)),
+        };
+        let codes: String = name.chars().take(LABEL_NAME_BYTES_MAX).map(code).collect();
+        return Cow::Owned(label_name(&codes).into_owned());
+    }
+
     let prefix = if has_valid_start { "" } else { "key_" };
     let rest = name.chars().map(|character| if is_valid(character) { character } else { '_' });
     Cow::Owned(prefix.chars().chain(rest).take(LABEL_NAME_BYTES_MAX).collect())
 }
+
+/// Returns the metadata with `_2`, `_3` and so on after each name that an earlier field has with another value, or
+/// `None` if no name occurs twice. A query sees only the first field of a name.
+pub(super) fn with_distinct_names(
+    metadata: LogMetadata<'_>,
+    hashes: &mut Vec<u64>,
+) -> Option<Vec<u8>> {
+    hashes.clear();
+    hashes.extend(metadata.fields().map(|field| FixedState::default().hash_one(field.name)));
+    hashes.sort_unstable();
+    hashes.array_windows().find(|[first, second]| first == second)?;
+
+    let mut taken: HashSet<String> = metadata.fields().map(|field| field.name.to_owned()).collect();
+    let mut first_values = HashMap::default();
+    let mut numbers = HashMap::default();
+    let mut out = Vec::new();
+    for field in metadata.fields() {
+        if *first_values.entry(field.name).or_insert(field.value) == field.value {
+            field.append_to(&mut out);
+            continue;
+        }
+        let stem = field.name.get(..LABEL_NAME_BYTES_MAX - SUFFIX_BYTES_MAX).unwrap_or(field.name);
+        let unused = numbers.entry(stem).or_insert(2_u32..);
+        let name = &unused
+            .map(|number| format!("{stem}_{number}"))
+            .find(|name| taken.insert(name.clone()))?;
+        MetadataField { name, ..field }.append_to(&mut out);
+    }
+    Some(out)
+}
+
+const SUFFIX_BYTES_MAX: usize = 8;

@@ -1,12 +1,14 @@
 //! Gathers the entries of one request by stream, and rejects those that cannot be stored.
 
 use super::PUSH_BYTES_MAX;
+use super::attributes::with_distinct_names;
+use super::keys::{EntryIdentity, RequestKeys, stream_key};
 use crate::protobuf::MalformedProtobuf;
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 use strobe_wire::logs::{
-    ENTRY_METADATA_BYTES_MAX, ENTRY_TEXT_BYTES_MAX, EntryBuffer, LogEntry, LogLabel,
+    ENTRY_METADATA_BYTES_MAX, ENTRY_TEXT_BYTES_MAX, EntryBuffer, LogEntry, LogLabel, LogMetadata,
 };
 use strobe_wire::utc::rfc3339;
 
@@ -14,8 +16,8 @@ use strobe_wire::utc::rfc3339;
 pub struct PushPolicy<'a> {
     /// The time of entries that have none.
     pub now_ns: i64,
-    /// The timestamps that are accepted.
-    pub accepted_ns: RangeInclusive<i64>,
+    /// Returns the timestamps that are accepted in a stream with these labels.
+    pub accepted_ns: &'a dyn Fn(&[LogLabel]) -> RangeInclusive<i64>,
     /// Says why the sender may not write to a stream with these labels.
     pub forbid: &'a dyn Fn(&[LogLabel]) -> Option<String>,
 }
@@ -25,8 +27,10 @@ pub struct PushPolicy<'a> {
 pub struct PushCollector<'a> {
     policy: PushPolicy<'a>,
     logs: PushedLogs,
-    /// Each stream's index in `logs.streams`.
-    indexes: HashMap<Vec<LogLabel>, usize>,
+    streams: HashMap<Vec<LogLabel>, AcceptedStream>,
+    keys: RequestKeys,
+    /// Kept for its allocation.
+    name_hashes: Vec<u64>,
     bytes: usize,
 }
 
@@ -48,6 +52,8 @@ pub struct PushedStream {
     pub labels: Vec<LogLabel>,
     /// The entries.
     pub entries: EntryBuffer,
+    /// For each entry, what recognises it in a resend, or 0 if nothing does.
+    pub keys: Vec<u64>,
 }
 
 /// Why a request is refused whole.
@@ -64,13 +70,28 @@ pub enum PushError {
 
 /// A stream of the collector, or the reason why its entries are rejected.
 #[derive(Clone, Debug)]
-pub(super) struct StreamHandle(Result<usize, String>);
+pub(super) struct StreamHandle(Result<AcceptedStream, String>);
+
+#[derive(Clone, Debug)]
+struct AcceptedStream {
+    /// In [`PushedLogs::streams`].
+    index: usize,
+    key: u64,
+    accepted_ns: RangeInclusive<i64>,
+}
 
 impl<'a> PushCollector<'a> {
     /// Returns an empty collector.
     #[must_use]
     pub fn new(policy: PushPolicy<'a>) -> Self {
-        Self { policy, logs: PushedLogs::default(), indexes: HashMap::new(), bytes: 0 }
+        Self {
+            policy,
+            logs: PushedLogs::default(),
+            streams: HashMap::new(),
+            keys: RequestKeys::default(),
+            name_hashes: Vec::new(),
+            bytes: 0,
+        }
     }
 
     /// Returns what has been collected.
@@ -85,8 +106,8 @@ impl<'a> PushCollector<'a> {
 
     pub(super) fn stream(&mut self, labels: Vec<LogLabel>) -> StreamHandle {
         StreamHandle(normalize(labels).and_then(|labels| {
-            if let Some(&index) = self.indexes.get(&labels) {
-                return Ok(index);
+            if let Some(known) = self.streams.get(&labels) {
+                return Ok(known.clone());
             }
             (self.policy.forbid)(&labels).map_or(Ok(()), Err)?;
 
@@ -98,10 +119,18 @@ impl<'a> PushCollector<'a> {
                 return Err(PushError::TooLarge.to_string());
             }
 
-            let index = self.logs.streams.len();
-            self.indexes.insert(labels.clone(), index);
-            self.logs.streams.push(PushedStream { labels, entries: EntryBuffer::default() });
-            Ok(index)
+            let stream = AcceptedStream {
+                index: self.logs.streams.len(),
+                key: stream_key(&labels),
+                accepted_ns: (self.policy.accepted_ns)(&labels),
+            };
+            self.streams.insert(labels.clone(), stream.clone());
+            self.logs.streams.push(PushedStream {
+                labels,
+                entries: EntryBuffer::default(),
+                keys: Vec::new(),
+            });
+            Ok(stream)
         }))
     }
 
@@ -109,8 +138,14 @@ impl<'a> PushCollector<'a> {
     pub(super) fn push(
         &mut self,
         stream: &StreamHandle,
-        mut entry: LogEntry<'_>,
+        sent: LogEntry<'_>,
+        identity: EntryIdentity,
     ) -> Result<Option<String>, PushError> {
+        let fits = sent.metadata.0.len() <= ENTRY_METADATA_BYTES_MAX;
+        let renamed =
+            fits.then(|| with_distinct_names(sent.metadata, &mut self.name_hashes)).flatten();
+        let mut entry =
+            LogEntry { metadata: renamed.as_deref().map_or(sent.metadata, LogMetadata), ..sent };
         if let Some(kept) = entry.text.get(..ENTRY_TEXT_BYTES_MAX)
             && kept.len() < entry.text.len()
         {
@@ -124,10 +159,13 @@ impl<'a> PushCollector<'a> {
             return Err(PushError::TooLarge);
         }
 
-        match stream.0.clone().and_then(|index| self.check(&entry).map(|()| index)) {
-            Ok(index) => {
-                if let Some(stream) = self.logs.streams.get_mut(index) {
+        match stream.0.clone().and_then(|accepted| accepted.check(&entry).map(|()| accepted)) {
+            Ok(accepted) => {
+                if let Some(stream) = self.logs.streams.get_mut(accepted.index)
+                    && let Some(key) = self.keys.next(accepted.key, &sent, identity)
+                {
                     stream.entries.push(&entry);
+                    stream.keys.push(key);
                 }
                 Ok(None)
             }
@@ -142,13 +180,15 @@ impl<'a> PushCollector<'a> {
         self.logs.rejected += 1;
         self.logs.first_rejection.get_or_insert_with(|| why.to_owned());
     }
+}
 
+impl AcceptedStream {
     fn check(&self, entry: &LogEntry<'_>) -> Result<(), String> {
         let show = |time_ns: i64| rfc3339(time_ns.div_euclid(1_000_000));
-        let accepted_ns = &self.policy.accepted_ns;
+        let accepted_ns = &self.accepted_ns;
         if entry.time_ns < *accepted_ns.start() {
             return Err(format!(
-                "timestamp too old: {}; the oldest acceptable timestamp is {} (broker.logs.retention)",
+                "timestamp too old: {}; the oldest acceptable timestamp is {} (broker.logs.retention, or retention_rules)",
                 show(entry.time_ns),
                 show(*accepted_ns.start())
             ));

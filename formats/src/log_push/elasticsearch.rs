@@ -4,11 +4,15 @@
 //! stored whole. Logs are append-only, so `update` and `delete` are rejected.
 
 use super::attributes::{as_text, flatten, label_name};
+use super::json_repair::parse_leniently;
+use super::keys::{EntryIdentity, document_key};
 use super::{PushCollector, PushError, SERVICE_NAME, without_byte_order_mark};
 use jiff::Timestamp;
 use jiff::tz::Offset;
 use serde_json::{Map, Value};
-use strobe_wire::logs::{ENTRY_METADATA_BYTES_MAX, LogEntry, LogLabel, LogMetadata};
+use strobe_log_syntax::quantity::parse_go_duration_ns;
+use strobe_wire::limits::TIME_AHEAD_MAX_MS;
+use strobe_wire::logs::{ENTRY_METADATA_BYTES_MAX, LogEntry, LogLabel, LogLevel, LogMetadata};
 
 /// How documents are mapped. A field's name may have dots, for nested objects.
 #[derive(Debug, Default)]
@@ -30,8 +34,18 @@ pub struct BulkItem {
     pub action: &'static str,
     /// The index that it named.
     pub index: String,
+    /// The `_id` that it gave, if any.
+    pub id: Option<String>,
     /// Why it was rejected.
     pub rejection: Option<String>,
+}
+
+impl BulkItem {
+    /// Returns the key of its entry, if it has an `_id`.
+    #[must_use]
+    pub fn key(&self) -> Option<u64> {
+        self.id.as_ref().map(|id| document_key(&self.index, id))
+    }
 }
 
 /// Decodes a bulk request. Returns an item for each action, in order.
@@ -55,13 +69,7 @@ pub fn decode(
             _ => lines.next().ok_or_else(|| malformed("the action has no document"))?.1,
         };
 
-        item.rejection = match parse_document(&item, document) {
-            Ok(fields) => push_document(fields, document, &item.index, options, collector)?,
-            Err(why) => {
-                collector.reject(&why);
-                Some(why)
-            }
-        };
+        decode_document(&mut item, document, options, collector)?;
         items.push(item);
         if items.len() > ITEMS_MAX {
             return Err(PushError::TooLarge);
@@ -70,13 +78,37 @@ pub fn decode(
     Ok(items)
 }
 
+/// Decodes the document of one action, and notes in `item` if it is rejected.
+///
+/// # Errors
+/// The request is too large.
+pub fn decode_document(
+    item: &mut BulkItem,
+    document: &[u8],
+    options: &BulkOptions,
+    collector: &mut PushCollector<'_>,
+) -> Result<(), PushError> {
+    let document = without_byte_order_mark(document).trim_ascii();
+    item.rejection = match parse_document(item, document) {
+        Ok(fields) => push_document(fields, document, item, options, collector)?,
+        Err(why) => {
+            collector.reject(&why);
+            Some(why)
+        }
+    };
+    Ok(())
+}
+
 fn parse_action(line: &[u8], options: &BulkOptions) -> Option<BulkItem> {
     let object = parse_object(line).ok()?;
-    let (name, details) = object.iter().next()?;
-    let action = ["index", "create", "update", "delete"].into_iter().find(|it| it == name)?;
-    let named = details.as_object()?.get("_index").and_then(Value::as_str);
+    // winston adds a member of its own.
+    let action =
+        ["index", "create", "update", "delete"].into_iter().find(|it| object.contains_key(*it))?;
+    let details = object.get(action)?.as_object()?;
+    let id = details.get("_id").map(|id| as_text(id).into_owned()).filter(|id| !id.is_empty());
+    let named = details.get("_index").and_then(Value::as_str);
     let index = named.or(options.index.as_deref()).unwrap_or_default();
-    Some(BulkItem { action, index: format!("{index:.INDEX_CHARS_MAX$}"), rejection: None })
+    Some(BulkItem { action, index: format!("{index:.INDEX_CHARS_MAX$}"), id, rejection: None })
 }
 
 fn parse_document(item: &BulkItem, line: &[u8]) -> Result<Map<String, Value>, String> {
@@ -90,26 +122,34 @@ fn parse_object(line: &[u8]) -> Result<Map<String, Value>, String> {
     if line.len() > DOCUMENT_BYTES_MAX {
         return Err(format!("the document is over {} MiB", DOCUMENT_BYTES_MAX >> 20));
     }
-    serde_json::from_str(&String::from_utf8_lossy(line))
-        .map_err(|why| format!("invalid document: {:.200}", why.to_string()))
+    parse_leniently(line).map_err(|why| format!("invalid document: {:.200}", why.to_string()))
 }
 
 fn push_document(
     mut fields: Map<String, Value>,
     document: &[u8],
-    index: &str,
+    item: &BulkItem,
     options: &BulkOptions,
     collector: &mut PushCollector<'_>,
 ) -> Result<Option<String>, PushError> {
     let time_field = options.time_field.as_deref().unwrap_or("@timestamp");
     let time = take(&mut fields, time_field);
-    let Some(time_ns) = time.as_ref().map_or_else(|| Some(collector.now_ns()), parse_time_ns)
-    else {
+    let now_ns = collector.now_ns();
+    let other_ns = || {
+        Some(
+            other_time_ns(&fields, now_ns)
+                .filter(|_| options.time_field.is_none())
+                .unwrap_or(now_ns),
+        )
+    };
+    let Some(time_ns) = time.as_ref().map_or_else(other_ns, parse_time_ns) else {
         let why = format!("{time_field} is neither an ISO 8601 time nor Unix milliseconds");
         collector.reject(&why);
         return Ok(Some(why));
     };
 
+    let index = item.index.as_str();
+    let level = syslog_level(&fields).unwrap_or_default();
     let service = take(&mut fields, "service.name").or_else(|| take(&mut fields, SERVICE_NAME));
     let service = service.as_ref().map_or_else(|| without_date(index).into(), as_text);
     let service = if service.is_empty() { "unknown_service" } else { &service };
@@ -141,9 +181,43 @@ fn push_document(
     }
 
     let text = message.as_deref().map_or(document, str::as_bytes);
-    let entry = LogEntry { metadata: LogMetadata(&metadata), ..LogEntry::new(time_ns, text) };
+    let entry =
+        LogEntry { level, metadata: LogMetadata(&metadata), ..LogEntry::new(time_ns, text) };
     let stream = collector.stream(labels);
-    collector.push(&stream, entry)
+    collector.push(
+        &stream,
+        entry,
+        item.key().map_or(EntryIdentity::Unknown, EntryIdentity::Document),
+    )
+}
+
+/// Finds the time of a document without `@timestamp`. These names also hold durations and times of day, so a value
+/// that is no plausible time is passed over.
+fn other_time_ns(fields: &Map<String, Value>, now_ns: i64) -> Option<i64> {
+    let plausible = PLAUSIBLE_NS_MIN..=now_ns.saturating_add(TIME_AHEAD_MAX_MS * 1_000_000);
+    TIME_FIELDS.iter().filter_map(|name| fields.get(*name)).find_map(|value| {
+        let text = as_text(value);
+        let counts = ["s", "ms", "us", "ns"]
+            .into_iter()
+            .filter_map(|unit| parse_go_duration_ns(&format!("{text}{unit}")));
+        parse_time_ns(value).into_iter().chain(counts).find(|time_ns| plausible.contains(time_ns))
+    })
+}
+
+/// Reads the severity that syslog-ng and rsyslog send. Without a facility, `priority` is an application's own.
+fn syslog_level(fields: &Map<String, Value>) -> Option<LogLevel> {
+    let priority = fields
+        .get("PRIORITY")
+        .or_else(|| fields.get("facility").and_then(|_| fields.get("priority")))?;
+    Some(match &*as_text(priority) {
+        "0" | "emerg" => LogLevel::Fatal,
+        "1" | "2" | "alert" | "crit" => LogLevel::Critical,
+        "3" | "err" | "error" => LogLevel::Error,
+        "4" | "warning" | "warn" => LogLevel::Warn,
+        "5" | "6" | "notice" | "info" => LogLevel::Info,
+        "7" | "debug" => LogLevel::Debug,
+        _ => return None,
+    })
 }
 
 /// Removes a field whose name has dots, whether they stand in one key or mean nested objects.
@@ -178,8 +252,11 @@ fn without_date(index: &str) -> &str {
 }
 
 const EXPECTED_ACTION: &str = r#"expected an action such as {"index":{}}"#;
-/// Beats and Logstash use the first, Fluent Bit and Fluentd the second.
-const MESSAGE_FIELDS: [&str; 3] = ["message", "log", "msg"];
+/// Beats and Logstash use the first, Fluent Bit and Fluentd the second, syslog-ng the last.
+const MESSAGE_FIELDS: [&str; 4] = ["message", "log", "msg", "MESSAGE"];
+const TIME_FIELDS: [&str; 5] = ["timestamp", "time", "ts", "ISODATE", "timereported"];
+/// September 2001.
+const PLAUSIBLE_NS_MIN: i64 = 1_000_000_000_000_000_000;
 const DOCUMENT_BYTES_MAX: usize = 2 << 20;
 const INDEX_CHARS_MAX: usize = 255;
 const ITEMS_MAX: usize = 200_000;

@@ -1,10 +1,13 @@
 //! Loki's push API, as JSON and as Snappy-compressed protobuf.
 //!
-//! Loki drops an entry that equals the one before it, to make retries harmless. Here it is kept: the store recognizes
-//! a repeated request, and with timestamps in seconds such an entry is usually a line that was written twice.
+//! Loki drops an entry that equals the one before it, to make retries harmless. Here it is kept if both are in one
+//! request: with timestamps in seconds, such an entry is usually a line that was written twice.
+
+mod irregular;
 
 use super::attributes::label_name;
 use super::collector::StreamHandle;
+use super::keys::EntryIdentity;
 use super::{PUSH_BYTES_MAX, PushCollector, PushError, count_json_values, without_byte_order_mark};
 use crate::protobuf::MessageFields;
 use serde::Deserialize;
@@ -48,16 +51,23 @@ struct ParsedEntry<'a> {
 
 struct EntryVisitor;
 
-/// Decodes a JSON request.
+/// Decodes a JSON request, also in the older form of `/api/prom/push`.
 ///
 /// # Errors
 /// It is malformed or too large.
-pub fn decode_json(body: &[u8], collector: &mut PushCollector<'_>) -> Result<(), PushError> {
+pub fn decode_json(
+    body: &[u8],
+    parse_labels: fn(&str) -> Result<Vec<LogLabel>, String>,
+    collector: &mut PushCollector<'_>,
+) -> Result<(), PushError> {
     // All entries are parsed before the first is collected, and an empty one takes ten times its text.
     if count_json_values(body) > JSON_VALUES_MAX {
         return Err(PushError::TooLarge);
     }
-    let request: JsonRequest<'_> = serde_json::from_slice(without_byte_order_mark(body))?;
+    let Ok(request) = serde_json::from_slice::<JsonRequest<'_>>(without_byte_order_mark(body))
+    else {
+        return irregular::decode(body, parse_labels, collector);
+    };
     for JsonStream { stream, values } in request.streams {
         let stream = collector.stream(stream.0);
         push_entries(&stream, values.into_iter().flatten().map(Ok), collector)?;
@@ -83,14 +93,21 @@ pub fn decode_protobuf(
 
     for message in MessageFields::new(&body).numbered(1) {
         let fields = MessageFields::new(message?);
-        let stream = match parse_labels(&fields.last_text(1)?) {
-            Ok(labels) => collector.stream(labels),
-            Err(why) => StreamHandle::rejected(format!("invalid stream labels: {why:.300}")),
-        };
+        let stream = stream_of(parse_labels(&fields.last_text(1)?), collector);
         let entries = fields.numbered(2).map(|entry| ParsedEntry::from_protobuf(entry?));
         push_entries(&stream, entries, collector)?;
     }
     Ok(())
+}
+
+fn stream_of(
+    labels: Result<Vec<LogLabel>, String>,
+    collector: &mut PushCollector<'_>,
+) -> StreamHandle {
+    match labels {
+        Ok(labels) => collector.stream(labels),
+        Err(why) => StreamHandle::rejected(format!("invalid stream labels: {why:.300}")),
+    }
 }
 
 #[expect(single_use_lifetimes, reason = "`impl Trait` cannot have an anonymous one")]
@@ -102,7 +119,7 @@ fn push_entries<'a>(
     for parsed in entries {
         let ParsedEntry { time_ns, text, metadata } = parsed?;
         let entry = LogEntry { metadata: LogMetadata(&metadata), ..LogEntry::new(time_ns, &text) };
-        collector.push(stream, entry)?;
+        collector.push(stream, entry, EntryIdentity::Content)?;
     }
     Ok(())
 }
@@ -187,6 +204,11 @@ impl<'de> Visitor<'de> for EntryVisitor {
         let time_ns = str::from_utf8(&time).ok().and_then(|time| time.parse().ok());
         let time_ns = time_ns.ok_or_else(malformed)?;
         let JsonBytes(text) = items.next_element()?.ok_or_else(malformed)?;
+        // Half of a surrogate pair is read as three invalid bytes, and should be one replacement character.
+        if matches!(&text, Cow::Owned(text) if memchr::memchr_iter(0xed, text).any(|at| text.get(at + 1) >= Some(&0xa0)))
+        {
+            return Err(malformed());
+        }
 
         let mut entry = ParsedEntry { time_ns, text, metadata: Vec::new() };
         let metadata: Option<Option<JsonLabels>> = items.next_element()?;

@@ -8,6 +8,8 @@
 mod attributes;
 mod collector;
 pub mod elasticsearch;
+mod json_repair;
+mod keys;
 pub mod loki;
 pub mod otlp;
 
@@ -36,13 +38,11 @@ fn count_json_values(mut json: &[u8]) -> usize {
 
 /// Returns what follows the string whose opening quote has been read.
 fn after_json_string(mut json: &[u8]) -> Option<&[u8]> {
-    loop {
-        match json.get(memchr::memchr2(b'"', b'\\', json)?..)? {
-            [b'"', after @ ..] => return Some(after),
-            escape => json = escape.get(2..)?,
-        }
-    }
+    strobe_log_syntax::json::take_quoted(&mut json).map(|_| json)
 }
+
+/// The values of a request that is parsed into a tree, which takes far more memory than its text.
+const TREE_VALUES_MAX: usize = 1_000_000;
 
 #[cfg(test)]
 mod tests;

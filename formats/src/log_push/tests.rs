@@ -12,7 +12,7 @@ fn collect(
     let forbid = |labels: &[LogLabel]| {
         labels.contains(&LogLabel::new("team", "other")).then(|| "out of scope".to_owned())
     };
-    let policy = PushPolicy { now_ns: 777, accepted_ns: 5..=2_000_000_000, forbid: &forbid };
+    let policy = PushPolicy { now_ns: 777, accepted_ns: &|_| 5..=2_000_000_000, forbid: &forbid };
     let mut collector = PushCollector::new(policy);
     decode(&mut collector).map(|()| collector.finish())
 }
@@ -106,7 +106,8 @@ const BULK: &str = r#"{"index": {"_index": "nginx-2026.12.27"}}
 
 #[test]
 fn loki_json_keeps_good_entries_and_counts_the_rest() {
-    let logs = collect(|collector| loki::decode_json(LOKI_JSON.as_bytes(), collector)).unwrap();
+    let logs =
+        collect(|collector| loki::decode_json(LOKI_JSON.as_bytes(), one_label, collector)).unwrap();
     let expected =
         ["10 unknown [a\\n] k=v", "10 unknown [a\\n] k=v", "10 unknown [b]", "9 unknown [late]"];
     assert_eq!(lines(&logs), expected.map(|rest| format!("app=web,service_name=web {rest}")));
@@ -118,15 +119,56 @@ fn loki_json_keeps_good_entries_and_counts_the_rest() {
 #[test]
 fn numbers_and_booleans_in_labels_become_text() {
     let body = br#"{"streams": [{"stream": {"app": 3, "no": null}, "values": [["9", "x", {"ok": true}]]}]}"#;
-    let logs = collect(|collector| loki::decode_json(body, collector)).unwrap();
+    let logs = collect(|collector| loki::decode_json(body, one_label, collector)).unwrap();
     assert_eq!(lines(&logs), ["app=3,service_name=3 9 unknown [x] ok=true"]);
 }
 
 #[test]
-fn a_timestamp_that_is_a_json_number_is_refused_with_its_place() {
-    let body = br#"{"streams": [{"stream": {"a": "b"}, "values": [[10, "x"]]}]}"#;
-    let error = collect(|collector| loki::decode_json(body, collector)).unwrap_err();
-    assert!(error.to_string().contains("line 1 column"), "{error}");
+fn an_odd_value_costs_at_most_its_own_entry() {
+    let deep = "[".repeat(500) + &"]".repeat(500);
+    for odd in [
+        r#""\ud83d""#,
+        r#""\udc00 \q""#,
+        "\"a\tb\"",
+        "NaN",
+        "-Infinity",
+        "1e999",
+        "1e300",
+        r#"{"a":1}"#,
+        &deep,
+    ] {
+        let loki = format!(
+            r#"{{"streams":[{{"stream":{{"a":"b"}},"values":[["9",{odd},{{"k":{odd}}}],[10,"x"],["9","y"]]}}]}}"#
+        );
+        let otlp = format!(
+            r#"{{"resourceLogs":[{{"scopeLogs":[{{"logRecords":[{{"body":{{"intValue":{odd}}}}},{{"flags":"x"}},{{}}]}}]}}]}}"#
+        );
+        let bulk = format!("{{\"index\":{{}}}}\n{{\"k\":{odd}}}\n").repeat(2) + "{\"index\":{}}\n[";
+        for logs in [
+            collect(|collector| loki::decode_json(loki.as_bytes(), one_label, collector)),
+            collect(|collector| otlp::decode_json(otlp.as_bytes(), collector)),
+            collect(|collector| {
+                elasticsearch::decode(bulk.as_bytes(), &BulkOptions::default(), collector).map(drop)
+            }),
+        ] {
+            let logs = logs.expect(odd);
+            assert_eq!(lines(&logs).len(), 2, "{odd}");
+            assert_eq!(logs.rejected, 1, "{odd}");
+        }
+    }
+}
+
+#[test]
+fn fields_whose_names_become_equal_keep_their_values() {
+    let body = r#"{"streams":[{"stream":{"app":"a"},"values":[["9","x",{"a-b":1,"a.b":2,"a_b":3,"a_b_2":4,"用户":5,"订单":6}]]}]}"#;
+    let logs =
+        collect(|collector| loki::decode_json(body.as_bytes(), one_label, collector)).unwrap();
+    assert_eq!(
+        lines(&logs),
+        [
+            "app=a,service_name=a 9 unknown [x] a_b=1 a_b_3=2 a_b_4=3 a_b_2=4 u7528u6237=5 u8ba2u5355=6"
+        ]
+    );
 }
 
 #[test]
@@ -145,7 +187,8 @@ fn a_long_line_is_cut_and_marked() {
     let line = "x".repeat(ENTRY_TEXT_BYTES_MAX + 1);
     let body =
         format!(r#"{{"streams": [{{"stream": {{"a": "b"}}, "values": [["9", "{line}"]]}}]}}"#);
-    let logs = collect(|collector| loki::decode_json(body.as_bytes(), collector)).unwrap();
+    let logs =
+        collect(|collector| loki::decode_json(body.as_bytes(), one_label, collector)).unwrap();
     let entry = logs.streams.first().unwrap().entries.iter().next().unwrap();
     assert_eq!(entry.text.len(), ENTRY_TEXT_BYTES_MAX);
     assert!(entry.marks.is_truncated);
@@ -194,7 +237,7 @@ fn a_small_request_that_expands_too_far_is_refused() {
 #[test]
 fn json_with_too_many_values_is_refused_before_it_is_parsed() {
     let body = format!(r#"{{"streams": [{}"#, r#"{"stream":{"a":""}},"#.repeat(700_000));
-    let loki = collect(|collector| loki::decode_json(body.as_bytes(), collector));
+    let loki = collect(|collector| loki::decode_json(body.as_bytes(), one_label, collector));
     assert_eq!(loki.unwrap_err(), PushError::TooLarge);
 }
 
@@ -270,7 +313,7 @@ proptest! {
         let snappy = snap::raw::Encoder::new().compress_vec(&damage(&loki_protobuf())).unwrap();
         let bulk = damage(BULK.as_bytes());
         let results = [
-            collect(|collector| loki::decode_json(&damage(LOKI_JSON.as_bytes()), collector)),
+            collect(|collector| loki::decode_json(&damage(LOKI_JSON.as_bytes()), one_label, collector)),
             collect(|collector| loki::decode_protobuf(&snappy, one_label, collector)),
             collect(|collector| otlp::decode_json(&damage(OTLP_JSON.as_bytes()), collector)),
             collect(|collector| otlp::decode_protobuf(&damage(&otlp_protobuf()), collector)),

@@ -43,9 +43,11 @@ pub(super) fn parse(bytes: &[u8], has_priority: bool, origin: SyslogOrigin) -> S
     let is_host = match take_tag(&mut { after_host }) {
         _ if !message.host.is_empty() || !is_host_name(word) || after_host.is_empty() => false,
         None => has_timestamp && origin == SyslogOrigin::Remote,
-        // Without other evidence, `disk full: sda` must not come from a host named `disk`.
+        // Without other evidence, `order-12 failed: no card` must not come from a host named `order-12`.
         Some(tag) => {
-            has_timestamp || !tag.process.is_empty() || !word.iter().all(u8::is_ascii_alphabetic)
+            let has_process =
+                count_digits(tag.process) > 0 && take_word(&mut { after_host }).ends_with(b":");
+            has_timestamp || has_process || !tag.message_id.is_empty()
         }
     };
     if is_host {

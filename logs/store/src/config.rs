@@ -4,6 +4,7 @@ use crate::block::BLOCK_RAW_BYTES;
 use crate::error::LogStoreError;
 use crate::stream::{LogStream, StreamSelector};
 use strobe_store::LabelMatcher;
+use strobe_wire::logs::LogLabel;
 
 /// What the operator sets.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -79,6 +80,13 @@ impl CompiledConfig {
         let mut rules = self.selectors.iter().zip(&self.settings.retention_rules);
         let rule = rules.find(|(selector, _)| selector.matches(stream));
         to_ns(rule.map_or(self.settings.retention_ms, |(_, rule)| rule.retention_ms))
+    }
+
+    pub(crate) fn retention_of_ns(&self, labels: &[LogLabel]) -> i64 {
+        if self.selectors.is_empty() {
+            return to_ns(self.settings.retention_ms);
+        }
+        self.retention_ns(&LogStream::new(labels.to_vec()))
     }
 
     pub(crate) fn shortest_retention_ns(&self) -> i64 {

@@ -125,7 +125,7 @@ impl StoreDirectory {
     }
 }
 
-fn file_numbers(dir: &Path, extension: &str) -> Result<Vec<u64>, LogStoreError> {
+pub(crate) fn file_numbers(dir: &Path, extension: &str) -> Result<Vec<u64>, LogStoreError> {
     let mut numbers = Vec::new();
     let entries = match fs::read_dir(dir) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(numbers),

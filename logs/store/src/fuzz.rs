@@ -41,7 +41,7 @@ fn write_store(dir: &Path) -> Result<(), Box<dyn Error>> {
         let mut entries = EntryBuffer::default();
         (0..4).for_each(|late| entries.push(&LogEntry::new(time_ns - late, b"a line")));
         let service = if time_ns % 2 == 0 { "a" } else { "b" };
-        writer.append_pushed(&[LogLabel::new("service_name", service)], &entries)?;
+        writer.append_pushed(&[LogLabel::new("service_name", service)], &entries, &[])?;
         writer.commit()?;
         if time_ns == 2 {
             writer.seal_now()?;
@@ -120,7 +120,7 @@ fn use_store(dir: &Path) -> Result<(), Box<dyn Error>> {
 
     let mut entries = EntryBuffer::default();
     entries.push(&LogEntry::new(0, b"another line"));
-    writer.append_pushed(&[LogLabel::new("service_name", "a")], &entries)?;
+    writer.append_pushed(&[LogLabel::new("service_name", "a")], &entries, &[])?;
     writer.commit()?;
     writer.seal_now()?;
     maintenance.compact_all(0)?;

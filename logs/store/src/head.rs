@@ -30,8 +30,8 @@ pub(crate) struct HeadChunk {
     /// The number of the last deletion before the commit. Only later deletions apply to the chunk.
     pub(crate) epoch: u64,
     pub(crate) arrival_ns: i64,
-    /// Recognises a client's retry. It is 0 if the entries came with a source of their own.
-    pub(crate) push_hash: u64,
+    /// One for each entry, or none at all. They recognise a resend of pushed entries.
+    pub(crate) push_keys: Vec<u64>,
 }
 
 impl Head {
@@ -65,7 +65,7 @@ impl HeadChunk {
     pub(crate) fn new(origin: ChunkOrigin, start: u64, entries: EntryBuffer) -> Self {
         let mut info = ChunkInfo::new(origin, start);
         entries.iter().for_each(|entry| info.add(&entry));
-        Self { info, entries, epoch: 0, arrival_ns: 0, push_hash: 0 }
+        Self { info, entries, epoch: 0, arrival_ns: 0, push_keys: Vec::new() }
     }
 
     pub(crate) fn placed_entries(&self) -> impl Iterator<Item = PlacedEntry<'_>> {
@@ -76,7 +76,8 @@ impl HeadChunk {
     pub(crate) fn memory_bytes(&self) -> u64 {
         let labels = self.info.origin.stream.labels.iter();
         let label_bytes: usize = labels.map(|label| label.name.len() + label.value.len()).sum();
-        (self.entries.as_bytes().len() + label_bytes) as u64 + CHUNK_OVERHEAD_BYTES
+        (self.entries.as_bytes().len() + label_bytes + 8 * self.push_keys.len()) as u64
+            + CHUNK_OVERHEAD_BYTES
     }
 }
 

@@ -11,6 +11,7 @@ use crate::segment::cache::IndexCache;
 use crate::segment::reader::Segment;
 use crate::state::{LiveState, SharedState, StoreCounters, StoreView, TailRing};
 use crate::store::LogStore;
+use crate::write::push_keys::{PushKeyFiles, RecentPushKeys};
 use crate::write::writer::LogWriter;
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
@@ -55,6 +56,13 @@ pub(crate) fn open_with_sizes(
         recover(&dir, now_ns, &sizes)?;
     intake.push_seed = foldhash::quality::FixedState::default().hash_one((&dir.root, now_ns));
 
+    // The replay must not know the keys in the files, which may be of its own records.
+    intake.push_keys = RecentPushKeys::default();
+    let push_key_files = PushKeyFiles::load(&dir, &mut intake.push_keys)?;
+    for chunk in replayed.iter().flat_map(|frozen| frozen.head.chunks()) {
+        intake.push_keys.extend(chunk.push_keys.iter().copied(), chunk.arrival_ns);
+    }
+
     let segments = manifest.segments.into_iter().map(|summary| Segment::new(&dir, summary));
     let view = StoreView {
         config,
@@ -91,7 +99,7 @@ pub(crate) fn open_with_sizes(
     let catalog = SegmentCatalog::new(Arc::clone(&shared), repairs);
     Ok(OpenedLogStore {
         writer: LogWriter::new(Arc::clone(&shared), intake),
-        maintenance: LogMaintenance::new(Arc::clone(&shared), catalog),
+        maintenance: LogMaintenance::new(Arc::clone(&shared), catalog, push_key_files),
         store: LogStore { shared },
     })
 }

@@ -152,7 +152,7 @@ impl WalReplay {
 
     fn add(&mut self, record: &WalRecord, sizes: &StoreSizes) -> Result<(), LogStoreError> {
         self.intake.now_ns = record.arrival_ns;
-        self.intake.add_replayed(&record.run, record.push_hash)?;
+        self.intake.add_replayed(&record.run, &record.push_keys)?;
         for mut chunk in self.intake.accept() {
             chunk.epoch = record.epoch;
             chunk.arrival_ns = record.arrival_ns;

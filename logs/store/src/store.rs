@@ -13,6 +13,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use strobe_store::ExpiryLimit;
+use strobe_wire::logs::LogLabel;
 
 /// An open log store.
 #[derive(Clone, Debug)]
@@ -81,6 +82,12 @@ impl LogStore {
     #[must_use]
     pub fn expiry_limit(&self) -> &ExpiryLimit {
         &self.shared.expiry
+    }
+
+    /// Returns how long a stream's entries are kept, or `i64::MAX` for ever.
+    #[must_use]
+    pub fn retention_ns(&self, labels: &[LogLabel]) -> i64 {
+        self.shared.view().config.retention_of_ns(labels)
     }
 
     /// Stops or resumes all removal, by age and by size.

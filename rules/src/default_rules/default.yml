@@ -244,8 +244,9 @@ groups:
 
       - alert: OomKills
         # MemoryExhausted covers hosts with an agent. One kill of a container at its own limit is routine.
+        # The journal and a file may have the same kills, so each is counted by itself.
         expr: |-
-          sum by (instance, host) (count_over_time({service_name=~"kernel|kern|messages"} |= "Memory cgroup out of memory: Killed process" [30m])) >= 5
+          max by (instance, host) (sum by (instance, host, input, service_name) (count_over_time({service_name=~"kernel|kern|messages"} |= "Memory cgroup out of memory: Killed process" [30m]))) >= 5
           or sum by (instance, host) (count_over_time({service_name="kernel", input="syslog"} |= "Out of memory: Killed process" [30m]))
         labels: {severity: warning}
         annotations:

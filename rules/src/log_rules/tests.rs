@@ -363,6 +363,7 @@ fn the_default_rules_tell_kernel_faults_from_noise() {
         ("quiet", "journal", 1, "I/O error, dev sr0, sector 0 op 0x0:(READ) flags 0x80700"),
         ("quiet", "journal", 1, "EXT4-fs (sda1): re-mounted. Opts: errors=remount-ro"),
         ("quiet", "journal", 4, cgroup_kill),
+        ("quiet", "", 4, cgroup_kill),
         ("quiet", "journal", 1, kill),
     ];
     for (host, input, count, text) in lines {

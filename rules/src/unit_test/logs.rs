@@ -136,7 +136,7 @@ impl InputLogStore {
         let mut buffer = EntryBuffer::default();
         entries.for_each(|entry| buffer.push(&entry));
         if !buffer.is_empty() {
-            self.opened.writer.append_pushed(labels, &buffer)?;
+            self.opened.writer.append_pushed(labels, &buffer, &[])?;
         }
         self.opened.writer.commit()
     }

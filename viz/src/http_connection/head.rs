@@ -2,10 +2,9 @@
 
 #![deny(clippy::indexing_slicing)]
 
+use super::log_targets;
 use std::net::IpAddr;
-use strobe_broker::api::{
-    CATEGORIZE_PARAM, LOKI_TAIL_PATH, LogRequestKind, is_elasticsearch_path, is_loki_path,
-};
+use strobe_broker::api::{LOKI_TAIL_PATH, LogRequestKind, is_elasticsearch_path};
 use strobe_wire::message::RequestOrigin;
 
 use super::headers::{RequestHeaders, refusal};
@@ -73,7 +72,7 @@ pub(super) fn parse(
         "*" if method == HttpMethod::Options => "/",
         target => target,
     };
-    let target = with_encoding_flags(&headers, target);
+    let target = log_targets::rewrite(&headers, target)?;
     if limits.target_bytes_max < target.len() {
         return refusal(
             414,
@@ -133,17 +132,6 @@ fn request(
         body: Vec::new(),
         keep_alive,
     })
-}
-
-/// Moves Loki's header for the format of labels into the query string, since the broker is sent no such headers.
-fn with_encoding_flags(headers: &RequestHeaders<'_, '_>, target: &str) -> String {
-    if is_loki_path(target)
-        && headers.has_token("x-loki-response-encoding-flags", "categorize-labels")
-    {
-        let separator = if target.contains('?') { '&' } else { '?' };
-        return format!("{target}{separator}{CATEGORIZE_PARAM}=1");
-    }
-    target.to_owned()
 }
 
 fn tail_handshake(

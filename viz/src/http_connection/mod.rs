@@ -28,6 +28,7 @@ mod chunks;
 pub mod fuzz;
 mod head;
 mod headers;
+mod log_targets;
 mod request;
 mod sender;
 mod sites;

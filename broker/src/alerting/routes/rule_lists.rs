@@ -1,7 +1,7 @@
 //! Prometheus' lists of rules and of their alerts, as Grafana reads them.
 
 use super::rule_selection::{self, RuleSelection, page_token};
-use super::ruler::namespaces;
+use super::ruler::{RulerTenant, namespaces};
 use crate::alerting::AlertingServices;
 use crate::alerting::rule_service::GroupStatus;
 use crate::alerting::rules::rule_set::{RuleFileOrigin, RuleSet};
@@ -35,7 +35,8 @@ pub(crate) fn groups(
 pub(crate) fn log_groups(
     call: &ServiceCall<'_, AlertingServices>,
 ) -> Result<ApiResponse, ServiceError> {
-    list_groups(call, ruler_groups)
+    let tenant = RulerTenant::of(call)?;
+    list_groups(call, |rule_set| ruler_groups(rule_set, &tenant))
 }
 
 pub(crate) fn alerts(
@@ -47,7 +48,8 @@ pub(crate) fn alerts(
 pub(crate) fn log_alerts(
     call: &ServiceCall<'_, AlertingServices>,
 ) -> Result<ApiResponse, ServiceError> {
-    Ok(list_alerts(call, ruler_groups))
+    let tenant = RulerTenant::of(call)?;
+    Ok(list_alerts(call, |rule_set| ruler_groups(rule_set, &tenant)))
 }
 
 fn all_groups(rule_set: &RuleSet) -> Vec<FiledGroup<'_>> {
@@ -58,8 +60,8 @@ fn all_groups(rule_set: &RuleSet) -> Vec<FiledGroup<'_>> {
     of_files.collect()
 }
 
-fn ruler_groups(rule_set: &RuleSet) -> Vec<FiledGroup<'_>> {
-    let of_namespaces = namespaces(rule_set).into_iter().flat_map(|namespace| {
+fn ruler_groups<'a>(rule_set: &'a RuleSet, tenant: &RulerTenant) -> Vec<FiledGroup<'a>> {
+    let of_namespaces = namespaces(rule_set, tenant).into_iter().flat_map(|namespace| {
         let origin = namespace.file.source.origin;
         namespace.groups().map(move |group| FiledGroup { file: namespace.name, origin, group })
     });
@@ -68,7 +70,7 @@ fn ruler_groups(rule_set: &RuleSet) -> Vec<FiledGroup<'_>> {
 
 fn list_groups(
     call: &ServiceCall<'_, AlertingServices>,
-    select: fn(&RuleSet) -> Vec<FiledGroup<'_>>,
+    select: impl Fn(&RuleSet) -> Vec<FiledGroup<'_>>,
 ) -> Result<ApiResponse, ServiceError> {
     let selection = RuleSelection::of(call.form)?;
     let (rule_set, published) = (call.services.rules.rule_set(), call.services.rules.snapshot());
@@ -122,7 +124,7 @@ fn list_groups(
 
 fn list_alerts(
     call: &ServiceCall<'_, AlertingServices>,
-    select: fn(&RuleSet) -> Vec<FiledGroup<'_>>,
+    select: impl Fn(&RuleSet) -> Vec<FiledGroup<'_>>,
 ) -> ApiResponse {
     let (rule_set, published) = (call.services.rules.rule_set(), call.services.rules.snapshot());
     let mut alerts = Vec::new();

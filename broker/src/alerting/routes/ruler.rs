@@ -1,10 +1,15 @@
 //! The API of Loki's ruler. A namespace is a rule file, and only its groups of LogQL expressions are seen.
+//!
+//! A tenant's files are named `tenant:TENANT/NAMESPACE`. The other files are shared by all tenants. That keeps tools
+//! from overwriting each other's groups, but is no protection, since any client may name any tenant.
 
 use crate::alerting::AlertingServices;
+use crate::alerting::loki_files::SINGLE_TENANT;
 use crate::alerting::rules::rule_set::{LoadedRuleFile, RuleFileOrigin, RuleSet};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
-use crate::http::form::percent_decode;
+use crate::http::form::{FormParams, percent_decode};
+use crate::http::log_paths::TENANT_PARAM;
 use crate::http::param::RouteParam;
 use crate::http::response;
 use serde_json::{Map, Value, json};
@@ -18,15 +23,19 @@ pub(super) struct RulerNamespace<'a> {
     pub(super) file: &'a LoadedRuleFile,
 }
 
+/// What the names of a tenant's files begin with; empty without a tenant.
+pub(super) struct RulerTenant(String);
+
 /// `NAMESPACE` or `NAMESPACE/GROUP`.
 struct RulerPath {
+    tenant: RulerTenant,
     namespace: String,
     group: Option<String>,
 }
 
 pub(super) fn list(call: &ServiceCall<'_, AlertingServices>) -> Result<ApiResponse, ServiceError> {
     let rule_set = call.services.rules.rule_set();
-    Ok(yaml_response(&listing(&namespaces(&rule_set))))
+    Ok(yaml_response(&listing(&namespaces(&rule_set, &RulerTenant::of(call)?))))
 }
 
 pub(super) fn show(call: &ServiceCall<'_, AlertingServices>) -> Result<ApiResponse, ServiceError> {
@@ -50,7 +59,8 @@ pub(super) fn save(call: &ServiceCall<'_, AlertingServices>) -> Result<ApiRespon
     let group = RulerGroup::parse(&call.request.body).map_err(ServiceError::invalid)?;
 
     let rule_set = call.services.rules.rule_set();
-    let name = path.find(&rule_set).map_or(&path.namespace, |found| &found.file.source.name);
+    let new_name = format!("{}{}", path.tenant.0, path.namespace);
+    let name = path.find(&rule_set).map_or(&new_name, |found| &found.file.source.name);
     call.services.rules.edit_log_groups(name, call.requester.name(), |old| {
         let stored = old.and_then(|text| RuleFile::parse_stored(name, text.as_bytes()).ok());
         let mut groups = stored.iter().flat_map(|file| &file.groups);
@@ -87,7 +97,10 @@ pub(super) fn delete(
 
 /// Returns the files that have groups for this API. As in Loki, a file on disk goes by its base name, unless another
 /// file has the same.
-pub(super) fn namespaces(rule_set: &RuleSet) -> Vec<RulerNamespace<'_>> {
+pub(super) fn namespaces<'a>(
+    rule_set: &'a RuleSet,
+    tenant: &RulerTenant,
+) -> Vec<RulerNamespace<'a>> {
     let files = rule_set.files.iter().filter(|file| file.source.origin != RuleFileOrigin::BuiltIn);
     let mut all = Vec::from_iter(files.map(|file| {
         let path = file.source.name.as_str();
@@ -101,7 +114,26 @@ pub(super) fn namespaces(rule_set: &RuleSet) -> Vec<RulerNamespace<'_>> {
     for namespace in all.iter_mut().filter(|namespace| counts[namespace.name] > 1) {
         namespace.name = &namespace.file.source.name;
     }
-    all
+
+    // A tenant's own namespace hides a shared one of its name.
+    let (mut own, mut shared): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|it| it.name.starts_with(TENANT_PREFIX));
+    own.retain_mut(|it| {
+        !tenant.0.is_empty() && it.name.strip_prefix(&tenant.0).map(|name| it.name = name).is_some()
+    });
+    shared.retain(|it| own.iter().all(|own| own.name != it.name));
+    shared.extend(own);
+    shared
+}
+
+impl RulerTenant {
+    pub(super) fn of(call: &ServiceCall<'_, AlertingServices>) -> Result<Self, ServiceError> {
+        let params = FormParams::of_query_string(call.request).map_err(ServiceError::invalid)?;
+        Ok(Self(match params.optional(TENANT_PARAM) {
+            None | Some("" | SINGLE_TENANT) => String::new(),
+            Some(tenant) => format!("{TENANT_PREFIX}{tenant}/"),
+        }))
+    }
 }
 
 impl<'a> RulerNamespace<'a> {
@@ -120,11 +152,13 @@ impl RulerPath {
             return Err(ServiceError::invalid("the path needs a namespace"));
         }
         let group = (!group.is_empty()).then(|| decode(group)).transpose()?;
-        Ok(Self { namespace: decode(namespace)?, group })
+        Ok(Self { tenant: RulerTenant::of(call)?, namespace: decode(namespace)?, group })
     }
 
     fn find<'a>(&self, rule_set: &'a RuleSet) -> Option<RulerNamespace<'a>> {
-        namespaces(rule_set).into_iter().find(|namespace| namespace.name == self.namespace)
+        namespaces(rule_set, &self.tenant)
+            .into_iter()
+            .find(|namespace| namespace.name == self.namespace)
     }
 
     fn has(&self, group: &RuleGroup) -> bool {
@@ -154,6 +188,7 @@ fn accepted() -> ApiResponse {
     ApiResponse { status: 202, ..response::json(&json!({ "status": "success" })) }
 }
 
+const TENANT_PREFIX: &str = "tenant:";
 pub(super) const YAML: &str = "application/yaml";
 pub(super) const PATH_PARAMS: &[RouteParam] = &[RouteParam::text(
     "namespace",

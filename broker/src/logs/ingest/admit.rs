@@ -3,8 +3,9 @@
 use std::ops::RangeInclusive;
 use strobe_formats::log_push::SERVICE_NAME;
 use strobe_log_pipeline::{detect_level, parse_level};
+use strobe_store::ExpiryLimit;
 use strobe_wire::ids::HostId;
-use strobe_wire::limits::LABELS_MAX;
+use strobe_wire::limits::{LABELS_MAX, TIME_AHEAD_MAX_MS};
 use strobe_wire::logs::{EntryBuffer, LogEntry, LogLabel, LogLevel, LogRun, LogSourceId};
 
 /// Makes a run the host's. The host's labels win, because rights by label rest on them.
@@ -36,6 +37,43 @@ pub(crate) fn attribute_to_host(run: &mut LogRun, host: HostId, host_labels: &[L
 /// Cloned machines derive the same ids from their journals, and must not drop each other's entries.
 pub(crate) fn toggle_host_source(source: &mut LogSourceId, host: HostId) {
     source.0 ^= (host.0 ^ host.0 >> 64) & u128::from(u64::MAX);
+}
+
+/// Returns the timestamps that a stream's entries may have. After a jump of the clock, either time may be right.
+pub(crate) fn accepted_ns(
+    now_ns: i64,
+    retention_ns: i64,
+    limit: &ExpiryLimit,
+) -> RangeInclusive<i64> {
+    let trusted_ns = limit.trusted_ms().map_or(now_ns, |ms| ms.saturating_mul(1_000_000));
+    now_ns.min(trusted_ns).saturating_sub(retention_ns)
+        ..=now_ns.max(trusted_ns).saturating_add(TIME_AHEAD_MAX_MS * 1_000_000)
+}
+
+/// Returns the parts of a run that are not a backlog from before `oldest_ns`.
+pub(super) fn without_old_backlog(run: LogRun, oldest_ns: i64) -> Vec<LogRun> {
+    // Syslog has no backlog. There, as before the year 2000, an old time means a clock that is not set.
+    let is_syslog = run.labels.iter().any(|label| label.name == "input" && label.value == "syslog");
+    let is_old = |entry: &LogEntry<'_>| {
+        (YEAR_2000_NS..oldest_ns).contains(&entry.time_ns) && !entry.marks.is_gap
+    };
+    if is_syslog || !run.entries.iter().any(|entry| is_old(&entry)) {
+        return vec![run];
+    }
+
+    let mut parts: Vec<LogRun> = Vec::new();
+    for placed in run.placed_entries().filter(|placed| !is_old(&placed.entry)) {
+        if parts.last().is_none_or(|part| part.end() != placed.start) {
+            parts.push(LogRun {
+                labels: run.labels.clone(),
+                start: placed.start,
+                entries: EntryBuffer::default(),
+                ..run
+            });
+        }
+        parts.last_mut().expect("one was just added").entries.push(&placed.entry);
+    }
+    parts
 }
 
 /// Gives entries outside `accepted_ns` the time `now_ns`, and returns their number.
@@ -84,5 +122,6 @@ fn rewrite(entries: &EntryBuffer, mut change: impl FnMut(&mut LogEntry<'_>)) -> 
     changed
 }
 
+pub(super) const YEAR_2000_NS: i64 = 946_684_800_000_000_000;
 const LEVEL_NAMES: [&str; 6] =
     ["detected_level", "level", "lvl", "severity", "severity_text", "log_level"];

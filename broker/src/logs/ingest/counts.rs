@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub(crate) enum LogIngestEvent {
     /// An agent's entry had an implausible timestamp, and got its arrival time.
     Restamped,
+    /// An agent's entry was older than its stream's retention.
+    TooOld,
     /// A label of an entry was stored as metadata.
     Demoted,
     /// A pushed entry was rejected.
@@ -19,7 +21,7 @@ pub(crate) enum LogIngestEvent {
 
 /// The totals since the start. They are only counts, so all orderings are `Relaxed`.
 #[derive(Debug, Default)]
-pub(crate) struct LogIngestCounts([AtomicU64; 5]);
+pub(crate) struct LogIngestCounts([AtomicU64; 6]);
 
 impl LogIngestCounts {
     /// Returns the total before the addition.

@@ -31,14 +31,14 @@ pub(crate) struct LogJob {
 /// What is to be written.
 #[derive(Debug)]
 pub(crate) enum LogPayload {
-    /// An encoded `LogBatch` in zstd, with the sender's identity and labels.
-    AgentBatch { compressed: Bytes, host: HostId, labels: Arc<[LogLabel]> },
+    /// An encoded `LogBatch` in zstd, with the sender's identity and labels, and how wrong its clock is.
+    AgentBatch { compressed: Bytes, host: HostId, labels: Arc<[LogLabel]>, clock_ahead_ns: i64 },
     /// The same form from Redis, or from a broker of an older version that leaves. Its runs are stored as they are.
     Handover(Bytes),
     /// From a broker that leaves. The reply says only that it is queued; `done` gets a message when it is durable.
     Segment { segment: PortableSegment, done: SyncSender<()> },
-    /// Entries without a source.
-    Pushed(Vec<PushedStream>),
+    /// Entries without a source. `known_keys` gets those of their keys that the store has already.
+    Pushed { streams: Vec<PushedStream>, known_keys: Option<SyncSender<Vec<u64>>> },
     /// Runs of the client library, whose labels have been checked.
     Client(Vec<LogRun>),
     /// No entries: hands all that came before to the maintenance.
@@ -154,7 +154,7 @@ impl LogPayload {
             Self::AgentBatch { compressed, .. } => compressed.len() + JOB_OVERHEAD_BYTES,
             Self::Handover(_)
             | Self::Segment { .. }
-            | Self::Pushed(_)
+            | Self::Pushed { .. }
             | Self::Client(_)
             | Self::Seal => 0,
         }

@@ -35,7 +35,7 @@ impl WriterRig {
             strobe_log_store::open(&dir.path().join("logs"), config.clone(), NOW_NS).unwrap();
         let ingest = LogIngest::default();
         let settings = LogSettings::for_writing(config, 2);
-        let writer = LogWriteLoop::new(opened.writer, ingest.clone(), settings);
+        let writer = LogWriteLoop::new(opened.writer, ingest.clone(), &settings);
         Self { _dir: dir, store: opened.store, ingest, writer }
     }
 
@@ -48,8 +48,12 @@ impl WriterRig {
     }
 
     fn push(&mut self, labels: &[(&str, &str)], text: &str, now_ns: i64) -> LogReply {
-        let stream = PushedStream { labels: labelled(labels), entries: entries(&[(NOW_NS, text)]) };
-        self.write(LogPayload::Pushed(vec![stream]), now_ns)
+        let stream = PushedStream {
+            labels: labelled(labels),
+            entries: entries(&[(NOW_NS, text)]),
+            keys: vec![0],
+        };
+        self.write(LogPayload::Pushed { streams: vec![stream], known_keys: None }, now_ns)
     }
 
     fn stored(&self) -> Vec<String> {
@@ -100,6 +104,7 @@ fn from_agent(host: u128, own_labels: &[(&str, &str)], lines: &[(i64, &str)]) ->
     LogPayload::AgentBatch {
         compressed: zstd::bulk::compress(&encoded, 1).unwrap().into(),
         host: HostId(host),
+        clock_ahead_ns: 0,
         labels: labelled(&[("instance", &format!("h{host}"))]).into(),
     }
 }
@@ -163,4 +168,43 @@ fn a_sender_over_the_limit_on_streams_keeps_its_lines() {
     assert_eq!(rig.push(&[("service_name", "s")], "a", NOW_NS), LogReply::Stored);
     let reply = rig.write(from_agent(1, &[], &[(NOW_NS, "b")]), NOW_NS);
     assert!(matches!(&reply, LogReply::Retry(why) if why.contains("streams_max")), "{reply:?}");
+}
+
+#[test]
+fn a_backlog_beyond_the_retention_is_skipped_unless_its_clock_is_wrong() {
+    let mut rig = WriterRig::new(10);
+    let old_ns = NOW_NS - 200 * 24 * HOUR_NS;
+    rig.write(
+        from_agent(1, &[], &[(old_ns, "x"), (NOW_NS, "a"), (old_ns, "x"), (NOW_NS, "b")]),
+        NOW_NS,
+    );
+    rig.write(from_agent(2, &[("input", "syslog")], &[(old_ns, "c")]), NOW_NS);
+    let mut behind = from_agent(3, &[], &[(old_ns - 25 * HOUR_NS, "x"), (old_ns, "d")]);
+    if let LogPayload::AgentBatch { clock_ahead_ns, .. } = &mut behind {
+        *clock_ahead_ns = old_ns - NOW_NS;
+    }
+    rig.write(behind, NOW_NS);
+
+    let stored = rig.stored();
+    let starts = Vec::from_iter(stored.iter().map(|line| line.split(" unknown").next().unwrap()));
+    assert_eq!(starts, ["a: 0", "b: 0", "c: 0 restamped", "d: 0 restamped"]);
+    assert_eq!(rig.ingest.counts().total(LogIngestEvent::TooOld), 3);
+}
+
+#[test]
+fn a_push_that_must_be_repeated_stores_no_entry_without_a_key() {
+    let mut rig = WriterRig::new(1);
+    for _ in 0..3 {
+        let streams = [("s", "keyed", 7), ("s", "unkeyed", 0), ("refused", "other", 0)].map(
+            |(service, text, key)| PushedStream {
+                labels: labelled(&[("service_name", service)]),
+                entries: entries(&[(NOW_NS, text)]),
+                keys: vec![key],
+            },
+        );
+        let reply =
+            rig.write(LogPayload::Pushed { streams: streams.into(), known_keys: None }, NOW_NS);
+        assert!(matches!(reply, LogReply::Retry(_)), "{reply:?}");
+    }
+    assert_eq!(rig.stored(), ["keyed: 0 unknown service_name=s"]);
 }

@@ -10,18 +10,18 @@ use crate::logs::redis::LogRedisService;
 use crate::logs::redis::gated_writer::GatedLogWriter;
 use crate::logs::settings::LogSettings;
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use strobe_formats::log_push::PushedStream;
 use strobe_log_pipeline::deploy::PROCESSED_BATCH_MARK;
 use strobe_log_store::{LogStoreError, LogWriter};
-use strobe_wire::ids::HostId;
+
 use strobe_wire::logs::{BATCH_BYTES_MAX, EntryBuffer, LogBatch, LogLabel, LogRun};
 
 /// The only writer of the log store.
 pub(crate) struct LogWriteLoop {
     writer: GatedLogWriter,
     ingest: LogIngest,
-    settings: Arc<LogSettings>,
     /// For the batches of agents that do not run the fleet's pipelines themselves.
     pub(crate) pipelines: Option<Arc<LogPipelines>>,
     demotion: LabelDemotion,
@@ -35,13 +35,13 @@ pub(crate) struct LogWriteLoop {
 }
 
 impl LogWriteLoop {
-    pub(crate) fn new(writer: LogWriter, ingest: LogIngest, settings: LogSettings) -> Self {
+    pub(crate) fn new(writer: LogWriter, ingest: LogIngest, settings: &LogSettings) -> Self {
         Self {
             writer: GatedLogWriter::new(writer),
             ingest,
             demotion: LabelDemotion::new(settings.label_values_max),
             client_sources: ClientSourceQuota::default(),
-            settings: Arc::new(settings),
+
             pipelines: None,
             decompressor: zstd::zstd_safe::DCtx::create(),
             decompressed: Vec::new(),
@@ -50,10 +50,9 @@ impl LogWriteLoop {
         }
     }
 
-    /// Changes the timestamps that are accepted, and the limit on a label's values.
-    pub(crate) fn set_settings(&mut self, settings: Arc<LogSettings>) {
+    /// Changes the limit on a label's values.
+    pub(crate) fn set_settings(&mut self, settings: &LogSettings) {
         self.demotion.values_max = settings.label_values_max;
-        self.settings = settings;
     }
 
     /// Has the replies to lines of the class `wal+redis` wait until Redis has them.
@@ -123,14 +122,20 @@ impl LogWriteLoop {
 
     fn append(&mut self, payload: LogPayload, now_ns: i64) -> Result<(), LogReply> {
         match payload {
-            LogPayload::AgentBatch { compressed, host, labels } => {
+            LogPayload::AgentBatch { compressed, host, labels, clock_ahead_ns } => {
                 let mut batch = self.decode(&compressed)?;
                 if let Some(pipelines) = &self.pipelines
                     && !compressed.starts_with(&PROCESSED_BATCH_MARK)
                 {
                     batch.runs = pipelines.process_for_host(batch.runs, host, &labels, now_ns)?;
                 }
-                self.append_from_agent(batch, host, &labels, now_ns)
+                batch.runs.iter_mut().for_each(|run| admit::attribute_to_host(run, host, &labels));
+                // A run that is over a limit does not keep the others from being stored.
+                let outcomes = batch
+                    .runs
+                    .into_iter()
+                    .map(|run| self.append_from_agent(run, clock_ahead_ns, now_ns));
+                outcomes.reduce(Result::and).unwrap_or(Ok(()))
             }
             LogPayload::Handover(compressed) => {
                 let batch = self.decode(&compressed)?;
@@ -141,8 +146,17 @@ impl LogWriteLoop {
                     .try_for_each(|run| self.writer.append_inherited(run, now_ns).map(drop))
                     .map_err(failure)
             }
-            LogPayload::Pushed(streams) => {
-                streams.into_iter().try_for_each(|stream| self.append_pushed(stream, now_ns))
+            LogPayload::Pushed { streams, known_keys } => {
+                if let Some(sender) = known_keys {
+                    let keys = streams.iter().flat_map(|stream| &stream.keys).copied();
+                    // A request that has timed out no longer listens.
+                    let _ =
+                        sender.try_send(keys.filter(|&key| self.writer.has_pushed(key)).collect());
+                }
+                self.writer.begin_push();
+                let appended =
+                    streams.into_iter().try_for_each(|stream| self.append_pushed(stream, now_ns));
+                appended.inspect_err(|_| self.writer.abandon_push())
             }
             LogPayload::Client(runs) => {
                 runs.into_iter().try_for_each(|run| self.append_from_client(run, now_ns))
@@ -171,43 +185,59 @@ impl LogWriteLoop {
 
     fn append_from_agent(
         &mut self,
-        batch: LogBatch,
-        host: HostId,
-        host_labels: &[LogLabel],
+        run: LogRun,
+        clock_ahead_ns: i64,
         now_ns: i64,
     ) -> Result<(), LogReply> {
-        let accepted_ns = self.settings.accepted_ns(now_ns, self.writer.expiry_limit());
-        let mut outcome = Ok(());
-        for mut run in batch.runs {
-            admit::attribute_to_host(&mut run, host, host_labels);
-            let restamped = admit::restamp(&mut run.entries, &accepted_ns, now_ns) as u64;
-            if restamped > 0 && self.ingest.counts().add(LogIngestEvent::Restamped, restamped) == 0
-            {
-                log::warn!(
-                    "some log lines are older than broker.logs.retention, or in the future; they are stored \
-                     with their arrival time and marked strobe_restamped"
-                );
-            }
-
-            // A run that is over a limit does not keep the others from being stored.
-            let appended = self.writer.append(&run).map(drop).map_err(failure);
-            outcome = outcome.and(appended);
+        let mut accepted_ns = self.accepted_ns(&run.labels, now_ns);
+        // The retention in force may turn out to be longer.
+        if self.writer.expiry_limit().is_suspended() {
+            accepted_ns = admit::YEAR_2000_NS..=*accepted_ns.end();
         }
-        outcome
+
+        // The new lines of a host whose clock is far behind are no backlog.
+        let sent = run.entries.len();
+        let parts = admit::without_old_backlog(
+            run,
+            accepted_ns.start().saturating_add(clock_ahead_ns.min(0)),
+        );
+        let too_old = sent - parts.iter().map(|part| part.entries.len()).sum::<usize>();
+        let mut restamped = 0;
+        for mut part in parts {
+            restamped += admit::restamp(&mut part.entries, &accepted_ns, now_ns);
+            self.writer.append(&part).map_err(failure)?;
+        }
+
+        let is_first =
+            |event, count: usize| count > 0 && self.ingest.counts().add(event, count as u64) == 0;
+        if is_first(LogIngestEvent::TooOld, too_old) {
+            log::warn!(
+                "skipping log lines that are older than the retention; strobe_broker_log_entries_too_old_total counts \
+                 them. To keep such lines, raise broker.logs.retention (or retention_rules) before they are read"
+            );
+        }
+        if is_first(LogIngestEvent::Restamped, restamped) {
+            log::warn!(
+                "some log lines come from a wrong clock; they are stored with their arrival time and marked strobe_restamped"
+            );
+        }
+        Ok(())
+    }
+
+    fn accepted_ns(&self, labels: &[LogLabel], now_ns: i64) -> RangeInclusive<i64> {
+        admit::accepted_ns(now_ns, self.writer.retention_ns(labels), self.writer.expiry_limit())
     }
 
     /// The run keeps its positions like an agent's, and its labels are limited like those of a push.
     fn append_from_client(&mut self, mut run: LogRun, now_ns: i64) -> Result<(), LogReply> {
         self.client_sources.admit(run.source, now_ns)?;
 
-        let restamped = admit::restamp(
-            &mut run.entries,
-            &self.settings.accepted_ns(now_ns, self.writer.expiry_limit()),
-            now_ns,
-        );
+        let restamped =
+            admit::restamp(&mut run.entries, &self.accepted_ns(&run.labels, now_ns), now_ns);
         self.ingest.counts().add(LogIngestEvent::Restamped, restamped as u64);
 
-        let mut stream = PushedStream { labels: run.labels, entries: run.entries };
+        let mut stream =
+            PushedStream { labels: run.labels, entries: run.entries, keys: Vec::new() };
         if self.demotion.apply(&mut stream, now_ns) {
             self.ingest.counts().add(LogIngestEvent::Demoted, stream.entries.len() as u64);
         }
@@ -235,35 +265,19 @@ impl LogWriteLoop {
         let mut was_demoted = self.demotion.apply(&mut stream, now_ns);
 
         // Labels with few values each can still combine into too many streams.
-        let mut appended = self.append_in_runs(&stream);
+        self.group_bytes += stream.entries.as_bytes().len();
+        let mut appended = self.writer.append_pushed(&stream.labels, &stream.entries, &stream.keys);
         if matches!(appended, Err(LogStoreError::TooManyStreams(_)))
             && demote(&mut stream, |_| true)
         {
             was_demoted = true;
-            appended = self.append_in_runs(&stream);
+            appended = self.writer.append_pushed(&stream.labels, &stream.entries, &stream.keys);
         }
 
         if was_demoted {
             self.ingest.counts().add(LogIngestEvent::Demoted, stream.entries.len() as u64);
         }
-        appended.map_err(failure)
-    }
-
-    fn append_in_runs(&mut self, stream: &PushedStream) -> Result<(), LogStoreError> {
-        self.group_bytes += stream.entries.as_bytes().len();
-        if stream.entries.as_bytes().len() <= RUN_BYTES {
-            return self.writer.append_pushed(&stream.labels, &stream.entries).map(drop);
-        }
-
-        let mut entries = stream.entries.iter().peekable();
-        while entries.peek().is_some() {
-            let mut run = EntryBuffer::default();
-            while let Some(entry) = entries.next_if(|_| run.as_bytes().len() < RUN_BYTES) {
-                run.push(&entry);
-            }
-            self.writer.append_pushed(&stream.labels, &run)?;
-        }
-        Ok(())
+        appended.map(drop).map_err(failure)
     }
 
     fn report(&mut self, outcome: &LogReply) {
@@ -301,5 +315,5 @@ fn failure(error: LogStoreError) -> LogReply {
 
 const GROUP_BYTES_MAX: usize = 2 << 20;
 const GROUP_JOBS_MAX: usize = 4096;
-/// A large push is stored in runs of about this size, each of which fits a WAL record.
+/// A large run of a client is stored in runs of about this size, each of which fits a WAL record.
 const RUN_BYTES: usize = 1 << 20;

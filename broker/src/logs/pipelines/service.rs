@@ -73,8 +73,9 @@ impl LogPipelines {
             }
 
             // The lock is released between slices, so a large push does not hold up the others.
-            for slice in pushed::slices(&stream) {
-                let slice = pushed::process(&mut lock(&self.state).chain, slice, now_ns);
+            for mut slice in pushed::slices(&stream) {
+                let PushedStream { labels, entries, keys } = &mut slice;
+                lock(&self.state).chain.process_pushed(labels, entries, keys, now_ns);
                 bytes += slice.entries.as_bytes().len();
                 check_size(bytes)?;
                 processed.push(slice);

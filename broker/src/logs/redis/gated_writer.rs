@@ -50,9 +50,26 @@ impl GatedLogWriter {
         &mut self,
         labels: &[LogLabel],
         entries: &EntryBuffer,
+        keys: &[u64],
     ) -> Result<AppendedRun, LogStoreError> {
         self.needs_copy |= self.classes.is_copied(labels);
-        self.writer.append_pushed(labels, entries)
+        self.writer.append_pushed(labels, entries, keys)
+    }
+
+    pub(crate) fn has_pushed(&self, key: u64) -> bool {
+        self.writer.has_pushed(key)
+    }
+
+    pub(crate) fn begin_push(&mut self) {
+        self.writer.begin_push();
+    }
+
+    pub(crate) fn abandon_push(&mut self) {
+        self.writer.abandon_push();
+    }
+
+    pub(crate) fn retention_ns(&self, labels: &[LogLabel]) -> i64 {
+        self.writer.retention_ns(labels)
     }
 
     /// Appends a run that another broker stored first, and has already given to Redis.

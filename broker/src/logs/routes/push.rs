@@ -12,8 +12,8 @@ use strobe_wire::message::ApiResponse;
 pub(super) fn loki(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, ServiceError> {
     let parse_labels =
         |text: &str| strobe_logql::syntax::parse_labels(text).map_err(|why| why.to_string());
-    let stored = store(call, |body, collector| match is_json(call.request) {
-        true => loki::decode_json(body, collector),
+    let stored = store(call, None, |body, collector| match is_json(call.request) {
+        true => loki::decode_json(body, parse_labels, collector),
         false => loki::decode_protobuf(body, parse_labels, collector),
     });
     Ok(respond_as_loki(stored))
@@ -41,7 +41,7 @@ pub(super) fn otlp(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, S
 }
 
 fn store_otlp(call: &ServiceCall<'_, LogServices>) -> Result<StoredPush<()>, ApiResponse> {
-    store(call, |body, collector| match is_json(call.request) {
+    store(call, None, |body, collector| match is_json(call.request) {
         true => otlp::decode_json(body, collector),
         false => otlp::decode_protobuf(body, collector),
     })

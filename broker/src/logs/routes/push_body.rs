@@ -4,12 +4,14 @@
 
 use crate::http::call::ServiceCall;
 use crate::http::response::text_with_status;
+use crate::logs::ingest::admit::accepted_ns;
 use crate::logs::ingest::counts::LogIngestEvent;
 use crate::logs::{LogPayload, LogReply, LogServices};
 use crate::system::clock::wall_ns;
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 use std::borrow::Cow;
 use std::io::Read;
+use std::sync::mpsc::SyncSender;
 use strobe_formats::log_push::{PUSH_BYTES_MAX, PushCollector, PushError, PushPolicy, PushedLogs};
 use strobe_wire::logs::LogLabel;
 use strobe_wire::message::{ApiRequest, ApiResponse};
@@ -24,12 +26,15 @@ pub(super) struct StoredPush<T> {
 }
 
 /// Decodes a request's body and stores its entries. The error is the response to send.
+///
+/// `known_keys` gets the keys of the entries that were stored before.
 pub(super) fn store<T>(
     call: &ServiceCall<'_, LogServices>,
+    known_keys: Option<SyncSender<Vec<u64>>>,
     decode: impl FnOnce(&[u8], &mut PushCollector<'_>) -> Result<T, PushError>,
 ) -> Result<StoredPush<T>, ApiResponse> {
-    let LogServices { ingest, live_settings, pipelines, .. } = call.services;
-    let settings = live_settings.current();
+    let LogServices { ingest, store, pipelines, .. } = call.services;
+
     let forbid = |labels: &[LogLabel]| {
         let value =
             |name: &str| labels.iter().find(|it| it.name == name).map(|it| it.value.as_str());
@@ -37,7 +42,9 @@ pub(super) fn store<T>(
         (!scope.allows(value)).then(|| format!("the stream's labels do not match {scope}"))
     };
     let now_ns = wall_ns();
-    let accepted_ns = settings.accepted_ns(now_ns, call.services.store.expiry_limit());
+    let accepted_ns = &|labels: &[LogLabel]| {
+        accepted_ns(now_ns, store.retention_ns(labels), store.expiry_limit())
+    };
     let policy = PushPolicy { now_ns, accepted_ns, forbid: &forbid };
 
     let mut collector = PushCollector::new(policy);
@@ -63,7 +70,8 @@ pub(super) fn store<T>(
 
     // A sender does not repeat a request after a 400, so a failure of the store must win over rejections.
     if streams.iter().any(|stream| !stream.entries.is_empty()) {
-        failure_response(ingest.write(LogPayload::Pushed(streams))).map_or(Ok(()), Err)?;
+        failure_response(ingest.write(LogPayload::Pushed { streams, known_keys }))
+            .map_or(Ok(()), Err)?;
     }
 
     ingest.counts().add(LogIngestEvent::Rejected, rejected);

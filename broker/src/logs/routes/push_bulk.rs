@@ -1,6 +1,6 @@
 //! Receives Elasticsearch's bulk requests, and answers what its clients ask before they send any.
 
-use super::push_body::store;
+use super::push_body::{StoredPush, store};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::form::percent_decode;
@@ -10,8 +10,10 @@ use crate::logs::LogServices;
 use crate::settings::config::split_list;
 use serde::Serialize;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::mpsc::sync_channel;
 use strobe_formats::log_push::elasticsearch::{self, BulkItem, BulkOptions};
+use strobe_formats::log_push::{PushCollector, PushError};
 use strobe_wire::message::ApiResponse;
 
 /// Clients that read the response as a stream expect `errors` before `items`.
@@ -24,8 +26,12 @@ struct BulkResponse<'a> {
 
 #[derive(Serialize)]
 struct BulkItemResult<'a> {
+    #[serde(skip)]
+    action: &'a str,
     #[serde(rename = "_index")]
     index: &'a str,
+    #[serde(rename = "_id", skip_serializing_if = "Option::is_none")]
+    id: Option<&'a str>,
     status: u16,
     #[serde(skip_serializing_if = "Option::is_none")]
     result: Option<&'a str>,
@@ -40,24 +46,49 @@ struct BulkItemFailure<'a> {
 }
 
 pub(super) fn bulk(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, ServiceError> {
-    let param = |name| call.form.optional(name).map(str::to_owned);
-    let index = percent_decode(call.path_param).map_err(ServiceError::invalid)?;
-    let options = BulkOptions {
-        index: Some(index).filter(|index| !index.is_empty()),
-        message_field: param("message_field"),
-        time_field: param("time_field"),
-        label_fields: split_list(call.form.optional("label_fields").unwrap_or_default()),
+    let options = options(call, call.path_param)?;
+    let decode = |body: &[u8], collector: &mut PushCollector<'_>| {
+        elasticsearch::decode(body, &options, collector)
     };
+    Ok(store_items(call, decode, |results| {
+        response::serialized(&BulkResponse {
+            took: 0,
+            errors: results.iter().any(|result| result.error.is_some()),
+            items: results.into_iter().map(|result| [(result.action, result)].into()).collect(),
+        })
+    }))
+}
 
-    let items =
-        match store(call, |body, collector| elasticsearch::decode(body, &options, collector)) {
-            Ok(stored) => stored.decoded,
-            Err(response) => return Ok(response),
-        };
-    Ok(response::serialized(&BulkResponse {
-        took: 0,
-        errors: items.iter().any(|item| item.rejection.is_some()),
-        items: items.iter().map(|item| [(item.action, item_result(item))].into()).collect(),
+/// Stores one document. rsyslog still has a type's name in the place of `_doc`, or gives no index at all.
+pub(super) fn document(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, ServiceError> {
+    let mut parts = call.path_param.splitn(3, '/');
+    let [index, kind, id] = [(); 3].map(|()| parts.next().unwrap_or_default());
+    let is_document = match kind {
+        "" => index.is_empty(),
+        _ => {
+            !index.starts_with('_')
+                && (!kind.starts_with('_') || ["_doc", "_create"].contains(&kind))
+        }
+    };
+    if !is_document || call.request.method == "GET" {
+        return Err(ServiceError::not_found(
+            "only _bulk, INDEX/_doc and INDEX/_create are served, for writing",
+        ));
+    }
+
+    let options = options(call, index)?;
+    let mut item = BulkItem {
+        action: if kind == "_create" { "create" } else { "index" },
+        index: options.index.clone().unwrap_or_default(),
+        id: path_text(id)?,
+        rejection: None,
+    };
+    let decode = |body: &[u8], collector: &mut PushCollector<'_>| {
+        elasticsearch::decode_document(&mut item, body, &options, collector).map(|()| vec![item])
+    };
+    Ok(store_items(call, decode, |results| ApiResponse {
+        status: results[0].status,
+        ..response::serialized(&results[0])
     }))
 }
 
@@ -76,23 +107,76 @@ pub(super) fn health(_: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, Se
     Ok(response::json(&json!({"cluster_name": "strobe", "status": "green"})))
 }
 
-fn item_result(item: &BulkItem) -> BulkItemResult<'_> {
-    let failure = |reason| BulkItemFailure { r#type: "illegal_argument_exception", reason };
-    let error = item.rejection.as_deref().map(failure);
-    let status = if error.is_some() { 400 } else { 201 };
+fn options(call: &ServiceCall<'_, LogServices>, index: &str) -> Result<BulkOptions, ServiceError> {
+    let param = |name| call.form.optional(name).map(str::to_owned);
+    Ok(BulkOptions {
+        index: path_text(index)?,
+        message_field: param("message_field"),
+        time_field: param("time_field"),
+        label_fields: split_list(call.form.optional("label_fields").unwrap_or_default()),
+    })
+}
+
+fn path_text(part: &str) -> Result<Option<String>, ServiceError> {
+    Ok(Some(percent_decode(part).map_err(ServiceError::invalid)?).filter(|text| !text.is_empty()))
+}
+
+fn store_items(
+    call: &ServiceCall<'_, LogServices>,
+    decode: impl FnOnce(&[u8], &mut PushCollector<'_>) -> Result<Vec<BulkItem>, PushError>,
+    respond: fn(Vec<BulkItemResult<'_>>) -> ApiResponse,
+) -> ApiResponse {
+    let (sender, known_keys) = sync_channel(1);
+    let StoredPush { decoded: items, rejected, rejection } = match store(call, Some(sender), decode)
+    {
+        Ok(stored) => stored,
+        Err(response) => return response,
+    };
+    // What is rejected after the pipelines can no longer be told by its item.
+    let marked = items.iter().filter(|item| item.rejection.is_some()).count();
+    if let Some(why) = rejection.filter(|_| rejected > marked as u64) {
+        return response::text_with_status(400, &why);
+    }
+
+    let mut known: HashSet<u64> = known_keys.try_iter().flatten().collect();
+    respond(items.iter().map(|item| item_result(item, &mut known)).collect())
+}
+
+fn item_result<'a>(item: &'a BulkItem, known: &mut HashSet<u64>) -> BulkItemResult<'a> {
+    let (status, outcome) = match &item.rejection {
+        Some(reason) => {
+            (400, Err(BulkItemFailure { r#type: "illegal_argument_exception", reason }))
+        }
+        None if item.key().is_none_or(|key| known.insert(key)) => (201, Ok("created")),
+        // Elasticsearch would replace the document, but logs are append-only.
+        None if item.action == "index" => (200, Ok("noop")),
+        None => (
+            409,
+            Err(BulkItemFailure {
+                r#type: "version_conflict_engine_exception",
+                reason: "document already exists",
+            }),
+        ),
+    };
+    let BulkItem { action, index, id, .. } = item;
     BulkItemResult {
-        index: &item.index,
+        action,
+        index,
+        id: id.as_deref(),
         status,
-        result: error.is_none().then_some("created"),
-        error,
+        result: outcome.as_ref().ok().copied(),
+        error: outcome.err(),
     }
 }
 
 pub(super) const PARAMS: &[RouteParam] = &[
     RouteParam::text(
         "message_field",
-        "The field with the line. Default: `message`, `log` or `msg`.",
+        "The field with the line. Default: `message`, `log`, `msg` or `MESSAGE`.",
     ),
-    RouteParam::text("time_field", "The field with the timestamp. Default: `@timestamp`."),
+    RouteParam::text(
+        "time_field",
+        "The field with the timestamp. Default: `@timestamp`, `timestamp` or `time`.",
+    ),
     RouteParam::text("label_fields", "The fields that become labels, comma-separated."),
 ];

@@ -26,6 +26,13 @@ fn push_routes() -> Vec<RouteEntry<ServiceHandler<LogServices>>> {
             .body("application/x-ndjson")
             .returns(JSON)
     };
+    let document = |methods, path| {
+        route(methods, path, Ingest, Filtered, push_bulk::document)
+            .summary("Stores one document, at `INDEX/_doc`, `INDEX/_doc/ID` or `INDEX/_create/ID`.")
+            .query_string(push_bulk::PARAMS)
+            .body(JSON)
+            .returns(JSON)
+    };
     let version = |path| {
         route(Get, path, Ingest, Unaffected, push_bulk::version)
             .summary("Returns the compatible Elasticsearch version.")
@@ -34,6 +41,9 @@ fn push_routes() -> Vec<RouteEntry<ServiceHandler<LogServices>>> {
     vec![
         route(Post, "/loki/api/v1/push", Ingest, Filtered, push::loki)
             .summary("Stores logs sent in Loki's format, as JSON or protobuf.")
+            .body(JSON),
+        route(Post, "/api/prom/push", Ingest, Filtered, push::loki)
+            .summary("Stores logs sent to Loki's older path.")
             .body(JSON),
         route(Post, "/otlp/v1/logs", Ingest, Filtered, push::loki_otlp)
             .summary("Stores OpenTelemetry logs, and responds as Loki does.")
@@ -50,8 +60,16 @@ fn push_routes() -> Vec<RouteEntry<ServiceHandler<LogServices>>> {
         bulk(Put, "/elasticsearch/_bulk"),
         bulk(Post, "/elasticsearch/{index}/_bulk"),
         bulk(Put, "/elasticsearch/{index}/_bulk"),
+        document(Post, "/elasticsearch/"),
+        document(Post, "/elasticsearch/{document}"),
+        document(Put, "/elasticsearch/{document}"),
+        route(Get, "/elasticsearch/{document}", Ingest, Unaffected, push_bulk::document)
+            .summary("Answers 404 to clients that look for an index or a template."),
         version("/elasticsearch"),
         version("/elasticsearch/"),
+        route(Get, "/elasticsearch/_cat/health", Ingest, Unaffected, push_bulk::health)
+            .summary("Answers the health check of rsyslog.")
+            .returns(JSON),
         route(Get, "/elasticsearch/_license", Ingest, Unaffected, push_bulk::license)
             .summary("Answers the licence check of Elasticsearch's clients.")
             .returns(JSON),

@@ -49,7 +49,7 @@ pub(crate) fn start(
     }
 
     let ingest = services.ingest.clone();
-    let mut writer = LogWriteLoop::new(writer, ingest.clone(), services.settings.clone());
+    let mut writer = LogWriteLoop::new(writer, ingest.clone(), &services.settings);
     writer.pipelines = Some(Arc::clone(&services.pipelines));
     let settings = Arc::clone(&services.live_settings);
     writer.wait_for_redis(Arc::clone(&services.redis));
@@ -81,7 +81,7 @@ fn write(
         ingest.wait(IDLE_WAIT);
         let started_at = monotonic();
 
-        writer.set_settings(settings.current());
+        writer.set_settings(&settings.current());
         let is_backlogged = writer.is_backlogged();
         let written_bytes = if is_backlogged { 0 } else { writer.write_group(wall_ns()) };
         writer.on_tick(wall_ns());

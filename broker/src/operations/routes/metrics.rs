@@ -216,7 +216,7 @@ impl MetricsText {
     }
 
     fn logs(&mut self, store: &LogStoreStats, ingest: &LogIngestCounts) {
-        use LogIngestEvent::{Deferred, Demoted, Malformed, Rejected, Restamped};
+        use LogIngestEvent::{Deferred, Demoted, Malformed, Rejected, Restamped, TooOld};
 
         let counters = [
             ("entries_stored", "Log entries committed.", store.committed + store.adopted),
@@ -224,6 +224,11 @@ impl MetricsText {
             ("entries_duplicate", "Log entries that were already stored.", store.duplicates),
             ("entries_rejected", "Pushed log entries that were rejected.", ingest.total(Rejected)),
             ("entries_restamped", "Log entries given their arrival time.", ingest.total(Restamped)),
+            (
+                "entries_too_old",
+                "Agents' log entries skipped as older than the retention.",
+                ingest.total(TooOld),
+            ),
             (
                 "entries_demoted",
                 "Log entries with a label demoted to metadata.",

@@ -110,7 +110,7 @@ impl SessionServer {
                 return Err("a log stream carries only batches".to_owned());
             };
             bytes += batch.len();
-            self.logs.on_batch(address, batch)?;
+            self.logs.on_batch(address, batch, &self.agents.wrong_clocks)?;
         }
 
         match received {

@@ -1,7 +1,8 @@
 //! OTLP's JSON encoding: protobuf's mapping, with ids in hexadecimal.
 
 use super::{OtlpAttribute, OtlpRecord, OtlpScope, RecordContext, double_value};
-use crate::log_push::{PushCollector, PushError, count_json_values, without_byte_order_mark};
+use crate::log_push::json_repair::parse_leniently;
+use crate::log_push::{PushCollector, PushError, TREE_VALUES_MAX, count_json_values};
 use serde_json::Value;
 
 /// Decodes an `ExportLogsServiceRequest`.
@@ -9,11 +10,10 @@ use serde_json::Value;
 /// # Errors
 /// It is malformed or too large.
 pub fn decode_json(body: &[u8], collector: &mut PushCollector<'_>) -> Result<(), PushError> {
-    // The whole request is parsed into a tree, which takes far more memory than its text.
-    if count_json_values(body) > VALUES_MAX {
+    if count_json_values(body) > TREE_VALUES_MAX {
         return Err(PushError::TooLarge);
     }
-    let request: Value = serde_json::from_slice(without_byte_order_mark(body))?;
+    let request: Value = parse_leniently(body)?;
     if !request.is_object() {
         return Err(PushError::Malformed("expected an object with resourceLogs".to_owned()));
     }
@@ -29,7 +29,7 @@ pub fn decode_json(body: &[u8], collector: &mut PushCollector<'_>) -> Result<(),
             }
             let context = resource.with_scope(&scope(member(scope_logs, "scope"))?);
             for object in records {
-                context.push(&record(object)?, collector)?;
+                context.push(record(object), collector)?;
             }
         }
     }
@@ -74,7 +74,10 @@ fn any_value(object: &Value) -> Result<Value, PushError> {
         return Ok(Value::Null);
     };
     Ok(match kind.as_str() {
-        "intValue" | "int_value" => integer::<i64>(object, kind)?.into(),
+        // JavaScript calls any number without a fraction an integer, such as 1e300.
+        "intValue" | "int_value" => {
+            integer::<i64>(object, kind).map_or_else(|_| inner.clone(), Value::from)
+        }
         "doubleValue" | "double_value" => {
             inner.as_f64().map_or_else(|| inner.clone(), double_value)
         }
@@ -121,9 +124,10 @@ fn integer<T: std::str::FromStr + Default>(object: &Value, name: &str) -> Result
     let parsed = match member(object, name) {
         Value::Null => Some(T::default()),
         Value::String(digits) => digits.parse().ok(),
-        other => other.to_string().parse().ok(),
+        // The mapping allows 9.0 and 1e18.
+        other => {
+            other.to_string().parse().ok().or_else(|| other.as_f64()?.to_string().parse().ok())
+        }
     };
     parsed.ok_or_else(|| PushError::Malformed(format!("{name} must be an integer")))
 }
-
-const VALUES_MAX: usize = 1_000_000;

@@ -10,6 +10,7 @@ pub use protobuf::{decode_protobuf, partial_success};
 
 use super::attributes::{as_text, flatten};
 use super::collector::StreamHandle;
+use super::keys::EntryIdentity;
 use super::{PushCollector, PushError, SERVICE_NAME};
 use serde_json::Value;
 use strobe_wire::logs::{LogEntry, LogLabel, LogLevel, LogMetadata, MetadataField};
@@ -74,11 +75,20 @@ impl RecordContext {
         Self { stream: self.stream.clone(), metadata }
     }
 
+    /// Adds a record, or rejects one that could not be decoded.
     fn push(
         &self,
-        record: &OtlpRecord,
+        record: Result<OtlpRecord, PushError>,
         collector: &mut PushCollector<'_>,
     ) -> Result<(), PushError> {
+        let record = match record {
+            Err(PushError::Malformed(why)) => {
+                collector.reject(&why);
+                return Ok(());
+            }
+            other => other?,
+        };
+
         let mut metadata = self.metadata.clone();
         append_attributes(&record.attributes, &mut metadata);
         let number = |value: i128| if value == 0 { String::new() } else { value.to_string() };
@@ -102,7 +112,8 @@ impl RecordContext {
             metadata: LogMetadata(&metadata),
             ..LogEntry::new(time_ns, text.as_bytes())
         };
-        collector.push(&self.stream, entry).map(drop)
+        let identity = given_ns.map_or(EntryIdentity::Unknown, |_| EntryIdentity::Content);
+        collector.push(&self.stream, entry, identity).map(drop)
     }
 }
 

@@ -38,7 +38,7 @@ pub fn decode_protobuf(body: &[u8], collector: &mut PushCollector<'_>) -> Result
                 attributes: ValueBudget::new().attributes(scope, 3)?,
             });
             for message in records {
-                context.push(&record(message?)?, collector)?;
+                context.push(record(message?), collector)?;
             }
         }
     }

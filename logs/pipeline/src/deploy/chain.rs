@@ -59,7 +59,7 @@ pub fn parse_pipeline_file(file: &WatchedText) -> Result<PipelineSet, PipelineFi
     let path = file.path().to_owned();
     match file.text() {
         Ok(text) => {
-            PipelineSet::parse(text).map_err(|why| PipelineFileError::Invalid { path, why })
+            PipelineSet::parse_file(text).map_err(|why| PipelineFileError::Invalid { path, why })
         }
         Err(why) => Err(PipelineFileError::Unreadable { path, why: why.to_owned() }),
     }
@@ -144,9 +144,10 @@ impl PipelineChain {
         &mut self,
         labels: &mut [LogLabel],
         entries: &mut EntryBuffer,
+        keys: &mut Vec<u64>,
         now_ns: i64,
     ) {
-        self.runner.process_pushed(labels, entries, now_ns);
+        self.runner.process_pushed(labels, entries, keys, now_ns);
     }
 
     /// Visits the counters. After [`Self::process_with_fleet`] one may come twice, and its values must be summed.

@@ -117,25 +117,33 @@ impl PipelineRunner {
     }
 
     /// Processes entries that have no positions, in place. None may be left.
+    ///
+    /// `keys` recognise the entries in a resend, and are left with those that are kept.
     pub fn process_pushed(
         &mut self,
         labels: &mut [LogLabel],
         entries: &mut EntryBuffer,
+        keys: &mut Vec<u64>,
         now_ns: i64,
     ) {
         let Some(stream_hash) = self.lines.begin_stream(labels, &self.host_labels) else { return };
         let labels = VisibleLabels { stream: labels, host: &self.host_labels };
 
+        let mut sent_keys = std::mem::take(keys).into_iter();
         for (index, entry) in (0..).zip(std::mem::take(entries).iter()) {
-            // A request that is repeated must be sampled alike, or the store does not recognise it.
+            // An entry that is sent again must be sampled alike, wherever it is in its request.
+            let key = sent_keys.next();
             let time_ns = entry.time_ns;
-            let line_hash = stream_hash.with_number(index).with_number(time_ns.cast_unsigned());
+            let line_hash = stream_hash
+                .with_number(key.filter(|&key| key != 0).unwrap_or(index))
+                .with_number(time_ns.cast_unsigned());
             let line_hash = line_hash.with_bytes(entry.text);
             let context = LineContext { labels, stream_hash, line_hash, time_ns, now_ns };
             let input =
                 InputLine { entry, beginning: &[], keeps_length: false, is_unfinished: false };
             if self.lines.run(&input, &context, &mut StepObserver(None)) {
                 entries.push(&self.lines.result(&input.entry, 0));
+                keys.extend(key);
             }
         }
     }

@@ -163,3 +163,19 @@ fn any_text_in_a_step_is_refused_or_runs() {
         }
     });
 }
+
+#[test]
+fn a_file_with_a_misplaced_pipeline_is_refused() {
+    let valid = definition("{redact='tokens'}");
+    assert_eq!(
+        PipelineSet::parse_file(&format!("[agent]\ninterval = '1s'\n{valid}")).unwrap().len(),
+        1
+    );
+    for header in
+        ["[[pipelines]]", "[[Pipeline]]", "[[agent.logs.pipeline]]", "[broker.pipeline]", ""]
+    {
+        let text = format!("{}\n{valid}", valid.replace("[[pipeline]]", header));
+        let error = PipelineSet::parse_file(&text).expect_err(header).to_string();
+        assert!(error.contains("[[pipeline]]"), "{error}");
+    }
+}

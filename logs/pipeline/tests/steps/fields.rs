@@ -42,7 +42,12 @@ fn metadata_that_an_entry_has_are_its_fields() {
     let mut entries = EntryBuffer::default();
     entries.push(&LogEntry { metadata: LogMetadata(&metadata), ..LogEntry::new(NOW_NS, b"x") });
 
-    runner("{keep='pid == 7'}, {set={a='b'}}").process_pushed(&mut [], &mut entries, NOW_NS);
+    runner("{keep='pid == 7'}, {set={a='b'}}").process_pushed(
+        &mut [],
+        &mut entries,
+        &mut Vec::new(),
+        NOW_NS,
+    );
     assert_eq!(StoredLine::of(entries.iter().next().unwrap()).listed_fields(), "a=b|pid=7");
 }
 
@@ -73,7 +78,11 @@ fn conditions_compare_text_numbers_durations_and_levels() {
         "status>=500, status<600",
         "took > 60s",
         "took <= 60500ms",
-        "absent != 1",
+        "status != 500",
+        "status > 1 took > 1s",
+        "status < 1KB",
+        "not absent == 1",
+        r#"status < 1 or != "zzz""#,
         r#"absent = """#,
         "path =~ `/a/.*`",
         r#"status =~ "5\d\d""#,
@@ -94,6 +103,10 @@ fn conditions_compare_text_numbers_durations_and_levels() {
         r#"version == "1.1""#,
         "path > 1",
         "absent < 1",
+        "absent != 1",
+        "path != 500",
+        "absent != 1s",
+        "status != 503",
         r#"path =~ "/a""#,
         r#"!~ "503""#,
         "level == info",

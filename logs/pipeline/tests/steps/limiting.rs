@@ -45,7 +45,7 @@ fn a_repeated_push_keeps_the_same_lines() {
     let mut runner = runner("{sample=0.3}");
     let [first, second] = [0, NOW_NS].map(|now_ns| {
         let mut run = file_run(numbered(200));
-        runner.process_pushed(&mut run.labels, &mut run.entries, now_ns);
+        runner.process_pushed(&mut run.labels, &mut run.entries, &mut Vec::new(), now_ns);
         run.entries
     });
     assert!((40..80).contains(&first.len()));

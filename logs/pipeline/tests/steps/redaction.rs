@@ -168,7 +168,7 @@ fn metadata_and_labels_are_redacted() {
     let mut labels = [LogLabel::new("user", "ann@example.org"), LogLabel::new("instance", "web-1")];
 
     let steps = r"{redact=['tokens', 'emails']}, {redact_regex='\d', labels=false}";
-    runner(steps).process_pushed(&mut labels, &mut entries, NOW_NS);
+    runner(steps).process_pushed(&mut labels, &mut entries, &mut Vec::new(), NOW_NS);
     let line = StoredLine::of(entries.iter().next().unwrap());
     assert_eq!(line.text, "tried [token]");
     assert_eq!(line.listed_fields(), "db_password=[token]");
@@ -263,4 +263,58 @@ fn a_line_full_of_secrets_stays_within_the_limits() {
         let stored = process(&mut runner, file_run([line]), NOW_NS).remove(0);
         assert!(!stored.text.contains('@') && !stored.text.contains("pwd=1"));
     }
+}
+
+#[test]
+fn credentials_are_found_as_languages_and_tools_print_them() {
+    let lines = r#"
+        ^[[36mpassword^[[0m=hunter2
+        password: ^[[32m'a hunter2'^[[39m
+        {"log":"\u001b[3mtoken\u001b[0m\u001b[2m=\u001b[0mhunter2"}
+        #033[36mpassword#033[0m=hunter2
+        MYSQL_PWD=hunter2
+        MYSQL_PWD=/hunter2
+        DSN=a;UID=b;PWD=hunter2
+        DB_PASS=hunter2 dbPass: hunter2 password2=hunter2 AccountKey=hunter2
+        Authorization: OAuth hunter2
+        Proxy-Authorization: Digest username="a b", response="hunter2"
+        Authorization: AWS4-HMAC-SHA256 Credential=a/b, SignedHeaders=c;d, Signature=hunter2
+        map[Authorization:[Splunk hunter2]]
+        http.Header{"Authorization":[]string{"Basic hunter2"}}
+        Config { password: Some("a hunter2") }
+        {"msg":"password: Some(Secret(\"hunter2\"))"}
+        token: Secret { inner: "hunter2" }
+        User(password=Optional[a hunter2])
+        {'password': b'a hunter2', 'token': ['hunter2']} [(b'cookie', b'hunter2')]
+        ["password"]=> string(7) "hunter2"
+        Map(password -> hunter2) secret := `a hunter2` password => <<"hunter2">>
+        <wsse:Password Type="text">a hunter2</wsse:Password>
+        {"name":"DB_PASSWORD","value":"hunter2"} ["app", "--token", "hunter2"]
+        app --password hunter2 && curl -u ann:hunter2 x && mysql -h db -phunter2
+        GET /?next=%2Fa%3Ftoken%3Dhunter2 /?user%5Bpassword%5D=hunter2 /?sv=1&sig=hunter2
+        "{\x22password\x22:\x22hunter2\x22}" {&quot;token&quot;:&quot;hunter2&quot;}
+        ALTER ROLE a PASSWORD 'hunter2'; CREATE USER b IDENTIFIED BY 'hunter2'
+        ann:hunter2@tcp(db:3306)/shop jdbc:oracle:thin:ann/hunter2@db"#;
+    let mut runner = runner("{redact='tokens'}");
+    for line in lines.lines().skip(1) {
+        let line = format!("{} kept", line.trim().replace("^[", "\x1b"));
+        let text = &process(&mut runner, file_run([line]), NOW_NS)[0].text;
+        assert!(!text.contains("hunter2"), "{text}");
+        assert!(text.ends_with(" kept"), "{text}");
+    }
+}
+
+#[test]
+fn ids_and_file_names_are_no_secrets() {
+    let lines = [
+        "blk_-4111111111111111110 blk_4111111111111111 job_4111111111111111110",
+        "logo@2x.png react@18.2.0.tgz lib@1.2.3.zip app@v2.min.js system@0005f-01.journal",
+        "PWD=/root ; OLDPWD=/ --- PASS: TestLogin bypass=1",
+        r#"{"grant_type":"password","user":"ann"}"#,
+    ];
+    check("{redact=['tokens', 'emails', 'cards']}", &lines.map(|line| [line; 2]));
+    check(
+        "{redact=['emails', 'cards']}",
+        &[["ann@163.com.pdf 4111111111111111110", "[email].pdf [card]"]],
+    );
 }

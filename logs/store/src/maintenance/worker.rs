@@ -14,6 +14,7 @@ use crate::manifest::DataLoss;
 use crate::segment::reader::Segment;
 use crate::state::{SharedState, StoreView};
 use crate::transfer::portable::PendingAdoption;
+use crate::write::push_keys::PushKeyFiles;
 use foldhash::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -24,6 +25,7 @@ pub struct LogMaintenance {
     shared: Arc<SharedState>,
     catalog: SegmentCatalog,
     expiry: ExpirySchedule,
+    push_keys: PushKeyFiles,
     job: Option<CompactionJob>,
     /// When each segment that could not be read last failed. It rests for a while, so that the others go on.
     failures: HashMap<u64, i64>,
@@ -37,9 +39,13 @@ enum CompactionMode {
 }
 
 impl LogMaintenance {
-    pub(crate) fn new(shared: Arc<SharedState>, catalog: SegmentCatalog) -> Self {
+    pub(crate) fn new(
+        shared: Arc<SharedState>,
+        catalog: SegmentCatalog,
+        push_keys: PushKeyFiles,
+    ) -> Self {
         let expiry = ExpirySchedule::new(Arc::clone(&shared.view().config));
-        Self { shared, catalog, expiry, job: None, failures: HashMap::default() }
+        Self { shared, catalog, expiry, push_keys, job: None, failures: HashMap::default() }
     }
 
     /// Does one bounded step. Returns whether more may be due.
@@ -104,6 +110,8 @@ impl LogMaintenance {
     fn step(&mut self, mode: CompactionMode) -> Result<bool, LogStoreError> {
         let has_more_indexes = self.apply_retention();
         self.flush()?;
+        self.push_keys
+            .remove_old(&self.shared.dir, self.shared.expiry.clamp_ns(self.shared.now_ns()))?;
 
         // If compaction cannot keep up, sealing waits for it, and in turn the senders wait.
         let view = self.shared.view();
@@ -167,7 +175,10 @@ impl LogMaintenance {
         }
 
         let number = self.catalog.next_number();
-        let sealed = seal(&self.shared, view, &frozen.head, number);
+        let sealed = seal(&self.shared, view, &frozen.head, number).and_then(|segment| {
+            self.push_keys.save(&self.shared.dir, &frozen.head, frozen.checkpoint.wal_through)?;
+            Ok(segment)
+        });
         let segment = self.keep_or_discard(number, sealed)?;
 
         if frozen.head.epoch() == Some(view.deletions.last_number) {

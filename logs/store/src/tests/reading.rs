@@ -186,7 +186,7 @@ fn an_export_can_be_ingested_twice() {
     from.add(&run("api", 0..200));
     from.compact();
     from.add(&run("web", 0..20));
-    from.writer.append_pushed(&labels("db"), &run("db", 0..20).entries).unwrap();
+    from.writer.append_pushed(&labels("db"), &run("db", 0..20).entries, &[]).unwrap();
     from.writer.commit().unwrap();
     from.store.delete(deletion("sevens", "api", containing("7"))).unwrap();
 

@@ -37,28 +37,30 @@ fn a_source_is_forgotten_only_after_90_idle_days() {
 }
 
 #[test]
-fn a_push_is_a_retry_for_an_hour_and_repeated_lines_are_kept() {
+fn a_key_is_stored_once_for_an_hour_however_it_is_batched() {
     let dir = TestDir::in_memory("log-push");
-    let mut entries = EntryBuffer::default();
-    (0..3).for_each(|_| entries.push(&LogEntry::new(START_NS, b"again")));
-    let push = |test: &mut TestStore, service| {
-        let appended = test.writer.append_pushed(&labels(service), &entries).unwrap();
+    let push = |test: &mut TestStore, keys: &[u64]| {
+        let mut entries = EntryBuffer::default();
+        keys.iter().for_each(|_| entries.push(&LogEntry::new(START_NS, b"again")));
+        let appended = test.writer.append_pushed(&labels("api"), &entries, keys).unwrap();
         test.writer.commit().unwrap();
         appended.entries
     };
 
     let mut test = TestStore::open(&dir);
-    assert_eq!(push(&mut test, "api"), 3);
-    assert_eq!(push(&mut test, "web"), 3);
+    assert_eq!(push(&mut test, &[1, 2, 3]), 3);
     test.compact();
+    assert_eq!(push(&mut test, &[4, 2, 0, 0, 3, 5]), 4);
     drop(test);
 
     let mut test = TestStore::open(&dir);
     test.pass(59 * MINUTE_NS);
-    assert_eq!(push(&mut test, "api"), 0);
+    assert_eq!(push(&mut test, &[5, 4, 3, 2, 1, 0]), 1);
     test.pass(2 * MINUTE_NS);
-    assert_eq!(push(&mut test, "api"), 3);
-    assert_eq!(test.texts().len(), 9);
+    let files = std::fs::read_dir(&*dir).unwrap().map(|it| it.unwrap().path());
+    assert_eq!(files.filter(|it| it.extension().is_some_and(|it| it == "pushed")).count(), 0);
+    assert_eq!(push(&mut test, &[1, 5]), 2);
+    assert_eq!(test.texts().len(), 10);
 }
 
 #[test]
@@ -67,14 +69,15 @@ fn a_push_larger_than_a_wal_record_is_stored_and_exported_in_parts() {
     let open = || TestStore::try_open(&dir, unlimited(), START_NS, StoreSizes::DEFAULT).unwrap();
     let text = vec![0xff; strobe_wire::logs::ENTRY_TEXT_BYTES_MAX];
     let mut entries = EntryBuffer::default();
+    let keys = Vec::from_iter(1..=70);
     (0..70).for_each(|_| entries.push(&LogEntry::new(START_NS, &text)));
     let mut test = open();
-    assert_eq!(test.writer.append_pushed(&labels("api"), &entries).unwrap().entries, 70);
+    assert_eq!(test.writer.append_pushed(&labels("api"), &entries, &keys).unwrap().entries, 70);
     test.writer.commit().unwrap();
     drop(test);
 
     let mut test = open();
-    assert_eq!(test.writer.append_pushed(&labels("api"), &entries).unwrap().duplicates, 70);
+    assert_eq!(test.writer.append_pushed(&labels("api"), &entries, &keys).unwrap().duplicates, 70);
     let mut exported = 0;
     let mut count = |run: LogRun| {
         assert!(run.entries.as_bytes().len() <= 1 << 20);

@@ -1,4 +1,4 @@
-//! What the store has received: each source's positions, and the hashes of recent pushes.
+//! What the store has received: each source's positions.
 //!
 //! Coverage does not depend on the entries, so what retention or a deletion removed is still refused when it comes
 //! again. Forgetting can cause duplicates, but never a loss.
@@ -7,29 +7,20 @@
 
 use crate::chunk::take_source;
 use crate::config::{HOUR_NS, SECOND_NS};
-use foldhash::{HashMap, HashSet};
-use std::collections::VecDeque;
+use foldhash::HashMap;
+
 use strobe_wire::logs::{LogSourceId, PositionSet, varint};
 
 /// What has been committed.
 #[derive(Debug, Default)]
 pub(crate) struct Coverage {
     sources: HashMap<LogSourceId, SourceState>,
-    /// Oldest first.
-    pushes: VecDeque<RecentPush>,
-    push_hashes: HashSet<u64>,
 }
 
 #[derive(Debug)]
 struct SourceState {
     positions: PositionSet,
     written_ns: i64,
-}
-
-#[derive(Debug)]
-struct RecentPush {
-    hash: u64,
-    arrival_ns: i64,
 }
 
 impl Coverage {
@@ -39,10 +30,6 @@ impl Coverage {
 
     pub(crate) fn source_count(&self) -> usize {
         self.sources.len()
-    }
-
-    pub(crate) fn has_push(&self, hash: u64) -> bool {
-        self.push_hashes.contains(&hash)
     }
 
     pub(crate) fn set_positions(
@@ -75,23 +62,6 @@ impl Coverage {
         self.set_positions(source, state.positions, state.written_ns.max(written_ns));
     }
 
-    pub(crate) fn add_push(&mut self, hash: u64, arrival_ns: i64) {
-        if self.push_hashes.insert(hash) {
-            self.pushes.push_back(RecentPush { hash, arrival_ns });
-        }
-        self.forget_pushes(arrival_ns);
-    }
-
-    pub(crate) fn forget_pushes(&mut self, now_ns: i64) {
-        while let Some(oldest) = self.pushes.front()
-            && (self.pushes.len() > PUSHES_MAX
-                || now_ns.saturating_sub(oldest.arrival_ns) > PUSH_MEMORY_NS)
-        {
-            self.push_hashes.remove(&oldest.hash);
-            self.pushes.pop_front();
-        }
-    }
-
     /// Forgets the sources that are idle for too long. Near the limit, it forgets those idle for the longest too.
     pub(crate) fn forget_sources(&mut self, now_ns: i64) {
         let mut cutoff_ns = now_ns.saturating_sub(SOURCE_MEMORY_NS);
@@ -121,10 +91,6 @@ impl Coverage {
             }
         }
 
-        for push in &self.pushes {
-            out.extend_from_slice(&push.hash.to_le_bytes());
-            varint::put_signed(&mut out, push.arrival_ns / SECOND_NS);
-        }
         out
     }
 
@@ -146,10 +112,7 @@ impl Coverage {
             coverage.set_positions(source, positions, written_ns);
         }
 
-        while !input.is_empty() {
-            let hash = u64::from_le_bytes(input.split_off(..8)?.try_into().ok()?);
-            coverage.add_push(hash, varint::take_signed(input)?.checked_mul(SECOND_NS)?);
-        }
+        // Older versions put the hashes of whole pushes here.
         Some(coverage)
     }
 }
@@ -158,5 +121,3 @@ pub(super) const SOURCES_MAX: usize = 1_000_000;
 const SOURCE_MEMORY_NS: i64 = 90 * 24 * HOUR_NS;
 /// For one source. Each failover, and each hole that a deletion left in drained entries, adds one.
 const RANGES_MAX: usize = 16_384;
-const PUSHES_MAX: usize = 65_536;
-const PUSH_MEMORY_NS: i64 = HOUR_NS;

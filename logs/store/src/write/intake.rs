@@ -4,13 +4,14 @@
 //! drop it.
 
 use super::coverage::{Coverage, SOURCES_MAX};
+use super::push_keys::{NO_KEY, RecentPushKeys};
 use crate::chunk::ChunkOrigin;
 use crate::config::HOUR_NS;
 use crate::error::LogStoreError;
 use crate::head::{HeadChunk, place};
 use crate::stream::{LogStream, stream_id};
 use foldhash::{HashMap, HashSet};
-use std::hash::BuildHasher;
+
 use std::sync::Arc;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 use strobe_wire::logs::{EntryBuffer, LogLabel, LogRun, LogSourceId, PositionSet, PositionUnit};
@@ -28,6 +29,7 @@ pub struct AppendedRun {
 #[derive(Debug, Default)]
 pub(crate) struct Intake {
     pub(crate) coverage: Coverage,
+    pub(crate) push_keys: RecentPushKeys,
     pub(crate) pending: PendingCommit,
     pub(crate) now_ns: i64,
     pub(crate) streams_max: usize,
@@ -44,7 +46,7 @@ pub(crate) struct PendingCommit {
     pub(crate) duplicates: u64,
     /// The committed and the pending positions of each source that was appended to.
     positions: HashMap<LogSourceId, PositionSet>,
-    push_hashes: HashSet<u64>,
+    push_keys: HashSet<u64>,
 }
 
 #[derive(Debug)]
@@ -84,56 +86,53 @@ impl Intake {
         appended
     }
 
-    /// Adds a record of the WAL. `push_hash` is 0 unless its entries were pushed.
-    pub(crate) fn add_replayed(
-        &mut self,
-        run: &LogRun,
-        push_hash: u64,
-    ) -> Result<(), LogStoreError> {
-        self.coverage.forget_pushes(self.now_ns);
-        if push_hash == 0 || !self.has_push(push_hash) {
-            self.add_positioned(run)?;
-            self.pending.chunks.iter_mut().for_each(|chunk| chunk.push_hash = push_hash);
+    /// Adds a record of the WAL. That of a failed commit may be followed by its resend.
+    pub(crate) fn add_replayed(&mut self, run: &LogRun, keys: &[u64]) -> Result<(), LogStoreError> {
+        if keys.is_empty() || run.end() == u64::MAX {
+            return self.add_positioned(run).map(drop);
+        }
+        self.push_keys.forget_old(self.now_ns);
+        let origin =
+            ChunkOrigin { stream: self.activate(&run.labels)?, source: run.source, unit: run.unit };
+        let known = self.coverage.positions(run.source);
+        if known.is_none_or(|known| known.overlapping(&(run.start..run.end())).is_empty()) {
+            self.add_keyed(&origin, run.start, &run.entries, keys);
         }
         Ok(())
     }
 
-    /// Adds entries that have no source, unless the same ones were pushed recently.
+    /// Adds entries that have no source, except those whose keys were pushed recently.
     pub(crate) fn add_pushed(
         &mut self,
         labels: &[LogLabel],
         entries: &EntryBuffer,
+        keys: &[u64],
     ) -> Result<AppendedRun, LogStoreError> {
-        let mut appended = AppendedRun::default();
         if entries.is_empty() {
-            return Ok(appended);
+            return Ok(AppendedRun::default());
         }
         let stream = self.activate(labels)?;
         let PushPosition { source, next } = self.reserve_positions(&stream, entries.span())?;
         if self.coverage.positions(source).is_none() {
             self.check_source_limit()?;
         }
-
-        // A crash may keep only some chunks of a large push, so each has a hash of its own.
-        let hasher = foldhash::quality::FixedState::default();
-        let run_hash = hasher.hash_one((stream.id, entries.as_bytes()));
         let origin = ChunkOrigin { stream, source, unit: PositionUnit::Records };
-        let mut chunks = Vec::new();
-        split_new(&origin, next, entries, &PositionSet::default(), &mut chunks);
-        for (number, mut chunk) in (0_u64..).zip(chunks) {
-            chunk.push_hash = hasher.hash_one((run_hash, number)) | 1;
-            if self.has_push(chunk.push_hash) {
-                appended.duplicates += chunk.entries.len();
-                continue;
-            }
-            appended.entries += chunk.entries.len();
-            self.pending.push_hashes.insert(chunk.push_hash);
-            self.pending.positions_of(source, &self.coverage).insert(chunk.info.positions.clone());
-            self.pending.memory_bytes += chunk.memory_bytes();
-            self.pending.chunks.push(chunk);
+        Ok(self.add_keyed(&origin, next, entries, keys))
+    }
+
+    pub(crate) fn has_push(&self, key: u64) -> bool {
+        self.push_keys.contains(key) || self.pending.push_keys.contains(&key)
+    }
+
+    /// Takes back the pushed chunks from `first` on that a resend would store again.
+    pub(crate) fn discard_unkeyed(&mut self, first: usize) {
+        let PendingCommit { chunks, push_keys, memory_bytes, .. } = &mut self.pending;
+        let lacks_key =
+            |chunk: &mut HeadChunk| chunk.push_keys.is_empty() || chunk.push_keys.contains(&NO_KEY);
+        for chunk in chunks.extract_if(first.., lacks_key) {
+            *memory_bytes -= chunk.memory_bytes();
+            chunk.push_keys.iter().for_each(|key| _ = push_keys.remove(key));
         }
-        self.pending.duplicates += appended.duplicates as u64;
-        Ok(appended)
     }
 
     /// Adds what is pending to the coverage, and returns its chunks.
@@ -142,9 +141,7 @@ impl Intake {
         for (source, positions) in pending.positions {
             self.coverage.set_positions(source, positions, self.now_ns);
         }
-        for chunk in pending.chunks.iter().filter(|chunk| chunk.push_hash != 0) {
-            self.coverage.add_push(chunk.push_hash, self.now_ns);
-        }
+        self.push_keys.extend(pending.push_keys, self.now_ns);
         pending.chunks
     }
 
@@ -153,7 +150,7 @@ impl Intake {
         let cutoff_ns = self.now_ns.saturating_sub(HOUR_NS);
         self.streams.retain(|_, active| active.written_ns >= cutoff_ns);
         self.coverage.forget_sources(trusted_ns);
-        self.coverage.forget_pushes(trusted_ns);
+        self.push_keys.forget_old(trusted_ns);
     }
 
     pub(crate) fn stream_count(&self) -> usize {
@@ -182,8 +179,43 @@ impl Intake {
         Ok(AppendedRun { entries, duplicates })
     }
 
-    fn has_push(&self, hash: u64) -> bool {
-        self.coverage.has_push(hash) || self.pending.push_hashes.contains(&hash)
+    fn add_keyed(
+        &mut self,
+        origin: &ChunkOrigin,
+        start: u64,
+        entries: &EntryBuffer,
+        keys: &[u64],
+    ) -> AppendedRun {
+        let mut known = PositionSet::default();
+        let mut new_keys = Vec::with_capacity(keys.len());
+        self.pending.push_keys.reserve(keys.len());
+        for (placed, &key) in place(entries, start).zip(keys) {
+            if key == NO_KEY || !self.push_keys.contains(key) && self.pending.push_keys.insert(key)
+            {
+                new_keys.push(key);
+            } else {
+                known.insert(placed.start..placed.end());
+            }
+        }
+
+        let mut chunks = Vec::new();
+        let added = split_new(origin, start, entries, &known, &mut chunks);
+        let mut rest = new_keys.as_slice();
+        for mut chunk in chunks {
+            let own = rest.split_off(..chunk.entries.len()).unwrap_or_default();
+            if own.iter().any(|&key| key != NO_KEY) {
+                chunk.push_keys = own.to_vec();
+            }
+            self.pending.memory_bytes += chunk.memory_bytes();
+            self.pending.chunks.push(chunk);
+        }
+        self.pending
+            .positions_of(origin.source, &self.coverage)
+            .insert(start..start + entries.span());
+
+        let duplicates = entries.len() - added;
+        self.pending.duplicates += duplicates as u64;
+        AppendedRun { entries: added, duplicates }
     }
 
     fn check_source_limit(&self) -> Result<(), LogStoreError> {

@@ -3,6 +3,7 @@
 mod coverage;
 pub(crate) mod extents;
 pub(crate) mod intake;
+pub(crate) mod push_keys;
 pub(crate) mod wal;
 pub(crate) mod writer;
 

@@ -1,13 +1,14 @@
 //! The WAL: a journal with one record for each chunk.
 //!
 //! ```text
-//! record: 1 | epoch | arrival time | push hash | the chunk as a `LogRun`
+//! record: 1 | epoch | arrival time | 0 | the chunk as a `LogRun` | push keys, 8 bytes each
 //! ```
 //!
 //! With encryption a record is one message, whose first byte is never 1. Records of a failed commit may survive a
 //! crash, so replay drops overlaps just as an append does.
 
 use super::extents::WalExtents;
+use super::push_keys::decode_keys;
 use crate::chunk::TimeBounds;
 use crate::directory::{StoreDirectory, remove_if_present, sync_dir};
 use crate::error::{LogStoreError, damaged, io_error};
@@ -35,7 +36,7 @@ pub(crate) struct Wal {
 pub(crate) struct WalRecord {
     pub(crate) epoch: u64,
     pub(crate) arrival_ns: i64,
-    pub(crate) push_hash: u64,
+    pub(crate) push_keys: Vec<u64>,
     pub(crate) run: LogRun,
 }
 
@@ -140,12 +141,19 @@ impl WalRecord {
 
     fn take(bytes: &[u8]) -> Option<Self> {
         let input = &mut bytes.strip_prefix(&[RECORD_KIND])?;
-        Some(Self {
-            epoch: varint::take(input)?,
-            arrival_ns: varint::take_signed(input)?,
-            push_hash: varint::take(input)?,
-            run: LogRun::take(input)?,
-        })
+        let epoch = varint::take(input)?;
+        let arrival_ns = varint::take_signed(input)?;
+        let chunk_hash = varint::take(input)?;
+        let run = LogRun::take(input)?;
+
+        // Older versions have one hash for all entries of a pushed chunk.
+        let push_keys = match chunk_hash {
+            0 => decode_keys(input).collect(),
+            _ => {
+                (0..run.entries.len() as u64).map(|index| chunk_hash.wrapping_add(index)).collect()
+            }
+        };
+        Some(Self { epoch, arrival_ns, push_keys, run })
     }
 }
 
@@ -183,12 +191,14 @@ fn append(
     for chunk in chunks {
         record.clear();
         encode_header(chunk, &mut record);
+        let keys: Vec<u8> = chunk.push_keys.iter().flat_map(|key| key.to_le_bytes()).collect();
         let Some(encryptor) = &mut encryptor else {
-            journal.append(&[&record, chunk.entries.as_bytes()])?;
+            journal.append(&[&record, chunk.entries.as_bytes(), &keys])?;
             continue;
         };
 
         record.extend_from_slice(chunk.entries.as_bytes());
+        record.extend_from_slice(&keys);
         message.clear();
         encryptor.encrypt_into(CONTEXT, &record, &mut message);
         journal.append(&[&message])?;
@@ -196,12 +206,12 @@ fn append(
     Ok(())
 }
 
-/// Appends all of a record but the entries.
+/// Appends what precedes the entries of a record.
 fn encode_header(chunk: &HeadChunk, out: &mut Vec<u8>) {
     out.push(RECORD_KIND);
     varint::put(out, chunk.epoch);
     varint::put_signed(out, chunk.arrival_ns);
-    varint::put(out, chunk.push_hash);
+    varint::put(out, 0);
 
     let origin = &chunk.info.origin;
     origin.stream.encode(out);

@@ -20,6 +20,8 @@ pub struct LogWriter {
     intake: Intake,
     /// When idle streams and sources were last forgotten.
     swept_ns: i64,
+    /// The first pending chunk of the current request.
+    push_start: usize,
 }
 
 impl LogWriter {
@@ -27,7 +29,7 @@ impl LogWriter {
         intake.now_ns = shared.now_ns();
         // Whether the clock is right is not known yet.
         intake.forget_idle(0);
-        let writer = Self { shared, swept_ns: intake.now_ns, intake };
+        let writer = Self { shared, swept_ns: intake.now_ns, push_start: 0, intake };
         writer.publish_counts();
         writer
     }
@@ -84,7 +86,9 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Adds entries that have no source to the next commit, unless the same ones were pushed within the last hour.
+    /// Adds entries that have no source to the next commit, except those whose key was pushed recently.
+    ///
+    /// `keys` is empty, or has one for each entry. An entry whose key is 0 is always added.
     ///
     /// # Errors
     /// As [`Self::append`].
@@ -92,9 +96,32 @@ impl LogWriter {
         &mut self,
         labels: &[LogLabel],
         entries: &EntryBuffer,
+        keys: &[u64],
     ) -> Result<AppendedRun, LogStoreError> {
         self.prepare_append()?;
-        self.intake.add_pushed(labels, entries)
+        self.intake.add_pushed(labels, entries, keys)
+    }
+
+    /// Returns whether an entry with this key was pushed recently.
+    #[must_use]
+    pub fn has_pushed(&self, key: u64) -> bool {
+        self.intake.has_push(key)
+    }
+
+    /// Notes that the following calls of [`Self::append_pushed`] belong to one request.
+    pub fn begin_push(&mut self) {
+        self.push_start = self.intake.pending.chunks.len();
+    }
+
+    /// Takes back what a resend of that request would store twice. Call it if part of the request has failed.
+    pub fn abandon_push(&mut self) {
+        self.intake.discard_unkeyed(self.push_start);
+    }
+
+    /// Returns how long a stream's entries are kept, or `i64::MAX` for ever.
+    #[must_use]
+    pub fn retention_ns(&self, labels: &[LogLabel]) -> i64 {
+        self.shared.view().config.retention_of_ns(labels)
     }
 
     /// Makes what was appended durable, and then visible.

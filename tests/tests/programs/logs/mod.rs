@@ -24,3 +24,4 @@ mod queries;
 mod redis;
 mod refusals;
 mod restore;
+mod senders;

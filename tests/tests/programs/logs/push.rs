@@ -22,7 +22,7 @@ fn every_protocol_is_stored_once_and_survives_a_kill() {
         ("/loki/api/v1/push", loki_body("web", now_ns, "loki"), 204),
         ("/otlp/v1/logs", record("otlp as loki"), 204),
         ("/v1/logs", record("otlp"), 200),
-        ("/elasticsearch/shop/_bulk", format!("{{\"create\":{{}}}}\n{document}\n"), 200),
+        ("/elasticsearch/shop/_bulk", format!("{{\"create\":{{\"_id\":1}}}}\n{document}\n"), 200),
     ];
 
     // The second round stands for clients that missed their responses.
@@ -72,11 +72,13 @@ fn a_retention_rule_and_a_demoted_label_show_in_results() {
     let rule = r#"broker.logs.retention_rules={app="short",service_name="short"}=1h"#;
     let args = ["--set", rule, "--set", "broker.logs.label_values_max=2"];
     let server = Server::start(&folder, &args);
-    for app in ["short", "long", "third"] {
+    let expired = loki_body("short", wall_ns() - 2 * HOUR_NS, "expired");
+    assert_eq!(post(&server.http, "/loki/api/v1/push", &expired).0, 400);
+    for app in ["long", "other", "third"] {
         push_line(&server.http, app, wall_ns() - 2 * HOUR_NS, app);
     }
 
-    assert_eq!(server.lines(EVERYTHING), ["long", "third"]);
+    assert_eq!(server.lines(EVERYTHING), ["long", "other", "third"]);
     assert_eq!(server.lines(&format!(r#"{EVERYTHING} | app="third""#)), ["third"]);
     let answer = server.loki("query_range", &range_query(r#"{app="third"}"#, 0));
     assert!(answer["warnings"].to_string().contains("structured metadata"), "{answer}");
@@ -169,7 +171,7 @@ fn loki_body(app: &str, time_ns: i64, line: &str) -> String {
         .to_string()
 }
 
-fn post(address: &str, path: &str, body: &str) -> (u16, String) {
+pub(super) fn post(address: &str, path: &str, body: &str) -> (u16, String) {
     let headers = format!("Content-Type: application/json\r\nContent-Length: {}", body.len());
     let request = format!("POST {path} HTTP/1.0\r\nHost: {address}\r\n{headers}\r\n\r\n{body}");
     http(address, &request).unwrap()

@@ -147,6 +147,7 @@ mod tests {
     fn damage_never_yields_other_lines() {
         let batch = LogBatch { runs: vec![run(1, 0, &["first line", "second line"])] };
         let packed = pack(&batch);
+        assert_eq!(unpack(&packed).as_ref(), Some(&batch));
         for at in 0..packed.len() {
             assert_eq!(unpack(&packed[..at]), None, "cut at {at}");
             let mut damaged = packed.clone();

@@ -128,8 +128,9 @@ impl World {
         }
         let numbers: Vec<_> = (first..self.lines.len()).collect();
         let entries = self.pack(&numbers);
+        let keys: Vec<_> = numbers.iter().map(|&number| number as u64 + 1).collect();
         loop {
-            self.store().writer.append_pushed(&labels(service), &entries).unwrap();
+            self.store().writer.append_pushed(&labels(service), &entries, &keys).unwrap();
             let is_committed = self.commit(&numbers);
             self.restart_if_dead();
             if is_committed && !self.random.one_in(3) {

@@ -1,0 +1,166 @@
+//! The keys of recently pushed entries, by which a resend is recognised.
+//!
+//! A key is remembered for at least [`WINDOW_NS`], or until [`WINDOW_KEYS`] others have followed it, and for at most
+//! twice that. The keys of unsealed entries are in their WAL records. A seal moves them to a file of their own:
+//!
+//! ```text
+//! N.pushed: arrival time of the last key | key …        (8 bytes each; N is the last WAL file of the head)
+//! ```
+//!
+//! Forgetting a key can cause a duplicate, but never a loss. So a damaged file is skipped.
+
+use crate::config::HOUR_NS;
+use crate::directory::{StoreDirectory, file_numbers, remove_if_present};
+use crate::error::LogStoreError;
+use crate::head::Head;
+use foldhash::HashSet;
+use std::collections::BTreeMap;
+
+/// The keys in memory. Two sets take turns, so that no key needs a time or a removal of its own.
+#[derive(Debug, Default)]
+pub(crate) struct RecentPushKeys {
+    current: KeyPeriod,
+    previous: KeyPeriod,
+}
+
+#[derive(Debug, Default)]
+struct KeyPeriod {
+    keys: HashSet<u64>,
+    first_ns: i64,
+    last_ns: i64,
+}
+
+/// The files of keys, by their numbers.
+#[derive(Debug, Default)]
+pub(crate) struct PushKeyFiles(BTreeMap<u64, PushKeyFile>);
+
+#[derive(Clone, Copy, Debug, Default)]
+struct PushKeyFile {
+    last_ns: i64,
+    count: usize,
+}
+
+impl RecentPushKeys {
+    pub(crate) fn contains(&self, key: u64) -> bool {
+        self.current.keys.contains(&key) || self.previous.keys.contains(&key)
+    }
+
+    pub(crate) fn extend(&mut self, keys: impl IntoIterator<Item = u64>, arrival_ns: i64) {
+        for key in keys.into_iter().filter(|&key| key != NO_KEY) {
+            let current = &mut self.current;
+            let is_over = current.keys.len() >= WINDOW_KEYS
+                || arrival_ns.saturating_sub(current.first_ns) > WINDOW_NS;
+            if is_over && !current.keys.is_empty() {
+                self.previous = std::mem::take(current);
+            }
+            if current.keys.is_empty() {
+                current.first_ns = arrival_ns;
+            }
+            current.last_ns = arrival_ns;
+            current.keys.insert(key);
+        }
+    }
+
+    pub(crate) fn forget_old(&mut self, now_ns: i64) {
+        for period in [&mut self.previous, &mut self.current] {
+            if now_ns.saturating_sub(period.last_ns) > WINDOW_NS {
+                *period = KeyPeriod::default();
+            }
+        }
+    }
+}
+
+impl PushKeyFiles {
+    /// Lists the files, and adds their keys to `recent`.
+    pub(crate) fn load(
+        dir: &StoreDirectory,
+        recent: &mut RecentPushKeys,
+    ) -> Result<Self, LogStoreError> {
+        for number in file_numbers(&dir.root, "new")? {
+            remove_if_present(&dir.root.join(file_name(number)).with_extension("new"))?;
+        }
+
+        let mut files = Self::default();
+        for number in file_numbers(&dir.root, EXTENSION)? {
+            let loaded = dir.load(&file_name(number)).unwrap_or_else(|why| {
+                log::warn!("{why}; a push that is repeated now may be stored twice");
+                None
+            });
+            let bytes = loaded.map(|file| file.bytes).unwrap_or_default();
+            let mut words = decode_keys(&bytes);
+            let last_ns = words.next().unwrap_or(0).cast_signed();
+            files.0.insert(number, PushKeyFile { last_ns, count: words.len() });
+            recent.extend(words, last_ns);
+        }
+        Ok(files)
+    }
+
+    /// Saves the keys of a head, before its WAL files go.
+    pub(crate) fn save(
+        &mut self,
+        dir: &StoreDirectory,
+        head: &Head,
+        number: u64,
+    ) -> Result<(), LogStoreError> {
+        let pushed = || head.chunks().filter(|chunk| !chunk.push_keys.is_empty());
+        let Some(last_ns) = pushed().map(|chunk| chunk.arrival_ns).max() else { return Ok(()) };
+        let keys = pushed().flat_map(|chunk| &chunk.push_keys).filter(|&&key| key != NO_KEY);
+        let mut bytes = last_ns.to_le_bytes().to_vec();
+        bytes.extend(keys.flat_map(|key| key.to_le_bytes()));
+
+        self.0.insert(number, PushKeyFile { last_ns, count: bytes.len() / 8 - 1 });
+        match dir.save(&file_name(number), &bytes) {
+            // The seal has to go on, since it frees space.
+            Err(why @ LogStoreError::Full { .. }) => {
+                log::warn!("{why}; a push that is repeated after a restart may be stored twice");
+                Ok(())
+            }
+            saved => saved,
+        }
+    }
+
+    pub(crate) fn remove_old(
+        &mut self,
+        dir: &StoreDirectory,
+        now_ns: i64,
+    ) -> Result<(), LogStoreError> {
+        let mut total: usize = self.0.values().map(|file| file.count).sum();
+        while let Some((&number, &PushKeyFile { last_ns, count })) = self.0.first_key_value()
+            && (total - count >= WINDOW_KEYS || now_ns.saturating_sub(last_ns) > WINDOW_NS)
+        {
+            remove_if_present(&dir.root.join(file_name(number)))?;
+            self.0.remove(&number);
+            total -= count;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn decode_keys(bytes: &[u8]) -> impl ExactSizeIterator<Item = u64> {
+    bytes.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word))
+}
+
+fn file_name(number: u64) -> String {
+    format!("{number:016x}.{EXTENSION}")
+}
+
+/// The key of an entry that cannot be told from an equal one, and so is always stored.
+pub(super) const NO_KEY: u64 = 0;
+const EXTENSION: &str = "pushed";
+const WINDOW_NS: i64 = HOUR_NS;
+/// As many as fit a table of 18 MiB.
+const WINDOW_KEYS: usize = 1_800_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_newest_keys_of_a_flood_are_kept_in_bounded_memory() {
+        let mut recent = RecentPushKeys::default();
+        let last = 2 * WINDOW_KEYS as u64 + 1;
+        recent.extend(1..=last, 0);
+        assert!(recent.contains(last - WINDOW_KEYS as u64));
+        assert!(!recent.contains(1));
+    }
+}
