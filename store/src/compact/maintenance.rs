@@ -7,7 +7,7 @@
 use super::expired_sources;
 use super::level::{HOURS, MINUTES, RollupLevel};
 use super::retention::RetentionPass;
-use super::rollup::RollupJob;
+use super::rollup::{RollupJob, skip_empty_windows};
 use super::schedule::{Maintenance, first_window, next_window};
 use super::task::{MaintenanceTask, StepOutcome};
 use super::worker::WorkerHandle;
@@ -245,7 +245,7 @@ fn next_task(writer: &mut StoreWriter, now_ms: i64) -> Result<Option<Maintenance
     if let Some(task) = start_due_rollup(writer, now_ms)? {
         return Ok(Some(task));
     }
-    if let Some(task) = start_late_rollup(writer, now_ms)? {
+    if let Some(task) = start_late_rollup_for_redis(writer, now_ms)? {
         return Ok(Some(task));
     }
 
@@ -425,9 +425,11 @@ fn start_due_rollup(
     // A window is due when the level below has passed its end.
     for (level, start, done_ms) in [(MINUTES, minutes, sealed_ms), (HOURS, hours, minutes_done)] {
         let Some(start) = start else { continue };
-        let end = start.saturating_add(level.window_ms);
-        if end <= done_ms {
-            return begin_rollup(writer, level, TimeRange::new(start, end)).map(Some);
+        if start.saturating_add(level.window_ms) <= done_ms {
+            let last_due = (done_ms.div_euclid(level.window_ms) - 1) * level.window_ms;
+            let start = skip_empty_windows(&writer.shared, level, start..last_due);
+            return begin_rollup(writer, level, TimeRange::new(start, start + level.window_ms))
+                .map(Some);
         }
     }
     Ok(None)
@@ -435,13 +437,13 @@ fn start_due_rollup(
 
 /// Rolls up late rows without waiting for the next window. Redis does not take those that are older than their
 /// level's retention there, so until then this disk would have their only copy.
-///
-/// A clock that was ahead may also have put the next window far into the future, and until then all rows are late.
-fn start_late_rollup(
+fn start_late_rollup_for_redis(
     writer: &mut StoreWriter,
     now_ms: i64,
 ) -> Result<Option<MaintenanceTask>, StoreError> {
-    let has_redis = writer.shared.archive.get().is_some();
+    if writer.shared.archive.get().is_none() {
+        return Ok(None);
+    }
 
     let segments = writer.shared.segments();
     let Maintenance { next_minutes_ms, next_hours_ms, .. } = writer.maintenance;
@@ -450,9 +452,6 @@ fn start_late_rollup(
         [(MINUTES, next_minutes_ms, i64::MAX), (HOURS, next_hours_ms, minutes_expire_ms)]
     {
         let Some(start_ms) = next_ms else { continue };
-        let current_ms = level.window_start(now_ms);
-        let ended_ms = (start_ms > current_ms + level.window_ms).then_some(current_ms);
-        let Some(before_ms) = has_redis.then_some(before_ms).max(ended_ms) else { continue };
         let late =
             level.unseen_inputs(&segments).filter(|it| it.first_ms < start_ms.min(before_ms));
         let newest = late.map(|segment| segment.number).max().unwrap_or(0);

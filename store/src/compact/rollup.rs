@@ -250,6 +250,39 @@ impl RollupJob {
     }
 }
 
+/// Returns the first of these windows that has input, or else their end.
+///
+/// A job takes a few ticks even if it is empty. After weeks without samples, new ones would wait that long for their
+/// rollups, and again after each restart.
+pub(super) fn skip_empty_windows(
+    shared: &StoreState,
+    level: RollupLevel,
+    windows_ms: std::ops::Range<i64>,
+) -> i64 {
+    let start_ms = windows_ms.start;
+    let mut first_ms = windows_ms.end.max(start_ms);
+    let segments = shared.segments();
+    for segment in segments
+        .iter()
+        .filter(|it| it.origin == 0 && it.step_ms == level.input_step_ms && it.last_ms > start_ms)
+    {
+        if segment.first_ms > start_ms || first_ms == start_ms {
+            first_ms = first_ms.min(level.window_start(segment.first_ms)).max(start_ms);
+            continue;
+        }
+        // The job reports a segment that cannot be read.
+        let Ok(loaded) = segment.loaded() else { return start_ms };
+        for entry in loaded.entries().iter().filter(|entry| entry.last_ms > start_ms) {
+            let windows = sampled_windows(level, &loaded, entry).into_iter();
+            first_ms = windows.filter(|&window_ms| window_ms >= start_ms).fold(first_ms, i64::min);
+            if first_ms == start_ms {
+                return start_ms;
+            }
+        }
+    }
+    first_ms
+}
+
 /// Returns the windows in which a block has samples.
 fn sampled_windows(level: RollupLevel, loaded: &OpenSegment, entry: &FooterEntry) -> BTreeSet<i64> {
     let (first, last) = (level.window_start(entry.first_ms), level.window_start(entry.last_ms));

@@ -106,10 +106,6 @@ impl Store {
         let horizons = self.horizons(&readers, peers.horizon(), range);
         let resolution = self.resolution_within(horizons, range.start_ms, window_ms);
 
-        if range.start_ms < horizons.others.raw_ms {
-            self.warn_of_clock_jump(&readers);
-        }
-
         let minutes_ms = horizons.all.minutes_ms;
         if resolution == (Resolution::Rolled { step_ms: MINUTES.step_ms.into() })
             && range.start_ms < minutes_ms

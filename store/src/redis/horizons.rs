@@ -1,7 +1,7 @@
 //! How far back the levels of the stores that a query reads are complete, here or in Redis.
 
 use super::archive::RedisArchive;
-use super::visibility::{ForeignRollups, OtherReaders, VisibleStores};
+use super::visibility::{ArchiveView, ForeignRollups, OtherReaders, VisibleStores};
 use crate::compact::horizon::RetentionHorizon;
 use crate::{Store, TimeRange};
 use std::collections::BTreeSet;
@@ -13,13 +13,27 @@ impl Store {
     pub(super) fn visible_stores(&self, others: &OtherReaders) -> Option<Arc<VisibleStores>> {
         let archive = self.shared.archive.get()?;
         let view = || archive.view(&self.shared.config());
-        let new = |view| VisibleStores::new(view, &self.segments(), self.is_handed_over(), others);
-        Some(match &self.query {
+        let mut is_doubtful = false;
+        let mut new = |view: ArchiveView| {
+            is_doubtful = self.shared.expiry.is_after_jump(view.expiry.now_ms)
+                && !archive.is_jump_confirmed.load(Ordering::Relaxed);
+            let visible = VisibleStores::new(view, &self.segments(), self.is_handed_over(), others);
+            is_doubtful &= visible.foreign_last_ms() != i64::MIN;
+            visible
+        };
+        let visible = match &self.query {
             Some(query) => {
                 query.visible_stores(others, || new(query.view.get_or_init(view).clone()))
             }
             None => Arc::new(new(view())),
-        })
+        };
+        if is_doubtful {
+            self.note(
+                "this broker's clock has jumped ahead: samples stored only in Redis may be missing"
+                    .to_owned(),
+            );
+        }
+        Some(visible)
     }
 
     /// Returns who else answers this handle's query, as far as that is known before any peer is asked.
@@ -38,19 +52,6 @@ impl Store {
             OtherReaders::AllOthers
         } else {
             OtherReaders::Answered(answered)
-        }
-    }
-
-    /// Warns if blocks in Redis count as expired by a clock that may be wrong.
-    pub(crate) fn warn_of_clock_jump(&self, others: &OtherReaders) {
-        let is_doubtful =
-            |archive: &RedisArchive| !archive.is_jump_confirmed.load(Ordering::Relaxed);
-        if self.shared.archive.get().is_some_and(is_doubtful)
-            && self
-                .visible_stores(others)
-                .is_some_and(|it| self.shared.expiry.is_after_jump(it.now_ms()))
-        {
-            self.note("this broker's clock has jumped ahead: samples stored only in Redis are read as rollups".to_owned());
         }
     }
 

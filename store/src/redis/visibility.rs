@@ -125,10 +125,6 @@ impl VisibleStores {
         }
     }
 
-    pub(super) fn now_ms(&self) -> i64 {
-        self.view.expiry.now_ms
-    }
-
     pub(super) fn is_held(&self, store: u64) -> bool {
         self.held.contains(&store)
     }

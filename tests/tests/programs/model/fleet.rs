@@ -141,7 +141,7 @@ impl Fleet {
             let is_behind = |line: &String| line.contains("_lag_") && !line.ends_with(" 0");
             let is_quiet = state == before
                 && !state.iter().any(is_behind)
-                && !self.brokers.iter().any(BrokerProcess::is_sealing);
+                && !self.brokers.iter().any(BrokerProcess::is_writing);
             quiet_polls = if is_quiet { quiet_polls + 1 } else { 0 };
             before = state;
             quiet_polls == QUIET_POLLS
@@ -313,13 +313,14 @@ impl BrokerProcess {
         text.lines().filter(is_activity).map(str::to_owned).collect()
     }
 
-    /// A seal of many hosts is paced, and changes no metric until it ends.
-    fn is_sealing(&self) -> bool {
+    /// A seal or a rollup of many hosts is paced, and changes no metric until it ends.
+    fn is_writing(&self) -> bool {
         let files = std::fs::read_dir(format!("{}/store/segments", self.dir));
-        files.into_iter().flatten().flatten().any(|file| {
-            file.file_name().to_string_lossy().starts_with("raw-")
-                && file.path().extension().is_some_and(|it| it == "part")
-        })
+        files
+            .into_iter()
+            .flatten()
+            .flatten()
+            .any(|file| file.path().extension().is_some_and(|it| it == "part"))
     }
 }
 

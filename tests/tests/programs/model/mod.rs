@@ -163,20 +163,20 @@ fn a_wrong_clock_expires_nothing() {
     run::check("wrong-clock", &Plan { seed: 9, setup, steps });
 }
 
-/// A first rollup by a clock 40 days ahead put off all hourly rollups for as long, and the minutes expired in Redis.
+/// Rollups took a second for each empty hour, so samples after a long pause expired in Redis without any.
 #[test]
-fn rollups_go_on_after_a_wrong_clock() {
+fn rollups_catch_up_after_weeks_without_samples() {
     let steps = vec![
-        Step::Write { age_ms: 0 },
-        Step::WrongClock { with_restart: true },
+        Step::Write { age_ms: 20 * DAY_MS },
+        Step::Advance(2 * HOUR_MS),
+        Step::Rest,
+        Step::Kill,
         Step::Write { age_ms: 0 },
         Step::Advance(10 * DAY_MS),
-        Step::Rest,
-        Step::Advance(25 * DAY_MS),
         Step::Replace,
     ];
     let setup = Setup { brokers: 1, has_redis: true, retention_days: 90 };
-    run::check("ahead", &Plan { seed: 11, setup, steps });
+    run::check("pause", &Plan { seed: 11, setup, steps });
 }
 
 /// A replacement took 10 s to extend the keys of 300 hosts that were not rolled up, and began anew at each start.
