@@ -48,7 +48,8 @@ fn certificates_change_under_load_after_an_absence_and_over_a_kill() {
 
     // Away for longer than a certificate lives, and back without a token.
     assert!(agent.terminate(), "it stops well");
-    pause(6_200);
+    // Its end is in whole seconds, and includes the last.
+    pause(7_100);
     let before = times(&viz).len();
     let mut agent = Process::start("strobe-agent", &args);
     wait("it is back", 10, || before < times(&viz).len());

@@ -195,7 +195,13 @@ impl SessionServer {
 
             // A client whose certificate has expired may wait to be asked to renew it, and nothing else.
             _ if is_expired && is_long_lived => Ok(()),
-            (Alpn::Viz, ControlMessage::Origin(_)) if is_expired => Ok(()),
+            (Alpn::Viz, ControlMessage::Origin(_))
+            | (
+                Alpn::Agent,
+                ControlMessage::Resume { .. }
+                | ControlMessage::Spooled { .. }
+                | ControlMessage::Clock { .. },
+            ) if is_expired => Ok(()),
             (Alpn::Viz, ControlMessage::ApiRequest(_)) if is_expired => {
                 let why = DistrustReason::Expired.to_string();
                 self.answer(address, response::error(503, "unavailable", &why));
