@@ -15,6 +15,7 @@ use crate::system::clock::{elapsed_ms, monotonic, wall_ns};
 use crate::system::error::BrokerError;
 use crate::system::threads::{StopFlag, lock, spawn};
 use mysql::Conn;
+use mysql::prelude::Queryable;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -174,7 +175,17 @@ impl WriteSession {
         // This forgets the sources that are gone, and tries blocks again that could not be read.
         self.stage = CopyStage::Comparing;
 
-        let kept = UtcDay::of(archive.cutoff_ns(now_ns))..=UtcDay::of(now_ns);
+        // A new broker has no way to doubt its own clock, and the archive holds the lines of others too.
+        let server_s: Option<i64> = self.connection.query_first("SELECT UNIX_TIMESTAMP()")?;
+        let agreed_ns = server_s.map_or(now_ns, |it| it.saturating_mul(SECOND_NS).min(now_ns));
+        if now_ns - agreed_ns > HOUR_NS {
+            log::warn!(
+                "this broker's clock is {} h ahead of the database's; the log archive expires by the earlier one",
+                (now_ns - agreed_ns) / HOUR_NS
+            );
+        }
+        let kept = UtcDay::of(archive.cutoff_ns(agreed_ns))
+            ..=UtcDay::of(agreed_ns.max(archive.trusted_ns(now_ns)));
         match schema::expire(&mut self.connection, kept) {
             // Somebody's long query holds the table, or a privilege is missing. Lines can still be written.
             Err(why) if why.is_refusal() => {

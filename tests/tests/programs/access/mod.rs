@@ -16,4 +16,4 @@ mod series_limits;
 mod sso;
 mod stored_dashboards;
 pub(crate) mod support;
-mod upgrade;
+pub(crate) mod upgrade;

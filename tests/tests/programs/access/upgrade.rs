@@ -238,7 +238,7 @@ fn query_path(expression: &str) -> String {
     format!("/api/v1/query?query={}", escape(expression))
 }
 
-fn faketime_library() -> String {
+pub(crate) fn faketime_library() -> String {
     let printed = Command::new("faketime").args(["-m", "now", "printenv", "LD_PRELOAD"]).output();
     String::from_utf8_lossy(&printed.expect("scripts/setup installs it").stdout).trim().to_owned()
 }

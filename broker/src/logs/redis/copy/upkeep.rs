@@ -115,10 +115,14 @@ impl TendedCopy {
         let now_ms = session.store.expiry_limit().clamp_ms(now_ms);
 
         // The retention may have been lowered since a page was written.
-        let has_expired = |header: &PageHeader| {
+        let has_expired = |header: &PageHeader, now_ms: i64| {
             header.expires_ms.min(header.kept_from_ms.saturating_add(session.retention_ms)) < now_ms
         };
-        let pages = self.index.pages.iter().filter(|(_, header)| has_expired(header));
+        // A new broker has no way to doubt its own clock, and may look after the pages of another.
+        let is_due = self.index.pages.values().any(|header| has_expired(header, now_ms));
+        let server_ms = if is_due { session.client.clock_ms()? } else { None };
+        let now_ms = server_ms.map_or(now_ms, |it| it.min(now_ms));
+        let pages = self.index.pages.iter().filter(|(_, header)| has_expired(header, now_ms));
         let expired: Vec<i64> = pages.map(|(&number, _)| number).collect();
         self.index.remove(session, &expired)?;
         self.to_recover.retain(|number| self.index.pages.contains_key(number));

@@ -1,5 +1,6 @@
 //! The log archive and the reporting tables, in a real MariaDB.
 
+mod clocks;
 mod database;
 mod kills;
 mod queries;
