@@ -1,7 +1,6 @@
 //! The Go templates in the labels and annotations of alerting rules, with Prometheus' functions.
 //!
-//! `gotmpl` parses them and provides Go's built-in functions. The tree is walked here, because the library's
-//! executor has no bound on work or memory, cannot lend a function the data source that `query` needs, and
+//! `gotmpl` parses them and provides Go's built-in functions. Values are read and printed here, because the library
 //! differs from Go where every rule looks: a missing label is empty, and a million is `1e+06`.
 
 mod budget;

@@ -1,12 +1,13 @@
-//! Walks a template for one line. `dot` is `None` wherever `.` is the line's labels.
+//! Gives a template one line and its labels.
 
 use super::functions::TemplateState;
 use super::time_functions::{call_method, time_value};
 use super::values::{print_value, text_value};
 use crate::stages::labels::LineLabels;
 use gotmpl::Value;
-use gotmpl::parse::{BranchNode, Expr, ListNode, Node, Number, PipeNode, SmolStr};
+use gotmpl::parse::{Expr, ListNode, SmolStr};
 use std::sync::Arc;
+use strobe_go_template::executor::{self, TemplateHost};
 use strobe_wire::logs::ENTRY_TEXT_BYTES_MAX;
 
 /// What a template can read besides the labels.
@@ -22,21 +23,6 @@ struct LineRenderer<'a> {
     labels: &'a LineLabels<'a>,
     state: &'a mut TemplateState,
     output: &'a mut Vec<u8>,
-    /// The innermost is last.
-    variables: Vec<TemplateVariable<'a>>,
-}
-
-struct TemplateVariable<'a> {
-    name: &'a str,
-    value: Value,
-}
-
-/// How a list of nodes has ended.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum LoopControl {
-    Finished,
-    Break,
-    Continue,
 }
 
 pub(super) fn execute(
@@ -46,208 +32,19 @@ pub(super) fn execute(
     state: &mut TemplateState,
     output: &mut Vec<u8>,
 ) -> Result<(), String> {
-    LineRenderer { input, labels, state, output, variables: Vec::new() }.walk(body, None).map(drop)
+    executor::execute(body, Vec::new(), &mut LineRenderer { input, labels, state, output })
 }
 
-impl<'a> LineRenderer<'a> {
-    fn walk(&mut self, list: &'a ListNode, dot: Option<&Value>) -> Result<LoopControl, String> {
-        // An empty body costs a step too, or a loop around it would be free.
-        self.state.budget.spend(0)?;
-        for node in &list.nodes {
-            let control = self.walk_node(node, dot)?;
-            if control != LoopControl::Finished {
-                return Ok(control);
-            }
-        }
-        Ok(LoopControl::Finished)
-    }
+impl TemplateHost<'_> for LineRenderer<'_> {
+    const RANGES_OVER_ANY_EMPTY: bool = true;
 
-    fn walk_node(&mut self, node: &'a Node, dot: Option<&Value>) -> Result<LoopControl, String> {
-        let outer_count = self.variables.len();
-        let control = match node {
-            Node::Text(text) => self.write(text.text.as_bytes()).map(|()| LoopControl::Finished),
-            // Its variables live on to the end of the enclosing block.
-            Node::Action(it) => return self.print(&it.pipe, dot).map(|()| LoopControl::Finished),
-            Node::If(branch) | Node::With(branch) => {
-                let value = self.evaluate_and_bind(&branch.pipe, dot)?;
-                let inner_dot = if matches!(node, Node::With(_)) { Some(&value) } else { dot };
-                match value.is_truthy() {
-                    true => self.walk(&branch.body, inner_dot),
-                    false => self.walk_else(branch, dot),
-                }
-            }
-            Node::Range(branch) => self.walk_range(branch, dot),
-            Node::List(list) => self.walk(list, dot),
-            Node::Break(_) => Ok(LoopControl::Break),
-            Node::Continue(_) => Ok(LoopControl::Continue),
-            Node::Template(_) | Node::Define(_) => Ok(LoopControl::Finished),
-        };
-        self.variables.truncate(outer_count);
-        control
-    }
-
-    fn print(&mut self, pipe: &'a PipeNode, dot: Option<&Value>) -> Result<(), String> {
-        // The usual actions need no value, and `{{ __line__ }}` keeps invalid UTF-8.
-        if let ([command], []) = (&*pipe.commands, &*pipe.decl) {
-            let labels = self.labels;
-            match &*command.args {
-                [Expr::Field(_, fields)] if dot.is_none() && fields.len() == 1 => {
-                    return self.write(fields.first().map_or("", |it| labels.value(it)).as_bytes());
-                }
-                [Expr::Identifier(_, name)] if name == "__line__" => {
-                    return self.write(self.input.line);
-                }
-                _ => {}
-            }
-        }
-
-        let value = self.evaluate_and_bind(pipe, dot)?;
-        match value.as_str() {
-            _ if !pipe.decl.is_empty() => Ok(()),
-            Some(text) => self.write(text.as_bytes()),
-            None => self.write(print_value(&value).as_bytes()),
-        }
-    }
-
-    fn walk_else(
-        &mut self,
-        branch: &'a BranchNode,
-        dot: Option<&Value>,
-    ) -> Result<LoopControl, String> {
-        branch.else_body.as_ref().map_or(Ok(LoopControl::Finished), |body| self.walk(body, dot))
-    }
-
-    fn walk_range(
-        &mut self,
-        branch: &'a BranchNode,
-        dot: Option<&Value>,
-    ) -> Result<LoopControl, String> {
-        let collection = self.evaluate(&branch.pipe, dot)?;
-        if !collection.is_truthy() {
-            return self.walk_else(branch, dot);
-        }
-        let items: Box<dyn Iterator<Item = [Value; 2]>> = match &collection {
-            Value::List(items) => {
-                Box::new(items.iter().zip(0..).map(|(it, index)| [it.clone(), Value::Int(index)]))
-            }
-            Value::Map(items) => {
-                Box::new(items.iter().map(|(key, it)| [it.clone(), Value::String(Arc::clone(key))]))
-            }
-            Value::Int(count) => Box::new((0..*count).map(|index| [index; 2].map(Value::Int))),
-            other => return Err(format!("range cannot iterate over a {}", other.type_name())),
-        };
-
-        let outer_count = self.variables.len();
-        for [item, key] in items {
-            // One variable gets the item. Of two, the first gets the key.
-            for (name, value) in branch.pipe.decl.iter().rev().zip([item.clone(), key]) {
-                self.bind(&branch.pipe, name, value)?;
-            }
-            if self.walk(&branch.body, Some(&item))? == LoopControl::Break {
-                break;
-            }
-            self.variables.truncate(outer_count);
-        }
-        Ok(LoopControl::Finished)
-    }
-
-    fn evaluate_and_bind(
-        &mut self,
-        pipe: &'a PipeNode,
-        dot: Option<&Value>,
-    ) -> Result<Value, String> {
-        let value = self.evaluate(pipe, dot)?;
-        for name in &pipe.decl {
-            self.bind(pipe, name, value.clone())?;
-        }
-        Ok(value)
-    }
-
-    fn bind(&mut self, pipe: &PipeNode, name: &'a str, value: Value) -> Result<(), String> {
-        match pipe.is_assign {
-            true => *self.variable(name)? = value,
-            false => self.variables.push(TemplateVariable { name, value }),
-        }
-        Ok(())
-    }
-
-    fn variable(&mut self, name: &str) -> Result<&mut Value, String> {
-        self.state.budget.spend(self.variables.len())?;
-        let found = self.variables.iter_mut().rev().find(|variable| variable.name == name);
-        found
-            .map(|variable| &mut variable.value)
-            .ok_or_else(|| format!("undefined variable {name}"))
-    }
-
-    fn evaluate(&mut self, pipe: &'a PipeNode, dot: Option<&Value>) -> Result<Value, String> {
-        let mut piped = None;
-        for command in &pipe.commands {
-            let (head, rest) = command.args.split_first().ok_or("a command is empty")?;
-
-            // `and` and `or` yield the argument that decides, and do not evaluate those after it.
-            let deciding = match head {
-                Expr::Identifier(_, name) if name == "and" || name == "or" => Some(name == "or"),
-                _ => None,
-            };
-            let mut arguments = Vec::new();
-            for argument in rest {
-                arguments.push(self.apply(argument, &[], dot)?);
-                if arguments.last().map(Value::is_truthy) == deciding {
-                    piped = None;
-                    break;
-                }
-            }
-            arguments.extend(piped);
-            piped = Some(self.apply(head, &arguments, dot)?);
-        }
-        Ok(piped.ok_or("a pipeline is empty")?)
-    }
-
-    /// Evaluates an operand. Only functions and methods take arguments.
-    fn apply(
-        &mut self,
-        operand: &'a Expr,
-        arguments: &[Value],
-        dot: Option<&Value>,
-    ) -> Result<Value, String> {
-        self.state.budget.spend(0)?;
-        let (start, mut fields): (Option<Value>, &[SmolStr]) = match operand {
-            Expr::Identifier(_, name) => return self.call(name, arguments),
-            Expr::Field(_, fields) => (dot.cloned(), fields),
-            Expr::Variable(_, name, fields) if name == "$" => (None, fields),
-            Expr::Variable(_, name, fields) => (Some(self.variable(name)?.clone()), fields),
-            Expr::Chain(_, inner, fields) => (Some(self.apply(inner, &[], dot)?), fields),
-            Expr::Pipe(_, pipe) => (Some(self.evaluate_and_bind(pipe, dot)?), &[]),
-            Expr::Dot(_) => (dot.cloned(), &[]),
-            Expr::String(_, text) => (Some(Value::String(Arc::clone(text))), &[]),
-            Expr::Number(_, Number::Int(number)) => (Some(Value::Int(*number)), &[]),
-            Expr::Number(_, Number::Uint(number)) => (Some(Value::Float(*number as f64)), &[]),
-            Expr::Number(_, Number::Float(number)) => (Some(Value::Float(*number)), &[]),
-            Expr::Bool(_, is_true) => (Some(Value::Bool(*is_true)), &[]),
-            Expr::Nil(_) => (Some(Value::Nil), &[]),
-        };
-        let mut value = match start {
-            Some(value) => value,
-            None => self.read_labels(fields.split_off_first())?,
-        };
-
-        let Some((last, path)) = fields.split_last() else {
-            return match arguments {
-                [] => Ok(value),
-                _ => Err("only a function can be given arguments".to_owned()),
-            };
-        };
-        for name in path {
-            self.state.budget.spend(0)?;
-            value = call_method(&value, name, &[])?;
-        }
-        arguments.iter().try_for_each(|argument| self.state.budget.spend_on(argument))?;
-        call_method(&value, last, arguments)
+    fn spend(&mut self, bytes: usize) -> Result<(), String> {
+        self.state.budget.spend(bytes)
     }
 
     /// Returns one label, or all as a map.
-    fn read_labels(&mut self, name: Option<&SmolStr>) -> Result<Value, String> {
-        let value = match name {
+    fn data(&mut self, fields: &mut &[SmolStr]) -> Result<Value, String> {
+        let value = match fields.split_off_first() {
             Some(name) => text_value(self.labels.value(name)),
             None => {
                 let labels = self.labels.buffer.iter(self.labels.stream);
@@ -271,6 +68,46 @@ impl<'a> LineRenderer<'a> {
         }
     }
 
+    fn member(
+        &mut self,
+        receiver: &Value,
+        name: &str,
+        arguments: &[Value],
+    ) -> Result<Value, String> {
+        self.spend(0)?;
+        arguments.iter().try_for_each(|argument| self.state.budget.spend_on(argument))?;
+        call_method(receiver, name, arguments)
+    }
+
+    fn write_text(&mut self, text: &str) -> Result<(), String> {
+        self.write(text.as_bytes())
+    }
+
+    fn write_value(&mut self, value: &Value) -> Result<(), String> {
+        match value.as_str() {
+            Some(text) => self.write_text(text),
+            None => self.write_text(&print_value(value)),
+        }
+    }
+
+    /// The usual actions need no value, and `{{ __line__ }}` keeps invalid UTF-8.
+    fn write_operand(&mut self, operand: &Expr, is_dot_data: bool) -> Result<bool, String> {
+        let bytes = match operand {
+            Expr::Field(_, fields) if is_dot_data && fields.len() == 1 => {
+                fields.first().map_or("", |it| self.labels.value(it)).as_bytes()
+            }
+            Expr::Identifier(_, name) if name == "__line__" => self.input.line,
+            _ => return Ok(false),
+        };
+        self.write(bytes).map(|()| true)
+    }
+
+    fn large_number(&self, number: u64) -> Value {
+        Value::Float(number as f64)
+    }
+}
+
+impl LineRenderer<'_> {
     fn write(&mut self, bytes: &[u8]) -> Result<(), String> {
         self.state.budget.spend(bytes.len())?;
         if self.output.len() + bytes.len() > OUTPUT_BYTES_MAX {

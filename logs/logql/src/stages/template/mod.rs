@@ -1,7 +1,4 @@
 //! The Go templates of `line_format` and `label_format`.
-//!
-//! `gotmpl` parses them. The tree is walked here, because the library's executor has no bound on
-//! work or memory, and would need a map of all labels for each line.
 
 mod budget;
 mod builtins;
