@@ -3,12 +3,13 @@
 use crate::ask::LocalBroker;
 use crate::output;
 use serde::Deserialize;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use strobe_store::encryption::{DirectoryKeys, KeyAccess, MasterKeys};
+use strobe_wire::replace::replace_file;
 use strobe_wire::secret_source::SecretSource;
 use strobe_wire::{at_rest, text_file};
 
@@ -221,14 +222,13 @@ fn read(file: &Path, keys: &KeyFileArgs) -> Result<String, String> {
 /// Replaces the key file atomically, so that the broker never reads half of it.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
     let (old, new) = (path.metadata()?, path.with_added_extension(std::process::id().to_string()));
-    let file = write_new(&new, text)?;
-
-    // Root may run this for a broker that has a user of its own.
-    fchown(&file, Some(old.uid()), Some(old.gid()))
-        .and_then(|()| file.set_permissions(old.permissions()))
-        .and_then(|()| fs::rename(&new, path))
-        .inspect_err(|_| drop(fs::remove_file(&new)))?;
-    sync_folder(path)
+    replace_file(path, &new, 0o600, |mut file| {
+        file.write_all(text.as_bytes())?;
+        // Root may run this for a broker that has a user of its own.
+        fchown(file, Some(old.uid()), Some(old.gid()))?;
+        file.set_permissions(old.permissions())
+    })
+    .map(drop)
 }
 
 fn write_new(path: &Path, text: &str) -> io::Result<File> {

@@ -5,6 +5,8 @@
 
 #![deny(clippy::indexing_slicing)]
 
+use strobe_wire::logs::varint;
+
 /// The fields of a message that are still to be read.
 #[derive(Clone, Debug)]
 pub(crate) struct MessageFields<'m> {
@@ -54,17 +56,7 @@ impl<'m> MessageFields<'m> {
     }
 
     fn take_varint(&mut self) -> Option<u64> {
-        let mut value = 0_u64;
-
-        // Each byte carries seven bits, lowest first, and a varint has at most ten bytes.
-        for shift in (0..64).step_by(7) {
-            let byte = *self.take(1)?.first()?;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Some(value);
-            }
-        }
-        None
+        varint::take(&mut self.rest)
     }
 
     fn take(&mut self, length: usize) -> Option<&'m [u8]> {
@@ -156,7 +148,7 @@ impl ProtobufField<'_> {
 /// Appends a string, bytes or an inner message.
 pub(crate) fn put_bytes(out: &mut Vec<u8>, number: u8, bytes: &[u8]) {
     out.push(number << 3 | 2);
-    put_varint(out, u64::try_from(bytes.len()).unwrap_or(u64::MAX));
+    varint::put(out, u64::try_from(bytes.len()).unwrap_or(u64::MAX));
     out.extend_from_slice(bytes);
 }
 
@@ -169,15 +161,7 @@ pub(crate) fn put_double(out: &mut Vec<u8>, number: u8, value: f64) {
 /// Appends an int64.
 pub(crate) fn put_int64(out: &mut Vec<u8>, number: u8, value: i64) {
     out.push(number << 3);
-    put_varint(out, value.cast_unsigned());
-}
-
-fn put_varint(out: &mut Vec<u8>, mut value: u64) {
-    while 0x7f < value {
-        out.push((value & 0x7f) as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push((value & 0x7f) as u8);
+    varint::put(out, value.cast_unsigned());
 }
 
 #[cfg(test)]

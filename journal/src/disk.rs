@@ -193,6 +193,18 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to)
 }
 
+/// Writes `draft`, syncs it and renames it to `path`, with calls that the hook sees. [`sync_dir`] makes that durable.
+///
+/// # Errors
+/// An I/O operation failed.
+#[doc(hidden)]
+pub fn replace(path: &Path, draft: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut file = OutputFile::create(draft)?;
+    file.write_all(bytes)?;
+    file.sync_data()?;
+    rename(draft, path)
+}
+
 /// Removes a file.
 ///
 /// # Errors

@@ -12,6 +12,7 @@
 //! [`BurstPacker`] fills a block that fits a frame, without allocating. [`unpack`] accepts untrusted bytes.
 
 use crate::limits::SECTION_COLUMNS_MAX;
+use crate::logs::varint;
 
 #[doc(hidden)]
 pub use crate::deprecated::names::in_burst::*;
@@ -118,14 +119,11 @@ impl BurstPacker {
         self.samples
     }
 
-    fn put_varint(&mut self, mut value: u64) {
-        while 0x7f < value {
-            self.bytes[self.length] = (value & 0x7f | 0x80).to_le_bytes()[0];
+    fn put_varint(&mut self, value: u64) {
+        varint::encode(value, |byte| {
+            self.bytes[self.length] = byte;
             self.length += 1;
-            value >>= 7;
-        }
-        self.bytes[self.length] = value.to_le_bytes()[0];
-        self.length += 1;
+        });
     }
 }
 
@@ -151,11 +149,11 @@ pub fn unpack(
     let (mut values, mut valid) = ([0_u64; BURST_COLUMNS_MAX], [0_u8; BURST_COLUMNS_MAX / 8]);
     let mut at_us = 0_u64;
     for _ in 0..samples {
-        at_us = at_us.checked_add(take_varint(&mut rest)?)?;
+        at_us = at_us.checked_add(varint::take(&mut rest)?)?;
         let bitmap = rest.split_off(..columns.div_ceil(8))?;
         for column in 0..columns {
             if bitmap.get(column / 8)? >> (column % 8) & 1 == 1 {
-                let zigzag = take_varint(&mut rest)?;
+                let zigzag = varint::take(&mut rest)?;
                 let change = (zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed();
                 let cell = cells.get_mut(column)?;
                 *cell = cell.wrapping_add(change.cast_unsigned());
@@ -176,18 +174,6 @@ pub fn unpack(
 /// Converts a value to its cell. `u64::MAX` wraps around and so reads back as "no value".
 fn to_cell(value: Option<u64>) -> u64 {
     value.map_or(0, |value| value.wrapping_add(1))
-}
-
-fn take_varint(rest: &mut &[u8]) -> Option<u64> {
-    let mut value = 0_u64;
-    for (index, byte) in rest.iter().take(VARINT_BYTES_MAX).enumerate() {
-        value |= u64::from(byte & 0x7f).checked_shl(u32::try_from(index * 7).ok()?)?;
-        if byte & 0x80 == 0 {
-            *rest = rest.get(index + 1..)?;
-            return Some(value);
-        }
-    }
-    None
 }
 
 /// The maximum size of a block, such that its frame fits a ring slot.

@@ -31,6 +31,8 @@ pub mod message;
 pub mod networks;
 pub mod pki;
 pub mod program;
+#[doc(hidden)]
+pub mod replace;
 pub mod schema;
 pub mod score;
 pub mod secret_source;
@@ -41,5 +43,7 @@ pub mod settings;
 pub mod shard;
 pub mod text_file;
 pub mod utc;
+#[doc(hidden)]
+pub mod utf16;
 
 mod deprecated;

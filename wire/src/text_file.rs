@@ -6,6 +6,7 @@ mod watched;
 #[doc(hidden)]
 pub use watched::WatchedText;
 
+use crate::utf16::Utf16Decoder;
 use std::path::Path;
 
 /// Reads a text file, detecting its encoding.
@@ -23,11 +24,11 @@ pub fn read(path: &Path) -> Result<String, String> {
 pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     match bytes.as_slice() {
         [0xef, 0xbb, 0xbf, text @ ..] => return decode(text.to_vec()),
-        [0xff, 0xfe, units @ ..] => return utf16(units, u16::from_le_bytes),
-        [0xfe, 0xff, units @ ..] => return utf16(units, u16::from_be_bytes),
+        [0xff, 0xfe, units @ ..] => return utf16(units, Utf16Decoder::new(false)),
+        [0xfe, 0xff, units @ ..] => return utf16(units, Utf16Decoder::new(true)),
         // Without a mark, a zero among the first two bytes gives UTF-16 away: 8-bit text has none.
-        [0, second, ..] if *second != 0 => return utf16(&bytes, u16::from_be_bytes),
-        [first, 0, ..] if *first != 0 => return utf16(&bytes, u16::from_le_bytes),
+        [0, second, ..] if *second != 0 => return utf16(&bytes, Utf16Decoder::new(true)),
+        [first, 0, ..] if *first != 0 => return utf16(&bytes, Utf16Decoder::new(false)),
         _ => {}
     }
 
@@ -35,15 +36,16 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     String::from_utf8(bytes).or_else(|error| windows_1252(error.as_bytes()))
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let mut text = String::with_capacity(pairs.len());
-    for read in char::decode_utf16(pairs.iter().map(|pair| unit(*pair))) {
-        text.push(read.map_err(|_| unreadable(text.as_bytes(), "UTF-16"))?);
+fn utf16(bytes: &[u8], mut decoder: Utf16Decoder) -> Result<String, String> {
+    let mut text = String::with_capacity(bytes.len() / 2);
+    for read in bytes.iter().flat_map(|&byte| decoder.push(byte)) {
+        text.push(read.ok_or_else(|| unreadable(text.as_bytes(), "UTF-16"))?);
     }
-
-    // An odd byte at the end means that the file was cut off.
-    if rest.is_empty() { Ok(text) } else { Err(unreadable(text.as_bytes(), "UTF-16")) }
+    if decoder.is_within_character() {
+        Err(unreadable(text.as_bytes(), "UTF-16"))
+    } else {
+        Ok(text)
+    }
 }
 
 /// Decodes bytes that are not valid UTF-8 as Windows-1252.

@@ -21,6 +21,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use strobe_wire::at_rest;
 use strobe_wire::pki::{CertificateAuthority, write_private};
+use strobe_wire::replace::replace_file;
 
 /// The lock on a state directory, held until this is dropped.
 #[derive(Debug)]
@@ -80,12 +81,10 @@ pub(crate) fn is_encrypted(dir: &Path) -> bool {
 
 /// Changes the version file, so that programs which know no encryption refuse the directory.
 pub(crate) fn mark_encrypted(dir: &Path) -> io::Result<()> {
-    let new = dir.join("version.new");
-    let mut file = File::create(&new)?;
-    writeln!(file, "{ENCRYPTED_VERSION}")?;
-    file.sync_all()?;
-    std::fs::rename(new, dir.join("version"))?;
-    File::open(dir)?.sync_all()
+    replace_file(&dir.join("version"), &dir.join("version.new"), 0o666, |mut file| {
+        writeln!(file, "{ENCRYPTED_VERSION}")
+    })
+    .map(drop)
 }
 
 /// Returns the secret from which the link derives its own, creating it at the first start.

@@ -6,7 +6,7 @@
 
 use crate::binary::BinaryTest;
 use crate::config::{FileFormat, PipelineConfig};
-use crate::encoding::{HEAD_BYTES_MAX, TextEncoding, Utf16Decoder};
+use crate::encoding::{HEAD_BYTES_MAX, TextEncoding, Utf16Lines};
 use crate::entry::{DecodedEntry, DecoderCounts, ReadTimes, TimeHints};
 use crate::lines::{LineSplitter, RawLine};
 use crate::router::LineRouter;
@@ -24,7 +24,7 @@ pub struct FileDecoder {
     /// The file offset after the last byte that was decoded.
     offset: u64,
     binary_test: BinaryTest,
-    utf16: Utf16Decoder,
+    utf16: Utf16Lines,
     splitter: LineSplitter,
     router: LineRouter,
 }
@@ -42,7 +42,7 @@ impl FileDecoder {
             is_head_flushed: false,
             offset: resume.file_offset(),
             binary_test: resume.binary_test,
-            utf16: Utf16Decoder::default(),
+            utf16: Utf16Lines::default(),
             splitter: LineSplitter::new(resume.file_offset(), resume.is_skipping),
             router: LineRouter::new(config, resume.point),
         }

@@ -18,11 +18,10 @@ pub(crate) struct DetectedEncoding {
     pub(crate) mark_bytes: usize,
 }
 
-/// Converts UTF-16 that arrives in pieces of any length.
+/// Converts a file in UTF-16, a line at a time.
 #[derive(Debug, Default)]
-pub(crate) struct Utf16Decoder {
-    odd_byte: Option<u8>,
-    high_surrogate: Option<u16>,
+pub(crate) struct Utf16Lines {
+    decoder: strobe_wire::utf16::Utf16Decoder,
     pub(crate) skipped_nul_bytes: u64,
 }
 
@@ -49,22 +48,20 @@ impl TextEncoding {
     }
 }
 
-impl Utf16Decoder {
+impl Utf16Lines {
     /// Converts the front of `input`, up to the end of a line or until `out` has a few kilobytes.
     ///
     /// NULs are dropped, and an unpaired surrogate becomes U+FFFD.
     pub(crate) fn convert(&mut self, encoding: TextEncoding, input: &mut &[u8], out: &mut Vec<u8>) {
+        self.decoder.is_big_endian = encoding == TextEncoding::Utf16Be;
         while let Some(&byte) = input.split_off_first() {
-            let Some(first) = self.odd_byte.take() else {
-                self.odd_byte = Some(byte);
-                continue;
-            };
-            let unit = match encoding {
-                TextEncoding::Utf16Be => u16::from_be_bytes([first, byte]),
-                _ => u16::from_le_bytes([first, byte]),
-            };
-            self.convert_unit(unit, out);
-            if unit == u16::from(b'\n') || out.len() >= PIECE_BYTES {
+            for read in self.decoder.push(byte) {
+                match read.unwrap_or(char::REPLACEMENT_CHARACTER) {
+                    '\0' => self.skipped_nul_bytes += 2,
+                    character => out.extend(character.encode_utf8(&mut [0; 4]).bytes()),
+                }
+            }
+            if out.ends_with(b"\n") || out.len() >= PIECE_BYTES {
                 return;
             }
         }
@@ -72,28 +69,8 @@ impl Utf16Decoder {
 
     /// Returns how many of the bytes that it was given are not yet part of a code unit.
     pub(crate) fn held_bytes(&self) -> u64 {
-        self.odd_byte.is_some().into()
+        self.decoder.has_odd_byte().into()
     }
-
-    fn convert_unit(&mut self, unit: u16, out: &mut Vec<u8>) {
-        let high = self.high_surrogate.take();
-        let mut current = Some(unit);
-        match unit {
-            0 => {
-                self.skipped_nul_bytes += 2;
-                current = None;
-            }
-            0xd800..0xdc00 => self.high_surrogate = current.take(),
-            _ => {}
-        }
-        for decoded in char::decode_utf16(high.into_iter().chain(current)) {
-            push_char(out, decoded.unwrap_or(char::REPLACEMENT_CHARACTER));
-        }
-    }
-}
-
-fn push_char(out: &mut Vec<u8>, character: char) {
-    out.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
 }
 
 pub(crate) const HEAD_BYTES_MAX: usize = 4;

@@ -13,9 +13,9 @@
 use crate::cipher::{Cipher, UnpackedBytes};
 use crate::error::{LogStoreError, io_error};
 use std::fs;
-use std::io::{self, ErrorKind, Write};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use strobe_journal::disk::{self, OutputFile};
+use strobe_journal::disk;
 
 /// A store's directory and its keys.
 #[derive(Clone, Debug)]
@@ -109,14 +109,7 @@ impl StoreDirectory {
     fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), LogStoreError> {
         let path = self.root.join(name);
         let new = path.with_extension("new");
-        let write = || -> io::Result<()> {
-            let mut file = OutputFile::create(&new)?;
-            file.write_all(bytes)?;
-            file.sync_data()?;
-            disk::rename(&new, &path)
-        };
-
-        if let Err(error) = write() {
+        if let Err(error) = disk::replace(&path, &new, bytes) {
             // If it stays, the next attempt overwrites it.
             let _ = remove_if_present(&new);
             return Err(io_error("write", &path)(error));

@@ -13,6 +13,7 @@ use hdrhistogram::Histogram;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+pub(super) use strobe_wire::logs::varint::put as varint;
 use strobe_wire::schema;
 
 #[doc(hidden)]
@@ -183,17 +184,6 @@ pub(super) fn label_bytes(name: &str, value: &str) -> Vec<u8> {
     varint(&mut out, inner.len() as u64);
     out.extend(inner);
     out
-}
-
-pub(super) fn varint(out: &mut Vec<u8>, mut value: u64) {
-    loop {
-        let [byte, ..] = (value & 0x7f).to_le_bytes();
-        value >>= 7;
-        if value == 0 {
-            return out.push(byte);
-        }
-        out.push(byte | 0x80);
-    }
 }
 
 fn micros(since: Instant) -> u64 {

@@ -17,6 +17,7 @@ use super::format::RegionContent;
 use super::predict::{Predictor, bit_length, unzigzag, zigzag};
 use super::rice;
 use std::borrow::Cow;
+pub(crate) use strobe_wire::logs::varint::put as put_varint;
 use strobe_wire::schema::ColumnKind;
 
 /// Reads integers off the front of bytes.
@@ -68,18 +69,8 @@ impl<'a> ByteCursor<'a> {
             return Ok(u64::from(first & 0x7f) | u64::from(second) << 7);
         }
 
-        let (mut value, mut shift) = (0_u64, 0);
-        loop {
-            let [byte] = self.array::<1>()?;
-            value |= u64::from(byte & 0x7f).checked_shl(shift).unwrap_or(0);
-            if byte < 0x80 {
-                return Ok(value);
-            }
-            shift += 7;
-            if 63 < shift {
-                return Err("a number is longer than 64 bits".to_owned());
-            }
-        }
+        strobe_wire::logs::varint::take(&mut self.0)
+            .ok_or_else(|| "a number is cut off, or longer than 64 bits".to_owned())
     }
 }
 
@@ -478,14 +469,6 @@ fn decimal(raw: u64, scale: u8) -> Option<u64> {
 
     // Comparing bits after the decoder's own conversion also rules out negative zero.
     (ColumnKind::Gauge { scale }.value(int).to_bits() == raw).then_some(int)
-}
-
-pub(crate) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
-    while 0x80 <= value {
-        out.push(u8::try_from(value & 0x7f).unwrap_or(0) | 0x80);
-        value >>= 7;
-    }
-    out.push(u8::try_from(value).unwrap_or(0));
 }
 
 /// Codec: every sample equals the first.

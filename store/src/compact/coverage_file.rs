@@ -7,9 +7,8 @@ use super::coverage::FrameRun;
 use crate::StoreError;
 use crate::error::io_error;
 use crate::state::StoreState;
-use std::io::Write;
 use std::path::Path;
-use strobe_journal::disk::{self, OutputFile};
+use strobe_journal::disk;
 use strobe_wire::at_rest;
 
 /// One line of the coverage file.
@@ -35,9 +34,7 @@ pub(crate) fn write(shared: &StoreState, dir: &Path, from_ms: i64) -> Result<(),
     // WAL files are removed on the strength of this file, so both it and its name must be durable.
     let (part, path) = (dir.join("cover.part"), dir.join(FILE_NAME));
     let stored = at_rest::encrypt(&path, text.as_bytes()).map_err(io_error("encrypt", &path))?;
-    let mut file = OutputFile::create(&part).map_err(io_error("make", &part))?;
-    file.write_all(&stored).and_then(|()| file.sync_data()).map_err(io_error("write", &part))?;
-    disk::rename(&part, &path).map_err(io_error("rename", &part))?;
+    disk::replace(&path, &part, &stored).map_err(io_error("write", &part))?;
     disk::sync_dir(dir).map_err(io_error("sync", dir))
 }
 

@@ -7,9 +7,8 @@
 
 use crate::StoreError;
 use crate::error::io_error;
-use std::io::Write;
 use std::path::Path;
-use strobe_journal::disk::{self, OutputFile};
+use strobe_journal::disk;
 
 /// Every row before `cut_ms` in the WAL files up to `wal_through` is sealed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -47,11 +46,7 @@ pub(super) fn update(dir: &Path, new: Option<SealCut>, wal_oldest: u64) -> Resul
     let lines: Vec<_> =
         cuts.iter().map(|cut| format!("{} {}\n", cut.cut_ms, cut.wal_through)).collect();
     let (part, path) = (dir.join("cuts.part"), dir.join(FILE_NAME));
-    let mut file = OutputFile::create(&part).map_err(io_error("make", &part))?;
-    file.write_all(lines.concat().as_bytes())
-        .and_then(|()| file.sync_data())
-        .map_err(io_error("write", &part))?;
-    disk::rename(&part, &path).map_err(io_error("rename", &part))?;
+    disk::replace(&path, &part, lines.concat().as_bytes()).map_err(io_error("write", &part))?;
     disk::sync_dir(dir).map_err(io_error("sync", dir))
 }
 

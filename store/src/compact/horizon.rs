@@ -3,9 +3,8 @@
 use super::level::HOURS;
 use crate::error::io_error;
 use crate::{StoreError, TimeRange};
-use std::io::Write;
 use std::path::Path;
-use strobe_journal::disk::{self, OutputFile};
+use strobe_journal::disk;
 
 /// The times from which raw samples and minutes are complete; `i64::MIN` if nothing was removed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,11 +32,8 @@ impl RetentionHorizon {
     /// Replaces the file atomically.
     pub(crate) fn write(self, dir: &Path) -> Result<(), StoreError> {
         let (part, path) = (dir.join("horizon.part"), dir.join(FILE_NAME));
-        let mut file = OutputFile::create(&part).map_err(io_error("make", &part))?;
-        file.write_all(format!("{} {}\n", self.raw_ms, self.minutes_ms).as_bytes())
-            .and_then(|()| file.sync_data())
+        disk::replace(&path, &part, format!("{} {}\n", self.raw_ms, self.minutes_ms).as_bytes())
             .map_err(io_error("write", &part))?;
-        disk::rename(&part, &path).map_err(io_error("rename", &part))?;
         disk::sync_dir(dir).map_err(io_error("sync", dir))
     }
 }

@@ -10,11 +10,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::Arc;
+use strobe_wire::replace::replace_file;
 
 /// The keyring in memory.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -69,13 +69,9 @@ impl Keyring {
             if fs::read(&path).is_ok_and(|found| found == text.as_bytes()) {
                 continue;
             }
-            let new = path.with_extension("new");
-            let mut options = OpenOptions::new();
-            let mut file =
-                options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-            file.write_all(text.as_bytes())?;
-            file.sync_all()?;
-            fs::rename(&new, &path)?;
+            replace_file(&path, &path.with_extension("new"), 0o600, |mut file| {
+                file.write_all(text.as_bytes())
+            })?;
         }
         File::open(dir)?.sync_all()
     }

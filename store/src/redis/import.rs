@@ -9,13 +9,13 @@
 use super::error::RedisError;
 use super::marks::MirrorMarks;
 use crate::segment::Segment;
+use std::fmt;
 use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fmt, fs};
 use strobe_wire::at_rest;
+use strobe_wire::replace::replace_file;
 use strobe_wire::secret_url::SecretUrl;
 
 /// What becomes of the segments from before Redis was attached.
@@ -114,18 +114,12 @@ impl AttachedRedis {
         let part = path.with_extension("part");
         let word = if self.import.wanted { IMPORT } else { "" };
 
-        // A torn file would fail to load, so it is written under another name first.
-        let write = || -> std::io::Result<()> {
-            let mut options = fs::OpenOptions::new();
-            let options = options.create(true).write(true).truncate(true).mode(0o600);
-            let mut file = options.open(&part)?;
-            let line = format!("{} {:x} {word}\n", self.url, self.import.until);
-            file.write_all(&at_rest::encrypt(&path, line.as_bytes())?)?;
-            file.sync_all()?;
-            fs::rename(&part, &path)?;
-            fs::File::open(dir)?.sync_all()
-        };
-        write().map_err(|source| RedisError::Id { path: path.clone(), source })
+        let line = format!("{} {:x} {word}\n", self.url, self.import.until);
+        replace_file(&path, &part, 0o600, |mut file| {
+            file.write_all(&at_rest::encrypt(&path, line.as_bytes())?)
+        })
+        .map(drop)
+        .map_err(|source| RedisError::Id { path: path.clone(), source })
     }
 }
 
@@ -137,6 +131,7 @@ const BYTES_PER_SECOND: u64 = 8 << 20;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     #[test]
     fn what_was_attached_is_read_back() {

@@ -15,9 +15,10 @@ use super::error::RedisError;
 use crate::directory::SEGMENTS_DIR;
 use crate::segment::Segment;
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use strobe_wire::replace::replace_file;
 
 /// A store's lineage, and the file that keeps it.
 #[derive(Clone, Debug)]
@@ -74,13 +75,14 @@ impl LineageFile {
 
     fn write(&self) -> io::Result<()> {
         let part = self.path.with_extension("new");
-        let mut file = File::create(&part)?;
-        writeln!(file, "{:016x}", self.id)?;
-        for (store, CopyPoint { segment, last_ms }) in &self.copies {
-            writeln!(file, "{store:016x} {segment:x} {last_ms}")?;
-        }
-        file.sync_data()?;
-        fs::rename(&part, &self.path)
+        replace_file(&self.path, &part, 0o666, |mut file| {
+            writeln!(file, "{:016x}", self.id)?;
+            for (store, CopyPoint { segment, last_ms }) in &self.copies {
+                writeln!(file, "{store:016x} {segment:x} {last_ms}")?;
+            }
+            Ok(())
+        })
+        .map(drop)
     }
 }
 

@@ -6,10 +6,12 @@
 use rustls::client::verify_server_name;
 use rustls::pki_types::ServerName;
 use rustls::server::ParsedCertificate;
+use std::io::Write;
 use std::path::PathBuf;
 use strobe_broker::dashboard::CertificateOrder;
 use strobe_wire::at_rest;
 use strobe_wire::pki::{self, CertificateRequest};
+use strobe_wire::replace::replace_file;
 
 use super::names::certificate_names;
 use super::setup::{PemText, TlsMaterial, TlsSetup};
@@ -97,8 +99,10 @@ impl FleetCertificate {
         // Other programs read this file, so it is never encrypted, and never seen half written.
         let path = self.dir.join(AUTHORITY_FILE);
         let draft = path.with_extension("crt.new");
-        let written = std::fs::write(&draft, pki::pem("CERTIFICATE", authority));
-        if let Err(why) = written.and_then(|()| std::fs::rename(&draft, &path)) {
+        let text = pki::pem("CERTIFICATE", authority);
+        if let Err(why) =
+            replace_file(&path, &draft, 0o666, |mut file| file.write_all(text.as_bytes()))
+        {
             log::warn!("cannot write {}: {why}", path.display());
         }
     }

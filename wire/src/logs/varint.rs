@@ -4,12 +4,18 @@
 
 /// Appends an unsigned integer.
 #[inline]
-pub fn put(out: &mut Vec<u8>, mut value: u64) {
+pub fn put(out: &mut Vec<u8>, value: u64) {
+    encode(value, |byte| out.push(byte));
+}
+
+/// Passes on the bytes of an unsigned integer.
+#[inline]
+pub(crate) fn encode(mut value: u64, mut push: impl FnMut(u8)) {
     while value >= 0x80 {
-        out.push(value.to_le_bytes()[0] | 0x80);
+        push(value.to_le_bytes()[0] | 0x80);
         value >>= 7;
     }
-    out.push(value.to_le_bytes()[0]);
+    push(value.to_le_bytes()[0]);
 }
 
 /// Appends a signed integer in zigzag encoding, so that small negative numbers are short.

@@ -2,6 +2,7 @@
 
 use super::error::PkiError;
 use crate::at_rest;
+use crate::replace::replace_file;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls_pki_types::CertificateSigningRequestDer;
@@ -9,7 +10,7 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use std::fs;
 use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 /// Atomically and durably replaces `dir/file` with `bytes`, readable only by its owner. In a state directory
@@ -33,26 +34,9 @@ pub fn write_private(dir: &Path, file: &str, bytes: &[u8]) -> Result<(), PkiErro
     let new = dir.join(format!("{file}.new"));
     let bytes = at_rest::encrypt(&path, bytes).map_err(error("encrypt", &path))?;
 
-    // A file left by a crash may have looser permissions, so it is removed rather than reused.
-    match fs::remove_file(&new) {
-        Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
-            return Err(error("remove", &new)(source));
-        }
-        _ => {}
-    }
-
-    // The mode is set at creation, so the key is never readable by others, even briefly.
-    let mut out = fs::OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&new)
-        .map_err(error("create", &new))?;
-    out.write_all(&bytes).and_then(|()| out.sync_all()).map_err(error("write", &new))?;
-
-    // The content is durable by now. The rename is durable only once the directory is synced.
-    fs::rename(&new, &path).map_err(error("replace", &path))?;
-    fs::File::open(dir).and_then(|d| d.sync_all()).map_err(error("sync directory", dir))
+    replace_file(&path, &new, 0o600, |mut out| out.write_all(&bytes))
+        .map(drop)
+        .map_err(error("write", &new))
 }
 
 /// The contents of a PEM file, with its path for error messages.

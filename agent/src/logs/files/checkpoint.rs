@@ -18,6 +18,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use strobe_wire::logs::varint;
+use strobe_wire::replace::replace_file;
 
 /// Writes the checkpoint.
 #[derive(Debug)]
@@ -154,29 +155,28 @@ impl CheckpointWriter {
     }
 
     fn rewrite(&mut self, table: &GenerationTable) -> io::Result<File> {
-        let temporary = self.path.with_extension("new");
-        let mut out = BufWriter::new(File::create(&temporary)?);
-        out.write_all(MAGIC)?;
-
         let mut bytes = 0;
-        for (text, &since_ns) in &self.retained.globs {
-            let mut payload = vec![GLOB];
-            varint::put_bytes(&mut payload, text.as_bytes());
-            varint::put_signed(&mut payload, since_ns);
-            bytes += write_record(&mut out, &payload)?;
-        }
-        for (&key, generation) in &self.retained.generations {
-            bytes += write_generation(&mut out, key, Some(generation))?;
-        }
-        for key in table.keys() {
-            bytes += write_generation(&mut out, key, table.get(key))?;
-        }
-        write_record(&mut out, &[SNAPSHOT_END])?;
+        let file = replace_file(&self.path, &self.path.with_extension("new"), 0o666, |file| {
+            let mut out = BufWriter::new(file);
+            out.write_all(MAGIC)?;
+            for (text, &since_ns) in &self.retained.globs {
+                let mut payload = vec![GLOB];
+                varint::put_bytes(&mut payload, text.as_bytes());
+                varint::put_signed(&mut payload, since_ns);
+                bytes += write_record(&mut out, &payload)?;
+            }
+            for (&key, generation) in &self.retained.generations {
+                bytes += write_generation(&mut out, key, Some(generation))?;
+            }
+            for key in table.keys() {
+                bytes += write_generation(&mut out, key, table.get(key))?;
+            }
+            write_record(&mut out, &[SNAPSHOT_END])?;
 
-        let file = out.into_inner()?;
-        file.sync_data()?;
-        fs::rename(&temporary, &self.path)?;
-        for directory in self.path.ancestors().skip(1).take(2).filter(|path| path.is_dir()) {
+            out.flush()
+        })?;
+        // Its directory may be new too.
+        if let Some(directory) = self.path.ancestors().nth(2).filter(|path| path.is_dir()) {
             File::open(directory)?.sync_all()?;
         }
         self.snapshot_bytes = bytes;

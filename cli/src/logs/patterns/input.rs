@@ -4,11 +4,11 @@ use flate2::bufread::MultiGzDecoder;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::path::Path;
+use strobe_wire::utf16::Utf16Decoder;
 
 pub(super) struct LineInput {
     reader: Box<dyn BufRead>,
-    /// Decodes a unit of UTF-16, if that is the encoding.
-    utf16_unit: Option<fn([u8; 2]) -> u16>,
+    utf16: Option<Utf16Decoder>,
     line: Vec<u8>,
 }
 
@@ -29,11 +29,11 @@ impl LineInput {
             input = PeekedInput::new(MultiGzDecoder::new(input.reader))?;
         }
 
-        let mut utf16_unit: Option<fn([u8; 2]) -> u16> = None;
+        let mut utf16 = None;
         let mut mark_len = 2;
         match input.head[..] {
-            [0xff, 0xfe, ..] => utf16_unit = Some(u16::from_le_bytes),
-            [0xfe, 0xff, ..] => utf16_unit = Some(u16::from_be_bytes),
+            [0xff, 0xfe, ..] => utf16 = Some(Utf16Decoder::new(false)),
+            [0xfe, 0xff, ..] => utf16 = Some(Utf16Decoder::new(true)),
             [0xef, 0xbb, 0xbf, ..] => mark_len = 3,
             [0x28, 0xb5, 0x2f, 0xfd, ..] => return Err(compressed_with("zstd")),
             [0xfd, b'7', b'z', b'X', b'Z', ..] => return Err(compressed_with("xz")),
@@ -41,14 +41,26 @@ impl LineInput {
             _ => mark_len = 0,
         }
         input.reader.read_exact(&mut input.head[..mark_len])?;
-        Ok(Self { reader: input.reader, utf16_unit, line: Vec::new() })
+        Ok(Self { reader: input.reader, utf16, line: Vec::new() })
     }
 
     /// Returns the next line without its end. Of a very long line, only the beginning is kept.
     pub(super) fn next_line(&mut self) -> io::Result<Option<&[u8]>> {
         self.line.clear();
-        match self.utf16_unit {
-            Some(unit) => self.read_utf16(unit)?,
+        match &mut self.utf16 {
+            Some(decoder) => {
+                while !self.line.ends_with(b"\n")
+                    && let Some(byte) = self.reader.by_ref().bytes().next()
+                {
+                    for character in
+                        decoder.push(byte?).map(|it| it.unwrap_or(char::REPLACEMENT_CHARACTER))
+                    {
+                        if self.line.len() < LINE_BYTES_MAX || character == '\n' {
+                            self.line.extend(character.encode_utf8(&mut [0; 4]).bytes());
+                        }
+                    }
+                }
+            }
             None => {
                 let len = self
                     .reader
@@ -63,30 +75,6 @@ impl LineInput {
 
         let text = self.line.strip_suffix(b"\n").unwrap_or(&self.line);
         Ok((!self.line.is_empty()).then(|| text.strip_suffix(b"\r").unwrap_or(text)))
-    }
-
-    fn read_utf16(&mut self, unit: fn([u8; 2]) -> u16) -> io::Result<()> {
-        let mut units = Vec::new();
-        let mut bytes = [0; 2];
-        loop {
-            match self.reader.read_exact(&mut bytes) {
-                Err(why)
-                    if why.kind() == io::ErrorKind::UnexpectedEof
-                        && self.reader.fill_buf()?.is_empty() =>
-                {
-                    break;
-                }
-                read => read?,
-            }
-            if units.len() < LINE_BYTES_MAX {
-                units.push(unit(bytes));
-            }
-            if unit(bytes) == u16::from(b'\n') {
-                break;
-            }
-        }
-        self.line = String::from_utf16_lossy(&units).into_bytes();
-        Ok(())
     }
 }
 
