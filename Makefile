@@ -57,7 +57,7 @@ perf: setup-perf web
 	cargo build --release --workspace
 	scripts/perf
 
-# The long searches (simulation, fuzzing, a cluster under blows), until it is ended or one finds something. ARGS=sim: one alone.
+# The long searches (simulation, fuzzing, a cluster under faults), until it is ended or one finds something. ARGS=sim: one alone.
 soak: setup-perf web
 	cargo build --release --workspace
 	exec scripts/soak $(ARGS)
@@ -72,6 +72,7 @@ package: setup-package web
 	cargo build --release --bin strobe --bin strobe-broker --bin strobe-viz --bin strobe-hugepages
 	# By itself, without what only a broker needs.
 	cargo build --release --package strobe-agent
+	cargo build --release --package strobe-log-c
 	scripts/package
 
 # Static agents in target/static: the default one and one for small machines.

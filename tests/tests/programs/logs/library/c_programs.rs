@@ -107,6 +107,12 @@ fn compile(fleet: &SocketFleet, compiler: &[&str], library: &str) -> PathBuf {
     // Cargo puts the libraries of a dependency beside the test's program.
     let libraries = std::env::current_exe().unwrap().parent().unwrap().to_owned();
     let program = fleet.folder.path().join("program");
+    // The loader looks for the soname.
+    std::os::unix::fs::symlink(
+        libraries.join(library),
+        fleet.folder.path().join("libstrobe_log_c.so.1"),
+    )
+    .unwrap();
     let mut command = Command::new(compiler[0]);
     command
         .current_dir(env!("CARGO_MANIFEST_DIR"))
@@ -117,7 +123,7 @@ fn compile(fleet: &SocketFleet, compiler: &[&str], library: &str) -> PathBuf {
         "-lpthread",
         "-ldl",
         "-lm",
-        &format!("-Wl,-rpath,{}", libraries.display()),
+        &format!("-Wl,-rpath,{}", fleet.folder.text()),
         "-o",
     ]);
     let output = command.arg(&program).output().unwrap();
