@@ -10,6 +10,7 @@ mod dashboards;
 mod encryption;
 mod export;
 mod fleet;
+mod help;
 mod host_table;
 mod hosts;
 mod http;
@@ -21,16 +22,18 @@ mod rules;
 mod score;
 mod settings;
 mod sim;
+mod status;
 mod top;
 mod up;
 mod waiting;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let cli = Cli::parse();
+    let cli = Cli::from_arg_matches(&help::with_groups(Cli::command()).get_matches())
+        .unwrap_or_else(|why| why.exit());
     match cli.start_logging().and_then(|()| run(cli.command)) {
         Ok(code) => code,
         Err(why) => {
@@ -40,7 +43,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Strobe monitors fleets of Linux servers at 1-second resolution.
+/// Strobe monitors fleets of Linux servers: metrics every second, logs, alerts and dashboards.
 #[derive(Debug, Parser)]
 #[command(name = "strobe", version, propagate_version = true)]
 struct Cli {
@@ -71,6 +74,11 @@ impl Cli {
 enum Command {
     /// Run the agent, broker and dashboard in one process.
     Up(Box<up::UpArgs>),
+    /// Show whether Strobe runs, what is arriving, and what is wrong; exit code 1 if it needs attention.
+    Status {
+        #[command(flatten)]
+        to: ask::BrokerTarget,
+    },
     /// Create and revoke enrolment tokens for agents and dashboards on other machines.
     #[command(subcommand)]
     Token(TokenCommand),
@@ -208,6 +216,7 @@ fn run(command: Command) -> Result<ExitCode, String> {
         Command::Token(TokenCommand::Revoke { to, token }) => {
             output::print(&ask::revoke_token(&to, &token)?);
         }
+        Command::Status { to } => return status::run(&to),
         Command::Hosts(args) => output::print(&hosts::run(&args)?),
         Command::Alerts(args) => return alerts::run(&args),
         Command::Rules(command) => return rules::run(&command),

@@ -33,8 +33,8 @@ fn every_commands_help() {
         assert!(ok, "{args:?}: {why}");
         writeln!(all, "$ strobe {}\n{}", args.join(" "), text.trim_end()).expect("a String");
 
-        let commands = text.split("\nCommands:\n").nth(1).unwrap_or_default();
-        let names = commands.split("\n\n").next().unwrap_or_default().lines();
+        let groups = text.split("ommands:\n").skip(1);
+        let names = groups.flat_map(|group| group.lines().take_while(|line| !line.is_empty()));
         let names = names.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
         for name in names.filter(|name| !name.is_empty() && *name != "help") {
             todo.push([&command[..], &[name.to_owned()]].concat());

@@ -1,0 +1,86 @@
+//! `strobe status`: whether Strobe runs, what is arriving, and what is wrong.
+
+use crate::ask::{BrokerTarget, call, percent_encode};
+use crate::client::{cell, items};
+use crate::output::print;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+
+struct StatusSurvey<'a> {
+    to: &'a BrokerTarget,
+    problems: BTreeSet<String>,
+}
+
+pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, String> {
+    let mut survey = StatusSurvey { to, problems: BTreeSet::new() };
+    let cluster = survey.get("/api/strobe/v1/cluster", "")?;
+    let members = || items(&cluster["members"]).iter();
+    let running = members().filter(|member| member["vitals"].is_object()).count();
+    print(&format!("Brokers  {running} of {} responding", members().count()));
+
+    let [fresh, late, lost] = ["fresh", "late", "lost"]
+        .map(|state| members().filter_map(|member| member["hosts"][state].as_u64()).sum::<u64>());
+    print(&format!("Hosts    {fresh} sending, {late} late, {lost} lost"));
+    if lost > 0 {
+        survey.problems.insert(format!("lost hosts: {lost}; see `strobe hosts`"));
+    }
+
+    // One part that fails must not hide the others.
+    for (title, part) in [("Logs", survey.logs()), ("Alerts", survey.alerts())] {
+        print(&format!("{title:8} {}", part.as_deref().unwrap_or("unknown")));
+        survey.problems.extend(part.err());
+    }
+    for finding in items(&cluster["findings"]) {
+        if finding["kind"] == "bad" {
+            survey.problems.insert(cell(&finding["why"]));
+        } else {
+            print(&format!("Note     {}", cell(&finding["why"])));
+        }
+    }
+    for problem in &survey.problems {
+        print(&format!("Problem  {problem}"));
+    }
+    Ok(if survey.problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+impl StatusSurvey<'_> {
+    fn logs(&mut self) -> Result<String, String> {
+        for [query, what] in LOG_PROBLEMS {
+            let count = self.number("/api/v1/query", query)?;
+            if count != "0" {
+                self.problems.insert(format!("{what}: {count}; see `strobe logs sources --fleet`"));
+            }
+        }
+        let lines =
+            self.number("/loki/api/v1/query", r#"sum(count_over_time({service_name=~".+"}[1m]))"#)?;
+        Ok(format!("lines in the last minute: {lines}"))
+    }
+
+    fn alerts(&mut self) -> Result<String, String> {
+        let alerts = self.get("/api/strobe/v1/alerts", "")?;
+        let advice =
+            if alerts["has_routing"] == false { "; no notifications are set up" } else { "" };
+        Ok(format!("{} firing{advice}", alerts["counts"]["firing"]))
+    }
+
+    fn number(&mut self, path: &str, query: &str) -> Result<String, String> {
+        let answer = self.get(path, &format!("query={}", percent_encode(query)))?;
+        Ok(answer["data"]["result"][0]["value"][1].as_str().unwrap_or("0").to_owned())
+    }
+
+    fn get(&mut self, path: &str, query: &str) -> Result<Value, String> {
+        let answer: Value = serde_json::from_str(&call(self.to, "GET", path, query)?)
+            .map_err(|why| format!("{path} did not answer with JSON: {why}"))?;
+        self.problems.extend(items(&answer["warnings"]).iter().map(cell));
+        Ok(answer)
+    }
+}
+
+const LOG_PROBLEMS: [[&str; 2]; 2] = [
+    [
+        "count(max_over_time(strobe_log_uplink_up[30s]) == 0 and strobe_log_uplink_up offset 30s)",
+        "hosts that cannot deliver their logs",
+    ],
+    ["sum(strobe_log_input_skipped_sources)", "skipped log sources"],
+];
