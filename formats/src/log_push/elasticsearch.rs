@@ -25,6 +25,8 @@ pub struct BulkOptions {
     pub time_field: Option<String>,
     /// The fields that become labels, besides `service.name`.
     pub label_fields: Vec<String>,
+    /// The sender's label rights. Ids are separate for each, so that one team cannot suppress another's documents.
+    pub scope: String,
 }
 
 /// The outcome of one action.
@@ -43,8 +45,8 @@ pub struct BulkItem {
 impl BulkItem {
     /// Returns the key of its entry, if it has an `_id`.
     #[must_use]
-    pub fn key(&self) -> Option<u64> {
-        self.id.as_ref().map(|id| document_key(&self.index, id))
+    pub fn key(&self, scope: &str) -> Option<u64> {
+        self.id.as_ref().map(|id| document_key(scope, &self.index, id))
     }
 }
 
@@ -187,7 +189,7 @@ fn push_document(
     collector.push(
         &stream,
         entry,
-        item.key().map_or(EntryIdentity::Unknown, EntryIdentity::Document),
+        item.key(&options.scope).map_or(EntryIdentity::Unknown, EntryIdentity::Document),
     )
 }
 

@@ -52,8 +52,8 @@ pub(super) fn stream_key(labels: &[LogLabel]) -> u64 {
 }
 
 /// As in Elasticsearch, an id is unique within its index.
-pub(super) fn document_key(index: &str, id: &str) -> u64 {
-    hash_all(1, [index.as_bytes(), id.as_bytes()])
+pub(super) fn document_key(scope: &str, index: &str, id: &str) -> u64 {
+    hash_all(1, [scope.as_bytes(), index.as_bytes(), id.as_bytes()])
 }
 
 fn hash_all<const COUNT: usize>(seed: u64, parts: [&[u8]; COUNT]) -> u64 {

@@ -32,8 +32,11 @@ pub(super) fn rewrite(
     }
 
     // Some senders take only a host and a port. The last two paths are rsyslog's defaults.
-    let is_write =
-        path.split('/').skip(1).take(2).any(|part| ["_bulk", "_doc", "_create"].contains(&part));
+    let is_write = path
+        .split('/')
+        .skip(1)
+        .take(2)
+        .any(|part| ["_bulk", "_doc", "_create", "_refresh"].contains(&part));
     if (is_write || ["/system/events", "/_cat/health"].contains(&path))
         && path.starts_with('/')
         && !is_elasticsearch_path(path)

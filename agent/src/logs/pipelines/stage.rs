@@ -141,12 +141,8 @@ impl PipelineStage {
 
     fn reload_files(&mut self) {
         for file in &mut self.files {
-            if !file.poll() {
-                continue;
-            }
-            match self.chain.load_file(file) {
-                Ok(()) => log::info!("reloaded the log pipelines in {}", file.path().display()),
-                Err(why) => log::error!("{why}; the file's previous pipelines stay active"),
+            if file.poll() {
+                self.chain.reload_file(file);
             }
         }
     }

@@ -124,12 +124,8 @@ impl LogPipelines {
     /// Applies changes of the files and of the fleet's configuration.
     pub(crate) fn reload(&self) {
         for file in lock(&self.files).iter_mut() {
-            if !file.poll() {
-                continue;
-            }
-            match lock(&self.state).chain.load_file(file) {
-                Ok(()) => log::info!("reloaded the log pipelines in {}", file.path().display()),
-                Err(why) => log::error!("{why}; the file's previous pipelines stay active"),
+            if file.poll() {
+                lock(&self.state).chain.reload_file(file);
             }
         }
         self.follow_fleet(&mut lock(&self.state));

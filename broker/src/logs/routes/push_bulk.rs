@@ -46,7 +46,8 @@ struct BulkItemFailure<'a> {
 }
 
 pub(super) fn bulk(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, ServiceError> {
-    let options = options(call, call.path_param)?;
+    // Older clients put the name of a type after the index.
+    let options = options(call, call.path_param.split('/').next().unwrap_or_default())?;
     let decode = |body: &[u8], collector: &mut PushCollector<'_>| {
         elasticsearch::decode(body, &options, collector)
     };
@@ -63,6 +64,10 @@ pub(super) fn bulk(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, S
 pub(super) fn document(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, ServiceError> {
     let mut parts = call.path_param.splitn(3, '/');
     let [index, kind, id] = [(); 3].map(|()| parts.next().unwrap_or_default());
+    // What was acknowledged can be searched already.
+    if [index, kind].contains(&"_refresh") {
+        return Ok(response::json(&json!({"_shards": {"total": 1, "successful": 1, "failed": 0}})));
+    }
     let is_document = match kind {
         "" => index.is_empty(),
         _ => {
@@ -111,6 +116,7 @@ fn options(call: &ServiceCall<'_, LogServices>, index: &str) -> Result<BulkOptio
     let param = |name| call.form.optional(name).map(str::to_owned);
     Ok(BulkOptions {
         index: path_text(index)?,
+        scope: call.scope().to_string(),
         message_field: param("message_field"),
         time_field: param("time_field"),
         label_fields: split_list(call.form.optional("label_fields").unwrap_or_default()),
@@ -139,15 +145,20 @@ fn store_items(
     }
 
     let mut known: HashSet<u64> = known_keys.try_iter().flatten().collect();
-    respond(items.iter().map(|item| item_result(item, &mut known)).collect())
+    let scope = call.scope().to_string();
+    respond(items.iter().map(|item| item_result(item, &scope, &mut known)).collect())
 }
 
-fn item_result<'a>(item: &'a BulkItem, known: &mut HashSet<u64>) -> BulkItemResult<'a> {
+fn item_result<'a>(
+    item: &'a BulkItem,
+    scope: &str,
+    known: &mut HashSet<u64>,
+) -> BulkItemResult<'a> {
     let (status, outcome) = match &item.rejection {
         Some(reason) => {
             (400, Err(BulkItemFailure { r#type: "illegal_argument_exception", reason }))
         }
-        None if item.key().is_none_or(|key| known.insert(key)) => (201, Ok("created")),
+        None if item.key(scope).is_none_or(|key| known.insert(key)) => (201, Ok("created")),
         // Elasticsearch would replace the document, but logs are append-only.
         None if item.action == "index" => (200, Ok("noop")),
         None => (

@@ -50,7 +50,11 @@ pub(super) fn decode(
 fn entry(value: &Value) -> Option<ParsedEntry<'static>> {
     let [time, line, rest @ ..] = value.as_array()?.as_slice() else { return None };
     let mut entry = new_entry(time.as_str()?.parse().ok()?, line);
-    if let Some(fields) = rest.first().filter(|fields| !fields.is_null()) {
+    // PHP writes an empty map as a list.
+    if let Some(fields) = rest
+        .first()
+        .filter(|fields| !fields.is_null() && !fields.as_array().is_some_and(Vec::is_empty))
+    {
         for (name, value) in fields.as_object()? {
             flatten(name, value, &mut |field| entry.add_metadata(field.name, field.value));
         }

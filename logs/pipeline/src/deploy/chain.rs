@@ -85,6 +85,20 @@ impl PipelineChain {
         Ok(())
     }
 
+    /// Loads a file that has changed, and logs the outcome.
+    pub fn reload_file(&mut self, file: &WatchedText) {
+        let redacting = |chain: &Self| chain.sets().flatten().filter(|set| set.redacts()).count();
+        let before = redacting(self);
+        let path = file.path().display();
+        match self.load_file(file) {
+            Ok(()) if redacting(self) < before => {
+                log::warn!("reloaded the log pipelines in {path}, which no longer redact anything");
+            }
+            Ok(()) => log::info!("reloaded the log pipelines in {path}"),
+            Err(why) => log::error!("{why}; the file's previous pipelines stay active"),
+        }
+    }
+
     /// Replaces the fleet's pipelines.
     pub fn set_fleet(&mut self, set: PipelineSet) {
         self.fleet_runner.iter_mut().for_each(|runner| runner.replace(set.clone()));

@@ -274,6 +274,11 @@ fn credentials_are_found_as_languages_and_tools_print_them() {
         #033[36mpassword#033[0m=hunter2
         MYSQL_PWD=hunter2
         MYSQL_PWD=/hunter2
+        [["password", "hunter2"],["cookie","hunter2"]] [ 'Host', 'a', 'Authorization', 'Basic hunter2' ]
+        {Name:DB_PASSWORD,Value:hunter2,} <add key="password" value="hunter2"/> s:8:"password";s:7:"hunter2";
+        postgres://u:a/hunter2@h/db {""password"":""hunter2""} password: 'a''hunter2'
+        redis-cli -h a -a hunter2 && docker login -p hunter2
+        <credentials><user>a</user><key>hunter2</key></credentials>
         DSN=a;UID=b;PWD=hunter2
         DB_PASS=hunter2 dbPass: hunter2 password2=hunter2 AccountKey=hunter2
         Authorization: OAuth hunter2
@@ -310,6 +315,8 @@ fn ids_and_file_names_are_no_secrets() {
         "blk_-4111111111111111110 blk_4111111111111111 job_4111111111111111110",
         "logo@2x.png react@18.2.0.tgz lib@1.2.3.zip app@v2.min.js system@0005f-01.journal",
         "PWD=/root ; OLDPWD=/ --- PASS: TestLogin bypass=1",
+        "GET /reset/<token> failed; proxy_pass: http://up:80/@ann",
+        r#"{"a":"Bearer <token>","b":"no --password ","c":"bad token: '","d":1}"#,
         r#"{"grant_type":"password","user":"ann"}"#,
     ];
     check("{redact=['tokens', 'emails', 'cards']}", &lines.map(|line| [line; 2]));
@@ -317,4 +324,33 @@ fn ids_and_file_names_are_no_secrets() {
         "{redact=['emails', 'cards']}",
         &[["ann@163.com.pdf 4111111111111111110", "[email].pdf [card]"]],
     );
+}
+
+#[test]
+fn a_value_ends_with_the_string_that_its_key_is_in() {
+    check(
+        "{redact='tokens'}",
+        &[[
+            r#"{"a":"{\"cookie\":[\"a=b\"]}","b":"pwd='x","token":"y","c":1}"#,
+            r#"{"a":"{\"cookie\":[token]","b":"pwd='[token]","token":"[token]","c":1}"#,
+        ]],
+    );
+}
+
+#[test]
+fn pushed_fields_that_were_nested_are_redacted() {
+    let mut metadata = Vec::new();
+    for [name, value] in [["user_ssn", "1"], ["req_cookie_sid", "2"], ["token_type", "3"]] {
+        MetadataField { name, value }.append_to(&mut metadata);
+    }
+    let mut entries = EntryBuffer::default();
+    entries.push(&LogEntry { metadata: LogMetadata(&metadata), ..LogEntry::new(NOW_NS, b"x") });
+    runner("{redact='tokens'}, {redact_fields=['ssn']}").process_pushed(
+        &mut [],
+        &mut entries,
+        &mut Vec::new(),
+        NOW_NS,
+    );
+    let fields = StoredLine::of(entries.iter().next().unwrap()).listed_fields();
+    assert_eq!(Vec::from_iter(fields.matches(['1', '2', '3'])), ["3"], "{fields}");
 }

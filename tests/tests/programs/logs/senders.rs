@@ -60,6 +60,10 @@ fn an_id_decides_whether_a_document_is_new() {
         assert_eq!(Vec::from_iter(items.map(|it| it["status"].clone())), expected);
     }
     assert_eq!(post(&server.http, "/elasticsearch/x/_create/a", "{}").0, 409);
+    assert!(
+        post(&server.http, "/x/_doc/_bulk", "{\"create\":{\"_id\":\"a\"}}\n{}\n").1.contains("409")
+    );
+    assert_eq!(post(&server.http, "/x/_refresh", "").0, 200);
     assert_eq!(server.lines(r#"{index=~".+"}"#).len(), 4);
 }
 
@@ -170,4 +174,27 @@ fn the_log_and_the_list_of_sources_say_why_lines_do_not_appear() {
     assert_eq!(server.program.output().matches("raise broker.logs.retention").count(), 1);
     assert!(agent.program.output().contains(&format!("no log file matches {}", path("*.lgo"))));
     assert!(!agent.program.output().contains(": info: "));
+}
+
+#[test]
+fn status_tells_what_arrives_and_what_is_wrong() {
+    let folder = Folder::new("status");
+    let mut server = Server::start(&folder, &[]);
+    let dir = server.dir.display().to_string();
+    let status = || strobe_tests::run("strobe", &["status", "--dir", &dir]);
+    let mut agent = server.agent(&folder, "a", &[]);
+    agent.append("app.log", &["one".into(), "two".into()]);
+    wait_for("all is well", || {
+        let (is_ok, text, _) = status();
+        eprintln!("{text}");
+        is_ok && ["1 of 1", "1 sending", "minute: 2"].iter().all(|it| text.contains(it))
+    });
+    agent.append("binary.log", &["\x7fELF\x01\x02\0".repeat(500)]);
+    wait_for(
+        "the skipped file is a problem",
+        || matches!(status(), (false, text, _) if text.contains("skipped log sources: 1")),
+    );
+    agent.program.stop();
+    server.program.stop();
+    assert!(!status().0);
 }

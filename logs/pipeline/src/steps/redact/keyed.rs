@@ -1,6 +1,7 @@
 //! Finds the values of certain keys in any text: JSON at any depth, logfmt, headers, query strings, and what is left
 //! of those in a line that was cut or is malformed.
 
+use super::json_strings::JsonStrings;
 use crate::steps::limits::FIELD_NAME_BYTES_MAX;
 use std::ops::Range;
 
@@ -22,41 +23,43 @@ pub(super) fn find_keyed_values(
     is_secret_key: &dyn Fn(&[u8]) -> bool,
     hits: &mut Vec<Range<usize>>,
 ) {
-    find_after_other_separators(text, is_secret_key, hits);
-
-    let mut done = 0;
-    for at in memchr::memchr2_iter(b':', b'=', text) {
-        let (before, after) = text.split_at(at);
-        if at >= done
-            && let Some(style) = secret_key_style(before, is_secret_key)
-            && let Some(rest) = skip_separator(after, before.ends_with(b" "))
-            && !(style != KeyStyle::Quoted && is_end_of_string(before, rest))
-        {
-            let start = text.len() - rest.len();
-            let value = value_range(rest, style);
-            done = start + value.end;
-            hits.push(start + value.start..done);
+    let strings = JsonStrings::new(text);
+    let mut scan = |separators: &mut dyn Iterator<Item = usize>, find: ValueFinder| {
+        let mut done = 0;
+        for at in separators {
+            if at >= done
+                && let Some(value) = strings.find_within(at, |text| find(text, at, is_secret_key))
+            {
+                done = value.end;
+                hits.push(value);
+            }
         }
-    }
+    };
+    scan(&mut memchr::memchr2_iter(b':', b'=', text), assigned_value);
+    scan(&mut memchr::memchr3_iter(b'>', b'-', b',', text), value_after_other_separator);
+}
+
+/// Returns the value after the separator at an offset, if its key is secret.
+type ValueFinder = fn(&[u8], usize, &dyn Fn(&[u8]) -> bool) -> Option<Range<usize>>;
+
+fn assigned_value(
+    text: &[u8],
+    at: usize,
+    is_secret_key: &dyn Fn(&[u8]) -> bool,
+) -> Option<Range<usize>> {
+    let (before, after) = text.split_at(at);
+    // The value has a key of its own in `<add key="password" value="x"/>` and Go's `{Name:PASSWORD,Value:x}`.
+    let named = || before.strip_suffix(b" value").or_else(|| before.strip_suffix(b",Value"));
+    let style = secret_key_style(before, is_secret_key)
+        .or_else(|| secret_key_style(named()?, is_secret_key))?;
+    let rest = skip_separator(after, before.ends_with(b" "))
+        .filter(|rest| style == KeyStyle::Quoted || !is_end_of_string(before, rest))?;
+    let start = text.len() - rest.len();
+    let value = value_range(rest, style);
+    Some(start + value.start..start + value.end)
 }
 
 /// Finds `<key>value<`, `key -> value`, `--key value`, `('key', 'value')` and `"name": "key", "value": "…"`.
-fn find_after_other_separators(
-    text: &[u8],
-    is_secret_key: &dyn Fn(&[u8]) -> bool,
-    hits: &mut Vec<Range<usize>>,
-) {
-    let mut done = 0;
-    for at in memchr::memchr3_iter(b'>', b'-', b',', text) {
-        if at >= done
-            && let Some(value) = value_after_other_separator(text, at, is_secret_key)
-        {
-            done = value.end;
-            hits.push(value);
-        }
-    }
-}
-
 fn value_after_other_separator(
     text: &[u8],
     at: usize,
@@ -67,10 +70,10 @@ fn value_after_other_separator(
         (_, [b'>', rest @ ..]) => {
             let window = before.get(before.len().saturating_sub(TAG_BYTES_MAX)..)?;
             let tag = window.get(memchr::memrchr2(b'<', b'>', window)?..)?.strip_prefix(b"<")?;
-            tag.split(|&byte| byte == b' ').next().filter(|name| {
+            let name = tag.split(|&byte| byte == b' ').next().filter(|name| {
                 !name.starts_with(b"/") && !tag.ends_with(b"/") && is_secret_key(name)
             })?;
-            return Some(at + 1..at + 1 + memchr::memmem::find(rest, b"</").unwrap_or(rest.len()));
+            return Some(at + 1..at + 1 + element_length(name, rest)?);
         }
         ([.., b' '], [b'-', b'>', b' ', rest @ ..]) => {
             secret_key_style(before, is_secret_key).map(|_| rest)?
@@ -97,7 +100,14 @@ fn value_after_other_separator(
                         .count(),
             );
             let rest = rest.trim_ascii_start();
-            let is_pair = outside.ends_with(b"(") || key.get(1..3) == Some(b"--");
+            // Node lists the names and values of headers in turn.
+            let is_header =
+                key.get(1..14).is_some_and(|it| it.eq_ignore_ascii_case(b"authorization"))
+                    && rest.iter().skip(1).find(|it| !it.is_ascii_alphabetic()) == Some(&b' ')
+                    && !outside.trim_ascii_end().ends_with(b":");
+            let is_pair = is_header
+                || matches!(outside, [.., b'('] | [.., b'[' | b',', b'['] | [.., b',', b' ', b'['])
+                || key.get(1..3) == Some(b"--");
             let value = VALUE_KEYS
                 .iter()
                 .find_map(|it| rest.strip_prefix(*it))
@@ -110,6 +120,15 @@ fn value_after_other_separator(
     let value =
         value_range(rest, if after.starts_with(b",") { KeyStyle::Quoted } else { KeyStyle::Bare });
     Some(start + value.start..start + value.end)
+}
+
+/// Without a closing tag, the line was cut, or `<token>` is a placeholder that nothing follows directly.
+fn element_length(name: &[u8], rest: &[u8]) -> Option<usize> {
+    let window = rest.get(..CONTAINER_BYTES_MAX).unwrap_or(rest);
+    memchr::memmem::find(window, &[b"</", name].concat()).or_else(|| {
+        rest.first().filter(|byte| byte.is_ascii_alphanumeric())?;
+        Some(memchr::memchr(b'<', rest).unwrap_or(rest.len()))
+    })
 }
 
 fn is_key_byte(byte: u8) -> bool {
@@ -192,12 +211,27 @@ fn wrapper_length(rest: &[u8]) -> usize {
 }
 
 fn unwrapped_range(rest: &[u8], style: KeyStyle) -> Range<usize> {
+    // JSON in a field of CSV.
+    if let [b'"', b'"', inside @ ..] = rest
+        && inside.first().is_some_and(u8::is_ascii_alphanumeric)
+    {
+        return 2..2 + quoted_length(inside, b'"', 0);
+    }
     let backslashes = rest.iter().take_while(|&&byte| byte == b'\\').count();
     match rest.get(backslashes) {
         Some(&quote @ (b'"' | b'\'' | b'`')) if style != KeyStyle::Query => {
             let start = backslashes + 1;
             let inside = rest.get(start..).unwrap_or_default();
-            start..start + quoted_length(inside, quote, backslashes)
+            let mut length = quoted_length(inside, quote, backslashes);
+            // SQL, YAML and CSV escape a quote by doubling it.
+            while let Some(more) = inside
+                .get(length..)
+                .and_then(|it| it.strip_prefix(&[quote; 2]))
+                .filter(|it| it.first().is_some_and(u8::is_ascii_alphanumeric))
+            {
+                length += 2 + quoted_length(more, quote, backslashes);
+            }
+            start..start + length
         }
         Some(b'{' | b'[') if backslashes == 0 && style == KeyStyle::Quoted => {
             0..bracketed_length(rest).max(container_length(rest).unwrap_or(0))

@@ -6,6 +6,7 @@
 
 mod cut;
 mod escapes;
+mod json_strings;
 mod keyed;
 mod rules;
 
@@ -106,7 +107,7 @@ impl RedactionPass<'_> {
 
         let mut without_origin = Vec::new();
         for field in line.fields.iter().chain(&line.series_values).filter(|it| !is_own(it)) {
-            let found = self.rule.find_in_value(&field.name, &field.value);
+            let found = self.rule.find_in_field(field);
             if found.is_empty() {
                 continue;
             }
@@ -133,7 +134,7 @@ impl RedactionPass<'_> {
         let fields = line.fields.iter_mut().chain(&mut line.series_values);
         for field in fields.filter(|field| !is_own(field)) {
             let in_text = field.origin.as_ref().map_or(&[][..], |it| overlapping(&self.hits, it));
-            let mut hits = self.rule.find_in_value(&field.name, &field.value);
+            let mut hits = self.rule.find_in_field(field);
             match field.verbatim_origin(&line.text) {
                 Some(Range { start, end }) => hits.extend(
                     in_text.iter().map(|it| it.start.max(start) - start..it.end.min(end) - start),

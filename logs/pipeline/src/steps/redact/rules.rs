@@ -3,6 +3,7 @@
 use super::escapes::PlainText;
 use super::keyed::find_keyed_values;
 use crate::steps::expression::RegexCompiler;
+use crate::steps::line::LineField;
 use crate::steps::table::{PipelineSetError, TomlValue};
 use regex_ascii::bytes::Regex;
 use std::ops::Range;
@@ -87,6 +88,22 @@ impl SecretRule {
         hits
     }
 
+    /// Like [`Self::find_in_value`]. A field that is not from the text may have been nested, which only its name shows.
+    pub(super) fn find_in_field(&self, field: &LineField) -> Vec<Range<usize>> {
+        let cuts = field.name.match_indices('_').filter(|_| field.origin.is_none());
+        let mut parts = cuts.filter_map(|(at, _)| match self {
+            Self::Fields(_) => field.name.get(at + 1..),
+            _ => field
+                .name
+                .get(..at)
+                .filter(|_| !DESCRIPTIVE_ENDINGS.iter().any(|it| field.name.ends_with(it))),
+        });
+        self.find_in_value(
+            parts.find(|part| self.covers_name(part.as_bytes())).unwrap_or(&field.name),
+            &field.value,
+        )
+    }
+
     /// Returns the places of secrets in the value of a field or a label.
     pub(super) fn find_in_value(&self, name: &str, value: &str) -> Vec<Range<usize>> {
         let is_directory =
@@ -139,10 +156,10 @@ fn is_credential_name(name: &[u8]) -> bool {
         return true;
     }
 
-    // `DB_PASS` and `dbPass`, but neither `bypass` nor the `PASS:` of a test.
+    // `DB_PASS` and `dbPass`, but not `bypass`, nginx's directives or the `PASS:` of a test.
     let start = name.iter().rposition(|byte| !byte.is_ascii_alphabetic()).map_or(0, |at| at + 1);
     let word = name.get(start..).unwrap_or_default();
-    name != b"PASS"
+    !matches!(name, b"PASS" | b"proxy_pass" | b"fastcgi_pass" | b"uwsgi_pass" | b"grpc_pass")
         && SHORT_CREDENTIAL_NAMES.iter().any(|it| word.eq_ignore_ascii_case(it.as_bytes()))
         || word.ends_with(b"Pass")
 }
@@ -311,6 +328,9 @@ const TOKEN_SHAPES: &str = concat!(
     r"|\b(?i:password|identified(?: with \w+)? by) '(?<secret_sql>(?:[^'\n]|'')+)'",
     r#"| (?:-u|--user)[ =]["']?[A-Za-z][\w.@-]*:(?<secret_curl>[^\s"'\\]+)"#,
     r#"|\b(?:mysql\w*|mariadb[\w-]*)(?: +[^\s"]+){0,8}? -p["']?(?<secret_mysql>[^\s"'\\]+)|sshpass -p ?(?<secret_ssh>\S+)"#,
+    r#"|(?:redis-cli(?: [^\s"]+){0,8}? -a|docker login(?: [^\s"]+){0,4}? -p) (?<secret_tool>[^\s"\\]+)"#,
+    // A password with a slash, which unlike a port begins with a letter, and PHP's `serialize`.
+    r#"|://[\w.-]+:(?<secret_slash>[A-Za-z][^\s"@]*)@|(?i:password|token|secret)";s:\d+:"(?<secret_php>[^"]+)"#,
     // AWS, Google, GitHub, GitLab, npm, Slack, Stripe, Vault, and the `sk-` of several others.
     r"|\b(?:A[KS]IA[0-9A-Z]{16}\b|AIza[\w-]{30,}|gh[pousr]_\w{20,}|github_pat_\w{20,}|glpat-[\w.-]{20,}",
     r"|npm_[[:alnum:]]{30,}|xox[a-z]-[\w-]{10,}|[sr]k_(?:live|test)_\w{10,}|hv[sb]\.[\w-]{20,}|sk-[\w-]{20,})",
@@ -346,6 +366,10 @@ const CREDENTIAL_NAMES: [&str; 24] = [
     "passwordhash",
     "passcode",
 ];
+/// `token_type` describes a credential, whereas `cookie_sid` is a part of one.
+const DESCRIPTIVE_ENDINGS: [&str; 8] =
+    ["_type", "_name", "_count", "_length", "_result", "_status", "_at", "_ms"];
+
 /// These count only as the last word of a name.
 const SHORT_CREDENTIAL_NAMES: [&str; 3] = ["pass", "pw", "psk"];
 /// None of them is a top-level domain.
