@@ -60,6 +60,17 @@ impl ScrapeRunner {
         schemas: &Arc<SchemaTableState>,
         now_ns: u64,
     ) -> Self {
+        let mut names = std::collections::BTreeMap::new();
+        for ScrapeConfig { name, job, instance, labels, .. } in
+            inputs.scrapes.iter().filter(|it| !it.honor_labels)
+        {
+            if let Some(other) = names.insert((job, instance, &labels.0), name) {
+                log::warn!(
+                    "the scrape targets {other} and {name} write the same series; give one another job, instance or label"
+                );
+            }
+        }
+
         let scrape = |config: &ScrapeConfig| {
             let target = ScrapeTarget::new(config.clone(), budget.clone(), Arc::clone(schemas));
             ScheduledScrape::new(target, first_due_ns(&config.name, config.interval_ms, now_ns))
