@@ -20,6 +20,8 @@ pub struct TimeHints {
     pub zone_offset_s: Option<i32>,
     /// `None` if the lines are read as they are written.
     pub unwatched: Option<UnwatchedWrites>,
+    /// How much has been added since the reader was last at the end. `None` for what the file came with.
+    pub appended_bytes: Option<u64>,
 }
 
 /// The part of a file that was written while its reader was stopped or behind.

@@ -44,6 +44,14 @@ impl LineRouter {
 
     /// Finds a time for the lines of a backlog that come before its first timestamp.
     pub(crate) fn look_ahead(&mut self, bytes: &[u8], times: ReadTimes) {
+        // A timestamp from before a stop does not date the lines that were written during it.
+        if self.hints.unwatched.is_some_and(|it| self.point.clock.is_from_before(it.since_ns))
+            && bytes
+                .split(|&byte| byte == b'\n')
+                .all(|line| LineHeader::read(&self.config, line).time.is_none())
+        {
+            self.point.clock.forget_timestamp();
+        }
         if times.is_live && self.hints.unwatched.is_none() || self.point.clock.is_set() {
             return;
         }
@@ -232,7 +240,10 @@ impl LineRouter {
             .unwatched
             .filter(|_| time.is_none())
             .and_then(|it| clock.estimate(&offsets, it, times));
-        let stamp = estimate.unwrap_or_else(|| clock.stamp(time, &self.config.zone, times));
+        let stamp = estimate.unwrap_or_else(|| match self.hints.appended_bytes {
+            Some(bytes) => clock.stamp_appended(time, &self.config.zone, times, bytes),
+            None => clock.stamp(time, &self.config.zone, times),
+        });
         self.counts.implausible_times += u64::from(stamp.is_restamped);
 
         PlacedLine {

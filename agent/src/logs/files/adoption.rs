@@ -5,7 +5,7 @@ use super::family::{FamilyChangedError, FamilyMatch, FamilyMember, MemberKinship
 use super::fingerprint::{ContentMatch, Fingerprint};
 use super::generation::{Generation, GenerationKey, GenerationRole, ReadPosition, UNKNOWN_END};
 use super::names::Compression;
-use super::rotation::REPLACED_BYTES_MIN;
+use super::rotation::DISTINCTIVE_BYTES_MIN;
 use super::selection::SelectedFile;
 use super::state::TailState;
 use crate::logs::config::StartPosition;
@@ -89,6 +89,13 @@ impl TailState {
         generation.stamp = member.stat.stamp;
         generation.is_rotated = choice.is_rotated;
         generation.run.source = glob.source;
+        let previous = self
+            .table
+            .family(&family.base)
+            .last()
+            .map(|&key| &self.table[key])
+            .filter(|it| it.filename == generation.filename);
+        generation.run.zone_offset_s = previous.and_then(|it| it.run.zone_offset_s);
         generation.run.unread_since_ns = match (self.stopped_ns, member.stat.birth_ns) {
             _ if member.stat.birth_ns > self.started_ns => self.now.wall_ns,
             (0, 0) => member.stat.stamp.modified_ns,
@@ -168,7 +175,7 @@ impl TailState {
     ) {
         let generation = &self.table[key];
         let has_own_name = member.name.is_infix || member.kinship == MemberKinship::Relative;
-        if !has_own_name || generation.is_rotated || generation.end >= REPLACED_BYTES_MIN {
+        if !has_own_name || generation.is_rotated || generation.end >= DISTINCTIVE_BYTES_MIN {
             return;
         }
         match (generation.run.active_ms + COPY_MS_MAX).checked_sub(self.now.monotonic_ms) {

@@ -111,6 +111,10 @@ impl TailState {
 
     pub(super) fn open_member(&mut self, member: &FamilyMember) -> io::Result<LogContent> {
         let file = self.fs.open(&member.path, member.stat.inode)?;
+        // A later file under the same name may have got the same inode number.
+        if file.stat()?.birth_ns != member.stat.birth_ns {
+            return Err(io::ErrorKind::NotFound.into());
+        }
         Ok(LogContent::new(file, member.name.compression))
     }
 

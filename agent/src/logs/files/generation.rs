@@ -10,6 +10,7 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
+use strobe_log_pipeline::SenderClock;
 use strobe_log_pipeline::{DecoderState, FileDecoder};
 use strobe_wire::logs::{LogLabel, LogSourceId, varint};
 
@@ -110,6 +111,15 @@ pub(super) struct GenerationRun {
     pub(super) unread_since_ns: i64,
     /// The zone of its writer, if that is not the host's, and the `end` at which that was last checked.
     pub(super) zone_offset_s: Option<i32>,
+    pub(super) zone_evidence: SenderClock,
+    /// Where the unread part began, if a writer has added it to the file.
+    pub(super) appended_from: Option<u64>,
+    /// The length that its archive claims to have.
+    pub(super) inflated_end: u64,
+    /// The previous process had already seen it go.
+    pub(super) was_missing: bool,
+    /// Since when a file under its name repeats its beginning.
+    pub(super) recopied_since_ms: Option<u64>,
     pub(super) zone_checked_end: u64,
     /// The `end` of its fingerprint in the checkpoint.
     pub(super) saved_end: u64,
@@ -234,6 +244,12 @@ impl Generation {
         varint::put_bytes(out, self.docker_name.as_deref().unwrap_or_default().as_bytes());
         self.committed.resume.encode(out);
         varint::put(out, self.committed.emitted);
+
+        // Records of older versions end here, and those versions ignore the rest.
+        out.push((self.run.presence != FilePresence::Present).into());
+        if let Some(offset_s) = self.run.zone_offset_s {
+            varint::put_signed(out, offset_s.into());
+        }
     }
 
     pub(super) fn decode(input: &mut &[u8]) -> Option<Self> {
@@ -281,6 +297,11 @@ impl Generation {
             is_rotated: is_rotated != 0,
             is_binary: is_binary != 0,
             has_unseen_writes: has_unseen_writes != 0,
+            run: GenerationRun {
+                was_missing: input.split_off_first() == Some(&1),
+                zone_offset_s: varint::take_signed(input).and_then(|it| it.try_into().ok()),
+                ..GenerationRun::default()
+            },
             ..Self::new(family, filename, place)
         })
     }

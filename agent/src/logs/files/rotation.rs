@@ -6,11 +6,13 @@
 //! 3. The other files are new generations (`adoption.rs`), unless they are another family's (`relatives.rs`).
 //! 4. A generation that stays missing is gone, and what was unread is lost.
 
+mod replacement;
+
 use super::family::{FamilyChangedError, FamilyMatch, FamilyMember, MemberKinship, MemberStatus};
 use super::file_system::{FileStat, is_absent};
 use super::fingerprint::{ContentMatch, Fingerprint};
 use super::generation::{
-    FileLoss, FilePlace, FilePresence, Generation, GenerationKey, GenerationRole, LossCause,
+    FileLoss, FilePlace, FilePresence, GenerationKey, GenerationRole, LossCause,
 };
 use super::handles::HandleNeed;
 use super::names::Compression;
@@ -82,6 +84,7 @@ impl TailState {
             let is_finished =
                 || *path != family.base && self.stopped_ns - generation.stamp.modified_ns > DAY_NS;
             generation.run.device.is_none()
+                && !generation.run.was_missing
                 && !generation.is_rotated
                 && inode.is_some()
                 && generation.compression() == Compression::None
@@ -261,59 +264,6 @@ impl TailState {
         Ok(())
     }
 
-    /// A small file that is nowhere else has been replaced by a copy, if the new file under its name has more after
-    /// the same lines, or has its modification time.
-    fn match_longer_copy(
-        &mut self,
-        family: &mut FamilyMatch,
-        key: GenerationKey,
-    ) -> Result<(), FamilyChangedError> {
-        let is_wanted = |it: &&Generation| {
-            it.role == GenerationRole::Read
-                && !it.is_rotated
-                && !it.run.is_rewritten
-                && it.fingerprint.end > 0
-        };
-        let Some(generation) =
-            self.table.get(key).filter(is_wanted).filter(|_| !family.found.contains(&key))
-        else {
-            return Ok(());
-        };
-        let Some(member) = family.members.iter_mut().find(|it| it.path == generation.place.path)
-        else {
-            return Ok(());
-        };
-
-        // `cp` truncates first, and the empty file may have been taken for a new generation.
-        let is_free = match member.status {
-            MemberStatus::Known(other) => {
-                self.table[other].id.is_none() && self.table[other].loss.is_none()
-            }
-            status => status == MemberStatus::Unknown,
-        };
-        let is_latest =
-            self.table.family(&family.base).iter().map(|&it| &self.table[it]).all(|it| {
-                it.filename != generation.filename
-                    || it.sequence <= generation.sequence
-                    || it.id.is_none()
-            });
-        let is_kept = member.stat.stamp == generation.stamp
-            && member.stat.stamp.modified_ns < member.stat.changed_ns;
-        let is_copy = member.stat.stamp.size > generation.stamp.size || is_kept;
-        if is_free
-            && is_latest
-            && is_copy
-            && self.move_if_matching(key, member, ContentMatch::Same)?
-        {
-            log::info!(
-                "log file {} was replaced by a copy, and is resumed after the lines that it repeats",
-                member.path.display()
-            );
-            family.found.insert(key);
-        }
-        Ok(())
-    }
-
     /// Makes a member the generation's file, if its content compares as wanted.
     fn move_if_matching(
         &mut self,
@@ -371,6 +321,17 @@ impl TailState {
             return false;
         }
 
+        // A job that dates its files may remove the last one, and write the same line to the next.
+        let stem = generation.place.path.file_stem().unwrap_or_default().as_encoded_bytes();
+        let is_next_run = !generation.is_rotated
+            && generation.place.path != *base
+            && member.name.is_dated
+            && member.name.compression == Compression::None
+            && !member.name.unnumbered.as_encoded_bytes().starts_with(stem);
+        if is_next_run && generation.fingerprint.end < DISTINCTIVE_BYTES_MIN {
+            return false;
+        }
+
         // Where the name is no evidence, the times have to fit a copy, which is made after the last write.
         let is_stranger = generation.family != *base;
         if is_stranger || member.kinship == MemberKinship::Relative {
@@ -382,7 +343,8 @@ impl TailState {
             // The next run of a program may print the same banner to another file.
             let is_whole = stamp.size == generation.stamp.size
                 && birth_ns >= written_ns
-                && (is_distinctive || !is_stranger);
+                && (is_distinctive
+                    || !is_stranger && base.parent().is_some_and(|it| member.path.starts_with(it)));
             let is_copy = is_archive
                 || is_whole
                 || stamp.modified_ns < birth_ns
@@ -443,6 +405,8 @@ impl TailState {
         generation.fingerprint = fingerprint;
         generation.stamp = member.stat.stamp;
         generation.has_unseen_writes = false;
+        generation.examined_size = 0;
+        generation.run.recopied_since_ms = None;
         match content.is_compressed {
             false => generation.end = fingerprint.end,
             // Reading a shorter archive reports the loss.
@@ -476,7 +440,7 @@ impl TailState {
             self.unsettle(&other);
         }
         let now_ms = self.now.monotonic_ms;
-        let run = &mut self.table[key].run;
+        let run = &mut self.table.edit(key).run;
         let since_ms = match run.presence {
             FilePresence::Missing { since_ms } => since_ms,
             _ => now_ms,
@@ -539,9 +503,9 @@ impl TailState {
 /// A directory listing can miss a file that is being renamed.
 const MISSING_GRACE_MS: u64 = 1000;
 const HIDDEN_GRACE_MS: u64 = 24 * 3600 * 1000;
-pub(super) const REPLACED_BYTES_MIN: u64 = 16 << 10;
+const REPLACED_BYTES_MIN: u64 = 16 << 10;
 const COPY_DELAY_NS_MAX: i64 = 60_000_000_000;
 const DAY_NS: i64 = 86_400_000_000_000;
 /// Less may be equal by chance, in logs that have nothing to do with each other.
-const DISTINCTIVE_BYTES_MIN: u64 = 256;
+pub(super) const DISTINCTIVE_BYTES_MIN: u64 = 256;
 const RECENT_NS: i64 = 2_000_000_000;

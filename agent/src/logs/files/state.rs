@@ -208,6 +208,10 @@ impl TailState {
         if can_read {
             if generation.run.behind_since_ms.is_none() {
                 generation.run.behind_since_ms = Some(self.now.monotonic_ms);
+                let is_first_line = generation.stamp.modified_ns > self.started_ns + START_NS
+                    && generation.end < FIRST_LINE_BYTES_MAX;
+                generation.run.appended_from =
+                    Some(generation.read_end()).filter(|&offset| offset > 0 || is_first_line);
                 // What was there at the start was written while nobody looked.
                 let was_watched = generation.stamp.modified_ns > self.started_ns + START_NS
                     || generation.run.written_ns != 0;
@@ -248,3 +252,5 @@ impl TailState {
 const REWRITTEN_BYTES_MAX: u64 = 4096;
 /// The first look at the files takes at most this long.
 const START_NS: i64 = 2_000_000_000;
+
+const FIRST_LINE_BYTES_MAX: u64 = 256;

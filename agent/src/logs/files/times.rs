@@ -21,10 +21,14 @@ impl Generation {
 
     pub(super) fn time_hints(&self, now: TailClock) -> TimeHints {
         let since_ns = self.run.unread_since_ns;
-        let is_unwatched =
-            now.wall_ns.saturating_sub(since_ns) >= LIVE_NS && self.end != UNKNOWN_END;
-        let unwatched = is_unwatched.then_some(UnwatchedWrites { since_ns, end_offset: self.end });
-        TimeHints { zone_offset_s: self.run.zone_offset_s, unwatched }
+        let is_unwatched = now.wall_ns.saturating_sub(since_ns) >= LIVE_NS;
+        let end_offset = if self.end == UNKNOWN_END { self.run.inflated_end } else { self.end };
+        let unwatched = is_unwatched.then_some(UnwatchedWrites { since_ns, end_offset });
+        TimeHints {
+            zone_offset_s: self.run.zone_offset_s,
+            unwatched,
+            appended_bytes: self.run.appended_from.map(|from| self.end.saturating_sub(from)),
+        }
     }
 }
 
@@ -46,12 +50,21 @@ impl TailState {
             false => &self.open(key)?.read(end.saturating_sub(END_BYTES as u64), END_BYTES)?,
         };
 
-        // A file that was there before may be a copy, made just an hour after its last line. Only UTC is likely
-        // enough to be believed then.
+        // A new file may be a copy, made just an hour after its last line. Then its first lines are older still, and
+        // only UTC is likely enough to be believed.
+        let Some(zone) = WriterZone::of_file_end(config, last, stamp.modified_ns) else {
+            return Ok(());
+        };
+        let first = || {
+            piece
+                .split(|&byte| byte == b'\n')
+                .find_map(|line| WriterZone::of_file_end(config, line, stamp.modified_ns))
+        };
+        let is_written_here =
+            || offset > 0 || stamp.modified_ns > self.started_ns && first() == Some(zone);
         let generation = &mut self.table[key];
-        let is_written_here = offset > 0 || stamp.modified_ns > self.started_ns;
-        match WriterZone::of_file_end(config, last, stamp.modified_ns) {
-            Some(WriterZone::Other { offset_s }) if offset_s == 0 || is_written_here => {
+        match generation.run.zone_evidence.confirm(zone, stamp.modified_ns) {
+            Some(offset_s) if offset_s == 0 || is_written_here() => {
                 let before = generation.run.zone_offset_s.replace(offset_s);
                 if before.is_none() {
                     let sign = if offset_s < 0 { '-' } else { '+' };
@@ -66,7 +79,9 @@ impl TailState {
                     );
                 }
             }
-            Some(WriterZone::Host) if generation.time_hints(self.now).unwatched.is_some() => {
+            None if zone == WriterZone::Host
+                && generation.time_hints(self.now).unwatched.is_some() =>
+            {
                 generation.run.zone_offset_s = None;
             }
             _ => {}

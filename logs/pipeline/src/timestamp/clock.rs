@@ -60,6 +60,38 @@ impl LineClock {
         }
     }
 
+    /// Stamps a line that was added to a known file. If it claims to be old, it may be part of a copy in progress. But
+    /// among recent lines, or in a small write, it has a wrong clock or merely quotes a date, and must not expire.
+    pub(crate) fn stamp_appended(
+        &mut self,
+        own: Option<ParsedTime>,
+        zone: &TimeZone,
+        times: ReadTimes,
+        appended_bytes: u64,
+    ) -> LineStamp {
+        let before = *self;
+        let stamp = self.stamp(own, zone, times);
+        let known_ns = if times.is_live && appended_bytes < COPIED_BYTES_MIN {
+            times.now_ns
+        } else {
+            before.last_ns
+        };
+        if own.is_none() || known_ns.saturating_sub(stamp.time_ns) < LATE_NS_MAX {
+            return stamp;
+        }
+        *self = before;
+        LineStamp { is_restamped: true, ..self.stamp(None, zone, times) }
+    }
+
+    /// Returns whether the last timestamp was read before `since_ns`.
+    pub(crate) fn is_from_before(&self, since_ns: i64) -> bool {
+        (1..since_ns).contains(&self.timestamp_read_ns)
+    }
+
+    pub(crate) fn forget_timestamp(&mut self) {
+        self.timestamp_read_ns = 0;
+    }
+
     /// Estimates when the line at these offsets was written, if the file has no timestamps: the lines that nobody
     /// watched are spread evenly over that time. With one time for all, a rate limit would take them for a flood.
     pub(crate) fn estimate(
@@ -188,3 +220,7 @@ const AHEAD_S_MAX: i64 = 600;
 const DISORDER_S_MAX: i64 = 60;
 /// A few lines stay near the file's modification time, which is all that is known.
 const BYTE_NS_MAX: i64 = 1_000_000;
+
+/// The default retention.
+const LATE_NS_MAX: i64 = 7 * DAY_S * NS_PER_SECOND;
+const COPIED_BYTES_MIN: u64 = 4096;

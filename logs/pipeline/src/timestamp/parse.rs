@@ -223,7 +223,16 @@ fn take_zone(input: &mut &[u8]) -> Option<i32> {
     let mut rest = *input;
     let is_apart = take_any(&mut rest, b" ").is_some();
     let offset_s = if take_text(&mut rest, b"UTC") || take_text(&mut rest, b"GMT") {
-        if matches!(rest, [b'+' | b'-', ..]) { take_offset(&mut rest)? } else { 0 }
+        match rest {
+            [sign @ (b'+' | b'-'), hour @ b'0'..=b'9', after @ ..]
+                if matches!(after, [] | [b' ' | b']', ..]) =>
+            {
+                rest = after;
+                i32::from(hour - b'0') * if *sign == b'-' { -3600 } else { 3600 }
+            }
+            [b'+' | b'-', ..] => take_offset(&mut rest)?,
+            _ => 0,
+        }
     } else if !is_apart && take_any(&mut rest, b"Zz").is_some() {
         0
     } else if rest.first()?.is_ascii_uppercase() {

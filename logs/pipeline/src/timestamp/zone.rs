@@ -17,11 +17,14 @@ pub enum WriterZone {
     Unknown,
 }
 
-/// Dates the messages of one syslog sender.
+/// Weighs the evidence for the zone of one file or syslog sender.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SenderClock {
     /// A relay may be emptying its queue until then, and some of those messages are just an hour old.
     replays_until_ns: i64,
+    has_seen_lines: bool,
+    /// The last offset that a line suggested, other than UTC.
+    suspected_s: Option<i32>,
 }
 
 impl WriterZone {
@@ -61,15 +64,29 @@ impl WriterZone {
 }
 
 impl SenderClock {
+    /// Returns the offset that a new line suggests, unless that line may just be late by as much.
+    pub fn confirm(&mut self, zone: WriterZone, now_ns: i64) -> Option<i32> {
+        let is_first = !std::mem::replace(&mut self.has_seen_lines, true);
+        match zone {
+            WriterZone::Other { offset_s } if now_ns >= self.replays_until_ns => {
+                (offset_s == 0 || self.suspected_s.replace(offset_s) == Some(offset_s) || is_first)
+                    .then_some(offset_s)
+            }
+            WriterZone::Unknown => {
+                self.replays_until_ns = now_ns + REPLAY_PAUSE_NS;
+                None
+            }
+            _ => None,
+        }
+    }
+
     /// Returns the instant of a timestamp in a message that has just arrived, unless it is malformed or implausible.
     pub fn parse(&mut self, config: &PipelineConfig, text: &[u8], now_ns: i64) -> Option<i64> {
         let mut time = parse_value(text)?;
-        match WriterZone::of(config, time, now_ns) {
-            Some(WriterZone::Other { offset_s }) if now_ns >= self.replays_until_ns => {
-                time = time.in_zone(offset_s);
-            }
-            Some(WriterZone::Unknown) => self.replays_until_ns = now_ns + REPLAY_PAUSE_NS,
-            _ => {}
+        if let Some(offset_s) =
+            WriterZone::of(config, time, now_ns).and_then(|zone| self.confirm(zone, now_ns))
+        {
+            time = time.in_zone(offset_s);
         }
         let times = ReadTimes { now_ns, modified_ns: now_ns, is_live: true };
         let stamp = LineClock::default().stamp(Some(time), &config.zone, times);

@@ -14,11 +14,8 @@ impl BatchProducer {
         offset: u64,
     ) -> io::Result<TurnOutcome> {
         let generation = &state.table[key];
-        let limit = generation
-            .stamp
-            .size
-            .saturating_mul(EXPANSION_MAX)
-            .saturating_add(EXPANSION_ALLOWANCE_BYTES);
+        let size = generation.stamp.size;
+        let limit = size.saturating_mul(EXPANSION_MAX).saturating_add(EXPANSION_ALLOWANCE_BYTES);
         let limit = limit.max(generation.fingerprint.end);
         let now_ms = state.now.monotonic_ms;
         if generation.run.damaged_ms.is_some_and(|since_ms| now_ms < since_ms + ARCHIVE_WAIT_MS) {
@@ -30,6 +27,9 @@ impl BatchProducer {
         let start = offset.min(content.inflated_bytes() + SKIPPED_BYTES_MAX);
         let bytes = content.read(start, if start < offset { 1 } else { PIECE_BYTES })?;
         let is_damaged = content.is_damaged();
+        let trailer = content.file.read(size.saturating_sub(4), 4)?;
+        state.table[key].run.inflated_end =
+            trailer.first_chunk().map_or(0, |it| u32::from_le_bytes(*it).into());
         if !bytes.is_empty() && offset <= limit {
             if start == offset {
                 self.decode(state, key, DecoderInput::Bytes(&bytes));

@@ -16,6 +16,7 @@ fn every_line_is_stored_once_whenever_the_rotator_acts() {
     let variable =
         |name, default| std::env::var(name).map_or(default, |text| text.parse::<u64>().unwrap());
     crate::logs::files::file_system::BEFORE_CALL.set(before_system_call);
+    strobe_wire::program::log_to_stderr("follower", log::LevelFilter::Debug);
     let first = variable("STROBE_SEED", 0);
     (first..first + variable("STROBE_SEEDS", few_or_all(200, 5000))).for_each(run);
 }

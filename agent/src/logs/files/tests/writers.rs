@@ -168,19 +168,115 @@ fn new_lines_in_another_zone_are_corrected_unless_one_is_configured() {
 
 #[test]
 fn lines_without_timestamps_are_spread_over_the_time_of_a_stop() {
+    for is_compressed in [false, true] {
+        let mut rig = Rig::new("*.log");
+        rig.write("app.log", 0..0);
+        rig.start();
+        rig.stop();
+        let stopped =
+            UNIX_EPOCH + Duration::from_nanos(wall_ns().cast_unsigned()) - Duration::from_secs(20);
+        rig.open("state/logs/files.checkpoint").set_modified(stopped).unwrap();
+        rig.write("app.log", 1000..5000);
+        if is_compressed {
+            rig.rename("app.log", "app.log.1");
+            rig.compress("app.log.1");
+            rig.write("app.log", 0..0);
+            // A file from the very moment of the start counts as new.
+            (0..3).for_each(|_| await_file_clock(&rig));
+        }
+        rig.start();
+
+        assert_eq!(rig.text(), lines(1000..5000));
+        let seconds = rig
+            .stored
+            .chunk_by(|a, b| a.key.time_ns / 1_000_000_000 == b.key.time_ns / 1_000_000_000);
+        let busiest = seconds.map(<[_]>::len).max().unwrap();
+        assert!((100..=230).contains(&busiest), "{busiest}");
+    }
+}
+
+fn line_from(minutes_ago: i64) -> String {
+    format!("{} a line\n", moment(wall_ns() / 1_000_000 - minutes_ago * 60_000))
+}
+
+fn ages_in_minutes(rig: &Rig) -> Vec<i64> {
+    rig.stored.iter().map(|entry| (wall_ns() - entry.key.time_ns) / 60_000_000_000).collect()
+}
+
+#[test]
+fn one_late_line_or_a_copied_file_changes_no_zone() {
+    for writes in
+        [&[&[0][..], &[60], &[5]][..], &[&[100, 80, 60]], &[&[140], &[121], &[120], &[100]]]
+    {
+        let mut rig = Rig::new("*.log");
+        rig.start();
+        for ages in writes {
+            rig.append("app.log", String::from_iter(ages.iter().copied().map(line_from)));
+            rig.run_for(300);
+        }
+        assert_eq!(ages_in_minutes(&rig), writes.concat());
+    }
+}
+
+#[test]
+fn a_zone_outlasts_a_stop_and_a_rotation() {
     let mut rig = Rig::new("*.log");
-    rig.write("app.log", 0..0);
+    rig.start();
+    rig.append("app.log", line_from(300));
+    rig.settle();
+    rig.stop();
+    rig.append("app.log", line_from(305));
+    rig.rename("app.log", "app.log.1");
+    rig.compress("app.log.1");
+    rig.append("app.log", line_from(304));
+    rig.start();
+    assert_eq!(ages_in_minutes(&rig), [0, 5, 4]);
+}
+
+#[test]
+fn an_old_date_among_new_lines_does_not_make_them_old() {
+    let mut rig = Rig::new("*.log");
+    rig.write("app.log", 0..1);
     rig.start();
     rig.stop();
-    let stopped =
-        UNIX_EPOCH + Duration::from_nanos(wall_ns().cast_unsigned()) - Duration::from_secs(20);
-    rig.open("state/logs/files.checkpoint").set_modified(stopped).unwrap();
-    rig.write("app.log", 1000..5000);
+    rig.append("app.log", line_from(50_000) + &lines(1..500));
     rig.start();
+    assert_eq!(ages_in_minutes(&rig), [0; 501]);
+}
 
-    rig.assert_lines(1000..5000);
-    let seconds =
-        rig.stored.chunk_by(|a, b| a.key.time_ns / 1_000_000_000 == b.key.time_ns / 1_000_000_000);
-    let busiest = seconds.map(<[_]>::len).max().unwrap();
-    assert!((100..=230).contains(&busiest), "{busiest}");
+#[test]
+fn a_copy_beside_its_original_or_written_over_it_in_pieces_adds_nothing() {
+    let mut rig = Rig::new("*.log");
+    rig.write("app.log", 0..100);
+    rig.start();
+    rig.write("app-20260101.log", 0..100);
+    rig.settle();
+    rig.remove("app-20260101.log");
+    rig.write("app.log", 100..9000);
+    rig.settle();
+
+    rig.truncate("app.log");
+    for piece in [0..3000, 3000..6000, 6000..9002] {
+        rig.run_for(600);
+        rig.write("app.log", piece);
+    }
+    rig.settle();
+    rig.assert_lines(0..9002);
+}
+
+#[test]
+fn a_file_that_was_seen_to_go_leaves_no_marker_and_is_not_found_in_the_next_runs_file() {
+    for next in ["a/b-20260102.log", "z/b-20260102.log"] {
+        let mut rig = Rig::new("*/*.log");
+        rig.append("a/b-20260101.log", "FAILED\n");
+        rig.append("z/other", "");
+        rig.start();
+        rig.remove("a/b-20260101.log");
+        rig.append(next, "FAILED\n");
+        rig.run_for(4000);
+        rig.kill();
+        rig.start();
+        rig.assert_text("FAILED\nFAILED\n");
+        assert!(rig.gaps().is_empty());
+    }
 }
