@@ -30,7 +30,7 @@ pub(super) struct FailoverOptions {
 struct ChangeCounts {
     kills: usize,
     changes: usize,
-    untold: usize,
+    missed: usize,
     /// Further messages that have the first one's id, and say that they may be a repeat.
     marked_repeats: usize,
     /// All other further messages.
@@ -65,7 +65,7 @@ pub(super) fn measure(
         systems.extend(peers.transpose()?.map(|counts| figures(PROMETHEUS, &[counts])));
         io::Result::Ok(systems)
     })?;
-    Ok(side_by_side("alerts-failover", &systems, &["untold", "duplicates", "early"]))
+    Ok(side_by_side("alerts-failover", &systems, &["missed", "duplicates", "early"]))
 }
 
 fn kill_leaders(
@@ -172,7 +172,7 @@ fn settle_and_count(receiver: &WebhookReceiver, began_ms: i64) -> ChangeCounts {
     let count = || count_changes(&receiver.messages(), span_ms.clone());
 
     // Leaders that live for a second leave a queue behind, and what is only late shows in the delays.
-    while 0 < count().untold && now_ms() < span_ms.end + UNTOLD_AFTER_MS {
+    while 0 < count().missed && now_ms() < span_ms.end + MISSED_AFTER_MS {
         sleep_ms(500);
     }
     // A duplicate may still arrive after every change has been told once.
@@ -197,7 +197,7 @@ fn count_changes(messages: &[Arc<WebhookMessage>], span_ms: Range<i64>) -> Chang
         {
             counts.changes += 1;
             let Some([first, further @ ..]) = told.get(&change).map(Vec::as_slice) else {
-                counts.untold += 1;
+                counts.missed += 1;
                 continue;
             };
             counts.delays_ms.push((first.at_ms - step * CHANGE_EVERY_MS) as f64);
@@ -220,7 +220,7 @@ fn figures(system: &'static str, clusters: &[ChangeCounts]) -> SystemFigures {
     let mut figures = SystemFigures::new(system);
     figures.count("kills", "kills", sum(|it| it.kills));
     figures.count("changes", "changes", sum(|it| it.changes));
-    figures.count("untold", "missed notifications", sum(|it| it.untold));
+    figures.count("missed", "missed notifications", sum(|it| it.missed));
     figures.count("duplicates", "sent again, unmarked or with another id", sum(|it| it.duplicates));
     figures.count(
         "marked_repeats",
@@ -238,7 +238,7 @@ const CHANGE_EVERY_MS: i64 = 500;
 const CYCLE_MS: i64 = RULES * CHANGE_EVERY_MS;
 const ANSWER_DELAY_MS: i64 = 100;
 /// How long messages are waited for after the last kill.
-const UNTOLD_AFTER_MS: i64 = 40_000;
+const MISSED_AFTER_MS: i64 = 40_000;
 const REPEATS_WAIT_MS: i64 = 5000;
 
 #[cfg(test)]
@@ -256,7 +256,7 @@ mod tests {
         let wanted = ChangeCounts {
             kills: 0,
             changes: 2,
-            untold: 1,
+            missed: 1,
             marked_repeats: 1,
             duplicates: 2,
             delays_ms: vec![30.0],

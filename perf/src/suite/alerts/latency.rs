@@ -54,11 +54,11 @@ pub(super) fn measure(
         set_stuck(disk, 1)?;
     }
 
-    // What is still missing after this is counted as untold.
+    // What is still missing after this is counted as missed.
     drop(wait_until("all are told", || have_told(faults + 1)));
     let systems = [STROBE, PROMETHEUS].into_iter().zip(&receivers);
     let systems: Vec<_> = systems.map(|(name, it)| figures(name, it, &planted_ms)).collect();
-    Ok(side_by_side("alerts-latency", &systems, &["untold"]))
+    Ok(side_by_side("alerts-latency", &systems, &["missed"]))
 }
 
 fn files(dir: &Path, receiver: &WebhookReceiver) -> io::Result<AlertingFiles> {
@@ -99,7 +99,7 @@ fn figures(system: &'static str, receiver: &WebhookReceiver, planted_ms: &[i64])
     let (mut figures, messages) = (SystemFigures::new(system), receiver.messages());
     figures.count("faults", "faults", planted_ms.len());
 
-    let mut untold = 0;
+    let mut missed = 0;
     for every in INTERVALS {
         let delay_ms = |(disk, planted_ms): (usize, &i64)| {
             let told = messages.iter().find(|message| {
@@ -110,7 +110,7 @@ fn figures(system: &'static str, receiver: &WebhookReceiver, planted_ms: &[i64])
             Some((told?.at_ms - planted_ms) as f64)
         };
         let delays: Vec<f64> = planted_ms.iter().enumerate().filter_map(delay_ms).collect();
-        untold += planted_ms.len() - delays.len();
+        missed += planted_ms.len() - delays.len();
         figures.spread(
             &format!("every_{every}_ms"),
             format!("rule every {every}: fault → webhook, ms"),
@@ -118,7 +118,7 @@ fn figures(system: &'static str, receiver: &WebhookReceiver, planted_ms: &[i64])
         );
     }
 
-    figures.count("untold", "missed notifications", untold);
+    figures.count("missed", "missed notifications", missed);
     figures
 }
 
