@@ -2,6 +2,7 @@
 # And `make cluster`: three brokers with Redis and Sentinels on this machine.
 .PHONY: run cluster test web api lint compat release-check tune perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-lint setup-bench setup-perf setup-package clean
 
+run: ARGS ?= --logs '/var/log/**/*.log' --journal
 run: setup-run web
 	cargo build --profile quick --package strobe
 	exec $${CARGO_TARGET_DIR:-target}/quick/strobe up $(ARGS)

@@ -19,6 +19,13 @@ pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, String> {
     let running = members().filter(|member| member["vitals"].is_object()).count();
     print(&format!("Brokers  {running} of {} responding", members().count()));
 
+    for member in members().filter(|member| !member["vitals"].is_object() && member["down"] != true)
+    {
+        survey
+            .problems
+            .insert(format!("the broker at {} does not respond", cell(&member["address"])));
+    }
+
     let [fresh, late, lost] = ["fresh", "late", "lost"]
         .map(|state| members().filter_map(|member| member["hosts"][state].as_u64()).sum::<u64>());
     print(&format!("Hosts    {fresh} sending, {late} late, {lost} lost"));
@@ -77,7 +84,11 @@ impl StatusSurvey<'_> {
     }
 }
 
-const LOG_PROBLEMS: [[&str; 2]; 2] = [
+const LOG_PROBLEMS: [[&str; 2]; 3] = [
+    [
+        r#"count(strobe_log_input_sources{input="files"} == 0)"#,
+        "hosts whose log globs match no file",
+    ],
     [
         "count(max_over_time(strobe_log_uplink_up[30s]) == 0 and strobe_log_uplink_up offset 30s)",
         "hosts that cannot deliver their logs",

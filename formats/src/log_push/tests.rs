@@ -326,3 +326,14 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn ids_are_separate_for_senders_with_other_rights() {
+    let item = elasticsearch::BulkItem {
+        action: "index",
+        index: "a".into(),
+        id: Some("1".into()),
+        rejection: None,
+    };
+    assert_ne!(item.key(r#"{team="a"}"#), item.key(r#"{team="b"}"#));
+}

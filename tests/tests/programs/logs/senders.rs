@@ -183,6 +183,7 @@ fn status_tells_what_arrives_and_what_is_wrong() {
     let dir = server.dir.display().to_string();
     let status = || strobe_tests::run("strobe", &["status", "--dir", &dir]);
     let mut agent = server.agent(&folder, "a", &[]);
+    wait_for("the glob is a problem", || status().1.contains("match no file: 1"));
     agent.append("app.log", &["one".into(), "two".into()]);
     wait_for("all is well", || {
         let (is_ok, text, _) = status();
