@@ -9,6 +9,7 @@ use super::visibility::adopted_stores;
 use crate::TimeRange;
 use crate::segment::{FooterEntry, Segment};
 use redis::RedisResult;
+use std::sync::atomic::Ordering;
 
 impl RedisMirror {
     /// Announces that a segment's blocks are about to be written.
@@ -25,7 +26,13 @@ impl RedisMirror {
         }
 
         // By the clock that sets the times to live, or blocks that are kept would be announced as lost for good.
-        let trusted_ms = self.shared.expiry.clamp_ms(now_ms);
+        // After a real stop, readers count from the wall clock, and so must this.
+        let is_confirmed = self
+            .shared
+            .archive
+            .get()
+            .is_some_and(|it| it.is_jump_confirmed.load(Ordering::Relaxed));
+        let trusted_ms = if is_confirmed { now_ms } else { self.shared.expiry.clamp_ms(now_ms) };
         let expiry = ExpiryTimes::at(trusted_ms, self.config.raw_ms, &self.shared.config());
         for entry in entries {
             let span = TimeRange::new(entry.first_ms, entry.last_ms);
