@@ -33,7 +33,9 @@ pub(super) fn store<T>(
     known_keys: Option<SyncSender<Vec<u64>>>,
     decode: impl FnOnce(&[u8], &mut PushCollector<'_>) -> Result<T, PushError>,
 ) -> Result<StoredPush<T>, ApiResponse> {
-    let LogServices { ingest, store, pipelines, .. } = call.services;
+    let LogServices { ingest, live_settings, store, pipelines, .. } = call.services;
+    // The store may not have heard of a retention that was just raised.
+    live_settings.refresh();
 
     let forbid = |labels: &[LogLabel]| {
         let value =
