@@ -348,7 +348,7 @@ const TARGETS: &[TargetFigure] = &[
         bar: "–",
         aim: "0",
         file: "alerts-failover",
-        pointer: "/strobe/untold",
+        pointer: "/strobe/missed",
         digits: 0,
     },
     TargetFigure {
