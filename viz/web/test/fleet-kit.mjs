@@ -79,7 +79,9 @@ async function startAgent(strobe, name, host) {
 
 /** The `faketime` command would stand between the agent and its signals, so it is only asked for its library. */
 function shiftedClock(offset) {
-  const library = execFileSync("faketime", ["-m", "-f", offset, "printenv", "LD_PRELOAD"], { encoding: "utf8" });
+  // It fails if a killed process with the same id has left its semaphore behind.
+  const ask = "faketime -m now printenv LD_PRELOAD";
+  const library = execFileSync("sh", ["-c", `${ask} || ${ask}`], { encoding: "utf8" });
   return { LD_PRELOAD: library.trim(), FAKETIME: offset, FAKETIME_DONT_FAKE_MONOTONIC: "1" };
 }
 
