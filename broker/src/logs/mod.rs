@@ -3,6 +3,7 @@
 pub(crate) mod analysis;
 pub(crate) mod compaction;
 mod fleet_version;
+mod follower;
 pub(crate) mod handover;
 pub(crate) mod ingest;
 pub(crate) mod keys;

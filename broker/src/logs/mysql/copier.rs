@@ -6,6 +6,7 @@
 use super::batch::{ArchiveBatch, load_positions};
 use super::database::MysqlError;
 use super::service::MysqlArchive;
+use crate::logs::follower::LogFollower;
 use crate::system::threads::lock;
 use mysql::Conn;
 use std::ops::ControlFlow;
@@ -52,8 +53,9 @@ impl<'a> ArchiveCopier<'a> {
         }
 
         let cursor = if let CopyStage::Following(cursor) = stage {
-            let summary = archive.store.tail(cursor, &request, &mut |entry| self.add(entry))?;
-            Some(summary.cursor).filter(|_| summary.dropped == 0)
+            let mut follower = LogFollower { cursor, from_ns: request.time_ns.start };
+            let missed = follower.read(&archive.store, &mut |entry| self.add(entry));
+            (missed == 0).then_some(follower.cursor)
         } else {
             let snapshot = archive.store.snapshot();
             let excluded = &archive.archived().unwrap_or_default();

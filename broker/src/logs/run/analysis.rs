@@ -4,6 +4,7 @@ use super::pattern_sharing;
 use crate::logs::LogServices;
 use crate::logs::analysis::state::{LogAnalysis, MiningEffort};
 use crate::logs::analysis::state_file::{PATTERNS_FILE, SavedAnalysis};
+use crate::logs::follower::LogFollower;
 use crate::logs::ingest::queue::LogIngest;
 use crate::parts::BrokerParts;
 use crate::system::clock::{monotonic, wall_ms};
@@ -13,13 +14,13 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use strobe_log_store::{ArrivalCursor, LineFilter, LogDeletion, LogStore, ScanRequest};
+use strobe_log_store::{LogDeletion, LogStore};
 
 struct AnalysisLoop {
     analysis: Arc<LogAnalysis>,
     store: LogStore,
     ingest: LogIngest,
-    cursor: ArrivalCursor,
+    follower: LogFollower,
     stopping: StopFlag,
     /// When lines last left the tail unread.
     overrun_at: Option<Instant>,
@@ -42,12 +43,12 @@ pub(super) fn start(parts: &BrokerParts, services: &LogServices) -> Result<(), B
 
     // What the WAL has replayed was counted before the restart.
     let store = services.store.clone();
-    let cursor = store.snapshot().cursor();
+    let follower = LogFollower::after(store.snapshot().cursor());
     let mut reader = AnalysisLoop {
         analysis,
         store,
         ingest: services.ingest.clone(),
-        cursor,
+        follower,
         stopping: parts.threads.stop_flag(),
         overrun_at: None,
     };
@@ -92,8 +93,8 @@ impl AnalysisLoop {
             Some(at) if monotonic() < at + OVERRUN_MEMORY => MiningEffort::SkipRoutineLines,
             _ => MiningEffort::AllLines,
         };
-        let filter = LineFilter::default();
-        let read = self.store.tail(self.cursor, &ScanRequest::all(&filter), &mut |scanned| {
+        let before = self.follower.cursor.sequence;
+        let missed = self.follower.read(&self.store, &mut |scanned| {
             let entry = &scanned.placed.entry;
 
             // The lock is taken for each line, so that a long pass does not hold up a new pattern.
@@ -105,23 +106,21 @@ impl AnalysisLoop {
             }
             if self.stopping.is_set() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
-        let summary = read.expect("a tail without matchers that is never cancelled cannot fail");
 
-        if summary.dropped > 0 {
-            self.analysis.lock().counts.skipped_lines += summary.dropped;
+        if missed > 0 {
+            self.analysis.lock().counts.skipped_lines += missed;
             if self
                 .overrun_at
                 .replace(monotonic())
                 .is_none_or(|at| at + WARNING_PAUSE < monotonic())
             {
                 log::warn!(
-                    "logs arrive faster than they can be analysed: {} lines are stored but missing from the log \
-                     statistics; see strobe_broker_log_analysis_skipped_lines_total",
-                    summary.dropped
+                    "logs arrive faster than they can be analysed: {missed} lines are stored but missing from the log \
+                     statistics; see strobe_broker_log_analysis_skipped_lines_total"
                 );
             }
         }
-        summary.cursor.sequence - std::mem::replace(&mut self.cursor, summary.cursor).sequence
+        self.follower.cursor.sequence - before
     }
 
     /// `read_ms` is when the last pass began.

@@ -12,6 +12,7 @@ use super::page::{self, RunCollector, RunOrigin};
 use super::registry;
 use super::session::CopySession;
 use super::upkeep::TendedCopy;
+use crate::logs::follower::LogFollower;
 use crate::logs::redis::classes::StreamClasses;
 use crate::logs::redis::counts::LogRedisFigure;
 use crate::logs::redis::error::LogRedisError;
@@ -137,15 +138,15 @@ impl RedisCopier {
             known.copied = Some(read_all_positions(session, &known.own.index)?);
         }
         let store = session.store.clone();
-        let filter = LineFilter::default();
 
         known.complete_for.take_if(|before| before != classes);
         let mut writer = PartWriter::new(session, known, classes, LineOrigin::Tail, now_ms);
-        let tail = store.tail(*cursor, &ScanRequest::all(&filter), &mut |it| writer.visit(it))?;
+        let mut follower = LogFollower::after(*cursor);
+        let missed = follower.read(&store, &mut |it| writer.visit(it));
         writer.finish()?;
-        *cursor = tail.cursor;
+        *cursor = follower.cursor;
 
-        if tail.dropped > 0 || known.complete_for.is_none() {
+        if missed > 0 || known.complete_for.is_none() {
             known.complete_for = None;
             known.refill(session, classes, now_ms)?;
             known.complete_for = Some(classes.clone());

@@ -3,6 +3,7 @@
 use super::batch::{HotBatch, HotLayout};
 use super::removal;
 use super::services::HotServices;
+use crate::logs::follower::LogFollower;
 use crate::logs::redis::counts::LogRedisFigure;
 use crate::logs::redis::eraser::LineEraser;
 use crate::logs::redis::error::LogRedisError;
@@ -13,7 +14,7 @@ use crate::logs::redis::transaction::MarkedTransaction;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use strobe_log_store::{ArrivalCursor, LineFilter, LogStore, ScanRequest};
+use strobe_log_store::{ArrivalCursor, LogStore};
 use strobe_store::redis::client::{RedisClient, RedisPipeline};
 use strobe_wire::logs::LogEntry;
 
@@ -23,7 +24,7 @@ pub(crate) struct HotPublisher {
     layout: HotLayout,
     service: Arc<LogRedisService>,
     store: LogStore,
-    cursor: ArrivalCursor,
+    follower: LogFollower,
     services: HotServices,
     /// It is sent again until Redis has taken it.
     pending: Option<PendingHotBatch>,
@@ -53,7 +54,7 @@ impl HotPublisher {
             layout,
             service,
             store,
-            cursor,
+            follower: LogFollower::after(cursor),
             services: HotServices::default(),
             pending: None,
             applied_deletions: BTreeSet::new(),
@@ -75,7 +76,7 @@ impl HotPublisher {
     /// Writes one batch, and applies new deletions. Returns whether more lines are waiting.
     pub(in crate::logs::redis) fn pass(&mut self, now_ms: i64) -> Result<bool, LogRedisError> {
         if self.pending.is_none() {
-            self.pending = self.collect(now_ms)?;
+            self.pending = self.collect(now_ms);
         }
         let has_more = self.pending.as_ref().is_some_and(|pending| pending.batch.is_full());
         if self.pending.is_some() {
@@ -95,21 +96,19 @@ impl HotPublisher {
         Ok(has_more)
     }
 
-    fn collect(&mut self, now_ms: i64) -> Result<Option<PendingHotBatch>, LogRedisError> {
+    fn collect(&mut self, now_ms: i64) -> Option<PendingHotBatch> {
         let mut batch = HotBatch::default();
-        let filter = LineFilter::default();
-        let tail = self.store.tail(self.cursor, &ScanRequest::all(&filter), &mut |found| {
+        let missed = self.follower.read(&self.store, &mut |found| {
             if is_routed_here(&found.placed.entry) && !self.service.is_inherited(found) {
                 batch.add(found, &mut self.services, &self.layout, now_ms);
             }
             if batch.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        })?;
-        self.cursor = tail.cursor;
-        self.service.counts.add(LogRedisFigure::HotDropped, tail.dropped);
+        });
+        self.service.counts.add(LogRedisFigure::HotDropped, missed);
         self.services.trim(now_ms.saturating_sub(self.layout.retention_ms));
 
         let counters = batch.counter_writes(&self.layout, now_ms);
-        Ok((batch.line_count > 0).then_some(PendingHotBatch { batch, counters }))
+        (batch.line_count > 0).then_some(PendingHotBatch { batch, counters })
     }
 
     fn write(&mut self, now_ms: i64) -> Result<(), LogRedisError> {
