@@ -3,3 +3,4 @@
 pub(crate) mod functions;
 mod methods;
 pub(crate) mod names;
+pub(crate) mod webhook;
