@@ -158,10 +158,10 @@ struct ClusterArguments {
     #[arg(long)]
     redis: bool,
     /// Every so many seconds a broker, drawn by --seed, is killed or paused for up to 5.5 s; 0: none is.
-    #[arg(long, default_value_t = 0.0)]
+    #[arg(long = "faults-every", alias = "blows-every", default_value_t = 0.0)]
     blows_every: f64,
-    /// So many blows, of any process (the Redis, too), however many are down already; then the run ends.
-    #[arg(long, default_value_t = 0, conflicts_with = "kills")]
+    /// So many faults, of any process (the Redis, too), however many are down already; then the run ends.
+    #[arg(long = "faults", alias = "blows", default_value_t = 0, conflicts_with = "kills")]
     blows: u64,
     /// So many times a broker is killed, the leader and another one in turn, and comes back; then the run ends.
     #[arg(long, default_value_t = 0)]

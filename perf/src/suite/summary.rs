@@ -291,7 +291,7 @@ const TARGETS: &[TargetFigure] = &[
         what: "1,000 faults in brokers and their Redis, several down at once: frames lost",
         bar: "0",
         aim: "0",
-        file: "cluster-3x200x200-blows",
+        file: "cluster-3x200x200-faults",
         pointer: "/frames_lost",
         digits: 0,
     },

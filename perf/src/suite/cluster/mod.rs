@@ -224,7 +224,7 @@ fn report(
     let suffix = match options.harm {
         FaultPlan::None => "",
         FaultPlan::Some { .. } => "-hurt",
-        FaultPlan::Blows { .. } => "-blows",
+        FaultPlan::Blows { .. } => "-faults",
         FaultPlan::Kills { .. } => "-kills",
     };
     let name = format!("cluster-{brokers}x{agents}x{series}{suffix}");
