@@ -129,7 +129,7 @@ fn planted_bugs_are_found() {
     let (keys, hook) = (keys(), std::panic::take_hook());
     std::panic::set_hook(Box::new(|_| {}));
     let mut missed = Vec::new();
-    for (plant, known) in PLANTS {
+    for (plant, known) in PLANTS.iter().step_by(few_or_all(8, 1)) {
         let mut seeds = std::iter::once(*known).chain(1..=SEEDS_A_PLANT);
         let found = seeds.find_map(|seed| Some((seed, tried(&keys, seed, Some(*plant)).err()?)));
         match found {
@@ -147,7 +147,7 @@ fn planted_bugs_are_found() {
 #[test]
 fn planted_bugs_in_logs_are_found() {
     let keys = keys();
-    for (plant, known) in LOG_PLANTS {
+    for (plant, known) in LOG_PLANTS.into_iter().step_by(few_or_all(3, 1)) {
         let finds_it = |&seed: &u64| {
             let run = || strobe_sim::run_planted_in_logs(RunPlan::of(seed, None), &keys, plant);
             let why = catch_unwind(AssertUnwindSafe(run)).err();

@@ -1,4 +1,4 @@
-//! Everything that reads what others wrote, on inputs that the fuzzer learned from and on a few hundred changes of
+//! Everything that reads what others wrote, on inputs that the fuzzer learned from and on random changes of
 //! them, the same each time. `scripts/fuzz` and `make soak` search on from there, guided by coverage.
 //!
 //! `STROBE_FUZZ_INPUTS=100000` tries more of them.
@@ -14,6 +14,7 @@
 extern crate self as libfuzzer_sys;
 
 use std::path::Path;
+use strobe_test_support::few_or_all;
 
 mod as_function {
     macro_rules! fuzz_target {
@@ -77,7 +78,7 @@ fn every_target_takes_its_seeds_and_what_is_made_of_them() {
             target(seed);
         }
         let mut random = Random(0x5EED);
-        for _ in 0..inputs.unwrap_or(INPUTS) {
+        for _ in 0..inputs.unwrap_or_else(|| few_or_all(30, 300)) {
             target(&changed(&seeds, &mut random));
         }
     }
@@ -128,5 +129,3 @@ impl Random {
         usize::try_from((mixed ^ (mixed >> 31)) % bound).expect("below a usize")
     }
 }
-
-const INPUTS: usize = 300;

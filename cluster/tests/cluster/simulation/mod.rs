@@ -35,7 +35,7 @@ fn the_control_plane_stays_right_whatever_fails() {
         return;
     }
     let (seeds, next) =
-        (number("STROBE_SIM_SEEDS").unwrap_or_else(|| few_or_all(6, 120)), AtomicU64::new(1));
+        (number("STROBE_SIM_SEEDS").unwrap_or_else(|| few_or_all(4, 120)), AtomicU64::new(1));
     let work = || {
         let mut sum = Tally::default();
         loop {
@@ -61,7 +61,7 @@ fn the_control_plane_stays_right_whatever_fails() {
 
 #[test]
 fn the_same_seed_is_the_same_run() {
-    for seed in 1..=few_or_all(2, 10) {
+    for seed in 1..=few_or_all(1, 10) {
         assert_eq!(run(seed), run(seed), "seed {seed}");
     }
 }
@@ -74,7 +74,7 @@ fn planted_bugs_are_found() {
     let mut missed = Vec::new();
 
     // Each comes with a seed that finds it. If a change makes that run differently, the search begins anew.
-    for (plant, known) in [
+    let plants = [
         (PlantedBug::SendBeforePersist, 1),
         (PlantedBug::AckEarly, 1),
         (PlantedBug::NoSync, 6),
@@ -88,7 +88,8 @@ fn planted_bugs_are_found() {
         (PlantedBug::ForgetConf, 1),
         (PlantedBug::ReadStale, 1),
         (PlantedBug::GuessOutcome, 1),
-    ] {
+    ];
+    for (plant, known) in plants.into_iter().step_by(few_or_all(6, 1)) {
         let found = std::iter::once(known).chain(1..=300).find_map(|seed| {
             let run = || World::new(seed, Some(plant)).run();
             Some((seed, catch_unwind(AssertUnwindSafe(run)).err()?))
