@@ -150,7 +150,7 @@ pub fn of_cluster(
 
     if report.leader.is_none() {
         let why = "no known leader: fewer than half of the voters are reachable, or an election is in progress. \
-             Ingest continues, but no changes can be made";
+             Running brokers keep ingesting, but hosts cannot fail over and no changes can be made";
         push_bad(&mut found, NO_LEADER, why);
     }
     check_members(report, vitals, &mut found);
