@@ -1,4 +1,4 @@
-// Explore and Logs against a real Strobe. Build the program first.
+// Explore, Logs and Series against a real Strobe. Build the program first.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -240,3 +240,45 @@ test("Explore shows the API's numbers for a built query and for logs, and makes 
     },
     { tolerate: INVALID_QUERY },
   ));
+
+test("the Series page counts series, and a click narrows its selector", async () => {
+  const odd = 'a="b\\", <img src=x>}';
+  const series = (name, path) => ({
+    labels: { __name__: name, job: "till", "url.path": path },
+    samples: [[Date.now(), 1]],
+  });
+  await strobe.writeAll([series("till_open", odd), series("till_open", "/"), series("till_cash", "/")]);
+
+  const act = async (page) => {
+    const follow = (name) => page.getByRole("link", { name, exact: true }).click();
+    await follow("Series counts");
+    await page.getByLabel("Limit").selectOption("50");
+    await page.getByLabel("Selector").fill('{job="till"}');
+    await button(page, "Apply").click();
+    await page.getByRole("row", { name: /^till_open 2 66\.7\s%$/ }).waitFor();
+    await page.getByRole("row", { name: "url.path 2", exact: true }).waitFor();
+    await checkAccessibility(page, ".series-tables");
+
+    await follow("till_open");
+    await heading(page, "2 active series");
+    await follow(`url.path=${odd}`);
+    await heading(page, "1 active series");
+    assert.equal(await page.getByLabel("Limit").inputValue(), "50");
+
+    await page.goBack();
+    await heading(page, "2 active series");
+    await strobe.writeAll([series("till_open", "/new")]);
+    await button(page, "Refresh").click();
+    await heading(page, "3 active series");
+
+    for (const [selector, result] of Object.entries({
+      till_none: "No matching series",
+      "{": "Cannot count the series.",
+    })) {
+      await page.getByLabel("Selector").fill(selector);
+      await button(page, "Apply").click();
+      await page.getByText(result).waitFor();
+    }
+  };
+  await visit("#/explore", act, { tolerate: INVALID_QUERY });
+});

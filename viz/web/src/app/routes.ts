@@ -16,6 +16,7 @@ export const ROUTES: readonly Route[] = [
   { path: "/dashboards/add", title: "Add to a dashboard", menuPath: "/dashboards", load: () => import("../pages/dashboards/list/add") },
   { path: "/d/:uid/:slug?", title: "Dashboard", menuPath: "/dashboards", keepsState: true, hasTime: true, load: () => import("../pages/dashboards/view") },
   { path: "/explore", title: "Explore", isInMenu: true, keepsState: true, hasTime: true, load: () => import("../pages/explore") },
+  { path: "/series", title: "Series", menuPath: "/explore", keepsState: true, load: () => import("../pages/series") },
   { path: "/logs", title: "Logs", isInMenu: true, keepsState: true, hasTime: true, load: () => import("../pages/logs") },
   // The token in a notification's link grants access by itself.
   { path: "/alerts/:section(link)", title: "Alerts", audience: "everyone", load: alerts },

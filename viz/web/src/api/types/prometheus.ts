@@ -9,3 +9,19 @@ export interface MatrixResponse {
 export interface LabelValues {
   data: string[];
 }
+
+export interface NamedCount {
+  name: string;
+  value: number;
+}
+
+/** The parts of `/api/v1/status/tsdb` that the app reads. */
+export interface TsdbStatus {
+  data: {
+    headStats: { numSeries: number };
+    seriesCountByMetricName: NamedCount[];
+    labelValueCountByLabelName: NamedCount[];
+    seriesCountByLabelValuePair: NamedCount[];
+  };
+  warnings?: string[];
+}

@@ -1,12 +1,13 @@
 // The routes that generated.ts does not describe: those of the Prometheus API, and those that viz answers itself.
 
-import type { LabelValues, MatrixResponse } from "./prometheus";
+import type { LabelValues, MatrixResponse, TsdbStatus } from "./prometheus";
 
 export interface OtherRoutes {
   "GET /api/v1/query": { params: { query: string; time: number }; body: never; response: MatrixResponse };
   "GET /api/v1/query_range": RangeQuery;
   "POST /api/v1/query_range": RangeQuery;
   "GET /api/v1/label/__name__/values": { params: NoParams; body: never; response: LabelValues };
+  "GET /api/v1/status/tsdb": { params: { limit: string; "match[]"?: string }; body: never; response: TsdbStatus };
   "GET /-/certificate": { params: NoParams; body: never; response: CertificateInfo };
   "GET /-/refusal": { params: { attempt: number }; body: never; response: SocketRefusal };
 }

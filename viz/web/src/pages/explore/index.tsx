@@ -65,6 +65,9 @@ export default function ExplorePage(): VNode {
             >
               Add query
             </Button>
+            <LinkButton variant="plain" href={link("/series")}>
+              Series counts
+            </LinkButton>
             <p class="hint">Enter runs the queries, Shift+Enter adds a line, and Ctrl+Space suggests.</p>
           </div>
         </div>
