@@ -38,6 +38,12 @@ impl<'m> MessageFields<'m> {
         Self { rest: message }
     }
 
+    /// Returns the bytes that are not read yet.
+    pub(crate) fn rest(&self) -> &'m [u8] {
+        self.rest
+    }
+
+    #[inline]
     fn read_field(&mut self) -> Option<ProtobufField<'m>> {
         let tag = self.take_varint()?;
 
@@ -69,6 +75,7 @@ impl<'m> MessageFields<'m> {
 impl<'m> Iterator for MessageFields<'m> {
     type Item = Result<ProtobufField<'m>, MalformedProtobuf>;
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         if self.rest.is_empty() {
             return None;

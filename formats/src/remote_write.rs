@@ -10,9 +10,12 @@
 //! [`WriteTally`], whose text the sender gets with status 400. Only a malformed body is refused as a whole.
 //! Metadata and exemplars, which are not in the specification, are skipped.
 
+mod raw;
 mod tally;
 
 pub use crate::protobuf::MalformedProtobuf;
+#[doc(hidden)]
+pub use raw::{RawSeries, compress, put_labels, visit_raw_series};
 pub use tally::{RefusalReason, TimeBounds, WriteTally};
 
 use crate::protobuf::{MessageFields, put_bytes, put_double, put_int64};
@@ -145,28 +148,10 @@ pub fn read_series<'m>(
     tally: &mut WriteTally,
     mut take: impl FnMut(WrittenSeries<'m>),
 ) -> Result<(), WriteBodyError> {
-    let (mut has_series, mut has_second_version) = (false, false);
-    for field in MessageFields::new(message) {
-        let field = field?;
-        match field.number {
-            1 => {
-                has_series = true;
-                if let Some(series) = read_one_series(field.bytes()?, tally)? {
-                    take(series);
-                }
-            }
-            // These are the symbols and series of version 2.0, which deliberately uses numbers that 1.0
-            // does not.
-            4 | 5 => has_second_version = true,
-            _ => {}
-        }
-    }
-
-    // Accepting this as an empty request would lose all of its samples silently.
-    if has_second_version && !has_series {
-        return Err(WriteBodyError::SecondVersion);
-    }
-    Ok(())
+    visit_raw_series(message, |series| {
+        series.read(tally)?.into_iter().for_each(&mut take);
+        Ok(())
+    })
 }
 
 /// Encodes and compresses a request body, as a sender does.
@@ -176,12 +161,7 @@ pub fn encode_body(all: &[WrittenSeries<'_>]) -> Vec<u8> {
     let (mut message, mut series, mut part) = (Vec::new(), Vec::new(), Vec::new());
     for WrittenSeries { labels, samples } in all {
         series.clear();
-        for label in labels {
-            part.clear();
-            put_bytes(&mut part, 1, label.name.as_bytes());
-            put_bytes(&mut part, 2, label.value.as_bytes());
-            put_bytes(&mut series, 1, &part);
-        }
+        put_labels(&mut series, labels.iter().map(|label| (label.name, label.value)));
         for sample in samples {
             part.clear();
             put_double(&mut part, 1, sample.value);
@@ -191,9 +171,7 @@ pub fn encode_body(all: &[WrittenSeries<'_>]) -> Vec<u8> {
         put_bytes(&mut message, 1, &series);
     }
 
-    snap::raw::Encoder::new()
-        .compress_vec(&message)
-        .expect("only more than 4 GiB cannot be compressed")
+    compress(&message)
 }
 
 /// Decodes one `TimeSeries`. Returns `None` if it has no sample that can be stored.

@@ -111,6 +111,13 @@ impl QueryEngine {
         &self.scope
     }
 
+    /// Returns whether this query's engine has other brokers to ask.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_peers(&self) -> bool {
+        self.peer_selector.is_some()
+    }
+
     /// Returns an engine for one query. Afterwards, [`Store::warnings`] of its store tell what the answer
     /// lacks, and [`Self::notes`] what else the user should know.
     #[must_use]

@@ -13,6 +13,7 @@ use crate::options::ReadOptions;
 use crate::range_functions::{RollupUse, RollupWindow};
 use crate::reduce::{LeafReduction, StepReducer, unless_all_absent};
 use crate::statistics::sum;
+use crate::summaries::SummaryUse;
 use crate::value::{ABSENT, seconds};
 use crate::windows::LeafTiming;
 use strobe_store::{PageDepth, PeerParts, Resolution, RollupSeries, Store, TimeRange};
@@ -37,6 +38,8 @@ pub(crate) struct ReadPlan {
     uncut_start_ms: i64,
     /// `None` unless the selector is the argument of a range function.
     need: Option<WindowNeed>,
+    /// Whether a sample that is counted twice would change the result.
+    pub(crate) uses_sums: bool,
 }
 
 /// The resolution that a range function needs.
@@ -53,13 +56,23 @@ impl ReadPlan {
     /// Plans to read whatever raw samples there are in `range`.
     pub(crate) fn samples(range: TimeRange) -> Self {
         let uncut_start_ms = range.start_ms;
-        Self { range, rollup_step_ms: None, raw_from_ms: None, uncut_start_ms, need: None }
+        Self {
+            range,
+            rollup_step_ms: None,
+            raw_from_ms: None,
+            uncut_start_ms,
+            need: None,
+            uses_sums: false,
+        }
     }
 
     /// Plans to read a rollup if a window reaches further back than the raw samples, rollups can answer its
     /// function, and its length is a multiple of their step. Otherwise plans to read raw samples.
     pub(crate) fn for_leaf(leaf: &LeafReduction, store: &Store, options: &ReadOptions) -> Self {
         let mut plan = Self::samples(leaf.time_range());
+        if let StepReducer::Window { function, .. } = leaf.reducer {
+            plan.uses_sums = matches!(function.summary, Some(SummaryUse::Total(_)));
+        }
         if options.prefers_minutes && minutes_can_answer(leaf, store) {
             // The first row of a window stands for the minute before it, which has to be read whole.
             plan.range.start_ms = plan.range.start_ms.saturating_sub(MINUTE_MS - 1);

@@ -287,6 +287,7 @@ impl Evaluation<'_> {
                 each(series, ScannedColumn::Samples(times, values))
             }),
             Some(step_ms) => {
+                buffers.set_ignores_sums(!plan.uses_sums);
                 store.scan_rolled(part, range, step_ms, buffers, &mut |series, rows| {
                     each(series, ScannedColumn::RollupRows(rows))
                 })

@@ -21,6 +21,7 @@ pub struct StoreConfig {
     /// Free space of the file system under which nothing more is accepted.
     pub free_bytes_min: u64,
     /// Memory for unsealed rows; exceeding it starts a seal early. The block cache may use as much again.
+    /// Unless it is below the default, it grows to 768 bytes for each active remote-write series.
     pub head_bytes_max: usize,
 }
 
@@ -37,7 +38,7 @@ impl StoreConfig {
             bytes_max: 20 << 30,
             wal_file_bytes: 64 << 20,
             free_bytes_min: 256 << 20,
-            head_bytes_max: 64 << 20,
+            head_bytes_max: DEFAULT_HEAD_BYTES,
         }
     }
 
@@ -50,3 +51,5 @@ impl StoreConfig {
         }
     }
 }
+
+pub(crate) const DEFAULT_HEAD_BYTES: usize = 64 << 20;

@@ -237,6 +237,10 @@ pub fn wal(ops: &[WalOp]) -> RecoveredLog {
 
 fn append(journal: &mut Journal, op: &WalOp, seq: u64) -> usize {
     let (kind, body, rows) = match op {
+        // Random bytes would not get past zstd.
+        WalOp::Raw { kind: kind @ (wal::DEFINITIONS | wal::NUMBERED_SAMPLES), body } => {
+            (*kind, wal::series_records::compress(&[&[0; 8], &body[..]].concat()), body.len())
+        }
         WalOp::Raw { kind, body } => (kind % 6, body.clone(), body.len()),
         WalOp::Schema { columns, seed } => {
             (wal::SCHEMA, wal::encode_schema(&schema(*columns, *seed)), 0)

@@ -4,7 +4,9 @@
 //! series. A series' own label overrides the source's. A *guest* is a series with a `job` or `instance` of
 //! its own, such as one that the host's agent scraped from another target.
 
-use strobe_wire::schema::{Labels, Schema};
+use crate::names::NameRef;
+use sha2::{Digest, Sha256};
+use strobe_wire::schema::Labels;
 
 /// A series within its source.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -20,20 +22,20 @@ pub(crate) struct RemoteIdentity {
     pub(crate) source_labels: Labels,
 }
 
-/// Returns all labels of a series: `__name__`, its own, and those of its source that it does not override.
-pub(crate) fn full_labels(name: &str, labels: &Labels, source: &Labels) -> Labels {
-    let mut pairs = Vec::with_capacity(1 + labels.0.len() + source.0.len());
-    pairs.push((METRIC_NAME.to_owned(), name.to_owned()));
-    pairs.extend(labels.0.iter().cloned());
-    let taken = |name: &str| labels.value(name).is_some();
-    pairs.extend(source.0.iter().filter(|(name, _)| !taken(name)).cloned());
-    Labels::new(pairs)
+impl SeriesName {
+    pub(crate) fn view(&self) -> NameRef<'_> {
+        NameRef::Plain(&self.name, &self.labels)
+    }
 }
 
-/// Whether a schema has series with a `job` or `instance` of their own.
-pub(crate) fn has_guests(schema: &Schema) -> bool {
-    let own = |name: &String| name == "job" || name == INSTANCE;
-    schema.columns.iter().any(|column| column.labels.0.iter().any(|(name, _)| own(name)))
+/// Returns all labels of a series: `__name__`, its own, and those of its source that it does not override.
+pub(crate) fn full_labels(series: NameRef<'_>, source: &Labels) -> Labels {
+    let mut pairs = Vec::with_capacity(1 + series.labels().size_hint().0 + source.0.len());
+    pairs.push((METRIC_NAME.to_owned(), series.metric().to_owned()));
+    pairs.extend(series.labels().cloned());
+    let taken = |name: &str| series.value(name).is_some();
+    pairs.extend(source.0.iter().filter(|(name, _)| !taken(name)).cloned());
+    Labels::new(pairs)
 }
 
 /// Returns whether `name` is the source's `job` or `instance`, which only guests override.
@@ -61,6 +63,25 @@ pub(crate) fn host_labels(job: &str, instance: &str, labels: &[(String, String)]
     pairs.push(("job".to_owned(), job.to_owned()));
     pairs.push(("instance".to_owned(), instance.to_owned()));
     Labels::new(pairs)
+}
+
+/// The id of a remote-write source: a hash of its labels.
+#[must_use]
+pub fn remote_id(labels: &Labels) -> u128 {
+    let mut hash = Sha256::new();
+    hash.update(b"remote");
+
+    // The separators keep ("ab", "c") apart from ("a", "bc"). Ids are stored, so this must not change.
+    for (name, value) in &labels.0 {
+        hash.update([0]);
+        hash.update(name);
+        hash.update([0]);
+        hash.update(value);
+    }
+
+    let mut first = [0; 16];
+    first.copy_from_slice(&hash.finalize()[..16]);
+    u128::from_le_bytes(first)
 }
 
 pub(crate) const METRIC_NAME: &str = "__name__";

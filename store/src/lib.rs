@@ -11,6 +11,7 @@
 //! |---|---|
 //! | `wal/` | the records of the write-ahead log, and their replay at start |
 //! | `write/` | the writer, the head (committed rows that are in no segment yet), and sealing |
+//! | `names/` | the names of application series, each held once, and the handles by which they are written |
 //! | `block/` | HB1, the compressed form of one section's samples |
 //! | `segment/` | the immutable files that hold blocks and schemas |
 //! | `compact/` | maintenance: when to seal, rollups, retention, and the worker that does them |
@@ -36,6 +37,7 @@ mod directory;
 mod error;
 mod expiry_limit;
 mod labels;
+mod names;
 mod open;
 mod state;
 mod time_range;
@@ -61,6 +63,10 @@ pub use counts::{SegmentSummary, StoreCounts};
 pub use error::StoreError;
 #[doc(hidden)]
 pub use expiry_limit::ExpiryLimit;
+#[doc(hidden)]
+pub use labels::remote_id;
+#[doc(hidden)]
+pub use names::{SampleBatch, SeriesHandle};
 pub use open::OpenedStore;
 pub use read::handle::Store;
 #[doc(hidden)]
@@ -73,6 +79,8 @@ pub use read::peer_parts::{PageSummary, PeerParts};
 pub use read::rollup_scan::{Resolution, RollupSeries};
 pub use read::scan_buffers::{ScanBuffers, ScanLimits};
 pub use read::selected_part::SelectedPart;
+#[doc(hidden)]
+pub use read::usage::{SeriesUsage, UsageEntry};
 #[doc(hidden)]
 pub use read::{follow::FollowedSelection, followed_part::FollowedPart};
 pub use segment::check::{CheckReport, SegmentReport, check};

@@ -7,6 +7,7 @@ use crate::directory::{SEGMENTS_DIR, WAL_DIR};
 use crate::encryption::DirectoryKeys;
 use crate::error::io_error;
 use crate::state::StoreState;
+use crate::wal::losses;
 use crate::wal::pack::{RecordPacker, RecordUnpacker};
 use crate::wal::replay::{ReplayOutcome, WalReplay};
 use crate::write::name_sizes::MemoryShares;
@@ -68,7 +69,10 @@ impl OpenedStore {
         replayed.map_err(io_error("replay", &wal_dir))?;
 
         // A backup may have no WAL file. A new file with a number that segments cover would not be replayed.
-        journal.skip_numbers_through(replay.covered_through());
+        let missing = losses::missing_files(&shared.config().dir, replay.covered_through());
+        journal
+            .skip_numbers_through(missing.iter().copied().fold(replay.covered_through(), u64::max));
+        replay.note_losses(&missing, &damage, now_ms);
 
         let is_encrypted = DirectoryKeys::of(&wal_dir).is_some();
         let plain_through = replay.plain_through.filter(|_| is_encrypted);
@@ -92,6 +96,7 @@ impl OpenedStore {
             maintenance,
             wal_last_ms,
             has_pending_copies: false,
+            listed_file: 0,
         };
         count_plain_wal(&writer);
 

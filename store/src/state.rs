@@ -2,9 +2,11 @@
 
 use crate::compact::horizon::RetentionHorizon;
 use crate::compact::level::{HOURS, MINUTES, RollupLevel};
+use crate::config::DEFAULT_HEAD_BYTES;
 use crate::directory::{SCHEMAS_FILE, SEGMENTS_DIR, SPILL_FILE, segment_files};
 use crate::expiry_limit::ExpiryLimit;
-use crate::labels::{INSTANCE, has_guests};
+use crate::labels::INSTANCE;
+use crate::names::{NameInterner, SectionSchema};
 use crate::read::block_cache::BlockCache;
 use crate::read::snapshot::{OpenSnapshots, StoreSnapshot};
 use crate::redis::RedisArchive;
@@ -19,7 +21,7 @@ use crate::{StoreConfig, StoreCounts, StoreError, TimeRange};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use strobe_journal::JournalPosition;
 use strobe_wire::schema::{Labels, Schema};
 use strobe_wire::score::ScoreSection;
@@ -72,6 +74,11 @@ pub(crate) struct StoreState {
     pub(crate) handovers: AtomicU64,
     pub(crate) metric_writes: MetricWrites,
     pub(crate) memory: MemoryShares,
+    /// The times of which the WAL has lost samples. Set by the replay.
+    pub(crate) wal_losses: OnceLock<Vec<TimeRange>>,
+    names: Mutex<NameInterner>,
+    /// As of the last [`measure_head`]. Relaxed: it guards no other data.
+    staged_series: AtomicUsize,
 }
 
 impl StoreState {
@@ -105,6 +112,9 @@ impl StoreState {
             handovers: AtomicU64::new(0),
             metric_writes: MetricWrites::new(),
             memory: MemoryShares::of(u64::MAX),
+            wal_losses: OnceLock::new(),
+            names: Mutex::default(),
+            staged_series: AtomicUsize::new(0),
         }
     }
 
@@ -179,6 +189,7 @@ impl StoreState {
         self.index_source(&labels, source);
         let instance = labels.value(INSTANCE).unwrap_or_default().to_owned();
         let mut state = source.write();
+        state.filter.add_source_labels(&labels);
         (state.labels, state.layout) = (Arc::new(labels), Revision::next());
         drop(state);
 
@@ -197,12 +208,12 @@ impl StoreState {
     }
 
     /// Indexes a source under the instances of a schema's guests. Call it before the section is created.
-    pub(crate) fn index_guests(&self, source: &Arc<SeriesSource>, id: u64, schema: &Schema) {
+    pub(crate) fn index_guests(&self, source: &Arc<SeriesSource>, id: u64, schema: &Arc<Schema>) {
         let is_known = {
             let state = source.read();
             state.sections.contains_key(&id) || state.resting.contains_key(&id)
         };
-        if is_known || !has_guests(schema) {
+        if is_known || !SectionSchema::from(schema).has_guests() {
             return;
         }
 
@@ -368,14 +379,35 @@ impl StoreState {
     ) -> bool {
         let Some(schema) = self.schemas.get(id) else { return false };
         self.index_guests(source, id, &schema);
-        source.write().widen_resting(id, &schema, span);
+        source.write().widen_resting(id, &SectionSchema::Plain(schema), span);
         true
     }
 
     /// Returns a section's schema, from the head or from the catalog.
+    pub(crate) fn section_schema(&self, source: &SeriesSource, id: u64) -> Option<SectionSchema> {
+        let held = source.read().sections.get(&id).map(|section| section.schema.clone());
+        held.or_else(|| self.schemas.get(id).map(SectionSchema::Plain))
+    }
+
+    /// Like [`Self::section_schema`], in the form that is stored.
     pub(crate) fn schema_of(&self, source: &SeriesSource, id: u64) -> Option<Arc<Schema>> {
-        let held = source.read().sections.get(&id).map(|section| Arc::clone(&section.schema));
-        held.or_else(|| self.schemas.get(id))
+        Some(self.section_schema(source, id)?.to_plain())
+    }
+
+    /// Take no other lock while holding this one.
+    pub(crate) fn names(&self) -> MutexGuard<'_, NameInterner> {
+        self.names.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns whether the head, as last measured, has to be sealed early.
+    pub(crate) fn is_head_full(&self) -> bool {
+        // Whoever sets less than the default is short of memory.
+        let mut bytes_max = self.config().head_bytes_max;
+        if bytes_max >= DEFAULT_HEAD_BYTES {
+            bytes_max =
+                bytes_max.max(self.staged_series.load(Ordering::Relaxed) * HEAD_BYTES_PER_SERIES);
+        }
+        self.counts().head_bytes > bytes_max as u64
     }
 
     /// Returns the number of a new seal. Rows that arrive from now on are not part of it.
@@ -399,6 +431,7 @@ impl StoreState {
 /// Recounts the memory of unsealed rows into `head_bytes`.
 pub(crate) fn measure_head(shared: &StoreState) {
     let mut bytes = 0;
+    let mut staged_series = 0;
     for source in shared.sources() {
         let state = source.read();
         for section in state.sections.values() {
@@ -406,9 +439,14 @@ pub(crate) fn measure_head(shared: &StoreState) {
             bytes += section.young.iter().map(|young| young.body.memory_bytes()).sum::<usize>();
         }
         bytes += state.remote.bytes();
+        staged_series += state.remote.len();
     }
+    shared.staged_series.store(staged_series, Ordering::Relaxed);
     shared.update_counts(|counts| counts.head_bytes = u64::try_from(bytes).unwrap_or(u64::MAX));
 }
 
 /// The bound on guests' entries in the index of instances.
 const GUESTS_MAX: u64 = 100_000;
+/// Ten minutes of a series that is scraped every 15 s and never aligns. With less, the head would be sealed into
+/// blocks so short that they take three times the disk space.
+const HEAD_BYTES_PER_SERIES: usize = 768;

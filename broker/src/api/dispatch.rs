@@ -14,12 +14,11 @@ use crate::http::error::ServiceError;
 use crate::http::log_paths::is_loki_path;
 use crate::http::query_error::ApiError;
 use crate::http::requester::{Requester, RequesterRole};
-use crate::http::response::{self, ApiOutcome, written};
+use crate::http::response::{self};
 use crate::http::route_entry::{RouteAccess, RouteAudit, RouteEntry};
 use crate::metrics::query_service::QueryContext;
 use crate::metrics::routes::store_handler::{QueryCall, StoreHandler};
-use crate::metrics::write_service::WriteService;
-use crate::system::clock::wall_ms;
+use crate::metrics::routes::write;
 use strobe_promql::CallerHandle;
 use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer, ResponseHeader};
 
@@ -189,11 +188,8 @@ fn call_handler(
             .metrics
             .queries
             .run(caller, |query| call_query(route, *handler, query, request, requester))),
-        RouteHandler::Store(StoreHandler::Write(handler)) => {
-            let store = services.metrics.queries.local_store();
-            let outcome =
-                handler(store, request, requester, wall_ms(), Some(&services.metrics.writes));
-            Ok(store_samples(&services.metrics.writes, outcome))
+        RouteHandler::Store(StoreHandler::Write) => {
+            Ok(write::remote_write(&services.metrics.writes, request, requester))
         }
     }
 }
@@ -275,16 +271,4 @@ pub(super) fn call_query(
     let query = &query.within(requester.scope());
     let answer = form.and_then(|form| handler(&QueryCall { query, form, path_param }));
     answer.unwrap_or_else(|why| response::query_failure(&why))
-}
-
-fn store_samples(writes: &WriteService, outcome: ApiOutcome) -> ApiResponse {
-    match outcome {
-        ApiOutcome::Response(response) => response,
-        ApiOutcome::Write(series) => written(writes.store(series)),
-        // A sender does not repeat a request after a 400, so a failure of the store must win over it.
-        ApiOutcome::WritePart(series, refusal) => match writes.store(series) {
-            Ok(()) => refusal,
-            failed @ Err(_) => written(failed),
-        },
-    }
 }

@@ -163,7 +163,7 @@ fn operation(route: &RouteEntry<RouteHandler>, method: &str, schemas: &mut Schem
 }
 
 fn responses(route: &RouteEntry<RouteHandler>, schemas: &mut SchemaSets) -> Value {
-    let is_write = matches!(route.handler, RouteHandler::Store(StoreHandler::Write(_)));
+    let is_write = matches!(route.handler, RouteHandler::Store(StoreHandler::Write));
     let success = if is_write || route.path == "/api/strobe/v1/logs/push" { "204" } else { "200" };
     let error = match route.path.starts_with(alertmanager::PREFIX) {
         true => json!({ "type": "string" }),

@@ -18,7 +18,8 @@ use crate::logs::{self, LogServices};
 use crate::metrics::live_feed::LiveFeed;
 use crate::metrics::routes::store_handler::StoreHandler;
 use crate::metrics::routes::table::store_routes;
-use crate::metrics::writer::WriteCommand;
+use crate::metrics::writer::WriterInput;
+
 use crate::metrics::{self, MetricServices};
 use crate::operations::{self, OperationServices};
 use crate::parts::BrokerParts;
@@ -75,7 +76,7 @@ impl Services {
     /// Builds every feature, each after those that it uses. No thread is started.
     pub(crate) fn new(
         parts: &BrokerParts,
-        write_commands: SyncSender<WriteCommand>,
+        write_commands: SyncSender<WriterInput>,
         audit_log: AuditLog,
         checks: CheckService,
     ) -> Self {

@@ -9,6 +9,7 @@ use crate::http::response::ApiOutcome;
 use crate::metrics::query_service::QueryContext;
 use crate::metrics::routes::bursts;
 use crate::metrics::routes::store_handler::StoreHandler;
+use crate::metrics::routes::write;
 use strobe_promql::{Deadline, QueryEngine, QueryLimits};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::{ApiRequest, ApiResponse, HostInfo};
@@ -33,8 +34,8 @@ pub fn handle(
             let query = QueryContext::new(engine, limits, now_ms, deadline);
             ApiOutcome::Response(call_query(route, handler, &query, request, &requester))
         }
-        RouteHandler::Store(StoreHandler::Write(handler)) => {
-            handler(engine.store(), request, &requester, now_ms, None)
+        RouteHandler::Store(StoreHandler::Write) => {
+            write::decode(engine.store(), request, &requester, now_ms)
         }
         // Without a broker there are no services.
         RouteHandler::Service(_) | RouteHandler::Forwarded => {

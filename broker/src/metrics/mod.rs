@@ -1,5 +1,6 @@
 //! Metrics: ingest of agents' frames, remote-write, the writer, queries and the live feed.
 
+pub(crate) mod ha_pairs;
 pub mod ingest;
 pub mod live_feed;
 pub(crate) mod log_series_scope;
@@ -8,7 +9,9 @@ pub(crate) mod redis_ack_gate;
 pub mod remote_write;
 pub(crate) mod routes;
 pub(crate) mod run;
+mod series_intake;
 pub(crate) mod series_limits;
+pub(crate) mod series_owners;
 mod services;
 pub(crate) mod write_service;
 pub mod writer;

@@ -1,10 +1,16 @@
 //! Decodes the body of a Prometheus remote-write request into series for the store, and counts the samples
 //! that cannot be stored.
 
+use crate::http::response::text_with_status;
+use std::sync::LazyLock;
 use strobe_formats::remote_write as format;
-use strobe_formats::remote_write::{WriteBodyError, WrittenLabel, WrittenSample, WrittenSeries};
+use strobe_formats::remote_write::{
+    MalformedProtobuf, RawSeries, WriteBodyError, WrittenLabel, WrittenSample, WrittenSeries,
+};
 use strobe_store::RemoteSeries;
+use strobe_store::Store;
 use strobe_wire::limits::{TIME_AHEAD_MAX_MS, TIME_BEHIND_MAX_MS};
+use strobe_wire::message::ApiResponse;
 use strobe_wire::schema::Labels;
 
 pub use strobe_formats::remote_write::{RefusalReason, TimeBounds, WriteTally};
@@ -19,6 +25,13 @@ pub struct ReceivedWrite {
     pub series: Vec<RemoteSeries>,
     /// How many samples are kept, and how many are left out for which reason.
     pub tally: WriteTally,
+}
+
+/// The series of a request, as far as its share of the memory goes.
+pub(super) struct DecodedSeries {
+    pub(super) series: Vec<RemoteSeries>,
+    /// `None` once it is used up.
+    room_bytes: Option<usize>,
 }
 
 /// Why a request is refused; the sender should not repeat it.
@@ -37,41 +50,78 @@ pub enum RemoteWriteError {
 /// # Errors
 /// The body is no remote-write message. Nothing of it is kept.
 pub fn receive(body: &[u8], times: TimeBounds) -> Result<ReceivedWrite, RemoteWriteError> {
-    let bytes_max = hugepage_config::available::memory_bytes() / REQUEST_MEMORY_DIVISOR;
-    receive_within(body, times, usize::try_from(bytes_max).unwrap_or(usize::MAX))
+    receive_into(body, times, DecodedSeries::new())
 }
 
-/// Like [`receive`], but refuses the series that follow once `bytes_max` of memory are taken.
-fn receive_within(
+fn receive_into(
     body: &[u8],
     times: TimeBounds,
-    bytes_max: usize,
+    mut decoded: DecodedSeries,
 ) -> Result<ReceivedWrite, RemoteWriteError> {
-    let message = format::decompress(body, BODY_BYTES_MAX)?;
-    let mut bytes = 0;
-    let mut excess_samples = 0;
-    let mut first_excess = None;
-
-    // The decoder only lends its labels, and the series go on to the writer's thread, so they are copied.
-    let (mut series, mut tally) = (Vec::new(), WriteTally::new(times));
-    format::read_series(&message, &mut tally, |written| {
-        if bytes_max < bytes {
-            excess_samples += written.samples.len() as u64;
-            first_excess.get_or_insert_with(|| written.describe());
-            return;
-        }
-        let text = written.labels.iter().map(|label| label.name.len() + label.value.len());
-        bytes += text.map(|bytes| bytes + DECODED_LABEL_BYTES).sum::<usize>();
-        bytes += DECODED_SERIES_BYTES + size_of_val(written.samples.as_slice());
-
-        let labels = written.labels.iter();
-        let labels = labels.map(|label| (label.name.to_owned(), label.value.to_owned()));
-        let samples = written.samples.iter().map(|sample| (sample.at_ms, sample.value));
-        series.push(RemoteSeries { labels: Labels(labels.collect()), samples: samples.collect() });
+    let mut tally = WriteTally::new(times);
+    format::visit_raw_series(&format::decompress(body, BODY_BYTES_MAX)?, |series| {
+        decoded.add(series, &mut tally).map(drop)
     })?;
+    Ok(ReceivedWrite { series: decoded.series, tally })
+}
 
-    tally.revoke(RefusalReason::TooMuchAtOnce, excess_samples, || first_excess.unwrap_or_default());
-    Ok(ReceivedWrite { series, tally })
+impl DecodedSeries {
+    pub(super) fn new() -> Self {
+        static BYTES_MAX: LazyLock<u64> =
+            LazyLock::new(|| hugepage_config::available::memory_bytes() / REQUEST_MEMORY_DIVISOR);
+        Self {
+            series: Vec::new(),
+            room_bytes: Some(usize::try_from(*BYTES_MAX).unwrap_or(usize::MAX)),
+        }
+    }
+
+    /// Decodes a series, and returns its labels if it is kept.
+    pub(super) fn add(
+        &mut self,
+        raw: RawSeries<'_>,
+        tally: &mut WriteTally,
+    ) -> Result<Option<&Labels>, MalformedProtobuf> {
+        let Some(written) = raw.read(tally)? else { return Ok(None) };
+        let Some(room_bytes) = self.room_bytes else {
+            tally.revoke(RefusalReason::TooMuchAtOnce, written.samples.len() as u64, || {
+                written.describe()
+            });
+            return Ok(None);
+        };
+        let label_bytes: usize = written
+            .labels
+            .iter()
+            .map(|it| DECODED_LABEL_BYTES + it.name.len() + it.value.len())
+            .sum();
+        self.room_bytes = room_bytes
+            .checked_sub(DECODED_SERIES_BYTES + label_bytes + size_of_val(&written.samples[..]));
+
+        let labels =
+            written.labels.iter().map(|label| (label.name.to_owned(), label.value.to_owned()));
+        let samples = written.samples.iter().map(|sample| (sample.at_ms, sample.value));
+        self.series
+            .push(RemoteSeries { labels: Labels(labels.collect()), samples: samples.collect() });
+        Ok(self.series.last().map(|series| &series.labels))
+    }
+}
+
+impl RemoteWriteError {
+    pub(super) fn response(&self) -> ApiResponse {
+        text_with_status(400, &self.to_string())
+    }
+}
+
+/// Samples are taken as far back as the retention would keep them.
+pub(super) fn time_bounds(store: &Store, now_ms: i64) -> TimeBounds {
+    TimeBounds { now_ms, behind_max_ms: store.age_max_ms(), ahead_max_ms: TIME_AHEAD_MAX_MS }
+}
+
+/// Counts the refused samples. The specification wants a 400 for any, whether or not the others are stored.
+pub(super) fn partial_refusal(store: &Store, tally: &WriteTally) -> Option<ApiResponse> {
+    (!tally.is_whole()).then(|| {
+        store.count_refused(tally);
+        text_with_status(400, &format!("remote-write: {tally}"))
+    })
 }
 
 /// Decodes a request's body, and fails unless every series is valid. Samples of any time are accepted, and
@@ -168,7 +218,12 @@ mod tests {
     fn a_request_is_decoded_only_as_far_as_its_memory_goes() {
         let body = encode(&vec![series(&[("__name__", "up")]); 100]);
         let times = TimeBounds { now_ms: 0, behind_max_ms: 10, ahead_max_ms: 10 };
-        let ReceivedWrite { series, tally } = receive_within(&body, times, 2_300).unwrap();
+        let ReceivedWrite { series, tally } = receive_into(
+            &body,
+            times,
+            DecodedSeries { series: Vec::new(), room_bytes: Some(2_300) },
+        )
+        .unwrap();
 
         assert_eq!((series.len(), tally.accepted()), (10, 20));
         assert_eq!(tally.refused().collect::<Vec<_>>(), [(RefusalReason::TooMuchAtOnce, 180)]);

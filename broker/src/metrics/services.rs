@@ -2,7 +2,8 @@
 
 use super::query_service::QueryService;
 use super::write_service::WriteService;
-use super::writer::WriteCommand;
+use crate::metrics::writer::WriterInput;
+
 use crate::parts::BrokerParts;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -16,13 +17,12 @@ pub(crate) struct MetricServices {
     pub(crate) writes: Arc<WriteService>,
     /// The current findings about brokers, which queries read as series.
     pub(crate) findings: SeriesOverlay,
-    pub(crate) write_commands: SyncSender<WriteCommand>,
 }
 
 impl MetricServices {
     /// Builds the services. No thread is started.
-    pub(crate) fn new(parts: &BrokerParts, write_commands: SyncSender<WriteCommand>) -> Self {
-        let BrokerParts { config, settings, store, peers, threads, .. } = parts;
+    pub(crate) fn new(parts: &BrokerParts, write_commands: SyncSender<WriterInput>) -> Self {
+        let BrokerParts { settings, store, peers, threads, .. } = parts;
 
         let findings = SeriesOverlay::default();
         let mut options = ReadOptions::default();
@@ -33,13 +33,8 @@ impl MetricServices {
             stopping: threads.stop_flag(),
             abandoned: AtomicU64::new(0),
         });
-        let writes = Arc::new(WriteService::new(
-            write_commands.clone(),
-            settings.clone(),
-            &config.settings,
-            store,
-        ));
+        let writes = Arc::new(WriteService::new(write_commands, parts));
 
-        Self { queries, writes, findings, write_commands }
+        Self { queries, writes, findings }
     }
 }

@@ -1,96 +1,96 @@
 //! The way to the writer thread for everything but agents' frames, which the network loop submits itself.
 
-use super::series_limits::{
-    SeriesCounts, SeriesLimit, SeriesLimiter, SeriesLimits, SeriesRefusal, SeriesSender,
-};
+use super::ha_pairs::HaPairs;
+use super::remote_write::{RemoteWriteError, partial_refusal};
+use super::series_intake::{AdmittedWrite, SeriesIntake, WriteOrigin};
+use super::series_limits::{SeriesCounts, SeriesRefusal};
+use super::series_owners::SeriesOwners;
 use super::writer::{HandoverCommand, WriteCommand};
+use crate::http::response::written;
+use crate::metrics::writer::WriterInput;
+use crate::parts::BrokerParts;
 use crate::settings::live::LiveSettings;
-use crate::system::clock::{monotonic, wall_ms};
-use crate::system::threads::lock;
+use strobe_wire::message::ApiResponse;
+
 use std::path::PathBuf;
-use std::sync::Mutex;
+
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::time::{Duration, Instant};
-use strobe_store::{Durability, HostSample, RemoteSeries, Store, StoreError};
-use strobe_wire::settings::Settings;
+use std::time::Duration;
+use strobe_store::{Durability, HostSample, RemoteSeries, SampleBatch, StoreError};
 
 /// Sends commands to the writer thread, and waits for their results.
 #[derive(Debug)]
 pub(crate) struct WriteService {
-    commands: SyncSender<WriteCommand>,
+    pub(crate) commands: SyncSender<WriterInput>,
     settings: LiveSettings,
     /// Calls of [`Self::store`] in progress. Relaxed: the counter guards nothing but itself.
     waiting: AtomicUsize,
-    limiter: Mutex<SeriesLimiter>,
-    refusal_logged_at: Mutex<Option<Instant>>,
+    intake: SeriesIntake,
+    pub(crate) owners: SeriesOwners,
+    /// `None` unless it is switched on.
+    pub(crate) pairs: Option<HaPairs>,
 }
 
 impl WriteService {
-    /// Creates the service, and reads from `store` which series were active before the start.
-    pub(crate) fn new(
-        commands: SyncSender<WriteCommand>,
-        settings: LiveSettings,
-        configured: &Settings,
-        store: &Store,
-    ) -> Self {
-        let memory_bytes = hugepage_config::available::memory_bytes();
-        let limits = SeriesLimits::of(configured, memory_bytes)
-            .expect("`BrokerConfig::of` has checked them");
-
-        // A store that was written without limits may have more series than the limiter has memory for.
-        let allowed = limits.value(SeriesLimit::Active).saturating_mul(2);
-        let mut limiter = SeriesLimiter::new(limits, monotonic());
-        limiter.inherit(store, allowed.max(memory_bytes / MEMORY_PER_INHERITED_SERIES), wall_ms());
+    /// Creates the service, and reads from the store which series were active before the start.
+    pub(crate) fn new(commands: SyncSender<WriterInput>, parts: &BrokerParts) -> Self {
         Self {
             commands,
-            settings,
+            settings: parts.settings.clone(),
             waiting: AtomicUsize::new(0),
-            limiter: Mutex::new(limiter),
-            refusal_logged_at: Mutex::default(),
+            intake: SeriesIntake::new(&parts.config.settings, parts.store.clone()),
+            owners: SeriesOwners::new(parts.peers.clone()),
+            pairs: HaPairs::new(parts),
         }
     }
 
-    /// Removes the new series that exceed a limit. Call it before [`Self::store`] for series that others choose.
-    pub(crate) fn admit(
-        &self,
-        sender: &SeriesSender,
-        series: &mut Vec<RemoteSeries>,
-    ) -> Option<SeriesRefusal> {
-        let now = monotonic();
-        let refusal = lock(&self.limiter).admit(sender, series, now)?;
+    /// Stores the series of a remote-write message on this broker, whoever owns them.
+    pub(super) fn store_message(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+        let AdmittedWrite { batch, tally } = match self.intake.read(message, origin) {
+            Ok(read) => read,
+            Err(why) => return RemoteWriteError::from(why).response(),
+        };
 
-        // The alert leads to the log, since the sender's own may be out of the operator's reach.
-        let mut logged_at = lock(&self.refusal_logged_at);
-        if logged_at.is_none_or(|at| at + REFUSAL_LOG_EVERY <= now) {
-            *logged_at = Some(now);
-            let sender = match sender {
-                SeriesSender::Anonymous => "remote-write",
-                SeriesSender::Account(name) => name,
-                SeriesSender::Rules => "rules",
-            };
-            log::warn!("{sender}: rejected {} samples {}", refusal.samples, refusal.explanation);
-        }
-        Some(refusal)
+        // A sender does not repeat a request after a 400, so a failure of the store must win over it.
+        let refusal = partial_refusal(&self.intake.store, &tally);
+        let stored = self.store_batch(batch);
+        refusal.filter(|_| stored.is_ok()).unwrap_or_else(|| written(stored))
     }
 
     /// Stores what rules have recorded. Fails if any series is over their limit; the others are stored.
-    pub(crate) fn store_recorded(&self, mut series: Vec<RemoteSeries>) -> Result<(), String> {
-        let refusal = self.admit(&SeriesSender::Rules, &mut series);
-        if !series.is_empty() {
-            self.store(series)?;
-        }
-        refusal.map_or(Ok(()), |SeriesRefusal { samples, explanation, .. }| {
-            Err(format!("rejected {samples} samples {explanation}"))
+    pub(crate) fn store_recorded(&self, series: Vec<RemoteSeries>) -> Result<(), String> {
+        self.owners.route_recorded(series, &|series| {
+            let mut batch = SampleBatch::with_capacity(series.len());
+            let refusal = self.intake.admit(&WriteOrigin::rules(), series, &mut batch);
+            self.store_batch(batch)?;
+            refusal.map_or(Ok(()), |SeriesRefusal { samples, explanation, .. }| {
+                Err(format!("rejected {samples} samples {explanation}"))
+            })
         })
     }
 
     pub(crate) fn series_counts(&self) -> SeriesCounts {
-        lock(&self.limiter).counts(monotonic())
+        self.intake.counts()
     }
 
-    /// Stores samples. They are on disk when this returns `Ok`.
+    /// Stores samples, beyond any limit on series. They are on disk when this returns `Ok`.
     pub(crate) fn store(&self, series: Vec<RemoteSeries>) -> Result<(), String> {
+        self.commit(|class, reply| WriteCommand::Samples(series, class, reply).into())
+    }
+
+    fn store_batch(&self, batch: SampleBatch) -> Result<(), String> {
+        if batch.is_empty() {
+            Ok(())
+        } else {
+            self.commit(|class, reply| WriterInput::Samples(batch, class, reply))
+        }
+    }
+
+    fn commit(
+        &self,
+        input: impl FnOnce(Durability, SyncSender<Result<(), StoreError>>) -> WriterInput,
+    ) -> Result<(), String> {
         // The rest of the writer's queue is kept for the network loop, which must never wait for room.
         if WRITES_MAX <= self.waiting.fetch_add(1, Ordering::Relaxed) {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
@@ -100,7 +100,7 @@ impl WriteService {
         // These samples come from no agent, so no host's own durability class applies.
         let class = self.settings.classes().usual;
         let (reply, answer) = sync_channel(1);
-        let outcome = match self.commands.try_send(WriteCommand::Samples(series, class, reply)) {
+        let outcome = match self.commands.try_send(input(class, reply)) {
             Ok(()) => match answer.recv_timeout(WRITE_TIMEOUT) {
                 Ok(stored) => stored.map_err(|why| why.to_string()),
                 Err(_) => Err("the store is not responding; retry later".to_owned()),
@@ -119,7 +119,7 @@ impl WriteService {
     ) -> Receiver<Result<(), StoreError>> {
         let (reply, answer) = sync_channel(1);
         // A full queue drops `reply`, which the caller sees as a disconnected channel.
-        drop(self.commands.try_send(WriteCommand::HostSamples(samples, reply)));
+        drop(self.commands.try_send(WriteCommand::HostSamples(samples, reply).into()));
         answer
     }
 
@@ -130,14 +130,14 @@ impl WriteService {
     ) -> Receiver<Result<(), StoreError>> {
         // Such a write must not wait for Redis, which may be just what the samples report as away.
         let (reply, answer) = sync_channel(1);
-        drop(self.commands.try_send(WriteCommand::Samples(series, Durability::Wal, reply)));
+        drop(self.commands.try_send(WriteCommand::Samples(series, Durability::Wal, reply).into()));
         answer
     }
 
     /// Has the writer hard-link the store's files into `folder`, for a backup.
     pub(crate) fn link_files(&self, folder: PathBuf) -> Result<(), String> {
         let (reply, answer) = sync_channel(1);
-        let sent = self.commands.try_send(WriteCommand::Link(folder, reply));
+        let sent = self.commands.try_send(WriteCommand::Link(folder, reply).into());
         sent.map_err(|_| "the store is falling behind; retry later")?;
         answer.recv_timeout(LINK_TIMEOUT).map_err(|_| "the store is not responding; retry later")?
     }
@@ -146,7 +146,7 @@ impl WriteService {
     pub(crate) fn hand_over(&self, step: HandoverCommand) -> Result<(), String> {
         let (reply, answer) = sync_channel(1);
         let ended = "the writer has stopped";
-        self.commands.send(WriteCommand::Handover(step, reply)).map_err(|_| ended)?;
+        self.commands.send(WriteCommand::Handover(step, reply).into()).map_err(|_| ended)?;
         answer.recv().map_err(|_| ended)?
     }
 }
@@ -154,7 +154,4 @@ impl WriteService {
 /// Calls of [`WriteService::store`] that may wait at once. One more is refused.
 pub(crate) const WRITES_MAX: usize = 64;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
-const REFUSAL_LOG_EVERY: Duration = Duration::from_secs(60);
-/// The limiter takes up to 40 bytes a series, so this keeps it within 4 % of the memory.
-const MEMORY_PER_INHERITED_SERIES: u64 = 1024;
 const LINK_TIMEOUT: Duration = Duration::from_secs(60);

@@ -27,6 +27,7 @@ mod messages;
 mod write_loop;
 
 pub use checkpoints::HOSTS_AT_ONCE;
+pub(crate) use messages::WriterInput;
 pub use messages::{
     HandoverCommand, UnstoredFrames, WindowCheckpoint, WriteBatch, WriteCommand, WriteEvent,
     WriteItem,

@@ -208,6 +208,33 @@ impl PeerClient {
         }
     }
 
+    /// Sends each broker its own body, and calls `meanwhile`. Returns the responses of any status, and `None` for a
+    /// broker that is not connected. It leaves out those that are silent for as long as they are awaited.
+    pub(crate) fn ask_each(
+        &self,
+        path: &'static str,
+        bodies: impl Iterator<Item = (u64, Vec<u8>)>,
+        meanwhile: impl FnOnce(),
+        is_awaited: impl Fn(u64) -> bool,
+    ) -> BTreeMap<u64, Option<ApiResponse>> {
+        let mut round = RequestRound::new(self, path);
+        let mut open: Vec<u64> =
+            bodies.filter_map(|(to, body)| round.ask(to, body, 0).then_some(to)).collect();
+        meanwhile();
+
+        let mut responses = BTreeMap::new();
+        while !open.is_empty() {
+            match round.receive(Duration::from_millis(100)) {
+                Some(reply) => {
+                    open.retain(|broker| *broker != reply.broker);
+                    responses.insert(reply.broker, reply.response);
+                }
+                None => open.retain(|broker| is_awaited(*broker)),
+            }
+        }
+        responses
+    }
+
     /// Like [`Self::ask_one`], with JSON in both directions.
     pub(crate) fn ask_json<T: DeserializeOwned>(
         &self,

@@ -11,6 +11,7 @@ use crate::logs::keys::LOG_KEYS;
 use crate::logs::mysql::keys::MYSQL_KEYS;
 use crate::logs::mysql::settings::MysqlSettings;
 use crate::logs::settings::LogSettings;
+use crate::metrics::ha_pairs::keys::{HA_KEYS, HaSettings};
 use crate::metrics::series_limits::SeriesLimits;
 use crate::metrics::series_limits::keys::SERIES_KEYS;
 use crate::operations::keys::OPERATION_KEYS;
@@ -35,6 +36,7 @@ impl BrokerConfig {
         let memory_bytes = hugepage_config::available::memory_bytes();
         let settings = &fit_defaults(settings, memory_bytes)?;
         SeriesLimits::of(settings, memory_bytes)?;
+        HaSettings::of(settings)?;
         LogSettings::of(settings)?;
         MysqlSettings::of(settings)?;
         crate::operations::keys::clock_jump_ms_max(settings)?;
@@ -115,6 +117,7 @@ const KEY_LISTS: &[&[SettingKey]] = &[
     ALERTING_KEYS,
     DASHBOARD_KEYS,
     SERIES_KEYS,
+    HA_KEYS,
     LOG_KEYS,
     MYSQL_KEYS,
     ACCESS_KEYS,

@@ -129,7 +129,8 @@ impl RunningBroker {
             poll,
             socket,
             sessions,
-            write_commands: services.metrics.write_commands.clone(),
+            writes: Arc::clone(&services.metrics.writes),
+
             write_events,
             logs: LogRelay::new(services.logs.ingest.clone(), Some(Arc::clone(&parts.waker))),
             pools,
@@ -171,7 +172,7 @@ impl RunningBroker {
         self.parts.plane.stop();
 
         // The network loop has ended, so its last batch stands before this in the writer's queue.
-        let sent = self.services.metrics.write_commands.send(WriteCommand::Stop);
+        let sent = self.services.metrics.writes.commands.send(WriteCommand::Stop.into());
         debug_assert!(sent.is_ok() || handles.others.is_empty(), "the writer stopped unexpectedly");
         if let Some(listener) = handles.control_socket {
             control::close(&listener);

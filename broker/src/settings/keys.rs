@@ -153,7 +153,8 @@ pub(crate) const GENERAL_KEYS: &[SettingKey] = &[
         flag: "head-max",
         env: "STROBE_HEAD_MAX",
         default: "64MiB",
-        help: "Memory for unsealed rows; exceeding it triggers an early seal (1MiB or more).",
+        help: "Memory for unsealed rows; exceeding it triggers an early seal (1MiB or more). From 64MiB on, \
+             it grows to 768 bytes for each active remote-write series.",
     },
     SettingKey {
         name: "broker.query_time",

@@ -16,6 +16,8 @@ pub mod documents;
 pub mod hosts;
 pub mod members;
 mod numbers;
+#[doc(hidden)]
+pub mod replicas;
 pub mod revocations;
 pub mod rollouts;
 pub mod shards;
@@ -55,6 +57,7 @@ const KINDS: &[AgreedKind] = &[
     accounts::ENTRY,
     sign_ins::ENTRY,
     dashboards::ENTRY,
+    replicas::ENTRY,
 ];
 
 // Two kinds with one number would get each other's commands and overwrite each other's records.

@@ -17,3 +17,4 @@ pub(super) const ALERTS: u8 = 23;
 pub(super) const ACCOUNTS: u8 = 24;
 pub(super) const SIGN_INS: u8 = 25;
 pub(super) const DASHBOARDS: u8 = 26;
+pub(super) const REPLICAS: u8 = 27;

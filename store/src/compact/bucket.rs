@@ -9,6 +9,10 @@ pub(crate) struct RollupBucket {
     last_ms: i64,
     /// Whether `last_ms` is the time of a sample, and not only that of the row which it came in.
     is_timed: bool,
+    /// None of its samples is earlier. Only queries keep this up.
+    pub(crate) first_ms: i64,
+    /// It adds up rows of two stores that may have had the same sample.
+    pub(crate) may_repeat: bool,
 }
 
 impl RollupBucket {
@@ -16,6 +20,8 @@ impl RollupBucket {
         fields: [f64::NAN, f64::NAN, 0.0, 0.0, f64::NAN],
         last_ms: i64::MIN,
         is_timed: false,
+        first_ms: i64::MAX,
+        may_repeat: false,
     };
 
     pub(crate) fn is_some(&self) -> bool {
@@ -26,6 +32,7 @@ impl RollupBucket {
     pub(crate) fn add(&mut self, time_ms: i64, value: f64) {
         // A stale marker ends the series, but is no value to count or to sum.
         if value.to_bits() != STALE {
+            self.first_ms = self.first_ms.min(time_ms);
             for (field, number) in [(MIN, value), (MAX, value), (SUM, value), (COUNT, 1.0)] {
                 self.merge(time_ms, field, number);
             }
@@ -79,8 +86,38 @@ impl RollupBucket {
         }
     }
 
+    /// Adds another store's row of the same step. Both must know the time of their last sample.
+    pub(crate) fn join(&mut self, time_ms: i64, other: &Self) {
+        let mut rows = [*self, *other];
+        rows.sort_by_key(|row| (row.first_ms, row.last_ms));
+        let [earlier, later] = rows;
+        self.absorb(time_ms, other);
+
+        // An owner that dies between its commit and its answer leaves its last sample to be sent again.
+        if later.first_ms == earlier.last_ms && earlier.fields[LAST].is_finite() {
+            self.fields[SUM] -= earlier.fields[LAST];
+            self.fields[COUNT] -= 1.0;
+        } else {
+            self.may_repeat |= later.first_ms <= earlier.last_ms;
+        }
+    }
+
+    /// Takes what the tag of a plain row says beside the time of its last sample.
+    #[expect(clippy::cast_possible_truncation, reason = "the fraction has 24 bits")]
+    pub(crate) fn merge_plain_tag(&mut self, row_ms: i64, tag: f64) {
+        let bits = (-tag.fract() * FRACTION_UNITS) as i64;
+        self.may_repeat |= bits & 1 == 1;
+        self.first_ms = self.first_ms.min(if bits < 2 {
+            i64::MIN
+        } else {
+            row_ms.saturating_sub(bits / 2 - 1)
+        });
+    }
+
     /// Adds a row that ends at `time_ms`.
     pub(crate) fn absorb(&mut self, time_ms: i64, row: &Self) {
+        self.first_ms = self.first_ms.min(row.first_ms);
+        self.may_repeat |= row.may_repeat;
         for (field, value) in row.fields.iter().enumerate() {
             match row.last_sample_ms().filter(|_| field == LAST) {
                 Some(sample_ms) => self.merge_last(sample_ms, *value),
@@ -102,15 +139,20 @@ pub(crate) fn encode_step(step: i64) -> f64 {
 
 /// Returns the tag of a plain row on a page: -1 minus the time from its last sample to its end, or 0 if that is
 /// unknown. Older brokers read any negative tag as 0.
+///
+/// The fraction, which they ignore, has 1 plus the age of the first sample or else 0, and a bit for `may_repeat`.
 pub(crate) fn encode_plain_tag(row_ms: i64, row: &RollupBucket) -> f64 {
     let age_ms = row.last_sample_ms().and_then(|ms| u32::try_from(row_ms.checked_sub(ms)?).ok());
-    age_ms.map_or(0.0, |age_ms| -1.0 - f64::from(age_ms))
+    let first_age_ms =
+        u32::try_from(row_ms.saturating_sub(row.first_ms)).ok().filter(|ms| *ms < 1 << 22);
+    let bits = 2 * first_age_ms.map_or(0, |ms| ms + 1) + u32::from(row.may_repeat);
+    age_ms.map_or(0.0, |age_ms| -1.0 - f64::from(age_ms)) - f64::from(bits) / FRACTION_UNITS
 }
 
 /// Returns the time of the last sample from such a tag.
 #[expect(
     clippy::cast_possible_truncation,
-    reason = "the tag is a whole number within the range of a u32"
+    reason = "the whole part of the tag is within the range of a u32"
 )]
 pub(crate) fn decode_plain_tag(row_ms: i64, tag: f64) -> Option<i64> {
     let age_ms = -1.0 - tag;
@@ -127,3 +169,4 @@ pub(crate) const COUNT: usize = 3;
 pub(crate) const LAST: usize = 4;
 /// The valid tags, as stored and in milliseconds.
 const STEPS: [(f64, i64); 3] = [(1.0, 1), (60_000.0, 60_000), (3_600_000.0, 3_600_000)];
+const FRACTION_UNITS: f64 = 16_777_216.0;

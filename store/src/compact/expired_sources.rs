@@ -5,9 +5,9 @@
 
 use crate::StoreWriter;
 use crate::labels::INSTANCE;
+use crate::labels::remote_id;
 use crate::state::StoreState;
 use crate::write::head::SeriesSource;
-use crate::write::samples::remote_id;
 use std::collections::HashMap;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};

@@ -211,14 +211,12 @@ fn next_task(writer: &mut StoreWriter, now_ms: i64) -> Result<Option<Maintenance
     }
 
     let window = (now_ms - SEAL_DELAY_MS).div_euclid(SEAL_MS) * SEAL_MS;
-    let head = writer.shared.counts().head_bytes;
+
     let config = writer.shared.config();
 
     // A WAL that outgrows its share of the size cap is sealed early, so that it does not displace history.
     let wal_max = (config.bytes_max / WAL_SHARE).max(config.wal_file_bytes.saturating_mul(2));
-    if config.head_bytes_max < usize::try_from(head).unwrap_or(usize::MAX)
-        || wal_max < wal_unsealed(writer)
-    {
+    if writer.shared.is_head_full() || wal_max < wal_unsealed(writer) {
         return start_seal(writer, i64::MAX).map(Some);
     }
 
@@ -304,6 +302,7 @@ fn release_wal(writer: &mut StoreWriter) -> Result<(), StoreError> {
             writer.maintenance.sealed_wal_files.iter().position(|number| Some(*number) <= kept)
     {
         let number = writer.maintenance.sealed_wal_files.remove(at);
+        crate::wal::losses::list_files(&writer.shared.config().dir, Some(number));
         if let Err(error) = writer.journal.remove(number) {
             // Put back, so that the next call tries again.
             writer.maintenance.sealed_wal_files.push(number);

@@ -13,14 +13,16 @@
 
 use super::matching::CompiledMatcher;
 use crate::block::GROUP_COLUMNS;
+use crate::labels::METRIC_NAME;
 use crate::labels::is_source_identity;
+use crate::names::{NameRef, SectionSchema, label_hash};
 use crate::segment::schema_catalog::SchemaCatalog;
 use crate::write::head::{SeriesSource, SourceState};
-use crate::write::section::is_remote_schema;
+
 use crate::{StoreError, TimeRange};
 use foldhash::{HashMap, HashMapExt, HashSet, HashSetExt};
 use std::sync::Arc;
-use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
+use strobe_wire::schema::{Labels, Schema};
 
 /// Finds series for one selection, and caches its results by schema.
 #[derive(Debug)]
@@ -32,6 +34,10 @@ pub(crate) struct SeriesFinder<'a> {
     active_range: TimeRange,
     series_max: usize,
     keeps_names: bool,
+    /// The hashes of the labels that every match has.
+    required: Vec<u64>,
+    /// The hashes of the metrics, and of the sets of them, that need not be found again.
+    seen_metrics: Option<HashSet<u64>>,
     /// How many series count against `series_max` so far.
     counted: usize,
     /// What matches, by schema.
@@ -72,7 +78,7 @@ type VisitSection<'v> = dyn FnMut(&Arc<Labels>, SectionMatch) -> Result<(), Stor
 struct MatchingColumns {
     /// For a resting section this is trimmed to the matches: a month's query of one process holds
     /// thousands.
-    schema: Arc<Schema>,
+    schema: SectionSchema,
     is_trimmed: bool,
     /// Ascending indexes into the untrimmed schema.
     columns: Arc<[usize]>,
@@ -82,7 +88,7 @@ struct MatchingColumns {
 struct CandidateSection {
     id: u64,
     /// `None` if the section rests.
-    schema: Option<Arc<Schema>>,
+    schema: Option<SectionSchema>,
     has_guests: bool,
 }
 
@@ -90,7 +96,7 @@ struct CandidateSection {
 #[derive(Clone, Debug)]
 pub(crate) struct SeriesLocation {
     /// With `column`, the source of the series' name and labels.
-    schema: Arc<Schema>,
+    schema: SectionSchema,
     column: usize,
     /// The schema id and the column of each occurrence.
     pub(crate) sections: Vec<(u64, usize)>,
@@ -106,7 +112,11 @@ impl<'a> SeriesFinder<'a> {
     ) -> Self {
         let (known, counts, lists) = Default::default();
         let (keeps_names, counted) = (true, 0);
+        let required =
+            |it: &CompiledMatcher| Some(label_hash(&it.name, it.required_value(&it.name)?));
         Self {
+            required: matchers.iter().filter_map(required).collect(),
+            seen_metrics: None,
             schemas,
             matchers,
             range,
@@ -130,6 +140,12 @@ impl<'a> SeriesFinder<'a> {
         Self { keeps_names: false, ..self }
     }
 
+    /// Lets it leave out series whose metric it has found before, as far as that saves time.
+    pub(crate) fn for_metric_names(self) -> Self {
+        let is_possible = self.matchers.iter().all(|matcher| matcher.name == METRIC_NAME);
+        Self { seen_metrics: is_possible.then(Default::default), ..self }
+    }
+
     /// Returns the sources that have matches, and counts their series against the limit.
     pub(crate) fn find_and_count(
         &mut self,
@@ -137,6 +153,9 @@ impl<'a> SeriesFinder<'a> {
     ) -> Result<Vec<SourceMatch>, StoreError> {
         let mut all = Vec::new();
         for source in sources {
+            if self.rules_out(&source) {
+                continue;
+            }
             let found = self.find(&source)?;
             self.count(&found)?;
             if !found.sections.is_empty() {
@@ -144,6 +163,20 @@ impl<'a> SeriesFinder<'a> {
             }
         }
         Ok(all)
+    }
+
+    /// Returns whether the source lacks a label that a matcher requires, or can add no metric. Most need no more.
+    pub(crate) fn rules_out(&self, source: &SeriesSource) -> bool {
+        let state = source.read();
+        let is_seen = |seen: &HashSet<u64>| {
+            let active = state.sections.values().map(|it| it.metrics_hash);
+            state.remote.has_only_seen_metrics(seen)
+                && active
+                    .chain(state.resting.values().map(|it| it.metrics_hash))
+                    .all(|hash| seen.contains(&hash))
+        };
+        self.required.iter().any(|hash| !state.filter.may_have(*hash))
+            || self.seen_metrics.as_ref().is_some_and(is_seen)
     }
 
     /// Returns the matches in one source.
@@ -191,23 +224,21 @@ impl<'a> SeriesFinder<'a> {
             && source_labels.value("instance").is_some();
 
         let candidates = candidates(&state, self, is_refused);
-        let homeless = state.remote.homeless(self.active_range.end_ms).filter(|name| {
-            !is_refused
-                && rest
-                    .iter()
-                    .all(|matcher| matcher.matches_series(&name.name, &name.labels, &source_labels))
-        });
-        let column = |(name, labels): (&String, &Labels)| Column {
-            name: name.clone(),
-            labels: labels.clone(),
-            kind: ColumnKind::Float,
+        let end_ms = self.active_range.end_ms;
+        let holds = |name: NameRef<'_>| {
+            rest.iter().all(|matcher| matcher.matches_series(name, &source_labels))
         };
-        let mut homeless: Vec<_> = homeless.map(|series| (&series.name, &series.labels)).collect();
+        let mut homeless = match &mut self.seen_metrics {
+            _ if is_refused => Vec::new(),
+            Some(seen) => state
+                .remote
+                .homeless_of_new_metrics(end_ms, seen)
+                .into_iter()
+                .filter(|key| holds(key.view()))
+                .collect(),
+            None => state.remote.homeless(end_ms, holds),
+        };
         self.check_limit(homeless.len())?;
-
-        // They come from a hash map, and paging needs the same order each time.
-        homeless.sort_unstable();
-        let homeless: Vec<Column> = homeless.into_iter().map(column).collect();
 
         // Resting schemas are read from the disk below, which must not block the writer.
         drop(state);
@@ -215,7 +246,8 @@ impl<'a> SeriesFinder<'a> {
         if !homeless.is_empty() {
             // Staged series have no schema yet. A temporary one lets them be treated like a section.
             let columns = (0..homeless.len()).collect();
-            let schema = Arc::new(Schema { section: String::new(), columns: homeless });
+            homeless.sort_unstable_by(|a, b| a.view().cmp(&b.view()));
+            let schema = SectionSchema::of_keys("", homeless.into());
             let found = MatchingColumns { schema, is_trimmed: false, columns };
             visit(&source_labels, SectionMatch { id: None, found, is_shared: false })?;
         }
@@ -228,7 +260,11 @@ impl<'a> SeriesFinder<'a> {
             let found = match self.known.get(&id).filter(|_| is_shared) {
                 Some(found) => found.clone(),
                 None => {
-                    let Some(schema) = schema.or_else(|| self.schemas.get(id)) else { continue };
+                    let Some(schema) =
+                        schema.or_else(|| self.schemas.get(id).map(SectionSchema::Plain))
+                    else {
+                        continue;
+                    };
                     let all: Vec<&CompiledMatcher> = matchers.iter().collect();
                     let columns =
                         matching(&schema, if has_guests { &all } else { &rest }, &source_labels);
@@ -290,23 +326,24 @@ impl SourceMatch {
 impl MatchingColumns {
     /// Drops the names of the columns that do not match.
     fn trimmed(self) -> Self {
-        if self.columns.len() == self.schema.columns.len() {
+        let SectionSchema::Plain(plain) = &self.schema else { return self };
+        if self.columns.len() == plain.columns.len() {
             return self;
         }
-        let column = |index: &usize| self.schema.columns.get(*index).cloned();
-        let columns = self.columns.iter().filter_map(column).collect();
-        let schema = Schema { section: self.schema.section.clone(), columns };
-        Self { schema: Arc::new(schema), is_trimmed: true, columns: self.columns }
+        let columns = self.columns.iter().map(|index| plain.columns[*index].clone()).collect();
+        let schema = Arc::new(Schema { section: plain.section.clone(), columns });
+        Self { schema: SectionSchema::Plain(schema), is_trimmed: true, columns: self.columns }
     }
 }
 
 impl SectionMatch {
     /// Each column with its number.
-    pub(crate) fn columns(&self) -> impl Iterator<Item = (usize, &Column)> {
-        let columns = &self.found.schema.columns;
-        let place = |(at, index): (usize, &usize)| if self.found.is_trimmed { at } else { *index };
-        let all = self.found.columns.iter().enumerate();
-        all.filter_map(move |(at, index)| Some((*index, columns.get(place((at, index)))?)))
+    pub(crate) fn columns(&self) -> impl Iterator<Item = (usize, NameRef<'_>)> {
+        let MatchingColumns { schema, is_trimmed, columns } = &self.found;
+        columns
+            .iter()
+            .enumerate()
+            .map(|(at, index)| (*index, schema.name(if *is_trimmed { at } else { *index })))
     }
 
     /// Returns the location of one matching column.
@@ -315,29 +352,19 @@ impl SectionMatch {
         let MatchingColumns { schema, is_trimmed, columns } = &self.found;
         let place =
             if *is_trimmed { columns.binary_search(&column).unwrap_or(column) } else { column };
-        SeriesLocation { schema: Arc::clone(schema), column: place, sections }
+        SeriesLocation { schema: schema.clone(), column: place, sections }
     }
 }
 
 impl SeriesLocation {
-    /// The metric's name.
-    pub(crate) fn name(&self) -> &str {
-        self.column().map_or("", |column| &column.name)
-    }
-
-    /// The labels of the series itself, without its source's.
-    pub(crate) fn labels(&self) -> &Labels {
-        const NONE: &Labels = &Labels(Vec::new());
-        self.column().map_or(NONE, |column| &column.labels)
-    }
-
-    pub(crate) fn column(&self) -> Option<&Column> {
-        self.schema.columns.get(self.column)
+    /// The metric and the labels of the series itself, without its source's.
+    pub(crate) fn name(&self) -> NameRef<'_> {
+        self.schema.name(self.column)
     }
 
     /// Returns whether the series was found in staging, or in a section that staging fills.
     pub(super) fn is_remote(&self) -> bool {
-        self.schema.section.is_empty() || is_remote_schema(&self.schema)
+        self.schema.section().is_empty() || self.schema.is_remote()
     }
 
     /// Returns whether two series are in the same column group.
@@ -351,21 +378,28 @@ impl SeriesLocation {
 /// Returns the sections with samples in the finder's range. Of a refused source, only those with guests.
 fn candidates(
     state: &SourceState,
-    finder: &SeriesFinder<'_>,
+    finder: &mut SeriesFinder<'_>,
     is_refused: bool,
 ) -> Vec<CandidateSection> {
     let overlaps = |range: TimeRange, span: TimeRange| range.overlaps(span.start_ms, span.end_ms);
+    let mut is_new = |hash: u64| finder.seen_metrics.as_mut().is_none_or(|seen| seen.insert(hash));
     let mut all = Vec::new();
     for (&id, section) in &state.sections {
-        if overlaps(finder.active_range, section.span) && (section.has_guests || !is_refused) {
-            let schema = Some(Arc::clone(&section.schema));
+        if overlaps(finder.active_range, section.span)
+            && (section.has_guests || !is_refused)
+            && is_new(section.metrics_hash)
+        {
+            let schema = Some(section.schema.clone());
             all.push(CandidateSection { id, schema, has_guests: section.has_guests });
         }
     }
 
     let in_use = all.len();
     for (&id, resting) in &state.resting {
-        if overlaps(finder.range, resting.span) && (resting.has_guests || !is_refused) {
+        if overlaps(finder.range, resting.span)
+            && (resting.has_guests || !is_refused)
+            && is_new(resting.metrics_hash)
+        {
             all.push(CandidateSection { id, schema: None, has_guests: resting.has_guests });
         }
     }
@@ -378,24 +412,22 @@ fn candidates(
 }
 
 fn matching(
-    schema: &Schema,
+    schema: &SectionSchema,
     matchers: &[&CompiledMatcher],
     source_labels: &Labels,
 ) -> Arc<[usize]> {
-    let holds = |column: &Column| {
-        matchers
-            .iter()
-            .all(|matcher| matcher.matches_series(&column.name, &column.labels, source_labels))
+    let holds = |column: &usize| {
+        matchers.iter().all(|matcher| matcher.matches_series(schema.name(*column), source_labels))
     };
-    let columns = schema.columns.iter().enumerate();
-    columns.filter(|(_, column)| holds(column)).map(|(index, _)| index).collect()
+    let metric = matchers.iter().find_map(|matcher| matcher.required_value(METRIC_NAME));
+    schema.columns_for(metric).filter(holds).collect()
 }
 
 /// Counts distinct series, and stops once there are more than `enough`.
 fn distinct(sections: &[SectionMatch], enough: usize) -> usize {
     let mut series = HashSet::new();
     for (_, column) in sections.iter().flat_map(SectionMatch::columns) {
-        series.insert((&column.name, &column.labels));
+        series.insert(column);
         if enough < series.len() {
             break;
         }
@@ -407,12 +439,12 @@ fn distinct(sections: &[SectionMatch], enough: usize) -> usize {
 fn locate(sections: &[SectionMatch]) -> Vec<SeriesLocation> {
     let count = sections.iter().map(|section| section.found.columns.len()).sum();
     let mut all: Vec<SeriesLocation> = Vec::with_capacity(count);
-    let mut known: HashMap<(&str, &Labels), usize> = HashMap::with_capacity(count);
+    let mut known: HashMap<NameRef<'_>, usize> = HashMap::with_capacity(count);
 
     for section in sections {
         for (index, column) in section.columns() {
             // A new series gets the index just past the end, so the lookup below tells new from known.
-            let at = *known.entry((&column.name, &column.labels)).or_insert(all.len());
+            let at = *known.entry(column).or_insert(all.len());
             match all.get_mut(at) {
                 Some(place) => place.sections.extend(section.id.map(|id| (id, index))),
                 None => all.push(section.series(index)),

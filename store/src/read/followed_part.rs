@@ -11,7 +11,7 @@ use super::finder::SeriesLocation;
 use super::scan::{SHORT_BATCH_SERIES, WantedColumn, by_schema, gather_memory};
 use super::scan_buffers::ScanBuffers;
 use super::selected_part::SelectedPart;
-use crate::labels::SeriesName;
+
 use crate::write::head::SourceState;
 use crate::write::latest_rows::PlainSection;
 use crate::write::revision::{Revision, WriteMark};
@@ -27,7 +27,7 @@ pub struct FollowedPart {
     /// By ascending schema id.
     sections: Vec<StreamCursor<u64>>,
     /// One for each series if any of them is staged, and otherwise none.
-    staged: Vec<StreamCursor<SeriesName>>,
+    staged: Vec<StreamCursor<SeriesLocation>>,
     /// From the earliest time that may have unread samples, to the end of the reader's range.
     unread: TimeRange,
 }
@@ -63,15 +63,10 @@ impl FollowedPart {
 
         // Looking a series up by name is slow, and an agent's series are never staged.
         let state = part.source.read();
-        let is_staged = |at: &SeriesLocation| state.remote.column(at.name(), at.labels()).is_some();
+        let is_staged = |at: &SeriesLocation| state.remote.column(at.name()).is_some();
         let mut staged = Vec::new();
         if part.locations.iter().any(is_staged) {
-            staged.extend(part.locations.iter().map(|at| {
-                StreamCursor::new(SeriesName {
-                    name: at.name().into(),
-                    labels: at.labels().clone(),
-                })
-            }));
+            staged.extend(part.locations.iter().cloned().map(StreamCursor::new));
         }
         drop(state);
 
@@ -97,7 +92,7 @@ impl FollowedPart {
             from_ms = from_ms.min(cursor.unread_from_ms);
         }
         for cursor in &mut self.staged {
-            is_continued &= cursor.advance(state.remote.mark(&cursor.key), read_ms);
+            is_continued &= cursor.advance(state.remote.mark(cursor.key.name()), read_ms);
             from_ms = from_ms.min(cursor.unread_from_ms);
         }
 
@@ -182,7 +177,7 @@ impl FollowedPart {
         self.part.source_labels == other.part.source_labels
             && self.staged.len() == other.staged.len()
             && ours.len() == theirs.len()
-            && pairs.all(|(a, b)| a.sections == b.sections && a.column() == b.column())
+            && pairs.all(|(a, b)| a.sections == b.sections && a.name() == b.name())
     }
 
     /// Scans the usual case: columns without gaps, of one section that many rules read. Otherwise it returns
@@ -210,7 +205,7 @@ impl FollowedPart {
         }
 
         let mark = WriteMark { revision: section.revision, end_ms: section.span.end_ms };
-        let (schema, rows) = (&*section.schema, &section.rows);
+        let (schema, rows) = (&section.schema, &section.rows);
         let mut latest = section.latest();
         let columns = latest
             .columns(&PlainSection { schema, rows, mark }, range, || section.young_end_ms())

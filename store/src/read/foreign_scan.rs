@@ -11,19 +11,20 @@ use super::selected_part::SelectedPart;
 use crate::block::{Block, BlockData, GROUP_COLUMNS};
 use crate::compact::horizon::ResolutionFloors;
 use crate::compact::level::{HOURS, MINUTES};
+use crate::names::SectionSchema;
 use crate::redis::foreign::{ForeignSection, windows_of};
 use crate::redis::{BlockAddress, ForeignRollups, LineageKey};
-use crate::write::section::is_remote_schema;
+
 use crate::{Store, StoreError, TimeRange};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use strobe_wire::schema::{ColumnKind, STALE, Schema};
+use strobe_wire::schema::STALE;
 
 /// One series in one section of a foreign store.
 #[derive(Clone, Copy)]
 struct ForeignColumn<'a> {
     source: u128,
-    schema: &'a Schema,
+    schema: &'a SectionSchema,
     column: usize,
     blocks: &'a ForeignSection,
     floors: ResolutionFloors,
@@ -83,7 +84,7 @@ impl Store {
             let mut rows = new();
             for &(id, column) in &location.sections {
                 let Some(blocks) = store.sections.get(&id) else { continue };
-                let Some(schema) = self.shared.schema_of(&part.source, id) else { continue };
+                let Some(schema) = self.shared.section_schema(&part.source, id) else { continue };
                 let (source, floors) = (part.source.id, store.floors);
                 let wanted =
                     ForeignColumn { source, schema: &schema, column, blocks, floors, range };
@@ -109,7 +110,7 @@ impl Store {
         rows: &mut RollupMerge,
     ) -> Result<(), StoreError> {
         let ForeignColumn { source, schema, column, blocks, range, .. } = wanted;
-        let columns = schema.columns.len();
+        let columns = schema.width();
         let is_hourly = rows.asked_ms() == i64::from(HOURS.step_ms);
 
         let from_raw = wanted.windows_from_raw();
@@ -155,7 +156,7 @@ impl Store {
         rows: &mut RollupMerge,
     ) -> Result<(), StoreError> {
         let ForeignColumn { source, schema, column, blocks, floors, range } = wanted;
-        let kind = schema.columns.get(column).map_or(ColumnKind::Float, |column| column.kind);
+        let kind = schema.kind(column);
         let is_needed = |block: &BlockAddress, window| {
             from_raw.contains(&window) || !blocks.is_in_minutes(block, window, floors)
         };
@@ -181,7 +182,7 @@ impl Store {
         })?;
 
         // An agent's samples are kept apart, as another store may have some of them too.
-        let tag = i64::from(!is_remote_schema(schema));
+        let tag = i64::from(!schema.is_remote());
         for (time_ms, value) in samples {
             rows.row(tag, time_ms).add(time_ms, value);
         }

@@ -1,7 +1,8 @@
 //! Label matchers, and their compiled form.
 
 use crate::StoreError;
-use crate::labels::METRIC_NAME;
+use crate::names::NameRef;
+
 use regex::{Regex, RegexBuilder};
 use serde::{Deserialize, Serialize};
 use strobe_formats::go_regex;
@@ -91,13 +92,8 @@ impl CompiledMatcher {
     }
 
     /// Tests a series by its own label, or else by its source's.
-    pub(crate) fn matches_series(&self, name: &str, labels: &Labels, source: &Labels) -> bool {
-        let value = if self.name == METRIC_NAME {
-            name
-        } else {
-            labels.value(&self.name).or_else(|| source.value(&self.name)).unwrap_or("")
-        };
-        self.matches(value)
+    pub(crate) fn matches_series(&self, series: NameRef<'_>, source: &Labels) -> bool {
+        self.matches(series.value_in(source, &self.name).unwrap_or(""))
     }
 }
 

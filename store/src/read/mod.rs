@@ -24,3 +24,4 @@ pub(crate) mod scan_buffers;
 mod select;
 pub(crate) mod selected_part;
 pub(crate) mod snapshot;
+pub(crate) mod usage;

@@ -52,7 +52,7 @@ impl Store {
         matchers: &[LabelMatcher],
         range: TimeRange,
     ) -> Result<Vec<String>, StoreError> {
-        self.warn_if_catalog_unread(range.start_ms);
+        self.warn_of_gaps(range);
         let mut texts = LabelTexts::new(question);
         let sources = |compiled: &_| [self.sources_for(compiled), self.peer_sources()].concat();
         let schemas = &self.shared.schemas;
@@ -70,7 +70,7 @@ impl Store {
         matchers: &[LabelMatcher],
         range: TimeRange,
     ) -> Result<Vec<SelectedPart>, StoreError> {
-        self.warn_if_catalog_unread(range.start_ms);
+        self.warn_of_gaps(range);
         let mut parts: Vec<SelectedPart> = Vec::new();
         let mut show = |example: ExampleSeries<'_>| {
             let ExampleSeries { source, source_labels, section, column } = example;
@@ -153,7 +153,13 @@ impl<'a> LabelTexts<'a> {
         let mut finder =
             SeriesFinder::new(schemas, &compiled, range, usize::MAX).without_keeping_names();
 
+        if self.question.values_of.as_deref() == Some(METRIC_NAME) {
+            finder = finder.for_metric_names();
+        }
         for source in sources(&compiled) {
+            if finder.rules_out(&source) {
+                continue;
+            }
             finder.visit(&source, &mut |source_labels, section| {
                 let mut show = |column| {
                     show(ExampleSeries {
@@ -195,13 +201,16 @@ impl<'a> LabelTexts<'a> {
         let mut inheriting = None;
         for (index, column) in section.columns() {
             let is_new = match self.question.values_of.as_deref() {
-                Some(METRIC_NAME) => self.add(&column.name)?,
+                Some(METRIC_NAME) => self.add(column.metric())?,
                 None => {
                     inheriting = inheriting.or(Some(index));
-                    // `|` does not short-circuit: the labels are needed even when `__name__` was new.
-                    self.add(METRIC_NAME)? | self.add_labels(&column.labels)?
+
+                    let is_new = self.add(METRIC_NAME)?;
+                    column.labels().try_fold(is_new, |new, (name, _)| {
+                        self.add(name).map(|added| new | added)
+                    })?
                 }
-                Some(name) => match column.labels.value(name) {
+                Some(name) => match column.value(name) {
                     Some(value) => self.add(value)?,
                     None => {
                         inheriting = inheriting.or(Some(index));

@@ -13,11 +13,12 @@ use crate::block::codec::put_varint;
 use crate::block::encode::{BlockContent, LEVEL_SENT, encode};
 use crate::block::{BlockMeta, TimedColumn};
 use crate::compact::level::MINUTES;
+use crate::names::NameRef;
 use crate::segment::schema_codec::put_schema;
 use crate::{LabelMatcher, ScanLimits, Store, StoreError, TimeRange};
 use serde::{Deserialize, Serialize};
 use strobe_wire::limits::{MESSAGE_BYTES_MAX, SECTION_COLUMNS_MAX};
-use strobe_wire::schema::{Column, ColumnKind, Schema};
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 /// A request for one page of a selection.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -261,14 +262,14 @@ impl PageSections {
         self.out.len() + self.samples * SAMPLE_BYTES + self.columns.len() * NAME_BYTES
     }
 
-    fn add_name(&mut self, id: u128, name: Option<&Column>) {
+    fn add_name(&mut self, id: u128, name: Option<NameRef<'_>>) {
         self.add_column(name);
         if SECTION_COLUMNS_MAX <= self.columns.len() {
             self.close_section(id, 0);
         }
     }
 
-    fn samples(&mut self, id: u128, name: Option<&Column>, times: &[i64], values: &[f64]) {
+    fn samples(&mut self, id: u128, name: Option<NameRef<'_>>, times: &[i64], values: &[f64]) {
         // A long series is repeated in several sections, so that each block stays bounded.
         for (times, values) in times.chunks(SAMPLES_MAX).zip(values.chunks(SAMPLES_MAX)) {
             self.add_column(name);
@@ -281,7 +282,13 @@ impl PageSections {
         }
     }
 
-    fn add_rollups(&mut self, id: u128, step_ms: i64, name: Option<&Column>, rows: &RollupSeries) {
+    fn add_rollups(
+        &mut self,
+        id: u128,
+        step_ms: i64,
+        name: Option<NameRef<'_>>,
+        rows: &RollupSeries,
+    ) {
         self.add_column(name);
 
         // The order is that of a bucket's fields, by which the receiver finds the columns.
@@ -300,10 +307,9 @@ impl PageSections {
         }
     }
 
-    fn add_column(&mut self, name: Option<&Column>) {
-        let Some(Column { name, labels, .. }) = name else { return };
-        let (name, labels) = (name.clone(), labels.clone());
-        self.columns.push(Column { name, labels, kind: ColumnKind::Float });
+    fn add_column(&mut self, name: Option<NameRef<'_>>) {
+        const UNNAMED: NameRef<'_> = NameRef::Plain("", &Labels(Vec::new()));
+        self.columns.push(name.unwrap_or(UNNAMED).to_float_column());
     }
 
     /// Encodes the open section, if it has any columns.

@@ -9,7 +9,6 @@ use crate::TimeRange;
 use crate::state::StoreState;
 use crate::write::head::SourceState;
 use crate::write::revision::Revision;
-use strobe_wire::schema::{Column, Schema};
 
 /// Returns `locations` with the sections that they have gained within `bounds`, or `None` if there are none.
 ///
@@ -24,10 +23,10 @@ pub(super) fn relocate(
 
     let mut relocated: Option<Vec<SeriesLocation>> = None;
     for id in filled {
-        let Some(schema) = shared.schema_of(&part.source, id) else { continue };
+        let Some(schema) = shared.section_schema(&part.source, id) else { continue };
         for (series, location) in locations.iter().enumerate() {
             if location.sections.iter().all(|(known, _)| *known != id)
-                && let Some(column) = column_of(&schema, location)
+                && let Some(column) = schema.column_of(location.name())
             {
                 let all = relocated.get_or_insert_with(|| locations.to_vec());
                 all[series].sections.push((id, column));
@@ -50,11 +49,4 @@ fn sections_filled_since(state: &SourceState, since: Revision, bounds: TimeRange
     let resting =
         state.resting.iter().filter(|(_, it)| it.is_remote && is_filled(it.revision, it.span));
     active.map(|(id, _)| *id).chain(resting.map(|(id, _)| *id)).collect()
-}
-
-/// The columns of a remote-write schema are sorted by name and labels.
-fn column_of(schema: &Schema, location: &SeriesLocation) -> Option<usize> {
-    let wanted = (location.name(), location.labels());
-    let compare = |column: &Column| (column.name.as_str(), &column.labels).cmp(&wanted);
-    schema.columns.binary_search_by(compare).ok()
 }

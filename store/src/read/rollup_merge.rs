@@ -10,7 +10,8 @@
 //!
 //! When a host moves, several stores have rows of it. A whole row replaces all finer rows of its time in
 //! other stores. Of two whole rows the one with more samples wins, and samples of equal time count once.
-//! Plain rows are added up unless they are identical, so there a sample that two stores have can count twice.
+//! Plain rows are added up unless they are identical. If their samples overlap in time by more than one, the sum is
+//! marked, and queries that use it warn.
 
 use crate::TimeRange;
 use crate::block::{Block, GROUP_COLUMNS};
@@ -18,6 +19,7 @@ use crate::compact::bucket::{
     COUNT, LAST, ROLLUP_FIELDS, RollupBucket, SUM, decode_plain_tag, decode_step,
 };
 use crate::compact::level::step_end;
+use crate::segment::sample_times::first_in_step;
 use crate::segment::sample_times::{column_in_trailer, latest_in_step};
 use std::collections::BTreeMap;
 use strobe_wire::schema::STALE;
@@ -113,6 +115,13 @@ impl RollupMerge {
             read(column * stride + field, &mut |time, value| {
                 let tag = tags.get(&time).copied().unwrap_or(0.0);
                 let row = self.row(decode_step(tag), time);
+
+                if field == COUNT && value > 0.0 {
+                    match first_in_step(sample_times, time, block.meta.step_ms.into(), value) {
+                        Some(first_ms) => row.first_ms = row.first_ms.min(first_ms),
+                        None => row.merge_plain_tag(time, tag),
+                    }
+                }
 
                 // The times leave out stale markers.
                 let listed = || latest_in_step(sample_times, time, block.meta.step_ms.into());
@@ -271,10 +280,13 @@ fn add_rows(
 
         let mut both = *known;
         if known.last_sample_ms().is_some() && bucket.last_sample_ms().is_some() {
-            both.absorb(time, bucket);
+            both.join(time, bucket);
             added.push((time, both));
             continue;
         }
+
+        both.first_ms = i64::MIN;
+        both.may_repeat |= known.fields[COUNT] > 0.0 && bucket.fields[COUNT] > 0.0;
 
         // It is not known which last sample is later. The store that has the next row too is taken to have it.
         let next = time.saturating_add(step_ms);
@@ -309,5 +321,53 @@ mod tests {
 
         assert_eq!(count_with([10, 20]), [2.0]);
         assert_eq!(count_with([30, 40]), [4.0]);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn rows_of_several_stores_are_exact_or_marked(
+            stores in proptest::collection::vec(proptest::collection::btree_set(1..12_u8, 1..4), 2..4),
+        ) {
+            let mut rows = RollupMerge::new(60_000);
+            stores.iter().for_each(|times| rows.join(powers_of_two(times.iter().copied())));
+            let row = rows.requested_rows()[&60_000];
+            let all: std::collections::BTreeSet<u8> = stores.into_iter().flatten().collect();
+            let exact = powers_of_two(all.into_iter()).requested_rows()[&60_000];
+            proptest::prop_assert!(row.may_repeat || row.has_same_samples(&exact));
+        }
+    }
+
+    #[test]
+    fn a_failover_is_exact_even_if_the_last_sample_was_sent_again() {
+        for first in [3, 4] {
+            let mut rows = powers_of_two(first..7);
+            rows.join(powers_of_two(1..4));
+            let row = rows.requested_rows()[&60_000];
+            assert_eq!((row.fields[COUNT], row.fields[SUM], row.may_repeat), (6.0, 126.0, false));
+        }
+    }
+
+    #[test]
+    fn a_tag_carries_both_times_and_the_mark() {
+        for (first_ms, last_ms, may_repeat) in
+            [(1, 1, true), (3_600_000, 3_600_000, false), (7, 900, false)]
+        {
+            let mut sent = RollupBucket::EMPTY;
+            sent.add(first_ms, 1.0);
+            sent.add(last_ms, 1.0);
+            sent.may_repeat = may_repeat;
+            let tag = crate::compact::bucket::encode_plain_tag(3_600_000, &sent);
+
+            let mut read = RollupBucket::EMPTY;
+            read.merge_plain_tag(3_600_000, tag);
+            assert_eq!((read.first_ms, read.may_repeat), (first_ms, may_repeat));
+            assert_eq!(decode_plain_tag(3_600_000, tag), Some(last_ms));
+        }
+    }
+
+    fn powers_of_two(times: impl Iterator<Item = u8>) -> RollupMerge {
+        let mut rows = RollupMerge::new(60_000);
+        times.for_each(|time| rows.row(0, time.into()).add(time.into(), f64::from(1 << time)));
+        rows
     }
 }

@@ -176,9 +176,13 @@ impl Store {
         buffers: &mut ScanBuffers,
         visit: &mut dyn FnMut(usize, &RollupSeries) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
+        let uses_sums = !buffers.ignores_sums;
         self.scan_merged(part, range, step_ms, buffers, &mut |series, merged| {
-            let rolled =
-                RollupSeries::of(merged.requested_rows().iter().map(|(time, row)| (*time, *row)));
+            let rows = merged.requested_rows();
+            if uses_sums && rows.values().any(|row| row.may_repeat) {
+                self.note(MAY_REPEAT.to_owned());
+            }
+            let rolled = RollupSeries::of(rows.iter().map(|(time, row)| (*time, *row)));
             if rolled.times.is_empty() {
                 Ok(0)
             } else {
@@ -405,7 +409,7 @@ impl Store {
             let state = source.read();
             for &(schema, column) in &location.sections {
                 let Some(section) = state.sections.get(&schema) else { continue };
-                let columns = section.schema.columns.len();
+                let columns = section.schema.width();
 
                 // A broker sends a series in one block, so each block is joined as a store of its own.
                 for young in &section.young {
@@ -482,5 +486,8 @@ pub(super) fn is_remote(source: &SeriesSource, location: &SeriesLocation) -> boo
 pub(super) fn columns_of(source: &SeriesSource, schema: u64) -> usize {
     let state = source.read();
     let resting = || state.resting.get(&schema).map_or(0, |section| section.columns as usize);
-    state.sections.get(&schema).map_or_else(resting, |section| section.schema.columns.len())
+    state.sections.get(&schema).map_or_else(resting, |section| section.schema.width())
 }
+
+const MAY_REPEAT: &str = "two brokers stored a series for the same time: a sample that was sent to both counts twice in \
+     rollup sums and counts";

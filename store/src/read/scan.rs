@@ -6,8 +6,9 @@ use super::handle::SegmentSlice;
 use super::relocation::relocate;
 use super::scan_buffers::ScanBuffers;
 use super::selected_part::SelectedPart;
-use crate::block::{Block, BlockData, DecodedGroup, GROUP_COLUMNS, Sample, TimedColumn};
+use crate::block::{Block, BlockData, DecodedGroup, GROUP_COLUMNS, Sample};
 use crate::compact::bucket::{LAST, ROLLUP_FIELDS};
+use crate::names::SectionSchema;
 use crate::redis::ArchiveListing;
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::write::section::{HeadSection, YoungBlock};
@@ -15,7 +16,7 @@ use crate::{Store, StoreError, TimeRange};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use strobe_wire::schema::{ColumnKind, Labels, Schema};
+use strobe_wire::schema::{ColumnKind, Labels};
 
 /// A column to read, and the index of the series buffer that receives its samples.
 #[derive(Clone, Copy, Debug)]
@@ -196,7 +197,7 @@ impl Store {
 
         // Decoding needs the kinds of the columns.
         let source = &*part.source;
-        let with_schema = |(id, wanted)| (id, self.shared.schema_of(source, id), wanted);
+        let with_schema = |(id, wanted)| (id, self.shared.section_schema(source, id), wanted);
         let sections: Vec<_> = by_schema(locations).into_iter().map(with_schema).collect();
 
         let (cache, admission) = (&self.shared.block_cache, buffers.admission);
@@ -248,7 +249,7 @@ impl Store {
             range_of_step,
             &mut |schema, bytes, bounds| {
                 let wanted = by_schema.get(&schema).map_or(&[][..], Vec::as_slice);
-                let definition = self.shared.schema_of(source, schema);
+                let definition = self.shared.section_schema(source, schema);
                 let read = Block::open(BlockData::Memory(bytes)).and_then(|block| {
                     // Checksums show that a block is intact, but not that Redis had it under the right key.
                     if (block.meta.source, block.meta.schema) != (source.id, schema) {
@@ -330,14 +331,12 @@ pub(crate) fn gather_memory(
         let Some(section) = state.sections.get(&schema) else { continue };
         let within = |y: &&YoungBlock| bounds.overlaps(y.first_ms, y.last_ms);
         let within = section.young.iter().filter(within);
-        young.extend(
-            within.map(|it| (Arc::clone(&section.schema), wanted, it.number, it.body.clone())),
-        );
+        young.extend(within.map(|it| (section.schema.clone(), wanted, it.number, it.body.clone())));
         push_packed(section, wanted, bounds, &mut buffers.gathered);
     }
 
     for (location, samples) in locations.iter().zip(&mut buffers.gathered) {
-        if let Some(remote) = state.remote.column(location.name(), location.labels()) {
+        if let Some(remote) = state.remote.column(location.name()) {
             push_remote(remote, bounds, samples);
         }
     }
@@ -360,14 +359,14 @@ fn push_packed(
     bounds: TimeRange,
     out: &mut [Vec<Sample>],
 ) {
-    let (rows, schema) = (&section.rows, &*section.schema);
+    let (rows, schema) = (&section.rows, &section.schema);
     if !rows.may_have_rows_in(bounds) {
         return;
     }
 
-    if wanted.len() * COLUMNS_PER_SINGLE_READ < schema.columns.len() {
+    if wanted.len() * COLUMNS_PER_SINGLE_READ < schema.width() {
         for &WantedColumn { column, series } in wanted {
-            let kind = kind_of(schema, column);
+            let kind = schema.kind(column);
             let convert = |Sample { time_ms, value }| Sample { time_ms, value: kind.value(value) };
             if let Some(samples) = out.get_mut(series) {
                 samples.extend(rows.column(column, bounds).map(convert));
@@ -382,7 +381,7 @@ fn push_packed(
         }
         for &WantedColumn { column, series } in wanted {
             if let (Some(raw), Some(samples)) = (row.value(column), out.get_mut(series)) {
-                let value = kind_of(schema, column).value(raw);
+                let value = schema.kind(column).value(raw);
                 samples.push(Sample { time_ms: row.time_ms, value });
             }
         }
@@ -392,7 +391,7 @@ fn push_packed(
 /// Appends a block's samples of the wanted columns. `load_group` returns its groups by index.
 fn push_block(
     step_ms: u32,
-    schema: Option<&Arc<Schema>>,
+    schema: Option<&SectionSchema>,
     wanted: &[WantedColumn],
     bounds: TimeRange,
     out: &mut [Vec<Sample>],
@@ -404,7 +403,7 @@ fn push_block(
 
     for &WantedColumn { column, series } in wanted {
         // A rollup stands in for raw samples with the last value of each step.
-        let kind = if is_rollup { ColumnKind::Float } else { kind_of(schema, column) };
+        let kind = if is_rollup { ColumnKind::Float } else { schema.kind(column) };
         let column = if is_rollup { column * ROLLUP_FIELDS + LAST } else { column };
 
         // Neighbouring columns are usually in one group, so the last group is kept at hand.
@@ -418,14 +417,9 @@ fn push_block(
     Ok(())
 }
 
-fn push_remote(remote: &TimedColumn, bounds: TimeRange, pairs: &mut Vec<Sample>) {
-    let samples = remote.times.iter().zip(&remote.values);
-    let within = samples.filter(|(time, _)| bounds.contains(**time));
-    pairs.extend(within.map(|(&time_ms, &raw)| Sample { time_ms, value: f64::from_bits(raw) }));
-}
-
-fn kind_of(schema: &Schema, column: usize) -> ColumnKind {
-    schema.columns.get(column).map_or(ColumnKind::Float, |column| column.kind)
+fn push_remote(staged: &[Sample<u64>], bounds: TimeRange, pairs: &mut Vec<Sample>) {
+    let within = staged.iter().filter(|sample| bounds.contains(sample.time_ms));
+    pairs.extend(within.map(|it| Sample { time_ms: it.time_ms, value: f64::from_bits(it.value) }));
 }
 
 /// Reading one column of packed rows by itself costs about as much as this many in whole rows.

@@ -22,6 +22,7 @@ pub struct ScanBuffers {
     samples: u64,
     bytes_max: usize,
     pub(crate) admission: CacheAdmission,
+    pub(crate) ignores_sums: bool,
     pub(crate) times: Vec<i64>,
     pub(crate) values: Vec<f64>,
     /// One buffer for each of the series that are read together.
@@ -37,6 +38,7 @@ impl ScanBuffers {
             samples: 0,
             bytes_max: usize::MAX,
             admission: CacheAdmission::AtOnce,
+            ignores_sums: false,
             times: Vec::new(),
             values: Vec::new(),
             gathered: Vec::new(),
@@ -51,6 +53,12 @@ impl ScanBuffers {
     /// Says that the caller will not ask for the same samples again. They are then cached only if others do.
     pub fn expect_no_repeat(&mut self) {
         self.admission = CacheAdmission::WhenPopular;
+    }
+
+    /// Says whether the caller ignores the sums and counts of rollups, and so needs no warning about them.
+    #[doc(hidden)]
+    pub fn set_ignores_sums(&mut self, ignores_sums: bool) {
+        self.ignores_sums = ignores_sums;
     }
 
     /// Returns the allocated bytes, which are kept for the next scan.

@@ -22,7 +22,7 @@ impl Store {
         limits: &ScanLimits,
     ) -> Result<Vec<SelectedPart>, StoreError> {
         let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
-        self.warn_if_catalog_unread(range.start_ms);
+        self.warn_of_gaps(range);
 
         let selected_at = Revision::next();
 
@@ -41,6 +41,22 @@ impl Store {
         let mut parts: Vec<SelectedPart> = here.iter().map(&mut list).collect();
         self.join_peer_parts(&mut parts, sent.iter().map(list).collect());
         Ok(parts)
+    }
+
+    /// Warns of what any query of this range may lack.
+    pub(super) fn warn_of_gaps(&self, range: TimeRange) {
+        self.warn_if_catalog_unread(range.start_ms);
+        for lost in self
+            .shared
+            .wal_losses
+            .get()
+            .into_iter()
+            .flatten()
+            .filter(|it| range.overlaps(it.start_ms, it.end_ms))
+        {
+            let found_at = strobe_wire::utc::rfc3339(lost.end_ms);
+            self.note(format!("the write-ahead log was found damaged at {found_at}: samples written shortly before may be missing"));
+        }
     }
 
     /// Returns the local sources that may have matching series, by the index of instances if possible.
@@ -91,15 +107,12 @@ fn join(parts: &mut Vec<SelectedPart>, sent: Vec<SelectedPart>) {
 
 fn union(here: &[SeriesLocation], sent: &[SeriesLocation]) -> Vec<SeriesLocation> {
     let mut all: Vec<SeriesLocation> = here.to_vec();
-    let at: HashMap<_, usize> = here
-        .iter()
-        .enumerate()
-        .map(|(at, location)| ((location.name(), location.labels()), at))
-        .collect();
+    let at: HashMap<_, usize> =
+        here.iter().enumerate().map(|(at, location)| (location.name(), at)).collect();
 
     // A peer's sections have schemas of their own, so a common series just gains more occurrences.
     for location in sent {
-        match at.get(&(location.name(), location.labels())).and_then(|at| all.get_mut(*at)) {
+        match at.get(&location.name()).and_then(|at| all.get_mut(*at)) {
             Some(known) => known.sections.extend(&location.sections),
             None => all.push(location.clone()),
         }

@@ -2,11 +2,12 @@
 
 use super::finder::SeriesLocation;
 use crate::labels::{METRIC_NAME, full_labels, is_source_identity};
+use crate::names::NameRef;
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::write::revision::Revision;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use strobe_wire::schema::{Column, Labels};
+use strobe_wire::schema::Labels;
 
 /// The matching series of one source.
 #[derive(Clone, Debug)]
@@ -57,28 +58,22 @@ impl SelectedPart {
     #[must_use]
     pub fn labels(&self, series: usize) -> Labels {
         let location = self.locations.get(series);
-        let labels = |location: &SeriesLocation| {
-            full_labels(location.name(), location.labels(), &self.source_labels)
-        };
+        let labels = |location: &SeriesLocation| full_labels(location.name(), &self.source_labels);
         location.map_or_else(Labels::default, labels)
     }
 
     /// The labels of a series without those of its source.
     pub fn own_labels(&self, series: usize) -> impl Iterator<Item = (String, String)> {
         self.locations.get(series).into_iter().flat_map(|location| {
-            let name = (METRIC_NAME.to_owned(), location.name().to_owned());
-            std::iter::once(name).chain(location.labels().0.iter().cloned())
+            let name = (METRIC_NAME.to_owned(), location.name().metric().to_owned());
+            std::iter::once(name).chain(location.name().labels().cloned())
         })
     }
 
     /// The value of one label of a series, as in [`Self::labels`].
     #[must_use]
     pub fn label(&self, series: usize, name: &str) -> Option<&str> {
-        let location = self.locations.get(series)?;
-        if name == METRIC_NAME {
-            return Some(location.name());
-        }
-        location.labels().value(name).or_else(|| self.source_labels.value(name))
+        self.column(series)?.value_in(&self.source_labels, name)
     }
 
     /// Returns whether `name` is the source's `job` or `instance`.
@@ -100,11 +95,7 @@ impl SelectedPart {
         is_source_identity("job", &self.source_labels)
             && is_source_identity("instance", &self.source_labels)
             && !self.locations.iter().any(|location| {
-                location
-                    .labels()
-                    .0
-                    .iter()
-                    .any(|(name, _)| self.is_owned(name) || name == METRIC_NAME)
+                location.name().labels().any(|(name, _)| self.is_owned(name) || name == METRIC_NAME)
             })
     }
 
@@ -119,7 +110,7 @@ impl SelectedPart {
     pub(crate) fn in_stable_order(mut self) -> Self {
         if self.locations.iter().any(SeriesLocation::is_remote) {
             Arc::make_mut(&mut self.locations).sort_by(|a, b| {
-                let by_name = || (a.name(), a.labels()).cmp(&(b.name(), b.labels()));
+                let by_name = || a.name().cmp(&b.name());
                 if a.is_remote() && b.is_remote() {
                     by_name()
                 } else {
@@ -133,16 +124,16 @@ impl SelectedPart {
     /// Returns a checksum of the names of the first `count` series, in any order.
     pub(crate) fn checksum_of_first(&self, count: usize) -> u32 {
         let of_series = |location: &SeriesLocation| {
-            let texts = location.labels().0.iter().flat_map(|(name, value)| [name, value]);
-            let name = crc32c::crc32c(location.name().as_bytes());
+            let texts = location.name().labels().flat_map(|(name, value)| [name, value]);
+            let name = crc32c::crc32c(location.name().metric().as_bytes());
             texts.fold(name, |sum, text| crc32c::crc32c_append(sum, text.as_bytes()))
         };
         self.locations.iter().take(count).map(of_series).fold(0, u32::wrapping_add)
     }
 
     /// Returns a series' name and own labels.
-    pub(crate) fn column(&self, series: usize) -> Option<&Column> {
-        self.locations.get(series).and_then(SeriesLocation::column)
+    pub(crate) fn column(&self, series: usize) -> Option<NameRef<'_>> {
+        self.locations.get(series).map(SeriesLocation::name)
     }
 
     /// Returns the sources that hold what peers sent for this part.

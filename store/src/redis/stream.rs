@@ -78,7 +78,7 @@ impl RowStream {
                 catalog.add_labels(&mut writes, source, &labels);
             }
             Some(WalRecord::Frame(bytes)) => rows += self.add_row(&mut writes, &mut shards, bytes),
-            Some(WalRecord::Samples(_)) | None => {}
+            _ => {}
         });
 
         // An unreadable WAL must not block the stream forever. Those rows still arrive as blocks.

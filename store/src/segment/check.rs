@@ -56,6 +56,10 @@ pub fn check(dir: &Path) -> Result<CheckReport, StoreError> {
 
     let JournalReport { records, damage } = Journal::verify(&dir.join(WAL_DIR))?;
     report.wal_records = records;
+    let missing = crate::wal::losses::missing_files(dir, 0);
+    report.damage.extend(
+        missing.iter().map(|file| format!("{}: WAL file {file} is missing", dir.display())),
+    );
     report.damage.extend(
         damage.iter().map(|d| format!("{} at byte {}: {}", d.path.display(), d.offset, d.why)),
     );

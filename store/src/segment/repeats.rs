@@ -13,6 +13,7 @@ use crate::compact::bucket::{COUNT, LAST, MAX, MIN, ROLLUP_FIELDS};
 use crate::compact::level::{HOURS, MINUTES, RollupLevel};
 use crate::directory::{SEGMENTS_DIR, SegmentFile, segment_files};
 use crate::labels::{METRIC_NAME, full_labels};
+use crate::names::NameRef;
 use crate::{StoreError, TimeRange};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -169,7 +170,7 @@ fn first_series(block: &StoredBlock) -> Option<String> {
     let schema = take_schema(&chunk.payload).ok()?;
     let column = schema.columns.first()?;
 
-    let labels = full_labels(&column.name, &column.labels, source);
+    let labels = full_labels(NameRef::Plain(&column.name, &column.labels), source);
     let pairs = labels.0.iter().filter(|(name, _)| name != METRIC_NAME);
     let pairs: Vec<_> = pairs.map(|(name, value)| format!("{name}={value:?}")).collect();
     Some(format!("{}{{{}}}", column.name, pairs.join(",")))

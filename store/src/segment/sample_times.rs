@@ -164,6 +164,14 @@ pub(crate) fn latest_in_step(times: &[i64], end_ms: i64, step_ms: i64) -> Option
     times.get(last).copied().filter(|time| end_ms - step_ms < *time)
 }
 
+/// Returns the earliest of those times, if they are all `count` samples of the step.
+pub(crate) fn first_in_step(times: &[i64], end_ms: i64, step_ms: i64, count: f64) -> Option<i64> {
+    let [start, end] = [end_ms.saturating_sub(step_ms), end_ms]
+        .map(|ms| times.partition_point(|time| *time <= ms));
+    let listed = u32::try_from(end.checked_sub(start)?).ok()?;
+    times.get(start).copied().filter(|_| f64::from(listed) >= count)
+}
+
 const NO_LIST: &str = "a list of times is missing";
 /// The bound for one block, 16 MiB of memory: a day of 360 series that each have their own times, 15 s apart.
 const TIMES_MAX: usize = 2 << 20;

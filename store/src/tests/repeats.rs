@@ -57,6 +57,7 @@ fn a_new_wal_is_replayed_whole() {
     drop(open);
 
     fs::remove_dir_all(place.0.join("wal")).unwrap();
+    fs::remove_file(place.0.join("wal-files")).unwrap();
     ClockedStore::open(&place, T0).write(&["m"], &[IN_MINUTES_MS + 1]);
 
     let mut open = ClockedStore::open(&place, T0);
@@ -118,6 +119,7 @@ fn a_wal_that_was_numbered_anew_is_replayed() {
 
     ClockedStore::open(&other, T0).write(&["m"], &[T0 + 1]);
     fs::remove_dir_all(place.0.join("wal")).unwrap();
+    fs::remove_file(place.0.join("wal-files")).unwrap();
     fs::rename(other.0.join("wal"), place.0.join("wal")).unwrap();
 
     assert_eq!(ClockedStore::open(&place, T0 + HOUR_MS).total(T0), SampleTotal::ones(2));

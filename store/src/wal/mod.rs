@@ -6,12 +6,16 @@
 mod copied_range;
 pub(crate) mod durability;
 mod import;
+pub(crate) mod losses;
 pub(crate) mod pack;
 mod record;
 pub(crate) mod replay;
 pub(crate) mod report;
+pub(crate) mod series_records;
 
 pub(crate) use copied_range::CopiedRange;
+#[cfg(any(fuzzing, feature = "fuzz"))]
+pub(crate) use record::{DEFINITIONS, NUMBERED_SAMPLES};
 pub(crate) use record::{
     FRAME, LABELS, SAMPLES, SCHEMA, SamplesRecord, WalRecord, decode, encode_labels,
     encode_samples, encode_schema, is_copied, kind_byte,

@@ -14,6 +14,9 @@ pub(crate) enum WalRecord<'a> {
     Labels(u128, Labels),
     Frame(&'a [u8]),
     Samples(SamplesRecord),
+    /// See [`super::series_records`]. Neither is ever of class `wal+redis`.
+    Definitions(&'a [u8]),
+    NumberedSamples(&'a [u8]),
 }
 
 /// Samples of one remote-write series.
@@ -62,6 +65,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<WalRecord<'_>> {
             .map(|(source, labels)| WalRecord::Labels(source, labels)),
         FRAME => Some(WalRecord::Frame(body)),
         SAMPLES => rkyv::from_bytes::<_, Failure>(body).ok().map(WalRecord::Samples),
+        DEFINITIONS => Some(WalRecord::Definitions(body)),
+        NUMBERED_SAMPLES => Some(WalRecord::NumberedSamples(body)),
         _ => None,
     }
 }
@@ -70,5 +75,7 @@ pub(crate) const SCHEMA: u8 = 1;
 pub(crate) const LABELS: u8 = 2;
 pub(crate) const FRAME: u8 = 3;
 pub(crate) const SAMPLES: u8 = 4;
+pub(crate) const DEFINITIONS: u8 = 5;
+pub(crate) const NUMBERED_SAMPLES: u8 = 6;
 /// A flag in the kind byte of frames and samples whose durability is `wal+redis`.
 const COPIED: u8 = 0x80;

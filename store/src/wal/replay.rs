@@ -8,19 +8,24 @@
 //! to cover that file; the seal at the file's end does. If the process dies in between, the next replay stores
 //! those rows again, and readers deduplicate them.
 
+use super::losses;
 use super::pack::RecordUnpacker;
 use super::record::{SamplesRecord, WalRecord};
+use super::series_records::DefinedSeries;
+use crate::TimeRange;
 use crate::compact::{coverage_file, expired_cuts};
 use crate::directory::{
     SEGMENTS_DIR, SegmentFile, newest_wal_number, number_in_name, remove_unfinished, segment_files,
 };
 use crate::encryption::is_missing_key;
+use crate::labels::SeriesName;
+use crate::labels::remote_id;
+use crate::names::SampleBatch;
 use crate::segment::{Segment, SegmentWithFooter};
 use crate::state::{StoreState, measure_head};
 use crate::write::apply::{PendingWrite, last_sample_ms};
 use crate::write::head::SeriesSource;
 use crate::write::name_memory;
-use crate::write::samples::remote_id;
 use crate::write::seal::SealJob;
 use crate::write::source_placement::{has_room_for_source, shared_labels, shared_source_id};
 use crate::{DurableFrames, RecoveryReport, StoreError, wal};
@@ -50,6 +55,7 @@ pub(crate) struct WalReplay {
     is_partly_sealed: bool,
     /// Its records of labels for whose sources there is no room. They stay encoded, which takes less memory.
     unplaced: HashMap<u128, Box<[u8]>>,
+    series: DefinedSeries,
     /// Bytes of records with names since their memory was last measured.
     unmeasured_bytes: usize,
     /// The last file in which a record of class `wal+redis` was seen.
@@ -90,6 +96,7 @@ impl WalReplay {
             file: 0,
             is_partly_sealed: false,
             unplaced: HashMap::new(),
+            series: DefinedSeries::default(),
             unmeasured_bytes: 0,
             copied_in: 0,
             plain_through: None,
@@ -121,13 +128,14 @@ impl WalReplay {
 
         if self.file != file {
             measure_head(&self.shared);
-            let head = usize::try_from(self.shared.counts().head_bytes).unwrap_or(usize::MAX);
-            if self.is_partly_sealed || self.shared.config().head_bytes_max < head {
+
+            if self.is_partly_sealed || self.shared.is_head_full() {
                 self.seal(self.file);
             }
             self.file = file;
             self.is_partly_sealed = false;
             self.unplaced = HashMap::new();
+            self.series = DefinedSeries::default();
         }
 
         // A record's offset is not known here, so the range starts with its file.
@@ -157,6 +165,14 @@ impl WalReplay {
                     self.shared.apply(PendingWrite::Samples(self.place(samples)), from_ms);
                 }
             }
+            Some(WalRecord::Definitions(record)) => {
+                let defined = self.series.define(record, &mut self.shared.names());
+                match defined {
+                    Ok(text_bytes) => self.make_room_for_names(text_bytes),
+                    Err(why) => self.report_damage(format!("WAL file {file}: {why}")),
+                }
+            }
+            Some(WalRecord::NumberedSamples(record)) => self.replay_numbered(record, from_ms),
             None => {
                 let why = format!("WAL file {file}: skipped a record of an unknown kind");
                 self.report_damage(why);
@@ -168,6 +184,27 @@ impl WalReplay {
     pub(crate) fn covered_through(&mut self) -> u64 {
         self.load_segments_once();
         self.covered_through
+    }
+
+    /// Makes queries warn from the last seal until `now_ms`, if an unsealed file is missing or damaged.
+    pub(crate) fn note_losses(&mut self, missing: &[u64], damage: &[JournalDamage], now_ms: i64) {
+        missing.iter().for_each(|file| self.report_damage(format!("WAL file {file} is missing")));
+        let damaged = damage.iter().filter_map(losses::damaged_file);
+        let segments = self.shared.segments();
+        let sealed = segments
+            .iter()
+            .filter(|it| it.cut.is_some_and(|cut| cut.wal_through <= self.covered_through));
+        let span = TimeRange::new(
+            sealed.map(|it| it.last_ms.min(now_ms)).max().unwrap_or(i64::MIN),
+            now_ms,
+        );
+
+        // The last covered file may still have rows from after its seal's cut.
+        let files =
+            missing.iter().copied().chain(damaged).filter(|file| *file >= self.covered_through);
+        self.shared
+            .wal_losses
+            .get_or_init(|| losses::record(&self.shared.config().dir, files, span));
     }
 
     pub(crate) fn finish(mut self, damage: &[JournalDamage]) -> ReplayOutcome {
@@ -265,6 +302,39 @@ impl WalReplay {
         }
         self.labels.insert(id, labels.clone());
         self.shared.apply(PendingWrite::Labels(self.shared.source(id), labels), i64::MIN);
+    }
+
+    fn replay_numbered(&mut self, record: &[u8], from_ms: i64) {
+        let mut batch = SampleBatch::default();
+        let mut unplaced = SampleBatch::default();
+        let mut last_ms = i64::MIN;
+        let read = self.series.read(record, &mut |series, sample| {
+            last_ms = last_ms.max(sample.0);
+            if sample.0 >= from_ms {
+                let to = if self.unplaced.contains_key(&series.0.source.id) {
+                    &mut unplaced
+                } else {
+                    &mut batch
+                };
+                to.push_raw(series.clone(), [sample]);
+            }
+        });
+        if let Err(why) = read {
+            self.report_damage(format!("WAL file {}: {why}", self.file));
+        }
+
+        self.note_time(self.file, last_ms);
+        self.shared.apply(PendingWrite::Batch(batch), from_ms);
+        for (series, samples) in unplaced.iter() {
+            let SeriesName { name, labels } = series.0.key.view().to_name();
+            let record = SamplesRecord {
+                source: series.0.source.id,
+                name,
+                labels,
+                samples: samples.to_vec(),
+            };
+            self.shared.apply(PendingWrite::Samples(self.place(record)), from_ms);
+        }
     }
 
     /// Moves a record to the shared source if its own was not created.

@@ -31,7 +31,7 @@ fn wal_files_are_bounded_and_go_when_their_rows_are_sealed() {
         fs::remove_file(path).unwrap();
     }
     let OpenedStore { store, mut writer, recovery } = OpenedStore::open(config, T0).unwrap();
-    assert_eq!(recovery.damage, Vec::<String>::new());
+    assert_eq!(recovery.damage, ["WAL file 1 is missing", "WAL file 2 is missing"]);
     let left = dump(&store)[0].1.len();
     assert!(400 < left && left < 700, "{left}");
     // Sealed up to the window's end: what lies behind it holds its file only.

@@ -2,8 +2,8 @@
 //! across a restart.
 
 use super::head::SeriesSource;
-use super::samples::remote_id;
 use crate::labels::full_labels;
+use crate::labels::remote_id;
 use crate::{Store, TimeRange};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -45,11 +45,13 @@ impl Store {
         for RecentSource { source, schemas, .. } in recent {
             let source_labels = Arc::clone(&source.read().labels);
             for series in source.read().remote.names() {
-                visit(&full_labels(&series.name, &series.labels, &source_labels))?;
+                visit(&full_labels(series, &source_labels))?;
             }
-            for schema in schemas.into_iter().filter_map(|id| self.shared.schema_of(&source, id)) {
-                for column in &schema.columns {
-                    visit(&full_labels(&column.name, &column.labels, &source_labels))?;
+            for schema in
+                schemas.into_iter().filter_map(|id| self.shared.section_schema(&source, id))
+            {
+                for series in schema.names() {
+                    visit(&full_labels(series, &source_labels))?;
                 }
             }
         }
@@ -66,7 +68,7 @@ fn recent(source: Arc<SeriesSource>, since_ms: i64) -> RecentSource {
     let mut sections = outlines(&source);
     sections.retain(|section| since_ms <= section.span.end_ms);
 
-    let staged = source.read().remote.names().count();
+    let staged = source.read().remote.len();
     let series = staged + sections.iter().map(|section| section.columns).sum::<usize>();
     RecentSource { source, schemas: sections.iter().map(|it| it.schema).collect(), series }
 }
@@ -76,7 +78,7 @@ fn outlines(source: &SeriesSource) -> Vec<SectionOutline> {
     let active = state.sections.iter().map(|(&schema, section)| SectionOutline {
         schema,
         span: section.span,
-        columns: section.schema.columns.len(),
+        columns: section.schema.width(),
     });
     let resting = state.resting.iter().map(|(&schema, section)| SectionOutline {
         schema,

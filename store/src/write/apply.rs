@@ -1,12 +1,12 @@
 //! Makes committed records visible by adding them to the head. The commit and the replay both come here.
 
 use super::head::SeriesSource;
-use super::remote_staging;
+use super::remote_staging::{self, IncomingSamples};
 use super::section::SectionPhase;
 use super::stale_markers::{self, StaleMarking};
 use super::young::encode_young_if_due;
 use crate::block::RowTable;
-use crate::labels::SeriesName;
+use crate::names::{NameRef, SampleBatch};
 use crate::state::StoreState;
 use crate::wal::SamplesRecord;
 use std::cell::RefCell;
@@ -24,6 +24,8 @@ pub(crate) enum PendingWrite {
     /// An event or a loss. It has no samples, but its sequence number counts for coverage.
     HeaderOnly(Arc<SeriesSource>, FrameHeader),
     Samples(SamplesRecord),
+    /// The replay leaves out its sealed samples beforehand.
+    Batch(SampleBatch),
 }
 
 thread_local! {
@@ -48,6 +50,7 @@ impl StoreState {
                 0
             }
             PendingWrite::Samples(record) => self.apply_samples(record, from_ms),
+            PendingWrite::Batch(batch) => self.apply_batch(&batch),
         }
     }
 
@@ -72,7 +75,7 @@ impl StoreState {
     fn apply_samples(&self, record: SamplesRecord, from_ms: i64) -> u64 {
         let source = self.source(record.source);
         let end = record.samples.last().filter(|_| stale_markers::is_host_down(&record)).copied();
-        let name = SeriesName { name: record.name, labels: record.labels };
+        let key = self.names().key(NameRef::Plain(&record.name, &record.labels));
         let mut samples = record.samples;
         samples.retain(|sample| from_ms <= sample.0);
 
@@ -86,11 +89,31 @@ impl StoreState {
                 .end(time_ms, |_, _| true);
         }
 
-        let writes = self.metric_writes.counter(&name.name);
-        let incoming = remote_staging::IncomingSamples { name, samples, seals };
-        let taken = remote_staging::push(source.id, &mut state, incoming, &self.spill);
-        writes.fetch_add(1, Ordering::Release);
-        u64::try_from(taken).unwrap_or(0)
+        let incoming = IncomingSamples { key: &key, slot: 0, samples: &samples, seals };
+        remote_staging::push(source.id, &mut state, incoming, &self.spill);
+        self.metric_writes.counter(&record.name).fetch_add(1, Ordering::Release);
+        samples.len() as u64
+    }
+
+    fn apply_batch(&self, batch: &SampleBatch) -> u64 {
+        let seals = self.seals.load(Ordering::Relaxed);
+        let mut count = 0;
+        let mut rest = batch.iter().map(|(handle, samples)| (&*handle.0, samples)).peekable();
+
+        // The series of one scrape are adjacent, and share one lookup and one lock.
+        while let Some((first, _)) = rest.peek() {
+            let source = self.source(first.source.id);
+            let mut state = source.write();
+            while let Some((series, samples)) = rest.next_if(|(it, _)| it.source.id == source.id) {
+                let slot = series.staged_slot.load(Ordering::Relaxed) as usize;
+                let incoming = IncomingSamples { key: &series.key, slot, samples, seals };
+                let slot = remote_staging::push(source.id, &mut state, incoming, &self.spill);
+                series.staged_slot.store(u32::try_from(slot).unwrap_or(0), Ordering::Relaxed);
+                self.metric_writes.at(series.metric_slot).fetch_add(1, Ordering::Release);
+                count += samples.len() as u64;
+            }
+        }
+        count
     }
 
     fn apply_row(

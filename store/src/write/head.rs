@@ -8,11 +8,12 @@ use super::revision::Revision;
 use super::section::{HeadSection, RestingSection};
 use crate::TimeRange;
 use crate::compact::coverage::FrameCoverage;
+use crate::names::{LabelFilter, SectionSchema};
 use crate::segment::schema_catalog::SchemaCatalog;
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use strobe_wire::ids::BootId;
-use strobe_wire::schema::{Labels, Schema};
+use strobe_wire::schema::Labels;
 
 /// Where series come from: a host, or one (job, instance) of remote-write.
 #[derive(Debug)]
@@ -38,6 +39,7 @@ pub(crate) struct SourceState {
     /// Sections whose samples are all sealed. Their schemas are in the [`SchemaCatalog`].
     pub(crate) resting: BTreeMap<u64, RestingSection>,
     pub(crate) remote: RemoteStaging,
+    pub(crate) filter: LabelFilter,
     /// The times for which this store has all of the host's frames.
     pub(crate) coverage: FrameCoverage,
     /// The newest boot of its agent from which a row has arrived.
@@ -67,13 +69,18 @@ impl SourceState {
     }
 
     /// Returns the active section of a schema, creating it or waking it from rest.
-    pub(crate) fn section(&mut self, id: u64, schema: &Arc<Schema>) -> &mut HeadSection {
+    pub(crate) fn section(
+        &mut self,
+        id: u64,
+        schema: impl Into<SectionSchema>,
+    ) -> &mut HeadSection {
         // A woken section keeps its span and phase, so its sealed samples are still found and it is not
         // marked as ended twice.
         let resting = &mut self.resting;
         let section = self.sections.entry(id).or_insert_with(|| {
             self.layout = Revision::next();
-            let new = HeadSection::new(Arc::clone(schema));
+            let new = HeadSection::new(schema.into());
+            self.filter.add_schema(&new.schema);
             Box::new(match resting.remove(&id) {
                 Some(RestingSection { span, phase, revision, .. }) => {
                     HeadSection { span, phase, revision, sealed_ms: span.end_ms, ..new }
@@ -104,8 +111,9 @@ impl SourceState {
     }
 
     /// Extends a section's time span. An unknown section is created as a resting one.
-    pub(crate) fn widen_resting(&mut self, id: u64, schema: &Schema, span: TimeRange) {
+    pub(crate) fn widen_resting(&mut self, id: u64, schema: &SectionSchema, span: TimeRange) {
         if !self.widen(id, span.start_ms, span.end_ms) {
+            self.filter.add_schema(schema);
             self.resting.insert(id, RestingSection { span, ..RestingSection::new(schema) });
             self.layout = Revision::next();
         }
@@ -133,7 +141,11 @@ impl SourceState {
         // The store makes the schemas of remote-write and scores itself, so the catalog may lack them.
         for (id, section) in idle {
             let HeadSection { schema, span, phase, revision, .. } = *section;
-            schemas.keep(id, &schema);
+            match &schema {
+                SectionSchema::Plain(plain) => schemas.keep(id, plain),
+                // The copy is ten times as large, so it goes to the file at once.
+                SectionSchema::Interned(_) => schemas.add_resting(&schema.to_plain()),
+            }
             self.resting.insert(
                 id,
                 RestingSection { span, phase, revision, ..RestingSection::new(&schema) },
@@ -147,7 +159,9 @@ impl SourceState {
 impl SeriesSource {
     pub(crate) fn new(id: u128, labels: Labels) -> Self {
         let (labels, layout) = (Arc::new(labels), Revision::next());
-        let state = SourceState { labels, layout, ..SourceState::default() };
+        let mut filter = LabelFilter::default();
+        filter.add_source_labels(&labels);
+        let state = SourceState { labels, layout, filter, ..SourceState::default() };
         Self { id, origin: SourceOrigin::Local, state: RwLock::new(state) }
     }
 
@@ -159,6 +173,10 @@ impl SeriesSource {
     // A panic while the lock was held leaves rows that were appended whole or not at all.
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, SourceState> {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn try_read(&self) -> Option<RwLockReadGuard<'_, SourceState>> {
+        self.state.try_read().ok()
     }
 
     pub(crate) fn write(&self) -> RwLockWriteGuard<'_, SourceState> {

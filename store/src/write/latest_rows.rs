@@ -9,8 +9,8 @@ use super::revision::WriteMark;
 use super::young::YOUNG_ROWS;
 use crate::TimeRange;
 use crate::block::RowTable;
+use crate::names::SectionSchema;
 use std::ops::Range;
-use strobe_wire::schema::Schema;
 
 #[derive(Debug, Default)]
 pub(crate) struct LatestRows {
@@ -42,7 +42,7 @@ pub(crate) struct LatestColumns {
 
 /// What columns are made from.
 pub(crate) struct PlainSection<'a> {
-    pub(crate) schema: &'a Schema,
+    pub(crate) schema: &'a SectionSchema,
     pub(crate) rows: &'a PackedRows,
     pub(crate) mark: WriteMark,
 }
@@ -118,10 +118,10 @@ impl LatestColumns {
             && range.end_ms.min(mark.end_ms) <= self.mark.end_ms
     }
 
-    fn fill(&mut self, schema: &Schema, tables: [Option<&PackedRows>; 2]) {
+    fn fill(&mut self, schema: &SectionSchema, tables: [Option<&PackedRows>; 2]) {
         self.times.clear();
         self.complete.clear();
-        self.complete.resize(schema.columns.len().div_ceil(8), u8::MAX);
+        self.complete.resize(schema.width().div_ceil(8), u8::MAX);
 
         let tables = || tables.into_iter().flatten();
         self.times
@@ -130,8 +130,8 @@ impl LatestColumns {
         // Doubling would leave a third of this unused, for each section of a fleet.
         let rows = self.times.len();
         self.values.clear();
-        self.values.reserve_exact(rows * schema.columns.len());
-        self.values.resize(rows * schema.columns.len(), 0.0);
+        self.values.reserve_exact(rows * schema.width());
+        self.values.resize(rows * schema.width(), 0.0);
 
         let mut index = 0;
         for table in tables() {
@@ -140,8 +140,8 @@ impl LatestColumns {
                     return;
                 }
                 let places = self.values[index..].iter_mut().step_by(rows);
-                for ((place, raw), column) in places.zip(row.values).zip(&schema.columns) {
-                    *place = column.kind.value(*raw);
+                for ((place, raw), kind) in places.zip(row.values).zip(schema.kinds()) {
+                    *place = kind.value(*raw);
                 }
                 let valid = row.valid.unwrap_or_default();
                 self.complete.iter_mut().zip(valid).for_each(|(all, byte)| *all &= byte);
@@ -159,7 +159,7 @@ const ROWS_MAX: usize = 2 * YOUNG_ROWS;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use strobe_wire::schema::{Column, ColumnKind, Labels};
+    use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
     #[test]
     fn a_much_read_section_is_served_across_its_latest_block_and_no_further() {
@@ -189,7 +189,8 @@ mod tests {
     fn read(latest: &mut LatestRows, plain_times: &[i64], start_ms: i64) -> Option<Vec<f64>> {
         let kind = ColumnKind::Gauge { scale: 0 };
         let column = Column { name: "time".into(), labels: Labels::default(), kind };
-        let schema = &Schema { section: "host".into(), columns: vec![column] };
+        let schema =
+            &SectionSchema::Plain(Schema { section: "host".into(), columns: vec![column] }.into());
         let mark = WriteMark { end_ms: *plain_times.iter().max()?, ..WriteMark::default() };
 
         let range = TimeRange::new(start_ms, 100);

@@ -14,7 +14,6 @@ use super::head::SourceState;
 use super::section::{HeadSection, SectionPhase};
 use crate::state::StoreState;
 use foldhash::{HashSet, HashSetExt};
-use std::sync::Arc;
 
 /// The memory of names in the head.
 #[derive(Debug, Default)]
@@ -47,6 +46,7 @@ pub(crate) fn release_finished(shared: &StoreState, now_ms: i64) {
         state.rest_sections(is_finished, &shared.schemas);
     }
     shared.forget_scores();
+    shared.names().sweep();
     shared.schemas.evict_unreferenced();
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn measure(shared: &StoreState, now_ms: i64) -> NameUsage {
         // Hosts share their schemas.
         let is_finished = finished_test(&state, now_ms);
         for section in state.sections.values().filter(|section| is_finished(section)) {
-            if counted.insert(Arc::as_ptr(&section.schema)) {
+            if counted.insert(section.schema.address()) {
                 let bytes = section.schema_bytes + size_of::<HeadSection>();
                 usage.finished_bytes += bytes;
                 if !section.is_remote() && section.has_unsealed() {

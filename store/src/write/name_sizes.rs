@@ -1,5 +1,6 @@
 //! What the names of series take in memory, and how much they may have. [`super::name_memory`] holds them to it.
 
+use crate::names::{NameRef, SeriesKey};
 use strobe_wire::schema::{Labels, Schema};
 
 /// How a store divides the memory that its process may use.
@@ -24,26 +25,52 @@ impl MemoryShares {
     }
 }
 
-/// Estimates the memory of an active remote-write series: its name when staged, and again in a schema.
+/// Estimates the memory of an active remote-write series: at most this, if it shares no label with another.
 #[must_use]
 pub fn staged_series_bytes(name: &str, labels: &Labels) -> usize {
-    STAGED_BYTES + 2 * name_bytes(name, labels)
+    staged_bytes(NameRef::Plain(name, labels))
+}
+
+/// The name counts twice, since a seal copies it.
+pub(crate) fn staged_bytes(name: NameRef<'_>) -> usize {
+    STAGED_BYTES + 2 * name_bytes(name)
+}
+
+/// Estimates the memory of sorted keys. A label counts unless the key before has it too.
+pub(crate) fn keys_bytes(keys: &[SeriesKey]) -> usize {
+    let mut before = &[][..];
+    let mut bytes = 0;
+    for SeriesKey(labels) in keys {
+        let new = labels.iter().enumerate().filter(|(at, label)| before.get(*at) != Some(*label));
+        bytes += new
+            .map(|(_, it)| INTERNED_LABEL_BYTES + it.pair.0.len() + it.pair.1.len())
+            .sum::<usize>();
+        bytes += KEY_BYTES + size_of_val(&labels[..]);
+        before = labels;
+    }
+    bytes
 }
 
 /// Estimates the memory of a schema.
 #[must_use]
 pub fn schema_bytes(schema: &Schema) -> usize {
-    schema.columns.iter().map(|column| name_bytes(&column.name, &column.labels)).sum()
+    schema
+        .columns
+        .iter()
+        .map(|column| name_bytes(NameRef::Plain(&column.name, &column.labels)))
+        .sum()
 }
 
-fn name_bytes(name: &str, labels: &Labels) -> usize {
-    let labels = labels.0.iter().map(|(name, value)| LABEL_BYTES + name.len() + value.len());
-    NAME_BYTES + name.len() + labels.sum::<usize>()
+fn name_bytes(name: NameRef<'_>) -> usize {
+    let labels = name.labels().map(|(name, value)| LABEL_BYTES + name.len() + value.len());
+    NAME_BYTES + name.metric().len() + labels.sum::<usize>()
 }
 
 // These include glibc's overhead, some 24 bytes for a short string. `store/tests/series_memory.rs` checks them.
 const NAME_BYTES: usize = 112;
 const LABEL_BYTES: usize = 96;
+const INTERNED_LABEL_BYTES: usize = 160;
+const KEY_BYTES: usize = 48;
 /// An entry of a hash table that has just doubled, and the samples between two folds.
 const STAGED_BYTES: usize = 640;
 /// A source with its labels, its entries in the indexes, and one section.

@@ -23,6 +23,10 @@ pub(crate) struct WriteMark {
 #[derive(Debug)]
 pub(crate) struct MetricWrites(Box<[AtomicU64]>);
 
+/// Selects a metric's counter in [`MetricWrites`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MetricSlot(u32);
+
 impl Revision {
     pub(crate) fn next() -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(1);
@@ -37,7 +41,17 @@ impl MetricWrites {
     }
 
     pub(crate) fn counter(&self, metric: &str) -> &AtomicU64 {
-        &self.0[crc32c::crc32c(metric.as_bytes()) as usize % METRIC_SLOTS]
+        self.at(MetricSlot::of(metric))
+    }
+
+    pub(crate) fn at(&self, slot: MetricSlot) -> &AtomicU64 {
+        &self.0[slot.0 as usize % METRIC_SLOTS]
+    }
+}
+
+impl MetricSlot {
+    pub(crate) fn of(metric: &str) -> Self {
+        Self(crc32c::crc32c(metric.as_bytes()))
     }
 }
 

@@ -2,9 +2,12 @@
 
 use super::apply::PendingWrite;
 use super::source_placement::{has_room_for_source, is_in_shared_source, shared_labels};
+use crate::Store;
+use crate::labels::{INSTANCE, METRIC_NAME, full_labels, remote_id};
 use crate::labels::{RemoteIdentity, SeriesName, split_remote};
+use crate::names::{SampleBatch, SeriesHandle};
+use crate::wal::series_records::LoggedSeries;
 use crate::{Durability, StoreError, StoreWriter, wal};
-use sha2::{Digest, Sha256};
 use strobe_wire::ids::HostId;
 use strobe_wire::schema::Labels;
 
@@ -30,6 +33,40 @@ pub struct HostSample {
     pub time_ms: i64,
     /// The sample's value.
     pub value: f64,
+}
+
+impl Store {
+    /// Returns a handle for the series with these labels, which must be sorted, valid and include `__name__`.
+    #[doc(hidden)]
+    pub fn series_handle<'l>(
+        &self,
+        labels: impl Iterator<Item = (&'l str, &'l str)> + Clone,
+    ) -> SeriesHandle {
+        let value_of =
+            |name: &str| labels.clone().find(|label| label.0 == name).map(|label| label.1);
+        let metric = value_of(METRIC_NAME).unwrap_or_default();
+        let mut names = self.shared.names();
+        let source = names.source(value_of);
+        let key = names.key_of(
+            metric,
+            labels.filter(|label| !matches!(label.0, METRIC_NAME | INSTANCE | "job")),
+        );
+        drop(names);
+
+        // After a restart the replay has staged the series, and its key must not be held twice.
+        let staged =
+            self.shared.known_source(source.id).and_then(|it| it.try_read()?.remote.key(&key));
+        SeriesHandle::new(source, staged.unwrap_or(key))
+    }
+}
+
+impl SeriesHandle {
+    fn with_samples(&self, samples: &[(i64, u64)]) -> RemoteSeries {
+        RemoteSeries {
+            labels: full_labels(self.0.key.view(), &self.0.source.labels),
+            samples: samples.iter().map(|&(time_ms, raw)| (time_ms, f64::from_bits(raw))).collect(),
+        }
+    }
 }
 
 impl StoreWriter {
@@ -70,23 +107,96 @@ impl StoreWriter {
         class: Durability,
     ) -> Result<(), StoreError> {
         self.check_backlog()?;
+        series.iter().try_for_each(|one| self.append_named(one, class))
+    }
+
+    /// Appends records that have the series' name in them.
+    fn append_named(&mut self, one: &RemoteSeries, class: Durability) -> Result<(), StoreError> {
         self.has_pending_copies |= class.is_copied();
-
-        for one in series {
-            let Some(mut identity) = split_remote(&one.labels) else { continue };
-            let mut id = remote_id(&identity.source_labels);
-            if !self.has_labels(id) {
-                identity = self.place_in_new_source(identity);
-                id = remote_id(&identity.source_labels);
-            }
-
-            // Unchanged labels are not logged by the first call, but a new WAL file needs them all the
-            // same.
-            self.set_labels(id, identity.source_labels)?;
-            self.log_labels(id)?;
-            self.append_samples(id, &identity.series, &one.samples, class)?;
+        let Some(mut identity) = split_remote(&one.labels) else { return Ok(()) };
+        let mut id = remote_id(&identity.source_labels);
+        if !self.has_labels(id) {
+            identity = self.place_in_new_source(identity);
+            id = remote_id(&identity.source_labels);
         }
+
+        // Unchanged labels are not logged by the first call, but a new WAL file needs them all the
+        // same.
+        self.set_labels(id, identity.source_labels)?;
+        self.log_labels(id)?;
+        self.append_samples(id, &identity.series, &one.samples, class)
+    }
+
+    /// Appends samples of series that have handles. The WAL gets each name only once in a file.
+    ///
+    /// # Errors
+    /// As [`StoreWriter::frame`].
+    #[doc(hidden)]
+    pub fn append_batch(
+        &mut self,
+        batch: SampleBatch,
+        class: Durability,
+    ) -> Result<(), StoreError> {
+        self.check_backlog()?;
+
+        // Redis gets each record by itself, in the stream of its shard, so those have to carry their names.
+        let mut named = Vec::new();
+        let mut last_source = None;
+        for (index, (handle, samples)) in batch.iter().enumerate() {
+            let source = Some(handle.0.source.id);
+            if source == last_source || !class.is_copied() && self.log_own_source(handle)? {
+                last_source = source;
+            } else {
+                self.append_named(&handle.with_samples(samples), class)?;
+                named.push(index);
+            }
+        }
+        if named.is_empty() {
+            return self.append_numbered(batch);
+        }
+
+        let mut rest = SampleBatch::default();
+        for (_, (handle, samples)) in
+            batch.iter().enumerate().filter(|it| named.binary_search(&it.0).is_err())
+        {
+            rest.push_raw(handle.clone(), samples.iter().copied());
+        }
+        self.append_numbered(rest)
+    }
+
+    fn append_numbered(&mut self, batch: SampleBatch) -> Result<(), StoreError> {
+        let Some(last_ms) = batch.last_ms() else { return Ok(()) };
+        let offset = self.journal.active_bytes();
+        let series = self.logged.series.get_or_insert_with(|| LoggedSeries::new(offset));
+        let logged =
+            series.log(&batch, &mut |kind, body| self.packer.append(&mut self.journal, kind, body));
+
+        // After a failure, some series have a number but no definition.
+        logged.inspect_err(|_| self.logged.series = None)?;
+        self.note_time(last_ms);
+        self.pending_bytes += batch.bytes();
+        self.pending.push(PendingWrite::Batch(batch));
         Ok(())
+    }
+
+    /// Makes sure that the active WAL file has a series' source. Returns `false` if it belongs in the shared source.
+    fn log_own_source(&mut self, handle: &SeriesHandle) -> Result<bool, StoreError> {
+        let source = &handle.0.source;
+        if self.logged.labels.contains_key(&source.id) {
+            return Ok(true);
+        }
+        if !self.has_labels(source.id) {
+            let identity = RemoteIdentity {
+                series: handle.0.key.view().to_name(),
+                source_labels: source.labels.clone(),
+            };
+            if self.place_in_new_source(identity).source_labels != source.labels {
+                return Ok(false);
+            }
+        }
+        self.set_labels(source.id, source.labels.clone())?;
+        self.log_labels(source.id)?;
+        Ok(true)
     }
 
     /// Moves a series to the shared source if it cannot have a new one.
@@ -129,24 +239,6 @@ impl StoreWriter {
         }
         Ok(())
     }
-}
-
-/// The id of a remote-write source: a hash of its labels.
-pub(crate) fn remote_id(labels: &Labels) -> u128 {
-    let mut hash = Sha256::new();
-    hash.update(b"remote");
-
-    // The separators keep ("ab", "c") apart from ("a", "bc"). Ids are stored, so this must not change.
-    for (name, value) in &labels.0 {
-        hash.update([0]);
-        hash.update(name);
-        hash.update([0]);
-        hash.update(value);
-    }
-
-    let mut first = [0; 16];
-    first.copy_from_slice(&hash.finalize()[..16]);
-    u128::from_le_bytes(first)
 }
 
 /// The most samples in one WAL record.

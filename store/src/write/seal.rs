@@ -70,7 +70,7 @@ impl SealJob {
                             if let BlockBytes::Memory(bytes) = &young.body {
                                 young.body = spill.put(Arc::clone(bytes));
                             }
-                            (id, Arc::clone(&section.schema), body)
+                            (id, section.schema.clone(), body)
                         });
                     blocks.extend(own);
                 }
@@ -79,7 +79,11 @@ impl SealJob {
 
             // The source is unlocked by now, so its readers do not wait for these writes.
             for (id, schema, body) in blocks {
-                self.out.write_block(&labels, &schema, &body.bytes().map_err(corrupt)?)?;
+                self.out.write_block(
+                    &labels,
+                    &schema.to_plain(),
+                    &body.bytes().map_err(corrupt)?,
+                )?;
                 self.written.push((Arc::clone(&source), id));
             }
         }
@@ -101,6 +105,7 @@ impl SealJob {
                 section.sealed_ms = section.sealed_ms.max(self.cut_ms.min(section.span.end_ms));
             }
         }
+        shared.names().sweep();
         Ok(self.written.len())
     }
 
@@ -124,7 +129,7 @@ fn seal_rows(
 
     // Young blocks are decoded and encoded again as one, so the sealed bytes depend only on the rows and
     // not on how they happened to be batched.
-    let columns = section.schema.columns.len();
+    let columns = section.schema.width();
     let due = || section.young.iter().filter(|young| young.seals_begun < seal);
     let rows_max = due().map(|young| young.rows).sum::<usize>() + section.rows.len();
     let (mut before, mut after) =

@@ -5,25 +5,28 @@
 //! memory.
 
 use super::latest_rows::LatestRows;
-use super::name_sizes::schema_bytes;
+use crate::names::{REMOTE_SECTION, SectionSchema};
+
 use super::packed_rows::PackedRows;
 use super::revision::Revision;
 use super::seal_boundary::{SealBoundary, SealSide};
 use super::spill::BlockBytes;
 use crate::TimeRange;
 use crate::block::RowTable;
-use crate::labels::has_guests;
+
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use strobe_wire::schema::Schema;
 
 /// Rows of one schema.
 #[derive(Debug)]
 pub(crate) struct HeadSection {
-    pub(crate) schema: Arc<Schema>,
-    /// See [`schema_bytes`].
+    pub(crate) schema: SectionSchema,
+    /// See [`SectionSchema::bytes`].
     pub(crate) schema_bytes: usize,
-    /// See [`has_guests`].
+    /// See [`SectionSchema::metrics_hash`].
+    pub(crate) metrics_hash: u64,
+    /// See [`crate::labels`].
     pub(crate) has_guests: bool,
     /// Every column has its own times (remote-write).
     pub(crate) has_own_times: bool,
@@ -50,6 +53,7 @@ pub(crate) struct RestingSection {
     pub(crate) span: TimeRange,
     pub(crate) revision: Revision,
     pub(crate) columns: u32,
+    pub(crate) metrics_hash: u64,
     pub(crate) has_guests: bool,
     pub(crate) is_remote: bool,
     pub(crate) phase: SectionPhase,
@@ -83,17 +87,18 @@ pub(crate) struct YoungBlock {
 }
 
 impl HeadSection {
-    pub(crate) fn new(schema: Arc<Schema>) -> Self {
+    pub(crate) fn new(schema: SectionSchema) -> Self {
         Self {
-            schema_bytes: schema_bytes(&schema),
-            has_guests: has_guests(&schema),
-            has_own_times: schema.section == REMOTE_SECTION,
+            schema_bytes: schema.bytes(),
+            has_guests: schema.has_guests(),
+            metrics_hash: schema.metrics_hash(),
+            has_own_times: schema.section() == REMOTE_SECTION,
             phase: SectionPhase::Unknown,
             last_valid: Vec::new(),
             span: TimeRange::EMPTY,
             revision: Revision::next(),
             sealed_ms: i64::MIN,
-            rows: PackedRows::new(schema.columns.len()),
+            rows: PackedRows::new(schema.width()),
             boundary: SealBoundary::default(),
             young: Vec::new(),
             latest: Mutex::default(),
@@ -137,7 +142,7 @@ impl HeadSection {
 
     /// Whether remote-write filled it.
     pub(crate) fn is_remote(&self) -> bool {
-        is_remote_schema(&self.schema)
+        self.schema.is_remote()
     }
 
     /// Notes the times of rows that were added.
@@ -150,13 +155,14 @@ impl HeadSection {
 }
 
 impl RestingSection {
-    pub(super) fn new(schema: &Schema) -> Self {
+    pub(super) fn new(schema: &SectionSchema) -> Self {
         Self {
             span: TimeRange::EMPTY,
             revision: Revision::next(),
-            columns: u32::try_from(schema.columns.len()).unwrap_or(u32::MAX),
-            has_guests: has_guests(schema),
-            is_remote: is_remote_schema(schema),
+            columns: u32::try_from(schema.width()).unwrap_or(u32::MAX),
+            has_guests: schema.has_guests(),
+            metrics_hash: schema.metrics_hash(),
+            is_remote: schema.is_remote(),
             phase: SectionPhase::Unknown,
         }
     }
@@ -175,6 +181,3 @@ impl YoungBlock {
 pub(crate) fn is_remote_schema(schema: &Schema) -> bool {
     schema.section.starts_with(REMOTE_SECTION)
 }
-
-/// The section of remote-write columns with their own times. Agents' section names cannot contain '-'.
-pub(crate) const REMOTE_SECTION: &str = "remote-write";

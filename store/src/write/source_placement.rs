@@ -5,8 +5,8 @@
 //! the store has its share of sources, further series go to the source without labels, and keep `job` and
 //! `instance` among their own. They are found like any other, only more slowly.
 
-use super::samples::remote_id;
 use crate::labels::SeriesName;
+use crate::labels::remote_id;
 use crate::state::StoreState;
 use std::sync::{Once, PoisonError};
 use strobe_wire::schema::Labels;
@@ -34,7 +34,7 @@ pub(crate) fn has_room_for_source(shared: &StoreState, labels: &Labels) -> bool 
 pub(crate) fn is_in_shared_source(shared: &StoreState, series: &SeriesName) -> bool {
     shared
         .known_source(shared_source_id())
-        .is_some_and(|source| source.read().remote.column(&series.name, &series.labels).is_some())
+        .is_some_and(|source| source.read().remote.column(series.view()).is_some())
 }
 
 pub(crate) fn shared_source_id() -> u128 {

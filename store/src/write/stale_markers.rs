@@ -55,7 +55,7 @@ impl StaleMarking<'_> {
         }
 
         let is_former = |other: u64, section: &HeadSection| {
-            other != id && section.schema.section == schema.section
+            other != id && section.schema.section() == schema.section
         };
 
         // A row that was spooled before the schema changed must not end its successor.
@@ -77,7 +77,7 @@ impl StaleMarking<'_> {
     pub(crate) fn end_section(&mut self, name: &str, time_ms: i64) {
         let is_of = |section: &str| section.strip_prefix("score.").unwrap_or(section) == name;
         self.end(time_ms, |_, section| {
-            section.span.end_ms <= time_ms && is_of(&section.schema.section)
+            section.span.end_ms <= time_ms && is_of(section.schema.section())
         });
     }
 
@@ -100,7 +100,7 @@ impl StaleMarking<'_> {
 
             // A host's clock may be ahead of the broker's.
             let time_ms = time_ms.max(section.span.end_ms + 1);
-            let columns = section.schema.columns.len();
+            let columns = section.schema.width();
 
             section.boundary.note(seals, section.rows.len());
             section.rows.push(time_ms, &vec![STALE; columns], &complete_bitmap(columns));
@@ -138,7 +138,7 @@ pub(crate) fn is_host_down(record: &wal::SamplesRecord) -> bool {
 pub(crate) fn end_columns(section: &mut HeadSection, row: &mut RowTable) {
     // Processes and cgroups are chosen periodically, and a dead one's columns stay until then. In other
     // sections a missing value may only mean that it was read too late.
-    if !["process", "cgroup"].contains(&first_word(&section.schema.section)) {
+    if !["process", "cgroup"].contains(&first_word(section.schema.section())) {
         return;
     }
 

@@ -10,6 +10,7 @@ use crate::compact::schedule::Maintenance;
 use crate::labels::host_labels;
 use crate::state::StoreState;
 use crate::wal::pack::RecordPacker;
+use crate::wal::series_records::LoggedSeries;
 use crate::{Durability, StoreError, wal};
 use bytes::Bytes;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -35,6 +36,8 @@ pub struct StoreWriter {
     pub(crate) wal_last_ms: BTreeMap<u64, i64>,
     /// Whether a record of class `wal+redis` waits for the next commit.
     pub(crate) has_pending_copies: bool,
+    /// The active WAL file when [`wal::losses::list_files`] was last called.
+    pub(crate) listed_file: u64,
 }
 
 /// The schemas and labels that the active WAL file already contains.
@@ -43,6 +46,7 @@ pub(crate) struct LoggedDefinitions {
     pub(crate) schemas: HashSet<u64>,
     /// With each source, so that a frame needs only this one lookup.
     pub(crate) labels: HashMap<u128, Arc<SeriesSource>>,
+    pub(crate) series: Option<LoggedSeries>,
 }
 
 impl StoreWriter {
@@ -171,6 +175,10 @@ impl StoreWriter {
     pub(crate) fn commit_now(&mut self) -> Result<(), StoreError> {
         self.packer.flush(&mut self.journal)?;
         self.journal.commit()?;
+        if self.pending_bytes > 0 && self.listed_file != self.journal.active() {
+            self.listed_file = self.journal.active();
+            wal::losses::list_files(&self.shared.config().dir, None);
+        }
 
         // The range grows before the new position is published. In the other order the sender could see the
         // position, find nothing to copy, and confirm records that Redis does not have.
@@ -193,7 +201,12 @@ impl StoreWriter {
             counts.wal_bytes = wal_bytes;
         });
 
-        if self.shared.config().wal_file_bytes <= self.journal.active_bytes() {
+        // Each file repeats the names of all series, so it grows with them.
+        let usual_bytes = self.shared.config().wal_file_bytes;
+        let name_bytes = self.logged.series.as_ref().map_or(0, LoggedSeries::definition_bytes);
+        if self.journal.active_bytes()
+            >= (16 * name_bytes).clamp(usual_bytes, usual_bytes.saturating_mul(4))
+        {
             // The commit has succeeded either way. Without room for a new file the old one keeps growing.
             match self.rotate() {
                 Ok(_) => {}

@@ -42,7 +42,7 @@ pub(crate) fn encode_young_if_due(
     }
 
     let first = section.young.len() - BLOCKS_PER_MERGE;
-    let mut rows = RowTable::new(section.schema.columns.len());
+    let mut rows = RowTable::new(section.schema.width());
     for young in section.young.iter().skip(first) {
         // A block that does not decode is left as it is, and the seal reports it.
         let Ok(more) = decode_body(&young.body) else { return };
@@ -57,6 +57,11 @@ pub(crate) fn encode_young_if_due(
 /// A start and every seal make all sources count their rows from the same moment. With one length for all, a
 /// whole fleet would be encoded in the same second, and no commit would be made meanwhile.
 fn rows_wanted(source: u128, section: &HeadSection) -> usize {
+    // Floats take most of their 8 bytes in packed rows.
+    if section.is_remote() && section.schema.width() >= REMOTE_WIDTH_MIN {
+        return REMOTE_YOUNG_ROWS;
+    }
+
     // Until the shortest blocks are due, a whole fleet's rows pile up. A shorter first one lowers that peak.
     let is_first = section.young.is_empty() && section.sealed_ms == i64::MIN;
     let shortest = if is_first { YOUNG_ROWS / 3 } else { YOUNG_ROWS * 2 / 3 };
@@ -91,7 +96,7 @@ pub(super) fn encode_rows(
 ) -> YoungBlock {
     // Rows are kept in arrival order, but a block needs ascending times without repeats.
     rows.sort();
-    let kinds: Vec<ColumnKind> = section.schema.columns.iter().map(|column| column.kind).collect();
+    let kinds: Vec<ColumnKind> = section.schema.kinds().collect();
     let meta = BlockMeta { source, schema: id, step_ms: 0 };
 
     YoungBlock {
@@ -117,3 +122,6 @@ pub(crate) fn decode_rows(bytes: &[u8]) -> Result<RowTable, String> {
 pub(super) const YOUNG_ROWS: usize = 60;
 /// More than a section makes between two seals at one row a second, so that it is spared the merge.
 const BLOCKS_PER_MERGE: usize = 18;
+const REMOTE_YOUNG_ROWS: usize = 12;
+/// Below this, a block takes as much memory as its rows.
+const REMOTE_WIDTH_MIN: usize = 16;

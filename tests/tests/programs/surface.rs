@@ -308,6 +308,7 @@ const ROUTES: &[&str] = &[
     "/api/v1/format_query?query=up",
     "/api/v1/metadata?metric=up",
     "/api/v1/status/buildinfo",
+    "/api/v1/status/tsdb",
     "/api/v1/rules",
     "/api/v1/alerts",
     "/api/v1/write",

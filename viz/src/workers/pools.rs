@@ -16,6 +16,8 @@ pub(crate) enum WorkerPool {
     Strangers,
     /// Requests that wait for the hash of a password or for a provider of single sign-on.
     SignIns,
+    /// Members' remote-write, which mostly waits for a commit.
+    SampleWrites,
     /// Members' requests of each [`LogRequestKind`].
     LogPushes,
     LogQueries,
@@ -30,17 +32,18 @@ pub(crate) struct WorkerShare {
 }
 
 impl WorkerPool {
-    pub(super) const ALL: [Self; 6] = [
+    pub(super) const ALL: [Self; 7] = [
         Self::Members,
         Self::Strangers,
         Self::SignIns,
+        Self::SampleWrites,
         Self::LogPushes,
         Self::LogQueries,
         Self::TailPolls,
     ];
     /// The pools of a listener that asks for no sign-in.
-    pub(super) const OPEN: [Self; 4] =
-        [Self::Members, Self::LogPushes, Self::LogQueries, Self::TailPolls];
+    pub(super) const OPEN: [Self; 5] =
+        [Self::Members, Self::SampleWrites, Self::LogPushes, Self::LogQueries, Self::TailPolls];
 
     /// Chooses the pool for a request to a listener that asks for sign-in.
     pub(crate) fn of(request: &HttpRequest, is_stranger: bool) -> Self {
@@ -58,6 +61,7 @@ impl WorkerPool {
             Some(LogRequestKind::Push) => Self::LogPushes,
             Some(LogRequestKind::Query) => Self::LogQueries,
             Some(LogRequestKind::TailPoll) => Self::TailPolls,
+            None if path == "/api/v1/write" => Self::SampleWrites,
             None => Self::Members,
         }
     }
@@ -65,7 +69,7 @@ impl WorkerPool {
     /// The size of the pool, given `viz.workers`.
     pub(super) fn size(self, workers: usize) -> usize {
         match self {
-            Self::Members => workers,
+            Self::Members | Self::SampleWrites => workers,
             Self::Strangers => STRANGER_WORKERS,
             Self::SignIns => SIGN_IN_WORKERS,
             Self::LogPushes | Self::LogQueries => workers.div_ceil(2),

@@ -212,6 +212,7 @@ impl RequestQueue {
             // The source with the fewest workers goes first, so one that floods mostly delays itself.
             WorkerPool::Strangers
             | WorkerPool::SignIns
+            | WorkerPool::SampleWrites
             | WorkerPool::LogPushes
             | WorkerPool::LogQueries => waiting
                 .min_by_key(|(_, request)| busy().filter(|share| *share == request.share).count()),

@@ -111,7 +111,7 @@ fn list_label_texts(
     limit.respond(call, body, all.len())
 }
 
-fn selectors(form: &FormParams) -> Result<Vec<Vec<LabelMatcher>>, ApiError> {
+pub(super) fn selectors(form: &FormParams) -> Result<Vec<Vec<LabelMatcher>>, ApiError> {
     let found = form.all("match[]").map(selector).collect::<Result<Vec<_>, _>>()?;
     // A selector without matchers stands for all series.
     Ok(if found.is_empty() { vec![Vec::new()] } else { found })

@@ -8,6 +8,7 @@ pub(crate) mod peer_samples;
 pub(crate) mod query;
 pub(crate) mod store_handler;
 pub(crate) mod table;
+mod usage;
 pub(crate) mod write;
 
 #[cfg(test)]

@@ -3,21 +3,17 @@
 use crate::http::form::FormParams;
 use crate::http::json::JsonBody;
 use crate::http::query_error::ApiError;
-use crate::http::requester::Requester;
-use crate::http::response::{self, ApiOutcome};
+use crate::http::response::{self};
 use crate::metrics::query_service::QueryContext;
-use crate::metrics::write_service::WriteService;
-use strobe_store::Store;
-use strobe_wire::message::{ApiRequest, ApiResponse};
+use strobe_wire::message::ApiResponse;
 
 /// The function that answers a route from the store.
 #[derive(Clone, Copy)]
 pub(crate) enum StoreHandler {
     /// Reads samples, under the limits and the deadline of a query.
     Query(fn(&QueryCall<'_>) -> Result<ApiResponse, ApiError>),
-    /// Decodes and admits samples, which its caller then stores. The number is the present time in ms. Without a
-    /// broker there is no [`WriteService`], and no limit on series.
-    Write(fn(&Store, &ApiRequest, &Requester, i64, Option<&WriteService>) -> ApiOutcome),
+    /// Remote-write: see [`super::write`].
+    Write,
 }
 
 /// A request, for a handler that only reads samples.

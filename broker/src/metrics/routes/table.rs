@@ -1,7 +1,7 @@
 //! This feature's routes, in the order of the documentation.
 
 use super::store_handler::StoreHandler::{self, Query, Write};
-use super::{bursts, labels, metadata, peer_samples, query, write};
+use super::{bursts, labels, metadata, peer_samples, query, usage, write};
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::response::JSON;
 use crate::http::route_entry::RouteAccess::{Ingest, Peer, Read};
@@ -9,6 +9,7 @@ use crate::http::route_entry::RouteEntry;
 use crate::http::route_entry::RouteMethods::{Get, GetOrPost, LaxPost, Post};
 use crate::http::route_entry::RouteScope::{Filtered, Refused, Unaffected};
 use crate::metrics::MetricServices;
+use crate::metrics::{ha_pairs, series_owners};
 use crate::peers;
 
 #[rustfmt::skip] // The first line of an entry is a row of the table, even if it is a little long.
@@ -20,7 +21,7 @@ pub(crate) fn store_routes() -> Vec<RouteEntry<StoreHandler>> {
         RouteEntry::new(GetOrPost, "/api/v1/query_range", Read, Filtered, Query(query::range))
             .summary("Evaluates a range query.")
             .form(query::RANGE_PARAMS),
-        RouteEntry::new(Post, "/api/v1/write", Ingest, Filtered, Write(write::remote_write))
+        RouteEntry::new(Post, write::WRITE_PATH, Ingest, Filtered, Write)
             .summary("Stores samples sent by Prometheus remote-write 1.0.")
             .body("application/x-protobuf"),
         RouteEntry::new(GetOrPost, "/api/v1/series", Read, Filtered, Query(labels::series))
@@ -41,6 +42,9 @@ pub(crate) fn store_routes() -> Vec<RouteEntry<StoreHandler>> {
         RouteEntry::new(Get, "/api/v1/status/buildinfo", Read, Unaffected, Query(metadata::build_info))
             .summary("Returns the compatible Prometheus version.")
             .form(&[]),
+        RouteEntry::new(Get, "/api/v1/status/tsdb", Read, Filtered, Query(usage::status))
+            .summary("Counts this broker's active series by metric and by label.")
+            .form(usage::PARAMS),
         RouteEntry::new(Get, bursts::PATH, Read, Filtered, Query(bursts::list))
             .summary("Lists the bursts that flight recorders have sent, newest first.")
             .form(bursts::PARAMS)
@@ -54,5 +58,11 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<MetricServices>>> {
         route(LaxPost, peers::PATH, Peer, Refused, peer_samples::page)
             .summary("Returns a page of this broker's samples for a selector.")
             .body(JSON),
+        route(LaxPost, series_owners::PEER_WRITE_PATH, Peer, Refused, write::of_peer)
+            .summary("Stores pushed series that this broker owns.")
+            .body("application/octet-stream"),
+        route(LaxPost, ha_pairs::ACTIVITY_PATH, Peer, Refused, write::pair_activity)
+            .summary("Returns when this broker last accepted samples of a Prometheus HA pair.")
+            .body("application/octet-stream"),
     ]
 }

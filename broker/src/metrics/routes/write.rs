@@ -1,74 +1,93 @@
 //! Receives Prometheus remote-write. Its errors are plain text, which senders put into their logs.
 
+use crate::http::call::ServiceCall;
+use crate::http::error::ServiceError;
 use crate::http::requester::Requester;
-use crate::http::response::{ApiOutcome, text_with_status};
-use crate::metrics::remote_write::{ReceivedWrite, RefusalReason, TimeBounds, WriteTally, receive};
-use crate::metrics::series_limits::{SeriesRefusal, SeriesSender};
+use crate::http::response::{self, ApiOutcome, text_with_status};
+use crate::metrics::MetricServices;
+use crate::metrics::remote_write::{
+    BODY_BYTES_MAX, ReceivedWrite, RemoteWriteError, partial_refusal, receive, time_bounds,
+};
+use crate::metrics::series_intake::{WriteOrigin, refuse_outside};
+use crate::metrics::series_limits::SeriesSender;
+use crate::metrics::series_owners::{ForwardedWrite, unpack};
 use crate::metrics::write_service::WriteService;
-use strobe_formats::remote_write::{WrittenLabel, WrittenSeries, check_media_type};
-use strobe_promql::LabelScope;
-use strobe_store::{RemoteSeries, Store};
-use strobe_wire::limits::TIME_AHEAD_MAX_MS;
-use strobe_wire::message::ApiRequest;
-use strobe_wire::schema::Labels;
+use strobe_formats::remote_write::{check_media_type, decompress};
+use strobe_store::Store;
+use strobe_wire::message::{ApiRequest, ApiResponse};
 
+/// Stores a request's samples, each series on the broker that owns it.
 pub(crate) fn remote_write(
+    writes: &WriteService,
+    request: &ApiRequest,
+    requester: &Requester,
+) -> ApiResponse {
+    let sender = match requester.account() {
+        Some(_) => SeriesSender::Account(requester.name().to_owned()),
+        None => SeriesSender::Anonymous,
+    };
+    let address = requester.address().map(|address| address.ip());
+    let mut origin = WriteOrigin { sender, scope: requester.scope().clone(), address };
+
+    let mut write = || {
+        check_headers(request)?;
+        let mut message = message_of(&request.body)?;
+        if let Some(pairs) = &writes.pairs {
+            message = pairs.filter(message, &mut origin)?;
+        }
+        Ok(writes.owners.route(&message, &origin, &|part| writes.store_message(part, &origin)))
+    };
+    write().unwrap_or_else(|early: ApiResponse| early)
+}
+
+/// Stores the part of a write that another broker has passed on. It is never passed on again.
+pub(crate) fn of_peer(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
+    let ForwardedWrite { origin, body } = unpack(&call.request.body)
+        .ok_or_else(|| ServiceError::invalid("a forwarded write is malformed"))?;
+    Ok(message_of(body).map_or_else(
+        |refusal| refusal,
+        |message| call.services.writes.store_message(&message, &origin),
+    ))
+}
+
+/// Tells another broker when this one last accepted samples of an HA pair.
+pub(crate) fn pair_activity(
+    call: &ServiceCall<'_, MetricServices>,
+) -> Result<ApiResponse, ServiceError> {
+    let pairs = call.services.writes.pairs.as_ref();
+    Ok(response::serialized(&pairs.and_then(|pairs| pairs.activity(&call.request.body))))
+}
+
+/// Decodes a request for a caller that has no broker, and stores the samples itself.
+pub(crate) fn decode(
     store: &Store,
     request: &ApiRequest,
     requester: &Requester,
     now_ms: i64,
-    writes: Option<&WriteService>,
 ) -> ApiOutcome {
-    if let Err(why) = check_media_type(&request.content_type, &request.content_encoding) {
-        return ApiOutcome::Response(text_with_status(415, &why.to_string()));
-    }
-
-    // Samples are taken as far back as the retention would keep them.
-    let times =
-        TimeBounds { now_ms, behind_max_ms: store.age_max_ms(), ahead_max_ms: TIME_AHEAD_MAX_MS };
-    let ReceivedWrite { mut series, mut tally } = match receive(&request.body, times) {
+    let received = check_headers(request).and_then(|()| {
+        receive(&request.body, time_bounds(store, now_ms)).map_err(|why| why.response())
+    });
+    let ReceivedWrite { mut series, mut tally } = match received {
         Ok(received) => received,
-        Err(why) => return ApiOutcome::Response(text_with_status(400, &why.to_string())),
+        Err(refusal) => return ApiOutcome::Response(refusal),
     };
+
     refuse_outside(requester.scope(), &mut series, &mut tally);
-    if let Some(refusal) = writes.and_then(|writes| writes.admit(&sender(requester), &mut series)) {
-        let SeriesRefusal { samples, first, explanation } = refusal;
-        tally.revoke(RefusalReason::TooManySeries, samples, || describe(&first));
-        tally.explain(RefusalReason::TooManySeries, explanation);
-    }
-    if tally.is_whole() {
-        return ApiOutcome::Write(series);
-    }
-
-    // The specification wants a 400 if any sample is refused, whether or not the others are stored.
-    store.count_refused(&tally);
-    let response = text_with_status(400, &format!("remote-write: {tally}"));
-    if series.is_empty() {
-        ApiOutcome::Response(response)
-    } else {
-        ApiOutcome::WritePart(series, response)
+    match partial_refusal(store, &tally) {
+        None => ApiOutcome::Write(series),
+        Some(refusal) if series.is_empty() => ApiOutcome::Response(refusal),
+        Some(refusal) => ApiOutcome::WritePart(series, refusal),
     }
 }
 
-/// Takes out the series that are not in `scope`, and counts their samples.
-fn refuse_outside(scope: &LabelScope, series: &mut Vec<RemoteSeries>, tally: &mut WriteTally) {
-    // Adding the missing labels instead would merge series that the sender holds apart.
-    let is_outside = |one: &mut RemoteSeries| !scope.allows(|name| one.labels.value(name));
-    for RemoteSeries { labels, samples } in series.extract_if(.., is_outside) {
-        tally.revoke(RefusalReason::OutOfScope, samples.len() as u64, || {
-            format!("{}, which does not match {scope}", describe(&labels))
-        });
-    }
+fn check_headers(request: &ApiRequest) -> Result<(), ApiResponse> {
+    check_media_type(&request.content_type, &request.content_encoding)
+        .map_err(|why| text_with_status(415, &why.to_string()))
 }
 
-fn sender(requester: &Requester) -> SeriesSender {
-    match requester.account() {
-        Some(_) => SeriesSender::Account(requester.name().to_owned()),
-        None => SeriesSender::Anonymous,
-    }
+fn message_of(body: &[u8]) -> Result<Vec<u8>, ApiResponse> {
+    decompress(body, BODY_BYTES_MAX).map_err(|why| RemoteWriteError::from(why).response())
 }
 
-fn describe(labels: &Labels) -> String {
-    let labels = labels.0.iter().map(|(name, value)| WrittenLabel { name, value });
-    WrittenSeries { labels: labels.collect(), samples: Vec::new() }.describe()
-}
+pub(crate) const WRITE_PATH: &str = "/api/v1/write";

@@ -1,5 +1,6 @@
 //! The writer thread, which gives [`WriteLoop`] its commands and the time, and the thread that seals for it.
 
+use crate::metrics::writer::WriterInput;
 use crate::metrics::writer::{HOSTS_AT_ONCE, WriteCommand, WriteEvent, WriteLoop};
 use crate::parts::BrokerParts;
 use crate::system::clock::{monotonic, sleep_until, wall_ms};
@@ -17,7 +18,7 @@ pub(crate) fn start(
     parts: &BrokerParts,
     mut store_writer: StoreWriter,
     confirmed: ConfirmedPosition,
-    commands: Receiver<WriteCommand>,
+    commands: Receiver<WriterInput>,
 ) -> Result<Receiver<WriteEvent>, BrokerError> {
     let worker = store_writer.maintenance_worker();
     parts.threads.spawn("strobe-seal", move || while worker.work() {})?;
@@ -35,7 +36,7 @@ pub(crate) fn start(
 
 fn run(
     mut writer: WriteLoop,
-    commands: &Receiver<WriteCommand>,
+    commands: &Receiver<WriterInput>,
     events: &Sender<WriteEvent>,
     waker: &Waker,
 ) {
@@ -43,10 +44,13 @@ fn run(
         let wait = writer.timeout().saturating_duration_since(monotonic());
         match commands.recv_timeout(wait) {
             Ok(command) => {
-                writer.take(command);
+                writer.take_input(command);
                 // Until something is due, further commands wait in the queue instead of each waking this thread.
                 sleep_until(writer.timeout());
-                commands.try_iter().take(COMMANDS_AT_ONCE).for_each(|command| writer.take(command));
+                commands
+                    .try_iter()
+                    .take(COMMANDS_AT_ONCE)
+                    .for_each(|command| writer.take_input(command));
             }
             Err(RecvTimeoutError::Timeout) => {}
             // No more can come, but what was taken still has to be committed.

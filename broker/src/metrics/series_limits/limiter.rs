@@ -1,23 +1,29 @@
 //! The table of active series, and what each sender has used of its limits.
 //!
-//! A series is known by a 64-bit hash with a random seed. If two collide, the second is admitted uncounted.
+//! A series is known by the hash of its sorted labels. A sender that encodes them in another way gets an *alias*.
 
+use super::SeriesHash;
 use super::settings::{SeriesLimit, SeriesLimits, weight};
 use super::suspects::SeriesSample;
+use crate::metrics::series_intake::WriteOrigin;
 use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::hash::BuildHasher;
 use std::ops::ControlFlow;
 use std::time::Instant;
-use strobe_store::{RemoteSeries, Store};
+use strobe_store::{RemoteSeries, SeriesHandle, Store};
 use strobe_wire::schema::Labels;
 
 /// Admits or refuses series. Call [`Self::inherit`] once, before the first [`Self::admit`].
 #[derive(Debug)]
 pub(crate) struct SeriesLimiter {
     limits: SeriesLimits,
-    hasher: foldhash::quality::RandomState,
-    active: HashMap<u64, ActiveSeries>,
+    active: HashMap<SeriesHash, TableEntry>,
+    /// At most two for each series. Without its alias, a series is only slower to find.
+    aliases: HashMap<SeriesHash, SeriesHash>,
+    conflicts: u64,
+    conflict_logged_minute: Option<u64>,
     /// Numbers stand for senders, to keep the table of series small.
     sender_ids: HashMap<SeriesSender, u32>,
     next_sender_id: u32,
@@ -29,7 +35,7 @@ pub(crate) struct SeriesLimiter {
 }
 
 /// Who writes series.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(crate) enum SeriesSender {
     /// Remote-write without sign-in.
     Anonymous,
@@ -51,9 +57,26 @@ pub(crate) struct SeriesRefusal {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SeriesCounts {
     pub(crate) limits: SeriesLimits,
+    /// Writes to a series that two senders write in turns.
+    pub(crate) conflicts: u64,
     /// How much of each limit is used, in the order of [`SeriesLimit::ALL`]; for keys, by the fullest.
     pub(crate) used: [u64; SeriesLimit::ALL.len()],
     pub(crate) refused_samples: [u64; SeriesLimit::ALL.len()],
+}
+
+/// A sender, prepared for [`SeriesLimiter::find`].
+pub(in crate::metrics) struct SeriesWriter<'a> {
+    origin: &'a WriteOrigin,
+    id: u32,
+    /// Stands for its account and address: 1 to 127.
+    mark: u8,
+}
+
+#[derive(Debug)]
+struct TableEntry {
+    series: ActiveSeries,
+    /// `None` until its first sample since the start.
+    handle: Option<SeriesHandle>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +84,9 @@ struct ActiveSeries {
     /// Who wrote it last.
     sender_id: u32,
     weight: u16,
-    idle_minutes: u16,
+    idle_minutes: u8,
+    /// The mark of who wrote it last or 0, with [`HAS_CHANGED_WRITER`].
+    writer: u8,
 }
 
 #[derive(Debug, Default)]
@@ -91,7 +116,9 @@ impl SeriesLimiter {
     pub(crate) fn new(limits: SeriesLimits, now: Instant) -> Self {
         Self {
             limits,
-            hasher: foldhash::quality::RandomState::default(),
+            aliases: HashMap::default(),
+            conflicts: 0,
+            conflict_logged_minute: None,
             active: HashMap::default(),
             sender_ids: HashMap::default(),
             next_sender_id: FIRST_ACCOUNT_ID,
@@ -107,8 +134,13 @@ impl SeriesLimiter {
     pub(crate) fn inherit(&mut self, store: &Store, count_max: u64, now_ms: i64) {
         let mut add = |labels: &Labels| {
             let weight = weight(labels);
-            let series = ActiveSeries { sender_id: ANONYMOUS_ID, weight, idle_minutes: 0 };
-            if self.active.insert(self.hasher.hash_one(labels), series).is_none() {
+            let series =
+                ActiveSeries { sender_id: ANONYMOUS_ID, weight, idle_minutes: 0, writer: 0 };
+            if self
+                .active
+                .insert(SeriesHash::of(labels), TableEntry { series, handle: None })
+                .is_none()
+            {
                 self.usage.charge(series);
             }
             let is_full = count_max <= self.active.len() as u64;
@@ -137,12 +169,14 @@ impl SeriesLimiter {
         let mut first_limit = None;
         let mut samples = 0;
         for (one, is_kept) in series.iter().zip(&mut is_kept) {
-            let hash = self.hasher.hash_one(&one.labels);
-            if self.continue_series(hash, sender_id) {
+            let hash = SeriesHash::of(&one.labels);
+            if let Some(known) = self.active.get_mut(&hash) {
+                self.usage.continue_series(&mut known.series, sender_id);
                 continue;
             }
 
-            let new = ActiveSeries { sender_id, weight: weight(&one.labels), idle_minutes: 0 };
+            let new =
+                ActiveSeries { sender_id, weight: weight(&one.labels), idle_minutes: 0, writer: 0 };
             if let Some(limit) = self.exceeded_limit(new) {
                 self.refused_samples[limit as usize] += one.samples.len() as u64;
                 samples += one.samples.len() as u64;
@@ -150,7 +184,7 @@ impl SeriesLimiter {
                 refused.push(&one.labels);
                 *is_kept = false;
             } else {
-                self.active.insert(hash, new);
+                self.active.insert(hash, TableEntry { series: new, handle: None });
                 self.usage.charge_new(new, self.minute);
                 admitted.push(&one.labels);
             }
@@ -178,21 +212,95 @@ impl SeriesLimiter {
             SeriesLimit::KeyActive | SeriesLimit::KeyPerHour => fullest(limit),
             _ => self.usage.used(limit, RULES_ID),
         });
-        SeriesCounts { limits: self.limits, used, refused_samples: self.refused_samples }
+        SeriesCounts {
+            limits: self.limits,
+            used,
+            conflicts: self.conflicts,
+            refused_samples: self.refused_samples,
+        }
     }
 
-    /// Notes a sample of an active series. Returns `false` if the series is new.
-    fn continue_series(&mut self, hash: u64, sender_id: u32) -> bool {
-        let Some(known) = self.active.get_mut(&hash) else { return false };
-        known.idle_minutes = 0;
+    /// Call this under the same lock as [`Self::find`].
+    pub(in crate::metrics) fn writer<'a>(
+        &mut self,
+        origin: &'a WriteOrigin,
+        now: Instant,
+    ) -> SeriesWriter<'a> {
+        self.expire(now);
+        let hash =
+            foldhash::quality::FixedState::default().hash_one((&origin.sender, origin.address));
+        SeriesWriter { origin, id: self.sender_id(&origin.sender), mark: 1 + (hash % 127) as u8 }
+    }
 
-        // Series move with their sender to a new key, even beyond that key's limit.
-        if known.sender_id != sender_id {
-            self.usage.release(*known);
-            known.sender_id = sender_id;
-            self.usage.charge(*known);
+    /// Loads entries into the CPU's cache. These misses overlap, which those of [`Self::find`] cannot: it updates an
+    /// atomic count for each.
+    pub(crate) fn prefetch(&self, hashes: impl Iterator<Item = SeriesHash>) {
+        let handles: Vec<_> = hashes
+            .filter_map(|hash| self.active.get(&self.resolve(hash))?.handle.as_ref())
+            .collect();
+        handles.into_iter().for_each(SeriesHandle::prefetch);
+    }
+
+    /// Returns the handle of an active series that the writer may write, and notes a sample of it.
+    pub(in crate::metrics) fn find(
+        &mut self,
+        hash: SeriesHash,
+        writer: &SeriesWriter<'_>,
+    ) -> Option<SeriesHandle> {
+        let TableEntry { series, handle } = self.active.get_mut(&self.resolve(hash))?;
+        let handle =
+            handle.as_ref().filter(|it| writer.origin.scope.allows(|name| it.label(name)))?.clone();
+        self.usage.continue_series(series, writer.id);
+
+        // A sender may move or get a new key, but not twice in a minute.
+        if series.writer & !HAS_CHANGED_WRITER != writer.mark {
+            let is_conflict = series.writer & HAS_CHANGED_WRITER != 0;
+            series.writer =
+                if series.writer == 0 { writer.mark } else { writer.mark | HAS_CHANGED_WRITER };
+            if is_conflict {
+                self.report_conflict(&handle, writer.origin);
+            }
         }
-        true
+        Some(handle)
+    }
+
+    /// Returns the handle of a series that [`Self::admit`] has just kept.
+    pub(crate) fn handle(&mut self, store: &Store, labels: &Labels) -> SeriesHandle {
+        let entry = self
+            .active
+            .get_mut(&SeriesHash::of(labels))
+            .expect("it was admitted under the same lock");
+        let new = || store.series_handle(labels.0.iter().map(|(name, value)| (&**name, &**value)));
+        entry.handle.get_or_insert_with(new).clone()
+    }
+
+    /// Takes the hashes of series as they were sent, each with that of its sorted labels.
+    pub(crate) fn add_aliases(&mut self, aliases: &[[SeriesHash; 2]]) {
+        for &[sent, sorted] in aliases {
+            if self.aliases.len() < 2 * self.active.len() && self.active.contains_key(&sorted) {
+                self.aliases.insert(sent, sorted);
+            }
+        }
+    }
+
+    fn resolve(&self, hash: SeriesHash) -> SeriesHash {
+        self.aliases.get(&hash).copied().unwrap_or(hash)
+    }
+
+    fn report_conflict(&mut self, series: &SeriesHandle, origin: &WriteOrigin) {
+        self.conflicts += 1;
+        if self.conflict_logged_minute.is_some_and(|then| self.minute < then + 60) {
+            return;
+        }
+        self.conflict_logged_minute = Some(self.minute);
+        let [metric, job, instance] =
+            ["__name__", "job", "instance"].map(|name| series.label(name).unwrap_or_default());
+        log::warn!(
+            "two senders appear to write the same series of {metric:?} (job {job:?}, instance {instance:?}); one is \
+         {}{}. Give each its own external labels, or set broker.ha_replica_label for an HA pair",
+            origin.sender.name(),
+            origin.address.map(|address| format!(" from {address}")).unwrap_or_default()
+        );
     }
 
     fn exceeded_limit(&self, new: ActiveSeries) -> Option<SeriesLimit> {
@@ -228,10 +336,11 @@ impl SeriesLimiter {
         if minute <= self.minute {
             return;
         }
-        let passed = u16::try_from(minute - self.minute).unwrap_or(u16::MAX);
+        let passed = u8::try_from(minute - self.minute).unwrap_or(u8::MAX);
         self.minute = minute;
 
-        self.active.retain(|_, series| {
+        self.active.retain(|_, TableEntry { series, .. }| {
+            series.writer &= !HAS_CHANGED_WRITER;
             series.idle_minutes = series.idle_minutes.saturating_add(passed);
             let is_active = series.idle_minutes <= IDLE_MINUTES_MAX;
             if !is_active {
@@ -240,6 +349,8 @@ impl SeriesLimiter {
             is_active
         });
         self.active.shrink_to(2 * self.active.len());
+        self.aliases.retain(|_, sorted| self.active.contains_key(sorted));
+        self.aliases.shrink_to(2 * self.aliases.len());
 
         self.usage.remote_write.expire(minute);
         self.usage.senders.retain(|_, sender| {
@@ -250,7 +361,29 @@ impl SeriesLimiter {
     }
 }
 
+impl SeriesSender {
+    pub(crate) fn name(&self) -> &str {
+        match self {
+            Self::Anonymous => "remote-write",
+            Self::Account(name) => name,
+            Self::Rules => "rules",
+        }
+    }
+}
+
 impl UsageTable {
+    /// Notes a sample of an active series.
+    fn continue_series(&mut self, known: &mut ActiveSeries, sender_id: u32) {
+        known.idle_minutes = 0;
+
+        // Series move with their sender to a new key, even beyond that key's limit.
+        if known.sender_id != sender_id {
+            self.release(*known);
+            known.sender_id = sender_id;
+            self.charge(*known);
+        }
+    }
+
     fn used(&self, limit: SeriesLimit, sender_id: u32) -> u64 {
         let own = || self.senders.get(&sender_id).map(|sender| &sender.usage);
         match limit {
@@ -322,7 +455,9 @@ impl SeriesUsage {
 }
 
 /// The store drops a staged series when it was silent from one seal to the next, which takes up to this long.
-const IDLE_MINUTES_MAX: u16 = 20;
+const IDLE_MINUTES_MAX: u8 = 20;
+/// Set for the rest of the minute.
+const HAS_CHANGED_WRITER: u8 = 0x80;
 const ANONYMOUS_ID: u32 = 0;
 const RULES_ID: u32 = 1;
 const FIRST_ACCOUNT_ID: u32 = 2;

@@ -12,11 +12,13 @@
 //! The limits protect memory, so each broker has its own, and a series with many or long labels counts as several.
 //! [`limiter`] decides, [`settings`] has the limits, and [`suspects`] finds the metric and label responsible.
 
+mod hash;
 pub(crate) mod keys;
 mod limiter;
 mod settings;
 mod suspects;
 
+pub(crate) use hash::SeriesHash;
 pub(crate) use limiter::{SeriesCounts, SeriesLimiter, SeriesRefusal, SeriesSender};
 pub(crate) use settings::{SeriesLimit, SeriesLimits};
 

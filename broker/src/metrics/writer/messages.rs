@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use strobe_journal::JournalPosition;
-use strobe_store::{DurableFrames, HostSample, RemoteSeries, StoreError, WholeFrom};
+use strobe_store::{DurableFrames, HostSample, RemoteSeries, SampleBatch, StoreError, WholeFrom};
 use strobe_wire::frame::SharedFrame;
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::message::Hello;
@@ -31,6 +31,20 @@ pub enum WriteCommand {
     Handover(HandoverCommand, SyncSender<Result<(), String>>),
     /// Write everything that is pending, then finish.
     Stop,
+}
+
+/// What the writer's thread receives. [`WriteCommand`] is public, and so cannot gain a variant.
+#[derive(Debug)]
+pub(crate) enum WriterInput {
+    Command(WriteCommand),
+    /// Like [`WriteCommand::Samples`], for series from the table.
+    Samples(SampleBatch, Durability, SyncSender<Result<(), StoreError>>),
+}
+
+impl From<WriteCommand> for WriterInput {
+    fn from(command: WriteCommand) -> Self {
+        Self::Command(command)
+    }
 }
 
 /// A broker's part in moving stored data from a broker that leaves to one that stays.

@@ -3,7 +3,7 @@
 use super::admin_tasks::AdminTasks;
 use super::checkpoints::CheckpointSaver;
 use super::group_commit::GroupCommit;
-use super::messages::{HandoverCommand, WriteCommand, WriteEvent};
+use super::messages::{HandoverCommand, WriteCommand, WriteEvent, WriterInput};
 use crate::metrics::redis_ack_gate::RedisAckGate;
 use crate::settings::durability::Durability;
 use crate::storage::registry::HostRegistry;
@@ -92,6 +92,19 @@ impl WriteLoop {
                 self.admin_tasks.push_handover(handover, reply);
             }
             WriteCommand::Stop => self.is_stopping = true,
+        }
+    }
+
+    pub(crate) fn take_input(&mut self, input: WriterInput) {
+        match input {
+            WriterInput::Command(command) => self.take(command),
+            WriterInput::Samples(batch, class, reply) => {
+                let appended = match self.is_leaving {
+                    true => Err(StoreError::Visitor(LEAVING.to_owned())),
+                    false => self.store.append_batch(batch, class),
+                };
+                self.group.reply_when_durable(appended, class, reply);
+            }
         }
     }
 

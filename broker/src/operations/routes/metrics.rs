@@ -14,7 +14,8 @@ use crate::logs::mysql::service::ArchiveCounts;
 use crate::logs::redis::LogRedisService;
 use crate::logs::redis::counts::LogRedisFigure;
 use crate::metrics::remote_write::RefusalReason;
-use crate::metrics::series_limits::{SeriesCounts, SeriesLimit};
+use crate::metrics::series_limits::SeriesLimit;
+use crate::metrics::write_service::WriteService;
 use crate::operations::OperationServices;
 use crate::operations::health_service::BrokerMetrics;
 use crate::system::clock::wall_ms;
@@ -33,7 +34,7 @@ pub(crate) fn expose(
         render(&call.services.health.metrics(), &call.services.hosts.local(), wall_ms());
 
     let mut out = MetricsText::default();
-    out.series_limits(&call.services.writes.series_counts());
+    out.remote_write(&call.services.writes);
     let health = &call.services.health;
     out.logs(&health.log_store.stats(), health.log_ingest.counts());
     if let Some(archive) = &health.log_archive {
@@ -198,7 +199,24 @@ impl MetricsText {
         }
     }
 
-    fn series_limits(&mut self, counts: &SeriesCounts) {
+    fn remote_write(&mut self, writes: &WriteService) {
+        let counts = writes.series_counts();
+        let help = "Writes to a series that two senders write in turns.";
+        self.counter("remote_write_conflicts_total", help, counts.conflicts);
+        let help = "Parts of writes stored here because their owner could not be reached.";
+        self.counter(
+            "remote_write_unforwarded_total",
+            help,
+            writes.owners.kept_parts.load(Ordering::Relaxed),
+        );
+        let dropped =
+            writes.pairs.as_ref().map_or(0, |it| it.dropped_samples.load(Ordering::Relaxed));
+        self.counter(
+            "remote_write_deduplicated_total",
+            "Samples dropped in favour of another replica of an HA pair.",
+            dropped,
+        );
+
         let values = SeriesLimit::ALL.map(|limit| counts.limits.value(limit));
         let limits = values.map(|value| if value == u64::MAX { 0 } else { value });
         let used = "Usage of each series limit; for API keys, that of the highest one.";

@@ -4,6 +4,8 @@ use super::requests::{QueuedResponse, RequestPools};
 use crate::cluster::run::{PlaneMessage, PlaneReceivers};
 use crate::cluster::{MAIL_MAX, PlaneEvent};
 use crate::hosts::session_counts::SessionCounts;
+use crate::metrics::write_service::WriteService;
+use crate::metrics::writer::WriterInput;
 use crate::metrics::writer::{WriteCommand, WriteEvent};
 use crate::operations::health_service::HealthService;
 use crate::operations::settings_applier::SettingsApplier;
@@ -35,7 +37,8 @@ pub(crate) struct NetworkLoop {
     pub(crate) poll: Poll,
     pub(crate) socket: LinkSocket,
     pub(crate) sessions: SessionServer,
-    pub(crate) write_commands: SyncSender<WriteCommand>,
+    pub(crate) writes: Arc<WriteService>,
+
     pub(crate) write_events: Receiver<WriteEvent>,
     pub(crate) logs: LogRelay,
     pub(crate) pools: RequestPools,
@@ -195,6 +198,7 @@ impl NetworkLoop {
                         self.store.note_member_left(now_ms);
                     }
                     self.peers.set_members(map.me, &map.addresses);
+                    self.writes.owners.follow(map);
                     // A list without this broker is from before it joined.
                     if map.addresses.iter().any(|(id, _)| *id == map.me) {
                         self.store.note_members(map.addresses.iter().map(|(id, _)| *id).collect());
@@ -221,8 +225,9 @@ impl NetworkLoop {
         while let Some(answer) = self.sessions.poll_peer_answer() {
             self.peers.deliver(answer.ticket, answer.response);
         }
-        self.sessions
-            .finish_turn(now, now_ms, &mut |command| send_to_writer(&self.write_commands, command));
+        self.sessions.finish_turn(now, now_ms, &mut |command| {
+            send_to_writer(&self.writes.commands, command);
+        });
 
         // If the log writer's queue is full, it is full of agents' batches, whose replies wake this loop.
         self.sessions.submit_logs(&mut |batch| self.logs.try_submit(batch));
@@ -232,7 +237,7 @@ impl NetworkLoop {
         let now = monotonic();
         // A last checkpoint of which frames are stored, for the next run to start from.
         if let Some(windows) = self.sessions.windows() {
-            send_to_writer(&self.write_commands, WriteCommand::Windows(windows));
+            send_to_writer(&self.writes.commands, WriteCommand::Windows(windows));
         }
 
         // The close is sent once. A peer that misses it finds out by the silence.
@@ -241,9 +246,9 @@ impl NetworkLoop {
     }
 }
 
-fn send_to_writer(commands: &SyncSender<WriteCommand>, command: WriteCommand) {
+fn send_to_writer(commands: &SyncSender<WriterInput>, command: WriteCommand) {
     // The queue has room for every turn in flight, so this does not block.
-    if commands.send(command).is_err() {
+    if commands.send(command.into()).is_err() {
         log::error!("the writer has stopped; nothing more is stored");
     }
 }

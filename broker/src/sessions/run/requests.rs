@@ -10,6 +10,8 @@ use crate::api::services::Services;
 use crate::http::log_paths::LogRequestKind;
 use crate::http::requester::Requester;
 use crate::http::response;
+use crate::metrics::routes::write::WRITE_PATH;
+use crate::metrics::series_owners::PEER_WRITE_PATH;
 use crate::parts::BrokerParts;
 use crate::peers::{FORWARD_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH};
 use crate::sessions::{IncomingRequest, SessionServer, StreamAddress};
@@ -27,6 +29,9 @@ pub(crate) struct RequestPools {
     from_brokers: SyncSender<QueuedRequest>,
     forwarded: SyncSender<QueuedRequest>,
     sign_ins: SyncSender<QueuedRequest>,
+    writes: SyncSender<QueuedRequest>,
+    /// The series that this broker owns, of writes to others. These never wait for a broker.
+    writes_of_brokers: SyncSender<QueuedRequest>,
     logs: LogPools,
     services: Arc<Services>,
     pub(super) responses: Receiver<QueuedResponse>,
@@ -79,6 +84,8 @@ impl RequestPools {
         };
         Ok(Self {
             logs,
+            writes: start_pool_of(WRITE_THREADS, parts, services, &sender)?,
+            writes_of_brokers: start_pool_of(WRITE_THREADS, parts, services, &sender)?,
             from_dashboards,
             from_brokers,
             forwarded,
@@ -124,11 +131,13 @@ impl RequestPools {
                 Some(LogRequestKind::Push) => (&self.logs.pushes, *stream),
                 Some(LogRequestKind::Query) => (&self.logs.queries, *stream),
                 Some(LogRequestKind::TailPoll) => (&self.logs.tail_polls, *stream),
+                None if request.path == WRITE_PATH => (&self.writes, *stream),
                 None => (&self.from_dashboards, *stream),
             },
             IncomingRequest::Peer(stream, request, _) => match request.path.as_str() {
                 // A broker whose threads are all busy is still alive.
                 PING_PATH => return sessions.answer(*stream, response::bytes(200, [])),
+                PEER_WRITE_PATH => (&self.writes_of_brokers, *stream),
                 FORWARD_PATH => (&self.forwarded, *stream),
                 LOG_QUERY_PATH => (&self.logs.queries_of_brokers, *stream),
                 LOG_TAIL_PATH => (&self.logs.tail_polls_of_brokers, *stream),
@@ -149,10 +158,19 @@ fn start_pool(
     services: &Arc<Services>,
     responses: &Sender<QueuedResponse>,
 ) -> Result<SyncSender<QueuedRequest>, BrokerError> {
+    start_pool_of(POOL_THREADS, parts, services, responses)
+}
+
+fn start_pool_of(
+    thread_count: usize,
+    parts: &BrokerParts,
+    services: &Arc<Services>,
+    responses: &Sender<QueuedResponse>,
+) -> Result<SyncSender<QueuedRequest>, BrokerError> {
     let (sender, queue) = sync_channel(QUEUED_REQUESTS_MAX);
     let queue = Arc::new(Mutex::new(queue));
 
-    for _ in 0..POOL_THREADS {
+    for _ in 0..thread_count {
         let (services, queue) = (Arc::clone(services), Arc::clone(&queue));
         let (responses, waker) = (responses.clone(), Arc::clone(&parts.waker));
         parts.threads.spawn("strobe-query", move || {
@@ -237,4 +255,6 @@ fn accept_operators(listener: &UnixListener, services: &Arc<Services>, stopping:
 /// Requests that may wait for each pool. One more is answered with 503.
 const QUEUED_REQUESTS_MAX: usize = 64;
 const POOL_THREADS: usize = 2;
+/// A write mostly waits for the next commit, so this is how many can share one.
+const WRITE_THREADS: usize = 8;
 const OPERATOR_CONNECTIONS_MAX: usize = 32;

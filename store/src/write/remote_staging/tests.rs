@@ -49,7 +49,7 @@ fn sections(store: &Store) -> Vec<(String, usize)> {
     let sources = store.shared.sources();
     let source: &SeriesSource = &sources[0];
     let state = source.read();
-    state.sections.values().map(|s| (s.schema.section.clone(), s.schema.columns.len())).collect()
+    state.sections.values().map(|s| (s.schema.section().to_owned(), s.schema.width())).collect()
 }
 
 /// Ten minutes of a target of 40 series at 15 s, sealed: one block with one time column, a tenth of
@@ -101,6 +101,64 @@ fn a_row_that_comes_in_two_parts_is_one() {
     assert_eq!(found(&store), wanted(&all));
 }
 
+/// A fold that met one shard a scrape ahead of the others split the section, and so its schema, by shard.
+#[test]
+fn shards_that_take_turns_to_lead_fill_one_section() {
+    let place = Place::new("shards");
+    let (store, mut writer, _) = place.open();
+    let mut all = Vec::new();
+    for round in 0..12 {
+        for shard in (0..4).map(|turn| (turn + round) % 4) {
+            for scrape in [0, 1, 2] {
+                let time = T0 + i64::try_from(3 * round + scrape).unwrap() * 15_000;
+                let request =
+                    (shard..40).step_by(4).map(|n| series("j", n, vec![(time, value(n, time))]));
+                send(&mut writer, &mut all, request.collect());
+            }
+        }
+    }
+    assert_eq!(found(&store), wanted(&all));
+    assert_eq!(sections(&store), [("remote-write-rows".to_owned(), 40)]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(16))]
+
+    /// Both skip sources, by a hash of their metrics and by a filter of their labels.
+    #[test]
+    fn metric_names_and_selections_agree_with_a_full_search(
+        jobs in prop::collection::vec((1..8_usize, 0..40_i64, 1..12_i64), 1..9),
+        end in 0..50_i64,
+    ) {
+        use crate::{LabelMatcher, MatchOp, ScanLimits};
+        let place = Place::new("skipped");
+        let (mut store, mut writer, _) = place.open();
+        for (job, (metrics, first, count)) in jobs.into_iter().enumerate() {
+            for time in (first..first + count).map(|scrape| T0 + scrape * 1000) {
+                let numbers = (0..3).filter(|n| metrics >> n & 1 == 1);
+                let request = numbers.map(|n| series(&job.to_string(), n, vec![(time, 1.0)]));
+                send(&mut writer, &mut Vec::new(), request.collect());
+            }
+        }
+
+        let range = TimeRange::new(T0, T0 + end * 1000);
+        let limits = ScanLimits { series_max: 100, samples_max: 0 };
+        for _ in ["in the head", "sealed"] {
+            let all = store.series(&[], range, &limits).unwrap();
+            let names: std::collections::BTreeSet<_> = all.iter().filter_map(|it| it.value("__name__")).collect();
+            prop_assert_eq!(store.label_values("__name__", &[], range, &limits).unwrap(), Vec::from_iter(names));
+            for (name, value) in all.iter().flat_map(|labels| labels.0.clone()) {
+                let count = all.iter().filter(|it| it.value(&name) == Some(&value)).count();
+                let matcher = LabelMatcher { name, op: MatchOp::Equal, value };
+                prop_assert_eq!(store.series(&[matcher], range, &limits).unwrap().len(), count);
+            }
+            writer.settle(T0 + 1_300_000).unwrap();
+            drop((store, writer));
+            (store, writer, _) = place.open();
+        }
+    }
+}
+
 /// Copied history comes one series after the other, each at its own times. What had found no company was looked
 /// at again for every eight samples more: 1, 2 and 4 million took 3, 15 and 74 s to be read at a start.
 #[test]
@@ -108,11 +166,17 @@ fn series_without_company_are_looked_at_in_proportion() {
     let spill = SpillFile::new("/nonexistent/young".into());
     let (mut state, mut looked_at) = (SourceState::default(), 0);
     for number in 0..5 {
-        let name = SeriesName { name: format!("m{number}"), labels: Labels::default() };
+        let name =
+            crate::names::NameInterner::default().key_of(&format!("m{number}"), [].into_iter());
         let mut left = 0;
         for at in 0..1000 {
             let samples = vec![(T0 + at * 1000 + number, 1)];
-            push(1, &mut state, IncomingSamples { name: name.clone(), samples, seals: 0 }, &spill);
+            push(
+                1,
+                &mut state,
+                IncomingSamples { key: &name, slot: 0, samples: &samples, seals: 0 },
+                &spill,
+            );
             let now = state.remote.columns.get(&name).map_or(0, |column| column.unaligned);
             looked_at += if now == left { 0 } else { now };
             left = now;

@@ -103,8 +103,12 @@ impl HttpClient {
             .iter()
             .map(|labels| RemoteSeries { labels: labels.clone(), samples: samples.clone() })
             .collect();
+        self.write_series(&series)
+    }
+
+    pub(crate) fn write_series(&self, series: &[RemoteSeries]) -> HttpAnswer {
         let headers = ["Content-Type: application/x-protobuf", "Content-Encoding: snappy"];
-        self.send("POST /api/v1/write", &headers, &strobe_broker::remote_write::encode(&series))
+        self.send("POST /api/v1/write", &headers, &strobe_broker::remote_write::encode(series))
     }
 
     /// Sends `request`, such as `DELETE /path`. Go's servers answer HTTP/1.0 without chunks.

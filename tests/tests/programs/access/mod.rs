@@ -10,6 +10,7 @@ mod encryption;
 mod https;
 mod label_rights;
 mod programs;
+mod remote_write;
 mod restart;
 mod secrets;
 mod series_limits;

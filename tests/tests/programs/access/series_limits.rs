@@ -47,7 +47,15 @@ fn a_refusal_at_any_broker_of_a_cluster_raises_the_default_alert() {
     let [first, _, third] = &TestStrobe::start_cluster("series-cluster", &args);
     let key = first.create_key("flood", "operator", "");
 
-    assert_refused(&write(&third.with_key(&key), 0..20), "12 of 20", "broker.key_series_max");
+    // The owner of a series applies the limits, so the third needs some of its own.
+    let pods: Vec<_> = (0..200)
+        .map(|pod| Labels::of(&[("__name__", "m"), ("instance", &pod.to_string())]))
+        .collect();
+    let sender = third.with_key(&key);
+    let refusal =
+        repeat(|| sender.write(&pods, 1.0), |answer| answer.text.contains("for broker 3"));
+    assert!(refusal.text.contains("broker.key_series_max"), "{refusal:?}");
+
     let client = first.with_key(&key);
     let alert = r#"count(ALERTS{alertname="SeriesRefused", alertstate="firing", broker="3"})"#;
     wait("the alert fires", PATIENCE_S, || value(&client, alert) == "1");

@@ -155,6 +155,10 @@ impl Function {
 }
 
 impl Values {
+    pub(crate) fn covers(&self, expected: &Self) -> bool {
+        expected.0.iter().all(|(key, value)| self.0.get(key) >= Some(value))
+    }
+
     /// Describes the first few places where these values are not the expected ones.
     pub(crate) fn describe_difference(&self, expected: &Self) -> String {
         let extra = self.0.keys().filter(|place| !expected.0.contains_key(place));

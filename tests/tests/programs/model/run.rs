@@ -14,6 +14,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use strobe_test_support::few_or_all;
+use strobe_tests::ledger::post_remote_write;
 use strobe_tests::{pause, wait};
 
 struct Runner<'a> {
@@ -39,9 +40,11 @@ struct ReaderView {
     lines: Arc<LineMap>,
     /// The times of which no line has expired.
     line_times_ms: Range<i64>,
-    /// Counts the starts and the ends of writes, so it is odd during one.
+    /// Counts the starts and the ends of writes and of steps in time, so it is odd during one.
     write_edges: u64,
     addresses: Vec<String>,
+    /// Whether a request was sent again, and so may have reached a second owner.
+    has_repeats: bool,
     raw_from_ms: i64,
 }
 
@@ -112,7 +115,11 @@ impl Runner<'_> {
             Step::Resend => self.resend(at),
             Step::Advance(by_ms) => {
                 self.expect_expiry(by_ms);
+
+                // Redis' keys age a moment before the brokers' clock moves, which no real time does.
+                self.view.lock().unwrap().write_edges += 1;
                 self.fleet.advance(by_ms);
+                self.view.lock().unwrap().write_edges += 1;
             }
             Step::Rest => self.fleet.rest(),
             Step::Terminate => self.fleet.terminate(at),
@@ -171,17 +178,21 @@ impl Runner<'_> {
         model.add(&batch);
 
         self.view.lock().unwrap().write_edges += 1;
-        assert_eq!(self.fleet.write(at, &body), 204);
+        if post_remote_write(&self.fleet.brokers[at].http, &body).unwrap_or(0) != 204 {
+            self.view.lock().unwrap().has_repeats = true;
+            assert_eq!(self.fleet.write(at, &body), 204);
+        }
         let mut view = self.view.lock().unwrap();
         view.model = Arc::new(model);
         view.write_edges += 1;
         self.requests[at].push(body);
     }
 
-    /// A broker may accept or refuse a repeated request, but no answer may change.
+    /// A broker may accept or refuse a repeated request, but no answer may change without a warning.
     fn resend(&mut self, at: usize) {
         if !self.requests[at].is_empty() {
             let earlier = self.random.index(self.requests[at].len());
+            self.view.lock().unwrap().has_repeats = true;
             self.fleet.write(at, &self.requests[at][earlier]);
         }
     }
@@ -212,8 +223,22 @@ impl Runner<'_> {
             for query in Query::covering(self.fleet.clock.now_ms(), self.raw_from_ms) {
                 let mut last_warnings = Vec::new();
                 wait(&format!("{query:?} at {address} is answered in full"), PATIENCE_S, || {
-                    let Some(answer) = query.ask(address) else { return false };
-                    if answer.warnings.is_empty() {
+                    let Some(mut answer) = query.ask(address) else { return false };
+
+                    // This warning stays for good. It excuses only a count or sum that has a repeated sample in it.
+                    let is_overlap = |text: &mut String| {
+                        self.plan.setup.brokers > 1 && text.contains("sent to both")
+                    };
+                    let may_repeat =
+                        answer.warnings.extract_if(.., is_overlap).count() > 0 && view.has_repeats;
+                    if answer.warnings.is_empty() && may_repeat {
+                        let lacks_none = query.function == Function::Count
+                            && answer.values.covers(&query.evaluate(&view.model));
+                        assert!(
+                            lacks_none || query.function == Function::Sum,
+                            "{address} lacks samples: {query:?}"
+                        );
+                    } else if answer.warnings.is_empty() {
                         compare(&query, &answer, &view.model, address);
                     } else if answer.warnings != last_warnings {
                         println!("{address} warns: {:?}", answer.warnings);

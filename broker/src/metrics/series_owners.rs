@@ -1,0 +1,244 @@
+//! Takes each pushed series to the owner of the shard of its (job, instance), in at most one hop.
+//!
+//! A repeated sample then reaches the store that has the first, where it counts once.
+//!
+//! | the owner | its part of a write |
+//! |---|---|
+//! | answers | its answer is the sender's |
+//! | is not connected, or is of a version without this route | is stored here, so ingest needs no quorum |
+//! | is silent | 503, since it may have been stored |
+//!
+//! So around a failover two stores can have one sample. Queries find that from the samples' times.
+
+use super::remote_write::{RemoteWriteError, encode};
+use super::series_intake::WriteOrigin;
+use super::series_limits::SeriesSender;
+use crate::cluster::ShardMap;
+use crate::http::response::{text_with_status, written};
+use crate::peers::PeerClient;
+use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::threads::lock;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use strobe_formats::remote_write::{WriteBodyError, compress, visit_raw_series};
+use strobe_promql::LabelScope;
+use strobe_store::{RemoteSeries, remote_id};
+use strobe_wire::ids::HostId;
+use strobe_wire::limits::{
+    LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX, MESSAGE_BYTES_MAX,
+};
+use strobe_wire::message::ApiResponse;
+use strobe_wire::schema::Labels;
+
+/// Divides writes among the brokers.
+#[derive(Debug)]
+pub(crate) struct SeriesOwners {
+    peers: PeerClient,
+    /// `None` while no other broker owns a shard.
+    map: Mutex<Option<Arc<ShardMap>>>,
+    /// Parts that were stored here in their owner's place. Relaxed: it guards no other data.
+    pub(crate) kept_parts: AtomicU64,
+}
+
+/// The line of JSON before a forwarded body. A member is believed about the sender's rights.
+#[derive(Serialize, Deserialize)]
+struct ForwardedWriteHead {
+    sender: SeriesSender,
+    scope: String,
+    address: Option<IpAddr>,
+}
+
+/// A part of a write, as its owner receives it.
+pub(super) struct ForwardedWrite<'b> {
+    pub(super) origin: WriteOrigin,
+    pub(super) body: &'b [u8],
+}
+
+impl SeriesOwners {
+    pub(super) fn new(peers: PeerClient) -> Self {
+        Self { peers, map: Mutex::default(), kept_parts: AtomicU64::new(0) }
+    }
+
+    pub(crate) fn follow(&self, map: &Arc<ShardMap>) {
+        *lock(&self.map) =
+            map.owned().any(|(_, owner)| owner.broker != map.me).then(|| Arc::clone(map));
+    }
+
+    /// Has each part of a remote-write message stored, and returns the response for all of them.
+    pub(super) fn route(
+        &self,
+        message: &[u8],
+        origin: &WriteOrigin,
+        store: &dyn Fn(&[u8]) -> ApiResponse,
+    ) -> ApiResponse {
+        let Some(map) = lock(&self.map).clone() else { return store(message) };
+        let mut parts = match divide(message, &map) {
+            Ok(parts) => parts,
+            Err(why) => return RemoteWriteError::from(why).response(),
+        };
+
+        let mut responses = BTreeMap::new();
+        let own = parts.remove(&map.me);
+        let bodies = parts.iter().map(|(owner, part)| (*owner, compress(part)));
+        let mut answers =
+            self.forward(origin, bodies, || responses.extend(own.map(|own| (map.me, store(&own)))));
+        for (owner, part) in parts {
+            let response = match answers.remove(&owner) {
+                Some(Some(response)) if response.status != 404 => response,
+                Some(_) => {
+                    self.kept_parts.fetch_add(1, Ordering::Relaxed);
+                    store(&part)
+                }
+                None => written(Err(format!("broker {owner} is not responding; retry later"))),
+            };
+            responses.insert(owner, response);
+        }
+        combine(responses)
+    }
+
+    /// Like [`Self::route`], for what rules have recorded. Nobody repeats that, so what an owner fails to store is
+    /// stored here.
+    pub(super) fn route_recorded(
+        &self,
+        series: Vec<RemoteSeries>,
+        store: &dyn Fn(Vec<RemoteSeries>) -> Result<(), String>,
+    ) -> Result<(), String> {
+        let Some(map) = lock(&self.map).clone() else { return store(series) };
+        let mut parts: BTreeMap<u64, Vec<RemoteSeries>> = BTreeMap::new();
+        for one in series {
+            let source =
+                SOURCE_LABELS.map(|name| one.labels.value(name).unwrap_or_default().as_bytes());
+            let owner =
+                if fits_remote_write(&one.labels) { owner_of(&map, source) } else { map.me };
+            parts.entry(owner).or_default().push(one);
+        }
+
+        let mut outcome = Ok(());
+        let own = parts.remove(&map.me).unwrap_or_default();
+        let mut unsent = Vec::new();
+        while !parts.is_empty() {
+            let last = |part: &mut Vec<RemoteSeries>| {
+                part.split_off(part.len().saturating_sub(RECORDED_AT_ONCE))
+            };
+            let sent: Vec<_> = parts.iter_mut().map(|(owner, part)| (*owner, last(part))).collect();
+            let bodies = sent.iter().map(|(owner, part)| (*owner, encode(part)));
+            let mut answers = self.forward(&WriteOrigin::rules(), bodies, || {});
+            for (owner, part) in sent {
+                match answers.remove(&owner).flatten() {
+                    Some(ApiResponse { status: 204, .. }) => {}
+                    Some(ApiResponse { status: 400, body, .. }) => {
+                        outcome = Err(String::from_utf8_lossy(&body).trim().to_owned());
+                    }
+                    _ => {
+                        self.kept_parts.fetch_add(1, Ordering::Relaxed);
+                        unsent.extend(
+                            part.into_iter().chain(parts.remove(&owner).unwrap_or_default()),
+                        );
+                    }
+                }
+            }
+            parts.retain(|_, part| !part.is_empty());
+        }
+        unsent.extend(own);
+        store(unsent).and(outcome)
+    }
+
+    /// Returns what [`PeerClient::ask_each`] does. An owner whose body fits no message counts as not connected.
+    fn forward(
+        &self,
+        origin: &WriteOrigin,
+        bodies: impl Iterator<Item = (u64, Vec<u8>)>,
+        meanwhile: impl FnOnce(),
+    ) -> BTreeMap<u64, Option<ApiResponse>> {
+        let head = ForwardedWriteHead {
+            sender: origin.sender.clone(),
+            scope: origin.scope.as_str().to_owned(),
+            address: origin.address,
+        };
+        let head = serde_json::to_vec(&head).expect("it has no map");
+        let packed = bodies.map(|(owner, body)| (owner, [&head, &b"\n"[..], &body].concat()));
+        let (fitting, oversized): (Vec<_>, Vec<_>) =
+            packed.partition(|(_, body)| body.len() < MESSAGE_BYTES_MAX - 1024);
+
+        // An owner that hangs soon loses its shards.
+        let sent_at = monotonic();
+        let has_shards = |broker: u64| {
+            lock(&self.map).as_ref().is_some_and(|map| map.owned().any(|it| it.1.broker == broker))
+        };
+        let is_awaited = |broker: u64| {
+            let is_patient = origin.sender != SeriesSender::Rules && has_shards(broker);
+            elapsed_ms(sent_at) < if is_patient { WAIT_MS_MAX } else { WAIT_MS_MIN }
+        };
+        let mut answers =
+            self.peers.ask_each(PEER_WRITE_PATH, fitting.into_iter(), meanwhile, is_awaited);
+        answers.extend(oversized.into_iter().map(|(owner, _)| (owner, None)));
+        answers
+    }
+}
+
+pub(super) fn unpack(bytes: &[u8]) -> Option<ForwardedWrite<'_>> {
+    let mut parts = bytes.splitn(2, |byte| *byte == b'\n');
+    let ForwardedWriteHead { sender, scope, address } =
+        serde_json::from_slice(parts.next()?).ok()?;
+    let origin = WriteOrigin { sender, scope: LabelScope::from_stored(&scope).ok()?, address };
+    Some(ForwardedWrite { origin, body: parts.next()? })
+}
+
+/// Returns a message for each owner.
+fn divide(message: &[u8], map: &ShardMap) -> Result<BTreeMap<u64, Vec<u8>>, WriteBodyError> {
+    let mut parts: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
+    let mut last_source = None;
+    let mut owner = map.me;
+    visit_raw_series(message, |series| {
+        let source = series.values(SOURCE_LABELS)?;
+        if last_source.replace(source) != Some(source) {
+            owner = owner_of(map, source);
+        }
+        series.put(parts.entry(owner).or_default());
+        Ok(())
+    })?;
+    Ok(parts)
+}
+
+/// This is the shard under which the source is in Redis too.
+fn owner_of(map: &ShardMap, source: [&[u8]; 2]) -> u64 {
+    let pairs = SOURCE_LABELS
+        .into_iter()
+        .zip(source)
+        .map(|(name, value)| (name.into(), String::from_utf8_lossy(value).into()));
+    map.owner(HostId(remote_id(&Labels::new(pairs.collect())))).map_or(map.me, |owner| owner.broker)
+}
+
+/// A rule may record labels that the owner would refuse from a sender.
+fn fits_remote_write(labels: &Labels) -> bool {
+    labels.0.len() <= LABELS_MAX
+        && labels.0.iter().all(|(name, value)| {
+            name.len() <= LABEL_NAME_BYTES_MAX && value.len() <= LABEL_VALUE_BYTES_MAX
+        })
+}
+
+/// A failure wins over a refusal, so that the sender repeats the request.
+fn combine(responses: BTreeMap<u64, ApiResponse>) -> ApiResponse {
+    let status = responses.values().map(|response| response.status).max().unwrap_or(204);
+    if status == 204 || responses.len() == 1 {
+        return responses.into_values().next().unwrap_or_else(|| written(Ok(())));
+    }
+    let worst = responses.iter().filter(|(_, response)| response.status == status);
+    let texts: Vec<String> = worst
+        .map(|(owner, it)| {
+            format!("the part for broker {owner}: {}", String::from_utf8_lossy(&it.body).trim())
+        })
+        .collect();
+    text_with_status(status, &texts.join("; "))
+}
+
+pub(crate) const PEER_WRITE_PATH: &str = "/peer/v1/write";
+const SOURCE_LABELS: [&str; 2] = ["instance", "job"];
+/// Well within what an owner decodes of one request.
+const RECORDED_AT_ONCE: usize = 5000;
+const WAIT_MS_MIN: u64 = 2_000;
+/// Below the 30 s after which Prometheus gives a request up.
+const WAIT_MS_MAX: u64 = 20_000;
