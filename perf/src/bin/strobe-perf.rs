@@ -18,6 +18,7 @@ use strobe_perf::suite::load::{self, SealTiming};
 use strobe_perf::suite::logs::{self, LogOptions};
 use strobe_perf::suite::patterns::{self, PatternOptions};
 use strobe_perf::suite::queries;
+use strobe_perf::suite::remote_write::{self, RemoteWriteOptions};
 use strobe_perf::suite::week::{self, WeekOptions};
 use strobe_perf::suite::{BenchPaths, Measurement};
 use strobe_perf::suite::{bytes, cluster, live, summary};
@@ -99,6 +100,8 @@ enum PerfCommand {
     Logs(LogOptions),
     /// The accuracy of log patterns, and how many planted errors are reported as new.
     Patterns(PatternOptions),
+    /// Remote-write as Prometheus sends it, beside the victoria-metrics on PATH.
+    RemoteWrite(RemoteWriteOptions),
     /// Makes README.md of the results that are there.
     Summary,
     /// Reads files once a second and does nothing else; `agents` starts it.
@@ -327,6 +330,9 @@ fn run_command(bench: &BenchPaths, command: &PerfCommand) -> Result<(), String> 
         }
         PerfCommand::Patterns(options) => {
             patterns::measure(options).map_err(|why| why.to_string())?
+        }
+        PerfCommand::RemoteWrite(options) => {
+            remote_write::measure(bench, options).map_err(|why| why.to_string())?
         }
         PerfCommand::Summary => {
             return summary::write(&bench.results).map_err(|why| why.to_string());

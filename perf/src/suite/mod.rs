@@ -14,6 +14,8 @@ pub mod logs;
 pub mod patterns;
 pub mod peers;
 pub mod queries;
+#[doc(hidden)]
+pub mod remote_write;
 pub mod summary;
 pub mod week;
 

@@ -2,7 +2,7 @@
 
 mod key;
 mod passwords;
-mod server;
+pub(super) mod server;
 
 use super::{BenchPaths, Measurement};
 use clap::{Subcommand, value_parser};

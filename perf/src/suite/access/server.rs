@@ -13,15 +13,15 @@ use strobe_broker::control;
 use strobe_wire::message::ApiRequest;
 
 /// A broker with its dashboard, which is killed when this is dropped.
-pub(super) struct MeasuredServer {
-    pub(super) program: ChildProgram,
-    pub(super) quic: SocketAddr,
-    pub(super) dir: PathBuf,
+pub(crate) struct MeasuredServer {
+    pub(crate) program: ChildProgram,
+    pub(crate) quic: SocketAddr,
+    pub(crate) dir: PathBuf,
 }
 
 impl MeasuredServer {
     /// Starts it with this text as its configuration.
-    pub(super) fn start(bench: &BenchPaths, config: &str) -> io::Result<Self> {
+    pub(crate) fn start(bench: &BenchPaths, config: &str) -> io::Result<Self> {
         let (port, quic) = (free_port()?, SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()?)));
         let scratch = bench.scratch(&format!("access-{port}")).map_err(Error::other)?;
         let (dir, config_path) = (scratch.join("state"), scratch.join("strobe.toml"));
@@ -40,13 +40,13 @@ impl MeasuredServer {
     }
 
     /// Creates a viewer's key, and returns its secret.
-    pub(super) fn create_key(&self, name: &str) -> io::Result<String> {
+    pub(crate) fn create_key(&self, name: &str) -> io::Result<String> {
         let answer = self.change("keys/create", format!("name={name}&role=viewer"))?;
         Ok(answer["secret"].as_str().unwrap_or_default().to_owned())
     }
 
     /// Posts to the owner's socket.
-    pub(super) fn change(&self, route: &str, query: String) -> io::Result<Value> {
+    pub(crate) fn change(&self, route: &str, query: String) -> io::Result<Value> {
         let (method, path) = ("POST".to_owned(), format!("/api/strobe/v1/{route}"));
         let request = ApiRequest { method, path, query, ..ApiRequest::default() };
         let answer = control::ask(&self.dir, request, Duration::from_mins(1))?;

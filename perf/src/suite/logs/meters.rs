@@ -13,21 +13,21 @@ use std::time::Duration;
 
 /// What a repeated request costs.
 #[derive(Clone, Copy)]
-pub(super) struct RequestCost {
+pub(crate) struct RequestCost {
     /// The median.
-    pub(super) wall_ms: f64,
+    pub(crate) wall_ms: f64,
     /// The mean, in the servers.
-    pub(super) cpu_ms: f64,
+    pub(crate) cpu_ms: f64,
 }
 
 /// A command that has run.
-pub(super) struct CommandOutcome {
-    pub(super) stdout: Vec<u8>,
-    pub(super) cpu_ms: f64,
+pub(crate) struct CommandOutcome {
+    pub(crate) stdout: Vec<u8>,
+    pub(crate) cpu_ms: f64,
 }
 
 /// Returns the CPU time of processes. Unlike /proc, this clock is exact and includes threads that have ended.
-pub(super) fn cpu_ms(pids: &[u32]) -> io::Result<f64> {
+pub(crate) fn cpu_ms(pids: &[u32]) -> io::Result<f64> {
     let mut total = Duration::ZERO;
     for pid in pids {
         total += Duration::from(clock_getcpuclockid(Pid::from_raw(pid.cast_signed()))?.now()?);
@@ -36,7 +36,7 @@ pub(super) fn cpu_ms(pids: &[u32]) -> io::Result<f64> {
 }
 
 /// Returns a size from /proc/PID/status in MB, such as `VmRSS:`.
-pub(super) fn memory_mb(pid: u32, field: &str) -> io::Result<f64> {
+pub(crate) fn memory_mb(pid: u32, field: &str) -> io::Result<f64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
     let value = status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
     let kib = value.and_then(|kib| kib.parse::<f64>().ok());
@@ -45,7 +45,7 @@ pub(super) fn memory_mb(pid: u32, field: &str) -> io::Result<f64> {
 }
 
 /// Sends a request once to warm the caches, and then `turns` times.
-pub(super) fn time_request(
+pub(crate) fn time_request(
     pids: &[u32],
     turns: u32,
     mut request: impl FnMut() -> io::Result<()>,
@@ -63,7 +63,7 @@ pub(super) fn time_request(
 }
 
 /// Runs a command, which may exit with any code up to `code_max`.
-pub(super) fn run_command(command: &mut Command, code_max: i32) -> io::Result<CommandOutcome> {
+pub(crate) fn run_command(command: &mut Command, code_max: i32) -> io::Result<CommandOutcome> {
     let children_ms = || {
         let usage = getrusage(UsageWho::RUSAGE_CHILDREN)?;
         io::Result::Ok((usage.user_time() + usage.system_time()).num_microseconds() as f64 / 1e3)
@@ -77,7 +77,7 @@ pub(super) fn run_command(command: &mut Command, code_max: i32) -> io::Result<Co
     Ok(CommandOutcome { stdout: output.stdout, cpu_ms: children_ms()? - before_ms })
 }
 
-pub(super) fn check_count(what: &str, found: u64, expected: u64) -> io::Result<()> {
+pub(crate) fn check_count(what: &str, found: u64, expected: u64) -> io::Result<()> {
     if found == expected {
         return Ok(());
     }
@@ -85,22 +85,22 @@ pub(super) fn check_count(what: &str, found: u64, expected: u64) -> io::Result<(
 }
 
 /// Looks for a program on PATH and in /usr/sbin.
-pub(super) fn find_program(name: &str) -> Option<PathBuf> {
+pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let dirs = std::env::split_paths(&path).chain(["/usr/sbin".into()]);
     dirs.map(|dir| dir.join(name)).find(|program| program.is_file())
 }
 
-pub(super) fn require_program(name: &str) -> io::Result<Command> {
+pub(crate) fn require_program(name: &str) -> io::Result<Command> {
     let missing = || Error::other(format!("{name} is not installed; run `scripts/setup perf`"));
     find_program(name).map(Command::new).ok_or_else(missing)
 }
 
-pub(super) fn version_of(name: &str, flag: &str) -> Option<String> {
+pub(crate) fn version_of(name: &str, flag: &str) -> Option<String> {
     let output = Command::new(find_program(name)?).arg(flag).output().ok()?;
     Some(String::from_utf8_lossy(&output.stdout).lines().next()?.trim().to_owned())
 }
 
-pub(super) fn pause(duration: Duration) {
+pub(crate) fn pause(duration: Duration) {
     run::sleep_until(run::now() + duration);
 }

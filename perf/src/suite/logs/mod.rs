@@ -5,7 +5,7 @@
 mod corpus;
 mod deployment;
 mod live;
-mod meters;
+pub(super) mod meters;
 mod rsyslog;
 mod search;
 mod storage;
