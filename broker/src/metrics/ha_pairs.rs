@@ -35,6 +35,8 @@ pub(crate) struct HaPairs {
     peers: PeerClient,
     /// When it is full, the pair that was read longest ago is forgotten.
     known: Mutex<BTreeMap<Vec<u8>, KnownPair>>,
+    /// Without a quorum an election takes seconds, and must not occupy all workers.
+    electing: Mutex<()>,
     /// Relaxed: it guards no other data.
     pub(crate) dropped_samples: AtomicU64,
 }
@@ -73,6 +75,7 @@ impl HaPairs {
             gate: Arc::clone(&parts.gate),
             peers: parts.peers.clone(),
             known: Mutex::default(),
+            electing: Mutex::default(),
             dropped_samples: AtomicU64::new(0),
         })
     }
@@ -172,11 +175,18 @@ impl HaPairs {
 
     /// Returns the pair's replica, after electing this one if there is none or it is silent.
     fn elect(&self, pair: &[u8], replica: &[u8]) -> Result<ElectedReplica, ServiceError> {
-        let cached = lock(&self.known)
-            .get(pair)
-            .filter(|it| elapsed_ms(it.read_at) < READ_EVERY_MS)
-            .cloned();
-        let known = if cached.is_some() { cached } else { self.read(pair)? };
+        let known = self.recall(pair)?;
+        let is_settled = |known: &&KnownPair| {
+            known.elected.replica == replica
+                || elapsed_ms(known.active_at) < self.settings.failover_ms
+        };
+        if let Some(known) = known.as_ref().filter(is_settled) {
+            return Ok(known.elected.clone());
+        }
+
+        let _turn = self.electing.try_lock().map_err(|_| {
+            ServiceError::unavailable("another election is in progress; retry later")
+        })?;
         let mut new = ElectedReplica {
             pair: pair.into(),
             replica: replica.into(),
@@ -185,11 +195,6 @@ impl HaPairs {
             elected_ms: wall_ms(),
         };
         if let Some(known) = known {
-            if known.elected.replica == replica
-                || elapsed_ms(known.active_at) < self.settings.failover_ms
-            {
-                return Ok(known.elected);
-            }
             let Some(last_ms) = self.last_sample_if_silent(pair) else { return Ok(known.elected) };
             new.term = known.elected.term + 1;
             new.after_ms = known.elected.after_ms.max(Some(last_ms));
@@ -239,6 +244,17 @@ impl HaPairs {
                 .filter(|_| answers.len() == members.len())
                 .unwrap_or_else(wall_ms),
         )
+    }
+
+    /// Returns what is known of a pair. One request refreshes an old record, while the others still use it.
+    fn recall(&self, pair: &[u8]) -> Result<Option<KnownPair>, ServiceError> {
+        if let Some(known) = lock(&self.known).get_mut(pair) {
+            if elapsed_ms(known.read_at) < READ_EVERY_MS {
+                return Ok(Some(known.clone()));
+            }
+            known.read_at = monotonic();
+        }
+        self.read(pair)
     }
 
     /// Reads a pair's record from the replicated state.

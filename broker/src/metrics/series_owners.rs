@@ -5,7 +5,7 @@
 //! | the owner | its part of a write |
 //! |---|---|
 //! | answers | its answer is the sender's |
-//! | is not connected, or is of a version without this route | is stored here, so ingest needs no quorum |
+//! | is not connected, loses the connection, or is of a version without this route | is stored here, so ingest needs no quorum |
 //! | is silent | 503, since it may have been stored |
 //!
 //! So around a failover two stores can have one sample. Queries find that from the samples' times.

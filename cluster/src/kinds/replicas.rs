@@ -6,11 +6,13 @@ use crate::refusal::CommandRefusal;
 use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// The accepted replica of one pair. As a command, it replaces the record of the term before.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct ElectedReplica {
-    /// Identifies the account and the pair.
+    /// The account, a newline, and the value of the cluster label.
     #[prost(bytes = "vec", tag = "1")]
     pub pair: Vec<u8>,
     /// The value of the replica's label.
@@ -39,6 +41,10 @@ impl ElectedReplica {
     pub fn of(state: &AgreedState, pair: &[u8]) -> Option<Self> {
         load(state, &key(KIND, pair))
     }
+
+    fn account(&self) -> &[u8] {
+        self.pair.split(|byte| *byte == b'\n').next().unwrap_or_default()
+    }
 }
 
 fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
@@ -51,7 +57,15 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
     // Nothing says when a pair has ended. One that is evicted while it runs is elected again.
     if term == 0 && state.scan(&[KIND]).count() >= PAIRS_MAX {
         let all: Vec<ElectedReplica> = crate::records::load_all(state, KIND);
-        if let Some(oldest) = all.iter().min_by_key(|it| it.elected_ms) {
+        let mut counts: BTreeMap<&[u8], usize> = BTreeMap::new();
+        for it in &all {
+            *counts.entry(it.account()).or_default() += 1;
+        }
+
+        // The account with the most pairs pays, so that it cannot displace those of others.
+        if let Some(oldest) =
+            all.iter().min_by_key(|it| (Reverse(counts[it.account()]), it.elected_ms))
+        {
             state.remove(&key(KIND, &oldest.pair));
         }
     }
@@ -73,7 +87,7 @@ mod tests {
 
     fn elect(state: &mut AgreedState, pair: i64, replica: &str, term: u64) -> Vec<u8> {
         let new = ElectedReplica {
-            pair: pair.to_be_bytes().into(),
+            pair: format!("account-{}\n{pair}", pair.min(1)).into(),
             replica: replica.into(),
             term,
             after_ms: None,
@@ -92,10 +106,11 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_pair_makes_room() {
+    fn the_oldest_pair_of_the_largest_account_makes_room() {
         let mut state = AgreedState::default();
         (0..).take(PAIRS_MAX + 1).for_each(|pair| _ = elect(&mut state, pair, "a", 1));
         assert_eq!(state.scan(&[KIND]).count(), PAIRS_MAX);
-        assert_eq!(ElectedReplica::of(&state, &[0; 8]), None);
+        assert!(ElectedReplica::of(&state, b"account-0\n0").is_some());
+        assert_eq!(ElectedReplica::of(&state, b"account-1\n1"), None);
     }
 }

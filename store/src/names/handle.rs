@@ -93,8 +93,11 @@ impl SampleBatch {
     ) {
         let start = self.samples.len();
         self.samples.extend(samples);
-        if self.samples.len() > start {
-            self.series.push((series, self.samples.len()));
+        match self.series.last_mut() {
+            // Replay adds one sample at a time, and each entry may cause a fold.
+            Some((last, end)) if Arc::ptr_eq(&last.0, &series.0) => *end = self.samples.len(),
+            _ if self.samples.len() > start => self.series.push((series, self.samples.len())),
+            _ => {}
         }
     }
 

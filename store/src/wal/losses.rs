@@ -80,6 +80,11 @@ pub(crate) fn record(
     all.into_values().collect()
 }
 
+pub(crate) fn modified_ms(path: &Path) -> Option<i64> {
+    let time = fs::metadata(path).ok()?.modified().ok()?;
+    time.duration_since(std::time::UNIX_EPOCH).ok()?.as_millis().try_into().ok()
+}
+
 fn present_files(dir: &Path) -> BTreeSet<u64> {
     let entries = fs::read_dir(dir.join(WAL_DIR)).into_iter().flatten().flatten();
     let logs = entries

@@ -194,8 +194,14 @@ impl WalReplay {
         let sealed = segments
             .iter()
             .filter(|it| it.cut.is_some_and(|cut| cut.wal_through <= self.covered_through));
+
+        // A segment may have samples from the future.
+        let written_ms = |path: &std::path::Path| losses::modified_ms(path).unwrap_or(now_ms);
         let span = TimeRange::new(
-            sealed.map(|it| it.last_ms.min(now_ms)).max().unwrap_or(i64::MIN),
+            sealed
+                .map(|it| it.last_ms.min(written_ms(&it.path)).min(now_ms))
+                .max()
+                .unwrap_or(i64::MIN),
             now_ms,
         );
 
