@@ -11,6 +11,7 @@
 
 use crate::{escape, http_get};
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -64,13 +65,12 @@ impl LedgerWriter {
         is_acknowledged
     }
 
-    #[expect(clippy::cast_precision_loss, reason = "a test sends less than 2^53 requests")]
+    #[expect(clippy::cast_precision_loss, reason = "the values have 52 bits")]
     fn request(&self) -> Vec<RemoteSeries> {
-        let value = self.sent as f64;
-
         (0..self.series)
             .map(|number| {
                 let number = number.to_string();
+                let value = value_of(self.sent, &number) as f64;
                 let pairs = [("__name__", "ledger"), ("series", &number), ("writer", &self.name)];
                 RemoteSeries { labels: Labels::of(&pairs), samples: vec![(self.last_ms, value)] }
             })
@@ -117,7 +117,8 @@ impl LedgerWriter {
                 missing.push(format!("series {number} has nothing in the minute to {last_ms}"));
                 continue;
             };
-            for (at_ms, value) in wanted {
+            for (at_ms, request) in wanted {
+                let value = &value_of(*request, &number);
                 let found: Vec<&u64> =
                     samples.iter().filter(|(ms, _)| ms == at_ms).map(|(_, value)| value).collect();
                 if found != [value] {
@@ -145,6 +146,11 @@ impl LedgerWriter {
             })
             .collect()
     }
+}
+
+/// Equal values would take almost no room in the WAL, and never fill a disk.
+fn value_of(request: u64, series: &str) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one((request, series)) >> 12
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "milliseconds of this century")]

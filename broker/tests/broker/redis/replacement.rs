@@ -65,8 +65,17 @@ fn a_replacement_adds_its_own_samples_to_those_of_its_predecessor() {
 
     let third = MirroredStore::open(&dirs[2], &server, now_ms + 2 * DAY_MS);
     for store in [&second, &third] {
-        assert_eq!(store.ask("count_over_time(x[30d])", now_ms + DAY_MS), Answer::of(800));
-        assert_eq!(store.ask("count_over_time(x[365d])", now_ms + DAY_MS), Answer::of(1000));
+        assert_eq!(store.ask("count_over_time(x[10d])", now_ms + DAY_MS), Answer::of(400));
+
+        // Both wrote in the same old minutes, and rollups cannot show that the times differ.
+        for (range, count) in [("30d", "800"), ("365d", "1000")] {
+            let answer = store.ask(&format!("count_over_time(x[{range}])"), now_ms + DAY_MS);
+            assert_eq!(answer.values, [count]);
+            assert!(
+                matches!(&answer.warnings[..], [only] if only.contains("sent to both")),
+                "{answer:?}"
+            );
+        }
     }
 }
 

@@ -52,6 +52,6 @@ fn fill_up(round: u64) -> usize {
     writer.samples()
 }
 
-/// A commit of half a megabyte.
+/// A commit of over 20 KB.
 const SERIES: usize = 3_000;
 const FILLINGS: u64 = 3;
