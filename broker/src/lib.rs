@@ -37,6 +37,8 @@ mod changes;
 // Rules, routing, notifications.
 mod alerting;
 
+// The targets of a prometheus.yml.
+mod scraping;
 // Stored and provisioned dashboards.
 mod dashboards;
 
@@ -73,6 +75,8 @@ mod http;
 // Clocks, threads, redb files.
 mod system;
 
+#[doc(hidden)]
+pub use alerting::files::check_prometheus_config;
 pub use alerting::files::{read_routing, routing_request_body};
 #[doc(hidden)]
 pub use alerting::loki_files::{TenantFolders, loki_rule_paths};

@@ -23,6 +23,7 @@ mod score;
 mod settings;
 mod sim;
 mod status;
+mod targets;
 mod top;
 mod up;
 mod waiting;
@@ -79,6 +80,8 @@ enum Command {
         #[command(flatten)]
         to: ask::BrokerTarget,
     },
+    /// List scrape targets, and show what relabeling did to them.
+    Targets(targets::TargetsArgs),
     /// Create and revoke enrolment tokens for agents and dashboards on other machines.
     #[command(subcommand)]
     Token(TokenCommand),
@@ -177,6 +180,8 @@ enum ConfigCommand {
     Fleet(fleet::FleetConfigCommand),
     /// Validate a configuration file and the environment, and report the first error.
     Check {
+        /// A prometheus.yml, or a configuration file whose name ends in .toml.
+        file: Option<PathBuf>,
         /// The configuration file.
         #[arg(long, value_name = "FILE", env = "STROBE_CONFIG")]
         config: Option<PathBuf>,
@@ -216,6 +221,7 @@ fn run(command: Command) -> Result<ExitCode, String> {
         Command::Token(TokenCommand::Revoke { to, token }) => {
             output::print(&ask::revoke_token(&to, &token)?);
         }
+        Command::Targets(args) => targets::run(&args)?,
         Command::Status { to } => return status::run(&to),
         Command::Hosts(args) => output::print(&hosts::run(&args)?),
         Command::Alerts(args) => return alerts::run(&args),
@@ -237,12 +243,8 @@ fn run(command: Command) -> Result<ExitCode, String> {
         Command::Score(args) => score::run(&args)?,
         Command::Plan(args) => output::print(&plan::run(&args)),
         Command::Sim(args) => return sim::run(&args),
-        Command::Config(ConfigCommand::Check { config }) => {
-            let loaded = settings::LoadedSettings::load(config.as_deref(), &[])?;
-            loaded.check()?;
-            loaded.check_urls()?;
-            loaded.check_pipelines()?;
-            output::print("The configuration is valid.");
+        Command::Config(ConfigCommand::Check { file, config }) => {
+            settings::check_files(file, config)?;
         }
         Command::Config(ConfigCommand::Explain { key, config }) => {
             output::print(&settings::explain(key.as_deref(), config.as_deref())?);

@@ -1,5 +1,6 @@
 //! The keys of agent, broker and viz in one table, so that one file and one environment configure them all.
 
+use crate::output::print;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use strobe_agent::config as agent;
@@ -116,6 +117,26 @@ impl LoadedSettings {
         }
         Ok(())
     }
+}
+
+/// `strobe config check`: checks `file`, or else the settings and the files that they name.
+pub(crate) fn check_files(file: Option<PathBuf>, config: Option<PathBuf>) -> Result<(), String> {
+    let prometheus = match file {
+        Some(path) if path.extension().is_none_or(|end| end != "toml") => Some(path),
+        toml => {
+            let loaded = LoadedSettings::load(toml.or(config).as_deref(), &[])?;
+            loaded.check()?;
+            loaded.check_urls()?;
+            loaded.check_pipelines()?;
+            Some(loaded.settings.text("broker.prometheus_config"))
+                .filter(|path| !path.is_empty())
+                .map(PathBuf::from)
+        }
+    };
+    let warnings = prometheus.as_deref().map(strobe_broker::check_prometheus_config).transpose()?;
+    warnings.iter().flatten().for_each(|warning| print(&format!("warning: {warning}")));
+    print("The configuration is valid.");
+    Ok(())
 }
 
 /// Checks a fleet configuration for what only the agent knows, such as the names of collectors.

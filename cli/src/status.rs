@@ -33,6 +33,8 @@ pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, String> {
         survey.problems.insert(format!("lost hosts: {lost}; see `strobe hosts`"));
     }
 
+    survey.targets().inspect(|text| print(&format!("Targets  {text}")));
+
     // One part that fails must not hide the others.
     for (title, part) in [("Logs", survey.logs()), ("Alerts", survey.alerts())] {
         print(&format!("{title:8} {}", part.as_deref().unwrap_or("unknown")));
@@ -62,6 +64,24 @@ impl StatusSurvey<'_> {
         let lines =
             self.number("/loki/api/v1/query", r#"sum(count_over_time({service_name=~".+"}[1m]))"#)?;
         Ok(format!("lines in the last minute: {lines}"))
+    }
+
+    /// Returns `None` if nothing is scraped, as by a broker of a version without the route.
+    fn targets(&mut self) -> Option<String> {
+        let list = self
+            .get("/api/strobe/v1/targets", "limit=0")
+            .ok()
+            .filter(|it| it["is_configured"] == true)?;
+        let pools = list["pools"].as_object()?;
+        let [up, down, unknown, incomplete] = ["up", "down", "unknown", "incomplete"]
+            .map(|state| pools.values().filter_map(|pool| pool[state].as_u64()).sum::<u64>());
+        for (count, what) in [(down, "that are down"), (incomplete, "with dropped samples")] {
+            self.problems.extend(
+                (count > 0).then(|| format!("targets {what}: {count}; see `strobe targets`")),
+            );
+        }
+        self.problems.extend(items(&list["problems"]).iter().map(cell));
+        Some(format!("{up} up, {down} down, {unknown} unknown"))
     }
 
     fn alerts(&mut self) -> Result<String, String> {

@@ -70,6 +70,10 @@ pub(crate) struct UpArgs {
     /// STROBE_LOKI_RULES].
     #[arg(long, value_name = "FILES", num_args = 1..)]
     loki_rules: Vec<String>,
+    /// Path to a prometheus.yml with targets to scrape, rule files and Alertmanagers [env:
+    /// STROBE_PROMETHEUS_CONFIG].
+    #[arg(long, value_name = "FILE")]
+    prometheus_config: Option<String>,
     /// Path to an alertmanager.yml with notification routes and receivers [env: STROBE_ALERTMANAGER_CONFIG].
     #[arg(long, value_name = "FILE")]
     alertmanager_config: Option<String>,
@@ -311,6 +315,7 @@ fn overrides(args: &UpArgs) -> Vec<String> {
         "broker.alerts.loki_rules",
         (!args.loki_rules.is_empty()).then(|| args.loki_rules.join(",")),
     );
+    put("broker.prometheus_config", args.prometheus_config.clone());
     put("broker.alerts.alertmanager_config", args.alertmanager_config.clone());
     put("broker.alerts.external_url", args.external_url.clone());
     put("broker.alerts.external_labels", args.external_labels.clone());

@@ -57,9 +57,13 @@ pub struct SrvRecord {
 /// # Errors
 /// `name` is not a valid DNS name.
 pub fn ask_srv(id: u16, name: &str) -> Result<Vec<u8>, DnsError> {
+    encode_question(id, name, TYPE::SRV)
+}
+
+pub(crate) fn encode_question(id: u16, name: &str, kind: TYPE) -> Result<Vec<u8>, DnsError> {
     let mut packet = Packet::new_query(id);
     packet.set_flags(PacketFlag::RECURSION_DESIRED);
-    packet.questions.push(question(name, TYPE::SRV)?);
+    packet.questions.push(question(name, kind)?);
     encode(&packet, name)
 }
 
@@ -68,27 +72,7 @@ pub fn ask_srv(id: u16, name: &str) -> Result<Vec<u8>, DnsError> {
 /// # Errors
 /// The response is malformed, negative, truncated, or belongs to another query.
 pub fn read_srv(message: &[u8], id: u16, name: &str) -> Result<Vec<SrvRecord>, DnsError> {
-    let malformed = |why: &str| DnsError::Malformed(why.to_owned());
-    let packet = Packet::parse(message).map_err(|why| malformed(&why.to_string()))?;
-    if packet.id() != id || !packet.has_flags(PacketFlag::RESPONSE) {
-        return Err(malformed("the response is for a different query"));
-    }
-
-    // A truncated response may hold some of the records, but using them would hide the other machines.
-    if packet.has_flags(PacketFlag::TRUNCATION) {
-        return Err(DnsError::Truncated);
-    }
-
-    // SERVFAIL and REFUSED describe the server, not the name, so another server may still answer.
-    let refused = |why| Err(DnsError::Refused { name: name.to_owned(), why });
-    match packet.rcode() {
-        RCODE::NoError => {}
-        RCODE::NameError => return refused("no such name"),
-        RCODE::ServerFailure => return Err(DnsError::Unable("server failure (SERVFAIL)")),
-        RCODE::Refused => return Err(DnsError::Unable("query refused (REFUSED)")),
-        _ => return refused("the server returned an error"),
-    }
-
+    let packet = checked_response(message, id, name)?;
     let mut services: Vec<SrvRecord> = packet
         .answers
         .iter()
@@ -107,6 +91,35 @@ pub fn read_srv(message: &[u8], id: u16, name: &str) -> Result<Vec<SrvRecord>, D
         .collect();
     services.sort();
     Ok(services)
+}
+
+pub(crate) fn checked_response<'m>(
+    message: &'m [u8],
+    id: u16,
+    name: &str,
+) -> Result<Packet<'m>, DnsError> {
+    let malformed = |why: &str| DnsError::Malformed(why.to_owned());
+    let packet = Packet::parse(message).map_err(|why| malformed(&why.to_string()))?;
+    if packet.id() != id || !packet.has_flags(PacketFlag::RESPONSE) {
+        return Err(malformed("the response is for a different query"));
+    }
+
+    // A truncated response may hold some of the records, but using them would hide the other machines.
+    if packet.has_flags(PacketFlag::TRUNCATION) {
+        return Err(DnsError::Truncated);
+    }
+
+    // SERVFAIL and REFUSED describe the server, not the name, so another server may still answer.
+    let refused = |why| Err(DnsError::Refused { name: name.to_owned(), why });
+    match packet.rcode() {
+        RCODE::NoError => {}
+        RCODE::NameError => return refused(NO_SUCH_NAME),
+        RCODE::ServerFailure => return Err(DnsError::Unable("server failure (SERVFAIL)")),
+        RCODE::Refused => return Err(DnsError::Unable("query refused (REFUSED)")),
+        _ => return refused("the server returned an error"),
+    }
+
+    Ok(packet)
 }
 
 /// Collects what machines on the link announce, over any number of mDNS responses.
@@ -328,6 +341,7 @@ fn normalize(name: &str) -> String {
     name.trim_end_matches('.').to_ascii_lowercase()
 }
 
+pub(crate) const NO_SUCH_NAME: &str = "no such name";
 /// The maximum number of records kept for one query.
 const RECORDS_MAX: usize = 1024;
 /// The maximum number of questions in one message: about 1,200 bytes of names.

@@ -19,6 +19,8 @@ mod http;
 pub mod mdns;
 pub mod probe;
 pub mod range;
+#[doc(hidden)]
+pub mod records;
 pub mod resolver;
 pub mod scan;
 pub mod webhook;

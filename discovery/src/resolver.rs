@@ -1,6 +1,7 @@
 //! Asks the system's name servers for SRV records, which `getaddrinfo` cannot look up.
 
-use crate::dns::{DnsError, SrvRecord, ask_srv, read_srv};
+use crate::dns::{DnsError, SrvRecord, encode_question, read_srv};
+use simple_dns::TYPE;
 use std::io::{self, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::path::Path;
@@ -36,7 +37,7 @@ impl SrvResolver {
         Self::of_text(&std::fs::read_to_string(path).unwrap_or_default())
     }
 
-    fn of_text(text: &str) -> Self {
+    pub(crate) fn of_text(text: &str) -> Self {
         let server = |line: &str| {
             let mut words = line.split_whitespace();
             let named = words.next() == Some("nameserver");
@@ -57,13 +58,22 @@ impl SrvResolver {
     /// # Errors
     /// No server could answer, or the first that could gave a negative answer.
     pub fn srv(&self, name: &str) -> Result<Vec<SrvRecord>, ResolveError> {
+        self.query(name, TYPE::SRV, read_srv)
+    }
+
+    pub(crate) fn query<T>(
+        &self,
+        name: &str,
+        kind: TYPE,
+        read: fn(&[u8], u16, &str) -> Result<T, DnsError>,
+    ) -> Result<T, ResolveError> {
         let fail = |why: String| ResolveError { name: name.to_owned(), why };
         let mut last_failure = "no name server is configured".to_owned();
 
         // Every server is asked once before any is asked again, so a dead first one costs a single timeout.
         for _ in 0..TRIES {
             for server in &self.servers {
-                match ask(*server, name) {
+                match ask(*server, name, kind, read) {
                     Ok(services) => return Ok(services),
                     Err(LookupFailure::TryNext(why)) => last_failure = format!("{server}: {why}"),
                     Err(LookupFailure::Final(why)) => {
@@ -83,19 +93,24 @@ enum LookupFailure {
     Final(DnsError),
 }
 
-fn ask(server: SocketAddr, name: &str) -> Result<Vec<SrvRecord>, LookupFailure> {
+fn ask<T>(
+    server: SocketAddr,
+    name: &str,
+    kind: TYPE,
+    read: fn(&[u8], u16, &str) -> Result<T, DnsError>,
+) -> Result<T, LookupFailure> {
     // A random id makes a response harder to forge.
     let mut id = [0; 2];
     getrandom::fill(&mut id)
         .map_err(|why| LookupFailure::TryNext(io::Error::other(why.to_string())))?;
     let id = u16::from_le_bytes(id);
-    let question = ask_srv(id, name).map_err(LookupFailure::Final)?;
+    let question = encode_question(id, name, kind).map_err(LookupFailure::Final)?;
 
     let answer = exchange_udp(server, &question).map_err(LookupFailure::TryNext)?;
-    let mut result = read_srv(&answer, id, name);
+    let mut result = read(&answer, id, name);
     if matches!(result, Err(DnsError::Truncated)) {
         let answer = exchange_tcp(server, &question).map_err(LookupFailure::TryNext)?;
-        result = read_srv(&answer, id, name);
+        result = read(&answer, id, name);
     }
 
     // An answer that is cut off, malformed or a failure of the server says nothing about the name.

@@ -18,4 +18,6 @@ mod series;
 #[doc(hidden)]
 pub use line::file_lines;
 pub use line::{TextLine, TextMetadata, TextSample, exposition_lines};
+#[doc(hidden)]
+pub use series::parse_written_series;
 pub use series::{SeriesName, parse_series, rename_reserved_labels};

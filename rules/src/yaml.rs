@@ -13,7 +13,9 @@ mod tests;
 
 #[doc(hidden)]
 pub use go_value::structure_of;
-pub(crate) use node::YamlNode;
+#[doc(hidden)]
+pub use node::{YamlEntry, YamlNode};
 pub use problem::FileProblem;
 pub(crate) use problem::{printable, suggestion};
-pub(crate) use tree_builder::parse;
+#[doc(hidden)]
+pub use tree_builder::parse;

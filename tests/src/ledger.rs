@@ -24,7 +24,7 @@ use strobe_wire::schema::Labels;
 pub struct LedgerWriter {
     name: String,
     series: usize,
-    /// Time (ms) and value of each request that was acknowledged.
+    /// Time (ms) and number of each request that was acknowledged.
     acknowledged: BTreeMap<i64, u64>,
     sent: u64,
     last_ms: i64,

@@ -120,7 +120,7 @@ mod benchmarks {
 
     #[test]
     fn broker() {
-        run("scripts/perf --quick load load10k bytes live queries proposals remote-write");
+        run("scripts/perf --quick load load10k bytes live queries proposals remote-write scrape");
     }
 
     #[test]

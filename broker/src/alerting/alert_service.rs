@@ -28,6 +28,15 @@ pub(crate) struct AlertService {
     /// Wakes the alerting thread.
     pub(crate) work: WakeSignal,
     pub(super) observers: Mutex<Vec<Thread>>,
+    pub(super) forwarding: Mutex<ForwardingStatus>,
+}
+
+/// The Alertmanagers of `prometheus.yml`, by their URLs.
+#[derive(Debug, Default)]
+pub(super) struct ForwardingStatus {
+    pub(super) active: Vec<String>,
+    pub(super) dropped: Vec<String>,
+    pub(super) problems: Vec<String>,
 }
 
 /// Which broker does the alerting, or is about to.
@@ -122,10 +131,15 @@ impl AlertService {
     /// Returns sentences about whatever keeps alerting from working as configured.
     pub(crate) fn problems(&self) -> Vec<String> {
         let mut problems = self.documents.problems();
+        problems.extend_from_slice(&lock(&self.forwarding).problems);
         let coordinator = lock(&self.coordinator);
         problems.extend(coordinator.gate().obstacle("alerting"));
         problems.extend(coordinator.is_unrecorded().then(|| UNRECORDED.to_owned()));
         problems
+    }
+
+    pub(crate) fn is_forwarding(&self) -> bool {
+        !lock(&self.forwarding).active.is_empty()
     }
 
     /// Returns the secret with which links in messages are signed.

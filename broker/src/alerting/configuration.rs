@@ -5,6 +5,7 @@ use super::files::{NamedText, RoutingFiles};
 use super::settings::{AlertSettings, RULES_TEXT_KEY};
 use std::sync::Arc;
 use strobe_rules::routing::RoutingConfig;
+use strobe_scrape::config::PrometheusConfig;
 
 /// The configuration at one moment.
 #[derive(Default)]
@@ -16,6 +17,7 @@ pub(crate) struct AlertDocuments {
     pub(crate) rule_files: Vec<RuleDocument>,
     /// `None` if there is no `alertmanager.yml`.
     pub(crate) routing: Option<Arc<LoadedRouting>>,
+    prometheus: Option<Arc<PrometheusConfig>>,
     /// Whether the state comes from a backup, and sending has not been resumed.
     pub(crate) is_restored: bool,
     /// Whether the agreed routing does not parse here.
@@ -57,7 +59,7 @@ impl AlertDocuments {
     }
 
     /// Returns the configuration that follows this one.
-    pub(crate) fn updated(&self, settings: AlertSettings, table: &DocumentTable) -> Self {
+    pub(crate) fn updated(&self, mut settings: AlertSettings, table: &DocumentTable) -> Self {
         let mut rule_files: Vec<_> = table.rule_files().into_iter().map(RuleDocument::of).collect();
         if !settings.rules_text.is_empty() {
             let (name, text) = (RULES_TEXT_KEY.to_owned(), settings.rules_text.as_str().into());
@@ -70,6 +72,15 @@ impl AlertDocuments {
             loaded.as_ref().inspect_err(|why| log::error!("{why}")).is_err();
         let routing = loaded.unwrap_or_else(|_| self.routing.clone());
 
+        let parsed = table
+            .prometheus()
+            .map(|stored| stored.content.parse_prometheus().map(Arc::new))
+            .transpose();
+        let prometheus = parsed
+            .inspect_err(|why| log::error!("{why}"))
+            .unwrap_or_else(|_| self.prometheus.clone());
+        prometheus.iter().for_each(|config| settings.inherit(config));
+
         // An unchanged routing keeps its allocation, so comparing addresses is enough.
         let is_same = settings == self.settings
             && rule_files == self.rule_files
@@ -79,6 +90,7 @@ impl AlertDocuments {
             settings,
             rule_files,
             routing,
+            prometheus,
             is_restored: table.is_restored(),
             is_routing_unreadable,
             no_routing: Arc::clone(&self.no_routing),
@@ -96,6 +108,15 @@ impl AlertDocuments {
             true => self.routing_config(),
             false => Arc::clone(&self.no_routing),
         }
+    }
+
+    /// Returns the file whose Alertmanagers get the alerts. With an `alertmanager.yml`, Strobe takes their place.
+    pub(crate) fn forwarding(&self) -> Option<&Arc<PrometheusConfig>> {
+        let is_replaced =
+            self.routing.as_ref().is_some_and(|routing| routing.name() != ROUTING_NAME);
+        self.prometheus.as_ref().filter(|config| {
+            config.has_alertmanagers() && self.settings.send && !self.is_restored && !is_replaced
+        })
     }
 
     fn load_routing(&self, files: RoutingFiles) -> Result<Arc<LoadedRouting>, String> {
@@ -133,3 +154,6 @@ impl std::fmt::Debug for AlertDocuments {
             .finish_non_exhaustive()
     }
 }
+
+/// The name of a file is always an absolute path, so none is mistaken for this.
+pub(crate) const ROUTING_NAME: &str = "channels added in the dashboard";

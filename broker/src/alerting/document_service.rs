@@ -300,7 +300,11 @@ fn describe(files: &LocalFiles, is_changed: bool) -> String {
     let routing = files.routing.as_ref().map(|routing| routing.config.name.as_str());
     let routing = routing.unwrap_or("no routing (--alertmanager-config)");
     let result = if is_changed { "The changes are applied" } else { "Nothing has changed" };
-    format!("This broker loaded {rules} and {routing}. {result}.")
+    match &files.prometheus {
+        // Whether its jobs have changed is not known here.
+        Some(file) => format!("This broker loaded {}, {rules} and {routing}.", file.name),
+        None => format!("This broker loaded {rules} and {routing}. {result}."),
+    }
 }
 
 const ATTEMPTS_MAX: usize = 8;

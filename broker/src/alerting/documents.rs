@@ -3,7 +3,8 @@
 //! ```text
 //!  rules/NAME                     a rule file, as JSON
 //!  routing                        alertmanager.yml with its templates, as JSON
-//!  seen/rules/B, seen/routing/B   a digest of the files that broker B has last read
+//!  prometheus                     `global` and `alerting` of prometheus.yml, as JSON
+//!  seen/KIND/B                    a digest of the files that broker B has last read
 //!  log-rules                      present once a rule over logs has been stored
 //!  restored                       present from a restore until sending is resumed
 //! ```
@@ -72,6 +73,10 @@ impl DocumentTable {
         self.load(ROUTING)
     }
 
+    pub(crate) fn prometheus(&self) -> Option<StoredDocument<NamedText>> {
+        self.load(PROMETHEUS)
+    }
+
     pub(crate) fn is_restored(&self) -> bool {
         self.records.contains_key(RESTORED)
     }
@@ -132,11 +137,24 @@ impl DocumentTable {
             }
         }
 
-        if self.note_digest(ROUTING, broker, files.routing.as_ref()) || scope == ReloadScope::All {
-            // A broker without a routing file must not remove one that came from elsewhere.
-            let is_own = self.routing().is_some_and(|old| old.stamp.broker == stamp.broker);
-            if files.routing.is_some() || is_own {
-                self.set_routing(files.routing.clone(), stamp);
+        self.publish_single(ROUTING, files.routing.clone(), stamp, scope);
+        self.publish_single(PROMETHEUS, files.prometheus.clone(), stamp, scope);
+    }
+
+    fn publish_single<T: Serialize + DeserializeOwned + PartialEq>(
+        &mut self,
+        key: &str,
+        content: Option<T>,
+        stamp: &DocumentStamp,
+        scope: ReloadScope,
+    ) {
+        if self.note_digest(key, stamp.broker.unwrap_or_default(), content.as_ref())
+            || scope == ReloadScope::All
+        {
+            // A broker without such a file must not remove one that came from elsewhere.
+            let is_own = self.load::<T>(key).is_some_and(|old| old.stamp.broker == stamp.broker);
+            if content.is_some() || is_own {
+                self.store(key, content, stamp);
             }
         }
     }
@@ -202,7 +220,12 @@ impl DocumentTable {
 pub(crate) fn mark_restored(state: &mut AgreedState) -> bool {
     let mut table = DocumentTable::of(state);
     table.set_restored(true);
-    table.routing().is_some() && table.into_commands().iter().all(|part| state.run(part).is_ok())
+    let has_alertmanagers = table
+        .prometheus()
+        .and_then(|it| it.content.parse_prometheus().ok())
+        .is_some_and(|it| it.has_alertmanagers());
+    (table.routing().is_some() || has_alertmanagers)
+        && table.into_commands().iter().all(|part| state.run(part).is_ok())
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
@@ -211,6 +234,7 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
 
 const RULES: &str = "rules/";
 const ROUTING: &str = "routing";
+const PROMETHEUS: &str = "prometheus";
 const RESTORED: &str = "restored";
 
 #[cfg(test)]
@@ -223,7 +247,11 @@ mod tests {
         let mut state = AgreedState::default();
         let mut publish = |broker, names: &str, scope| {
             let file = |name: char| NamedText { name: name.into(), text: String::new() };
-            let files = LocalFiles { rules: names.chars().map(file).collect(), routing: None };
+            let files = LocalFiles {
+                rules: names.chars().map(file).collect(),
+                routing: None,
+                prometheus: None,
+            };
             let stamp =
                 DocumentStamp { broker: Some(broker), author: String::new(), changed_ms: 0 };
             let mut table = DocumentTable::of(&state);

@@ -3,15 +3,18 @@
 use super::loki_files;
 use super::rules::heap_release::HeapRelease;
 use super::settings::AlertSettings;
+use crate::scraping::files::read_config;
+use crate::system::config_files::{matching_files, read_at_most};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use strobe_cluster::kinds::documents::BYTES_MAX;
 use strobe_rules::log_rules::mark_as_lokis;
 use strobe_rules::routing::RoutingConfig;
 use strobe_rules::rule_file::RuleFile;
+use strobe_rules::yaml::FileProblem;
+use strobe_scrape::config::PrometheusConfig;
 use strobe_wire::text_file;
 
 /// The decoded text of a file, under its absolute path.
@@ -32,6 +35,8 @@ pub(crate) struct RoutingFiles {
 pub(crate) struct LocalFiles {
     pub(crate) rules: Vec<NamedText>,
     pub(crate) routing: Option<RoutingFiles>,
+    /// The sections of `prometheus.yml` that alerting needs.
+    pub(crate) prometheus: Option<NamedText>,
 }
 
 /// Reads an `alertmanager.yml` and its templates, as the body for `POST /api/strobe/v1/alerts/apply`.
@@ -50,6 +55,23 @@ pub fn read_routing(path: &Path) -> Result<Arc<RoutingConfig>, String> {
     RoutingFiles::read(path)?.parse()
 }
 
+/// Checks a `prometheus.yml` with its rule files, as a broker does. Returns the warnings.
+///
+/// # Errors
+/// A file cannot be read, or is not valid.
+pub fn check_prometheus_config(path: &Path) -> Result<Vec<String>, String> {
+    let path = std::path::absolute(path).map_err(|why| why.to_string())?;
+    let own = read_config(&path)
+        .map_err(|why| why.to_string())?
+        .warnings
+        .iter()
+        .map(ToString::to_string)
+        .collect();
+    let settings = AlertSettings { prometheus_config: Some(path), ..AlertSettings::default() };
+    Ok([own, unmatched_patterns(&settings), LocalFiles::read(&settings)?.check()?.warnings]
+        .concat())
+}
+
 /// What parsing a broker's files has found.
 #[derive(Default)]
 pub(crate) struct FileFindings {
@@ -64,13 +86,22 @@ impl LocalFiles {
         for pattern in &settings.rule_patterns {
             paths.extend(rule_paths(pattern)?);
         }
+        let mut prometheus = None;
+        if let Some(path) = &settings.prometheus_config {
+            let config = read_config(path).map_err(|why| why.to_string())?;
+            for pattern in &config.rule_patterns {
+                paths.extend(matching_files(pattern)?);
+            }
+            prometheus =
+                Some(NamedText { name: path.display().to_string(), text: config.alerting_text() });
+        }
         let loki_paths = loki_files::select(settings, &mut paths)?;
 
         let mut rules = read_all(paths.iter().chain(&loki_paths).cloned())?;
         rules.iter_mut().skip(paths.len()).for_each(|file| mark_as_lokis(&mut file.text));
         let routing =
             settings.alertmanager_config.as_deref().map(RoutingFiles::read).transpose()?;
-        Ok(Self { rules, routing })
+        Ok(Self { rules, routing, prometheus })
     }
 
     /// Parses every file.
@@ -86,6 +117,12 @@ impl LocalFiles {
             findings.warnings.extend(routing.check()?);
         }
         Ok(findings)
+    }
+}
+
+impl NamedText {
+    pub(crate) fn parse_prometheus(&self) -> Result<PrometheusConfig, FileProblem> {
+        PrometheusConfig::parse(&self.name, self.text.as_bytes())
     }
 }
 
@@ -141,6 +178,13 @@ pub(crate) fn unmatched_patterns(settings: &AlertSettings) -> Vec<String> {
         }
     }
 
+    for config in settings.prometheus_config.iter().flat_map(|path| read_config(path)) {
+        let is_empty = |it: &&String| matching_files(it).is_ok_and(|all| all.is_empty());
+        warnings.extend(config.rule_patterns.iter().filter(is_empty).map(unmatched));
+        if settings.alertmanager_config.is_some() && config.has_alertmanagers() {
+            warnings.push("the Alertmanagers in prometheus.yml get no alerts, because --alertmanager-config is set".to_owned());
+        }
+    }
     let is_unmatched =
         |it: &&String| loki_files::loki_rule_paths(it).is_ok_and(|all| all.is_empty());
     warnings.extend(settings.loki_rule_patterns.iter().filter(is_unmatched).map(unmatched));
@@ -163,23 +207,6 @@ fn rule_paths(pattern: &str) -> Result<Vec<PathBuf>, String> {
     matching_files(pattern)
 }
 
-fn matching_files(pattern: &str) -> Result<Vec<PathBuf>, String> {
-    let mut paths = Vec::new();
-    for found in glob::glob(pattern)
-        .map_err(|why| format!("{pattern:?} is not a valid glob pattern: {}", why.msg))?
-    {
-        let path = found.map_err(|why| why.to_string())?;
-
-        // Editors leave hidden lock and swap files beside the ones that they have open.
-        let is_hidden =
-            path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
-        if !is_hidden && !path.is_dir() {
-            paths.push(std::path::absolute(&path).unwrap_or(path));
-        }
-    }
-    Ok(paths)
-}
-
 fn read_all(paths: impl IntoIterator<Item = PathBuf>) -> Result<Vec<NamedText>, String> {
     let (mut files, mut bytes) = (Vec::new(), 0);
     for path in paths {
@@ -197,14 +224,8 @@ fn read_text(path: &Path) -> Result<NamedText, String> {
     let name = std::path::absolute(path).as_deref().unwrap_or(path).display().to_string();
     let fail = |why: &dyn std::fmt::Display| format!("cannot read {name}: {why}");
 
-    // A pipe would block the reader, and be empty at the next reload.
-    if !std::fs::metadata(path).map_err(|why| fail(&why))?.is_file() {
-        return Err(fail(&"not a regular file"));
-    }
-    let mut bytes = Vec::new();
-    let file = std::fs::File::open(path).map_err(|why| fail(&why))?;
     // The extra byte tells a file that is too large from one that just fits.
-    file.take(BYTES_MAX as u64 + 1).read_to_end(&mut bytes).map_err(|why| fail(&why))?;
+    let bytes = read_at_most(path, BYTES_MAX + 1).map_err(|why| fail(&why))?;
     if BYTES_MAX < bytes.len() {
         return Err(fail(&too_large()));
     }

@@ -3,17 +3,20 @@
 use super::alert_service::AlertService;
 use super::delivery_service::DeliveryService;
 use super::document_service::DocumentService;
+use super::documents::ReloadScope;
 use super::peer_service::AlertPeerService;
 use super::rule_service::RuleService;
 use crate::access::AccessServices;
 use crate::access::audit_service::AuditService;
 use crate::dashboards::DashboardService;
+use crate::http::error::ServiceError;
 use crate::logs::LogServices;
 use crate::logs::query_service::LogQueryService;
 use crate::metrics::MetricServices;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
 use crate::parts::BrokerParts;
+use crate::scraping::ScrapeService;
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::threads::WakeSignal;
 use std::sync::{Arc, Condvar, Mutex};
@@ -32,6 +35,7 @@ pub(crate) struct AlertingServices {
     pub(super) audit: Arc<AuditService>,
     /// Their files are reloaded together with the rule files.
     pub(super) dashboards: Arc<DashboardService>,
+    scraping: Arc<ScrapeService>,
     pub(super) queries: Arc<QueryService>,
     pub(super) log_queries: LogQueryService,
     pub(super) writes: Arc<WriteService>,
@@ -45,6 +49,7 @@ impl AlertingServices {
         metrics: &MetricServices,
         logs: &LogServices,
         dashboards: &Arc<DashboardService>,
+        scraping: &Arc<ScrapeService>,
     ) -> Self {
         let BrokerParts { gate, config, plane, .. } = parts;
         let audit = access.audit.clone();
@@ -76,6 +81,7 @@ impl AlertingServices {
             progress: Condvar::new(),
             work: WakeSignal::default(),
             observers: Mutex::default(),
+            forwarding: Mutex::default(),
         });
         let rules = Arc::new(RuleService::new(documents.clone()));
         let started_ms = wall_ms();
@@ -88,9 +94,21 @@ impl AlertingServices {
             started_ms,
             audit,
             dashboards,
+            scraping: scraping.clone(),
             queries,
             log_queries: logs.queries.clone(),
             writes,
         }
+    }
+
+    /// Reads the rule files, the routing and `prometheus.yml` again. If one is invalid, none changes.
+    pub(crate) fn reload(&self, scope: ReloadScope, author: &str) -> Result<String, ServiceError> {
+        let outcome = self.documents.reload(scope, author);
+        match &outcome {
+            Err(why) if !why.is_temporary() => self.scraping.note_failed_reload(),
+            // Scraping needs no quorum.
+            _ => self.scraping.reload().map_err(ServiceError::invalid)?,
+        }
+        outcome
     }
 }

@@ -7,6 +7,8 @@ use strobe_rules::default_rules::default_rule_names;
 use strobe_rules::labels::LabelSet;
 use strobe_rules::log_rules::LOG_LINES_MAX;
 use strobe_rules::rule_file::{RuleFile, RuleFileError};
+use strobe_scrape::config::PrometheusConfig;
+use strobe_wire::settings::SettingSource;
 use strobe_wire::settings::{
     Settings, SettingsError, boolean, duration_within, labels, list_items, nearest,
 };
@@ -21,6 +23,7 @@ pub(crate) struct AlertSettings {
     /// The text of one more rule file, or empty.
     pub(crate) rules_text: String,
     pub(crate) alertmanager_config: Option<PathBuf>,
+    pub(crate) prometheus_config: Option<PathBuf>,
     /// Where people reach the dashboard, without a trailing slash.
     pub(crate) external_url: String,
     pub(crate) external_labels: LabelSet,
@@ -30,6 +33,7 @@ pub(crate) struct AlertSettings {
     pub(crate) heartbeat: bool,
     /// For groups that have no `interval`.
     pub(crate) evaluation_interval_ms: i64,
+    pub(crate) is_interval_default: bool,
     pub(crate) log_lines: usize,
     pub(crate) http_changes: bool,
     pub(crate) send: bool,
@@ -55,6 +59,9 @@ impl AlertSettings {
             loki_rule_patterns: list_items(settings.text("broker.alerts.loki_rules")),
             rules_text: settings.text(RULES_TEXT_KEY).to_owned(),
             alertmanager_config: (!routing.is_empty()).then(|| routing.into()),
+            prometheus_config: crate::scraping::keys::config_path(settings),
+            is_interval_default: *settings.source("broker.alerts.evaluation_interval")
+                == SettingSource::Default,
             external_url: settings.parse(EXTERNAL_URL_KEY, external_url)?,
             external_labels: settings.parse_list("broker.alerts.external_labels", |text| {
                 Ok(labels(text)?.0.into_iter().collect())
@@ -76,6 +83,17 @@ impl AlertSettings {
             http_changes: settings.parse("broker.alerts.http_changes", boolean)?,
             send: settings.parse("broker.alerts.send", boolean)?,
         })
+    }
+
+    /// Takes from `prometheus.yml` what is not set here.
+    pub(crate) fn inherit(&mut self, config: &PrometheusConfig) {
+        self.external_labels =
+            config.external_labels.0.iter().chain(&self.external_labels.0).collect();
+        if let Some(interval_ms) =
+            config.evaluation_interval_ms.filter(|_| self.is_interval_default)
+        {
+            self.evaluation_interval_ms = interval_ms.max(100);
+        }
     }
 
     /// Whether both name the same files.

@@ -19,6 +19,7 @@ use crate::http::route_entry::{RouteAccess, RouteAudit, RouteEntry};
 use crate::metrics::query_service::QueryContext;
 use crate::metrics::routes::store_handler::{QueryCall, StoreHandler};
 use crate::metrics::routes::write;
+use crate::scraping::routes::metadata::by_metric;
 use strobe_promql::CallerHandle;
 use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer, ResponseHeader};
 
@@ -183,6 +184,14 @@ fn call_handler(
             let forwarded = forward::receive(&request.body)?;
             let response = answer_forwarded(services, &forwarded, caller, effects);
             forward::reply(response, effects.note.take())
+        }
+        // A store alone knows only the metadata of host metrics.
+        RouteHandler::Store(_)
+            if route.path == "/api/v1/metadata"
+                && let Ok(form) = route.decode_params(request)
+                && let Some(response) = by_metric(&services.scraping, &form, requester.scope()) =>
+        {
+            Ok(response)
         }
         RouteHandler::Store(StoreHandler::Query(handler)) => Ok(services
             .metrics

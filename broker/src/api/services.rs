@@ -19,6 +19,7 @@ use crate::metrics::live_feed::LiveFeed;
 use crate::metrics::routes::store_handler::StoreHandler;
 use crate::metrics::routes::table::store_routes;
 use crate::metrics::writer::WriterInput;
+use crate::scraping::{self, ScrapeService};
 
 use crate::metrics::{self, MetricServices};
 use crate::operations::{self, OperationServices};
@@ -42,6 +43,7 @@ pub(crate) struct Services {
     pub(crate) changes: ChangeServices,
     pub(crate) hosts: HostServices,
     pub(crate) dashboards: Arc<DashboardService>,
+    pub(crate) scraping: Arc<ScrapeService>,
     pub(crate) alerting: AlertingServices,
     pub(crate) operations: OperationServices,
 }
@@ -59,6 +61,7 @@ pub(super) static ROUTES: LazyLock<Vec<RouteEntry<RouteHandler>>> = LazyLock::ne
     let mut all = Vec::from_iter(
         store_routes().into_iter().map(|route| route.map_handler(RouteHandler::Store)),
     );
+    all.extend(within(scraping::routes(), |all| &*all.scraping));
     all.extend(within(logs::routes(), |all| &all.logs));
     all.extend(within(changes::routes(), |all| &all.changes));
     all.extend(within(alerting::routes(), |all| &all.alerting));
@@ -89,7 +92,9 @@ impl Services {
             ChangeServices { queries: metrics.queries.clone(), log_queries: logs.queries.clone() };
         let hosts = HostServices::new(parts, &metrics, checks);
         let dashboards = Arc::new(DashboardService::new(parts, &access));
-        let alerting = AlertingServices::new(parts, &access, &metrics, &logs, &dashboards);
+        let scraping = Arc::new(ScrapeService::new(parts, metrics.writes.clone()));
+        let alerting =
+            AlertingServices::new(parts, &access, &metrics, &logs, &dashboards, &scraping);
         let operations =
             OperationServices::new(parts, &storage, &access, &metrics, &logs, &hosts, &alerting);
         Self {
@@ -101,6 +106,7 @@ impl Services {
             changes,
             hosts,
             dashboards,
+            scraping,
             alerting,
             operations,
         }
@@ -121,6 +127,7 @@ impl Services {
         logs::redis::run::start(parts, redis, ingest, series, &self.storage.redis)?;
         hosts::start(parts, &self.hosts, check_messages)?;
         operations::start(parts, &self.operations)?;
+        scraping::start(parts, &self.scraping)?;
         dashboards::start(&parts.threads, &self.dashboards)?;
         if let Some(archive) = &self.logs.archive {
             reports::start(parts, archive, &self.metrics.queries, &self.alerting)?;

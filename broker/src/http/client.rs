@@ -1,4 +1,4 @@
-//! What the broker's requests to other services share: those of channels, single sign-on and scaling.
+//! What the broker's requests to other services share: those of channels, scrapes, single sign-on and scaling.
 //!
 //! ureq speaks HTTP. The connection under it is made here, so that proxies and certificates work as they do in
 //! Go, and so in Alertmanager.
@@ -8,8 +8,11 @@
 //! ```
 
 mod connector;
+pub(crate) mod credentials;
 mod no_proxy;
+pub(crate) mod oauth2;
 mod proxy;
+pub(crate) mod tls_config;
 mod tunnel;
 
 pub(crate) use connector::{HttpRoute, TlsSettings};
@@ -18,6 +21,7 @@ pub(crate) use proxy::{ProxyRules, ProxyServer};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::crypto::CryptoProvider;
 use rustls_pki_types::CertificateDer;
+use serde_json::Value;
 use std::sync::OnceLock;
 use std::time::Duration;
 use strobe_wire::secret_url::SecretUrl;
@@ -93,6 +97,35 @@ pub(crate) fn certificate_advice(error: &str, setting: &str) -> String {
     } else {
         String::new()
     }
+}
+
+/// Parses a URL as people write it, with spaces, quotes and any alphabet in its query.
+pub(crate) fn parse_url(url: &str) -> Result<Uri, String> {
+    let encode = |next: char| match next.is_ascii_graphic() && !"\"<>`".contains(next) {
+        true => next.to_string(),
+        false => encode_component(&next.to_string()),
+    };
+    let uri = url.chars().map(encode).collect::<String>().parse::<Uri>().ok();
+    uri.filter(|uri| matches!(uri.scheme_str(), Some("http" | "https")))
+        .ok_or_else(|| BAD_URL.to_owned())
+}
+
+/// Writes an object as the body of a form, or as a query.
+pub(crate) fn encode_form(fields: &Value) -> String {
+    let pairs = fields.as_object().into_iter().flatten().map(|(name, value)| {
+        let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        format!("{}={}", encode_component(name), encode_component(&value))
+    });
+    pairs.collect::<Vec<_>>().join("&")
+}
+
+/// Drops the fields that are null, false or empty. Services refuse some of them, such as an empty URL.
+pub(crate) fn without_empty(mut object: Value) -> Value {
+    let empty = [Value::Null, false.into(), "".into(), Value::Array(Vec::new())];
+    if let Some(fields) = object.as_object_mut() {
+        fields.retain(|_, value| !empty.contains(value));
+    }
+    object
 }
 
 /// Escapes a text for any part of a URL or a form.

@@ -69,6 +69,16 @@ pub(crate) fn serialized(value: &impl Serialize) -> ApiResponse {
     }
 }
 
+/// Puts JSON into the envelope of Prometheus' API.
+pub(crate) fn success(data: &dyn std::fmt::Display, warnings: &[String]) -> ApiResponse {
+    let warnings = if warnings.is_empty() {
+        String::new()
+    } else {
+        format!(r#","warnings":{}"#, Value::from(warnings))
+    };
+    new(200, JSON, format!(r#"{{"status":"success","data":{data}{warnings}}}"#))
+}
+
 pub(crate) fn bytes(status: u16, body: impl Into<Vec<u8>>) -> ApiResponse {
     new(status, "application/octet-stream", body)
 }

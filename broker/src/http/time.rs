@@ -33,6 +33,13 @@ pub fn moment(ms: i64) -> String {
     strobe_wire::utc::rfc3339(ms)
 }
 
+/// Writes a time as Prometheus' API does.
+pub(crate) fn go_time(time_ms: Option<i64>) -> String {
+    // Go's zero time stands for "never".
+    let Some(time_ms) = time_ms else { return "0001-01-01T00:00:00Z".to_owned() };
+    moment(time_ms).replace('Z', &format!(".{:03}Z", time_ms.rem_euclid(1000)))
+}
+
 /// Parses the parameter `name` as a duration, in ms.
 pub(crate) fn parse_duration(name: &str, text: &str) -> Result<i64, ApiError> {
     let seconds = text.parse::<f64>().ok();

@@ -9,6 +9,7 @@ pub(crate) mod redis_ack_gate;
 pub mod remote_write;
 pub(crate) mod routes;
 pub(crate) mod run;
+pub(crate) mod scrape_buffer;
 mod series_intake;
 pub(crate) mod series_limits;
 pub(crate) mod series_owners;

@@ -30,7 +30,7 @@ use strobe_wire::settings::Settings;
 #[derive(Debug)]
 pub(super) struct SeriesIntake {
     pub(super) store: Store,
-    limiter: Mutex<SeriesLimiter>,
+    pub(super) limiter: Mutex<SeriesLimiter>,
     refusal_logged_at: Mutex<Option<Instant>>,
 }
 

@@ -2,6 +2,7 @@
 
 use super::ha_pairs::HaPairs;
 use super::remote_write::{RemoteWriteError, partial_refusal};
+use super::scrape_buffer::ScrapeBuffer;
 use super::series_intake::{AdmittedWrite, SeriesIntake, WriteOrigin};
 use super::series_limits::{SeriesCounts, SeriesRefusal};
 use super::series_owners::SeriesOwners;
@@ -23,10 +24,11 @@ use strobe_store::{Durability, HostSample, RemoteSeries, SampleBatch, StoreError
 #[derive(Debug)]
 pub(crate) struct WriteService {
     pub(crate) commands: SyncSender<WriterInput>,
-    settings: LiveSettings,
+    pub(super) settings: LiveSettings,
     /// Calls of [`Self::store`] in progress. Relaxed: the counter guards nothing but itself.
     waiting: AtomicUsize,
-    intake: SeriesIntake,
+    pub(super) intake: SeriesIntake,
+    pub(crate) scraped: ScrapeBuffer,
     pub(crate) owners: SeriesOwners,
     /// `None` unless it is switched on.
     pub(crate) pairs: Option<HaPairs>,
@@ -42,6 +44,7 @@ impl WriteService {
             intake: SeriesIntake::new(&parts.config.settings, parts.store.clone()),
             owners: SeriesOwners::new(parts.peers.clone()),
             pairs: HaPairs::new(parts),
+            scraped: ScrapeBuffer::default(),
         }
     }
 

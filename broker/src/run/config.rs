@@ -15,6 +15,7 @@ use crate::metrics::ha_pairs::keys::{HA_KEYS, HaSettings};
 use crate::metrics::series_limits::SeriesLimits;
 use crate::metrics::series_limits::keys::SERIES_KEYS;
 use crate::operations::keys::OPERATION_KEYS;
+use crate::scraping::keys::SCRAPE_KEYS;
 use crate::settings::config::{
     BrokerConfig, Durability, HotSettings, StoreChoice, address, audit_bytes_max, count, file,
     fit_defaults, parse_store, prefix, raft_timing, redis_identity, retention_ms, split_list,
@@ -118,6 +119,7 @@ const KEY_LISTS: &[&[SettingKey]] = &[
     DASHBOARD_KEYS,
     SERIES_KEYS,
     HA_KEYS,
+    SCRAPE_KEYS,
     LOG_KEYS,
     MYSQL_KEYS,
     ACCESS_KEYS,

@@ -159,6 +159,7 @@ impl RunningBroker {
 
         // Recording what came of the last messages needs the control plane and the network.
         self.services.alerting.alerts.finish_sending();
+        self.services.metrics.writes.flush_scraped();
 
         // Each loop waits in its own way: in a poll, on a queue, or parked.
         self.parts.threads.stop_flag().set();

@@ -22,7 +22,7 @@ pub(crate) fn wait_for_stop(services: &Services) -> io::Result<()> {
 
 fn reload(services: &Services) {
     let before = services.alerting.documents.audited_state();
-    let outcome = match services.alerting.documents.reload(ReloadScope::All, AUTHOR) {
+    let outcome = match services.alerting.reload(ReloadScope::All, AUTHOR) {
         Ok(report) => {
             let mut lines = report.lines();
             let summary = lines.next().unwrap_or_default();

@@ -1,6 +1,7 @@
 //! Clocks, threads, redb files, and the errors with which a broker fails to start.
 
 pub(crate) mod clock;
+pub(crate) mod config_files;
 pub(crate) mod database;
 pub(crate) mod error;
 pub(crate) mod replace;

@@ -48,6 +48,24 @@ impl BrokerThreads {
         Ok(())
     }
 
+    /// Starts such a thread, which calls `turn` and then waits as long as that says.
+    pub(crate) fn repeat(
+        &self,
+        name: &'static str,
+        mut turn: impl FnMut() -> Duration + Send + 'static,
+    ) -> Result<(), BrokerError> {
+        let stopping = self.stop_flag();
+        self.spawn(name, move || {
+            while !stopping.is_set() {
+                let wait = turn();
+                // Waiting for an answer within the turn may have used up the unpark that says stop.
+                if !stopping.is_set() {
+                    std::thread::park_timeout(wait);
+                }
+            }
+        })
+    }
+
     pub(crate) fn stop_flag(&self) -> StopFlag {
         self.stopping.clone()
     }

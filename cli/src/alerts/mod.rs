@@ -33,7 +33,7 @@ enum AlertsCommand {
     Route(offline::RouteLookupArgs),
     /// Apply an alertmanager.yml to all brokers.
     Apply(apply::RoutingApplyArgs),
-    /// Reload the broker's --rules, --alertmanager-config and --dashboards, like SIGHUP.
+    /// Reload the broker's --prometheus-config, --rules, --alertmanager-config and --dashboards, like SIGHUP.
     Reload(LocalBroker),
     /// Resume notifications on a broker restored from a backup.
     Resume(LocalBroker),

@@ -153,7 +153,7 @@ fn line_end(text: &[u8]) -> usize {
     let first = memchr::memchr(b'\n', text).unwrap_or(text.len());
 
     // Quotes mean nothing in a comment.
-    if text.trim_ascii_start().starts_with(b"#") {
+    if text.get(..first).is_some_and(|line| line.trim_ascii_start().starts_with(b"#")) {
         return first;
     }
 

@@ -16,6 +16,14 @@ pub struct SeriesName {
 /// checked.
 #[must_use]
 pub fn parse_series(text: &str) -> Option<SeriesName> {
+    parse_written_series(text)
+        .map(|SeriesName { name, labels }| SeriesName { name, labels: Labels::new(labels.0) })
+}
+
+/// Like [`parse_series`], but it keeps labels with empty values.
+#[doc(hidden)]
+#[must_use]
+pub fn parse_written_series(text: &str) -> Option<SeriesName> {
     let (before, braces) = match text.split_once('{') {
         Some((before, braces)) => (before.trim_ascii(), braces.strip_suffix('}')?),
         None => (text, ""),
@@ -65,7 +73,7 @@ pub fn parse_series(text: &str) -> Option<SeriesName> {
     let is_renamed = pairs.iter().any(|(name, _)| name == "__name__");
     metric
         .filter(|_| !is_twice && !is_renamed)
-        .map(|name| SeriesName { name, labels: Labels::new(pairs) })
+        .map(|name| SeriesName { name, labels: Labels(pairs) })
 }
 
 /// Renames each label whose name `is_reserved`. As in Prometheus, it is prefixed with `exported_` as often

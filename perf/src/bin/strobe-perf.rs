@@ -19,6 +19,7 @@ use strobe_perf::suite::logs::{self, LogOptions};
 use strobe_perf::suite::patterns::{self, PatternOptions};
 use strobe_perf::suite::queries;
 use strobe_perf::suite::remote_write::{self, RemoteWriteOptions};
+use strobe_perf::suite::scrape::{self, ScrapeOptions};
 use strobe_perf::suite::week::{self, WeekOptions};
 use strobe_perf::suite::{BenchPaths, Measurement};
 use strobe_perf::suite::{bytes, cluster, live, summary};
@@ -102,6 +103,8 @@ enum PerfCommand {
     Patterns(PatternOptions),
     /// Remote-write as Prometheus sends it, beside the victoria-metrics on PATH.
     RemoteWrite(RemoteWriteOptions),
+    /// Scraping beside Prometheus, with the same prometheus.yml.
+    Scrape(ScrapeOptions),
     /// Makes README.md of the results that are there.
     Summary,
     /// Reads files once a second and does nothing else; `agents` starts it.
@@ -330,6 +333,9 @@ fn run_command(bench: &BenchPaths, command: &PerfCommand) -> Result<(), String> 
         }
         PerfCommand::Patterns(options) => {
             patterns::measure(options).map_err(|why| why.to_string())?
+        }
+        PerfCommand::Scrape(options) => {
+            scrape::measure(bench, options).map_err(|why| why.to_string())?
         }
         PerfCommand::RemoteWrite(options) => {
             remote_write::measure(bench, options).map_err(|why| why.to_string())?

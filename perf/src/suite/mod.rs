@@ -16,6 +16,8 @@ pub mod peers;
 pub mod queries;
 #[doc(hidden)]
 pub mod remote_write;
+#[doc(hidden)]
+pub mod scrape;
 pub mod summary;
 pub mod week;
 

@@ -149,7 +149,7 @@ fn check_required(settings: ChannelSettings<'_>, schema: &KindSchema) -> Result<
     }
 }
 
-fn check_combinations(settings: ChannelSettings<'_>) -> Result<(), String> {
+pub(super) fn check_combinations(settings: ChannelSettings<'_>) -> Result<(), String> {
     let http = settings.section("http_config");
     for (section, keys) in
         [(http, "basic_auth authorization bearer_token oauth2"), (settings, "json form body")]

@@ -6,6 +6,7 @@
 mod set;
 
 mod config;
+mod http_settings;
 mod kinds;
 mod mail_address;
 mod more_kinds;
@@ -17,6 +18,8 @@ mod settings;
 mod tests;
 
 pub use config::{ChannelConfig, RateLimit};
+#[doc(hidden)]
+pub use http_settings::HttpSettings;
 #[doc(hidden)]
 pub use mail_address::{MailAddress, MailAddressError};
 pub use set::ChannelSet;

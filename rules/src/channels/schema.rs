@@ -97,24 +97,20 @@ pub(super) const ATTACHMENT_FIELDS: KeyGroup = KeyGroup(
     "fields",
 );
 
-pub(super) const HTTP_CONFIG: KeyGroup = KeyGroup(
-    Section(&[
-        KeyGroup(Section(&[KeyGroup(Secret, "username password")]), "basic_auth"),
-        KeyGroup(
-            Section(&[KeyGroup(Text, "type"), KeyGroup(Secret, "credentials")]),
-            "authorization",
-        ),
-        KeyGroup(Secret, "bearer_token"),
-        KeyGroup(OAUTH2, "oauth2"),
-        KeyGroup(Map(&Section(&[KeyGroup(Texts, "values secrets files")])), "http_headers"),
-        KeyGroup(Flag, "follow_redirects enable_http2 proxy_from_environment"),
-        KeyGroup(KeyType::ProxyUrl, "proxy_url"),
-        KeyGroup(Text, "no_proxy"),
-        PROXY_HEADERS,
-        KeyGroup(TLS, "tls_config"),
-    ]),
-    "http_config",
-);
+pub(super) const HTTP_CONFIG: KeyGroup = KeyGroup(Section(HTTP_KEYS), "http_config");
+
+pub(super) const HTTP_KEYS: &[KeyGroup] = &[
+    KeyGroup(Section(&[KeyGroup(Secret, "username password")]), "basic_auth"),
+    KeyGroup(Section(&[KeyGroup(Text, "type"), KeyGroup(Secret, "credentials")]), "authorization"),
+    KeyGroup(Secret, "bearer_token"),
+    KeyGroup(OAUTH2, "oauth2"),
+    KeyGroup(Map(&Section(&[KeyGroup(Texts, "values secrets files")])), "http_headers"),
+    KeyGroup(Flag, "follow_redirects enable_http2 proxy_from_environment"),
+    KeyGroup(KeyType::ProxyUrl, "proxy_url"),
+    KeyGroup(Text, "no_proxy"),
+    PROXY_HEADERS,
+    KeyGroup(TLS, "tls_config"),
+];
 
 pub(super) const TLS: KeyType = Section(&[
     KeyGroup(Secret, "ca cert key"),

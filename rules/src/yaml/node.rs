@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 /// A value and its place. Clones share their content, so an alias costs no memory.
 #[derive(Clone)]
-pub(crate) struct YamlNode {
+pub struct YamlNode {
     pub(super) file: Arc<str>,
     pub(super) line: usize,
     pub(super) column: usize,
@@ -30,19 +30,19 @@ pub(super) enum NodeContent {
 
 /// One `key: value` of a map.
 #[derive(Clone, Debug)]
-pub(crate) struct YamlEntry {
-    pub(crate) key: YamlNode,
-    pub(crate) value: YamlNode,
+pub struct YamlEntry {
+    pub key: YamlNode,
+    pub value: YamlNode,
 }
 
 impl YamlEntry {
-    pub(crate) fn name(&self) -> &str {
+    pub fn name(&self) -> &str {
         self.key.text().unwrap_or_default()
     }
 }
 
 impl YamlNode {
-    pub(crate) fn line(&self) -> usize {
+    pub fn line(&self) -> usize {
         self.line
     }
 
@@ -51,7 +51,7 @@ impl YamlNode {
     }
 
     /// Returns an error or a warning that points at this node.
-    pub(crate) fn problem(&self, message: impl Into<String>) -> FileProblem {
+    pub fn problem(&self, message: impl Into<String>) -> FileProblem {
         FileProblem {
             line: self.line(),
             column: self.column(),
@@ -59,7 +59,7 @@ impl YamlNode {
         }
     }
 
-    pub(crate) fn is_null(&self) -> bool {
+    pub fn is_null(&self) -> bool {
         matches!(self.content, NodeContent::Null)
     }
 
@@ -72,7 +72,7 @@ impl YamlNode {
     }
 
     /// Returns any scalar as it is written. Null is the empty text.
-    pub(crate) fn text(&self) -> Result<&str, FileProblem> {
+    pub fn text(&self) -> Result<&str, FileProblem> {
         match &self.content {
             NodeContent::Null => Ok(""),
             NodeContent::Scalar { text, .. } => Ok(text),
@@ -83,11 +83,11 @@ impl YamlNode {
         }
     }
 
-    pub(crate) fn string(&self) -> Result<String, FileProblem> {
+    pub fn string(&self) -> Result<String, FileProblem> {
         self.text().map(str::to_owned)
     }
 
-    pub(crate) fn boolean(&self) -> Result<bool, FileProblem> {
+    pub fn boolean(&self) -> Result<bool, FileProblem> {
         // Alertmanager reads YAML 1.1, which has all these spellings.
         match self.text()?.to_ascii_lowercase().as_str() {
             "true" | "yes" | "y" | "on" => Ok(true),
@@ -96,7 +96,7 @@ impl YamlNode {
         }
     }
 
-    pub(crate) fn integer(&self) -> Result<i64, FileProblem> {
+    pub fn integer(&self) -> Result<i64, FileProblem> {
         // YAML 1.1 allows underscores between digits, and Rust's parser does not.
         self.text()?.replace('_', "").parse().map_err(|_| self.problem("expected an integer"))
     }
@@ -108,11 +108,11 @@ impl YamlNode {
         text.parse().map_err(|_| self.problem("expected a number such as 90 or 0.5"))
     }
 
-    pub(crate) fn duration_ms(&self) -> Result<i64, FileProblem> {
+    pub fn duration_ms(&self) -> Result<i64, FileProblem> {
         duration::parse_ms(self.text()?).map_err(|why| self.problem(why))
     }
 
-    pub(crate) fn texts(&self) -> Result<Vec<String>, FileProblem> {
+    pub fn texts(&self) -> Result<Vec<String>, FileProblem> {
         self.items()?.iter().map(Self::string).collect()
     }
 
@@ -122,7 +122,7 @@ impl YamlNode {
     }
 
     /// Returns the items of a list. Null is the empty list.
-    pub(crate) fn items(&self) -> Result<&[Self], FileProblem> {
+    pub fn items(&self) -> Result<&[Self], FileProblem> {
         match &self.content {
             NodeContent::Null => Ok(&[]),
             NodeContent::List(items) => Ok(items),
@@ -131,7 +131,7 @@ impl YamlNode {
     }
 
     /// Returns the entries of a map. Null is the empty map.
-    pub(crate) fn entries(&self) -> Result<&[YamlEntry], FileProblem> {
+    pub fn entries(&self) -> Result<&[YamlEntry], FileProblem> {
         match &self.content {
             NodeContent::Null => Ok(&[]),
             NodeContent::Map(entries) => Ok(entries),
@@ -141,18 +141,18 @@ impl YamlNode {
     }
 
     /// Returns the value of a key, unless it is absent or null.
-    pub(crate) fn field(&self, key: &str) -> Option<&Self> {
+    pub fn field(&self, key: &str) -> Option<&Self> {
         let entry = self.entries().ok()?.iter().find(|entry| entry.name() == key)?;
         Some(&entry.value).filter(|value| !value.is_null())
     }
 
-    pub(crate) fn required(&self, key: &str) -> Result<&Self, FileProblem> {
+    pub fn required(&self, key: &str) -> Result<&Self, FileProblem> {
         // A node that is not a map is reported as such, rather than as lacking the key.
         self.entries()?;
         self.field(key).ok_or_else(|| self.problem(format!("`{key}` is missing")))
     }
 
-    pub(crate) fn optional<'a, T>(
+    pub fn optional<'a, T>(
         &'a self,
         key: &str,
         read: impl FnOnce(&'a Self) -> Result<T, FileProblem>,
@@ -161,12 +161,12 @@ impl YamlNode {
     }
 
     /// Returns the items under a key, or none if the key is absent.
-    pub(crate) fn list(&self, key: &str) -> Result<&[Self], FileProblem> {
+    pub fn list(&self, key: &str) -> Result<&[Self], FileProblem> {
         self.field(key).map_or(Ok(&[]), Self::items)
     }
 
     /// Refuses a key that is not in `known`. `what` names this map, as in "a route".
-    pub(crate) fn check_keys(&self, what: &str, known: &[&str]) -> Result<(), FileProblem> {
+    pub fn check_keys(&self, what: &str, known: &[&str]) -> Result<(), FileProblem> {
         let Some(entry) = self.entries()?.iter().find(|entry| !known.contains(&entry.name()))
         else {
             return Ok(());
@@ -182,6 +182,12 @@ impl YamlNode {
             advice = format!("; valid keys are {}", known.join(", "));
         }
         Err(entry.key.problem(format!("unknown key `{:.100}` in {what}{advice}", entry.name())))
+    }
+
+    /// Returns a copy of a map without its other keys.
+    pub(crate) fn with_only(&self, keys: &[&str]) -> Result<Self, FileProblem> {
+        let entries = self.entries()?.iter().filter(|entry| keys.contains(&entry.name()));
+        Ok(Self { content: NodeContent::Map(entries.cloned().collect()), ..self.clone() })
     }
 
     pub(crate) fn to_json(&self) -> Value {

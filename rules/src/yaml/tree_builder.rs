@@ -32,7 +32,7 @@ struct MeasuredNode {
 }
 
 /// Parses a file of one document, in any encoding that editors save. An empty file is null.
-pub(crate) fn parse(file: &str, bytes: &[u8]) -> Result<YamlNode, FileProblem> {
+pub fn parse(file: &str, bytes: &[u8]) -> Result<YamlNode, FileProblem> {
     if FILE_BYTES_MAX < bytes.len() {
         let message = format!("the file is larger than {} MiB; split it", FILE_BYTES_MAX >> 20);
         return Err(FileProblem::new(file, message));

@@ -80,6 +80,19 @@ impl SampleBatch {
         );
     }
 
+    /// Moves all samples of `other` to the end of this batch.
+    pub fn append(&mut self, other: &mut Self) {
+        let start = self.samples.len();
+        self.series.extend(other.series.drain(..).map(|(series, end)| (series, start + end)));
+        self.samples.append(&mut other.samples);
+    }
+
+    /// Returns the number of samples.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.samples.len()
+    }
+
     /// Returns whether it has no samples.
     #[must_use]
     pub fn is_empty(&self) -> bool {

@@ -27,6 +27,7 @@ mod operator;
 mod recipe;
 mod refusals;
 mod renewal;
+mod scraping;
 mod separate;
 mod sim;
 mod spool;

@@ -4,6 +4,7 @@
 //! is read, and taken out of the answer at the end.
 
 use super::chart::ChartData;
+use crate::http::client::credentials::SecretFiles;
 use crate::system::clock::monotonic;
 use jiff::tz::TimeZone;
 use serde_json::Value;
@@ -128,19 +129,8 @@ impl<'a> SendAttempt<'a> {
         section: ChannelSettings<'_>,
         key: &str,
     ) -> Result<String, DeliveryOutcome> {
-        let secret = match section.text(&format!("{key}_file")) {
-            "" => section.text(key).to_owned(),
-            file => self.read_file(file)?,
-        };
-        self.hide(&secret);
-        Ok(secret)
-    }
-
-    pub(super) fn read_file(&self, file: &str) -> Result<String, DeliveryOutcome> {
-        let source = SecretSource::parse(file).relative_to(&self.request.channels.path_of(""));
-
         // A file that is being replaced may be back at the next attempt.
-        source.read().map_err(|why| deferred(why.to_string()))
+        SecretFiles::secret(self, section, key).map_err(deferred)
     }
 
     /// Keeps `secret` out of the answer.
@@ -186,6 +176,19 @@ impl<'a> SendAttempt<'a> {
         let parts = [ended.answer].into_iter().chain(self.message.problems().into_iter().take(1));
         ended.answer = parts.map(clean).collect::<Vec<_>>().join("; ");
         ended
+    }
+}
+
+impl SecretFiles for SendAttempt<'_> {
+    fn read_file(&self, file: &str) -> Result<String, String> {
+        SecretSource::parse(file)
+            .relative_to(&self.request.channels.path_of(""))
+            .read()
+            .map_err(|why| why.to_string())
+    }
+
+    fn hide(&self, secret: &str) {
+        Self::hide(self, secret);
     }
 }
 

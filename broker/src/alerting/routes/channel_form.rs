@@ -4,6 +4,7 @@
 //! settings are accepted, because others would let an administrator read the broker's files or run commands.
 
 use crate::alerting::AlertingServices;
+use crate::alerting::configuration::ROUTING_NAME;
 use crate::alerting::files::{NamedText, RoutingFiles};
 use crate::http::body::Json;
 use crate::http::call::ServiceCall;
@@ -154,8 +155,6 @@ const KIND_SETTINGS: [[&str; 2]; 8] = [
     ["pagerduty", "routing_key"],
     ["ntfy", "topic"],
 ];
-/// The name of a file is always an absolute path, so none is mistaken for this.
-pub(super) const ROUTING_NAME: &str = "channels added in the dashboard";
 const CHANNELS_MAX: usize = 50;
 const NAME_BYTES_MAX: usize = 100;
 const VALUE_BYTES_MAX: usize = 2048;

@@ -1,8 +1,8 @@
 //! The channels through which people are told: their state, their log, a test message, and who is on call.
 
-use super::channel_form::ROUTING_NAME;
 use super::params::{DEFAULT_LIMIT, PageParams, required_text};
 use crate::alerting::AlertingServices;
+use crate::alerting::configuration::ROUTING_NAME;
 use crate::http::body::{Form, Json};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;

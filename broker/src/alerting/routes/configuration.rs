@@ -7,10 +7,14 @@ use crate::dashboards::ProvisioningScope;
 use crate::http::body::{PlainText, QueryString};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
+use crate::http::response::success;
 use crate::system::clock::wall_ms;
+use crate::system::threads::lock;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde_json::json;
 use strobe_rules::matcher::parse_labels;
+use strobe_wire::message::ApiResponse;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct RouteQuestion {
@@ -33,7 +37,7 @@ pub(crate) fn apply(call: &ServiceCall<'_, AlertingServices>) -> Result<PlainTex
 pub(crate) fn reload(call: &ServiceCall<'_, AlertingServices>) -> Result<PlainText, ServiceError> {
     let author = call.requester.name();
     let mut lines = call.services.dashboards.reload(ProvisioningScope::Always, author);
-    lines.insert(0, call.services.documents.reload(ReloadScope::All, author)?);
+    lines.insert(0, call.services.reload(ReloadScope::All, author)?);
     Ok(respond(call, &lines.join("\n")))
 }
 
@@ -44,13 +48,22 @@ pub(crate) fn reload_changed(
     call.services.dashboards.reload(ProvisioningScope::IfChanged, call.requester.name());
 
     // Anybody may ask for this. So it undoes nothing that the owner has applied, and quotes from no file.
-    match call.services.documents.reload(ReloadScope::Changed, call.requester.name()) {
+    match call.services.reload(ReloadScope::Changed, call.requester.name()) {
         Ok(_) => Ok(respond(call, "Reloaded.")),
         Err(why) if why.is_temporary() => Err(why),
         Err(_) => Err(ServiceError::refused(
             "a file is invalid, so nothing has changed; see the broker's log, or run `strobe alerts reload`",
         )),
     }
+}
+
+pub(crate) fn alertmanagers(
+    call: &ServiceCall<'_, AlertingServices>,
+) -> Result<ApiResponse, ServiceError> {
+    let status = lock(&call.services.alerts.forwarding);
+    let [active, dropped] = [&status.active, &status.dropped]
+        .map(|urls| Vec::from_iter(urls.iter().map(|url| json!({ "url": url }))));
+    Ok(success(&json!({ "activeAlertmanagers": active, "droppedAlertmanagers": dropped }), &[]))
 }
 
 pub(crate) fn resume(call: &ServiceCall<'_, AlertingServices>) -> Result<PlainText, ServiceError> {

@@ -118,7 +118,7 @@ pub(crate) fn groups(
             total: alerts.len(),
             counts: AttentionCounts::of(&alerts),
             groups_total: groups.len(),
-            has_routing: dispatcher.config().has_routes(),
+            has_routing: dispatcher.config().has_routes() || call.services.alerts.is_forwarding(),
             can_change,
             warnings,
             groups: of_groups.of(&groups).map(|group| group.describe(of_alerts)).collect(),

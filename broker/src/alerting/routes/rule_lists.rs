@@ -10,7 +10,7 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::param::RouteParam;
 use crate::http::response;
-use crate::http::time::moment;
+use crate::http::time::go_time;
 use serde_json::{Value, json};
 use std::time::Duration;
 use strobe_rules::rule_file::{RuleGroup, RuleKind};
@@ -107,7 +107,7 @@ fn list_groups(
             "interval": seconds(rule_set.interval_ms(group)),
             "limit": group.limit,
             "evaluationTime": status.duration.as_secs_f64(),
-            "lastEvaluation": time(status.evaluated_ms),
+            "lastEvaluation": go_time(status.evaluated_ms),
         });
         entry["rules"] = rules.into();
         groups.push(entry.to_string());
@@ -157,7 +157,7 @@ fn rule_json(
         "labels": rule.labels,
         "health": health,
         "evaluationTime": status.rule_durations.get(index).map_or(0.0, Duration::as_secs_f64),
-        "lastEvaluation": time(status.evaluated_ms),
+        "lastEvaluation": go_time(status.evaluated_ms),
     });
     if let Some(why) = state.last_error() {
         entry["lastError"] = why.into();
@@ -188,12 +188,12 @@ fn alert_json(rule: VisibleRule<'_>, alert: &ActiveAlert) -> Value {
         "labels": alert.labels,
         "annotations": alert.annotations,
         "state": alert.state_name(),
-        "activeAt": time(Some(alert.active_ms)),
+        "activeAt": go_time(Some(alert.active_ms)),
         "value": value,
     });
 
     if alert.cleared_ms.is_some() {
-        entry["keepFiringSince"] = time(alert.cleared_ms).into();
+        entry["keepFiringSince"] = go_time(alert.cleared_ms).into();
     }
     if let Some(reason) = rule.unknown_reason(alert) {
         entry["unknownReason"] = reason.into();
@@ -217,10 +217,4 @@ fn seconds(duration_ms: i64) -> Value {
     } else {
         json!(duration_ms as f64 / 1000.0)
     }
-}
-
-fn time(time_ms: Option<i64>) -> String {
-    // Go's zero time stands for "never".
-    let Some(time_ms) = time_ms else { return "0001-01-01T00:00:00Z".to_owned() };
-    moment(time_ms).replace('Z', &format!(".{:03}Z", time_ms.rem_euclid(1000)))
 }

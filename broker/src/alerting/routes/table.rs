@@ -211,6 +211,9 @@ fn rule_routes() -> Vec<RouteEntry<ServiceHandler<AlertingServices>>> {
             .summary("Removes the rule file that was saved under `name`.")
             .changes_alerting()
             .audit_change(ALERT_FILES),
+        route(Get, "/api/v1/alertmanagers", Read, Refused, configuration::alertmanagers)
+            .summary("Lists the Alertmanagers of prometheus.yml that get the alerts.")
+            .at_alerting_broker(),
         route(Post, "/-/reload", Alerting, Refused, configuration::reload_changed)
             .summary("Loads this broker's rule files, alertmanager.yml and dashboards, if they have changed.")
             .changes_alerting()

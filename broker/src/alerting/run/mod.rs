@@ -1,6 +1,7 @@
 //! The threads that evaluate rules, dispatch notifications and watch the cluster.
 
 pub(crate) mod dispatch;
+mod forward;
 pub(crate) mod parts;
 pub(crate) mod rules;
 pub(crate) mod watch;
@@ -14,5 +15,6 @@ pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<
     // The watch loads the files that alerting begins with.
     watch::start(parts, services)?;
     dispatch::start(parts, services)?;
+    forward::start(parts, services)?;
     rules::start(parts, services)
 }

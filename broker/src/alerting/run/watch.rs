@@ -66,21 +66,13 @@ pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<
     if !parts.plane.is_clustered() {
         watch.turn();
     }
-    parts.threads.spawn("strobe-alert-watch", move || watch.run())
+    parts.threads.repeat("strobe-alert-watch", move || {
+        watch.turn();
+        TURN_EVERY
+    })
 }
 
 impl AlertWatchLoop {
-    fn run(mut self) {
-        while !self.parts.stopping.is_set() {
-            self.turn();
-
-            // Waiting for an answer within the turn may have used up the unpark that says stop.
-            if !self.parts.stopping.is_set() {
-                std::thread::park_timeout(TURN_EVERY);
-            }
-        }
-    }
-
     fn turn(&mut self) {
         self.parts.refresh_view(&mut self.view);
         if self.parts.peers.has_questions(&self.view) {

@@ -4,12 +4,14 @@
 
 use super::proxy::{ProxyProtocol, ProxyServer, bare_host, is_https, port_of};
 use super::tunnel;
-use crate::system::clock::monotonic;
+use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::threads::lock;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use std::io::{self, Read, Write};
-use std::sync::Arc;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 use std::{fmt, mem};
 use strobe_wire::server_trust::ServerTrust;
@@ -43,7 +45,19 @@ pub(crate) struct TlsSettings {
 
 /// Resolves the proxy's name in place of the server's, which this machine may not know.
 #[derive(Debug)]
-struct FirstHopResolver(Option<Uri>);
+struct FirstHopResolver {
+    proxy: Option<Uri>,
+    /// ureq resolves before every request, on a new thread, even if it has a connection.
+    last: Mutex<Option<ResolvedServer>>,
+    is_remembering: bool,
+}
+
+#[derive(Debug)]
+struct ResolvedServer {
+    uri: Uri,
+    addresses: ResolvedSocketAddrs,
+    at: Instant,
+}
 
 /// One connection that is being opened.
 struct PendingConnection<'a> {
@@ -89,8 +103,13 @@ impl HttpRoute {
             .user_agent(concat!("Strobe/", env!("CARGO_PKG_VERSION")))
             .http_status_as_error(false)
             .max_redirects(0);
-        let resolver = FirstHopResolver(self.proxy.as_ref().map(|proxy| proxy.address.clone()));
-        Agent::with_parts(options.build(), self, resolver)
+        let config = options.build();
+        let resolver = FirstHopResolver {
+            proxy: self.proxy.as_ref().map(|proxy| proxy.address.clone()),
+            last: Mutex::default(),
+            is_remembering: config.max_idle_connections() > 0,
+        };
+        Agent::with_parts(config, self, resolver)
     }
 
     /// Returns a transport that leads through the proxy to the server.
@@ -179,11 +198,30 @@ impl Resolver for FirstHopResolver {
         config: &Config,
         timeout: NextTimeout,
     ) -> Result<ResolvedSocketAddrs, Error> {
-        let resolve = |uri| DefaultResolver::default().resolve(uri, config, timeout);
-        match &self.0 {
-            Some(proxy) => resolve(proxy).map_err(|why| blame(proxy, why)),
-            None => resolve(target),
+        let is_current =
+            |last: &&ResolvedServer| last.uri == *target && elapsed_ms(last.at) < RESOLVE_EVERY_MS;
+        if let Some(last) = lock(&self.last).as_ref().filter(is_current) {
+            return Ok(last.addresses.clone());
         }
+
+        let resolve = |uri: &Uri| match bare_host(uri).parse() {
+            Ok(ip) => {
+                let mut one = self.empty();
+                one.push(SocketAddr::new(ip, port_of(uri)));
+                Ok(one)
+            }
+            Err(_) => DefaultResolver::default().resolve(uri, config, timeout),
+        };
+        let addresses = match &self.proxy {
+            Some(proxy) => resolve(proxy).map_err(|why| blame(proxy, why))?,
+            None => resolve(target)?,
+        };
+        *lock(&self.last) = self.is_remembering.then(|| ResolvedServer {
+            uri: target.clone(),
+            addresses: addresses.clone(),
+            at: monotonic(),
+        });
+        Ok(addresses)
     }
 }
 
@@ -324,3 +362,5 @@ fn blame(proxy: &Uri, error: Error) -> Error {
     let place = format!("{}:{}", proxy.host().unwrap_or_default(), port_of(proxy));
     Error::Io(io::Error::other(format!("proxy {place}: {}", error.into_io())))
 }
+
+const RESOLVE_EVERY_MS: u64 = 60_000;

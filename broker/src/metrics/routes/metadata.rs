@@ -50,7 +50,7 @@ pub(crate) fn build_info(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> 
 }
 
 /// The name, type and help of each metric.
-const KNOWN: [(&str, &str, &str); 59] = [
+pub(crate) const KNOWN: [(&str, &str, &str); 59] = [
     ("node_boot_time_seconds", "gauge", "Unix time at which the host started."),
     ("node_context_switches_total", "counter", "Context switches of all CPUs."),
     ("node_cpu_guest_seconds_total", "counter", "Seconds the CPUs ran guests, by mode."),

@@ -36,8 +36,8 @@ pub(crate) fn store_routes() -> Vec<RouteEntry<StoreHandler>> {
         RouteEntry::new(GetOrPost, "/api/v1/format_query", Read, Unaffected, Query(query::format))
             .summary("Formats a PromQL expression.")
             .form(query::FORMAT_PARAMS),
-        RouteEntry::new(Get, "/api/v1/metadata", Read, Unaffected, Query(metadata::metrics))
-            .summary("Lists the type and help of host metrics.")
+        RouteEntry::new(Get, "/api/v1/metadata", Read, Filtered, Query(metadata::metrics))
+            .summary("Lists the type and help of host metrics and scraped metrics.")
             .form(metadata::PARAMS),
         RouteEntry::new(Get, "/api/v1/status/buildinfo", Read, Unaffected, Query(metadata::build_info))
             .summary("Returns the compatible Prometheus version.")

@@ -42,6 +42,8 @@ pub(crate) enum SeriesSender {
     /// Remote-write with a key or by a user, named as in the audit log.
     Account(String),
     Rules,
+    /// Shares the limits of all remote-write.
+    Scrapes,
 }
 
 /// What was refused of one write.
@@ -318,7 +320,7 @@ impl SeriesLimiter {
 
     fn sender_id(&mut self, sender: &SeriesSender) -> u32 {
         match sender {
-            SeriesSender::Anonymous => ANONYMOUS_ID,
+            SeriesSender::Anonymous | SeriesSender::Scrapes => ANONYMOUS_ID,
             SeriesSender::Rules => RULES_ID,
             SeriesSender::Account(_) => {
                 *self.sender_ids.entry(sender.clone()).or_insert_with(|| {
@@ -367,6 +369,7 @@ impl SeriesSender {
             Self::Anonymous => "remote-write",
             Self::Account(name) => name,
             Self::Rules => "rules",
+            Self::Scrapes => "scraping",
         }
     }
 }

@@ -217,6 +217,18 @@ impl MetricsText {
             dropped,
         );
 
+        let scraped = &writes.scraped;
+        self.counter(
+            "scrape_dropped_samples_total",
+            "Scraped samples that were not stored.",
+            scraped.dropped_samples.load(Ordering::Relaxed),
+        );
+        self.counter(
+            "scrapes_skipped_total",
+            "Scrapes that could not start in time.",
+            scraped.skipped_scrapes.load(Ordering::Relaxed),
+        );
+
         let values = SeriesLimit::ALL.map(|limit| counts.limits.value(limit));
         let limits = values.map(|value| if value == u64::MAX { 0 } else { value });
         let used = "Usage of each series limit; for API keys, that of the highest one.";

@@ -14,6 +14,7 @@ use crate::metrics::routes::write::WRITE_PATH;
 use crate::metrics::series_owners::PEER_WRITE_PATH;
 use crate::parts::BrokerParts;
 use crate::peers::{FORWARD_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH};
+use crate::scraping::TARGET_IDS_PATH;
 use crate::sessions::{IncomingRequest, SessionServer, StreamAddress};
 use crate::system::error::BrokerError;
 use crate::system::threads::{StopFlag, lock, spawn, wake};
@@ -137,7 +138,8 @@ impl RequestPools {
             IncomingRequest::Peer(stream, request, _) => match request.path.as_str() {
                 // A broker whose threads are all busy is still alive.
                 PING_PATH => return sessions.answer(*stream, response::bytes(200, [])),
-                PEER_WRITE_PATH => (&self.writes_of_brokers, *stream),
+                // Behind slow queries, this broker would lose its scrape targets.
+                PEER_WRITE_PATH | TARGET_IDS_PATH => (&self.writes_of_brokers, *stream),
                 FORWARD_PATH => (&self.forwarded, *stream),
                 LOG_QUERY_PATH => (&self.logs.queries_of_brokers, *stream),
                 LOG_TAIL_PATH => (&self.logs.tail_polls_of_brokers, *stream),

@@ -127,7 +127,7 @@ impl ChildProgram {
     }
 
     /// Starts a program of the Prometheus family, and waits until it answers.
-    pub(super) fn serve(mut command: Command, port: u16, dir: &Path) -> io::Result<Self> {
+    pub(crate) fn serve(mut command: Command, port: u16, dir: &Path) -> io::Result<Self> {
         command.arg(format!("--web.listen-address=127.0.0.1:{port}"));
         let log = dir.join(format!("{port}.log"));
         let mut program = Self::start(command, &log)?;

@@ -31,7 +31,7 @@ fn fill_up(round: u64) -> usize {
     let mut writer = LedgerWriter::new(&format!("round-{round}"), SERIES);
     for filling in 0..FILLINGS {
         // Each time it ends at another byte of a commit.
-        disk.fill_but((1 << 20) + (round * FILLINGS + filling) % 97 * 13_000);
+        disk.fill_but((1 << 18) + (round * FILLINGS + filling) % 97 * 1_300);
         let mut sent = 0;
         while writer.send(&http) {
             sent += 1;

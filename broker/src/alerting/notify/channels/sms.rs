@@ -3,6 +3,7 @@
 use crate::alerting::notify::attempt::{SendAttempt, deferred, rejected, unanswered};
 use crate::alerting::notify::transport::http;
 use crate::alerting::notify::transport::http_message::ServiceRequest;
+use crate::http::client::credentials::basic;
 use serde_json::json;
 use strobe_rules::message_template::{MarkupKind, TextLimit};
 use strobe_rules::notification::DeliveryOutcome;
@@ -18,7 +19,7 @@ struct ShortMessage {
 pub(super) fn send(attempt: &SendAttempt<'_>) -> Result<String, DeliveryOutcome> {
     let account = attempt.secret("account")?;
     let message = ShortMessage {
-        authorization: http::basic(&format!("{account}:{}", attempt.secret("secret")?)),
+        authorization: basic(&format!("{account}:{}", attempt.secret("secret")?)),
         account,
         from: attempt.address("from")?,
         // People group the digits of a number, and the providers want E.164.

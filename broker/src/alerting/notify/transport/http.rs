@@ -3,12 +3,10 @@
 //! Each request has a connection of its own. On a reused one, a failure would not tell whether it had arrived.
 
 use super::http_message::{ServiceAnswer, ServiceRequest};
-use super::oauth2::fetch_token;
-use super::tls;
 use crate::alerting::notify::attempt::{SendAttempt, deferred, rejected, unanswered};
-use crate::http::client::{BAD_URL, HttpRoute, ProxyRules, ProxyServer, encode_component};
-use crate::http::form::percent_decode;
-use base64::prelude::{BASE64_STANDARD, Engine};
+use crate::http::client::credentials::{authorization, custom_headers, login_in, proxy_for};
+use crate::http::client::oauth2::{TokenAnswer, fetch_token};
+use crate::http::client::{BAD_URL, HttpRoute, parse_url, tls_config};
 use std::io::Read;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -24,20 +22,13 @@ pub(crate) fn send(
     mut request: ServiceRequest,
 ) -> Result<ServiceAnswer, DeliveryOutcome> {
     let config = attempt.settings.section("http_config");
-    let headers = config.section("http_headers");
-    for name in headers.templates().map(|field| field.key) {
-        let header = headers.section(name);
-        let inline = [header.texts("values"), header.texts("secrets")].concat();
-        let inline = inline.into_iter().map(|value| Ok(value.to_owned()));
-        let from_files = header.texts("files").into_iter().map(|file| attempt.read_file(file));
-        let values: Vec<_> = inline.chain(from_files).collect::<Result<_, _>>()?;
-        values.iter().for_each(|value| attempt.hide(value));
-        request = request.with_header(name, values.join(", "));
-    }
+    request.headers.extend(custom_headers(attempt, config).map_err(deferred)?);
 
     // A service's own key goes before whatever `global` says for all channels.
     if !request.headers.contains_key("authorization")
-        && let Some(value) = authorization(attempt, config)?
+        && let Some(value) =
+            authorization(attempt, config, || token(attempt, config.section("oauth2")))
+                .map_err(deferred)?
     {
         request = request.with_header("authorization", value);
     }
@@ -51,59 +42,20 @@ pub(crate) fn send(
     exchange(attempt, config, request)
 }
 
-/// Returns the `Authorization` header for `user:password`.
-pub(crate) fn basic(login: &str) -> String {
-    format!("Basic {}", BASE64_STANDARD.encode(login))
-}
-
-/// Returns the `Authorization` header for the user and password in a URL. ureq would not undo their escapes.
-fn login_in(url: &str) -> Option<String> {
-    let (login, _) = url.split_once("://")?.1.split(['/', '?', '#']).next()?.rsplit_once('@')?;
-    let colon = if login.contains(':') { "" } else { ":" };
-    // A plus sign stands for a space only in a form, and has to survive in a password.
-    Some(basic(&(percent_decode(&login.replace('+', "%2B")).ok()? + colon)))
-}
-
-/// Parses a URL as people write it, with spaces, quotes and any alphabet in its query.
-fn parse_url(url: &str) -> Result<Uri, DeliveryOutcome> {
-    let encode = |next: char| match next.is_ascii_graphic() && !"\"<>`".contains(next) {
-        true => next.to_string(),
-        false => encode_component(&next.to_string()),
+fn token(attempt: &SendAttempt<'_>, oauth2: ChannelSettings<'_>) -> Result<String, String> {
+    let post = |form: &serde_json::Value, login: Option<String>| {
+        let mut request = ServiceRequest::form(oauth2.text("token_url"), form);
+        request.headers.extend(login.map(|it| ("authorization".to_owned(), it)));
+        let answer = exchange(attempt, oauth2, request).map_err(|why| why.answer)?;
+        Ok(TokenAnswer {
+            status: answer.status,
+            json: answer.verdict().map(|_| answer.json()).map_err(|why| why.answer),
+        })
     };
-    let uri = url.chars().map(encode).collect::<String>().parse::<Uri>().ok();
-    uri.filter(|uri| matches!(uri.scheme_str(), Some("http" | "https")))
-        .ok_or_else(|| rejected(BAD_URL))
+    fetch_token(attempt, oauth2, attempt.request.now_ms, &post).map(|token| token.value)
 }
 
-fn authorization(
-    attempt: &SendAttempt<'_>,
-    config: ChannelSettings<'_>,
-) -> Result<Option<String>, DeliveryOutcome> {
-    let secret = |section, key| attempt.secret_in(config.section(section), key);
-    Ok(Some(if config.has("basic_auth") {
-        basic(&format!(
-            "{}:{}",
-            secret("basic_auth", "username")?,
-            secret("basic_auth", "password")?
-        ))
-    } else if config.has("authorization") {
-        let scheme = config.section("authorization").json("type").as_str().unwrap_or("Bearer");
-        format!("{scheme} {}", secret("authorization", "credentials")?)
-    } else if config.has("bearer_token") {
-        format!("Bearer {}", attempt.secret_in(config, "bearer_token")?)
-    } else if config.has("oauth2") {
-        // However this fails, the message itself has not been sent.
-        let token = fetch_token(attempt, config.section("oauth2"));
-        format!(
-            "Bearer {}",
-            token.map_err(|why| deferred(format!("cannot get an OAuth2 token: {}", why.answer)))?
-        )
-    } else {
-        return Ok(None);
-    }))
-}
-
-pub(super) fn exchange(
+fn exchange(
     attempt: &SendAttempt<'_>,
     config: ChannelSettings<'_>,
     mut request: ServiceRequest,
@@ -111,7 +63,7 @@ pub(super) fn exchange(
     // A login in Base64 no longer looks like the password that is hidden already.
     attempt.hide(request.headers.get("authorization").map_or("", String::as_str));
     for _ in 0..=REDIRECTS_MAX {
-        let uri = parse_url(&request.url)?;
+        let uri = parse_url(&request.url).map_err(rejected)?;
         let mut response = round_trip(attempt, config, &request, &uri)?;
         let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
 
@@ -151,10 +103,10 @@ fn round_trip(
     uri: &Uri,
 ) -> Result<Response<Body>, DeliveryOutcome> {
     // Plain HTTP does not wait for the system's certificates to be read.
-    let proxy = proxy_for(attempt, config, uri)?;
+    let proxy = proxy_for(attempt, config, uri).map_err(rejected)?;
     let tls = HttpRoute::needs_tls(proxy.as_ref(), uri)
-        .then(|| tls::for_http(attempt, config.section("tls_config")));
-    let route = HttpRoute::new(proxy, tls.transpose()?);
+        .then(|| tls_config::for_http(attempt, config.section("tls_config")));
+    let route = HttpRoute::new(proxy, tls.transpose().map_err(deferred)?);
     let is_connected = Arc::clone(&route.is_connected);
     let agent = route.into_agent(Agent::config_builder().timeout_global(Some(attempt.time_left())));
 
@@ -173,7 +125,7 @@ fn round_trip(
             // This error quotes the URL.
             ureq::Error::BadUri(_) => return rejected(BAD_URL),
             ureq::Error::Timeout(_) => attempt.timeout_text(),
-            ureq::Error::Io(error) => tls::with_advice(error.to_string()),
+            ureq::Error::Io(error) => tls_config::with_advice(error.to_string()),
             other => other.to_string(),
         };
         // Once a connection stood, the message may have arrived in spite of the error.
@@ -182,31 +134,6 @@ fn round_trip(
             false => deferred(format!("cannot connect: {reason}")),
         }
     })
-}
-
-fn proxy_for(
-    attempt: &SendAttempt<'_>,
-    config: ChannelSettings<'_>,
-    uri: &Uri,
-) -> Result<Option<ProxyServer>, DeliveryOutcome> {
-    let rules = match config.text("proxy_url") {
-        "" if config.is_on("proxy_from_environment") => ProxyRules::from_environment(),
-        url => ProxyRules::from_keys(url, config.json("no_proxy").as_str()),
-    };
-    let Some(mut proxy) = rules.proxy_for(uri).map_err(|why| rejected(why.to_string()))? else {
-        return Ok(None);
-    };
-
-    // A proxy's error page may quote the headers that it got.
-    attempt.hide(&proxy.authorization().unwrap_or_default());
-    let headers = config.section("proxy_connect_header");
-    for name in headers.templates().map(|field| field.key) {
-        for value in headers.texts(name) {
-            attempt.hide(value);
-            proxy.connect_headers.push(format!("{name}: {value}"));
-        }
-    }
-    Ok(Some(proxy))
 }
 
 /// Returns where a redirect leads, unless the request's secrets would go to another host or lose their TLS.

@@ -1,11 +1,12 @@
 //! A request to a service, and its answer.
 
 use crate::alerting::notify::attempt::{deferred, rejected, unanswered};
-use crate::http::client::encode_component;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use strobe_rules::notification::DeliveryOutcome;
 use ureq::http::StatusCode;
+
+pub(crate) use crate::http::client::{encode_form, without_empty};
 
 pub(crate) struct ServiceRequest {
     pub method: String,
@@ -92,24 +93,6 @@ impl ServiceAnswer {
             (false, false) => Err(unanswered(format!("{verdict}, but the response was cut short"))),
         }
     }
-}
-
-/// Writes an object as the body of a form, or as a query.
-pub(crate) fn encode_form(fields: &Value) -> String {
-    let pairs = fields.as_object().into_iter().flatten().map(|(name, value)| {
-        let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        format!("{}={}", encode_component(name), encode_component(&value))
-    });
-    pairs.collect::<Vec<_>>().join("&")
-}
-
-/// Drops the fields that are null, false or empty. Services refuse some of them, such as an empty URL.
-pub(crate) fn without_empty(mut object: Value) -> Value {
-    let empty = [Value::Null, false.into(), "".into(), Value::Array(Vec::new())];
-    if let Some(fields) = object.as_object_mut() {
-        fields.retain(|_, value| !empty.contains(value));
-    }
-    object
 }
 
 /// A service cannot put an alert off for longer than this. Asking too early only costs another refusal.

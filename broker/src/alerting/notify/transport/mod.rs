@@ -2,6 +2,5 @@
 
 pub(super) mod http;
 pub(super) mod http_message;
-mod oauth2;
 pub(super) mod smtp;
 mod tls;

@@ -187,9 +187,9 @@ impl MailSession {
             deferred(error.to_string())
         } else {
             // A read that has timed out calls itself "temporarily unavailable".
-            self.time_left()
-                .err()
-                .unwrap_or_else(|| self.broken(&tls::with_advice(error.to_string())))
+            self.time_left().err().unwrap_or_else(|| {
+                self.broken(&crate::http::client::tls_config::with_advice(error.to_string()))
+            })
         }
     }
 

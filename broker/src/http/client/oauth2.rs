@@ -1,9 +1,7 @@
 //! Fetches the access token for `http_config.oauth2`, with a client secret or a signed assertion.
 
-use super::http::{basic, exchange};
-use super::http_message::{ServiceAnswer, ServiceRequest, without_empty};
-use crate::alerting::notify::attempt::{SendAttempt, deferred};
-use crate::http::client::encode_component;
+use super::credentials::{SecretFiles, basic};
+use super::{encode_component, without_empty};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use ring::rand::SystemRandom;
 use ring::signature::{self, RsaKeyPair};
@@ -11,35 +9,52 @@ use rustls_pki_types::PrivateKeyDer;
 use rustls_pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
 use strobe_rules::channels::ChannelSettings;
-use strobe_rules::notification::DeliveryOutcome;
+use ureq::http::StatusCode;
 
-pub(super) fn fetch_token(
-    attempt: &SendAttempt<'_>,
+/// A response of `token_url`.
+pub(crate) struct TokenAnswer {
+    pub(crate) status: StatusCode,
+    /// The body, or what to say about a status that is no success.
+    pub(crate) json: Result<Value, String>,
+}
+
+pub(crate) struct AccessToken {
+    pub(crate) value: String,
+    pub(crate) life_s: Option<u64>,
+}
+
+/// `post` sends a form to `token_url`, with an `Authorization` header if it is given one.
+pub(crate) fn fetch_token(
+    files: &dyn SecretFiles,
     oauth2: ChannelSettings<'_>,
-) -> Result<String, DeliveryOutcome> {
-    let answer = match oauth2.text("grant_type") {
-        JWT_BEARER => present_assertion(attempt, oauth2)?,
-        _ => present_secret(attempt, oauth2)?,
+    now_ms: i64,
+    post: &impl Fn(&Value, Option<String>) -> Result<TokenAnswer, String>,
+) -> Result<AccessToken, String> {
+    let json = match oauth2.text("grant_type") {
+        JWT_BEARER => post(&assertion_form(files, oauth2, now_ms)?, None)?.json?,
+        _ => present_secret(files, oauth2, post)?.json?,
     };
-    answer.verdict()?;
-    let token = answer.json()["access_token"].as_str().map(str::to_owned);
-    token.ok_or_else(|| deferred("the response has no `access_token`"))
+    let value =
+        json["access_token"].as_str().ok_or("the response has no `access_token`")?.to_owned();
+
+    // Some servers put the number in quotes.
+    let life = &json["expires_in"];
+    Ok(AccessToken { value, life_s: life.as_u64().or_else(|| life.as_str()?.parse().ok()) })
 }
 
 /// The client credentials grant (RFC 6749, section 4.4).
 fn present_secret(
-    attempt: &SendAttempt<'_>,
+    files: &dyn SecretFiles,
     oauth2: ChannelSettings<'_>,
-) -> Result<ServiceAnswer, DeliveryOutcome> {
+    post: &impl Fn(&Value, Option<String>) -> Result<TokenAnswer, String>,
+) -> Result<TokenAnswer, String> {
     let id = oauth2.text("client_id");
-    let secret = attempt.secret_in(oauth2, "client_secret")?;
+    let secret = files.secret(oauth2, "client_secret")?;
     let mut form = token_form(oauth2, "client_credentials");
 
     // Both parts are form-encoded before they are joined (RFC 6749, section 2.3.1).
-    let url = oauth2.text("token_url");
     let login = basic(&format!("{}:{}", encode_component(id), encode_component(&secret)));
-    let request = ServiceRequest::form(url, &form).with_header("authorization", login);
-    let answer = exchange(attempt, oauth2, request)?;
+    let answer = post(&form, Some(login))?;
     if !answer.status.is_client_error() {
         return Ok(answer);
     }
@@ -47,17 +62,18 @@ fn present_secret(
     // Some servers take the credentials only in the form.
     form["client_id"] = id.into();
     form["client_secret"] = secret.into();
-    exchange(attempt, oauth2, ServiceRequest::form(url, &form))
+    post(&form, None)
 }
 
 /// The JWT-bearer grant (RFC 7523, section 2.1).
-fn present_assertion(
-    attempt: &SendAttempt<'_>,
+fn assertion_form(
+    files: &dyn SecretFiles,
     oauth2: ChannelSettings<'_>,
-) -> Result<ServiceAnswer, DeliveryOutcome> {
-    let pem = attempt.secret_in(oauth2, "client_certificate_key")?;
+    now_ms: i64,
+) -> Result<Value, String> {
+    let pem = files.secret(oauth2, "client_certificate_key")?;
     let key = parse_rsa_key(&pem).ok_or_else(|| {
-        deferred("`client_certificate_key` contains no unencrypted RSA key of 2,048 to 4,096 bits")
+        "`client_certificate_key` contains no unencrypted RSA key of 2,048 to 4,096 bits".to_owned()
     })?;
     let (algorithm, padding) = match oauth2.text("signature_algorithm") {
         "RS384" => ("RS384", &signature::RSA_PKCS1_SHA384),
@@ -67,25 +83,24 @@ fn present_assertion(
 
     let key_id = oauth2.text("client_certificate_key_id");
     let header = without_empty(json!({"alg": algorithm, "typ": "JWT", "kid": key_id}));
-    let parts = [header, assertion_claims(oauth2, attempt.request.now_ms / 1000)?];
+    let parts = [header, assertion_claims(oauth2, now_ms / 1000)?];
     let message = parts.map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
     let mut proof = vec![0; key.public().modulus_len()];
     key.sign(padding, &SystemRandom::new(), message.as_bytes(), &mut proof)
-        .map_err(|_| deferred("cannot sign with `client_certificate_key`"))?;
+        .map_err(|_| "cannot sign with `client_certificate_key`".to_owned())?;
 
     // Until it expires, the assertion is as good as the key.
     let assertion = format!("{message}.{}", BASE64_URL_SAFE_NO_PAD.encode(proof));
-    attempt.hide(&assertion);
+    files.hide(&assertion);
     let mut form = token_form(oauth2, JWT_BEARER);
     form["assertion"] = assertion.into();
-    exchange(attempt, oauth2, ServiceRequest::form(oauth2.text("token_url"), &form))
+    Ok(form)
 }
 
-fn assertion_claims(oauth2: ChannelSettings<'_>, now_s: i64) -> Result<Value, DeliveryOutcome> {
+fn assertion_claims(oauth2: ChannelSettings<'_>, now_s: i64) -> Result<Value, String> {
     // A server may refuse an id that it has seen, so each attempt needs its own.
     let mut id = [0; 16];
-    getrandom::fill(&mut id)
-        .map_err(|why| deferred(format!("cannot generate random bytes: {why}")))?;
+    getrandom::fill(&mut id).map_err(|why| format!("cannot generate random bytes: {why}"))?;
 
     let text_or = |key, other| oauth2.json(key).as_str().unwrap_or_else(|| oauth2.text(other));
     let mut claims = without_empty(json!({

@@ -1,0 +1,79 @@
+//! Reads response bodies within a limit for each, and a memory budget for all that are held at once.
+//!
+//! The counter is `Relaxed`: it guards no other data.
+
+use crate::system::clock::monotonic;
+use std::io::{self, Read};
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+/// Decompressed bytes. They count against the budget until this is dropped.
+pub(crate) struct ResponseBody {
+    pub(crate) bytes: Vec<u8>,
+    charged: u64,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct BodyLimit {
+    pub(super) bytes: usize,
+    /// The size of the target's last good response. Only up to about this may it use the second half of the budget,
+    /// so endless responses of other targets cannot fail it.
+    pub(super) usual_bytes: usize,
+}
+
+impl BodyLimit {
+    pub(crate) fn of(bytes: usize) -> Self {
+        Self { bytes, usual_bytes: 0 }
+    }
+}
+
+impl ResponseBody {
+    pub(super) fn read(
+        mut from: impl Read,
+        limit: BodyLimit,
+        deadline: Instant,
+    ) -> io::Result<Self> {
+        let mut body = Self {
+            bytes: Vec::with_capacity(limit.usual_bytes + limit.usual_bytes / 8),
+            charged: 0,
+        };
+        loop {
+            let count = from.by_ref().take(STEP_BYTES).read_to_end(&mut body.bytes)? as u64;
+            if body.bytes.len() >= limit.bytes {
+                return Err(io::Error::other(TOO_LARGE));
+            }
+            if count < STEP_BYTES {
+                return Ok(body);
+            }
+
+            body.charged += count;
+            let allowed = if body.bytes.len() <= 2 * limit.usual_bytes {
+                *BUDGET_BYTES
+            } else {
+                *BUDGET_BYTES / 2
+            };
+            if HELD_BYTES.fetch_add(count, Ordering::Relaxed) > allowed {
+                return Err(io::Error::other(
+                    "the responses that are being read need too much memory",
+                ));
+            }
+            if monotonic() >= deadline {
+                return Err(io::ErrorKind::TimedOut.into());
+            }
+        }
+    }
+}
+
+impl Drop for ResponseBody {
+    fn drop(&mut self) {
+        HELD_BYTES.fetch_sub(self.charged, Ordering::Relaxed);
+    }
+}
+
+pub(super) const TOO_LARGE: &str = "body size limit exceeded";
+/// A smaller body is never refused for want of memory.
+const STEP_BYTES: u64 = 128 << 10;
+static HELD_BYTES: AtomicU64 = AtomicU64::new(0);
+static BUDGET_BYTES: LazyLock<u64> =
+    LazyLock::new(|| (hugepage_config::available::memory_bytes() / 8).min(2 << 30));

@@ -1,0 +1,307 @@
+//! Makes requests as a section of `prometheus.yml` says: authentication, headers, TLS, proxy and redirects.
+//!
+//! Files with secrets and certificates are read for every request, so they can be replaced without a reload.
+
+pub(crate) use super::body::BodyLimit;
+
+use super::body::ResponseBody;
+use crate::http::client::credentials::{self, SecretFiles};
+use crate::http::client::oauth2::{self, TokenAnswer};
+use crate::http::client::{BAD_URL, HttpRoute, TlsSettings, encode_form, parse_url, tls_config};
+use crate::system::clock::{monotonic, wall_ms};
+use crate::system::threads::lock;
+use flate2::read::MultiGzDecoder;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+use strobe_rules::channels::{ChannelSettings, HttpSettings};
+use strobe_wire::secret_source::SecretSource;
+use ureq::http::{Request, Response, StatusCode, Uri};
+use ureq::{Agent, Body};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+/// Shared by the targets of a job.
+pub(crate) struct ConfiguredClient {
+    http: HttpSettings,
+    /// Tells its connections from those that were made before a reload.
+    id: u64,
+
+    tls: Mutex<Option<LoadedTls>>,
+    /// With the time until which it is used. A failure is remembered too, or every target would ask in turn.
+    token: Mutex<Option<(Instant, Result<String, String>)>>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct OutgoingRequest<'a> {
+    pub(crate) url: &'a str,
+    pub(crate) headers: &'a [[&'a str; 2]],
+    /// Makes it a POST.
+    pub(crate) body: Option<&'a str>,
+    pub(crate) deadline: Instant,
+    pub(crate) limit: BodyLimit,
+}
+
+pub(crate) struct ReceivedResponse {
+    status: StatusCode,
+    pub(super) content_type: String,
+    pub(super) body: ResponseBody,
+}
+
+/// A connection that stays open for a target's next request.
+#[derive(Debug)]
+pub(crate) struct KeptConnection {
+    agent: Agent,
+    /// Of all that it was opened with.
+    digest: u64,
+}
+
+#[derive(Clone)]
+struct LoadedTls {
+    settings: TlsSettings,
+    /// Of the certificates that it was made from.
+    digest: u64,
+}
+
+/// A request on its way through redirects.
+struct RequestHop<'a> {
+    config: ChannelSettings<'a>,
+    request: &'a OutgoingRequest<'a>,
+    uri: Uri,
+    secret_headers: BTreeMap<String, String>,
+}
+
+impl ConfiguredClient {
+    pub(crate) fn new(http: &HttpSettings) -> Self {
+        let id = getrandom::u64().expect("the kernel has random numbers");
+        Self { http: http.clone(), id, tls: Mutex::default(), token: Mutex::default() }
+    }
+
+    /// Fails unless the status is 200, or for a POST any success. No error quotes a secret or a body.
+    pub(crate) fn send(
+        &self,
+        request: &OutgoingRequest<'_>,
+        kept: &mut Option<KeptConnection>,
+    ) -> Result<ReceivedResponse, String> {
+        let config = self.http.settings();
+        let mut secret_headers = credentials::custom_headers(self, config)?;
+        let login = credentials::authorization(self, config, || self.token(request.deadline))?;
+        secret_headers.extend(
+            login
+                .or_else(|| credentials::login_in(request.url))
+                .map(|it| ("authorization".to_owned(), it)),
+        );
+
+        let response = self.follow(
+            RequestHop { config, request, uri: parse_url(request.url)?, secret_headers },
+            kept,
+        )?;
+        let is_good =
+            response.status == 200 || request.body.is_some() && response.status.is_success();
+        if is_good { Ok(response) } else { Err(response.status_text()) }
+    }
+
+    fn follow(
+        &self,
+        mut hop: RequestHop<'_>,
+        kept: &mut Option<KeptConnection>,
+    ) -> Result<ReceivedResponse, String> {
+        for _ in 0..REDIRECTS_MAX {
+            let response = self.round_trip(&hop, kept)?;
+            let status = response.status().as_u16();
+            let is_redirect = matches!(status, 307 | 308)
+                || matches!(status, 301..=303) && hop.request.body.is_none();
+            let location = header(&response, "location");
+            if !is_redirect || location.is_empty() || hop.config.json("follow_redirects") == false {
+                return ReceivedResponse::read(response, hop.request)
+                    .map_err(|why| explain(why.into()));
+            }
+
+            let next = url::Url::parse(&hop.uri.to_string()).and_then(|base| base.join(location));
+            let next = parse_url(next.map_err(|why| format!("invalid redirect: {why}"))?.as_str())?;
+            if next.host() != hop.uri.host()
+                || next.scheme() != hop.uri.scheme() && next.scheme_str() == Some("http")
+            {
+                hop.secret_headers.clear();
+            }
+            hop.uri = next;
+        }
+        Err(format!("stopped after {REDIRECTS_MAX} redirects"))
+    }
+
+    fn round_trip(
+        &self,
+        hop: &RequestHop<'_>,
+        kept: &mut Option<KeptConnection>,
+    ) -> Result<Response<Body>, String> {
+        let proxy = credentials::proxy_for(self, hop.config, &hop.uri)?;
+        let tls = HttpRoute::needs_tls(proxy.as_ref(), &hop.uri)
+            .then(|| self.tls(hop.config.section("tls_config")))
+            .transpose()?;
+        let server = hop.uri.authority().map_or("", |it| it.as_str());
+        let digest =
+            xxh3_64_with_seed(server.as_bytes(), tls.as_ref().map_or(self.id, |it| it.digest));
+
+        // The server may have closed an idle connection, which is no reason to call it down.
+        if let Some(old) = kept.take().filter(|old| old.digest == digest) {
+            match hop.run(&old.agent) {
+                Ok(response) => {
+                    *kept = Some(old);
+                    return Ok(response);
+                }
+                Err(why @ ureq::Error::Timeout(_)) => return Err(explain(why)),
+                Err(_) => {}
+            }
+        }
+
+        // ureq's default buffers would take 256 KiB for each target.
+        let line_bytes =
+            hop.secret_headers.values().map(String::len).sum::<usize>() + hop.uri.to_string().len();
+        let options = Agent::config_builder()
+            .input_buffer_size(HEAD_BYTES_MAX)
+            .max_response_header_size(HEAD_BYTES_MAX - 1)
+            .output_buffer_size(line_bytes + 1024)
+            .max_idle_age(IDLE_MAX);
+        let agent = HttpRoute::new(proxy, tls.map(|it| it.settings)).into_pooling_agent(options);
+        let response = hop.run(&agent).map_err(explain)?;
+        *kept = Some(KeptConnection { agent, digest });
+        Ok(response)
+    }
+
+    fn tls(&self, config: ChannelSettings<'_>) -> Result<LoadedTls, String> {
+        let mut digest = self.id ^ u64::from(config.is_on("insecure_skip_verify"));
+        for key in ["ca", "cert", "key", "server_name"] {
+            digest = xxh3_64_with_seed(self.secret(config, key)?.as_bytes(), digest);
+        }
+        let mut known = lock(&self.tls);
+        match &*known {
+            Some(same) if same.digest == digest => Ok(same.clone()),
+            _ => Ok(known
+                .insert(LoadedTls { digest, settings: tls_config::for_http(self, config)? })
+                .clone()),
+        }
+    }
+
+    fn token(&self, deadline: Instant) -> Result<String, String> {
+        let mut known = lock(&self.token);
+        if let Some((_, token)) = known.as_ref().filter(|(until, _)| monotonic() < *until) {
+            return token.clone();
+        }
+
+        let config = self.http.settings().section("oauth2");
+        let post = |form: &Value, login: Option<String>| {
+            let request = &OutgoingRequest {
+                url: config.text("token_url"),
+                headers: &[["content-type", "application/x-www-form-urlencoded"]],
+                body: Some(&encode_form(form)),
+                deadline,
+                limit: BodyLimit::of(1 << 20),
+            };
+            let secret_headers =
+                BTreeMap::from_iter(login.map(|it| ("authorization".to_owned(), it)));
+            let response = self.follow(
+                RequestHop { config, request, uri: parse_url(request.url)?, secret_headers },
+                &mut None,
+            )?;
+            let json = response
+                .status
+                .is_success()
+                .then(|| serde_json::from_slice(&response.body.bytes).unwrap_or(Value::Null));
+            Ok(TokenAnswer {
+                status: response.status,
+                json: json.ok_or_else(|| response.status_text()),
+            })
+        };
+        let token = oauth2::fetch_token(self, config, wall_ms(), &post);
+        let life_s = token.as_ref().map_or(1, |it| {
+            it.life_s.unwrap_or(u64::MAX).min(TOKEN_LIFE_S_MAX).saturating_sub(TOKEN_MARGIN_S)
+        });
+        known
+            .insert((monotonic() + Duration::from_secs(life_s), token.map(|it| it.value)))
+            .1
+            .clone()
+    }
+}
+
+impl SecretFiles for ConfiguredClient {
+    fn read_file(&self, file: &str) -> Result<String, String> {
+        SecretSource::parse(file)
+            .relative_to(&self.http.folder)
+            .read()
+            .map_err(|why| why.to_string())
+    }
+}
+
+impl std::fmt::Debug for ConfiguredClient {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        // The token is a secret.
+        self.http.fmt(out)
+    }
+}
+
+impl RequestHop<'_> {
+    fn run(&self, agent: &Agent) -> Result<Response<Body>, ureq::Error> {
+        let secret = self.secret_headers.iter().map(|(name, value)| [name.as_str(), value.trim()]);
+        let head = self
+            .request
+            .headers
+            .iter()
+            .copied()
+            .chain(secret)
+            .fold(Request::builder().uri(&self.uri), |head, [name, value]| {
+                head.header(name, value)
+            });
+        let left = Some(self.request.deadline.saturating_duration_since(monotonic()));
+        match self.request.body {
+            None => agent.run(agent.configure_request(head.body(())?).timeout_global(left).build()),
+            Some(body) => agent.run(
+                agent
+                    .configure_request(head.method("POST").body(body)?)
+                    .timeout_global(left)
+                    .build(),
+            ),
+        }
+    }
+}
+
+impl ReceivedResponse {
+    fn read(response: Response<Body>, request: &OutgoingRequest<'_>) -> io::Result<Self> {
+        let status = response.status();
+        let content_type = header(&response, "content-type").to_owned();
+        let is_gzip = header(&response, "content-encoding") == "gzip";
+        let from: Box<dyn io::Read> = match response.into_body().into_reader() {
+            _ if !status.is_success() => Box::new(io::empty()),
+            compressed if is_gzip => Box::new(MultiGzDecoder::new(compressed)),
+            plain => Box::new(plain),
+        };
+        Ok(Self {
+            status,
+            content_type,
+            body: ResponseBody::read(from, request.limit, request.deadline)?,
+        })
+    }
+
+    fn status_text(&self) -> String {
+        format!("server returned HTTP status {}", self.status)
+    }
+}
+
+fn header<'r>(response: &'r Response<Body>, name: &str) -> &'r str {
+    response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+fn explain(error: ureq::Error) -> String {
+    match error {
+        ureq::Error::BadUri(_) => BAD_URL.to_owned(),
+        ureq::Error::Timeout(_) => "timed out".to_owned(),
+        other => tls_config::with_advice(other.into_io().to_string()),
+    }
+}
+
+const REDIRECTS_MAX: usize = 10;
+const HEAD_BYTES_MAX: usize = 16 << 10;
+const IDLE_MAX: Duration = Duration::from_secs(300);
+const TOKEN_LIFE_S_MAX: u64 = 3600;
+/// A token must not expire on its way.
+const TOKEN_MARGIN_S: u64 = 10;

@@ -1,0 +1,189 @@
+//! All targets at one moment. A plan does not change; its successor takes over the slots of the targets that stay.
+
+use super::client::ConfiguredClient;
+use super::discovery::{FoundGroups, TargetSources};
+use super::slot::TargetSlot;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+use strobe_rules::labels::LabelSet;
+use strobe_scrape::config::{PrometheusConfig, ScrapeJob};
+use strobe_scrape::sharing::TargetId;
+use strobe_scrape::target::{ScrapeTarget, TargetError};
+
+#[derive(Debug, Default)]
+pub(super) struct ScrapePlan {
+    pub(super) pools: BTreeMap<String, Arc<ScrapePool>>,
+    pub(super) targets: BTreeMap<TargetId, PlannedTarget>,
+    /// The keys of `targets`, as other brokers get them.
+    pub(super) encoded_ids: Vec<u8>,
+    pub(super) problems: Vec<String>,
+}
+
+/// A job with its targets.
+#[derive(Debug)]
+pub(super) struct ScrapePool {
+    pub(super) job: Arc<ScrapeJob>,
+    pub(super) client: Arc<ConfiguredClient>,
+    pub(super) active: Vec<DiscoveredTarget<ScrapeTarget>>,
+    pub(super) dropped: Vec<DiscoveredTarget<TargetError>>,
+    found: FoundGroups,
+    is_truncated: bool,
+}
+
+/// What became of an address. Its discovered labels are made again when somebody asks for them.
+#[derive(Debug)]
+pub(super) struct DiscoveredTarget<T> {
+    pub(super) id: TargetId,
+    pub(super) outcome: T,
+    /// The index of its group, and that of its address.
+    place: [usize; 2],
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct PlannedTarget {
+    pub(super) id: TargetId,
+    pub(super) pool: Arc<ScrapePool>,
+    pub(super) slot: Arc<TargetSlot>,
+    index: usize,
+}
+
+impl ScrapePlan {
+    /// Returns `None` if nothing has changed.
+    pub(super) fn successor(
+        &self,
+        config: &PrometheusConfig,
+        sources: &TargetSources,
+    ) -> Option<Self> {
+        let mut next = Self::default();
+        let mut has_changed = self.pools.len() != config.jobs.len();
+        for (name, job) in &config.jobs {
+            let found = sources.found(&job.discovery);
+            let old = self.pools.get(name);
+            let same = old.filter(|old| Arc::ptr_eq(&old.job, job) && old.found == found).cloned();
+            has_changed |= same.is_none();
+            next.pools.insert(
+                name.clone(),
+                same.unwrap_or_else(|| Arc::new(ScrapePool::new(job, found, old))),
+            );
+        }
+        if !has_changed {
+            return None;
+        }
+
+        // Small jobs go first, so that the limit hits the one that has exploded.
+        let mut pools: Vec<_> = next.pools.values().cloned().collect();
+        pools.sort_by_key(|pool| pool.active.len());
+        pools.iter().for_each(|pool| next.add_targets(pool, self));
+        next.encoded_ids = next.targets.keys().flat_map(|id| id.0.to_le_bytes()).collect();
+        Some(next)
+    }
+
+    fn add_targets(&mut self, pool: &Arc<ScrapePool>, old: &Self) {
+        let room = TARGETS_MAX - self.targets.len();
+        let mut twins = 0;
+        for (index, target) in pool.active.iter().enumerate().take(room) {
+            let is_twin = self.targets.contains_key(&target.id);
+            twins += usize::from(is_twin);
+            let id = if is_twin {
+                target.id.with(&pool.job.name).with(&target.outcome.url)
+            } else {
+                target.id
+            };
+            let slot = old.targets.get(&id).map_or_else(Arc::default, |it| Arc::clone(&it.slot));
+            self.targets.insert(id, PlannedTarget { id, pool: Arc::clone(pool), slot, index });
+        }
+
+        let mut invalid = pool.dropped.iter().filter(|it| it.outcome != TargetError::Dropped);
+        let problems = [
+            (pool.active.len() > room).then(|| {
+                format!(
+                    "{} targets are not scraped, as the limit is {TARGETS_MAX}",
+                    pool.active.len() - room
+                )
+            }),
+            pool.is_truncated.then(|| {
+                format!(
+                    "targets are ignored, as those discovered exceed {} MiB",
+                    DISCOVERED_BYTES_MAX >> 20
+                )
+            }),
+            (twins > 0).then(|| {
+                format!("targets with the same labels as another, whose series are mixed: {twins}")
+            }),
+            invalid.next().map(|first| {
+                format!("invalid targets: {}; the first: {}", 1 + invalid.count(), first.outcome)
+            }),
+        ];
+        let problems = pool.found.errors.iter().chain(problems.iter().flatten());
+        self.problems.extend(problems.map(|text| format!("job {:?}: {text}", pool.job.name)));
+    }
+}
+
+impl ScrapePool {
+    fn new(job: &Arc<ScrapeJob>, found: FoundGroups, old: Option<&Arc<Self>>) -> Self {
+        let mut active = Vec::new();
+        let mut dropped = Vec::new();
+        let mut seen = HashSet::new();
+        let mut bytes = 0;
+        let places =
+            found.groups.iter().enumerate().flat_map(|(at, group)| {
+                (0..group.addresses.len()).map(move |address| [at, address])
+            });
+        for place in places {
+            let labels = labels_at(job, &found, place);
+            let texts = || labels.0.iter().flat_map(|(name, value)| [name, value]);
+            bytes += texts().map(|text| size_of::<String>() + text.len()).sum::<usize>();
+            if bytes > DISCOVERED_BYTES_MAX {
+                break;
+            }
+
+            let id = texts().fold(TargetId(0).with(&job.name), |id, text| id.with(text));
+            match job.target(labels) {
+                Ok(outcome) => {
+                    let id = TargetId::of(&outcome.labels);
+                    active.extend(seen.insert(id.with(&outcome.url)).then_some(DiscoveredTarget {
+                        id,
+                        outcome,
+                        place,
+                    }));
+                }
+                Err(outcome) => dropped.push(DiscoveredTarget { id, outcome, place }),
+            }
+        }
+
+        let client = old.filter(|old| old.job.http == job.http).map_or_else(
+            || Arc::new(ConfiguredClient::new(&job.http)),
+            |old| Arc::clone(&old.client),
+        );
+        Self {
+            job: Arc::clone(job),
+            client,
+            active,
+            dropped,
+            found,
+            is_truncated: bytes > DISCOVERED_BYTES_MAX,
+        }
+    }
+
+    pub(super) fn discovered_labels<T>(&self, target: &DiscoveredTarget<T>) -> LabelSet {
+        labels_at(&self.job, &self.found, target.place)
+    }
+}
+
+impl PlannedTarget {
+    pub(super) fn discovered(&self) -> &DiscoveredTarget<ScrapeTarget> {
+        &self.pool.active[self.index]
+    }
+
+    pub(super) fn target(&self) -> &ScrapeTarget {
+        &self.discovered().outcome
+    }
+}
+
+fn labels_at(job: &ScrapeJob, found: &FoundGroups, [group, address]: [usize; 2]) -> LabelSet {
+    job.discovered_labels(&found.groups[group].addresses[address], &found.groups[group].labels)
+}
+
+const TARGETS_MAX: usize = 100_000;
+/// Of one job's labels before relabeling. A group's labels are repeated for each of its addresses.
+const DISCOVERED_BYTES_MAX: usize = 128 << 20;

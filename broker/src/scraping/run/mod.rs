@@ -1,0 +1,62 @@
+//! The threads of scraping. None runs without a `prometheus.yml`.
+
+mod roster;
+mod scheduler;
+mod workers;
+
+use super::ScrapeService;
+use super::discovery::TargetSources;
+use crate::parts::BrokerParts;
+use crate::system::error::BrokerError;
+use crate::system::threads::lock;
+use roster::RosterSurvey;
+use scheduler::ScrapeScheduler;
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub(crate) fn start(parts: &BrokerParts, service: &Arc<ScrapeService>) -> Result<(), BrokerError> {
+    if service.path.is_none() {
+        return Ok(());
+    }
+    service.reload().map_err(|why| BrokerError::Agreed(why.to_string()))?;
+
+    let mut sources = TargetSources::default();
+    let shared = Arc::clone(service);
+    parts.threads.repeat("strobe-targets", move || {
+        update_plan(&shared, &mut sources);
+        DISCOVER_EVERY
+    })?;
+
+    let mut survey = RosterSurvey::new(Arc::clone(service), Arc::clone(&parts.plane));
+    parts.threads.repeat("strobe-scrapers", move || survey.turn())?;
+
+    let mut scheduler = ScrapeScheduler::new(Arc::clone(service));
+    parts.threads.repeat("strobe-schedule", move || scheduler.turn())?;
+
+    let writes = Arc::clone(&service.writes);
+    parts.threads.repeat("strobe-scraped", move || {
+        writes.flush_scraped();
+        COMMIT_EVERY
+    })
+}
+
+fn update_plan(service: &ScrapeService, sources: &mut TargetSources) {
+    let Some(config) = service.config() else { return };
+    sources.refresh(&Vec::from_iter(config.jobs.values().flat_map(|job| &job.discovery)));
+
+    let mut plan = service.plan().unwrap_or_default();
+    if let Some(next) = plan.successor(&config, sources) {
+        let known: HashSet<&String> = plan.problems.iter().collect();
+        next.problems
+            .iter()
+            .filter(|problem| !known.contains(problem))
+            .for_each(|problem| log::warn!("{problem}"));
+        plan = Arc::new(next);
+    }
+    *lock(&service.plan) = Some(plan);
+    lock(&service.metadata).retain(|_, metadata| metadata.strong_count() > 0);
+}
+
+const DISCOVER_EVERY: Duration = Duration::from_secs(1);
+const COMMIT_EVERY: Duration = Duration::from_millis(200);

@@ -1,0 +1,124 @@
+//! Starts each scrape at its time, if the target is this broker's.
+//!
+//! A target that has left the plan stays in the schedule until its next time, and then gets its stale markers. If it is
+//! back by then, it gets none.
+
+use super::workers::ScrapeWorkers;
+use crate::scraping::ScrapeService;
+use crate::scraping::plan::{PlannedTarget, ScrapePlan};
+use crate::scraping::slot::{ConnectionUse, DueScrape};
+use crate::system::clock::wall_ms;
+use crate::system::threads::lock;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use strobe_scrape::sharing::{ScraperRoster, TargetId};
+
+pub(super) struct ScrapeScheduler {
+    service: Arc<ScrapeService>,
+    workers: ScrapeWorkers,
+    plan: Arc<ScrapePlan>,
+    /// By time. Each target is in it once.
+    schedule: BTreeMap<(i64, TargetId), PlannedTarget>,
+    /// Scrapes that are due, but wait for their predecessor or for a worker.
+    waiting: Vec<DueScrape>,
+    served_through_ms: i64,
+}
+
+impl ScrapeScheduler {
+    pub(super) fn new(service: Arc<ScrapeService>) -> Self {
+        Self {
+            workers: ScrapeWorkers::new(Arc::clone(&service)),
+            service,
+            plan: Arc::default(),
+            schedule: BTreeMap::new(),
+            waiting: Vec::new(),
+            served_through_ms: wall_ms(),
+        }
+    }
+
+    /// Returns how long to wait.
+    pub(super) fn turn(&mut self) -> Duration {
+        let now_ms = wall_ms();
+        let is_clock_set_back = now_ms < self.served_through_ms - 1000;
+        if is_clock_set_back {
+            self.served_through_ms = now_ms;
+        }
+        if let Some(plan) =
+            self.service.plan().filter(|plan| is_clock_set_back || !Arc::ptr_eq(plan, &self.plan))
+        {
+            self.follow(plan);
+        }
+
+        let mut due = std::mem::take(&mut self.waiting);
+        while let Some(entry) = self.schedule.first_entry().filter(|entry| entry.key().0 <= now_ms)
+        {
+            let ((at_ms, id), planned) = entry.remove_entry();
+            if self.plan.targets.contains_key(&id) {
+                self.add(planned.clone(), now_ms);
+            }
+            due.push(DueScrape { planned, at_ms });
+        }
+        self.served_through_ms = self.served_through_ms.max(now_ms);
+        let roster = self.service.roster();
+        self.waiting =
+            due.into_iter().filter_map(|scrape| self.start(scrape, &roster, now_ms)).collect();
+
+        let wait_ms_max = if self.waiting.is_empty() { WAIT_MS_MAX } else { RETRY_MS };
+        let next_ms = self.schedule.keys().next().map_or(i64::MAX, |key| key.0);
+        Duration::from_millis((next_ms - now_ms).min(wait_ms_max).unsigned_abs())
+    }
+
+    fn follow(&mut self, plan: Arc<ScrapePlan>) {
+        self.schedule.retain(|(_, id), _| !plan.targets.contains_key(id));
+        plan.targets.values().for_each(|planned| self.add(planned.clone(), self.served_through_ms));
+        self.plan = plan;
+    }
+
+    fn add(&mut self, planned: PlannedTarget, after_ms: i64) {
+        self.schedule.insert(
+            (planned.id.next_scrape_ms(planned.target().interval_ms, after_ms), planned.id),
+            planned,
+        );
+    }
+
+    /// Returns the scrape if it has to wait.
+    fn start(&self, scrape: DueScrape, roster: &ScraperRoster, now_ms: i64) -> Option<DueScrape> {
+        let planned = &scrape.planned;
+        let is_gone = !self.plan.targets.contains_key(&planned.id);
+        let is_own = roster.scraper(planned.id, planned.target().is_local) == Some(roster.me);
+        let skip = || is_own.then(|| self.service.note_skip(now_ms));
+
+        // The samples would be too far from their timestamp.
+        if !is_gone && now_ms - scrape.at_ms > planned.target().interval_ms / 2 {
+            skip();
+            return None;
+        }
+        let status = lock(&planned.slot.status);
+        let is_failing = status.error.is_some();
+        let is_healthy = status.scraped_ms.is_some() && !is_failing;
+        if status.is_busy {
+            drop(status);
+            return Some(scrape);
+        }
+        drop(status);
+
+        if is_gone && !roster.is_passive && roster.candidates(planned.id).next().is_none() {
+            scrape.retire(&self.service);
+        } else if is_gone || !is_own {
+            planned.slot.release();
+        } else if self.workers.has_room(is_healthy) {
+            return self.workers.start(scrape, self.plan.targets.len());
+        } else if is_failing {
+            // Its `up` must go on, or its alert would resolve.
+            skip();
+            scrape.run(&self.service, ConnectionUse::Refuse);
+        } else {
+            return Some(scrape);
+        }
+        None
+    }
+}
+
+const WAIT_MS_MAX: i64 = 250;
+const RETRY_MS: i64 = 20;

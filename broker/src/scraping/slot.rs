@@ -1,0 +1,248 @@
+//! One scrape, and what a target keeps from one to the next.
+
+use super::ScrapeService;
+use super::body::{BodyLimit, TOO_LARGE};
+use super::client::{KeptConnection, OutgoingRequest, ReceivedResponse};
+use super::plan::PlannedTarget;
+use crate::metrics::scrape_buffer::ScrapedValue;
+use crate::metrics::series_limits::SeriesHash;
+use crate::system::clock::{monotonic, wall_ms};
+use crate::system::threads::lock;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use strobe_scrape::cache::{ScrapeContent, ScrapeCounts, SeriesCache};
+use strobe_scrape::exposition::{ExpositionReader, MetricMetadata, excerpt};
+use strobe_wire::schema::STALE;
+
+#[derive(Debug, Default)]
+pub(super) struct TargetSlot {
+    /// Held for a whole scrape. `None` while this broker does not scrape the target.
+    state: Mutex<Option<Box<ScrapeState>>>,
+    pub(super) status: Mutex<TargetStatus>,
+}
+
+#[derive(Debug)]
+struct ScrapeState {
+    cache: SeriesCache<SeriesHash>,
+    /// In the order of [`REPORT_METRICS`].
+    report_keys: [SeriesHash; REPORT_METRICS.len()],
+    connection: Option<KeptConnection>,
+    usual_bytes: usize,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct TargetStatus {
+    /// Set by the scheduler, and cleared by the end of the scrape.
+    pub(super) is_busy: bool,
+    pub(super) scraped_ms: Option<i64>,
+    pub(super) duration: Duration,
+    pub(super) samples: usize,
+    pub(super) error: Option<String>,
+    /// Says which samples of a successful scrape were not stored.
+    pub(super) warning: Option<String>,
+    pub(super) metadata: Option<Arc<Vec<MetricMetadata>>>,
+}
+
+/// A target at one of its scheduled times.
+pub(super) struct DueScrape {
+    pub(super) planned: PlannedTarget,
+    pub(super) at_ms: i64,
+}
+
+/// How a scrape gets its response.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ConnectionUse {
+    Keep,
+    Close,
+    /// No worker is free, so the scrape fails at once.
+    Refuse,
+}
+
+impl TargetSlot {
+    /// Forgets the series without marking them stale: another broker goes on with them.
+    pub(super) fn release(&self) {
+        *lock(&self.state) = None;
+        *lock(&self.status) = TargetStatus::default();
+    }
+}
+
+impl DueScrape {
+    pub(super) fn run(&self, service: &ScrapeService, connection: ConnectionUse) {
+        let job = &self.planned.pool.job;
+        let target = self.planned.target();
+        let started_at = monotonic();
+        let mut state = lock(&self.planned.slot.state);
+        let state = state.get_or_insert_with(|| {
+            Box::new(ScrapeState {
+                cache: SeriesCache::new(SeriesHash::of),
+                report_keys: REPORT_METRICS
+                    .map(|metric| SeriesHash::of(&target.report_labels(metric))),
+                connection: None,
+                usual_bytes: 0,
+            })
+        });
+        let response = self.fetch(state, connection);
+        state.connection.take_if(|_| connection != ConnectionUse::Keep || response.is_err());
+
+        // Samples take many times the memory of their text.
+        let body_bytes = response.as_ref().map_or(0, |it| it.body.bytes.len());
+        let _turn = (body_bytes > LARGE_BYTES_MIN).then(|| lock(&LARGE_RESPONSES));
+        let mut counts = ScrapeCounts::default();
+        let mut metadata = lock(&self.planned.slot.status).metadata.clone();
+        let content = response.as_ref().map_err(String::clone).and_then(|response| {
+            let reader = ExpositionReader::new(job, &response.content_type, &response.body.bytes);
+            let content = state
+                .cache
+                .read(job, target, reader.clone(), &mut counts)
+                .map_err(|why| why.to_string())?;
+            metadata = Some(service.shared_metadata(content.metadata_digest, &reader));
+            state.usual_bytes = body_bytes;
+            Ok(content)
+        });
+        let error = content.as_ref().err().cloned();
+        let content = content.unwrap_or_else(|_| state.end_series());
+
+        let duration = monotonic() - started_at;
+        let report = [
+            f64::from(error.is_none()),
+            duration.as_secs_f64(),
+            counts.scraped as f64,
+            counts.after_relabeling as f64,
+            counts.new_series as f64,
+            target.timeout_ms as f64 / 1000.0,
+            job.limits.samples.unwrap_or(0) as f64,
+            if error.as_deref() == Some(TOO_LARGE) { -1.0 } else { body_bytes as f64 },
+        ];
+        let warning = self.store(service, state, &content, report);
+        *lock(&self.planned.slot.status) = TargetStatus {
+            is_busy: false,
+            scraped_ms: Some(self.at_ms),
+            duration,
+            samples: counts.scraped,
+            error,
+            warning,
+            metadata,
+        };
+    }
+
+    /// Marks all series of a target that is gone as stale.
+    pub(super) fn retire(&self, service: &ScrapeService) {
+        if let Some(mut state) = lock(&self.planned.slot.state).take() {
+            let content = state.end_series();
+            self.store(service, &state, &content, [f64::from_bits(STALE); REPORT_METRICS.len()]);
+        }
+    }
+
+    fn fetch(
+        &self,
+        state: &mut ScrapeState,
+        connection: ConnectionUse,
+    ) -> Result<ReceivedResponse, String> {
+        let pool = &self.planned.pool;
+        let target = self.planned.target();
+        if let Some(limit) = pool.job.limits.targets.filter(|limit| pool.active.len() > *limit) {
+            return Err(format!(
+                "target_limit exceeded ({} targets, and the limit is {limit})",
+                pool.active.len()
+            ));
+        }
+        if connection == ConnectionUse::Refuse {
+            return Err("not tried again: too many scrapes are in progress".to_owned());
+        }
+
+        // A late start shortens the timeout, or a hanging target would fall further behind each time.
+        let left_ms = (self.at_ms + target.interval_ms - wall_ms())
+            .clamp(target.timeout_ms / 2, target.timeout_ms);
+        let request = OutgoingRequest {
+            url: &target.url,
+            headers: &[
+                ["accept", &pool.job.accept],
+                ["accept-encoding", if pool.job.accepts_gzip { "gzip" } else { "identity" }],
+                [
+                    "x-prometheus-scrape-timeout-seconds",
+                    &(target.timeout_ms as f64 / 1000.0).to_string(),
+                ],
+            ],
+            body: None,
+            deadline: monotonic() + Duration::from_millis(left_ms.unsigned_abs()),
+            limit: BodyLimit {
+                bytes: pool.job.limits.body_bytes.unwrap_or(BODY_BYTES_DEFAULT),
+                usual_bytes: state.usual_bytes,
+            },
+        };
+        pool.client.send(&request, &mut state.connection)
+    }
+
+    /// Returns what was not stored, if anything.
+    fn store(
+        &self,
+        service: &ScrapeService,
+        state: &ScrapeState,
+        content: &ScrapeContent<'_, SeriesHash>,
+        report: [f64; REPORT_METRICS.len()],
+    ) -> Option<String> {
+        let job = &self.planned.pool.job;
+        let target = self.planned.target();
+        let report_count = if job.has_extra_metrics { report.len() } else { USUAL_REPORT_COUNT };
+        let report_keys = &state.report_keys[..report_count];
+        let at_ms = self.at_ms;
+
+        // The report goes first, so that it is the last to be refused by a series limit.
+        let mut values: Vec<_> = report_keys
+            .iter()
+            .zip(report)
+            .map(|(&key, value)| ScrapedValue { key, at_ms, value })
+            .collect();
+        values.extend(content.samples.iter().map(|it| ScrapedValue {
+            key: it.key,
+            at_ms: it.at_ms.unwrap_or(at_ms),
+            value: it.value,
+        }));
+        values.extend(
+            content
+                .stale
+                .iter()
+                .filter(|key| !report_keys.contains(key))
+                .map(|&key| ScrapedValue { key, at_ms, value: f64::from_bits(STALE) }),
+        );
+        let labels_at = |index: usize| match index.checked_sub(report_count) {
+            None => Some(target.report_labels(REPORT_METRICS[index])),
+            Some(index) => job.series_labels(target, content.samples.get(index)?.text).ok()?,
+        };
+        let mut warnings = service.writes.buffer_scraped(&values, &labels_at);
+
+        for (lines, why) in [
+            (&content.duplicates, "whose series occurs twice after relabeling"),
+            (&content.oversized, "with too many or too long labels"),
+        ] {
+            service.writes.scraped.dropped_samples.fetch_add(lines.len() as u64, Ordering::Relaxed);
+            warnings.extend(lines.first().map(|first| {
+                format!("dropped samples {why}: {}, such as {}", lines.len(), excerpt(first))
+            }));
+        }
+        (!warnings.is_empty()).then(|| warnings.join("; "))
+    }
+}
+
+impl ScrapeState {
+    fn end_series(&mut self) -> ScrapeContent<'static, SeriesHash> {
+        ScrapeContent { stale: self.cache.mark_stale(), ..ScrapeContent::with_capacity(0) }
+    }
+}
+
+const REPORT_METRICS: [&str; 8] = [
+    "up",
+    "scrape_duration_seconds",
+    "scrape_samples_scraped",
+    "scrape_samples_post_metric_relabeling",
+    "scrape_series_added",
+    "scrape_timeout_seconds",
+    "scrape_sample_limit",
+    "scrape_body_size_bytes",
+];
+/// The others need `extra_scrape_metrics`.
+const USUAL_REPORT_COUNT: usize = 5;
+const BODY_BYTES_DEFAULT: usize = 128 << 20;
+const LARGE_BYTES_MIN: usize = 1 << 20;
+static LARGE_RESPONSES: Mutex<()> = Mutex::new(());

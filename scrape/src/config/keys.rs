@@ -1,0 +1,118 @@
+//! The keys of each section, up to Prometheus 3, and what Strobe says about those that it does not act on.
+
+use strobe_rules::channels::HttpSettings;
+use strobe_rules::yaml::{FileProblem, YamlNode};
+
+pub(super) struct SectionKeys {
+    name: &'static str,
+    /// Each is a list with spaces.
+    keys: &'static [&'static str],
+    has_http: bool,
+}
+
+impl SectionKeys {
+    pub(super) fn check(
+        &self,
+        node: &YamlNode,
+        warnings: &mut Vec<FileProblem>,
+    ) -> Result<(), FileProblem> {
+        let http = if self.has_http { HttpSettings::keys() } else { Vec::new() };
+        let mut known: Vec<&str> =
+            self.keys.iter().flat_map(|list| list.split_whitespace()).chain(http).collect();
+        if self.keys.contains(&DISCOVERY) {
+            known.extend(
+                node.entries()?
+                    .iter()
+                    .map(|entry| entry.name())
+                    .filter(|key| is_other_discovery(key)),
+            );
+        }
+        node.check_keys(self.name, &known)?;
+
+        for entry in node.entries()? {
+            // Generated files spell out their defaults.
+            let is_off = entry.value.items().is_ok_and(<[_]>::is_empty)
+                || matches!(entry.value.text(), Ok("" | "0" | "0s" | "false"));
+            if let Some(effect) = unsupported(entry.name()).filter(|_| !is_off) {
+                warnings.push(
+                    entry.key.problem(format!("`{}` is not supported: {effect}", entry.name())),
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns what happens instead, if Strobe ignores the key.
+fn unsupported(key: &str) -> Option<&'static str> {
+    Some(match key {
+        "remote_write" => "samples are not forwarded",
+        "remote_read" => "queries read only Strobe's samples",
+        "storage" => "set retention with broker.retention",
+        "runtime" | "tracing" | "otlp" => "it has no effect",
+        "query_log_file" | "scrape_failure_log_file" => "the file is not written",
+        "rule_query_offset" => "set `query_offset` in each rule group",
+        "sigv4" => "requests are not signed",
+        "metric_name_validation_scheme" | "metric_name_escaping_scheme" => {
+            "names follow the rules of Prometheus 2"
+        }
+        "scrape_native_histograms"
+        | "convert_classic_histograms_to_nhcb"
+        | "native_histogram_bucket_limit"
+        | "native_histogram_min_bucket_factor" => "only classic histograms are stored",
+        _ if is_other_discovery(key) => {
+            "its targets are missing; use static, file, DNS or HTTP discovery"
+        }
+        _ => return None,
+    })
+}
+
+pub(super) fn is_other_discovery(key: &str) -> bool {
+    key.ends_with("_sd_configs") && !DISCOVERY.split(' ').any(|known| known == key)
+}
+
+pub(super) const ROOT: SectionKeys = SectionKeys {
+    name: "prometheus.yml",
+    keys: &[
+        "global alerting rule_files scrape_configs scrape_config_files",
+        "remote_write remote_read storage runtime tracing otlp",
+    ],
+    has_http: false,
+};
+pub(super) const GLOBAL: SectionKeys = SectionKeys {
+    name: "`global`",
+    keys: &[INHERITED, "evaluation_interval external_labels rule_query_offset query_log_file"],
+    has_http: false,
+};
+pub(super) const ALERTING: SectionKeys = SectionKeys {
+    name: "`alerting`",
+    keys: &["alertmanagers alert_relabel_configs"],
+    has_http: false,
+};
+pub(super) const JOB: SectionKeys = SectionKeys {
+    name: "a job",
+    keys: &[
+        "job_name metrics_path scheme params honor_labels honor_timestamps relabel_configs",
+        "metric_relabel_configs track_timestamps_staleness enable_compression fallback_scrape_protocol",
+        "scrape_classic_histograms native_histogram_bucket_limit native_histogram_min_bucket_factor",
+        DISCOVERY,
+        INHERITED,
+    ],
+    has_http: true,
+};
+pub(super) const ALERTMANAGER: SectionKeys = SectionKeys {
+    name: "`alertmanagers`",
+    keys: &[
+        "scheme path_prefix timeout api_version relabel_configs alert_relabel_configs sigv4",
+        DISCOVERY,
+    ],
+    has_http: true,
+};
+pub(super) const HTTP_DISCOVERY: SectionKeys =
+    SectionKeys { name: "`http_sd_configs`", keys: &["url refresh_interval"], has_http: true };
+
+const DISCOVERY: &str = "static_configs file_sd_configs dns_sd_configs http_sd_configs";
+const INHERITED: &str = "scrape_interval scrape_timeout scrape_protocols body_size_limit sample_limit target_limit
+    label_limit label_name_length_limit label_value_length_limit keep_dropped_targets extra_scrape_metrics
+    scrape_failure_log_file metric_name_validation_scheme metric_name_escaping_scheme scrape_native_histograms
+    convert_classic_histograms_to_nhcb always_scrape_classic_histograms";

@@ -1,0 +1,156 @@
+//! Reads `prometheus.yml`. What Prometheus refuses is an error; what only Strobe lacks is a warning.
+
+mod discovery;
+mod job;
+mod keys;
+mod printer;
+
+pub use discovery::{DiscoveryConfig, DiscoveryKind};
+pub use job::{AlertmanagerGroup, ScrapeJob, ScrapeLimits};
+
+use crate::groups::read_labels;
+use crate::relabel::RelabelRule;
+use printer::{Secrets, print};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use strobe_rules::labels::LabelSet;
+use strobe_rules::yaml::{self, FileProblem, YamlNode};
+
+/// A checked file. The caller passes each match of `job_patterns` to [`Self::add_job_file`].
+#[derive(Debug)]
+pub struct PrometheusConfig {
+    pub jobs: BTreeMap<String, Arc<ScrapeJob>>,
+    pub job_patterns: Vec<String>,
+    pub rule_patterns: Vec<String>,
+    pub evaluation_interval_ms: Option<i64>,
+    pub external_labels: LabelSet,
+    pub alertmanagers: Vec<AlertmanagerGroup>,
+    pub alert_relabeling: Vec<RelabelRule>,
+    pub warnings: Vec<FileProblem>,
+    root: YamlNode,
+    global: YamlNode,
+    job_nodes: Vec<YamlNode>,
+}
+
+impl PrometheusConfig {
+    /// `file` is the path that relative paths start beside.
+    pub fn parse(file: &str, bytes: &[u8]) -> Result<Self, FileProblem> {
+        let root = yaml::parse(file, bytes)?;
+        let section =
+            |key: &str| root.field(key).cloned().map_or_else(|| yaml::parse(file, b""), Ok);
+        let global = section("global")?;
+        let alerting = section("alerting")?;
+
+        let mut warnings = Vec::new();
+        keys::ROOT.check(&root, &mut warnings)?;
+        keys::GLOBAL.check(&global, &mut warnings)?;
+        keys::ALERTING.check(&alerting, &mut warnings)?;
+        job::check_defaults(&global)?;
+        let groups = alerting.list("alertmanagers")?.iter();
+        let alertmanagers = groups
+            .map(|node| AlertmanagerGroup::read(file, node, &mut warnings))
+            .collect::<Result<_, _>>()?;
+
+        let external_labels = global.optional("external_labels", read_labels)?.unwrap_or_default();
+        if external_labels.0.values().any(|value| value.contains('$')) {
+            warnings.push(
+                global
+                    .required("external_labels")?
+                    .problem("environment variables in `external_labels` are not expanded"),
+            );
+        }
+        let mut config = Self {
+            jobs: BTreeMap::new(),
+            job_patterns: patterns(file, &root, "scrape_config_files")?,
+            rule_patterns: patterns(file, &root, "rule_files")?,
+            evaluation_interval_ms: duration_ms(&global, "evaluation_interval")?,
+            external_labels,
+            alertmanagers,
+            alert_relabeling: RelabelRule::read_all(&alerting, "alert_relabel_configs")?,
+            warnings,
+            root: root.clone(),
+            global,
+            job_nodes: Vec::new(),
+        };
+        config.add_jobs(file, &root)?;
+        config.warnings.sort_by_key(|warning| warning.line);
+        Ok(config)
+    }
+
+    pub fn add_job_file(&mut self, file: &str, bytes: &[u8]) -> Result<(), FileProblem> {
+        let root = yaml::parse(file, bytes)?;
+        root.check_keys("a file of `scrape_config_files`", &["scrape_configs"])?;
+        self.add_jobs(file, &root)
+    }
+
+    /// The example file of Prometheus has the section, but no address in it.
+    #[must_use]
+    pub fn has_alertmanagers(&self) -> bool {
+        self.alertmanagers.iter().flat_map(|group| &group.discovery).any(|source| {
+            match &source.kind {
+                DiscoveryKind::Static(groups) => {
+                    groups.iter().any(|group| !group.addresses.is_empty())
+                }
+                _ => true,
+            }
+        })
+    }
+
+    /// Returns the configuration as YAML, without secrets and without what is not supported.
+    #[must_use]
+    pub fn shown_text(&self) -> String {
+        let jobs: String =
+            self.job_nodes.iter().map(|job| printer::print_item(job, Secrets::Hidden)).collect();
+        print(&self.root, &["global", "alerting", "rule_files"], Secrets::Hidden)
+            + "scrape_configs:\n"
+            + &jobs
+    }
+
+    /// Returns a file with only the sections that alerting needs, secrets included.
+    #[must_use]
+    pub fn alerting_text(&self) -> String {
+        print(&self.root, &["global", "alerting"], Secrets::Shown)
+    }
+
+    fn add_jobs(&mut self, file: &str, root: &YamlNode) -> Result<(), FileProblem> {
+        for node in root.list("scrape_configs")? {
+            if self.jobs.len() >= JOBS_MAX {
+                return Err(node.problem(format!("more than {JOBS_MAX} jobs")));
+            }
+            let job = ScrapeJob::read(file, node, &self.global, &mut self.warnings)?;
+            if let Some(other) = self.jobs.insert(job.name.clone(), Arc::new(job)) {
+                return Err(node.problem(format!("another job is also named {:?}", other.name)));
+            }
+            self.job_nodes.push(node.clone());
+        }
+        Ok(())
+    }
+}
+
+/// As in Prometheus, zero stands for the default.
+fn duration_ms(node: &YamlNode, key: &str) -> Result<Option<i64>, FileProblem> {
+    Ok(node.optional(key, YamlNode::duration_ms)?.filter(|ms| *ms > 0))
+}
+
+/// Reads glob patterns, which start at the folder of `file`.
+fn patterns(file: &str, node: &YamlNode, key: &str) -> Result<Vec<String>, FileProblem> {
+    let escaped = glob::Pattern::escape(file);
+    let read = |item: &YamlNode| {
+        let pattern = folder_of(&escaped)
+            .join(item.text()?)
+            .components()
+            .collect::<std::path::PathBuf>()
+            .display()
+            .to_string();
+        glob::Pattern::new(&pattern)
+            .map_err(|why| item.problem(format!("invalid pattern: {}", why.msg)))?;
+        Ok(pattern)
+    };
+    node.list(key)?.iter().map(read).collect()
+}
+
+fn folder_of(file: &str) -> &std::path::Path {
+    std::path::Path::new(file).parent().unwrap_or_else(|| "".as_ref())
+}
+
+const JOBS_MAX: usize = 10_000;

@@ -1,0 +1,46 @@
+//! What discovery finds: addresses with labels.
+
+use crate::relabel::is_label_name;
+use strobe_rules::labels::LabelSet;
+use strobe_rules::yaml::{self, FileProblem, YamlNode};
+
+#[derive(PartialEq, Eq, Debug)]
+pub struct TargetGroup {
+    pub addresses: Vec<String>,
+    pub labels: LabelSet,
+}
+
+impl TargetGroup {
+    /// Parses a document of file or HTTP discovery, in JSON or YAML.
+    pub fn parse_all(name: &str, bytes: &[u8]) -> Result<Vec<Self>, FileProblem> {
+        // JSON that is being rewritten is empty for a moment, which must not remove its targets.
+        let root = yaml::parse(name, bytes)?;
+        let is_yaml = [".yml", ".yaml"].iter().any(|end| name.to_ascii_lowercase().ends_with(end));
+        if !is_yaml && bytes.trim_ascii().is_empty() {
+            return Err(FileProblem::new(name, "it is empty; write [] for no targets"));
+        }
+        root.items()?.iter().map(Self::read).collect()
+    }
+
+    pub(crate) fn read(node: &YamlNode) -> Result<Self, FileProblem> {
+        node.check_keys("a group of targets", &["targets", "labels"])?;
+        Ok(Self {
+            addresses: node.optional("targets", YamlNode::texts)?.unwrap_or_default(),
+            labels: node.optional("labels", read_labels)?.unwrap_or_default(),
+        })
+    }
+}
+
+/// Leaves out empty values.
+pub(crate) fn read_labels(node: &YamlNode) -> Result<LabelSet, FileProblem> {
+    let mut labels = LabelSet::default();
+    for entry in node.entries()? {
+        if !is_label_name(entry.name()) {
+            return Err(entry
+                .key
+                .problem(format!("`{:.100}` is not a valid label name", entry.name())));
+        }
+        labels.set(entry.name(), entry.value.text()?);
+    }
+    Ok(labels)
+}

@@ -1,0 +1,22 @@
+//! What `prometheus.yml` means: which targets there are, and which samples a response holds. No I/O, no clock.
+//!
+//! ```text
+//! PrometheusConfig ─► ScrapeJob + TargetGroup ─ relabel ─► ScrapeTarget + response ─ SeriesCache ─► samples
+//! ```
+//!
+//! Where versions of Prometheus differ, this follows 2.42. The crate is internal to the broker: its API may change.
+#![doc(hidden)]
+
+pub mod config;
+pub mod groups;
+pub mod relabel;
+pub mod target;
+
+pub mod cache;
+pub mod exposition;
+mod series_labels;
+
+pub mod sharing;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,77 @@
+//! From a series as a target writes it to the labels that are stored.
+
+use crate::config::ScrapeJob;
+use crate::exposition::ResponseError;
+use crate::relabel::{is_label_name, relabel};
+use crate::target::ScrapeTarget;
+use strobe_formats::prometheus_text::parse_written_series;
+use strobe_rules::labels::LabelSet;
+use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
+use strobe_wire::schema::Labels;
+
+impl ScrapeJob {
+    /// Returns `None` if relabeling drops the series.
+    pub fn series_labels(
+        &self,
+        target: &ScrapeTarget,
+        text: &[u8],
+    ) -> Result<Option<Labels>, ResponseError> {
+        let invalid = |why: &'static str| ResponseError::at(text, why);
+        let written = str::from_utf8(text)
+            .ok()
+            .and_then(parse_written_series)
+            .ok_or_else(|| invalid("invalid name or labels"))?;
+        let mut labels = LabelSet::from_iter(written.labels.0);
+        labels.set(NAME, &written.name);
+
+        // An empty value counts too: that is how the Pushgateway keeps `instance` away.
+        let mut displaced = Vec::new();
+        for (name, value) in &target.labels.0 {
+            if !(self.honors_labels && labels.0.contains_key(name)) {
+                displaced.extend(
+                    labels.0.insert(name.clone(), value.clone()).map(|own| (name.clone(), own)),
+                );
+            }
+        }
+        displaced.sort_by_key(|(name, _)| name.len());
+        for (mut name, value) in displaced {
+            while labels.0.contains_key(&name) {
+                name.insert_str(0, "exported_");
+            }
+            labels.set(&name, &value);
+        }
+        labels.0.retain(|_, value| !value.is_empty());
+
+        let Some(labels) = relabel(&self.metric_relabeling, labels) else { return Ok(None) };
+        self.refusal(&labels).map_or_else(
+            || Ok(Some(Labels(labels.0.into_iter().collect()))),
+            |why| Err(invalid(why)),
+        )
+    }
+
+    fn refusal(&self, labels: &LabelSet) -> Option<&'static str> {
+        let exceeds = |limit: Option<usize>, count: usize| limit.is_some_and(|limit| count > limit);
+        if !is_label_name(&labels.value(NAME).replace(':', "_"))
+            || !labels.0.keys().all(|name| is_label_name(name))
+        {
+            Some("invalid metric or label name after relabeling")
+        } else if exceeds(self.limits.labels, labels.0.len()) {
+            Some("label_limit exceeded")
+        } else if labels.0.keys().any(|name| exceeds(self.limits.name_bytes, name.len())) {
+            Some("label_name_length_limit exceeded")
+        } else if labels.0.values().any(|value| exceeds(self.limits.value_bytes, value.len())) {
+            Some("label_value_length_limit exceeded")
+        } else {
+            None
+        }
+    }
+}
+
+pub(crate) fn fits_the_store(labels: &Labels) -> bool {
+    labels.0.len() <= LABELS_MAX
+        && labels.0.iter().all(|(name, value)| {
+            name.len() <= LABEL_NAME_BYTES_MAX && value.len() <= LABEL_VALUE_BYTES_MAX
+        })
+}
+
+const NAME: &str = "__name__";

@@ -1,0 +1,78 @@
+//! Brokers share the targets, through a join, a failure and a drain.
+
+use super::support::{ScrapeSite, await_series, job, operator, page, query};
+use crate::access::client::{HttpClient, now_ms};
+use crate::access::support::{PATIENCE_S, TestStrobe};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use strobe_tests::wait;
+
+/// The mock is their proxy, so that the targets need not be on loopback.
+fn site(name: &str) -> ScrapeSite {
+    let site = ScrapeSite::new(name);
+    let hosts: Value = (0..30).map(|at| format!("h{at}.invalid")).collect();
+    site.write_jobs(&[
+        format!(
+            "job_name: far, proxy_url: 'http://{}', static_configs: [{{targets: {hosts}}}]",
+            page("m 1")
+        ),
+        job("local", &page("l 1"), ""),
+    ]);
+    site
+}
+
+fn await_scrapers(client: &HttpClient, pool: &str, count: u64, brokers: &[u64]) {
+    client.wait_for(&format!("targets?pool={pool}"), |it| {
+        let found: BTreeSet<_> = it["targets"]
+            .as_array()
+            .expect("a list")
+            .iter()
+            .filter_map(|it| it["broker"].as_u64())
+            .collect();
+        it["pools"][pool]["up"] == count && found.iter().eq(brokers)
+    });
+}
+
+#[test]
+fn targets_move_between_brokers_without_stale_markers_or_doubled_samples() {
+    let site = site("shared");
+    let mut all = TestStrobe::start_cluster("scrape-shared", &["--prometheus-config", &site.file]);
+    let client = operator(&all[1]);
+    await_scrapers(&client, "far", 30, &[1, 2, 3]);
+    await_scrapers(&client, "local", 1, &[1]);
+    let start_ms = now_ms();
+
+    all[0].broker.kill();
+    await_scrapers(&client, "far", 30, &[2, 3]);
+    await_scrapers(&client, "local", 0, &[1]);
+    all[0].restart();
+    await_scrapers(&client, "far", 30, &[1, 2, 3]);
+    wait("the drain", PATIENCE_S, || all[1].command(&["cluster", "drain", "3"]).is_ok());
+    await_scrapers(&client, "far", 30, &[1, 2]);
+
+    // `up` outlasts a scrape that has timed out, but not a target that was taken for gone.
+    await_series(
+        &client,
+        &format!("min_over_time(count(up)[{}ms:100ms]) == 31", now_ms() - start_ms),
+        1,
+    );
+    for series in query(&client, "m[1h]") {
+        let times: Vec<f64> = series["values"]
+            .as_array()
+            .expect("samples")
+            .iter()
+            .filter_map(|it| it[0].as_f64())
+            .collect();
+        assert!(times.windows(2).all(|pair| pair[1] - pair[0] > 0.999), "{series}");
+    }
+}
+
+#[test]
+fn a_broker_without_the_file_gets_no_targets_and_lists_all() {
+    let site = site("alone");
+    let all = TestStrobe::start("scrape-alone", &["--prometheus-config", &site.file])
+        .into_cluster("scrape-alone");
+    let client = operator(&all[2]);
+    await_series(&client, &format!("timestamp(m) > {}", now_ms() / 1000 + 2), 30);
+    await_scrapers(&client, "far", 30, &[1]);
+}
