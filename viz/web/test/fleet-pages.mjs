@@ -72,7 +72,7 @@ test("30 hosts fit on a laptop and 8 on a phone, as does the whole menu", async 
       .evaluateAll((links) =>
         links.filter((it) => it.getBoundingClientRect().right <= innerWidth).map((it) => it.firstChild.data),
       );
-    assert.deepEqual(menu, ["Fleet", "Dashboards", "Explore", "Logs", "Alerts", "Cluster"]);
+    assert.deepEqual(menu, ["Fleet", "Dashboards", "Explore", "Logs", "Alerts", "Targets", "Cluster"]);
     await checkAccessibility(page, ".host");
   };
   await strobe.fire([{ labels: { alertname: "Busy", instance: "node-1" } }]);

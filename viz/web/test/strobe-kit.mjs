@@ -35,15 +35,16 @@ export async function startWebhook() {
   return { url: `http://127.0.0.1:${server.address().port}`, messages, stop };
 }
 
-/** `rules` and `routing` are objects, since JSON is YAML too. */
-export async function startStrobe({ rules, routing, args = [], env }) {
+/** `rules`, `routing` and `scraping` are objects, since JSON is YAML too. */
+export async function startStrobe({ rules, routing, scraping, args = [], env }) {
   const dir = mkdtempSync(join(tmpdir(), "strobe-"));
   const http = await freeAddress("tcp");
   const quic = await freeAddress("udp");
   const url = `${args.includes("--https") ? "https" : "http"}://${http}`;
   const state = join(dir, "state");
   const words = ["up", "--dir", state, "--listen", http, "--broker-listen", quic, "--external-url", url];
-  for (const [name, content] of Object.entries({ rules, "alertmanager-config": routing })) {
+  const files = { rules, "alertmanager-config": routing, "prometheus-config": scraping };
+  for (const [name, content] of Object.entries(files)) {
     if (!content) continue;
     writeFileSync(join(dir, `${name}.yml`), JSON.stringify(content, null, 1));
     words.push(`--${name}`, `${name}.yml`);
@@ -75,7 +76,7 @@ export async function startStrobe({ rules, routing, args = [], env }) {
     await stop();
 
     // A test beside this one may have taken the port meanwhile.
-    if (/in use/.test(error.message)) return startStrobe({ rules, routing, args, env });
+    if (/in use/.test(error.message)) return startStrobe({ rules, routing, scraping, args, env });
     throw error;
   }
   return { url, quic, state, stop, kill, restart, pauseDuring, output, command, ...clientOf(url) };

@@ -811,6 +811,17 @@ export interface ApiRoutes {
     body: never;
     response: unknown;
   };
+  "GET /api/strobe/v1/targets": {
+    params: {
+      limit?: number;
+      pool?: string;
+      search?: string;
+      state?: string[];
+      steps?: "1";
+    };
+    body: never;
+    response: ScrapeTargetList;
+  };
   "POST /api/strobe/v1/tokens": {
     params: {
       lifetime_ms: number;
@@ -2527,6 +2538,76 @@ export interface SilenceId {
    * The id of the silence.
    */
   id: string;
+}
+export interface ScrapeTargetList {
+  /**
+   * Whether any broker has a prometheus.yml.
+   */
+  is_configured: boolean;
+  /**
+   * Whether more targets match than `limit`.
+   */
+  is_truncated: boolean;
+  /**
+   * The warnings about prometheus.yml.
+   */
+  notes: string[];
+  /**
+   * By job name, whatever the filter is.
+   */
+  pools: {
+    [k: string]: ScrapePoolCounts;
+  };
+  problems: string[];
+  /**
+   * Those that need attention come first.
+   */
+  targets: ScrapeTarget[];
+}
+export interface ScrapePoolCounts {
+  down: number;
+  dropped: number;
+  /**
+   * Targets of which some samples are not stored.
+   */
+  incomplete: number;
+  unknown: number;
+  up: number;
+}
+export interface ScrapeTarget {
+  /**
+   * The broker that scrapes it; 0 outside a cluster.
+   */
+  broker: number;
+  discovered_labels: LabelSet;
+  duration_s: number;
+  /**
+   * Why it is down, or invalid and therefore dropped.
+   */
+  error: string | null;
+  id: string;
+  interval_ms: number;
+  labels: LabelSet;
+  pool: string;
+  samples: number;
+  scraped_ms: number | null;
+  state: "down" | "unknown" | "up" | "dropped";
+  steps: RelabelStep[];
+  timeout_ms: number;
+  /**
+   * Empty for a dropped target, like `labels`.
+   */
+  url: string;
+  /**
+   * Which samples of its last scrape were not stored.
+   */
+  warning: string | null;
+}
+export interface RelabelStep {
+  is_kept: boolean;
+  labels: LabelSet;
+  line: number;
+  rule: string;
 }
 export interface UserList {
   users: ListedUser[];
