@@ -56,7 +56,7 @@ pub(crate) fn run(args: &TargetsArgs) -> Result<(), String> {
         all if args.steps => all.iter().flat_map(explain).for_each(|text| print(&line(&text))),
         all => print(
             table(
-                &["STATE", "JOB", "ENDPOINT", "DURATION", "SAMPLES", "ERROR"],
+                &["STATE", "JOB", "INSTANCE", "ENDPOINT", "DURATION", "SAMPLES", "ERROR"],
                 &Vec::from_iter(all.iter().map(row)),
             )
             .trim_end(),
@@ -77,6 +77,7 @@ fn row(target: &Value) -> Vec<String> {
     vec![
         cell(&target["state"]),
         cell(&target["pool"]),
+        cell(&target["labels"]["instance"]),
         cell(if target["url"] == "" {
             &target["discovered_labels"]["__address__"]
         } else {
@@ -90,7 +91,7 @@ fn row(target: &Value) -> Vec<String> {
 
 fn explain(target: &Value) -> Vec<String> {
     let mut before = &target["discovered_labels"];
-    let mut lines = vec![row(target)[..3].join("  "), "  discovered".to_owned()];
+    let mut lines = vec![row(target)[..4].join("  "), "  discovered".to_owned()];
     lines.extend(differing(' ', before, &Value::Null));
     for step in items(&target["steps"]) {
         let after = &step["labels"];

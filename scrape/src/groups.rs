@@ -19,14 +19,29 @@ impl TargetGroup {
         if !is_yaml && bytes.trim_ascii().is_empty() {
             return Err(FileProblem::new(name, "it is empty; write [] for no targets"));
         }
-        root.items()?.iter().map(Self::read).collect()
+        root.items()?.iter().map(if is_yaml { Self::read } else { Self::read_json }).collect()
     }
 
     pub(crate) fn read(node: &YamlNode) -> Result<Self, FileProblem> {
-        node.check_keys("a group of targets", &["targets", "labels"])?;
+        Self::read_keys(node, KEYS)
+    }
+
+    /// Go ignores the case of keys in JSON, and writes `Targets` unless it is told otherwise.
+    fn read_json(node: &YamlNode) -> Result<Self, FileProblem> {
+        let names = node.entries()?.iter().map(|entry| entry.name());
+        Self::read_keys(
+            node,
+            KEYS.map(|key| {
+                names.clone().find(|name| name.eq_ignore_ascii_case(key)).unwrap_or(key)
+            }),
+        )
+    }
+
+    fn read_keys(node: &YamlNode, [targets, labels]: [&str; 2]) -> Result<Self, FileProblem> {
+        node.check_keys("a group of targets", &[targets, labels])?;
         Ok(Self {
-            addresses: node.optional("targets", YamlNode::texts)?.unwrap_or_default(),
-            labels: node.optional("labels", read_labels)?.unwrap_or_default(),
+            addresses: node.optional(targets, YamlNode::texts)?.unwrap_or_default(),
+            labels: node.optional(labels, read_labels)?.unwrap_or_default(),
         })
     }
 }
@@ -44,3 +59,5 @@ pub(crate) fn read_labels(node: &YamlNode) -> Result<LabelSet, FileProblem> {
     }
     Ok(labels)
 }
+
+const KEYS: [&str; 2] = ["targets", "labels"];

@@ -138,10 +138,6 @@ impl AlertService {
         problems
     }
 
-    pub(crate) fn is_forwarding(&self) -> bool {
-        !lock(&self.forwarding).active.is_empty()
-    }
-
     /// Returns the secret with which links in messages are signed.
     pub(crate) fn link_key(&self) -> [u8; 32] {
         self.delivery.link_key()

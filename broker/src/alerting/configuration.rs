@@ -110,6 +110,10 @@ impl AlertDocuments {
         }
     }
 
+    pub(crate) fn has_alertmanagers(&self) -> bool {
+        self.prometheus.as_ref().is_some_and(|config| config.has_alertmanagers())
+    }
+
     /// Returns the file whose Alertmanagers get the alerts. With an `alertmanager.yml`, Strobe takes their place.
     pub(crate) fn forwarding(&self) -> Option<&Arc<PrometheusConfig>> {
         let is_replaced =

@@ -94,6 +94,14 @@ impl WriteService {
             .collect()
     }
 
+    /// Makes a target's `up` and `scrape_*` series active even if others have used up the series limits, or no alert could
+    /// fire for it. They count for the rules until their first sample.
+    pub(crate) fn reserve_series(&self, labels: impl Iterator<Item = Labels>) {
+        let mut series =
+            labels.map(|labels| RemoteSeries { labels, samples: Vec::new() }).collect();
+        lock(&self.intake.limiter).admit(&SeriesSender::Rules, &mut series, monotonic());
+    }
+
     /// Commits what has been buffered, and waits for the disk.
     pub(crate) fn flush_scraped(&self) {
         let mut unconfirmed = lock(&self.scraped.unconfirmed);

@@ -78,6 +78,28 @@ impl ConfiguredClient {
         Self { http: http.clone(), id, tls: Mutex::default(), token: Mutex::default() }
     }
 
+    /// Says which of its files cannot be read now.
+    pub(super) fn unreadable_files(&self) -> Vec<String> {
+        let config = self.http.settings();
+        let oauth2 = config.section("oauth2");
+        let sections = [
+            config,
+            config.section("basic_auth"),
+            config.section("authorization"),
+            config.section("tls_config"),
+            oauth2,
+            oauth2.section("tls_config"),
+        ];
+        let files = sections
+            .into_iter()
+            .flat_map(ChannelSettings::templates)
+            .filter(|field| field.key.ends_with("_file"));
+        files
+            .filter_map(|field| self.read_file(field.text).err())
+            .chain(credentials::custom_headers(self, config).err())
+            .collect()
+    }
+
     /// Fails unless the status is 200, or for a POST any success. No error quotes a secret or a body.
     pub(crate) fn send(
         &self,

@@ -1,9 +1,10 @@
 //! Reads `prometheus.yml`, and the files that it names, from this machine's disk.
 
+use super::client::ConfiguredClient;
 use crate::system::config_files::{matching_files, read_at_most};
 use std::path::Path;
 use strobe_rules::yaml::FileProblem;
-use strobe_scrape::config::PrometheusConfig;
+use strobe_scrape::config::{DiscoveryKind, PrometheusConfig};
 
 /// Takes an absolute path.
 pub(crate) fn read_config(path: &Path) -> Result<PrometheusConfig, FileProblem> {
@@ -14,7 +15,40 @@ pub(crate) fn read_config(path: &Path) -> Result<PrometheusConfig, FileProblem> 
             config.add_job_file(&path.to_string_lossy(), &read(&path)?)?;
         }
     }
+    let warnings = file_warnings(&config);
+    config.warnings.extend(warnings.into_iter().map(|why| FileProblem::new(&name, why)));
     Ok(config)
+}
+
+/// These are no errors: as in Prometheus, the files may appear later.
+fn file_warnings(config: &PrometheusConfig) -> Vec<String> {
+    let jobs =
+        config.jobs.values().map(|job| (format!("job {:?}", job.name), &job.http, &job.discovery));
+    let alertmanagers = config
+        .alertmanagers
+        .iter()
+        .map(|group| ("`alertmanagers`".to_owned(), &group.http, &group.discovery));
+    let mut warnings =
+        Vec::from_iter(config.jobs.is_empty().then(|| "there are no `scrape_configs`".to_owned()));
+    for (owner, http, sources) in jobs.chain(alertmanagers) {
+        let mut found = ConfiguredClient::new(http).unreadable_files();
+        for source in sources {
+            match &source.kind {
+                DiscoveryKind::Http { http, .. } => {
+                    found.extend(ConfiguredClient::new(http).unreadable_files())
+                }
+                DiscoveryKind::Files(patterns) => {
+                    let unmatched = patterns
+                        .iter()
+                        .filter(|it| matching_files(it).is_ok_and(|all| all.is_empty()));
+                    found.extend(unmatched.map(|pattern| format!("no file matches {pattern:?}")));
+                }
+                DiscoveryKind::Static(_) | DiscoveryKind::Dns { .. } => {}
+            }
+        }
+        warnings.extend(found.iter().map(|why| format!("{owner}: {why}")));
+    }
+    warnings
 }
 
 /// Reads one byte more than the YAML parser accepts.

@@ -74,6 +74,11 @@ impl DueScrape {
         let started_at = monotonic();
         let mut state = lock(&self.planned.slot.state);
         let state = state.get_or_insert_with(|| {
+            service.writes.reserve_series(
+                REPORT_METRICS[..USUAL_REPORT_COUNT]
+                    .iter()
+                    .map(|metric| target.report_labels(metric)),
+            );
             Box::new(ScrapeState {
                 cache: SeriesCache::new(SeriesHash::of),
                 report_keys: REPORT_METRICS
@@ -188,16 +193,18 @@ impl DueScrape {
         let report_keys = &state.report_keys[..report_count];
         let at_ms = self.at_ms;
 
-        // The report goes first, so that it is the last to be refused by a series limit.
-        let mut values: Vec<_> = report_keys
-            .iter()
-            .zip(report)
-            .map(|(&key, value)| ScrapedValue { key, at_ms, value })
-            .collect();
+        // The store keeps the first sample of a time. As in Prometheus, that is a target's own `up`.
+        let mut values =
+            Vec::with_capacity(content.samples.len() + report_count + content.stale.len());
         values.extend(content.samples.iter().map(|it| ScrapedValue {
             key: it.key,
             at_ms: it.at_ms.unwrap_or(at_ms),
             value: it.value,
+        }));
+        values.extend(report_keys.iter().zip(report).map(|(&key, value)| ScrapedValue {
+            key,
+            at_ms,
+            value,
         }));
         values.extend(
             content
@@ -206,9 +213,9 @@ impl DueScrape {
                 .filter(|key| !report_keys.contains(key))
                 .map(|&key| ScrapedValue { key, at_ms, value: f64::from_bits(STALE) }),
         );
-        let labels_at = |index: usize| match index.checked_sub(report_count) {
-            None => Some(target.report_labels(REPORT_METRICS[index])),
-            Some(index) => job.series_labels(target, content.samples.get(index)?.text).ok()?,
+        let labels_at = |index: usize| match index.checked_sub(content.samples.len()) {
+            None => job.series_labels(target, content.samples[index].text).ok()?,
+            Some(index) => Some(target.report_labels(REPORT_METRICS[..report_count].get(index)?)),
         };
         let mut warnings = service.writes.buffer_scraped(&values, &labels_at);
 

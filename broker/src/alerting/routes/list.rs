@@ -118,7 +118,8 @@ pub(crate) fn groups(
             total: alerts.len(),
             counts: AttentionCounts::of(&alerts),
             groups_total: groups.len(),
-            has_routing: dispatcher.config().has_routes() || call.services.alerts.is_forwarding(),
+            has_routing: dispatcher.config().has_routes()
+                || call.services.documents.current().has_alertmanagers(),
             can_change,
             warnings,
             groups: of_groups.of(&groups).map(|group| group.describe(of_alerts)).collect(),

@@ -1,6 +1,7 @@
 //! Targets that misbehave are reported, and cost the others nothing.
 
-use super::support::{ScrapeSite, await_series, await_text, job, mock, page, query};
+use super::support::{ScrapeSite, await_series, await_text, job, mock, operator, page, query};
+use crate::access::support::TestStrobe;
 use serde_json::{Value, json};
 use std::io::Write;
 use strobe_tests::pause;
@@ -63,4 +64,24 @@ fn a_thousand_hanging_targets_leave_a_live_one_its_scrapes() {
     let (_strobe, client) = site.strobe("scrape-hanging");
     await_series(&client, "count(up{job='dead'} == 0) == 1000", 1);
     await_series(&client, "count_over_time(m[4s]) >= 4", 1);
+}
+
+/// One target used up the series limit. Those after it had no `up`, so no alert could fire for them.
+#[test]
+fn every_target_has_up_whichever_series_limit_is_reached() {
+    let site = ScrapeSite::new("limited");
+    site.write_jobs(&[
+        job("good", &page("a 1\nb 1\nc 1"), ""),
+        job("bad", &page("<"), ""),
+        job("own", &page("up 7"), ""),
+    ]);
+    for limit in ["broker.series_max=2", "broker.series_per_hour=2"] {
+        let strobe = TestStrobe::start(
+            "scrape-limited",
+            &["--prometheus-config", &site.file, "--set", limit],
+        );
+        let client = operator(&strobe);
+        await_series(&client, "count(up) == 3 and sum(up) == 8", 1);
+        await_text(&client, "targets?pool=good", "over the limit");
+    }
 }

@@ -101,3 +101,15 @@ fn logins_reach_only_their_own_host_and_no_answer() {
         .map(|path| client.json(path).to_string());
     assert!(!(shown.concat() + &strobe.output()).contains("hunter2"));
 }
+
+#[test]
+fn the_check_names_each_missing_file() {
+    let site = ScrapeSite::new("missing");
+    site.write_jobs(&[
+        job("a", "h", "bearer_token_file: lost1, tls_config: {ca_file: lost2}"),
+        job("b", "h", "http_sd_configs: [{url: 'http://h', basic_auth: {password_file: lost3}}]"),
+        job("c", "h", "file_sd_configs: [{files: [lost4.yml]}]"),
+    ]);
+    let (_, printed, _) = strobe_tests::run("strobe", &["config", "check", &site.file]);
+    assert_eq!(printed.matches("/lost").count(), 4, "{printed}");
+}

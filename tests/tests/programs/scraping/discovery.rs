@@ -25,7 +25,7 @@ fn a_broken_source_keeps_its_targets_and_a_removed_target_goes_stale() {
     let (strobe, client) = site.strobe("scrape-sources");
     site.write(
         "t.json",
-        &json!([{ "targets": [page("m 1")], "labels": { "team": "red" } }]).to_string(),
+        &json!([{ "Targets": [page("m 1")], "LABELS": { "team": "red" } }]).to_string(),
     );
     await_series(&client, "m{team='red'}", 2);
     await_text(&client, "targets?search=t.json", "__meta_filepath");
