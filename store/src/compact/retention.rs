@@ -217,6 +217,7 @@ fn forget_expired_sections(shared: &StoreState, now_ms: i64) {
         resting.retain(|_, section| is_stored(section.span.end_ms));
         remote.forget_missing_homes(sections);
         used.extend(sections.keys().chain(resting.keys()).copied());
+        state.metrics_hash = state.metrics_hashes().fold(0, u64::wrapping_add);
     }
     shared.schemas.forget_unused(&used);
 }

@@ -6,7 +6,7 @@ use super::{InternedLabel, NameRef, RemoteSource, SeriesKey, label_hash};
 use crate::labels::remote_id;
 use crate::labels::{INSTANCE, METRIC_NAME};
 use foldhash::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use strobe_wire::schema::Labels;
 
 /// The labels in use. Unused ones go at [`Self::sweep`], and at the latest when the table has doubled.
@@ -14,6 +14,8 @@ use strobe_wire::schema::Labels;
 pub(crate) struct NameInterner {
     labels: HashMap<u64, Arc<InternedLabel>>,
     sources: HashMap<u64, Arc<RemoteSource>>,
+    /// Instances of one program often differ only in their source, and then share whole keys.
+    recent_keys: HashMap<u64, Weak<[Arc<InternedLabel>]>>,
     /// The entries that the last sweep left.
     swept_count: usize,
 }
@@ -32,7 +34,19 @@ impl NameInterner {
         let mut all = Vec::with_capacity(1 + labels.size_hint().1.unwrap_or(0));
         all.push(self.label(METRIC_NAME, metric));
         all.extend(labels.map(|(name, value)| self.label(name, value)));
-        SeriesKey(all.into())
+
+        let hash = all.iter().map(|label| label.hash).fold(0, u64::wrapping_add);
+        if let Some(known) =
+            self.recent_keys.get(&hash).and_then(Weak::upgrade).filter(|it| **it == *all)
+        {
+            return SeriesKey(known);
+        }
+        if self.recent_keys.len() >= RECENT_KEYS_MAX {
+            self.recent_keys.clear();
+        }
+        let new = all.into();
+        self.recent_keys.insert(hash, Arc::downgrade(&new));
+        SeriesKey(new)
     }
 
     pub(crate) fn label(&mut self, name: &str, value: &str) -> Arc<InternedLabel> {
@@ -87,6 +101,8 @@ impl NameInterner {
 }
 
 const SWEEP_COUNT_MIN: usize = 1024;
+/// They fill a table of 800 KiB.
+const RECENT_KEYS_MAX: usize = 28_000;
 
 #[cfg(test)]
 mod tests {
@@ -101,5 +117,15 @@ mod tests {
         }
         assert!(interner.labels.len() <= SWEEP_COUNT_MIN + 1);
         assert!(Arc::ptr_eq(&held, &interner.label("pod", "a")));
+    }
+
+    #[test]
+    fn equal_keys_are_shared_within_a_bound() {
+        let mut interner = NameInterner::default();
+        let mut key = |id: usize| interner.key_of("up", [("id", &*id.to_string())].into_iter());
+        let held = key(0);
+        assert!(Arc::ptr_eq(&held.0, &key(0).0));
+        assert!((1..2 * RECENT_KEYS_MAX).all(|id| key(id) != held));
+        assert!(interner.recent_keys.len() <= RECENT_KEYS_MAX);
     }
 }

@@ -3,8 +3,9 @@
 use super::{NameRef, SeriesKey};
 use crate::labels::INSTANCE;
 use crate::write::name_sizes::{keys_bytes, schema_bytes};
+use std::borrow::Cow;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use strobe_wire::schema::{ColumnKind, Schema};
 
 /// A schema in either form. Cloning it copies no names.
@@ -21,11 +22,13 @@ pub(crate) enum SectionSchema {
 pub(crate) struct InternedSchema {
     section: &'static str,
     keys: Box<[SeriesKey]>,
+    /// The hash of each metric, so that listing the metrics need not visit every key.
+    metric_hashes: OnceLock<Box<[u64]>>,
 }
 
 impl SectionSchema {
     pub(crate) fn of_keys(section: &'static str, keys: Box<[SeriesKey]>) -> Self {
-        Self::Interned(Arc::new(InternedSchema { section, keys }))
+        Self::Interned(Arc::new(InternedSchema { section, keys, metric_hashes: OnceLock::new() }))
     }
 
     pub(crate) fn section(&self) -> &str {
@@ -98,9 +101,23 @@ impl SectionSchema {
 
     /// Returns a number that two schemas share only if they have the same metrics, as the pods of one program do.
     pub(crate) fn metrics_hash(&self) -> u64 {
-        let mut hashes: Vec<u64> = self.names().map(NameRef::metric_hash).collect();
-        hashes.dedup();
-        hashes.into_iter().fold(0, u64::wrapping_add)
+        // From 0, a schema of one metric would have that metric's own hash.
+        self.metric_hashes().iter().copied().fold(1, u64::wrapping_add)
+    }
+
+    /// Returns the hashes of its metrics, some perhaps twice.
+    pub(crate) fn metric_hashes(&self) -> Cow<'_, [u64]> {
+        let collect = || {
+            let mut hashes: Vec<u64> = self.names().map(NameRef::metric_hash).collect();
+            hashes.dedup();
+            hashes
+        };
+        match self {
+            Self::Plain(_) => Cow::Owned(collect()),
+            Self::Interned(schema) => {
+                Cow::Borrowed(schema.metric_hashes.get_or_init(|| collect()[..].into()))
+            }
+        }
     }
 
     /// Returns the form that is stored, which may mean copying every name.

@@ -166,17 +166,18 @@ impl<'a> SeriesFinder<'a> {
     }
 
     /// Returns whether the source lacks a label that a matcher requires, or can add no metric. Most need no more.
-    pub(crate) fn rules_out(&self, source: &SeriesSource) -> bool {
+    pub(crate) fn rules_out(&mut self, source: &SeriesSource) -> bool {
         let state = source.read();
-        let is_seen = |seen: &HashSet<u64>| {
-            let active = state.sections.values().map(|it| it.metrics_hash);
-            state.remote.has_only_seen_metrics(seen)
-                && active
-                    .chain(state.resting.values().map(|it| it.metrics_hash))
-                    .all(|hash| seen.contains(&hash))
+        let is_seen = |seen: &mut HashSet<u64>| {
+            if !seen.contains(&state.metrics_hash)
+                && state.metrics_hashes().all(|hash| seen.contains(&hash))
+            {
+                seen.insert(state.metrics_hash);
+            }
+            seen.contains(&state.metrics_hash) && state.remote.has_only_seen_metrics(seen)
         };
         self.required.iter().any(|hash| !state.filter.may_have(*hash))
-            || self.seen_metrics.as_ref().is_some_and(is_seen)
+            || self.seen_metrics.as_mut().is_some_and(is_seen)
     }
 
     /// Returns the matches in one source.
@@ -265,6 +266,9 @@ impl<'a> SeriesFinder<'a> {
                     else {
                         continue;
                     };
+                    if !self.note_metrics(&schema) {
+                        continue;
+                    }
                     let all: Vec<&CompiledMatcher> = matchers.iter().collect();
                     let columns =
                         matching(&schema, if has_guests { &all } else { &rest }, &source_labels);
@@ -281,6 +285,14 @@ impl<'a> SeriesFinder<'a> {
             }
         }
         Ok(source_labels)
+    }
+
+    /// Marks a schema's metrics as seen. Returns whether its columns are still wanted.
+    fn note_metrics(&mut self, schema: &SectionSchema) -> bool {
+        let Some(seen) = &mut self.seen_metrics else { return true };
+        let count = seen.len();
+        seen.extend(schema.metric_hashes().iter());
+        seen.len() > count
     }
 
     /// Counts these series against the limit.

@@ -10,8 +10,8 @@ use crate::labels::METRIC_NAME;
 use crate::segment::schema_catalog::SchemaCatalog;
 use crate::write::head::SeriesSource;
 use crate::{LabelMatcher, ScanLimits, Store, StoreError, TimeRange};
+use foldhash::{HashMap, HashMapExt, HashSet, HashSetExt};
 use serde::{Deserialize, Serialize};
-use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use strobe_wire::schema::Labels;
 
@@ -54,7 +54,9 @@ impl Store {
     ) -> Result<Vec<String>, StoreError> {
         self.warn_of_gaps(range);
         let mut texts = LabelTexts::new(question);
-        let sources = |compiled: &_| [self.sources_for(compiled), self.peer_sources()].concat();
+        let sources = |compiled: &_| {
+            self.sources_for(compiled).into_iter().chain(self.peer_sources()).collect()
+        };
         let schemas = &self.shared.schemas;
         texts.search(schemas, matchers, range, sources, &mut |_| {})?;
 
@@ -292,6 +294,7 @@ mod tests {
         host(writer, first, &Labels::default(), alike);
         host(writer, first + 1, &Labels::default(), alike);
         host(writer, first + 2, &Labels::of(&[("device", "none"), ("dc", "x")]), alike);
+        host(writer, first + 100, &Labels::default(), &[("lonely", &[])]);
         let guest = &[("job", "db"), ("instance", "guest"), ("table", "t1")];
         host(writer, first + 3, &Labels::default(), &[("up", &[]), ("rows", guest)]);
         let labels = [("__name__", "sent"), ("job", "batch"), ("zone", "z"), ("dc", "y")];

@@ -40,6 +40,8 @@ pub(crate) struct SourceState {
     pub(crate) resting: BTreeMap<u64, RestingSection>,
     pub(crate) remote: RemoteStaging,
     pub(crate) filter: LabelFilter,
+    /// The sum of [`Self::metrics_hashes`], which can be read without visiting the sections.
+    pub(crate) metrics_hash: u64,
     /// The times for which this store has all of the host's frames.
     pub(crate) coverage: FrameCoverage,
     /// The newest boot of its agent from which a row has arrived.
@@ -61,6 +63,12 @@ impl SourceState {
     /// Whether it has samples that are in no segment.
     pub(crate) fn has_unsealed(&self) -> bool {
         0 < self.remote.bytes() || self.sections.values().any(|section| section.has_unsealed())
+    }
+
+    /// Returns each section's [`SectionSchema::metrics_hash`].
+    pub(crate) fn metrics_hashes(&self) -> impl Iterator<Item = u64> {
+        let active = self.sections.values().map(|it| it.metrics_hash);
+        active.chain(self.resting.values().map(|it| it.metrics_hash))
     }
 
     /// Whether it has no samples, here or in Redis.
@@ -85,7 +93,10 @@ impl SourceState {
                 Some(RestingSection { span, phase, revision, .. }) => {
                     HeadSection { span, phase, revision, sealed_ms: span.end_ms, ..new }
                 }
-                None => new,
+                None => {
+                    self.metrics_hash = self.metrics_hash.wrapping_add(new.metrics_hash);
+                    new
+                }
             })
         });
 
@@ -114,7 +125,9 @@ impl SourceState {
     pub(crate) fn widen_resting(&mut self, id: u64, schema: &SectionSchema, span: TimeRange) {
         if !self.widen(id, span.start_ms, span.end_ms) {
             self.filter.add_schema(schema);
-            self.resting.insert(id, RestingSection { span, ..RestingSection::new(schema) });
+            let new = RestingSection { span, ..RestingSection::new(schema) };
+            self.metrics_hash = self.metrics_hash.wrapping_add(new.metrics_hash);
+            self.resting.insert(id, new);
             self.layout = Revision::next();
         }
     }
