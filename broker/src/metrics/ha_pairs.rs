@@ -6,6 +6,7 @@
 
 pub(crate) mod keys;
 
+use super::remote_write::DecodedSeries;
 use super::remote_write::RemoteWriteError;
 use super::series_intake::WriteOrigin;
 use crate::cluster::feature_gate::FeatureGate;
@@ -23,7 +24,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use strobe_cluster::kinds::replicas::{ElectedReplica, PAIRS_MAX};
+use strobe_formats::remote_write::{TimeBounds, WriteTally};
 use strobe_formats::remote_write::{WriteBodyError, visit_raw_series};
+use strobe_promql::LabelScope;
 use strobe_wire::message::ApiResponse;
 
 /// What this broker knows of the pairs.
@@ -61,6 +64,8 @@ pub(crate) struct PairActivity {
 /// One replica's series in a message.
 #[derive(Default)]
 struct ReplicaPart {
+    /// Whether any of its samples can be stored. A replica with a wrong clock must not shut out the other.
+    is_candidate: bool,
     /// Samples after this time are kept. `None` for a replica that is not elected.
     after_ms: Option<i64>,
     newest_ms: i64,
@@ -85,8 +90,9 @@ impl HaPairs {
         &self,
         message: Vec<u8>,
         origin: &mut WriteOrigin,
+        times: TimeBounds,
     ) -> Result<Vec<u8>, ApiResponse> {
-        let mut parts = self.list_replicas(&message)?;
+        let mut parts = self.list_replicas(&message, &origin.scope, times)?;
         if parts.is_empty() {
             return Ok(message);
         }
@@ -95,6 +101,11 @@ impl HaPairs {
         origin.address = None;
         let pair_of = |cluster: &[u8]| [origin.sender.name().as_bytes(), b"\n", cluster].concat();
         for ([cluster, replica], part) in &mut parts {
+            // Its series go on, so that the sender is told what is wrong with them.
+            if !part.is_candidate {
+                part.after_ms = Some(i64::MIN);
+                continue;
+            }
             let elected = self.elect(&pair_of(cluster), replica);
             let elected = elected.map_err(|why| {
                 written(Err(format!("cannot elect an HA replica: {}", why.message)))
@@ -126,7 +137,9 @@ impl HaPairs {
         rewritten.map_err(malformed)?;
 
         self.dropped_samples.fetch_add(dropped, Ordering::Relaxed);
-        for ([cluster, _], part) in parts.iter().filter(|(_, part)| part.after_ms.is_some()) {
+        for ([cluster, _], part) in
+            parts.iter().filter(|(_, part)| part.is_candidate && part.after_ms.is_some())
+        {
             self.update(&pair_of(cluster), |known| {
                 known.active_at = monotonic();
                 known.accepted = Some((
@@ -151,14 +164,28 @@ impl HaPairs {
     fn list_replicas<'m>(
         &self,
         message: &'m [u8],
+        scope: &LabelScope,
+        times: TimeBounds,
     ) -> Result<BTreeMap<[&'m [u8]; 2], ReplicaPart>, ApiResponse> {
         let mut parts = BTreeMap::new();
+        let mut tally = WriteTally::new(times);
         let listed = visit_raw_series(message, |series| {
             let values = series.values(self.label_names())?;
             if parts.len() <= REPLICAS_MAX
                 && values.iter().all(|value| (1..=VALUE_BYTES_MAX).contains(&value.len()))
             {
-                parts.entry(values).or_default();
+                let part: &mut ReplicaPart = parts.entry(values).or_default();
+                if !part.is_candidate {
+                    let mut buffer = Vec::new();
+                    let mut decoded = DecodedSeries::new();
+                    decoded.add(
+                        series.without(&self.settings.replica_label, |_| true, &mut buffer)?,
+                        &mut tally,
+                    )?;
+                    part.is_candidate = decoded.series.iter().any(|it| {
+                        !it.samples.is_empty() && scope.allows(|name| it.labels.value(name))
+                    });
+                }
             }
             Ok(())
         });

@@ -12,6 +12,7 @@ use crate::metrics::series_intake::{WriteOrigin, refuse_outside};
 use crate::metrics::series_limits::SeriesSender;
 use crate::metrics::series_owners::{ForwardedWrite, unpack};
 use crate::metrics::write_service::WriteService;
+use crate::system::clock::wall_ms;
 use strobe_formats::remote_write::{check_media_type, decompress};
 use strobe_store::Store;
 use strobe_wire::message::{ApiRequest, ApiResponse};
@@ -33,7 +34,8 @@ pub(crate) fn remote_write(
         check_headers(request)?;
         let mut message = message_of(&request.body)?;
         if let Some(pairs) = &writes.pairs {
-            message = pairs.filter(message, &mut origin)?;
+            message =
+                pairs.filter(message, &mut origin, time_bounds(&writes.intake.store, wall_ms()))?;
         }
         Ok(writes.owners.route(&message, &origin, &|part| writes.store_message(part, &origin)))
     };

@@ -139,6 +139,9 @@ fn one_replica_of_a_pair_is_accepted_whichever_brokers_they_write_to() {
         repeat(|| clients[at].write_series(&one), |answer| answer.status != 503).status
     };
 
+    // A replica with a wrong clock is not elected.
+    assert_eq!(write(1, "b", &[now_ms() + 3_600_000], 1000.0), 400);
+
     // The second broker never sees the first replica, for longer than a failover takes.
     let start_ms = now_ms();
     while now_ms() < start_ms + 6000 {
@@ -147,6 +150,7 @@ fn one_replica_of_a_pair_is_accepted_whichever_brokers_they_write_to() {
         pause(200);
     }
     wait("the second takes over", PATIENCE_S, || {
+        assert_eq!(write(0, "a", &[1000], 1000.0), 400);
         write(1, "b", &[start_ms - 1, start_ms + 2], 100.0) == 204
     });
     wait("the first is dropped", PATIENCE_S, || write(0, "a", &[start_ms], 1.0) == 202);
