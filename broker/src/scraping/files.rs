@@ -35,7 +35,7 @@ fn file_warnings(config: &PrometheusConfig) -> Vec<String> {
         for source in sources {
             match &source.kind {
                 DiscoveryKind::Http { http, .. } => {
-                    found.extend(ConfiguredClient::new(http).unreadable_files())
+                    found.extend(ConfiguredClient::new(http).unreadable_files());
                 }
                 DiscoveryKind::Files(patterns) => {
                     let unmatched = patterns
