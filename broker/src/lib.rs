@@ -27,6 +27,8 @@ pub mod api;
 
 // Health, backups, rollouts, membership, drains, scaling.
 mod operations;
+// A second copy of the data, on another broker.
+mod copies;
 
 // Rollups, alerts, rules and settings in MySQL.
 mod reports;

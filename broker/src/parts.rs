@@ -5,6 +5,7 @@ use crate::cluster::run::PlaneHandle;
 use crate::peers::PeerClient;
 use crate::settings::config::BrokerConfig;
 use crate::settings::live::LiveSettings;
+use crate::storage::copy_gate::CopyGate;
 use crate::storage::registry::HostRegistry;
 use crate::system::threads::BrokerThreads;
 use mio::Waker;
@@ -13,7 +14,7 @@ use strobe_log_store::LogStore;
 use strobe_store::Store;
 
 /// Shared handles to the parts of a broker, from which services and threads take what they need at the start.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct BrokerParts {
     pub(crate) config: Arc<BrokerConfig>,
     pub(crate) settings: LiveSettings,
@@ -23,6 +24,7 @@ pub(crate) struct BrokerParts {
     pub(crate) plane: Arc<PlaneHandle>,
     pub(crate) peers: PeerClient,
     pub(crate) gate: Arc<FeatureGate>,
+    pub(crate) copy_gate: Arc<CopyGate>,
     /// Wakes the network loop.
     pub(crate) waker: Arc<Waker>,
     pub(crate) threads: Arc<BrokerThreads>,

@@ -95,7 +95,16 @@ enum ClusterCommand {
         /// Broker ID, as shown by `strobe cluster status`.
         broker: u64,
     },
-    /// Remove a permanently lost broker.
+    /// Show or set on how many brokers the data is kept.
+    Copies {
+        /// The number of copies. Without it, show each broker's copy and the disk space it takes.
+        #[arg(value_parser = clap::value_parser!(u32).range(1..=2))]
+        count: Option<u32>,
+        /// Stop warning in queries about data that was lost with removed brokers.
+        #[arg(long)]
+        forget_losses: bool,
+    },
+    /// Remove a permanently lost broker, and recover its data from its copy.
     Remove {
         /// Broker ID, as shown by `strobe cluster status`.
         broker: u64,
@@ -142,6 +151,13 @@ pub(crate) fn run(args: &ClusterArgs) -> Result<ExitCode, String> {
         ClusterCommand::Share { store, import } => {
             let share = ShareArgs { store: Some(store.clone()), import: *import };
             post("share", &share.query())
+        }
+        ClusterCommand::Copies { count: None, forget_losses: false } => {
+            call(&to, "GET", "/api/strobe/v1/cluster/copies", "")
+        }
+        ClusterCommand::Copies { count, forget_losses } => {
+            let forget = if *forget_losses { "&forget_losses=1" } else { "" };
+            post("set-copies", &(option("count", &count.map(|it| it.to_string())) + forget))
         }
         ClusterCommand::Reclaim => post("reclaim", ""),
         ClusterCommand::Join { seed, token, address, force: forced, share } => {

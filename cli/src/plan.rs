@@ -69,6 +69,7 @@ pub(crate) fn run(args: &PlanArgs) -> String {
 
     // Lines enter the WAL uncompressed, and a batch of a few lines hardly shrinks on the network.
     let inbound_bytes_per_s = wire_bytes_per_s + hosts_peak * args.log_bytes_per_s();
+    let network = format!("{:.1} Mbit/s", inbound_bytes_per_s * PACKET_FACTOR * 8.0 / 1e6);
     let written_per_day = format_bytes(inbound_bytes_per_s * DAY_S);
 
     let division = match (clusters, brokers) {
@@ -81,22 +82,28 @@ pub(crate) fn run(args: &PlanArgs) -> String {
         ("hosts per broker", format!("{hosts_usual:.0}, at most {hosts_peak:.0}")),
         ("CPU per broker", format!("{:.2} cores", hosts_peak * args.cores_per_host())),
         ("memory per broker", format_bytes(memory_bytes)),
-        (
-            "inbound network per broker",
-            format!("{:.1} Mbit/s", inbound_bytes_per_s * PACKET_FACTOR * 8.0 / 1e6),
-        ),
+        ("inbound network per broker", network.clone()),
         ("disk writes per broker", format!("{written_per_day} per day")),
         ("disk per broker (broker.size_max)", format_bytes(disk_bytes)),
         ("broker.head_max", format_bytes(head_bytes)),
         ("Redis memory, if used", format_bytes(args.redis_bytes())),
     ];
 
-    let logs = args.logs_per_day.map(|_| {
-        let bytes = hosts_usual * args.stored_log_bytes() + LOG_WORKING_BYTES;
-        ("log disk per broker (broker.logs.size_max)", format_bytes(bytes))
-    });
+    let log_bytes =
+        args.logs_per_day.map(|_| hosts_usual * args.stored_log_bytes() + LOG_WORKING_BYTES);
+    let logs =
+        log_bytes.map(|bytes| ("log disk per broker (broker.logs.size_max)", format_bytes(bytes)));
+    let copy = [
+        (
+            "in a cluster: disk for a partner's copy",
+            format_bytes(disk_bytes + log_bytes.unwrap_or(0.0)),
+        ),
+        ("in a cluster: memory to answer from it", format_bytes(memory_bytes - BASE_MEMORY_BYTES)),
+        ("in a cluster: network for it, each way", network),
+    ];
 
-    let rows = rows.into_iter().chain(logs).map(|(what, need)| vec![what.to_owned(), need]);
+    let rows =
+        rows.into_iter().chain(logs).chain(copy).map(|(what, need)| vec![what.to_owned(), need]);
     let rows: Vec<_> = rows.collect();
     format!("{}\n\n{CAVEAT}", table(&["WHAT", "NEEDED"], &rows))
 }

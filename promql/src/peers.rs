@@ -28,6 +28,10 @@ pub trait PeerSelector: Debug + Send + Sync + RefUnwindSafe {
         deadline: Deadline<'_>,
     ) -> Result<PeerSelectionResult, QueryError>;
 
+    /// Notes as a warning of `store` what the cluster has lost of a range. [`Self::select`] does that by itself.
+    #[doc(hidden)]
+    fn warn_of_losses(&self, _range: TimeRange, _store: &Store) {}
+
     /// Takes `question` to [`crate::QueryEngine::answer_standing`] of each of the others, and asks one again
     /// if `on_answer` returns another question. What is missing is noted as a warning of `store`.
     ///

@@ -48,6 +48,11 @@ pub(crate) fn number_in_name(path: &Path, part: usize) -> Option<u64> {
     u64::from_str_radix(digits, 16).ok()
 }
 
+pub(crate) fn is_unfinished(path: &Path) -> bool {
+    path.extension()
+        .is_some_and(|extension| ["part", "tmp", "new"].iter().any(|end| extension == *end))
+}
+
 /// Removes the `.part` files that interrupted writes have left.
 pub(crate) fn remove_unfinished(dir: &Path) -> Result<(), StoreError> {
     for entry in fs::read_dir(dir).map_err(io_error("list", dir))? {

@@ -27,6 +27,8 @@ pub struct LedgerWriter {
     /// Time (ms) and number of each request that was acknowledged.
     acknowledged: BTreeMap<i64, u64>,
     sent: u64,
+    /// Empty for none.
+    instance: String,
     last_ms: i64,
 }
 
@@ -34,7 +36,21 @@ impl LedgerWriter {
     /// Its series are `ledger{writer=NAME, series="0"…}`.
     #[must_use]
     pub fn new(name: &str, series: usize) -> Self {
-        Self { name: name.to_owned(), series, acknowledged: BTreeMap::new(), sent: 0, last_ms: 0 }
+        Self {
+            name: name.to_owned(),
+            series,
+            acknowledged: BTreeMap::new(),
+            sent: 0,
+            instance: String::new(),
+            last_ms: 0,
+        }
+    }
+
+    /// Makes its name the `instance` too, by which a cluster chooses the owner.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_instance(self) -> Self {
+        Self { instance: self.name.clone(), ..self }
     }
 
     /// Requests that were acknowledged.
@@ -71,7 +87,12 @@ impl LedgerWriter {
             .map(|number| {
                 let number = number.to_string();
                 let value = value_of(self.sent, &number) as f64;
-                let pairs = [("__name__", "ledger"), ("series", &number), ("writer", &self.name)];
+                let pairs = [
+                    ("__name__", "ledger"),
+                    ("instance", &self.instance),
+                    ("series", &number),
+                    ("writer", &self.name),
+                ];
                 RemoteSeries { labels: Labels::of(&pairs), samples: vec![(self.last_ms, value)] }
             })
             .collect()

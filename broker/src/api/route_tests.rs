@@ -20,6 +20,7 @@ const UNAUDITED: &[&str] = &[
     "audit",
     "audit/entries",
     "cluster/doctor",
+    "cluster/copies",
     "cluster/status",
     "config/diff",
     "config/history",

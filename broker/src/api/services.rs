@@ -5,6 +5,7 @@ use crate::access::audit::AuditLog;
 use crate::access::{self, AccessServices};
 use crate::alerting::{self, AlertingServices};
 use crate::changes::{self, ChangeServices};
+use crate::copies::{self, CopyService};
 use crate::dashboards::{self, DashboardService};
 use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::{self, HostServices};
@@ -45,6 +46,7 @@ pub(crate) struct Services {
     pub(crate) dashboards: Arc<DashboardService>,
     pub(crate) scraping: Arc<ScrapeService>,
     pub(crate) alerting: AlertingServices,
+    pub(crate) copies: Arc<CopyService>,
     pub(crate) operations: OperationServices,
 }
 
@@ -71,6 +73,7 @@ pub(super) static ROUTES: LazyLock<Vec<RouteEntry<RouteHandler>>> = LazyLock::ne
     all.extend(within(storage::routes(), |all| &all.storage));
     all.extend(within(operations::routes(), |all| &all.operations));
     all.extend(within(metrics::routes(), |all| &all.metrics));
+    all.extend(within(copies::routes(), |all| &*all.copies));
     all.extend(own_routes());
     all
 });
@@ -95,8 +98,10 @@ impl Services {
         let scraping = Arc::new(ScrapeService::new(parts, metrics.writes.clone()));
         let alerting =
             AlertingServices::new(parts, &access, &metrics, &logs, &dashboards, &scraping);
-        let operations =
-            OperationServices::new(parts, &storage, &access, &metrics, &logs, &hosts, &alerting);
+        let copies = Arc::new(CopyService::new(parts, &metrics, &logs));
+        let operations = OperationServices::new(
+            parts, &storage, &access, &metrics, &logs, &hosts, &alerting, &copies,
+        );
         Self {
             peers: parts.peers.clone(),
             storage,
@@ -108,6 +113,7 @@ impl Services {
             dashboards,
             scraping,
             alerting,
+            copies,
             operations,
         }
     }

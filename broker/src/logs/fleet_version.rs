@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 
 /// Finds the current version.
 #[derive(Debug)]
-pub(super) struct FleetVersionSource {
+pub(crate) struct FleetVersionSource {
     settings: LiveSettings,
     plane: Arc<PlaneHandle>,
     stored: OnceLock<Arc<DesiredConfig>>,
@@ -20,19 +20,19 @@ pub(super) struct FleetVersionSource {
 
 /// A version, as it applies to this broker.
 #[derive(Clone, Debug)]
-pub(super) struct FleetVersion {
+pub(crate) struct FleetVersion {
     desired: Arc<DesiredConfig>,
     me: u64,
 }
 
 impl FleetVersionSource {
-    pub(super) fn new(parts: &BrokerParts) -> Self {
+    pub(crate) fn new(parts: &BrokerParts) -> Self {
         let settings = parts.settings.clone();
         Self { settings, plane: Arc::clone(&parts.plane), stored: OnceLock::new() }
     }
 
     /// Returns `None` only while the broker starts.
-    pub(super) fn current(&self) -> Option<FleetVersion> {
+    pub(crate) fn current(&self) -> Option<FleetVersion> {
         let live = self.settings.lock();
         if live.desired.is_known() {
             return Some(FleetVersion { desired: Arc::clone(&live.desired), me: live.me });
@@ -47,12 +47,12 @@ impl FleetVersionSource {
     }
 
     /// Returns whether this broker has rejected a version, for any of its settings.
-    pub(super) fn is_rejected(&self, number: u64) -> bool {
+    pub(crate) fn is_rejected(&self, number: u64) -> bool {
         number != 0 && self.settings.running().refused == number
     }
 
     /// Rejects a version, which fails its trial here and shows in `strobe config status`.
-    pub(super) fn reject(&self, number: u64, why: String) {
+    pub(crate) fn reject(&self, number: u64, why: String) {
         log::error!("cannot apply fleet configuration version {number}: {why}");
         let mut live = self.settings.lock();
         live.running.refused = number;
@@ -61,12 +61,12 @@ impl FleetVersionSource {
 }
 
 impl FleetVersion {
-    pub(super) fn text(&self) -> &VersionText {
+    pub(crate) fn text(&self) -> &VersionText {
         self.desired.version_for_broker(self.me)
     }
 
     /// Numbers would not do for this: a broker that joins a cluster takes on that cluster's versions.
-    pub(super) fn is_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.desired, &other.desired)
     }
 }

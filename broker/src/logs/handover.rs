@@ -103,6 +103,11 @@ impl LogHandover {
         Ok(())
     }
 
+    /// Returns the broker that the logs go to, if there are any.
+    pub(crate) fn receiver(&self) -> Option<u64> {
+        Some(lock(&self.progress).as_ref()?.receiver)
+    }
+
     /// Returns why [`Self::complete`] had to leave some logs out.
     pub(crate) fn unreadable(&self) -> Option<String> {
         lock(&self.progress).as_ref()?.unreadable.clone()

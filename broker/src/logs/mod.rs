@@ -1,8 +1,9 @@
 //! Logs: ingest from agents and by push, the writer, queries, and the handover in a drain.
 
+pub(crate) mod adoption;
 pub(crate) mod analysis;
 pub(crate) mod compaction;
-mod fleet_version;
+pub(crate) mod fleet_version;
 mod follower;
 pub(crate) mod handover;
 pub(crate) mod ingest;
@@ -13,6 +14,7 @@ pub(crate) mod pipelines;
 mod query_peers;
 pub(crate) mod query_service;
 pub(crate) mod redis;
+pub(crate) mod reply_gate;
 mod routes;
 pub(crate) mod run;
 pub(crate) mod series;

@@ -1,13 +1,16 @@
 //! Carries the log engine's messages to the other brokers.
 
-use crate::peers::PeerWatch;
+use crate::peers::{LOG_QUERY_PATH, PeerQuery, PeerWatch};
+use std::ops::Range;
 use strobe_logql::{LogPeers, PeerBroker, PeerMessage, PeerReply};
 use strobe_promql::Deadline;
+use strobe_store::TimeRange;
 use strobe_wire::message::ApiResponse;
 
 /// The other brokers, for one request.
 pub(super) struct PeerTransport<'a> {
     pub(super) watch: &'a PeerWatch,
+    pub(super) query: PeerQuery,
     /// Decides which of a broker's thread pools answers.
     pub(super) path: &'static str,
 }
@@ -19,7 +22,13 @@ impl LogPeers for PeerTransport<'_> {
     }
 
     fn warning(&self) -> Option<String> {
-        self.watch.client.reach()?.warning().map(str::to_owned)
+        Some(self.query.warnings().join("; ")).filter(|text| !text.is_empty())
+    }
+
+    fn losses(&self, time_ns: &Range<i64>) -> Vec<String> {
+        let range =
+            TimeRange { start_ms: time_ns.start / 1_000_000, end_ms: time_ns.end / 1_000_000 };
+        self.query.locations.losses_in(range).collect()
     }
 
     fn exchange(
@@ -29,15 +38,22 @@ impl LogPeers for PeerTransport<'_> {
         deadline: Deadline<'_>,
         meanwhile: &mut dyn FnMut(),
     ) -> Vec<PeerReply> {
-        let mut round = self.watch.begin(self.path);
+        let mut round = self.watch.begin(self.path, &self.query.locations);
         for PeerMessage { broker, body } in requests {
             round.ask(broker, body);
         }
         meanwhile();
 
+        let explain = |broker, why: String| match self.path {
+            LOG_QUERY_PATH => self.query.locations.explain(broker, &why),
+            _ => why,
+        };
         let outcomes = round.wait(timeout_ms, || deadline.elapsed_ms().is_ok()).into_iter();
         outcomes
-            .map(|(broker, outcome)| PeerReply { broker, body: outcome.and_then(body) })
+            .map(|(broker, outcome)| PeerReply {
+                broker,
+                body: outcome.and_then(body).map_err(|why| explain(broker, why)),
+            })
             .collect()
     }
 }

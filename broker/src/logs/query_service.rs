@@ -82,13 +82,17 @@ impl LogQueryService {
             false => ClockReading::Elapsed(elapsed_ms(started_at)),
         };
         let path = if caller.is_tail_poll { LOG_TAIL_PATH } else { LOG_QUERY_PATH };
-        let transport = PeerTransport { watch: &self.watch, path };
+        let transport = self.watch.client.reach().map(|query| PeerTransport {
+            watch: &self.watch,
+            query,
+            path,
+        });
         let archive = self.archive.as_deref().map(|archive| ArchiveReader::new(archive, wall_ns()));
 
         let result = query(&LogEngine {
             store: &self.store,
             broker: self.watch.client.own_id(),
-            peers: self.watch.client.reach().map(|_| &transport as &dyn LogPeers),
+            peers: transport.as_ref().map(|transport| transport as &dyn LogPeers),
             archive: archive.as_ref().map(|reader| reader as &dyn LogArchive),
             recovering_through_ns: self.redis.as_ref().and_then(|it| it.recovering_through_ns()),
             scope: caller.scope,

@@ -9,6 +9,7 @@ use super::mysql::service::MysqlArchive;
 use super::pipelines::LogPipelines;
 use super::query_service::LogQueryService;
 use super::redis::LogRedisService;
+use super::reply_gate::LogReplyGate;
 use super::series::LogSeriesWriter;
 use super::settings::LogSettings;
 use crate::parts::BrokerParts;
@@ -31,6 +32,8 @@ pub(crate) struct LogServices {
     pub(crate) archive: Option<Arc<MysqlArchive>>,
     pub(crate) redis: Arc<LogRedisService>,
     pub(crate) handover: Arc<LogHandover>,
+    /// The replies that wait for another broker.
+    pub(crate) copy_replies: Arc<LogReplyGate>,
     pub(crate) series: LogSeriesWriter,
     pub(crate) analysis: Arc<LogAnalysis>,
 }
@@ -64,6 +67,7 @@ impl LogServices {
             settings,
             ingest,
             compactions: Arc::default(),
+            copy_replies: Arc::new(LogReplyGate::for_peer()),
             archive,
             handover,
             series,

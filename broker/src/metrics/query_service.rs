@@ -34,6 +34,16 @@ pub(crate) struct QueryContext<'a> {
 }
 
 impl QueryService {
+    /// Returns a service with the same limits that reads only `store`.
+    pub(crate) fn for_store(&self, store: Store) -> Self {
+        Self {
+            engine: QueryEngine::new(store),
+            settings: self.settings.clone(),
+            stopping: self.stopping.clone(),
+            abandoned: AtomicU64::new(0),
+        }
+    }
+
     /// Returns how long one query may take.
     pub(crate) fn time_ms_max(&self) -> u64 {
         self.settings.limits().time_ms_max

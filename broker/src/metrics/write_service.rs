@@ -4,6 +4,7 @@ use super::ha_pairs::HaPairs;
 use super::remote_write::{RemoteWriteError, partial_refusal};
 use super::scrape_buffer::ScrapeBuffer;
 use super::series_intake::{AdmittedWrite, SeriesIntake, WriteOrigin};
+use super::series_limits::SeriesSender;
 use super::series_limits::{SeriesCounts, SeriesRefusal};
 use super::series_owners::SeriesOwners;
 use super::writer::{HandoverCommand, WriteCommand};
@@ -11,6 +12,8 @@ use crate::http::response::written;
 use crate::metrics::writer::WriterInput;
 use crate::parts::BrokerParts;
 use crate::settings::live::LiveSettings;
+use crate::storage::copy_gate::CopyGate;
+use std::sync::Arc;
 use strobe_wire::message::ApiResponse;
 
 use std::path::PathBuf;
@@ -28,6 +31,7 @@ pub(crate) struct WriteService {
     /// Calls of [`Self::store`] in progress. Relaxed: the counter guards nothing but itself.
     waiting: AtomicUsize,
     pub(super) intake: SeriesIntake,
+    copy_gate: Arc<CopyGate>,
     pub(crate) scraped: ScrapeBuffer,
     pub(crate) owners: SeriesOwners,
     /// `None` unless it is switched on.
@@ -41,6 +45,7 @@ impl WriteService {
             commands,
             settings: parts.settings.clone(),
             waiting: AtomicUsize::new(0),
+            copy_gate: Arc::clone(&parts.copy_gate),
             intake: SeriesIntake::new(&parts.config.settings, parts.store.clone()),
             owners: SeriesOwners::new(parts.peers.clone()),
             pairs: HaPairs::new(parts),
@@ -57,7 +62,12 @@ impl WriteService {
 
         // A sender does not repeat a request after a 400, so a failure of the store must win over it.
         let refusal = partial_refusal(&self.intake.store, &tally);
-        let stored = self.store_batch(batch);
+        let mut stored = self.store_batch(batch);
+
+        // Rules have nobody to acknowledge to, and must go on without a partner.
+        if !matches!(origin.sender, SeriesSender::Rules) {
+            stored = stored.and_then(|()| self.copy_gate.wait(self.intake.store.wal_end()));
+        }
         refusal.filter(|_| stored.is_ok()).unwrap_or_else(|| written(stored))
     }
 

@@ -81,6 +81,9 @@ impl ClusterService {
     pub(crate) fn init(&self, address: Option<&str>) -> Result<NodeIdentity, ServiceError> {
         let identity = self.plane.init(address).map_err(ServiceError::refused)?;
         log::warn!("this broker created a cluster and is its broker 1");
+        if let Err(why) = self.health.copies.note_new_cluster() {
+            log::error!("cannot turn on copies: {why}; run `strobe cluster copies 2`");
+        }
         Ok(identity)
     }
 
@@ -162,6 +165,13 @@ impl ClusterService {
         }
         check_not_last_voter(&report, member)?;
 
+        let voters = report.members.iter().filter(|member| member.stage == MemberStage::Voter);
+        if voters.count() <= 2 && self.health.copies.status().is_required {
+            return Err(ServiceError::refused(
+                "broker.durability is \"wal+peer\", so a single broker would acknowledge nothing: add a broker first",
+            ));
+        }
+
         // This only changes the member's stage. Its own drain loop sees that, and does the handover.
         self.plane.propose_to_cluster(MemberChange::drain(id))?;
         Ok(format!(
@@ -184,7 +194,16 @@ impl ClusterService {
         check_not_last_voter(&report, member)?;
 
         self.plane.propose_to_cluster(MemberChange::remove(id))?;
-        Ok(format!("Broker {id} is no longer a member; its shards move to the other brokers."))
+        let data = match self.health.copies.recovering_brokers(id).last() {
+            None => String::new(),
+            Some(0) => " Its data had no copy, and queries will warn of that.".to_owned(),
+            Some(holder) => format!(
+                " Broker {holder} recovers its data from the copy; see `strobe cluster copies`."
+            ),
+        };
+        Ok(format!(
+            "Broker {id} is no longer a member; its shards move to the other brokers.{data}"
+        ))
     }
 
     /// Asks the broker `to` to take over the leadership from this one.

@@ -16,6 +16,7 @@ use crate::metrics::query_service::QueryService;
 use crate::operations::settings_applier::merge_settings;
 use crate::settings::config::BrokerConfig;
 use crate::settings::desired::Canary;
+use crate::settings::durability::WAL_PEER;
 use crate::settings::live::{LiveSettings, durability_classes};
 use crate::storage::redis_service::RedisService;
 use crate::system::clock::wall_ms;
@@ -25,6 +26,7 @@ use strobe_cluster::kinds::rollouts::RolloutChange;
 use strobe_cluster::kinds::versions::{ConfigVersion, LOGS_FEATURE, VersionChange, VersionStage};
 use strobe_log_pipeline::PipelineSet;
 use strobe_promql::{CallerHandle, QueryOutput};
+use strobe_wire::fleet_config::DURABILITY;
 use strobe_wire::fleet_config::FleetConfig;
 use strobe_wire::ids::HostId;
 use strobe_wire::message::HostInfo;
@@ -104,6 +106,13 @@ impl ConfigService {
         }
 
         let values = after.of_brokers();
+        if let Some(why) = self.health.copies.why_off()
+            && values.iter().any(|(key, value)| key == DURABILITY && value == WAL_PEER)
+        {
+            return Err(ServiceError::invalid(format!(
+                "broker.durability is \"wal+peer\", but {why}"
+            )));
+        }
         if values.iter().any(|(key, _)| key.starts_with("broker.alerts.")) {
             let overlay = self.config.settings.overlay_fleet(next, &values, &self.config.locked);
             self.documents.check_fleet_settings(&overlay.settings)?;

@@ -9,6 +9,7 @@
 //! Queries about the present read memory, so a rule learns of a full disk although nothing can be stored.
 //! A healthy fleet stores nothing. `code` is a heading of `docs/runbooks.md`. The thread is in `run`.
 
+use super::copy_findings::ONE_COPY;
 use super::findings;
 use super::vitals::VitalsReport;
 use crate::cluster::ClusterReport;
@@ -143,6 +144,12 @@ impl BrokerSurvey<'_> {
                 (
                     key(findings::EXPIRY_DELAYED, broker),
                     answer.expiry_delay.as_ref().is_some_and(|it| it.needs_action),
+                ),
+                (
+                    key(ONE_COPY, broker),
+                    found
+                        .iter()
+                        .any(|it| it.code == ONE_COPY && it.kind == findings::FindingSeverity::Bad),
                 ),
                 (key("frames-lost", broker), answer.has_lost_frames),
                 (key("damage-found", broker), answer.has_found_damage),

@@ -1,5 +1,6 @@
 //! What an operator should look at, each with the place in `docs/runbooks.md` that says what to do.
 
+use super::copy_findings::of_copies;
 use super::scaling::ScalingProposal;
 use super::vitals::{BrokerVitals, VitalsReport};
 use crate::cluster::{ClusterReport, MemberReport};
@@ -103,8 +104,9 @@ pub(crate) fn of_reports(
     found
 }
 
-/// Adds the findings of one broker's retention and log archive.
+/// Adds the findings of one broker's copies, retention and log archive.
 pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<ClusterFinding>) {
+    report.copy.iter().for_each(|status| of_copies(name, status, found));
     if let Some(delay) = &report.expiry_delay {
         let kind = if delay.needs_action { FindingSeverity::Bad } else { FindingSeverity::Note };
         let why = format!("{name} delays expiry: {}", delay.why);

@@ -4,6 +4,7 @@ use super::expiry_guard::ExpiryGuard;
 use super::finding_series::CounterWatch;
 use super::scaling::ScalingProposal;
 use super::vitals::{BrokerVitals, VitalsReport};
+use crate::copies::CopyService;
 use crate::hosts::check_service::CheckService;
 use crate::hosts::checks::LookoutCounts;
 use crate::hosts::session_counts::SessionCounts;
@@ -54,6 +55,7 @@ pub(crate) struct HealthService {
     pub(super) unarchived_logs: Mutex<CounterWatch>,
     /// The present findings, as the query engine reads them.
     pub(super) findings: SeriesOverlay,
+    pub(super) copies: Arc<CopyService>,
 }
 
 /// What the broker counts about itself.
@@ -96,7 +98,11 @@ impl HealthService {
         let lost = net.ingest.lost.values().copied().fold(0, u64::saturating_add);
 
         let refused = self.writes.series_counts().refused_samples.iter().sum();
-        let damaged = store.blocks_corrupt + self.log_store.stats().damaged;
+        let copy = self.copies.status();
+        let damaged = copy.repaired_files
+            + copy.damaged_files
+            + store.blocks_corrupt
+            + self.log_store.stats().damaged;
         let deferred = self.log_ingest.counts().total(LogIngestEvent::Deferred);
         let archive = self.log_archive.as_ref().map(|archive| archive.counts()).unwrap_or_default();
 
@@ -122,6 +128,7 @@ impl HealthService {
             has_deferred_logs: lock(&self.deferred_logs).has_risen(deferred, wall_ms()),
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
             expiry_delay: self.expiry.delay(),
+            copy: Some(copy),
             log_archive_lag_s: archive.lag_s,
             has_unarchived_logs: lock(&self.unarchived_logs)
                 .has_risen(archive.lost_lines, wall_ms()),

@@ -13,6 +13,7 @@ use crate::system::threads::{lock, spawn};
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use strobe_cluster::kinds::copies::CopyTable;
 use strobe_cluster::kinds::members::MemberStage;
 
 /// Offers a Redis to the other brokers, and takes their offers.
@@ -54,6 +55,12 @@ impl RedisSharingService {
         let mut lines = vec![self.attach_here(store)?];
 
         let all_have_it = self.offer_to_peers(store, &mut lines);
+        if self.plane.read(CopyTable::of).is_ok_and(|table| table.count > 1) {
+            lines.push(
+                "Redis takes the place of the copies on other brokers, which are removed."
+                    .to_owned(),
+            );
+        }
         let text = lines.join("\n");
         if all_have_it { Ok(text) } else { Err(ServiceError::refused(text)) }
     }

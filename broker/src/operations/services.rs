@@ -15,6 +15,7 @@ use crate::alerting::AlertingServices;
 use crate::alerting::alert_service::AlertService;
 use crate::alerting::document_service::DocumentService;
 use crate::alerting::peer_service::AlertPeerService;
+use crate::copies::CopyService;
 use crate::hosts::HostServices;
 use crate::hosts::host_service::HostService;
 use crate::hosts::question_service::HostQuestionService;
@@ -76,6 +77,7 @@ impl OperationServices {
         logs: &LogServices,
         host_feature: &HostServices,
         alerting: &AlertingServices,
+        copies: &Arc<CopyService>,
     ) -> Self {
         let BrokerParts { config, settings, store, registry, plane, peers, threads, .. } = parts;
         let redis = storage.redis.clone();
@@ -116,6 +118,7 @@ impl OperationServices {
             log_archive: logs.archive.clone(),
             unarchived_logs: Mutex::default(),
             findings: metrics.findings.clone(),
+            copies: Arc::clone(copies),
         });
         let redis_sharing = Arc::new(RedisSharingService {
             redis: redis.clone(),

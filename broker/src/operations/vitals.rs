@@ -2,6 +2,7 @@
 
 use super::expiry_guard::ExpiryDelay;
 use super::scaling::ScalingProposal;
+use crate::copies::status::CopyStatus;
 use crate::hosts::session_counts::SessionCounts;
 use crate::peers::{PeerClient, VITALS_PATH};
 use serde::{Deserialize, Serialize};
@@ -69,6 +70,8 @@ pub(crate) struct VitalsReport {
     /// Whether it could not store logs within the last hour.
     pub(crate) has_deferred_logs: bool,
     pub(crate) expiry_delay: Option<ExpiryDelay>,
+    /// `None` from an older version.
+    pub(crate) copy: Option<CopyStatus>,
     /// How long the oldest line that the log archive lacks has waited.
     pub(crate) log_archive_lag_s: u64,
     /// Whether it has removed lines before they were archived, within the last hour.

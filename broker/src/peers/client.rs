@@ -4,6 +4,8 @@ use super::host_list::decode_hosts;
 use super::protocol::{HOSTS_PATH, LIST_TIMEOUT_MS};
 use super::query::PeerQuery;
 use super::round::{DeliveredAnswer, RequestRound};
+use super::stand_ins::{DataLocations, LocalRequest};
+use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH};
 use mio::Waker;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -62,6 +64,9 @@ struct PeerClientState {
     /// Where each outstanding answer goes, by ticket.
     waiting: BTreeMap<u64, Sender<DeliveredAnswer>>,
     next_ticket: u64,
+    locations: Arc<DataLocations>,
+    /// Takes the requests for the copies that this broker holds.
+    local_copies: Option<SyncSender<LocalRequest>>,
     /// The hosts that each member listed last.
     hosts: BTreeMap<u64, Vec<HostInfo>>,
 }
@@ -83,6 +88,18 @@ impl PeerClient {
 
         // A former member would otherwise count as silent, and its last list be shown for ever.
         hosts.retain(|id, _| members.contains_key(id));
+    }
+
+    pub(crate) fn set_locations(&self, locations: DataLocations) {
+        self.lock().locations = Arc::new(locations);
+    }
+
+    pub(crate) fn set_local_copies(&self, queue: Option<SyncSender<LocalRequest>>) {
+        self.lock().local_copies = queue;
+    }
+
+    pub(crate) fn is_awaited(&self, ticket: u64) -> bool {
+        self.lock().waiting.contains_key(&ticket)
     }
 
     /// Records that this broker is a member of a cluster, whether or not it knows the others yet.
@@ -110,13 +127,17 @@ impl PeerClient {
         self.silent.load(Ordering::Relaxed)
     }
 
-    /// Begins the requests of one query. Returns `None` if there is nobody to ask.
+    /// Begins the requests of one query. Returns `None` if there is nobody to ask, and nothing to warn of.
     #[must_use]
     pub fn reach(&self) -> Option<PeerQuery> {
         let state = self.lock();
         let is_catching_up = state.is_in_cluster && !state.was_listed;
-        (is_catching_up || !state.members.is_empty())
-            .then(|| PeerQuery::new(self.clone(), is_catching_up))
+        let locations = &state.locations;
+        let has_gaps = !(locations.losses.is_empty()
+            && locations.recovering.is_empty()
+            && locations.staying.is_empty());
+        (is_catching_up || has_gaps || !state.members.is_empty())
+            .then(|| PeerQuery::new(self.clone(), is_catching_up, Arc::clone(locations)))
     }
 
     /// Returns the hosts that the other brokers know. A host may stand in it more than once.
@@ -270,6 +291,13 @@ impl PeerClient {
         let mut state = self.lock();
         let ticket = state.next_ticket;
         state.next_ticket += 1;
+        if let Some(local) = state.local_copies.as_ref().filter(|_| to == state.own_id)
+            && [COPY_PAGE_PATH, COPY_LOG_QUERY_PATH].contains(&request.path.as_str())
+        {
+            local.try_send(LocalRequest { ticket, request }).ok()?;
+            state.waiting.insert(ticket, reply);
+            return Some(ticket);
+        }
         state.waiting.insert(ticket, reply);
         drop(state);
 

@@ -16,6 +16,7 @@ pub(crate) mod host_list;
 mod protocol;
 mod query;
 mod round;
+pub(crate) mod stand_ins;
 mod watched;
 
 pub use client::{BrokerAnswer, LETTERS_MAX, PeerClient, PeerRequest};
@@ -25,7 +26,9 @@ pub use protocol::{
     SHARE_PATH, VERSIONS_PATH, VITALS_PATH,
 };
 pub(crate) use protocol::{AUDIT_PATH, FORWARD_PATH, LIST_TIMEOUT_MS, PROBE_PATH, PageQuestion};
-pub(crate) use protocol::{LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH};
+pub(crate) use protocol::{
+    COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH,
+};
 pub use query::PeerQuery;
 pub(crate) use watched::PeerWatch;
 

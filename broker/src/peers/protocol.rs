@@ -48,6 +48,10 @@ pub(crate) const FORWARD_PATH: &str = "/peer/v1/forward";
 pub(crate) const LOG_QUERY_PATH: &str = "/peer/v1/logs/query";
 /// The same, for the polls of a tail, which must not wait behind scans.
 pub(crate) const LOG_TAIL_PATH: &str = "/peer/v1/logs/tail";
+/// Like [`PATH`], for a copy that the broker holds. The body begins with that copy's id.
+pub(crate) const COPY_PAGE_PATH: &str = "/peer/v1/copies/page";
+/// The same for [`LOG_QUERY_PATH`].
+pub(crate) const COPY_LOG_QUERY_PATH: &str = "/peer/v1/copies/logs";
 /// Asks a broker for a sign of life. Its network loop answers, so there is no route.
 pub(crate) const PING_PATH: &str = "/peer/v1/ping";
 

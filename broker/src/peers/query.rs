@@ -3,8 +3,9 @@
 use super::client::PeerClient;
 use super::protocol::{PATH, PageQuestion};
 use super::round::{MemberReply, RequestRound, SILENCE_MS};
+use super::stand_ins::DataLocations;
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use strobe_promql::{
     Deadline, PeerSelection, PeerSelectionResult, PeerSelector, QueryError, QueryLimits,
@@ -20,6 +21,7 @@ pub struct PeerQuery {
     client: PeerClient,
     /// Whether this broker has just joined, and may not know all members.
     is_catching_up: bool,
+    pub(crate) locations: Arc<DataLocations>,
     /// The members that have failed to answer this query.
     silent: Mutex<BTreeSet<u64>>,
 }
@@ -38,7 +40,7 @@ impl PeerSelector for PeerQuery {
         store: &Store,
         deadline: Deadline<'_>,
     ) -> Result<PeerSelectionResult, QueryError> {
-        self.warn_if_catching_up(store);
+        self.warn_of_losses(selection.range, store);
         loop {
             let attempt = self.select_once(selection, store, deadline)?;
 
@@ -50,6 +52,10 @@ impl PeerSelector for PeerQuery {
         }
     }
 
+    fn warn_of_losses(&self, range: TimeRange, store: &Store) {
+        self.locations.losses_in(range).for_each(|warning| store.note(warning));
+    }
+
     fn ask_standing(
         &self,
         question: &str,
@@ -57,7 +63,6 @@ impl PeerSelector for PeerQuery {
         deadline: Deadline<'_>,
         on_answer: &mut dyn FnMut(&[u8]) -> Option<String>,
     ) -> Result<Option<usize>, QueryError> {
-        self.warn_if_catching_up(store);
         let mut finished = 0;
         let mut on_body = |_, body: &[u8]| {
             let next = on_answer(body);
@@ -68,24 +73,31 @@ impl PeerSelector for PeerQuery {
 
         let request = standing_request(question.to_owned());
         self.ask_members(PATH, &request, deadline, &mut on_failure, &mut on_body)?;
+        self.warn_of_members(store);
         Ok(Some(finished))
     }
 }
 
 impl PeerQuery {
-    pub(super) fn new(client: PeerClient, is_catching_up: bool) -> Self {
-        Self { client, is_catching_up, silent: Mutex::default() }
+    pub(super) fn new(
+        client: PeerClient,
+        is_catching_up: bool,
+        locations: Arc<DataLocations>,
+    ) -> Self {
+        Self { client, is_catching_up, locations, silent: Mutex::default() }
     }
 
-    /// Returns the warning that every answer needs, if any.
-    pub(crate) fn warning(&self) -> Option<&'static str> {
-        self.is_catching_up.then_some(CATCHING_UP)
-    }
-
-    fn warn_if_catching_up(&self, store: &Store) {
-        if let Some(warning) = self.warning() {
-            store.note(warning.to_owned());
+    /// Returns the warnings that every answer needs. Call it after reading the members, one of which may just have left.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        if self.is_catching_up {
+            return vec![CATCHING_UP.to_owned()];
         }
+        let members = self.client.members();
+        self.locations.warnings(&members, &self.silent())
+    }
+
+    fn warn_of_members(&self, store: &Store) {
+        self.warnings().into_iter().for_each(|warning| store.note(warning));
     }
 
     fn select_once(
@@ -130,6 +142,7 @@ impl PeerQuery {
             failed.push(id);
         };
         self.ask_members(PATH, &first_request, deadline, &mut on_failure, &mut on_page)?;
+        self.warn_of_members(store);
 
         Ok(SelectionAttempt {
             result: coarser_ms
@@ -149,12 +162,12 @@ impl PeerQuery {
         on_answer: &mut dyn FnMut(u64, &[u8]) -> Result<Option<Vec<u8>>, String>,
     ) -> Result<(), QueryError> {
         let members = self.client.members();
-        let mut round = RequestRound::new(&self.client, path);
+        let mut round = RequestRound::new(&self.client, path).with_stand_ins(&self.locations);
         let mut fail = |id: u64, why: &str| {
             self.silent().insert(id);
             self.client.count_silent();
             let address = members.get(&id).map_or("", String::as_str);
-            on_failure(id, format!("broker {id} ({address}) {why}"));
+            on_failure(id, format!("broker {id} ({address}) {}", self.locations.explain(id, why)));
         };
 
         // A member that has failed once is skipped, or every selector of the query would wait for it again.

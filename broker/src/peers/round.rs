@@ -1,7 +1,10 @@
 //! The requests that one thread has outstanding at other brokers. Those still open at the end are given up.
 
 use super::client::PeerClient;
+use super::stand_ins::DataLocations;
+use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, LOG_QUERY_PATH, PATH};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 use strobe_wire::message::{ApiRequest, ApiResponse};
@@ -14,6 +17,8 @@ pub(super) struct RequestRound<'a> {
     answers: Receiver<DeliveredAnswer>,
     /// The unanswered requests, by ticket.
     open: BTreeMap<u64, OpenRequest>,
+    /// Empty unless copies may answer for members that are down.
+    pub(super) locations: Arc<DataLocations>,
 }
 
 struct OpenRequest {
@@ -36,14 +41,29 @@ pub(super) struct MemberReply {
 impl<'a> RequestRound<'a> {
     pub(super) fn new(client: &'a PeerClient, path: &'static str) -> Self {
         let (reply, answers) = channel();
-        Self { client, path, reply, answers, open: BTreeMap::new() }
+        Self { client, path, reply, answers, open: BTreeMap::new(), locations: Arc::default() }
+    }
+
+    /// Has copies answer for the members that are down, if the requests are about stored data.
+    pub(super) fn with_stand_ins(mut self, locations: &Arc<DataLocations>) -> Self {
+        if [PATH, LOG_QUERY_PATH].contains(&self.path) {
+            self.locations = Arc::clone(locations);
+        }
+        self
     }
 
     /// Sends a request. Returns `false` if the network loop's queue is full.
     pub(super) fn ask(&mut self, broker: u64, body: Vec<u8>, now_ms: u64) -> bool {
         let (method, path) = ("POST".to_owned(), self.path.to_owned());
-        let request = ApiRequest { method, path, body, ..ApiRequest::default() };
-        let Some(ticket) = self.client.send(broker, request, self.reply.clone()) else {
+        let mut request = ApiRequest { method, path, body, ..ApiRequest::default() };
+        if let Some(route) = self.locations.stand_ins.get(&broker) {
+            request.path =
+                String::from(if self.path == PATH { COPY_PAGE_PATH } else { COPY_LOG_QUERY_PATH });
+            request.body.splice(..0, route.copy.to_le_bytes());
+        }
+        let Some(ticket) =
+            self.client.send(self.locations.answerer(broker), request, self.reply.clone())
+        else {
             return false;
         };
         self.open.insert(ticket, OpenRequest { broker, asked_ms: now_ms });

@@ -7,9 +7,11 @@
 use super::client::PeerClient;
 use super::protocol::PING_PATH;
 use super::round::{DeliveredAnswer, MemberReply, RequestRound, SILENCE_MS};
+use super::stand_ins::DataLocations;
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::time::{Duration, Instant};
@@ -43,10 +45,14 @@ impl PeerWatch {
         Self { client, pings: Mutex::default() }
     }
 
-    pub(crate) fn begin(&self, path: &'static str) -> WatchedRound<'_> {
+    pub(crate) fn begin(
+        &self,
+        path: &'static str,
+        locations: &Arc<DataLocations>,
+    ) -> WatchedRound<'_> {
         WatchedRound {
             watch: self,
-            round: RequestRound::new(&self.client, path),
+            round: RequestRound::new(&self.client, path).with_stand_ins(locations),
             started_at: monotonic(),
             pending: BTreeSet::new(),
             outcomes: BTreeMap::new(),
@@ -81,7 +87,7 @@ impl PeerWatch {
 
 impl WatchedRound<'_> {
     pub(crate) fn ask(&mut self, broker: u64, body: Vec<u8>) {
-        if self.watch.is_silent(broker) {
+        if self.watch.is_silent(self.round.locations.answerer(broker)) {
             self.fail(broker, NOT_RESPONDING);
         } else if self.round.ask(broker, body, 0) {
             self.pending.insert(broker);
@@ -117,12 +123,12 @@ impl WatchedRound<'_> {
 
     fn check_pending(&mut self, is_over: bool) {
         for broker in self.pending.clone() {
-            if self.watch.is_silent(broker) {
+            if self.watch.is_silent(self.round.locations.answerer(broker)) {
                 self.fail(broker, NOT_RESPONDING);
             } else if is_over {
                 self.fail(broker, "did not finish in time");
             } else {
-                self.watch.ping(broker);
+                self.watch.ping(self.round.locations.answerer(broker));
             }
         }
     }
@@ -156,7 +162,7 @@ mod tests {
         let (requests, queue) = sync_channel(1000);
         let watch = &PeerWatch::new(PeerClient::new(requests, waker));
         let ask = |brokers: &[u64], timeout_ms| {
-            let mut round = watch.begin("/work");
+            let mut round = watch.begin("/work", &Arc::default());
             brokers.iter().for_each(|&broker| round.ask(broker, Vec::new()));
             let outcomes = round.wait(timeout_ms, || true).into_values();
             Vec::from_iter(outcomes.map(|outcome| outcome.map(|response| response.status)))

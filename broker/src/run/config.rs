@@ -5,6 +5,7 @@ use crate::access::oidc::settings::OidcSettings;
 use crate::access::settings::AuthSettings;
 use crate::alerting::keys::ALERTING_KEYS;
 use crate::alerting::settings::AlertSettings;
+use crate::copies::keys::{COPY_KEYS, CopySettings};
 use crate::dashboards::keys::DASHBOARD_KEYS;
 use crate::hosts::keys::HOST_KEYS;
 use crate::logs::keys::LOG_KEYS;
@@ -21,6 +22,7 @@ use crate::settings::config::{
     fit_defaults, parse_store, prefix, raft_timing, redis_identity, retention_ms, split_list,
     state_dir, trusted_dashboards,
 };
+use crate::settings::durability::{WAL_PEER, broker_class};
 use crate::settings::host_checks::HostChecksConfig;
 use crate::settings::keys::GENERAL_KEYS;
 use crate::settings::scaling::ScalingConfig;
@@ -38,6 +40,7 @@ impl BrokerConfig {
         let settings = &fit_defaults(settings, memory_bytes)?;
         SeriesLimits::of(settings, memory_bytes)?;
         HaSettings::of(settings)?;
+        CopySettings::of(settings)?;
         LogSettings::of(settings)?;
         MysqlSettings::of(settings)?;
         crate::operations::keys::clock_jump_ms_max(settings)?;
@@ -48,7 +51,10 @@ impl BrokerConfig {
         trusted_dashboards(settings)?;
 
         // `HotSettings` keeps this value. It is parsed here as well because it has to fit the store.
-        settings.parse("broker.durability", |text| match (text.parse()?, &url) {
+        settings.parse("broker.durability", |text| match (broker_class(text)?, &url) {
+            (_, Some(_)) if text == WAL_PEER => {
+                Err("cannot be used with a Redis; use wal+redis".into())
+            }
             (Durability::WalRedis, None) => Err("requires broker.store to be a Redis URL".into()),
             _ => Ok(()),
         })?;
@@ -115,6 +121,7 @@ const KEY_LISTS: &[&[SettingKey]] = &[
     GENERAL_KEYS,
     HOST_KEYS,
     OPERATION_KEYS,
+    COPY_KEYS,
     ALERTING_KEYS,
     DASHBOARD_KEYS,
     SERIES_KEYS,

@@ -6,6 +6,7 @@ use crate::api::control;
 use crate::api::services::Services;
 use crate::cluster::feature_gate::FeatureGate;
 use crate::cluster::run::{PlaneHandle, RAFT_FILE};
+use crate::copies;
 use crate::hosts::certificates::CertificateIssuer;
 use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::run::token_claims;
@@ -56,6 +57,8 @@ struct RecoveredState {
     store_writer: StoreWriter,
     ingest: Ingest,
     log_store: OpenedLogStore,
+    /// What the store of samples had to skip.
+    damage: Vec<String>,
 }
 
 /// The recovered state, with the bound socket and the link, which may hold clients already.
@@ -67,6 +70,7 @@ struct ListeningState {
 
 impl RunningBroker {
     /// Opens the state directory, builds the services and starts every thread.
+    #[expect(clippy::too_many_lines, reason = "one flat list: every step once, in order")]
     pub(crate) fn start(config: BrokerConfig) -> Result<Self, BrokerError> {
         check_files(&config)?;
         let state_dir = open_state_dir(&config)?;
@@ -76,7 +80,7 @@ impl RunningBroker {
             CertificateIssuer::new(Arc::clone(&authority), config.certificate_life_s);
         let ListeningState { recovered, network, link } =
             recover_and_listen(&config, &mut certificates)?;
-        let RecoveredState { registry, store, store_writer, ingest, log_store } = recovered;
+        let RecoveredState { registry, store, store_writer, ingest, log_store, damage } = recovered;
         let NetworkSocket { socket, address, poll, waker } = network;
 
         // Services hold the sending ends of the queues. Each receiving end goes to its thread below.
@@ -93,11 +97,13 @@ impl RunningBroker {
             peers,
             config: Arc::new(config),
             threads: Arc::default(),
+            copy_gate: Arc::default(),
             store,
             logs: log_store.store,
             registry: registry.clone(),
             waker,
         };
+        let runs = copies::begin_run(&parts, &damage)?;
         let settings = SettingsApplier::new(&parts.config, &parts.store, &parts.settings);
         let audit_log =
             AuditLog::open(&parts.config.dir).map_err(BrokerError::io("open the audit log"))?;
@@ -122,6 +128,7 @@ impl RunningBroker {
 
         // The background loops read the agreed state from their first turn on.
         parts.plane.resume()?;
+        copies::start(&parts, &services.copies, runs)?;
         services.start(&parts, &live_feed, check_messages)?;
 
         // The network loop comes last, so no agent is let in before everything behind it runs.
@@ -142,6 +149,7 @@ impl RunningBroker {
             epochs: Arc::clone(&services.storage.redis.epochs),
             confirmed,
             health: Arc::clone(&services.operations.health),
+            copy_gate: Arc::clone(&parts.copy_gate),
             stopping: parts.threads.stop_flag(),
         };
         let network_thread = spawn("strobe-net", move || network.run())?;
@@ -251,7 +259,7 @@ fn recover(config: &BrokerConfig, now_ms: i64) -> Result<RecoveredState, BrokerE
         }
     }
     let log_store = logs::run::open_store(config)?;
-    Ok(RecoveredState { registry, store, store_writer, ingest, log_store })
+    Ok(RecoveredState { registry, store, store_writer, ingest, log_store, damage: recovery.damage })
 }
 
 fn open_link(

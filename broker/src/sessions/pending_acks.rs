@@ -1,4 +1,5 @@
-//! Acknowledgements that wait for Redis. Only hosts of the durability class `wal+redis` have any.
+//! Acknowledgements that wait for a second copy: in Redis for hosts of the class `wal+redis`, or on another broker for
+//! all hosts with `wal+peer`.
 //!
 //! ```text
 //!  Stored at P --wal----------------------------------> acknowledged
@@ -28,6 +29,8 @@ pub(super) struct PendingAcks {
     awaits_classes: bool,
     /// Redis has all that it needs of the log before this position.
     copied_through: JournalPosition,
+    /// With `wal+peer`: another broker has the log before this position.
+    peer_through: Option<JournalPosition>,
     /// How far the log was on disk when this process started.
     synced_through: JournalPosition,
     waiting: BTreeMap<(SessionId, BootId), BootAcks>,
@@ -77,7 +80,8 @@ impl PendingAcks {
 
         // Its new frames are no longer copied, so Redis might never reach what the held ones wait for.
         let has_changed = std::mem::replace(&mut stream.class, class) != class;
-        (has_changed && !class.is_copied()).then(|| self.take(session))
+        (has_changed && !class.is_copied() && self.peer_through.is_none())
+            .then(|| self.take(session))
     }
 
     pub(super) fn classes(&self) -> &DurabilityClasses {
@@ -92,7 +96,23 @@ impl PendingAcks {
 
     /// Returns whether frames of this class that lie before `position` still wait for Redis.
     pub(super) fn must_wait(&self, class: Durability, position: JournalPosition) -> bool {
-        class.is_copied() && self.copied_through < position
+        match self.peer_through {
+            Some(through) => through < position,
+            None => class.is_copied() && self.copied_through < position,
+        }
+    }
+
+    /// Returns whether any host's acknowledgements may have to wait.
+    pub(super) fn is_in_use(&self) -> bool {
+        self.peer_through.is_some() || self.classes.any_is_copied()
+    }
+
+    /// Notes how much another broker has, or `None` unless the durability is `wal+peer`. Returns what may be acknowledged.
+    pub(super) fn follow_peer(&mut self, through: Option<JournalPosition>) -> Vec<BootProgress> {
+        if std::mem::replace(&mut self.peer_through, through) == through {
+            return Vec::new();
+        }
+        self.release_through(through.unwrap_or(JournalPosition { file: u64::MAX, offset: 0 }))
     }
 
     /// Holds an acknowledgement until Redis has the log up to `position`.
@@ -112,7 +132,10 @@ impl PendingAcks {
     /// Notes that Redis has the log up to `through`. Returns what may be acknowledged now.
     pub(super) fn release(&mut self, through: JournalPosition) -> Vec<BootProgress> {
         self.copied_through = self.copied_through.max(through);
+        self.release_through(through)
+    }
 
+    fn release_through(&mut self, through: JournalPosition) -> Vec<BootProgress> {
         let mut released = Vec::new();
         while let Some(&(position, key)) = self.by_position.first()
             && position <= through
@@ -151,7 +174,8 @@ impl PendingAcks {
     pub(super) fn blocks(&self, connections: &ConnectionTable, address: StreamAddress) -> bool {
         let needs_redis =
             || connections.stream(address).is_ok_and(|stream| stream.class.is_copied());
-        self.awaits_classes || WAITING_MAX <= self.waiting.len() && needs_redis()
+        self.awaits_classes
+            || WAITING_MAX <= self.waiting.len() && (self.peer_through.is_some() || needs_redis())
     }
 
     pub(crate) fn sessions(&self) -> impl Iterator<Item = SessionId> {

@@ -150,6 +150,14 @@ impl SessionServer {
         self.connections.unpark_all();
     }
 
+    /// Sends the acknowledgements that no longer have to wait for another broker.
+    pub(crate) fn follow_peer(&mut self, through: Option<JournalPosition>) {
+        self.pending_acks
+            .follow_peer(through)
+            .into_iter()
+            .for_each(|progress| self.acknowledge(progress));
+    }
+
     /// Returns when the next turn is due if nothing arrives before.
     #[must_use]
     pub fn timeout(&self) -> Instant {
@@ -327,14 +335,14 @@ impl SessionServer {
 
     /// Acknowledges the batches up to `turn`, or holds the acknowledgements until Redis is at `position`.
     fn on_stored(&mut self, turn: u64, position: JournalPosition, now: Instant) {
-        // If no host needs Redis, no session's class has to be looked up.
-        let any_needs_redis = self.pending_acks.classes().any_is_copied();
+        // If nothing has to wait, no session's class has to be looked up.
+        let may_wait = self.pending_acks.is_in_use();
         let default_class = self.pending_acks.classes().usual;
 
         for progress in self.pipeline.on_stored(turn, now) {
             let class =
                 || self.agents.class(&self.connections, progress.session).unwrap_or(default_class);
-            if any_needs_redis && self.pending_acks.must_wait(class(), position) {
+            if may_wait && self.pending_acks.must_wait(class(), position) {
                 self.pending_acks.hold(position, progress);
             } else {
                 self.acknowledge(progress);

@@ -142,7 +142,7 @@ impl HotSettings {
                 let bytes = size_within(text, 64 << 10, ANSWER_BYTES_MAX)?;
                 usize::try_from(bytes).map_err(|e| e.to_string())
             })?,
-            durability: settings.parse("broker.durability", str::parse)?,
+            durability: settings.parse("broker.durability", super::durability::broker_class)?,
         })
     }
 }
@@ -314,7 +314,7 @@ mod tests {
         check(&redis(["--redis-key", "x"]), "must be set together");
         check(&redis(["--redis-reads", "all"]), "primary or replica");
         check(&["--durability", "wal+redis"], "requires broker.store to be a Redis");
-        check(&["--durability", "none"], "wal or wal+redis");
+        check(&["--durability", "none"], "wal, wal+peer or wal+redis");
         check(&["--series-max", "1e6"], "a number of series, 0 for no limit, or auto");
         check(&["--size-max", "1MiB"], "16MiB or more");
         check(&["--cluster-heartbeat", "3s"], "expected 50ms to 2s");

@@ -39,7 +39,8 @@ pub(crate) const GENERAL_KEYS: &[SettingKey] = &[
         flag: "durability",
         env: "STROBE_DURABILITY",
         default: "wal",
-        help: "wal: acknowledge once the WAL is on disk. wal+redis: once Redis has the data too \
+        help: "wal: acknowledge once the WAL is on disk. wal+peer: once another broker has it too. \
+             wal+redis: once Redis has the data too \
              (broker.store must be a Redis URL).",
     },
     SettingKey {

@@ -114,6 +114,12 @@ pub fn durability_classes(
     // Locking the key also shuts out the fleet's rules for particular hosts.
     if !config.locked.iter().any(|lock| lock == "*" || lock == DURABILITY) {
         for rule in rules {
+            if rule.durability == super::durability::WAL_PEER {
+                return Err(
+                    "broker.durability = \"wal+peer\" applies to all hosts: set it in [broker]"
+                        .to_owned(),
+                );
+            }
             classes.some.push((rule.scope.clone(), rule.durability.parse::<Durability>()?));
         }
     }

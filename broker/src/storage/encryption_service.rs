@@ -1,6 +1,7 @@
 //! Follows changes of the key file, and says how far encryption is.
 
 use super::encryption::{key_source, plain_files};
+use super::state_dir::COPIES_DIR;
 use crate::http::error::ServiceError;
 use crate::settings::config::BrokerConfig;
 use crate::system::threads::lock;
@@ -79,7 +80,19 @@ impl EncryptionService {
             )),
         });
 
-        let files = plain_files::list(&self.dir);
+        // A copy gets its keyring before its WAL and its manifest.
+        let copies = std::fs::read_dir(self.dir.join(COPIES_DIR)).into_iter().flatten().flatten();
+        let copies: Vec<_> = copies
+            .map(|entry| entry.path())
+            .filter(|dir| ["store/wal", "manifest"].iter().any(|name| dir.join(name).exists()))
+            .collect();
+        let older_keys_needed = older_keys_needed.or_else(|| {
+let copy = copies.iter().find(|dir| self.keys.is_older_key_needed_by(dir))?;
+Some(format!("the broker whose copy is in {} lacks the newest key; copy the key file to all brokers", copy.display()))
+});
+
+        let mut files = plain_files::list(&self.dir);
+        files.extend(copies.into_iter().filter(|dir| !DirectoryKeys::exist_in(dir)));
         let mut plain: Vec<String> = files.iter().map(|path| path.display().to_string()).collect();
         if let count @ 1.. = self.files_to_encrypt() {
             plain.push(format!("{count} of the store's files"));

@@ -10,6 +10,7 @@
 //! cluster.redb    what this broker promised to its cluster, if it is in one
 //! store/          log and segments
 //! logs/           the log store
+//! copies/         other brokers' stores
 //! control.sock    the socket for the operator's commands
 //! ```
 
@@ -128,6 +129,7 @@ pub(crate) fn authority(dir: &Path, now_s: u64) -> Result<CertificateAuthority, 
 }
 
 const ENCRYPTED_VERSION: &str = "strobe state 2, encrypted";
+pub(crate) const COPIES_DIR: &str = "copies";
 const LINK_SECRET: &str = "link.secret";
 
 #[cfg(test)]

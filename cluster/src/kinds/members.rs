@@ -10,6 +10,7 @@
 //! disk id, and one that comes back with another disk is another broker. A draining broker proposes its own
 //! `leave`, once others have the data that it stored.
 
+use super::copies;
 use crate::kinds::shards;
 use crate::records::{AgreedKind, EncodedCommand, decode_command, key, load, load_all, save};
 use crate::refusal::CommandRefusal;
@@ -155,6 +156,7 @@ pub fn first_state(id: u64, address: &str, disk: u64) -> AgreedState {
 
 /// After a restore, makes this broker, with its new disk, the only member.
 pub(crate) fn reset_to_one(state: &mut AgreedState, id: u64, address: &str, disk: u64) {
+    copies::on_restored(state);
     for mut other in members(state) {
         // A new store counts its lives from the start again, and an old session would refuse them as stale.
         session::forget(state, other.id);
@@ -203,6 +205,10 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
     put(state, &member);
     if next_stage == MemberStage::Left {
         session::forget(state, member.id);
+        match change.verb() {
+            MemberVerb::Leave => copies::on_drained(state, member.id),
+            _ => copies::on_removed(state, member.id),
+        }
     }
     Ok(member.id)
 }

@@ -11,6 +11,8 @@ pub mod accounts;
 pub mod alerts;
 pub mod audit;
 #[doc(hidden)]
+pub mod copies;
+#[doc(hidden)]
 pub mod dashboards;
 pub mod documents;
 pub mod hosts;
@@ -58,6 +60,7 @@ const KINDS: &[AgreedKind] = &[
     sign_ins::ENTRY,
     dashboards::ENTRY,
     replicas::ENTRY,
+    copies::ENTRY,
 ];
 
 // Two kinds with one number would get each other's commands and overwrite each other's records.

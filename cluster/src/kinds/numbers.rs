@@ -18,3 +18,4 @@ pub(super) const ACCOUNTS: u8 = 24;
 pub(super) const SIGN_INS: u8 = 25;
 pub(super) const DASHBOARDS: u8 = 26;
 pub(super) const REPLICAS: u8 = 27;
+pub(super) const COPIES: u8 = 28;

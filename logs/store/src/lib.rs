@@ -27,6 +27,7 @@ mod fuzz;
 mod head;
 mod maintenance;
 mod manifest;
+mod mirror;
 mod open;
 mod recovery;
 mod scan;

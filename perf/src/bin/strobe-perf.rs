@@ -105,6 +105,8 @@ enum PerfCommand {
     RemoteWrite(RemoteWriteOptions),
     /// Scraping beside Prometheus, with the same prometheus.yml.
     Scrape(ScrapeOptions),
+    /// The cost of a second copy in a cluster, and the time until it answers.
+    Copies(cluster::copies::CopyOptions),
     /// Makes README.md of the results that are there.
     Summary,
     /// Reads files once a second and does nothing else; `agents` starts it.
@@ -334,6 +336,7 @@ fn run_command(bench: &BenchPaths, command: &PerfCommand) -> Result<(), String> 
         PerfCommand::Patterns(options) => {
             patterns::measure(options).map_err(|why| why.to_string())?
         }
+        PerfCommand::Copies(options) => cluster::copies::measure(bench, options)?,
         PerfCommand::Scrape(options) => {
             scrape::measure(bench, options).map_err(|why| why.to_string())?
         }

@@ -62,6 +62,7 @@ impl StandingRound<'_> {
         let mut found = PeerReadings::default();
         let Some(peers) = evaluation.peer_selector else { return Ok(Some(found)) };
         let (store, pool) = (evaluation.store, &self.shared.pool);
+        peers.warn_of_losses(key.range(moment), store);
         let question = |wants_labels| {
             let (key, shares_redis) = (key.clone(), store.has_redis());
             let question = LeafQuestion { key, moment, wants_labels, shares_redis };

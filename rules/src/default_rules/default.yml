@@ -329,6 +329,15 @@ groups:
           description: 'Its clock has jumped, or it does not know the retention in force. Its log says which.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=expiry-delayed'
 
+      - alert: DataHasOneCopy
+        expr: strobe_finding{code="one-copy"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} has data without a usable second copy'
+          description: 'The loss of one disk would lose it. The Cluster page shows how much it is, and why.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=one-copy'
+
       - alert: LogOutputBehind
         expr: strobe_log_output_lag_seconds > 300
         labels: {severity: warning}

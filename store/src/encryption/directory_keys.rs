@@ -99,6 +99,26 @@ impl DirectoryKeys {
         lock(&UNLOCKED).insert(dir.to_owned(), Arc::clone(self));
     }
 
+    /// Opens the keyring of another broker's files with this directory's master keys.
+    ///
+    /// # Errors
+    /// As [`Self::unlock`].
+    #[doc(hidden)]
+    pub fn unlock_other(&self, dir: &Path) -> io::Result<()> {
+        let masters = lock(&self.masters).clone();
+        Self::unlock(dir, masters, KeyAccess::Use).map(drop)
+    }
+
+    /// Returns whether the keyring in `dir` could not be opened with this directory's newest master key alone.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_older_key_needed_by(&self, dir: &Path) -> bool {
+        let other = Keyring::load(dir).ok().flatten();
+        other
+            .zip(self.keyring().masters.last())
+            .is_some_and(|(other, newest)| !other.masters.contains(newest))
+    }
+
     /// Drops the keys that this process has for `dir`.
     pub fn forget(dir: &Path) {
         lock(&UNLOCKED).remove(dir);

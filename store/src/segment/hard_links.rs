@@ -4,7 +4,7 @@
 //! So a hard link preserves a file as it is now.
 
 use crate::compact::maintenance::await_worker;
-use crate::directory::{SEGMENTS_DIR, WAL_DIR};
+use crate::directory::{SEGMENTS_DIR, WAL_DIR, is_unfinished};
 use crate::error::io_error;
 use crate::{StoreError, StoreWriter};
 use std::fs;
@@ -48,9 +48,4 @@ impl StoreWriter {
 fn is_closed(path: &Path, closed: u64) -> bool {
     let stem = path.file_stem().and_then(|stem| stem.to_str());
     stem.and_then(|stem| u64::from_str_radix(stem, 16).ok()).is_some_and(|n| n <= closed)
-}
-
-fn is_unfinished(path: &Path) -> bool {
-    path.extension()
-        .is_some_and(|extension| ["part", "tmp", "new"].iter().any(|end| extension == *end))
 }

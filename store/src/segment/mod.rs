@@ -15,6 +15,7 @@ pub(crate) mod check;
 mod format;
 pub(crate) mod handover;
 mod hard_links;
+pub(crate) mod mirrored;
 mod portable;
 mod reader;
 pub(crate) mod repeats;

@@ -7,6 +7,7 @@ mod alerts;
 mod burst;
 mod cluster;
 mod config;
+mod copies;
 mod disks;
 mod doctor;
 mod drains;

@@ -281,6 +281,8 @@ const OWNER_SESSION: &[&str] = &[
     "cluster/reclaim",
     "cluster/init",
     "cluster/status",
+    "cluster/copies",
+    "cluster/set-copies?count=2",
     "cluster/token?lifetime_ms=60000",
     "cluster/add?lifetime_ms=60000",
     "cluster/transfer-leader?broker=1",

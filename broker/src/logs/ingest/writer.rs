@@ -8,7 +8,9 @@ use super::queue::{LogIngest, LogJob, LogPayload, LogReply};
 use crate::logs::pipelines::LogPipelines;
 use crate::logs::redis::LogRedisService;
 use crate::logs::redis::gated_writer::GatedLogWriter;
+use crate::logs::reply_gate::LogReplyGate;
 use crate::logs::settings::LogSettings;
+use crate::storage::copy_gate::CopyGate;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -60,6 +62,11 @@ impl LogWriteLoop {
         self.writer.attach(redis);
     }
 
+    /// Has all replies wait in `replies` while the durability is `wal+peer`.
+    pub(crate) fn wait_for_peer(&mut self, gate: Arc<CopyGate>, replies: Arc<LogReplyGate>) {
+        self.writer.peer = Some((gate, replies));
+    }
+
     /// Returns whether sealing lags, in which case jobs should stay in the queue for now.
     pub(crate) fn is_backlogged(&self) -> bool {
         self.writer.is_backlogged()
@@ -80,8 +87,13 @@ impl LogWriteLoop {
                 adoptions.push((segment, done, reply));
                 continue;
             }
-            wants_seal |= matches!(payload, LogPayload::Seal);
-            outcomes.push((self.append(payload, now_ns), self.writer.finish_job(), reply));
+            let is_seal = matches!(payload, LogPayload::Seal);
+            wants_seal |= is_seal;
+            outcomes.push((
+                self.append(payload, now_ns),
+                Some(self.writer.finish_job()).filter(|_| !is_seal),
+                reply,
+            ));
         }
 
         let mut committed = self.writer.commit();
@@ -94,8 +106,8 @@ impl LogWriteLoop {
             let outcome =
                 appended.and_then(|()| committed.clone()).err().unwrap_or(LogReply::Stored);
             self.report(&outcome);
-            match outcome {
-                LogReply::Stored if durability.is_copied() => self.writer.hold(reply, now_ns),
+            match (&outcome, durability) {
+                (LogReply::Stored, Some(class)) => self.writer.acknowledge(reply, class, now_ns),
                 _ => reply(outcome),
             }
         }
@@ -106,13 +118,14 @@ impl LogWriteLoop {
         self.group_bytes
     }
 
-    /// Answers the jobs that have waited too long for Redis, advances the store's time, and lets it seal.
+    /// Answers the jobs that have waited too long for a copy, advances the store's time, and lets it seal.
     pub(crate) fn on_tick(&mut self, now_ns: i64) {
-        let overdue = self.writer.take_overdue(now_ns);
-        for held in overdue.replies {
-            let outcome = LogReply::Retry(overdue.why.clone());
-            self.report(&outcome);
-            (held.reply)(outcome);
+        for overdue in self.writer.take_overdue(now_ns) {
+            for held in overdue.replies {
+                let outcome = LogReply::Retry(overdue.why.clone());
+                self.report(&outcome);
+                (held.reply)(outcome);
+            }
         }
 
         if let Err(why) = self.writer.on_tick(now_ns) {

@@ -4,9 +4,10 @@
 //! [`GatedLogWriter::finish_job`]; the commit; [`GatedLogWriter::hold`] for the replies that have to wait.
 
 use super::classes::StreamClasses;
-use super::gate::OverdueLogReplies;
 use super::service::LogRedisService;
 use crate::logs::ingest::queue::LogReply;
+use crate::logs::reply_gate::{LogReplyGate, OverdueLogReplies};
+use crate::storage::copy_gate::CopyGate;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use strobe_log_store::{AppendedRun, LogStoreError, LogWriter, PortableSegment};
@@ -20,13 +21,21 @@ pub(crate) struct GatedLogWriter {
     /// `None` in the simulation.
     redis: Option<Arc<LogRedisService>>,
     classes: StreamClasses,
+    /// Whether all replies wait for another broker, and where. `None` in the simulation.
+    pub(crate) peer: Option<(Arc<CopyGate>, Arc<LogReplyGate>)>,
     /// Whether the current job has lines of the class `wal+redis`.
     needs_copy: bool,
 }
 
 impl GatedLogWriter {
     pub(crate) fn new(writer: LogWriter) -> Self {
-        Self { writer, redis: None, classes: StreamClasses::default(), needs_copy: false }
+        Self {
+            writer,
+            redis: None,
+            peer: None,
+            classes: StreamClasses::default(),
+            needs_copy: false,
+        }
     }
 
     pub(crate) fn attach(&mut self, redis: Arc<LogRedisService>) {
@@ -94,16 +103,29 @@ impl GatedLogWriter {
         self.writer.commit()
     }
 
-    /// Has a committed job acknowledged once Redis has its lines.
-    pub(crate) fn hold(&self, reply: Box<dyn FnOnce(LogReply) + Send>, now_ns: i64) {
-        match &self.redis {
-            Some(redis) => redis.gate.hold(reply, now_ns),
-            None => reply(LogReply::Stored),
+    /// Has a committed job acknowledged once its lines are wherever else they have to be.
+    pub(crate) fn acknowledge(
+        &self,
+        reply: Box<dyn FnOnce(LogReply) + Send>,
+        class: Durability,
+        now_ns: i64,
+    ) {
+        match (&self.redis, &self.peer) {
+            (Some(redis), _) if class.is_copied() => redis.gate.hold(reply, now_ns),
+            (_, Some((gate, replies))) if gate.is_required() => replies.hold(reply, now_ns),
+            _ => reply(LogReply::Stored),
         }
     }
 
-    pub(crate) fn take_overdue(&self, now_ns: i64) -> OverdueLogReplies {
-        self.redis.as_ref().map(|redis| redis.gate.take_overdue(now_ns)).unwrap_or_default()
+    pub(crate) fn take_overdue(&self, now_ns: i64) -> Vec<OverdueLogReplies> {
+        self.gates()
+            .map(|gate| gate.take_overdue(now_ns))
+            .filter(|it| !it.replies.is_empty())
+            .collect()
+    }
+
+    fn gates(&self) -> impl Iterator<Item = &LogReplyGate> {
+        self.redis.iter().map(|redis| &redis.gate).chain(self.peer.iter().map(|peer| &*peer.1))
     }
 
     pub(crate) fn on_tick(&mut self, now_ns: i64) -> Result<(), LogStoreError> {
@@ -134,7 +156,7 @@ impl GatedLogWriter {
 
 impl Drop for GatedLogWriter {
     fn drop(&mut self) {
-        for held in self.redis.iter().flat_map(|redis| redis.gate.take_all()) {
+        for held in self.gates().flat_map(LogReplyGate::take_all) {
             (held.reply)(LogReply::Retry("the broker is stopping; retry later".to_owned()));
         }
     }

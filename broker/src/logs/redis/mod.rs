@@ -7,14 +7,13 @@
 //! ```
 //!
 //! Both follow the store on threads of their own, so the writer never waits for Redis. Only the replies to batches
-//! of the class `wal+redis` do. docs/operate/redis.md has the layout, and docs/operate/durability.md the guarantees.
+//! of the class `wal+redis` do. docs/operate/redis.md has the layout, and docs/operate/redis-durability.md the guarantees.
 
 mod classes;
 mod copy;
 pub(crate) mod counts;
 mod eraser;
 mod error;
-mod gate;
 pub(crate) mod gated_writer;
 mod hot;
 mod key_names;

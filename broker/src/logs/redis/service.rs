@@ -4,9 +4,9 @@
 
 use super::classes::StreamClasses;
 use super::counts::LogRedisCounts;
-use super::gate::LogReplyGate;
 use super::positions::SourcePositions;
 use super::settings::LogRedisSettings;
+use crate::logs::reply_gate::LogReplyGate;
 use crate::parts::BrokerParts;
 use crate::settings::live::LiveSettings;
 use crate::storage::registry::HostRegistry;

@@ -5,11 +5,10 @@ use crate::http::body::Json;
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::response;
+use crate::logs::adoption::LogAdoption;
 use crate::logs::handover::{LogCapacity, StreamRetention};
 use crate::logs::{LogPayload, LogServices};
 use bytes::Bytes;
-use std::sync::mpsc::sync_channel;
-use std::time::Duration;
 use strobe_log_store::PortableSegment;
 use strobe_wire::message::ApiResponse;
 
@@ -40,15 +39,7 @@ pub(super) fn adopt(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, 
     let segment = PortableSegment::decode(&call.request.body);
     let segment = segment.ok_or_else(|| ServiceError::invalid("the log segment is malformed"))?;
 
-    let (done, is_durable) = sync_channel(1);
-    if let Some(failure) =
-        failure_response(call.services.ingest.write(LogPayload::Segment { segment, done }))
-    {
-        return Ok(failure);
-    }
-    call.services.compactions.work.raise();
-    let late = "the log segment is not stored yet; this broker's log may say why";
-    is_durable.recv_timeout(ADOPTION_TIMEOUT).map_err(|_| ServiceError::unavailable(late))?;
+    LogAdoption::new(call.services).adopt(segment).map_err(ServiceError::unavailable)?;
     Ok(response::bytes(200, []))
 }
 
@@ -61,28 +52,11 @@ pub(super) fn receive(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse
 
 /// Several brokers may be leaving, and each has counted on the same room.
 fn check_room(call: &ServiceCall<'_, LogServices>) -> Result<(), ServiceError> {
-    if room_bytes(call.services)? < call.request.body.len() as u64 {
-        return Err(ServiceError::unavailable(
-            "no room for more logs: increase broker.logs.size_max or the disk size",
-        ));
-    }
-    Ok(())
+    LogAdoption::new(call.services)
+        .check_room(call.request.body.len() as u64)
+        .map_err(ServiceError::unavailable)
 }
 
 fn room_bytes(services: &LogServices) -> Result<u64, ServiceError> {
-    let LogServices { store, live_settings, state_dir, .. } = services;
-    if store.expiry_limit().is_suspended() {
-        return Err(ServiceError::unavailable("its retention is not known yet"));
-    }
-
-    let config = &live_settings.current().store;
-    let free_bytes = strobe_journal::free_bytes(state_dir).map_err(ServiceError::unavailable)?;
-    let on_disk = free_bytes.saturating_sub(config.free_bytes_min);
-
-    // Filled to the limit, the store would evict old lines at its next commit.
-    let usable_bytes = config.bytes_max / 10 * 9;
-    Ok(on_disk.min(usable_bytes.saturating_sub(store.stats().bytes)))
+    LogAdoption::new(services).room_bytes().map_err(ServiceError::unavailable)
 }
-
-/// Shorter than the sender waits.
-const ADOPTION_TIMEOUT: Duration = Duration::from_secs(20);

@@ -53,6 +53,7 @@ pub(crate) fn start(
     writer.pipelines = Some(Arc::clone(&services.pipelines));
     let settings = Arc::clone(&services.live_settings);
     writer.wait_for_redis(Arc::clone(&services.redis));
+    writer.wait_for_peer(Arc::clone(&parts.copy_gate), Arc::clone(&services.copy_replies));
     let requests = Arc::clone(&services.compactions);
     parts.threads.spawn("strobe-log-wal", move || write(writer, &ingest, &requests, &settings))?;
 

@@ -126,7 +126,7 @@ impl SharingLoop {
 
     /// Returns the replies of the members that have learned the patterns.
     fn send(&self, to: &BTreeSet<u64>, message: &PatternMessage) -> BTreeMap<u64, Vec<bool>> {
-        let mut round = self.watch.begin(SHARING_PATH);
+        let mut round = self.watch.begin(SHARING_PATH, &Arc::default());
         for &id in to {
             round.ask(id, serde_json::to_vec(message).expect("strings and numbers are valid JSON"));
         }

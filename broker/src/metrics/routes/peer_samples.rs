@@ -4,37 +4,42 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::response;
 use crate::metrics::MetricServices;
+use crate::metrics::query_service::QueryService;
 use crate::peers::PageQuestion;
 use crate::system::clock::wall_ms;
+use strobe_promql::CallerHandle;
 use strobe_wire::message::ApiResponse;
 
 pub(crate) fn page(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
+    Ok(answer(&call.services.queries, &call.request.body, call.caller))
+}
+
+pub(crate) fn answer(queries: &QueryService, body: &[u8], caller: &CallerHandle) -> ApiResponse {
     // Errors are bare text here, because the asking broker quotes them in its query's warnings.
-    let PageQuestion { wanted, labels, standing } = match serde_json::from_slice(&call.request.body)
-    {
+    let PageQuestion { wanted, labels, standing } = match serde_json::from_slice(body) {
         Ok(question) => question,
-        Err(why) => return Ok(response::bytes(400, why.to_string())),
+        Err(why) => return response::bytes(400, why.to_string()),
     };
 
     if let Some(question) = standing {
-        let answer = call.services.queries.run(call.caller, |query| {
+        let answer = queries.run(caller, |query| {
             let deadline = query.deadline.within(STANDING_TURN_MS);
             query.engine.answer_standing(&question, query.limits, deadline)
         });
-        return Ok(response::bytes(200, answer));
+        return response::bytes(200, answer);
     }
 
-    call.services.queries.local_store().note_wall_time(wall_ms());
-    let store = call.services.queries.local_store().for_peer(wanted.shares);
-    let is_abandoned = &|| call.caller.has_left();
+    queries.local_store().note_wall_time(wall_ms());
+    let store = queries.local_store().for_peer(wanted.shares);
+    let is_abandoned = &|| caller.has_left();
     let page = match &labels {
         Some(labels) => store.page_of_labels(&wanted, labels, is_abandoned),
         None => store.page(&wanted, is_abandoned),
     };
-    Ok(match page {
+    match page {
         Ok(body) => response::bytes(200, body),
         Err(why) => response::bytes(422, why.to_string()),
-    })
+    }
 }
 
 /// After this long the asker is told to ask again, well before it would take this broker for silent.

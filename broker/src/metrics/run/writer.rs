@@ -3,6 +3,7 @@
 use crate::metrics::writer::WriterInput;
 use crate::metrics::writer::{HOSTS_AT_ONCE, WriteCommand, WriteEvent, WriteLoop};
 use crate::parts::BrokerParts;
+use crate::storage::copy_gate::CopyGate;
 use crate::system::clock::{monotonic, sleep_until, wall_ms};
 use crate::system::error::BrokerError;
 use crate::system::threads::wake;
@@ -30,7 +31,10 @@ pub(crate) fn start(
 
     let (sender, events) = channel();
     let waker = Arc::clone(&parts.waker);
-    parts.threads.spawn("strobe-writer", move || run(writer, &commands, &sender, &waker))?;
+    let copy_gate = Arc::clone(&parts.copy_gate);
+    parts
+        .threads
+        .spawn("strobe-writer", move || run(writer, &commands, &sender, &waker, &copy_gate))?;
     Ok(events)
 }
 
@@ -39,6 +43,7 @@ fn run(
     commands: &Receiver<WriterInput>,
     events: &Sender<WriteEvent>,
     waker: &Waker,
+    copy_gate: &CopyGate,
 ) {
     while !writer.is_done() {
         let wait = writer.timeout().saturating_duration_since(monotonic());
@@ -68,6 +73,9 @@ fn run(
             // The network loop may have ended before the writer. Then nobody is acknowledged.
             drop(events.send(event));
         });
+        if copy_gate.is_required() {
+            copy_gate.work.raise();
+        }
         if has_reported {
             wake(waker);
         }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cluster::MemberReport;
+use crate::copies::status::CopyStatus;
 use crate::operations::expiry_guard::ExpiryDelay;
 use crate::operations::vitals::{BrokerVitals, RedisVitals};
 use strobe_cluster::NodeRole;
@@ -75,6 +76,11 @@ fn every_finding_that_a_default_rule_reads_is_raised_by_its_cause() {
         has_refused_series: true,
         has_deferred_logs: true,
         has_unarchived_logs: true,
+        copy: Some(CopyStatus {
+            lag_s: 60,
+            problem: Some("full".to_owned()),
+            ..CopyStatus::default()
+        }),
         expiry_delay: Some(ExpiryDelay { why: String::new(), needs_action: true }),
         overdue_hosts: vec!["web1".to_owned()],
         ..healthy(9_000)
@@ -84,7 +90,7 @@ fn every_finding_that_a_default_rule_reads_is_raised_by_its_cause() {
     let file = default_rule_file(&[]);
     let expressions = file.lines().filter_map(|line| line.trim().strip_prefix("expr: "));
     let expressions: Vec<&str> = expressions.filter(|it| it.starts_with(METRIC)).collect();
-    assert_eq!(expressions.len(), 12);
+    assert_eq!(expressions.len(), 13);
     for expression in expressions {
         assert!(values(&series, expression, 1_000).is_empty(), "{expression}");
         assert_eq!(values(&series, expression, 2_000), [1.0], "{expression}");

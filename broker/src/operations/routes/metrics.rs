@@ -3,6 +3,7 @@
 use super::overview::count_by_freshness;
 use crate::access::counts::AuthEvent;
 use crate::alerting::coordinator::AlertCoordinator;
+use crate::copies::status::CopyStatus;
 use crate::hosts::checks::LookoutCounts;
 use crate::hosts::host_service::KnownHost;
 use crate::http::call::ServiceCall;
@@ -47,6 +48,8 @@ pub(crate) fn expose(
         &call.services.log_analysis.counts(),
         call.services.log_series.failed_writes(),
     );
+
+    out.copies(&health.copies.status());
 
     let audit = &call.services.audit;
     let help = "Audit entries that could not be written.";
@@ -197,6 +200,25 @@ impl MetricsText {
         for (reason, count) in RefusalReason::ALL.iter().zip(store.writes_refused) {
             self.line(name, &format!("{{reason=\"{}\"}}", reason.word()), count);
         }
+    }
+
+    fn copies(&mut self, status: &CopyStatus) {
+        self.gauge(
+            "copy_missing_bytes",
+            "Samples and logs of this broker that no other running broker has.",
+            status.single_bytes,
+        );
+        self.gauge(
+            "copy_lag_seconds",
+            "Time since its partner last had all of this broker's data.",
+            status.lag_s,
+        );
+        self.gauge("copy_held_bytes", "Other brokers' copies on this disk.", status.held_bytes);
+        self.counter(
+            "copy_repairs_total",
+            "Files that were damaged here or in the copy, and repaired.",
+            status.repaired_files,
+        );
     }
 
     fn remote_write(&mut self, writes: &WriteService) {

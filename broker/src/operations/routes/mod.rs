@@ -5,6 +5,7 @@ pub(crate) mod backup;
 pub(crate) mod cluster;
 pub(crate) mod config;
 mod config_types;
+mod copies;
 mod expiry;
 pub(crate) mod health;
 pub(crate) mod metrics;

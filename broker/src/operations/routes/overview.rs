@@ -1,6 +1,7 @@
 //! The state of the cluster for whoever may see the fleet: brokers, shards, hosts and findings.
 
 use crate::cluster::{ClusterProgress, ClusterReport, ClusterStatus, MemberStatus};
+use crate::copies::status::CopyStatus;
 use crate::hosts::host_service::KnownHost;
 use crate::http::body::Json;
 use crate::http::call::ServiceCall;
@@ -40,6 +41,8 @@ struct MemberOverview {
     status: MemberStatus,
     /// `null` if the member did not answer.
     vitals: Option<BrokerVitals>,
+    /// `null` if the member did not answer, or runs an older version.
+    copy: Option<CopyStatus>,
     hosts: HostSummary,
 }
 
@@ -99,6 +102,7 @@ fn describe_cluster(
 
     let ClusterStatus { progress, members } = report.status();
     let members = members.into_iter().map(|status| MemberOverview {
+        copy: answers.get(&status.id).and_then(|answer| answer.copy.clone()),
         vitals: answers.get(&status.id).map(|answer| answer.vitals.clone()),
         hosts: summarise_hosts(by_owner.get(&status.id).map_or(&[], Vec::as_slice)),
         status,

@@ -2,14 +2,14 @@
 
 use super::audit_subjects::{CLUSTER, FLEET_CONFIG};
 use super::{
-    backup, cluster, config, expiry, health, metrics, overview, peer_fleet, peer_handover,
+    backup, cluster, config, copies, expiry, health, metrics, overview, peer_fleet, peer_handover,
 };
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::response::JSON;
 use crate::http::route_entry::RouteAccess::{Anybody, Owner, Peer, Read};
 use crate::http::route_entry::RouteAudit::Always;
 use crate::http::route_entry::RouteEntry;
-use crate::http::route_entry::RouteMethods::{LaxGet, LaxPost, Post};
+use crate::http::route_entry::RouteMethods::{Get, LaxGet, LaxPost, Post};
 use crate::http::route_entry::RouteScope::{Refused, Unaffected};
 use crate::operations::OperationServices;
 use crate::peers;
@@ -104,6 +104,11 @@ fn cluster_routes() -> Vec<RouteEntry<ServiceHandler<OperationServices>>> {
         route(LaxPost, "/api/strobe/v1/cluster/remove", Owner, Refused, cluster::remove)
             .summary("Removes a broker without a handover.")
             .audit_change(CLUSTER),
+        route(Get, "/api/strobe/v1/cluster/copies", Owner, Refused, copies::show)
+            .summary("Describes the copies of each broker's data."),
+        route(Post, "/api/strobe/v1/cluster/set-copies", Owner, Refused, copies::change)
+            .summary("Sets the number of copies, or ends the warnings about lost data.")
+            .audit(Always),
         route(LaxPost, "/api/strobe/v1/cluster/share", Owner, Refused, cluster::share)
             .summary("Attaches one Redis to all brokers.")
             .audit(Always),

@@ -43,6 +43,8 @@ struct DrainLoop {
     writes: Arc<WriteService>,
     logs: Arc<LogHandover>,
     adopted: Option<AdoptedSegments>,
+    /// The brokers of which the cluster has recorded that they took over data.
+    heirs: Vec<u64>,
     /// Whether writes are refused for good.
     is_closed: bool,
 }
@@ -73,6 +75,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
         writes: Arc::clone(&services.writes),
         logs: Arc::clone(&services.log_handover),
         adopted: None,
+        heirs: Vec::new(),
         is_closed: false,
     };
 
@@ -151,6 +154,8 @@ impl DrainLoop {
             ));
         }
 
+        // This comes first, since a copy whose origin is removed becomes data of this broker.
+        self.health.copies.check_holds_nothing()?;
         self.hand_over_logs(report)?;
         let successor = self.hand_over_to_member(report)?;
         self.check_peers_know_successor(successor, report)?;
@@ -163,6 +168,14 @@ impl DrainLoop {
                 me.id
             ));
         }
+
+        // This broker's own copy goes when it leaves.
+        let heirs: Vec<u64> = self.logs.receiver().into_iter().chain([successor]).collect();
+        if self.heirs != heirs {
+            self.health.copies.note_adoptions(&heirs)?;
+            self.heirs = heirs;
+        }
+        self.health.copies.check_copied(&self.heirs)?;
 
         log::warn!("this broker's data has been handed over: leaving the cluster");
         let left = self.plane.propose_to_cluster(MemberChange::leave(me.id));

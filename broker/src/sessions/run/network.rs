@@ -11,6 +11,7 @@ use crate::operations::health_service::HealthService;
 use crate::operations::settings_applier::SettingsApplier;
 use crate::peers::{LETTERS_MAX, PeerClient, PeerRequest};
 use crate::sessions::{AnsweredLogBatch, LogRelay, SessionServer};
+use crate::storage::copy_gate::CopyGate;
 use crate::system::clock::{monotonic, sleep_until, wall_ms, wall_s};
 use crate::system::error::BrokerError;
 use crate::system::threads::StopFlag;
@@ -53,6 +54,7 @@ pub(crate) struct NetworkLoop {
     /// How much of the write-ahead log Redis has.
     pub(crate) confirmed: ConfirmedPosition,
     pub(crate) health: Arc<HealthService>,
+    pub(crate) copy_gate: Arc<CopyGate>,
     pub(crate) stopping: StopFlag,
 }
 
@@ -144,6 +146,7 @@ impl NetworkLoop {
 
     /// Hands to the sessions what other threads have sent since the last turn.
     fn read_queues(&mut self, now: Instant, now_ms: i64) {
+        self.sessions.follow_peer(self.copy_gate.limit());
         while let Ok(event) = self.write_events.try_recv() {
             self.sessions.on_report(event, now);
         }

@@ -7,12 +7,14 @@ use crate::api::control;
 use crate::api::dashboard::{self, GRANT_PATH};
 use crate::api::dispatch::{answer_broker, answer_http, answer_owner};
 use crate::api::services::Services;
+use crate::copies::{COPY_PATH, ROOM_PATH};
 use crate::http::log_paths::LogRequestKind;
 use crate::http::requester::Requester;
 use crate::http::response;
 use crate::metrics::routes::write::WRITE_PATH;
 use crate::metrics::series_owners::PEER_WRITE_PATH;
 use crate::parts::BrokerParts;
+use crate::peers::COPY_LOG_QUERY_PATH;
 use crate::peers::{FORWARD_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH};
 use crate::scraping::TARGET_IDS_PATH;
 use crate::sessions::{IncomingRequest, SessionServer, StreamAddress};
@@ -31,8 +33,10 @@ pub(crate) struct RequestPools {
     forwarded: SyncSender<QueuedRequest>,
     sign_ins: SyncSender<QueuedRequest>,
     writes: SyncSender<QueuedRequest>,
-    /// The series that this broker owns, of writes to others. These never wait for a broker.
+    /// The series that this broker owns, of writes to others. These wait for no broker's pool but `copies`.
     writes_of_brokers: SyncSender<QueuedRequest>,
+    /// Writes to the copies that this broker holds. These never wait for a broker.
+    copies: SyncSender<QueuedRequest>,
     logs: LogPools,
     services: Arc<Services>,
     pub(super) responses: Receiver<QueuedResponse>,
@@ -87,6 +91,7 @@ impl RequestPools {
             logs,
             writes: start_pool_of(WRITE_THREADS, parts, services, &sender)?,
             writes_of_brokers: start_pool_of(WRITE_THREADS, parts, services, &sender)?,
+            copies: start_pool_of(COPY_THREADS, parts, services, &sender)?,
             from_dashboards,
             from_brokers,
             forwarded,
@@ -139,9 +144,10 @@ impl RequestPools {
                 // A broker whose threads are all busy is still alive.
                 PING_PATH => return sessions.answer(*stream, response::bytes(200, [])),
                 // Behind slow queries, this broker would lose its scrape targets.
-                PEER_WRITE_PATH | TARGET_IDS_PATH => (&self.writes_of_brokers, *stream),
+                TARGET_IDS_PATH | COPY_PATH | ROOM_PATH => (&self.copies, *stream),
+                PEER_WRITE_PATH => (&self.writes_of_brokers, *stream),
                 FORWARD_PATH => (&self.forwarded, *stream),
-                LOG_QUERY_PATH => (&self.logs.queries_of_brokers, *stream),
+                LOG_QUERY_PATH | COPY_LOG_QUERY_PATH => (&self.logs.queries_of_brokers, *stream),
                 LOG_TAIL_PATH => (&self.logs.tail_polls_of_brokers, *stream),
                 _ => (&self.from_brokers, *stream),
             },
@@ -259,4 +265,6 @@ const QUEUED_REQUESTS_MAX: usize = 64;
 const POOL_THREADS: usize = 2;
 /// A write mostly waits for the next commit, so this is how many can share one.
 const WRITE_THREADS: usize = 8;
+/// One origin writes two WALs and its history at once.
+const COPY_THREADS: usize = 4;
 const OPERATOR_CONNECTIONS_MAX: usize = 32;

@@ -41,11 +41,13 @@ pub(crate) enum TaskCost {
 
 impl<'a> QueryRun<'a> {
     pub(crate) fn new(engine: &LogEngine<'a>) -> Self {
+        // The members come first, so that one which is removed in between is warned of.
+        let members = engine.peers.map(LogPeers::members).unwrap_or_default();
         let warnings = engine.peers.and_then(LogPeers::warning).into_iter().collect();
         Self {
             engine: *engine,
             snapshot: engine.store.snapshot(),
-            members: engine.peers.map(LogPeers::members).unwrap_or_default(),
+            members,
             failures: BTreeMap::new(),
             notes: ScanNotes { warnings, ..ScanNotes::default() },
         }

@@ -29,6 +29,16 @@ impl LogEngine<'_> {
         self.dispatch(request).unwrap_or_else(|why| encode_error(&why))
     }
 
+    /// Like [`Self::answer_peer`], from a copy of another broker's store. A deletion is not confirmed in its name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn answer_from_copy(&self, request: &[u8]) -> Vec<u8> {
+        if request.get(1) == Some(&(DeleteTask::KIND as u8)) {
+            return encode_error(&TaskError::Broker("is not connected".to_owned()));
+        }
+        self.answer_peer(request)
+    }
+
     fn dispatch(&self, request: &[u8]) -> Result<Vec<u8>, TaskError> {
         let [version, kind, body @ ..] = request else { return Err(malformed()) };
         if *version != VERSION {
@@ -79,7 +89,14 @@ impl LogEngine<'_> {
             ..header.limits
         };
         let deadline = self.deadline.within(header.timeout_ms);
-        let engine = LogEngine { scope: &scope, limits, deadline, now_ns: header.now_ns, ..*self };
+        let engine = LogEngine {
+            scope: &scope,
+            limits,
+            deadline,
+            now_ns: header.now_ns,
+            peers: None,
+            ..*self
+        };
         let snapshot = self.store.snapshot();
         let mut local = LocalScan {
             engine,

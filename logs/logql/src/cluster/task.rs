@@ -199,6 +199,8 @@ impl LocalScan<'_> {
     }
 
     fn note_recovery(&mut self, time_ns: &Range<i64>) {
+        let warnings = self.engine.peers.map(|peers| peers.losses(time_ns)).unwrap_or_default();
+        self.notes.add(ScanNotes { warnings, ..ScanNotes::default() });
         if self.engine.recovering_through_ns.is_some_and(|newest_ns| time_ns.start <= newest_ns) {
             let warnings = vec![RECOVERY_WARNING.to_owned()];
             self.notes.add(ScanNotes { warnings, ..ScanNotes::default() });

@@ -11,6 +11,12 @@ pub trait LogPeers {
     /// Returns a warning for every answer, such as that the list of members may be incomplete.
     fn warning(&self) -> Option<String>;
 
+    /// Returns a warning for each loss of a broker's lines within a time range.
+    #[doc(hidden)]
+    fn losses(&self, _time_ns: &std::ops::Range<i64>) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Sends the requests, calls `meanwhile` once, and returns one reply for each request.
     ///
     /// It waits until `timeout_ms` after the sending, or until the deadline fails. Replies that have arrived by

@@ -15,6 +15,7 @@ use crate::error::{LogStoreError, damaged, io_error};
 use crate::head::HeadChunk;
 use crate::manifest::Manifest;
 use std::io::{self, ErrorKind};
+use strobe_journal::JournalPosition;
 use strobe_journal::{Journal, JournalDamage, JournalError};
 use strobe_store::encryption::{Decryptor, Encryptor};
 use strobe_wire::at_rest::is_encrypted;
@@ -114,6 +115,10 @@ impl Wal {
             self.removed_through = through;
         }
         Ok(())
+    }
+
+    pub(crate) fn end(&self) -> JournalPosition {
+        self.journal.as_ref().map(Journal::synced).unwrap_or_default()
     }
 
     pub(crate) fn bytes(&self) -> u64 {

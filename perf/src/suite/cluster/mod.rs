@@ -5,6 +5,8 @@
 //! equal the number of ticks made. Less is a loss. More is impossible, since answers are merged by time, so
 //! rows that brokers hold twice are counted on their disks.
 
+#[doc(hidden)]
+pub mod copies;
 mod faults;
 pub mod proposals;
 pub(super) mod site;

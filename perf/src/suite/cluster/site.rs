@@ -33,9 +33,9 @@ struct RedisProcess {
 }
 
 /// The answer to a query whose result is one whole number.
-struct CountAnswer {
-    count: u64,
-    warnings: usize,
+pub(super) struct CountAnswer {
+    pub(super) count: u64,
+    pub(super) warnings: usize,
 }
 
 /// The ticks that one broker reports.
@@ -205,7 +205,11 @@ impl ClusterSite {
         }
     }
 
-    fn query_count(&self, index: usize, expression: &str) -> Result<CountAnswer, String> {
+    pub(super) fn query_count(
+        &self,
+        index: usize,
+        expression: &str,
+    ) -> Result<CountAnswer, String> {
         // These expressions have no character that needs URL encoding.
         let query = format!("query={expression}");
         let body =

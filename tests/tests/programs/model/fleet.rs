@@ -1,5 +1,6 @@
 //! The brokers and the Redis of a run, and what an operator does with them.
 
+use crate::copies::site::are_settled;
 use crate::model::clock::{DAY_MS, SteppedClock};
 use crate::model::plan::Setup;
 use crate::support::redis::Server;
@@ -18,6 +19,7 @@ pub(crate) struct Fleet {
     folder: Folder,
     /// Whether the retention is in the fleet's configuration, and no longer on the command line.
     is_configured: bool,
+    durability: &'static str,
 }
 
 pub(crate) struct BrokerProcess {
@@ -39,6 +41,7 @@ impl Fleet {
             setup,
             folder,
             is_configured: false,
+            durability: "wal",
         };
 
         fleet.launch(0);
@@ -90,9 +93,11 @@ impl Fleet {
 
     pub(crate) fn configure(&mut self, log_days: i64) {
         let days = self.setup.retention_days;
+        let durability = self.durability;
         let file = format!("{}/fleet.toml", self.folder.text());
-        let text =
-            format!("[broker]\nretention = '{days}d'\n[broker.logs]\nretention = '{log_days}d'\n");
+        let text = format!(
+            "[broker]\ndurability = '{durability}'\nretention = '{days}d'\n[broker.logs]\nretention = '{log_days}d'\n"
+        );
         // The active version cannot be applied again.
         if std::fs::read_to_string(&file).is_ok_and(|active| active == text) {
             return;
@@ -100,6 +105,24 @@ impl Fleet {
         std::fs::write(&file, text).unwrap();
         self.command(0, &["config", "apply", &file, "--now", "--reason", "the plan"]);
         self.is_configured = true;
+    }
+
+    pub(crate) fn require_copies(&mut self, log_days: i64) {
+        self.durability = "wal+peer";
+        self.configure(log_days);
+        self.await_copies();
+    }
+
+    pub(crate) fn await_copies(&self) {
+        wait("all copies are complete", PATIENCE_S, || {
+            let overview = self.brokers[0].request("GET", "/api/strobe/v1/cluster");
+            let is_required = |at: usize| overview["members"][at]["copy"]["is_required"] == true;
+            are_settled(&overview, self.brokers.len()) && (0..self.brokers.len()).all(is_required)
+        });
+    }
+
+    pub(crate) fn halt(&mut self, at: usize) {
+        self.brokers[at].process = None;
     }
 
     pub(crate) fn restore_cluster(&mut self) {
@@ -286,7 +309,7 @@ impl BrokerProcess {
         Self { http: reserve_address(), quic: reserve_address(), dir, process: None }
     }
 
-    fn member_id(&self) -> String {
+    pub(crate) fn member_id(&self) -> String {
         let about = self.request("GET", "/api/strobe/v1/cluster");
         let me = about["members"].as_array().unwrap().iter().find(|member| member["me"] == true);
         me.expect("it is a member")["id"].to_string()

@@ -13,7 +13,7 @@
 
 mod clock;
 mod fleet;
-mod lines;
+pub(crate) mod lines;
 mod plan;
 mod query;
 mod random;
@@ -22,7 +22,7 @@ mod run;
 mod samples;
 
 use clock::{DAY_MS, HOUR_MS, MINUTE_MS};
-use plan::{LogStep, Plan, Setup, Step};
+use plan::{DiskFault, LogStep, Plan, Setup, Step};
 use strobe_test_support::few_or_all;
 
 #[test]
@@ -189,6 +189,15 @@ fn a_short_lived_replacement_keeps_what_was_not_rolled_up() {
 
         run::check("unrolled", &Plan { seed: 10, setup, steps });
     }
+}
+
+#[test]
+fn copies_survive_lost_emptied_and_outdated_disks() {
+    let mut steps =
+        vec![Step::Write { age_ms: 120 * DAY_MS }, Step::WriteWide, Step::Advance(2 * HOUR_MS)];
+    steps.extend([DiskFault::Lost, DiskFault::Emptied].map(Step::Disk));
+    steps.extend([Step::Advance(26 * HOUR_MS), Step::Disk(DiskFault::Outdated), Step::Drain]);
+    run::check("copies", &Plan { seed: 12, setup: Setup { retention_days: 7, ..CLUSTER }, steps });
 }
 
 const CLUSTER: Setup = Setup { brokers: 3, has_redis: false, retention_days: 90 };

@@ -55,6 +55,20 @@ pub(crate) enum Step {
         with_restart: bool,
     },
     Logs(LogStep),
+    /// Kills a broker right after writes with `wal+peer`, and deletes lines while it is away.
+    Disk(DiskFault),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum DiskFault {
+    /// The broker is removed, and an empty one joins.
+    Lost,
+    /// It returns without its stores.
+    Emptied,
+    /// It returns without its segments of samples.
+    Thinned,
+    /// It returns with an earlier state of them.
+    Outdated,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -89,6 +103,15 @@ impl Plan {
             steps.push(random.pick(&[Step::WriteWide, Step::Resend, Step::Write { age_ms: 0 }]));
             steps.extend(random_wait(&mut random));
             steps.push(random_fault(setup, &mut random));
+        }
+        if setup.brokers > 1 && !setup.has_redis {
+            steps.extend(
+                [
+                    DiskFault::Lost,
+                    more.pick(&[DiskFault::Emptied, DiskFault::Thinned, DiskFault::Outdated]),
+                ]
+                .map(Step::Disk),
+            );
         }
         steps.extend([Step::Advance(26 * HOUR_MS), Step::Rest]);
         Self { seed, setup, steps }

@@ -1,5 +1,6 @@
 //! Takes the steps of a plan, while another thread queries the brokers.
 
+mod copies;
 mod logs;
 
 use crate::model::clock::{DAY_MS, HOUR_MS, MINUTE_MS};
@@ -104,6 +105,7 @@ impl Runner<'_> {
         let at = random.index(self.plan.setup.brokers);
 
         match step {
+            Step::Disk(fault) => self.break_disk(fault, at),
             Step::Logs(step) => self.take_log_step(step, at),
             Step::Configure { log_days } => self.configure(log_days),
             Step::RestoreCluster => self.fleet.restore_cluster(),

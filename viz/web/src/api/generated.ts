@@ -1500,6 +1500,10 @@ export interface ListedFinding {
 }
 export interface MemberOverview {
   address: string;
+  /**
+   * `null` if the member did not answer, or runs an older version.
+   */
+  copy: CopyStatus | null;
   down: boolean;
   hosts: HostSummary;
   id: number;
@@ -1514,6 +1518,67 @@ export interface MemberOverview {
    * `null` if the member did not answer.
    */
   vitals: BrokerVitals | null;
+}
+/**
+ * The state of one broker's second copy, and of the copies that it holds.
+ */
+export interface CopyStatus {
+  /**
+   * Files that were found damaged on both sides, since it started.
+   */
+  damaged_files: number;
+  /**
+   * The size of other brokers' copies on its disk.
+   */
+  held_bytes: number;
+  /**
+   * Why it cannot open or recover a copy that it holds.
+   */
+  held_problem: string | null;
+  /**
+   * Whether that broker has all of its data, apart from the last seconds.
+   */
+  is_complete: boolean;
+  /**
+   * Whether acknowledgements wait for the partner.
+   */
+  is_required: boolean;
+  /**
+   * How long ago the partner last had everything.
+   */
+  lag_s: number;
+  /**
+   * Why it makes no copy, if that is as configured.
+   */
+  off: string | null;
+  /**
+   * The size of its own samples and logs.
+   */
+  own_bytes: number;
+  /**
+   * The broker that it copies its data to.
+   */
+  partner: number | null;
+  /**
+   * What keeps the copy from catching up.
+   */
+  problem: string | null;
+  /**
+   * The brokers whose data it is recovering.
+   */
+  recovering: number[];
+  /**
+   * Files that were found damaged on one side and repaired, since it started.
+   */
+  repaired_files: number;
+  /**
+   * How much more of them fits.
+   */
+  room_bytes: number;
+  /**
+   * About how much of that no other running broker has.
+   */
+  single_bytes: number;
 }
 /**
  * How many hosts are in each state, and the first of their names.

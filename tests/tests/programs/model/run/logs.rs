@@ -155,7 +155,7 @@ impl Runner<'_> {
     }
 
     /// Changes the brokers and the model, while the reader compares nothing.
-    fn change_lines(&mut self, change: impl FnOnce(&mut Self, &mut LineMap)) {
+    pub(super) fn change_lines(&mut self, change: impl FnOnce(&mut Self, &mut LineMap)) {
         let mut lines = LineMap::clone(&self.view.lock().unwrap().lines);
         self.view.lock().unwrap().write_edges += 1;
         change(self, &mut lines);

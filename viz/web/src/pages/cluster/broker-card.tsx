@@ -12,6 +12,7 @@ export function BrokerCard({ member, rates }: MeasuredBroker) {
   const { vitals } = member;
   const isSingle = member.id === null;
   const { fresh, late, lost, names } = member.hosts;
+  const copy = "copy" in member ? member.copy : null;
   const hostCount = fresh + late + lost;
   const ackMs = vitals?.ack_ms_p99 ?? null;
   const badge = badgeOf(member);
@@ -43,6 +44,11 @@ export function BrokerCard({ member, rates }: MeasuredBroker) {
         {!isSingle && <Figure name="Shards">{member.shards}</Figure>}
         <Figure name="WAL">{vitals && `${format(vitals.wal_bytes, "bytes")}, ${vitals.in_flight} pending`}</Figure>
         <Figure name="Segments">{vitals && format(vitals.segment_bytes, "bytes")}</Figure>
+        {copy && !vitals?.redis && (
+          <Figure name="Second copy" tone={!copy.is_complete && "warn"}>
+            {copy.is_complete ? `on broker ${copy.partner}` : `${format(copy.single_bytes, "bytes")} missing`}
+          </Figure>
+        )}
         <Figure name="Redis" tone={vitals?.redis?.connected === false && "alarm"}>
           {vitals && describeRedis(vitals)}
         </Figure>

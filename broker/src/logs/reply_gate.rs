@@ -1,20 +1,23 @@
-//! Replies that wait until Redis has their lines.
+//! Replies that wait until Redis, or another broker, has their lines.
 //!
-//! The writer holds a reply after its commit. The copier takes a ticket, brings Redis up to date, and releases the
+//! The writer holds a reply after its commit. The copier takes a ticket, brings the copy up to date, and releases the
 //! replies from before that ticket. A reply that waits too long, or that is one too many, becomes a request to send
 //! the batch again. Its lines stay stored, so the repetition adds none.
 
 use crate::logs::ingest::queue::LogReply;
+use crate::storage::copy_gate::CATCHING_UP;
 use crate::system::threads::{WakeSignal, lock};
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Mutex;
 
 #[derive(Debug, Default)]
-pub(super) struct LogReplyGate {
+pub(crate) struct LogReplyGate {
     state: Mutex<ReplyGateState>,
+    /// Whether they wait for another broker.
+    is_for_peer: bool,
     /// Wakes the copier.
-    pub(super) work: WakeSignal,
+    pub(crate) work: WakeSignal,
 }
 
 #[derive(Debug, Default)]
@@ -39,7 +42,11 @@ pub(crate) struct OverdueLogReplies {
 }
 
 impl LogReplyGate {
-    pub(super) fn hold(&self, reply: Box<dyn FnOnce(LogReply) + Send>, now_ns: i64) {
+    pub(crate) fn for_peer() -> Self {
+        Self { is_for_peer: true, ..Self::default() }
+    }
+
+    pub(crate) fn hold(&self, reply: Box<dyn FnOnce(LogReply) + Send>, now_ns: i64) {
         let mut state = lock(&self.state);
         state.last_ticket += 1;
         let ticket = state.last_ticket;
@@ -49,12 +56,12 @@ impl LogReplyGate {
     }
 
     /// Returns the ticket of the newest reply that waits.
-    pub(super) fn ticket(&self) -> Option<u64> {
+    pub(crate) fn ticket(&self) -> Option<u64> {
         lock(&self.state).held.back().map(|held| held.ticket)
     }
 
     /// Acknowledges the replies up to a ticket.
-    pub(super) fn release(&self, ticket: Option<u64>) {
+    pub(crate) fn release(&self, ticket: Option<u64>) {
         let mut state = lock(&self.state);
         state.trouble = None;
         let count = state.held.partition_point(|held| Some(held.ticket) <= ticket);
@@ -63,11 +70,11 @@ impl LogReplyGate {
         released.into_iter().for_each(|held| (held.reply)(LogReply::Stored));
     }
 
-    pub(super) fn set_trouble(&self, why: String) {
+    pub(crate) fn set_trouble(&self, why: String) {
         lock(&self.state).trouble = Some(why);
     }
 
-    pub(super) fn take_overdue(&self, now_ns: i64) -> OverdueLogReplies {
+    pub(crate) fn take_overdue(&self, now_ns: i64) -> OverdueLogReplies {
         let mut state = lock(&self.state);
 
         // A push holds a thread while it waits, which pushes of the class `wal` need too.
@@ -78,16 +85,22 @@ impl LogReplyGate {
             return OverdueLogReplies::default();
         }
 
-        let cause = state.trouble.as_deref().unwrap_or("Redis is still catching up");
-        let why = format!("durability is wal+redis, and {cause}");
+        let trouble = state.trouble.as_deref();
+        let why = match self.is_for_peer {
+            true => format!("durability is wal+peer, and {}", trouble.unwrap_or(CATCHING_UP)),
+            false => format!(
+                "durability is wal+redis, and {}",
+                trouble.unwrap_or("Redis is still catching up")
+            ),
+        };
         OverdueLogReplies { replies: state.held.drain(..count).collect(), why }
     }
 
-    pub(super) fn take_all(&self) -> VecDeque<HeldLogReply> {
+    pub(crate) fn take_all(&self) -> VecDeque<HeldLogReply> {
         std::mem::take(&mut lock(&self.state).held)
     }
 
-    pub(super) fn held_count(&self) -> usize {
+    pub(crate) fn held_count(&self) -> usize {
         lock(&self.state).held.len()
     }
 }

@@ -1,0 +1,29 @@
+//! Keeps a copy of this broker's data on a partner, and holds the copies of others. [`strobe_archive`] moves the bytes.
+//!
+//! ```text
+//!  as an origin:  partner.rs chooses a holder and opens a link ──▶ run/sending.rs writes both WALs and the history
+//!  as a holder:   holdings.rs stores ──origin is down──▶ stand_in.rs answers ──origin is removed──▶ recovery.rs adopts
+//! ```
+//!
+//! The replicated `CopyTable` names a copy before anything is written to it, and a holder removes only what the table no
+//! longer names. A broker with a Redis takes no part: both would answer for the same rollups.
+
+mod holdings;
+pub(crate) mod keys;
+mod link;
+mod opened_copy;
+mod partner;
+mod placement;
+mod progress;
+mod recovery;
+mod routes;
+mod run;
+mod service;
+mod stand_in;
+pub(crate) mod status;
+mod view;
+
+pub(crate) use link::COPY_PATH;
+pub(crate) use routes::{ROOM_PATH, routes};
+pub(crate) use run::{begin_run, start};
+pub(crate) use service::CopyService;

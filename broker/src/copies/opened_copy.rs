@@ -1,0 +1,69 @@
+//! A hard-linked clone of a copy, opened as a second pair of stores. They get no maintenance, so no file expires.
+
+use crate::parts::BrokerParts;
+use crate::settings::live::retune;
+use crate::system::clock::{wall_ms, wall_ns};
+use std::path::{Path, PathBuf};
+use strobe_log_store::{LogStore, LogStoreConfig};
+use strobe_store::encryption::DirectoryKeys;
+use strobe_store::{OpenedStore, StoreConfig};
+
+#[derive(Debug)]
+pub(super) struct OpenedCopy {
+    pub(super) samples: OpenedStore,
+    pub(super) logs: LogStore,
+    pub(super) keys: UnlockedClone,
+}
+
+/// Keeps the origin's keys registered for a directory.
+#[derive(Debug)]
+pub(super) struct UnlockedClone(pub(super) PathBuf);
+
+impl OpenedCopy {
+    /// Replays both WALs, with this broker's settings.
+    pub(super) fn open(parts: &BrokerParts, dir: &Path) -> Result<Self, String> {
+        let keys = UnlockedClone::of(parts, dir)?;
+
+        let mut config = StoreConfig::at(dir.join("store"));
+        retune(&mut config, &parts.settings.hot());
+        let samples = OpenedStore::open(config, wall_ms()).map_err(|why| why.to_string())?;
+        samples.store.expiry_limit().set_suspended(true);
+
+        let config = LogStoreConfig::clone(parts.logs.snapshot().config());
+        let now_ns = parts.logs.expiry_limit().clamp_ns(wall_ns());
+        let logs = strobe_log_store::open(&dir.join("logs"), config, now_ns)
+            .map_err(|why| why.to_string())?
+            .store;
+        logs.set_expiry_suspended(parts.logs.expiry_limit().is_suspended());
+        apply_deletions(parts, &logs)?;
+        Ok(Self { samples, logs, keys })
+    }
+}
+
+impl UnlockedClone {
+    pub(super) fn of(parts: &BrokerParts, dir: &Path) -> Result<Self, String> {
+        if DirectoryKeys::exist_in(dir) {
+            let own = DirectoryKeys::of(&parts.config.dir)
+                .ok_or("it is encrypted, and this broker has no key file")?;
+            own.unlock_other(dir).map_err(|why| why.to_string())?;
+        }
+        Ok(Self(dir.to_owned()))
+    }
+}
+
+impl Drop for UnlockedClone {
+    fn drop(&mut self) {
+        DirectoryKeys::forget(&self.0);
+    }
+}
+
+/// Hides the lines that were deleted after the origin had gone.
+pub(super) fn apply_deletions(parts: &BrokerParts, logs: &LogStore) -> Result<(), String> {
+    let deletions = parts.logs.deletions().into_iter().map(|status| status.deletion).collect();
+    logs.catch_up(deletions).map(drop).map_err(|why| why.to_string())
+}
+
+/// Returns the first of a store's reports that is not about a torn record, which any crash can leave.
+pub(super) fn serious_damage(places: &[String]) -> Option<&String> {
+    places.iter().find(|place| !place.contains("torn: "))
+}

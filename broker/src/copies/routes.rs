@@ -1,0 +1,57 @@
+//! What other brokers ask of a holder. Errors are bare text, because the asker quotes them.
+
+use super::link::COPY_PATH;
+use super::service::CopyService;
+use crate::http::body::Json;
+use crate::http::call::ServiceCall;
+use crate::http::error::ServiceError;
+use crate::http::handler::{ServiceHandler, route};
+use crate::http::response;
+use crate::http::route_entry::RouteAccess::Peer;
+use crate::http::route_entry::RouteEntry;
+use crate::http::route_entry::RouteMethods::Post;
+use crate::http::route_entry::RouteScope::Refused;
+use crate::peers::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH};
+use strobe_wire::message::ApiResponse;
+
+pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<CopyService>>> {
+    vec![
+        route(Post, COPY_PATH, Peer, Refused, write)
+            .summary("Updates or verifies a broker's copy on this one.")
+            .body(BYTES),
+        route(Post, ROOM_PATH, Peer, Refused, room)
+            .summary("Returns how large a broker's copy on this one may be.")
+            .body(BYTES),
+        route(Post, COPY_PAGE_PATH, Peer, Refused, answer)
+            .summary("Returns samples from the copy of a broker that is down.")
+            .body(BYTES),
+        route(Post, COPY_LOG_QUERY_PATH, Peer, Refused, answer)
+            .summary("Returns logs from the copy of a broker that is down.")
+            .body(BYTES),
+    ]
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "the signature of a handler")]
+fn write(call: &ServiceCall<'_, CopyService>) -> Result<ApiResponse, ServiceError> {
+    Ok(match call.services.write_copy(&call.request.body) {
+        Ok(reply) => response::bytes(200, reply),
+        Err(why) => response::bytes(503, format!("broker {}: {why}", call.services.view().me)),
+    })
+}
+
+fn room(call: &ServiceCall<'_, CopyService>) -> Result<Json<u64>, ServiceError> {
+    let origin = call
+        .request
+        .body
+        .first_chunk()
+        .ok_or_else(|| ServiceError::invalid("expected a broker's id"))?;
+    Ok(Json(call.services.room_for(u64::from_le_bytes(*origin))))
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "the signature of a handler")]
+fn answer(call: &ServiceCall<'_, CopyService>) -> Result<ApiResponse, ServiceError> {
+    Ok(call.services.answer_from_copy(call.request, call.caller))
+}
+
+pub(crate) const ROOM_PATH: &str = "/peer/v1/copies/room";
+const BYTES: &str = "application/octet-stream";

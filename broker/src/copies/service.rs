@@ -1,0 +1,212 @@
+//! What the threads and routes of this feature share, and how they change the replicated table.
+
+use super::holdings::CopyHoldings;
+use super::keys::CopySettings;
+use super::link::CopyLink;
+use super::progress::CopyProgress;
+use super::stand_in::StandIns;
+use super::view::CopyView;
+use crate::http::error::ServiceError;
+use crate::logs::LogServices;
+use crate::logs::adoption::LogAdoption;
+use crate::logs::query_service::LogQueryService;
+use crate::logs::reply_gate::LogReplyGate;
+use crate::metrics::MetricServices;
+use crate::metrics::query_service::QueryService;
+use crate::metrics::write_service::WriteService;
+use crate::parts::BrokerParts;
+use crate::system::threads::{WakeSignal, lock};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Arc, Mutex};
+use strobe_archive::{StoreKind, WalEnds, WalPosition};
+use strobe_cluster::kinds::copies::{BrokerCopies, CopyStage, CopyTable, LostRange};
+use strobe_cluster::{CommandRefusal, ProposalOutcome};
+use strobe_wire::message::is_previous;
+
+#[derive(Debug)]
+pub(crate) struct CopyService {
+    pub(super) parts: BrokerParts,
+    pub(super) settings: CopySettings,
+    pub(super) writes: Arc<WriteService>,
+    pub(super) queries: Arc<QueryService>,
+    pub(super) log_queries: LogQueryService,
+    pub(super) log_adoption: LogAdoption,
+    pub(super) log_replies: Arc<LogReplyGate>,
+    pub(super) holdings: CopyHoldings,
+    pub(super) stand_ins: StandIns,
+    pub(super) link: Mutex<Option<Arc<CopyLink>>>,
+    pub(super) progress: Mutex<CopyProgress>,
+    pub(super) history_work: WakeSignal,
+    pub(super) view: Arc<Mutex<Arc<CopyView>>>,
+    /// Held from reading a view to publishing it, so that an older one never replaces a newer one.
+    refreshing: Mutex<()>,
+}
+
+impl CopyService {
+    pub(crate) fn new(parts: &BrokerParts, metrics: &MetricServices, logs: &LogServices) -> Self {
+        Self {
+            parts: parts.clone(),
+            settings: CopySettings::of(&parts.config.settings).expect("checked with the config"),
+            writes: Arc::clone(&metrics.writes),
+            queries: Arc::clone(&metrics.queries),
+            log_queries: logs.queries.clone(),
+            log_adoption: LogAdoption::new(logs),
+            log_replies: Arc::clone(&logs.copy_replies),
+            holdings: CopyHoldings::new(&parts.config.dir),
+            stand_ins: StandIns::default(),
+            link: Mutex::default(),
+            progress: Mutex::new(CopyProgress::new()),
+            history_work: WakeSignal::default(),
+            view: Arc::default(),
+            refreshing: Mutex::default(),
+        }
+    }
+
+    /// Returns on how many disks the cluster keeps its data.
+    pub(crate) fn count(&self) -> u32 {
+        self.view().table.count.max(1)
+    }
+
+    pub(crate) fn losses(&self) -> Vec<LostRange> {
+        self.view().table.losses.clone()
+    }
+
+    /// Returns the brokers that have to recover a removed one's data; 0 stands for data without a copy.
+    pub(crate) fn recovering_brokers(&self, origin: u64) -> Vec<u64> {
+        let view = self.refresh().unwrap_or_else(|_| self.view());
+        view.table
+            .orphans
+            .iter()
+            .filter(|it| it.origin == origin)
+            .map(|it| it.copy.holder)
+            .collect()
+    }
+
+    /// Notes that this broker has created a cluster. The count is proposed only when a second broker has joined, since
+    /// it would stop one of an older version.
+    pub(crate) fn note_new_cluster(&self) -> std::io::Result<()> {
+        // A broker that plays the previous release in a test knows nothing of copies.
+        if is_previous() {
+            return Ok(());
+        }
+        std::fs::File::create(self.parts.config.dir.join(NEW_CLUSTER_FILE))?;
+        strobe_journal::disk::sync_dir(&self.parts.config.dir)
+    }
+
+    /// Fails while this broker's departure would take a copy with it.
+    pub(crate) fn check_holds_nothing(&self) -> Result<(), String> {
+        let view = self.refresh().map_err(|why| why.message)?;
+        let held = view.table.held_by(view.me).next();
+        held.map_or(Ok(()), |(origin, _)| {
+            Err(format!("it holds a copy of broker {origin}'s data, which has to move first: see `strobe cluster copies`"))
+        })
+    }
+
+    /// Records that these brokers have taken over data which their copies lack.
+    pub(crate) fn note_adoptions(&self, heirs: &[u64]) -> Result<(), String> {
+        let note = |table: &mut CopyTable| {
+            table
+                .brokers
+                .iter_mut()
+                .filter(|it| heirs.contains(&it.origin))
+                .for_each(BrokerCopies::note_adoption);
+        };
+        self.change(note).map_err(|why| why.message)
+    }
+
+    /// Fails until their copies have caught up, unless they are not meant to have any.
+    pub(crate) fn check_copied(&self, heirs: &[u64]) -> Result<(), String> {
+        let view = self.view();
+        let is_behind = |it: &&BrokerCopies| {
+            it.active_copy().is_none_or(|copy| copy.stage() < CopyStage::Following)
+        };
+        match heirs.iter().filter_map(|id| view.table.broker(*id)).find(is_behind) {
+            Some(heir) if view.table.count > 1 && view.other_voters().count() > 1 => Err(format!(
+                "broker {} has its data, and is making a second copy: see `strobe cluster copies`",
+                heir.origin
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Edits the replicated table, again if another broker came first.
+    pub(crate) fn change(&self, edit: impl Fn(&mut CopyTable)) -> Result<(), ServiceError> {
+        for _ in 0..ATTEMPTS_MAX {
+            let view = self.refresh()?;
+            let mut table = view.table.clone();
+            edit(&mut table);
+            if table == view.table {
+                return Ok(());
+            }
+
+            match self.parts.gate.propose(table.command())? {
+                ProposalOutcome::Applied(_) => return self.refresh().map(drop),
+                ProposalOutcome::Refused(CommandRefusal::Version) => {}
+                ProposalOutcome::Refused(why) => return Err(ServiceError::refused(why)),
+                ProposalOutcome::Unknown => break,
+            }
+        }
+        Err(ServiceError::unavailable("the cluster did not commit a change of the copies in time"))
+    }
+
+    pub(super) fn change_own(&self, edit: impl Fn(&mut BrokerCopies)) -> Result<(), String> {
+        let me = self.view().me;
+        self.change(|table| table.broker_mut(me).into_iter().for_each(&edit))
+            .map_err(|why| why.message)
+    }
+
+    pub(super) fn view(&self) -> Arc<CopyView> {
+        Arc::clone(&lock(&self.view))
+    }
+
+    /// Reads the replicated state, and tells queries of it.
+    pub(super) fn refresh(&self) -> Result<Arc<CopyView>, ServiceError> {
+        let _refreshing = lock(&self.refreshing);
+        let me = match self.view().me {
+            0 => self.parts.plane.report()?.me,
+            me => me,
+        };
+        let view = Arc::new(self.parts.plane.read(move |state| CopyView::of(state, me))?);
+        self.parts.peers.set_locations(view.locations());
+        *lock(&self.view) = Arc::clone(&view);
+        Ok(view)
+    }
+
+    pub(super) fn open_link(&self) -> Option<Arc<CopyLink>> {
+        lock(&self.link).clone().filter(|link| link.failure().is_none())
+    }
+
+    pub(super) fn wake_senders(&self) {
+        self.parts.copy_gate.work.raise();
+        self.log_replies.work.raise();
+        self.history_work.raise();
+    }
+
+    pub(super) fn own_bytes(&self) -> u64 {
+        let counts = self.parts.store.counts();
+        counts.segment_bytes + counts.wal_bytes + self.parts.logs.stats().bytes
+    }
+
+    pub(super) fn is_stopping(&self) -> bool {
+        self.parts.threads.stop_flag().is_set()
+    }
+}
+
+pub(super) fn wal_end(parts: &BrokerParts, store: StoreKind) -> WalPosition {
+    match store {
+        StoreKind::Samples => parts.store.wal_end().into(),
+        StoreKind::Logs => parts.logs.wal_end().into(),
+    }
+}
+
+pub(super) fn wal_ends(parts: &BrokerParts) -> WalEnds {
+    WalEnds(StoreKind::ALL.map(|store| wal_end(parts, store)))
+}
+
+/// Returns a number that is unique, but no secret, and never 0.
+pub(super) fn new_id() -> u64 {
+    RandomState::new().hash_one(0) | 1
+}
+
+pub(super) const NEW_CLUSTER_FILE: &str = "new-cluster";
+const ATTEMPTS_MAX: usize = 10;

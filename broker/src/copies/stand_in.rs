@@ -1,0 +1,148 @@
+//! Answers queries for a member that is down, from its copy.
+
+use super::opened_copy::{OpenedCopy, UnlockedClone, apply_deletions};
+use super::service::{CopyService, new_id};
+use crate::http::response;
+use crate::logs::query_service::LogQueryCaller;
+use crate::metrics::query_service::QueryService;
+use crate::metrics::routes::peer_samples;
+use crate::peers::COPY_LOG_QUERY_PATH;
+use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::threads::lock;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+use strobe_archive::HeldCopy;
+use strobe_log_store::LogStore;
+use strobe_logql::LogEngine;
+use strobe_promql::{CallerHandle, LabelScope};
+use strobe_wire::message::{ApiRequest, ApiResponse};
+
+/// The last attempt to open each copy that is needed, by id.
+#[derive(Debug, Default)]
+pub(super) struct StandIns(Mutex<BTreeMap<u64, StandInAttempt>>);
+
+#[derive(Debug)]
+struct StandInAttempt {
+    ended_at: Instant,
+    outcome: Result<Arc<StandIn>, String>,
+}
+
+#[derive(Debug)]
+struct StandIn {
+    queries: QueryService,
+    logs: LogStore,
+    copy: Arc<HeldCopy>,
+    changes: u64,
+    clone: UnlockedClone,
+}
+
+impl CopyService {
+    /// Opens the copies that queries will ask for, and closes the others.
+    pub(super) fn update_stand_ins(&self) {
+        let view = self.view();
+        let mut wanted = view.locations().stand_ins;
+        wanted.retain(|_, route| route.holder == view.me);
+
+        let is_over = |id: &u64, attempt: &mut StandInAttempt| {
+            let is_usable = attempt.outcome.as_ref().is_ok_and(|it| it.is_current());
+            wanted.values().all(|route| route.copy != *id)
+                || !is_usable && elapsed_ms(attempt.ended_at) > REOPEN_AFTER_MS
+        };
+        // Closing takes a while, so it happens after the lock is released.
+        let closed: Vec<_> = lock(&self.stand_ins.0).extract_if(.., is_over).collect();
+        drop(closed);
+
+        for (origin, route) in wanted {
+            if lock(&self.stand_ins.0).contains_key(&route.copy) {
+                continue;
+            }
+            let dir = self.clones_dir().join(format!("{:016x}", new_id()));
+            let outcome = self.open_stand_in(route.copy, &dir).map(Arc::new);
+            match &outcome {
+                Ok(_) => log::info!("this broker answers for broker {origin} from its copy"),
+                Err(_) => drop(std::fs::remove_dir_all(dir)),
+            }
+            lock(&self.stand_ins.0)
+                .insert(route.copy, StandInAttempt { ended_at: monotonic(), outcome });
+        }
+    }
+
+    /// Closes all stand-ins, and removes the clones that a crash has left.
+    pub(super) fn clear_stand_ins(&self) {
+        lock(&self.stand_ins.0).clear();
+        drop(std::fs::remove_dir_all(self.clones_dir()));
+    }
+
+    /// The body is the copy's id, followed by the request that its origin would have got.
+    pub(super) fn answer_from_copy(
+        &self,
+        request: &ApiRequest,
+        caller: &CallerHandle,
+    ) -> ApiResponse {
+        let answer = || {
+            let (id, body) = request.body.split_first_chunk().ok_or("the request is too short")?;
+            let attempt =
+                lock(&self.stand_ins.0).get(&u64::from_le_bytes(*id)).map(|it| it.outcome.clone());
+            let stand_in = attempt
+                .transpose()?
+                .filter(|it| it.is_current())
+                .ok_or("it is still being opened")?;
+            if request.path != COPY_LOG_QUERY_PATH {
+                return Ok(peer_samples::answer(&stand_in.queries, body, caller));
+            }
+
+            apply_deletions(&self.parts, &stand_in.logs)?;
+            let caller = LogQueryCaller {
+                handle: caller,
+                scope: &LabelScope::default(),
+                is_tail_poll: false,
+            };
+            let reply = self.log_queries.run(caller, |own| {
+                LogEngine { store: &stand_in.logs, ..*own }.answer_from_copy(body)
+            });
+            Ok(response::bytes(200, reply))
+        };
+        answer().unwrap_or_else(|why: String| response::bytes(503, why))
+    }
+
+    fn open_stand_in(&self, id: u64, dir: &Path) -> Result<StandIn, String> {
+        let copy = self.holdings.copy(id);
+        let report = copy.link_to(dir).map_err(|why| why.to_string())?;
+        if !report.is_whole {
+            return Err("some of its files are missing".to_owned());
+        }
+
+        let OpenedCopy { samples, logs, keys } = OpenedCopy::open(&self.parts, dir)?;
+        if let Some(path) = samples.store.unopened_segment() {
+            return Err(format!("{} cannot be read", path.display()));
+        }
+        Ok(StandIn {
+            queries: self.queries.for_store(samples.store),
+            logs,
+            copy,
+            changes: report.changes,
+            clone: keys,
+        })
+    }
+
+    fn clones_dir(&self) -> PathBuf {
+        self.holdings.dir.join("stand-ins")
+    }
+}
+
+impl StandIn {
+    /// An origin that the leader takes for down may still reach its copy.
+    fn is_current(&self) -> bool {
+        self.copy.changes() == self.changes
+    }
+}
+
+impl Drop for StandIn {
+    fn drop(&mut self) {
+        drop(std::fs::remove_dir_all(&self.clone.0));
+    }
+}
+
+const REOPEN_AFTER_MS: u64 = 5_000;

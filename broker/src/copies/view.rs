@@ -1,0 +1,77 @@
+//! The members and their copies, read from the replicated state at one moment.
+
+use crate::peers::stand_ins::{DataLocations, StandInRoute};
+use strobe_cluster::AgreedState;
+use strobe_cluster::kinds::copies::{BrokerCopies, CopyStage, CopyTable};
+use strobe_cluster::kinds::members::{self, Member, MemberStage};
+
+#[derive(Debug, Default)]
+pub(super) struct CopyView {
+    /// 0 outside a cluster.
+    pub(super) me: u64,
+    pub(super) table: CopyTable,
+    members: Vec<Member>,
+}
+
+impl CopyView {
+    pub(super) fn of(state: &AgreedState, me: u64) -> Self {
+        Self { me, table: CopyTable::of(state), members: members::members(state) }
+    }
+
+    pub(super) fn own(&self) -> Option<&BrokerCopies> {
+        self.table.broker(self.me)
+    }
+
+    pub(super) fn has_synchronous_copy(&self) -> bool {
+        self.own()
+            .iter()
+            .flat_map(|own| &own.copies)
+            .any(|copy| copy.stage() == CopyStage::Synchronous)
+    }
+
+    pub(super) fn stage(&self, id: u64) -> MemberStage {
+        self.members.iter().find(|member| member.id == id).map_or(MemberStage::Left, Member::stage)
+    }
+
+    pub(super) fn is_up(&self, id: u64) -> bool {
+        self.members.iter().any(|it| it.id == id && !it.down && it.stage() != MemberStage::Left)
+    }
+
+    pub(super) fn other_voters(&self) -> impl Iterator<Item = u64> {
+        self.members
+            .iter()
+            .filter(|it| it.id != self.me && it.stage() == MemberStage::Voter)
+            .map(|it| it.id)
+    }
+
+    /// Returns whether an origin may write to this copy here.
+    pub(super) fn accepts(&self, copy: u64) -> bool {
+        self.table
+            .brokers
+            .iter()
+            .flat_map(|it| &it.copies)
+            .any(|it| it.id == copy && it.holder == self.me)
+    }
+
+    pub(super) fn locations(&self) -> DataLocations {
+        let others = || self.table.brokers.iter().filter(|it| it.origin != self.me);
+        let stand_in = |broker: &BrokerCopies| {
+            let copy = broker
+                .best_copy(|holder| self.is_up(holder))
+                .filter(|it| it.stage() > CopyStage::Partial)?;
+            let is_exact = copy.stage() == CopyStage::Synchronous;
+            Some((broker.origin, StandInRoute { holder: copy.holder, copy: copy.id, is_exact }))
+        };
+        let is_leaving = |id: u64| self.stage(id) == MemberStage::Draining && self.is_up(id);
+
+        let mut recovering: Vec<_> =
+            self.table.orphans.iter().map(|orphan| orphan.origin).collect();
+        recovering.dedup();
+        DataLocations {
+            stand_ins: others().filter(|it| !self.is_up(it.origin)).filter_map(stand_in).collect(),
+            staying: others().map(|it| it.origin).filter(|id| !is_leaving(*id)).collect(),
+            recovering,
+            losses: self.table.losses.clone(),
+        }
+    }
+}

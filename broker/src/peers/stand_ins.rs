@@ -1,0 +1,91 @@
+//! Who answers for the members that are down, and which data nobody can answer for.
+//!
+//! A query keeps one [`DataLocations`] from its start to its end, so exactly one broker answers for each member.
+
+use std::collections::{BTreeMap, BTreeSet};
+use strobe_cluster::kinds::copies::LostRange;
+use strobe_store::TimeRange;
+use strobe_wire::message::ApiRequest;
+use strobe_wire::utc::rfc3339;
+
+#[derive(Debug, Default)]
+pub(crate) struct DataLocations {
+    /// By the member that is down.
+    pub(crate) stand_ins: BTreeMap<u64, StandInRoute>,
+    /// The members whose departure would be a removal. The list of members may show it before `recovering` does.
+    pub(crate) staying: Vec<u64>,
+    /// The brokers whose data is being recovered.
+    pub(crate) recovering: Vec<u64>,
+    pub(crate) losses: Vec<LostRange>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StandInRoute {
+    pub(crate) holder: u64,
+    pub(crate) copy: u64,
+    /// Whether the copy has all that the member has acknowledged.
+    pub(crate) is_exact: bool,
+}
+
+/// A request for a copy that this broker holds itself.
+#[derive(Debug)]
+pub(crate) struct LocalRequest {
+    pub(crate) ticket: u64,
+    pub(crate) request: ApiRequest,
+}
+
+impl DataLocations {
+    /// Returns what every answer has to say. `members` has the addresses of the other members.
+    pub(super) fn warnings(
+        &self,
+        members: &BTreeMap<u64, String>,
+        failed: &BTreeSet<u64>,
+    ) -> Vec<String> {
+        let removed =
+            self.staying.iter().filter(|id| !members.contains_key(id)).chain(&self.recovering);
+        let removed = removed
+            .map(|id| format!("the data of broker {id} is being recovered, and may be missing"));
+
+        let inexact = self.stand_ins.iter().filter(|(id, route)| !route.is_exact && !failed.contains(id)).filter_map(|(id, route)| {
+            Some(format!(
+                "broker {id} ({}) is not connected: its copy on broker {} answers, and may lack what it stored last",
+                members.get(id)?,
+                route.holder
+            ))
+        });
+        removed.chain(inexact).collect()
+    }
+
+    /// Returns a warning for each loss within a range.
+    pub(crate) fn losses_in(&self, range: TimeRange) -> impl Iterator<Item = String> {
+        let within = self
+            .losses
+            .iter()
+            .filter(move |it| it.start_ms <= Some(range.end_ms) && it.end_ms >= range.start_ms);
+        within.map(describe_loss)
+    }
+
+    /// Returns the broker that gets the requests for a member's data.
+    pub(super) fn answerer(&self, member: u64) -> u64 {
+        self.stand_ins.get(&member).map_or(member, |route| route.holder)
+    }
+
+    /// Turns a phrase about the answerer into one that follows the member's name.
+    pub(crate) fn explain(&self, member: u64, why: &str) -> String {
+        match self.stand_ins.get(&member) {
+            Some(route) => {
+                format!("is not connected, and its copy on broker {} {why}", route.holder)
+            }
+            None => why.to_owned(),
+        }
+    }
+}
+
+pub(crate) fn describe_loss(loss: &LostRange) -> String {
+    let from = loss.start_ms.map(|ms| format!("from {} ", rfc3339(ms))).unwrap_or_default();
+    format!(
+        "data {from}up to {} may have been lost with broker {}",
+        rfc3339(loss.end_ms),
+        loss.origin
+    )
+}

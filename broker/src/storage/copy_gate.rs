@@ -1,0 +1,73 @@
+//! How much of each WAL another broker has, for the durability `wal+peer`.
+//!
+//! Remote-write requests wait here on their own threads. Agents' acknowledgements wait in the network loop, and replies
+//! to logs in a gate of their own.
+
+use crate::system::threads::{WakeSignal, lock};
+use std::sync::{Condvar, Mutex, PoisonError};
+use std::time::Duration;
+use strobe_journal::JournalPosition;
+
+#[derive(Debug, Default)]
+pub(crate) struct CopyGate {
+    state: Mutex<CopyGateState>,
+    changed: Condvar,
+    /// Wakes the thread that sends the samples' WAL.
+    pub(crate) work: WakeSignal,
+}
+
+#[derive(Debug, Default)]
+struct CopyGateState {
+    is_required: bool,
+    confirmed: JournalPosition,
+    /// Why nothing is being copied, once that has lasted longer than a change of partner.
+    trouble: Option<String>,
+}
+
+impl CopyGate {
+    /// Returns the position up to which samples may be acknowledged, or `None` if they need no copy.
+    pub(crate) fn limit(&self) -> Option<JournalPosition> {
+        let state = lock(&self.state);
+        state.is_required.then_some(state.confirmed)
+    }
+
+    pub(crate) fn is_required(&self) -> bool {
+        self.limit().is_some()
+    }
+
+    pub(crate) fn set_required(&self, is_required: bool, trouble: Option<String>) {
+        let mut state = lock(&self.state);
+        state.is_required = is_required;
+        state.trouble = trouble;
+        self.changed.notify_all();
+    }
+
+    /// Returns whether that is news to anybody who waits.
+    pub(crate) fn confirm(&self, through: JournalPosition) -> bool {
+        let mut state = lock(&self.state);
+        self.changed.notify_all();
+        std::mem::replace(&mut state.confirmed, through) != through && state.is_required
+    }
+
+    /// Returns once the samples before `position` may be acknowledged.
+    pub(crate) fn wait(&self, position: JournalPosition) -> Result<(), String> {
+        let is_held = |state: &mut CopyGateState| state.is_required && state.confirmed < position;
+        let state = lock(&self.state);
+        let timeout = if state.trouble.is_some() { WAIT_IN_TROUBLE } else { WAIT };
+        let (state, wait) = self
+            .changed
+            .wait_timeout_while(state, timeout, is_held)
+            .unwrap_or_else(PoisonError::into_inner);
+        match wait.timed_out() {
+            true => Err(format!(
+                "durability is wal+peer, and {}",
+                state.trouble.as_deref().unwrap_or(CATCHING_UP)
+            )),
+            false => Ok(()),
+        }
+    }
+}
+
+pub(crate) const CATCHING_UP: &str = "the copy on another broker is still catching up";
+const WAIT: Duration = Duration::from_secs(10);
+const WAIT_IN_TROUBLE: Duration = Duration::from_secs(1);
