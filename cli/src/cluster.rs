@@ -108,7 +108,7 @@ enum ClusterCommand {
     Remove {
         /// Broker ID, as shown by `strobe cluster status`.
         broker: u64,
-        /// Remove the broker even if it is up.
+        /// Remove the broker even if it is up, or its copy is incomplete.
         #[arg(long)]
         force: bool,
     },

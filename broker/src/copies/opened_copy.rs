@@ -4,6 +4,7 @@ use crate::parts::BrokerParts;
 use crate::settings::live::retune;
 use crate::system::clock::{wall_ms, wall_ns};
 use std::path::{Path, PathBuf};
+use strobe_archive::HeldCopy;
 use strobe_log_store::{LogStore, LogStoreConfig};
 use strobe_store::encryption::DirectoryKeys;
 use strobe_store::{OpenedStore, StoreConfig};
@@ -67,3 +68,15 @@ pub(super) fn apply_deletions(parts: &BrokerParts, logs: &LogStore) -> Result<()
 pub(super) fn serious_damage(places: &[String]) -> Option<&String> {
     places.iter().find(|place| !place.contains("torn: "))
 }
+
+/// Records that this broker's own store is about to have the copy's samples.
+pub(super) fn mark_adopted(copy: &HeldCopy) -> std::io::Result<()> {
+    std::fs::File::create(copy.dir().join(ADOPTED_FILE))?;
+    strobe_journal::disk::sync_dir(copy.dir())
+}
+
+pub(super) fn is_adopted(copy: &HeldCopy) -> bool {
+    copy.dir().join(ADOPTED_FILE).exists() || !copy.dir().exists()
+}
+
+const ADOPTED_FILE: &str = "adopted";

@@ -1,6 +1,6 @@
 //! Drains an orphaned copy into this broker's own stores. Each step can be repeated after a crash.
 
-use super::opened_copy::{OpenedCopy, serious_damage};
+use super::opened_copy::{OpenedCopy, mark_adopted, serious_damage};
 use super::service::CopyService;
 use crate::metrics::writer::HandoverCommand;
 use crate::system::clock::wall_ms;
@@ -67,7 +67,7 @@ impl CopyService {
             log::error!("the copy of broker {} is damaged: {damage}", orphan.origin);
             mark_damaged(&dir)?;
         }
-        self.adopt_samples(&mut samples, orphan)?;
+        self.receive_samples(&mut samples, orphan)?;
 
         // What an earlier attempt has adopted takes room already.
         let begun = dir.join("logs-begun");
@@ -82,19 +82,24 @@ impl CopyService {
             log::error!("the copy of broker {} is damaged: {why}", orphan.origin);
             mark_damaged(&dir)?;
         }
+
+        // This comes last, because from here on the copy cannot answer for rollups.
+        mark_adopted(copy)?;
+        self.writes
+            .hand_over(HandoverCommand::Adopt(orphan.copy.id, samples.store.whole_from()))?;
         Ok(!dir.join(DAMAGED_FILE).exists())
     }
 
-    fn adopt_samples(
+    fn receive_samples(
         &self,
         clone: &mut OpenedStore,
         orphan: OrphanedCopy,
     ) -> Result<(), Box<dyn Error>> {
         clone.writer.complete(wall_ms())?;
 
-        // The segments wait under this broker's own id, since those of a former member would be removed.
+        // The segments wait under the copy's id, which the drain loop knows to keep.
         let own = &self.parts.store;
-        let held = &own.adopted_segments() | &own.waiting_segments(orphan.copy.holder);
+        let held = &own.adopted_segments() | &own.waiting_segments(orphan.copy.id);
         let mut missing = clone.store.segment_listings(orphan.copy.id);
         missing.retain(|listing| !held.contains(&listing.id));
 
@@ -112,9 +117,7 @@ impl CopyService {
             }
             self.receive_segment(&clone.store, listing.id, orphan)?;
         }
-        Ok(self
-            .writes
-            .hand_over(HandoverCommand::Adopt(orphan.copy.holder, clone.store.whole_from()))?)
+        Ok(())
     }
 
     fn receive_segment(
@@ -124,7 +127,7 @@ impl CopyService {
         orphan: OrphanedCopy,
     ) -> Result<(), StoreError> {
         let sent = clone.sent_segment(id, orphan.copy.id)?.expect("nothing expires in a clone");
-        let mut incoming = self.parts.store.incoming_segment(orphan.copy.holder, id)?;
+        let mut incoming = self.parts.store.incoming_segment(orphan.copy.id, id)?;
         while incoming.bytes() < sent.bytes {
             incoming.append(&sent.read(incoming.bytes(), 1 << 20)?)?;
         }

@@ -19,7 +19,7 @@ use crate::system::threads::{WakeSignal, lock};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex};
 use strobe_archive::{StoreKind, WalEnds, WalPosition};
-use strobe_cluster::kinds::copies::{BrokerCopies, CopyStage, CopyTable, LostRange};
+use strobe_cluster::kinds::copies::{BrokerCopies, CopyStage, CopyTable, DataCopy, LostRange};
 use strobe_cluster::{CommandRefusal, ProposalOutcome};
 use strobe_wire::message::is_previous;
 
@@ -80,6 +80,15 @@ impl CopyService {
             .filter(|it| it.origin == origin)
             .map(|it| it.copy.holder)
             .collect()
+    }
+
+    pub(crate) fn is_orphan(&self, copy: u64) -> bool {
+        self.view().table.orphans.iter().any(|it| it.copy.id == copy)
+    }
+
+    /// Returns the most complete copy of a member's data.
+    pub(crate) fn best_copy(&self, origin: u64) -> Option<DataCopy> {
+        self.view().table.broker(origin)?.best_copy(|_| true)
     }
 
     /// Notes that this broker has created a cluster. The count is proposed only when a second broker has joined, since

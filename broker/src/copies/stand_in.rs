@@ -1,12 +1,12 @@
-//! Answers queries for a member that is down, from its copy.
+//! Answers queries for a broker that is down or being recovered, from its copy.
 
-use super::opened_copy::{OpenedCopy, UnlockedClone, apply_deletions};
+use super::opened_copy::{OpenedCopy, UnlockedClone, apply_deletions, is_adopted};
 use super::service::{CopyService, new_id};
 use crate::http::response;
 use crate::logs::query_service::LogQueryCaller;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::routes::peer_samples;
-use crate::peers::COPY_LOG_QUERY_PATH;
+use crate::peers::{COPY_LOG_QUERY_PATH, PageQuestion};
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
 use std::collections::BTreeMap;
@@ -17,6 +17,7 @@ use strobe_archive::HeldCopy;
 use strobe_log_store::LogStore;
 use strobe_logql::LogEngine;
 use strobe_promql::{CallerHandle, LabelScope};
+use strobe_store::PageDepth;
 use strobe_wire::message::{ApiRequest, ApiResponse};
 
 /// The last attempt to open each copy that is needed, by id.
@@ -26,6 +27,7 @@ pub(super) struct StandIns(Mutex<BTreeMap<u64, StandInAttempt>>);
 #[derive(Debug)]
 struct StandInAttempt {
     ended_at: Instant,
+    wanted_at: Instant,
     outcome: Result<Arc<StandIn>, String>,
 }
 
@@ -47,7 +49,10 @@ impl CopyService {
 
         let is_over = |id: &u64, attempt: &mut StandInAttempt| {
             let is_usable = attempt.outcome.as_ref().is_ok_and(|it| it.is_current());
-            wanted.values().all(|route| route.copy != *id)
+            if wanted.values().any(|route| route.copy == *id) {
+                attempt.wanted_at = monotonic();
+            }
+            elapsed_ms(attempt.wanted_at) > LINGER_MS
                 || !is_usable && elapsed_ms(attempt.ended_at) > REOPEN_AFTER_MS
         };
         // Closing takes a while, so it happens after the lock is released.
@@ -64,8 +69,10 @@ impl CopyService {
                 Ok(_) => log::info!("this broker answers for broker {origin} from its copy"),
                 Err(_) => drop(std::fs::remove_dir_all(dir)),
             }
-            lock(&self.stand_ins.0)
-                .insert(route.copy, StandInAttempt { ended_at: monotonic(), outcome });
+            lock(&self.stand_ins.0).insert(
+                route.copy,
+                StandInAttempt { ended_at: monotonic(), wanted_at: monotonic(), outcome },
+            );
         }
     }
 
@@ -90,7 +97,16 @@ impl CopyService {
                 .filter(|it| it.is_current())
                 .ok_or("it is still being opened")?;
             if request.path != COPY_LOG_QUERY_PATH {
-                return Ok(peer_samples::answer(&stand_in.queries, body, caller));
+                // Samples and lines count once if they come from both the copy and its heir, but rollups are added up.
+                let reply = peer_samples::answer(&stand_in.queries, body, caller);
+                let is_rolled =
+                    |question: PageQuestion| matches!(question.wanted.depth, PageDepth::Rolled(_));
+                return match is_adopted(&stand_in.copy)
+                    && serde_json::from_slice(body).is_ok_and(is_rolled)
+                {
+                    true => Err("its recovery is about to finish".to_owned()),
+                    false => Ok(reply),
+                };
             }
 
             apply_deletions(&self.parts, &stand_in.logs)?;
@@ -145,4 +161,6 @@ impl Drop for StandIn {
     }
 }
 
+/// Other brokers learn a little later that a copy is no longer needed.
+const LINGER_MS: u64 = 2_000;
 const REOPEN_AFTER_MS: u64 = 5_000;

@@ -1,8 +1,9 @@
 //! The members and their copies, read from the replicated state at one moment.
 
 use crate::peers::stand_ins::{DataLocations, StandInRoute};
+use std::collections::BTreeMap;
 use strobe_cluster::AgreedState;
-use strobe_cluster::kinds::copies::{BrokerCopies, CopyStage, CopyTable};
+use strobe_cluster::kinds::copies::{BrokerCopies, CopyStage, CopyTable, DataCopy, OrphanedCopy};
 use strobe_cluster::kinds::members::{self, Member, MemberStage};
 
 #[derive(Debug, Default)]
@@ -55,21 +56,41 @@ impl CopyView {
 
     pub(super) fn locations(&self) -> DataLocations {
         let others = || self.table.brokers.iter().filter(|it| it.origin != self.me);
-        let stand_in = |broker: &BrokerCopies| {
-            let copy = broker
-                .best_copy(|holder| self.is_up(holder))
-                .filter(|it| it.stage() > CopyStage::Partial)?;
-            let is_exact = copy.stage() == CopyStage::Synchronous;
-            Some((broker.origin, StandInRoute { holder: copy.holder, copy: copy.id, is_exact }))
+        let down = others().filter(|it| !self.is_up(it.origin));
+        let down =
+            down.filter_map(|it| Some((it.origin, it.best_copy(|holder| self.is_up(holder))?)));
+        let removed = self
+            .table
+            .orphans
+            .iter()
+            .filter(|it| it.is_best && self.stage(it.origin) == MemberStage::Left);
+        let usable = down
+            .chain(removed.map(|it| (it.origin, it.copy)))
+            .filter(|(_, copy)| copy.stage() > CopyStage::Partial && self.is_up(copy.holder));
+        let route = |copy: DataCopy| StandInRoute {
+            holder: copy.holder,
+            copy: copy.id,
+            is_exact: copy.stage() == CopyStage::Synchronous,
         };
-        let is_leaving = |id: u64| self.stage(id) == MemberStage::Draining && self.is_up(id);
+        let stand_ins: BTreeMap<_, _> =
+            usable.map(|(origin, copy)| (origin, route(copy))).collect();
 
+        let is_answered = |it: &&OrphanedCopy| {
+            stand_ins
+                .get(&it.origin)
+                .is_some_and(|route| route.copy == it.copy.id || route.is_exact && !it.is_best)
+        };
         let mut recovering: Vec<_> =
-            self.table.orphans.iter().map(|orphan| orphan.origin).collect();
+            self.table.orphans.iter().filter(|it| !is_answered(it)).map(|it| it.origin).collect();
         recovering.dedup();
+
+        let is_leaving = |id: u64| self.stage(id) == MemberStage::Draining && self.is_up(id);
         DataLocations {
-            stand_ins: others().filter(|it| !self.is_up(it.origin)).filter_map(stand_in).collect(),
-            staying: others().map(|it| it.origin).filter(|id| !is_leaving(*id)).collect(),
+            staying: others()
+                .map(|it| it.origin)
+                .filter(|id| !is_leaving(*id) && !stand_ins.contains_key(id))
+                .collect(),
+            stand_ins,
             recovering,
             losses: self.table.losses.clone(),
         }

@@ -17,7 +17,7 @@ pub(super) struct PeerTransport<'a> {
 
 impl LogPeers for PeerTransport<'_> {
     fn members(&self) -> Vec<PeerBroker> {
-        let members = self.watch.client.members().into_iter();
+        let members = self.query.brokers_for(self.path).into_iter();
         members.map(|(id, address)| PeerBroker { id, address }).collect()
     }
 

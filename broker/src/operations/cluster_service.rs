@@ -13,6 +13,7 @@ use crate::storage::registry::HostRegistry;
 use crate::system::clock::wall_ns;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
+use strobe_cluster::kinds::copies::CopyStage;
 use strobe_cluster::kinds::members::{MemberChange, MemberStage};
 use strobe_cluster::{NodeIdentity, NodeRole};
 use strobe_log_store::JoiningData;
@@ -193,13 +194,26 @@ impl ClusterService {
         }
         check_not_last_voter(&report, member)?;
 
+        if let Some(copy) = self
+            .health
+            .copies
+            .best_copy(id)
+            .filter(|it| it.stage() < CopyStage::Following && !is_forced)
+        {
+            return Err(ServiceError::refused(format!(
+                "the copy of broker {id} on broker {} is incomplete: start broker {id} again if its disk is intact, or \
+                 pass --force to give up what the copy lacks",
+                copy.holder
+            )));
+        }
+
         self.plane.propose_to_cluster(MemberChange::remove(id))?;
         let data = match self.health.copies.recovering_brokers(id).last() {
             None => String::new(),
             Some(0) => " Its data had no copy, and queries will warn of that.".to_owned(),
-            Some(holder) => format!(
-                " Broker {holder} recovers its data from the copy; see `strobe cluster copies`."
-            ),
+            Some(holder) => {
+                format!(" Broker {holder} recovers what its copy has; see `strobe cluster copies`.")
+            }
         };
         Ok(format!(
             "Broker {id} is no longer a member; its shards move to the other brokers.{data}"

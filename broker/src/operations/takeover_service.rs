@@ -150,12 +150,16 @@ impl TakeoverService {
     }
 
     /// Fetches the segments of the brokers that have chosen this one. Returns whether any has.
-    pub(crate) fn fetch_offered(&self, report: &ClusterReport) -> bool {
+    pub(crate) fn fetch_offered(
+        &self,
+        report: &ClusterReport,
+        is_recovering: impl Fn(u64) -> bool,
+    ) -> bool {
         // A broker that is no member any more will never ask for its segments to be adopted. But a list that
         // lacks this broker itself is not up to date, and is no reason to delete anything.
         let is_member = |id: u64| report.members.iter().any(|member| member.id == id);
         if is_member(report.me) {
-            self.store.forget_waiting(&is_member);
+            self.store.forget_waiting(&|id| is_member(id) || is_recovering(id));
         }
 
         // Fetching takes long, and offers have to be answered meanwhile, so the lock is released first.

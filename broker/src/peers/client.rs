@@ -133,10 +133,7 @@ impl PeerClient {
         let state = self.lock();
         let is_catching_up = state.is_in_cluster && !state.was_listed;
         let locations = &state.locations;
-        let has_gaps = !(locations.losses.is_empty()
-            && locations.recovering.is_empty()
-            && locations.staying.is_empty());
-        (is_catching_up || has_gaps || !state.members.is_empty())
+        (is_catching_up || !locations.is_empty() || !state.members.is_empty())
             .then(|| PeerQuery::new(self.clone(), is_catching_up, Arc::clone(locations)))
     }
 

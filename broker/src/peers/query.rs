@@ -1,10 +1,11 @@
 //! Fetches, page by page, what the other brokers have of a query's selection.
 
 use super::client::PeerClient;
+use super::protocol::STORED_DATA_PATHS;
 use super::protocol::{PATH, PageQuestion};
 use super::round::{MemberReply, RequestRound, SILENCE_MS};
 use super::stand_ins::DataLocations;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use strobe_promql::{
@@ -92,8 +93,14 @@ impl PeerQuery {
         if self.is_catching_up {
             return vec![CATCHING_UP.to_owned()];
         }
-        let members = self.client.members();
+        let members = self.brokers_for(PATH);
         self.locations.warnings(&members, &self.silent())
+    }
+
+    /// Returns the addresses of those to ask, by id. For stored data, that includes removed brokers whose copies answer.
+    pub(crate) fn brokers_for(&self, path: &str) -> BTreeMap<u64, String> {
+        let copied = self.locations.stand_ins.keys().filter(|_| STORED_DATA_PATHS.contains(&path));
+        copied.map(|id| (*id, "removed".to_owned())).chain(self.client.members()).collect()
     }
 
     fn warn_of_members(&self, store: &Store) {
@@ -115,7 +122,7 @@ impl PeerQuery {
         let first_request = encode(&question);
 
         let parts = PeerParts::new(range, matches!(depth, PageDepth::Rolled(_)));
-        let addresses = self.client.members();
+        let addresses = self.brokers_for(PATH);
         let (mut unfinished, mut coarser_ms) = (BTreeSet::new(), None);
         let mut on_page = |from: u64, body: &[u8]| {
             let page = parts.take(body)?;
@@ -161,7 +168,7 @@ impl PeerQuery {
         on_failure: &mut dyn FnMut(u64, String),
         on_answer: &mut dyn FnMut(u64, &[u8]) -> Result<Option<Vec<u8>>, String>,
     ) -> Result<(), QueryError> {
-        let members = self.client.members();
+        let members = self.brokers_for(path);
         let mut round = RequestRound::new(&self.client, path).with_stand_ins(&self.locations);
         let mut fail = |id: u64, why: &str| {
             self.silent().insert(id);

@@ -1,8 +1,9 @@
 //! The requests that one thread has outstanding at other brokers. Those still open at the end are given up.
 
 use super::client::PeerClient;
-use super::stand_ins::DataLocations;
-use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, LOG_QUERY_PATH, PATH};
+use super::protocol::STORED_DATA_PATHS;
+use super::stand_ins::{DataLocations, StandInRoute};
+use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, PATH};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -18,7 +19,17 @@ pub(super) struct RequestRound<'a> {
     /// The unanswered requests, by ticket.
     open: BTreeMap<u64, OpenRequest>,
     /// Empty unless copies may answer for members that are down.
-    pub(super) locations: Arc<DataLocations>,
+    locations: Arc<DataLocations>,
+    /// By the member for which a copy was asked.
+    attempts: BTreeMap<u64, CopyAttempt>,
+}
+
+/// A copy closes when its origin returns, a moment before the asker learns of that. So the origin is tried next, but only
+/// for a first request: the positions of pages differ between the two.
+enum CopyAttempt {
+    First { body: Vec<u8> },
+    Answering,
+    Refused { response: Option<ApiResponse> },
 }
 
 struct OpenRequest {
@@ -41,12 +52,20 @@ pub(super) struct MemberReply {
 impl<'a> RequestRound<'a> {
     pub(super) fn new(client: &'a PeerClient, path: &'static str) -> Self {
         let (reply, answers) = channel();
-        Self { client, path, reply, answers, open: BTreeMap::new(), locations: Arc::default() }
+        Self {
+            client,
+            path,
+            reply,
+            answers,
+            open: BTreeMap::new(),
+            locations: Arc::default(),
+            attempts: BTreeMap::new(),
+        }
     }
 
     /// Has copies answer for the members that are down, if the requests are about stored data.
     pub(super) fn with_stand_ins(mut self, locations: &Arc<DataLocations>) -> Self {
-        if [PATH, LOG_QUERY_PATH].contains(&self.path) {
+        if STORED_DATA_PATHS.contains(&self.path) {
             self.locations = Arc::clone(locations);
         }
         self
@@ -56,18 +75,30 @@ impl<'a> RequestRound<'a> {
     pub(super) fn ask(&mut self, broker: u64, body: Vec<u8>, now_ms: u64) -> bool {
         let (method, path) = ("POST".to_owned(), self.path.to_owned());
         let mut request = ApiRequest { method, path, body, ..ApiRequest::default() };
-        if let Some(route) = self.locations.stand_ins.get(&broker) {
+        if let Some(route) = self.route(broker) {
+            self.attempts
+                .entry(broker)
+                .or_insert_with(|| CopyAttempt::First { body: request.body.clone() });
             request.path =
                 String::from(if self.path == PATH { COPY_PAGE_PATH } else { COPY_LOG_QUERY_PATH });
             request.body.splice(..0, route.copy.to_le_bytes());
         }
-        let Some(ticket) =
-            self.client.send(self.locations.answerer(broker), request, self.reply.clone())
+        let Some(ticket) = self.client.send(self.answerer(broker), request, self.reply.clone())
         else {
             return false;
         };
         self.open.insert(ticket, OpenRequest { broker, asked_ms: now_ms });
         true
+    }
+
+    /// Returns the broker that gets the requests for a member's data.
+    pub(super) fn answerer(&self, member: u64) -> u64 {
+        self.route(member).map_or(member, |route| route.holder)
+    }
+
+    fn route(&self, member: u64) -> Option<StandInRoute> {
+        let is_refused = matches!(self.attempts.get(&member), Some(CopyAttempt::Refused { .. }));
+        self.locations.stand_ins.get(&member).copied().filter(|_| !is_refused)
     }
 
     pub(super) fn is_done(&self) -> bool {
@@ -76,9 +107,26 @@ impl<'a> RequestRound<'a> {
 
     /// Waits up to `timeout` for the next reply.
     pub(super) fn receive(&mut self, timeout: Duration) -> Option<MemberReply> {
-        let DeliveredAnswer { ticket, response } = self.answers.recv_timeout(timeout).ok()?;
+        let DeliveredAnswer { ticket, mut response } = self.answers.recv_timeout(timeout).ok()?;
         // The answer may have been on its way while its request was given up.
-        let broker = self.open.remove(&ticket)?.broker;
+        let OpenRequest { broker, asked_ms } = self.open.remove(&ticket)?;
+
+        match self.attempts.get_mut(&broker) {
+            Some(CopyAttempt::First { body })
+                if response.as_ref().is_none_or(|it| it.status == 503) =>
+            {
+                let body = std::mem::take(body);
+                self.attempts.insert(broker, CopyAttempt::Refused { response: response.clone() });
+                if self.ask(broker, body, asked_ms) {
+                    return None;
+                }
+            }
+            Some(first @ CopyAttempt::First { .. }) => *first = CopyAttempt::Answering,
+            Some(CopyAttempt::Refused { response: refusal }) if response.is_none() => {
+                response = refusal.take();
+            }
+            _ => {}
+        }
         Some(MemberReply { broker, response })
     }
 

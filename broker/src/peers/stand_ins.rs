@@ -10,11 +10,11 @@ use strobe_wire::utc::rfc3339;
 
 #[derive(Debug, Default)]
 pub(crate) struct DataLocations {
-    /// By the member that is down.
+    /// By the broker that is down, or removed and not yet recovered.
     pub(crate) stand_ins: BTreeMap<u64, StandInRoute>,
     /// The members whose departure would be a removal. The list of members may show it before `recovering` does.
     pub(crate) staying: Vec<u64>,
-    /// The brokers whose data is being recovered.
+    /// The brokers whose data is being recovered, and has no stand-in.
     pub(crate) recovering: Vec<u64>,
     pub(crate) losses: Vec<LostRange>,
 }
@@ -35,6 +35,13 @@ pub(crate) struct LocalRequest {
 }
 
 impl DataLocations {
+    pub(super) fn is_empty(&self) -> bool {
+        self.stand_ins.is_empty()
+            && self.staying.is_empty()
+            && self.recovering.is_empty()
+            && self.losses.is_empty()
+    }
+
     /// Returns what every answer has to say. `members` has the addresses of the other members.
     pub(super) fn warnings(
         &self,
@@ -63,11 +70,6 @@ impl DataLocations {
             .iter()
             .filter(move |it| it.start_ms <= Some(range.end_ms) && it.end_ms >= range.start_ms);
         within.map(describe_loss)
-    }
-
-    /// Returns the broker that gets the requests for a member's data.
-    pub(super) fn answerer(&self, member: u64) -> u64 {
-        self.stand_ins.get(&member).map_or(member, |route| route.holder)
     }
 
     /// Turns a phrase about the answerer into one that follows the member's name.

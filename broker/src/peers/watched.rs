@@ -87,7 +87,7 @@ impl PeerWatch {
 
 impl WatchedRound<'_> {
     pub(crate) fn ask(&mut self, broker: u64, body: Vec<u8>) {
-        if self.watch.is_silent(self.round.locations.answerer(broker)) {
+        if self.watch.is_silent(self.round.answerer(broker)) {
             self.fail(broker, NOT_RESPONDING);
         } else if self.round.ask(broker, body, 0) {
             self.pending.insert(broker);
@@ -123,12 +123,12 @@ impl WatchedRound<'_> {
 
     fn check_pending(&mut self, is_over: bool) {
         for broker in self.pending.clone() {
-            if self.watch.is_silent(self.round.locations.answerer(broker)) {
+            if self.watch.is_silent(self.round.answerer(broker)) {
                 self.fail(broker, NOT_RESPONDING);
             } else if is_over {
                 self.fail(broker, "did not finish in time");
             } else {
-                self.watch.ping(self.round.locations.answerer(broker));
+                self.watch.ping(self.round.answerer(broker));
             }
         }
     }

@@ -1,5 +1,6 @@
 //! What an operator of a cluster is told, by the programs and nothing else.
 
+use crate::copies::site::are_settled;
 use crate::support::{Cluster, now};
 use nix::sys::signal::Signal;
 use std::time::Duration;
@@ -28,6 +29,9 @@ fn a_broker_that_is_meant_has_to_be_there() {
     let join = format!("strobe cluster join {} --token strobe1.", cluster.address(1));
     assert!(ok && said.contains(&join) && said.contains("within 90 min"), "{said}");
 
+    wait("the copies are complete", 60, || {
+        are_settled(&cluster.get(0, "/api/strobe/v1/cluster", ""), 3)
+    });
     let gone = (cluster.leader() + 1) % 3;
     let (leader, id) = (cluster.leader(), (gone + 1).to_string());
     cluster.kill(gone);

@@ -164,12 +164,16 @@ fn start_workers<'s>(
 fn tend_holdings(service: &CopyService) {
     let mut tended_at = None;
     let mut problem = None;
+    let mut retry_at = monotonic();
     repeat(service, || {
         let is_due = tended_at.is_none_or(|at| elapsed_ms(at) >= TEND_EVERY_MS);
-        if is_due || problem.is_none() {
+        // Each attempt replays the WAL, so one that fails may take only a small share of the time.
+        let started_at = monotonic();
+        if is_due && started_at >= retry_at || problem.is_none() {
             let earlier = std::mem::replace(&mut problem, service.recover_orphans().err());
             problem.iter().filter(|_| earlier != problem).for_each(|why| log::warn!("{why}"));
             lock(&service.progress).recovery_problem.clone_from(&problem);
+            retry_at = monotonic() + (5 * (monotonic() - started_at)).min(RETRY_PAUSE_MAX);
         }
         if is_due {
             service
@@ -205,6 +209,7 @@ fn repeat(service: &CopyService, mut turn: impl FnMut()) {
 
 const TURN: Duration = Duration::from_millis(200);
 const STANDALONE_TURN: Duration = Duration::from_millis(500);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(120);
 const TEND_EVERY_MS: u64 = 5_000;
 /// With one more, the query warns that the copy could not be asked.
 const LOCAL_REQUESTS_MAX: usize = 64;

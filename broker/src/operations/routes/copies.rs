@@ -11,6 +11,7 @@ use crate::peers::stand_ins::describe_loss;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
+use strobe_cluster::kinds::copies::{CopyStage, DataCopy};
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct CopiesChange {
@@ -31,7 +32,13 @@ pub(crate) fn show(call: &ServiceCall<'_, OperationServices>) -> Result<PlainTex
     }];
     for member in &report.members {
         let state = match answers.get(&member.id).map(|answer| &answer.copy) {
-            None => "no response".to_owned(),
+            None => format!(
+                "no response; {}",
+                health
+                    .copies
+                    .best_copy(member.id)
+                    .map_or_else(|| "it has no copy".to_owned(), describe_copy)
+            ),
             Some(None) => "needs an upgrade".to_owned(),
             Some(Some(status)) => describe(status),
         };
@@ -92,6 +99,15 @@ fn describe(status: &CopyStatus) -> String {
     );
     parts.extend(status.held_problem.clone());
     parts.join("; ")
+}
+
+fn describe_copy(copy: DataCopy) -> String {
+    let state = match copy.stage() {
+        CopyStage::Partial | CopyStage::Behind => "is incomplete",
+        CopyStage::Following => "has all up to their last contact",
+        CopyStage::Synchronous => "has all that it acknowledged",
+    };
+    format!("its copy on broker {} {state}", copy.holder)
 }
 
 fn space_needed(answers: &BTreeMap<u64, VitalsReport>) -> String {

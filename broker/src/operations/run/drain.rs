@@ -106,7 +106,8 @@ impl DrainLoop {
             return IDLE_WAIT;
         }
 
-        let is_taking_over = self.takeover.fetch_offered(&report);
+        let is_taking_over =
+            self.takeover.fetch_offered(&report, |copy| self.health.copies.is_orphan(copy));
         let draining = own_draining_member(&report);
         self.store.set_leaving(draining.is_some());
         if draining.is_none() {

@@ -2,12 +2,14 @@
 
 pub(crate) mod site;
 
+use crate::model::lines::LineMap;
 use crate::support::redis::now_ms;
 use crate::support::{Agents, Cluster};
 use nix::sys::signal::Signal;
 use site::{Acknowledged, CopySite, PATIENCE_S};
 use std::collections::BTreeMap;
 use std::fs;
+use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use strobe_tests::{Folder, pause, run, wait};
@@ -22,6 +24,59 @@ fn copied_log_segment(site: &CopySite, at: usize) -> Option<PathBuf> {
     let mut all =
         files_in(site.cluster.dir(at) + "/copies").flat_map(|copy| files_in(copy.join("files")));
     all.find(|path| path.to_string_lossy().contains("logs+segments"))
+}
+
+/// Pushes lines that take about so many MiB after compression, two hours in the past.
+fn push_noise(site: &CopySite, at: usize, mebibytes: usize) {
+    let hasher = RandomState::new();
+    let text = |line| {
+        (0..8192)
+            .map(|word| format!("{:016x}", hasher.hash_one((line, word))))
+            .collect::<Vec<_>>()
+            .concat()
+    };
+    for batch in 0..mebibytes {
+        let lines =
+            LineMap((0..16).map(|line| (text((batch, line)), now_ms() - 7_200_000)).collect());
+        wait("it is stored", PATIENCE_S, || lines.push(&site.http[at]) == 204);
+    }
+    site.command(at, "logs compact");
+}
+
+#[test]
+fn a_copy_answers_while_its_recovery_waits_for_room() {
+    let mut site = CopySite::start("no-room", [PEER, &format!("{PEER} logs.size_max=16MiB"), PEER]);
+    let mut sent = Acknowledged::new();
+    sent.send_to_each(&site.http);
+    push_noise(&site, 0, 15);
+    site.await_copies(0, 3);
+    site.cluster.lose(0);
+    site.remove(1, "1");
+
+    site.await_text(2, "cluster doctor", "increase broker.logs.size_max");
+    site.assert_has(1, &sent);
+    site.cluster.kill(1);
+    site.cluster.restart(1);
+    site.assert_has(2, &sent);
+}
+
+#[test]
+fn an_interrupted_first_copy_continues_and_is_no_reason_to_give_up_a_disk() {
+    let mut site =
+        CopySite::start("interrupted", ["copies=1 copies_rate=1MiB", "copies=1", "copies=1"]);
+    push_noise(&site, 0, 6);
+    site.await_text(0, "cluster copies 2", "now keeps 2");
+    site.await_text(0, "cluster copies", "copying to broker 2");
+    site.cluster.kill(0);
+    site.await_text(1, "cluster remove 1", "on broker 2 is incomplete");
+
+    site.cluster.restart(0);
+    pause(1500);
+    site.cluster.signal(1, Signal::SIGSTOP);
+    site.await_text(0, "cluster copies", "which holds its copy, is down");
+    site.cluster.signal(1, Signal::SIGCONT);
+    site.await_copies(0, 3);
+    assert!(copied_log_segment(&site, 1).is_some());
 }
 
 /// `STROBE_ROUNDS=100` loses that many disks.
