@@ -1,5 +1,7 @@
 //! Collects entries and encodes them as a block.
 
+use super::needles;
+use strobe_wire::logs::EntryMarks;
 use strobe_wire::logs::LogEntry;
 
 use super::compact::CompactEncoder;
@@ -66,7 +68,11 @@ impl BlockBuilder {
                 let compact = self.compact_block();
                 let bytes_max = compact.as_ref().map_or(usize::MAX, Vec::len);
                 let plain = self.plain_block(EncodingEffort::Thorough, bytes_max);
-                compact.into_iter().chain(plain).min_by_key(Vec::len)
+                compact
+                    .into_iter()
+                    .chain(plain)
+                    .min_by_key(Vec::len)
+                    .map(|block| self.with_filter(block))
             }
         };
 
@@ -77,6 +83,18 @@ impl BlockBuilder {
 
     pub(super) fn compact_block(&mut self) -> Option<Vec<u8>> {
         self.compact.write(&self.entries, &mut self.writer)
+    }
+
+    /// Gap markers pass every line filter, so a block with one must always be read.
+    fn with_filter(&self, block: Vec<u8>) -> Vec<u8> {
+        let is_gap = |flags: &u64| {
+            u8::try_from(*flags).is_ok_and(|flags| EntryMarks::from_flags(flags).is_gap)
+        };
+        if self.entries.flags.iter().any(is_gap) {
+            block
+        } else {
+            needles::with_filter(block, &mut self.entries.texts.iter())
+        }
     }
 
     fn plain_block(&mut self, effort: EncodingEffort, bytes_max: usize) -> Option<Vec<u8>> {

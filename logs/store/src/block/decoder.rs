@@ -2,6 +2,7 @@
 
 use super::compact::{self, CompactDecoder};
 use super::entries::RawEntries;
+use super::needles::NeedleFilter;
 use super::plain;
 use super::query::{BlockEntry, BlockQuery};
 use super::section::SectionBuffers;
@@ -33,6 +34,12 @@ impl BlockDecoder {
         query: &BlockQuery<'_>,
         visit: &mut dyn FnMut(BlockEntry<'_>),
     ) -> Result<(), BlockError> {
+        if query.filter.plan().rules_out(block) {
+            return Ok(());
+        }
+        let block =
+            block.get(NeedleFilter::end(block).unwrap_or(0)..).ok_or(BlockError::Damaged)?;
+
         let (&format, body) = block.split_first().ok_or(BlockError::Damaged)?;
         let outcome = match format {
             plain::FORMAT => plain::scan(body, &mut self.buffers, &mut self.plain, query, visit),

@@ -8,6 +8,8 @@
 //! both, and returns every byte of an entry as it was pushed. The formats are released: a change to how bytes are
 //! *read* needs a new format byte, and the old readers stay. How the writer chooses among encodings may change freely.
 //!
+//! Compaction may put a filter of [`needles`] in front of either.
+//!
 //! A block has no checksum; the file around it does. Whatever the bytes are, reading does not panic, and its time and
 //! memory are bounded by the constants in [`limits`].
 
@@ -18,6 +20,7 @@ mod entries;
 mod fuzz;
 mod integers;
 mod limits;
+pub(crate) mod needles;
 mod packing;
 mod plain;
 mod query;

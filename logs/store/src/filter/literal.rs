@@ -1,5 +1,6 @@
 //! Literals: byte strings of fixed length that allow a set of bytes at each position, such as `[Ee][Rr][Rr]`.
 
+use crate::block::needles::needle_keys;
 use regex_syntax::hir::{Class, Hir, HirKind};
 
 use super::matcher::TextMatcher;
@@ -13,6 +14,8 @@ pub(crate) struct FilterLiteral {
     matcher: TextMatcher,
     exceptions: Vec<TextMatcher>,
     digits: Option<DigitLiteral>,
+    /// What a block's filter must have if any of its lines has this literal.
+    pub(super) keys: Vec<u64>,
 }
 
 /// A literal of decimal digits, which can be found in a number without formatting it.
@@ -152,7 +155,26 @@ impl LiteralDraft {
         let exceptions = self.exceptions.iter().map(char::to_string);
         let exceptions = exceptions.map(|text| TextMatcher::substring(text.as_bytes())).collect();
         let digits = DigitLiteral::new(&self.positions);
-        Some(FilterLiteral { masks, len: self.len(), matcher, exceptions, digits })
+        Some(FilterLiteral {
+            masks,
+            len: self.len(),
+            matcher,
+            exceptions,
+            digits,
+            keys: self.keys(),
+        })
+    }
+
+    fn keys(&self) -> Vec<u64> {
+        if !self.exceptions.is_empty() {
+            return Vec::new();
+        }
+
+        // A position that allows more than one letter interrupts a run.
+        let letter = |bytes: &Vec<u8>| {
+            if bytes.iter().all(|it| it.eq_ignore_ascii_case(&bytes[0])) { bytes[0] } else { b' ' }
+        };
+        needle_keys(&Vec::from_iter(self.positions.iter().map(letter)))
     }
 
     /// `members` is sorted and not empty, so the first is among the shortest.

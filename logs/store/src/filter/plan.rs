@@ -3,6 +3,7 @@
 //! `timeout.*(db|cache)` becomes `timeout AND (db OR cache) AND unknown`: a line without the literals fails, and one
 //! with them must be tested. `(?i)timeout` becomes one literal, which decides both ways.
 
+use crate::block::needles::NeedleFilter;
 use std::mem;
 
 use regex_syntax::ParserBuilder;
@@ -44,6 +45,25 @@ impl FilterPlan {
     /// Returns whether a line passes, given for each literal whether the line contains it.
     pub(crate) fn decide(&self, contains: &[FilterVerdict]) -> FilterVerdict {
         decide_all(&self.all_of, contains)
+    }
+
+    /// Returns whether any block's filter could rule it out.
+    pub(crate) fn has_needles(&self) -> bool {
+        self.fails_without(<[u64]>::is_empty)
+    }
+
+    /// Returns whether the filter at the start of a block shows that none of its lines passes.
+    pub(crate) fn rules_out(&self, block: &[u8]) -> bool {
+        self.has_needles()
+            && NeedleFilter::of(block)
+                .is_some_and(|filter| self.fails_without(|keys| filter.may_have(keys)))
+    }
+
+    fn fails_without(&self, may_have: impl Fn(&[u64]) -> bool) -> bool {
+        let verdict = |literal: &FilterLiteral| {
+            if may_have(&literal.keys) { FilterVerdict::Maybe } else { FilterVerdict::No }
+        };
+        self.decide(&Vec::from_iter(self.literals.iter().map(verdict))) == FilterVerdict::No
     }
 
     pub(super) fn require(&mut self, formula: FilterFormula) {

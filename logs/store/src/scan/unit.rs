@@ -118,6 +118,15 @@ impl UnitReader {
         query: EntryQuery<'_>,
         decoded: &mut DecodedUnit,
     ) -> Result<(), LogStoreError> {
+        let plan = query.filter.plan();
+        if plan.has_needles()
+            && segment
+                .read_filter(location, &mut self.stored)
+                .is_some_and(|start| plan.rules_out(start))
+        {
+            return Ok(());
+        }
+
         let block = segment.read_block(location, &mut self.stored)?;
         decode_block(&mut self.decoder, block, chunks, query, decoded).map_err(|why| {
             damaged(&segment.file.path, format!("at byte {}: {why}", location.offset))

@@ -2,6 +2,7 @@
 
 use super::index::{BlockLocation, SegmentIndex, SegmentSummary};
 use super::place_context;
+use crate::block::needles::{HEADER_BYTES, NeedleFilter};
 use crate::cipher::Cipher;
 use crate::directory::{SEGMENT_EXTENSION, StoreDirectory, remove_if_present};
 use crate::error::{LogStoreError, damaged, io_error};
@@ -35,6 +36,25 @@ pub(crate) struct SegmentFile {
 impl Segment {
     pub(crate) fn new(dir: &StoreDirectory, summary: SegmentSummary) -> Self {
         Self { file: Arc::new(SegmentFile::new(dir, summary.number)), summary }
+    }
+
+    /// Reads only a block's filter. After `None`, [`Self::read_block`] finds any error, and decrypts.
+    pub(crate) fn read_filter<'a>(
+        &self,
+        location: BlockLocation,
+        buffer: &'a mut Vec<u8>,
+    ) -> Option<&'a [u8]> {
+        if self.summary.is_encrypted {
+            return None;
+        }
+        let file = self.file.open().ok()?;
+        let mut header = [0; HEADER_BYTES];
+        file.read_exact_at(&mut header, location.offset).ok()?;
+        buffer.resize(
+            NeedleFilter::end(&header).filter(|end| (*end as u64) < location.stored_bytes)?,
+            0,
+        );
+        file.read_exact_at(buffer, location.offset).ok().map(|()| buffer.as_slice())
     }
 
     /// Reads a block into `buffer`, checks it and decrypts it.

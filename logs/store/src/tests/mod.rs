@@ -6,6 +6,7 @@ mod faulty_disk;
 mod full_disk;
 mod joining;
 mod model;
+mod needles;
 mod reading;
 mod retention;
 mod support;

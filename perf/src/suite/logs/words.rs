@@ -44,6 +44,12 @@ pub(super) fn pick(lines: &[&str]) -> Vec<SearchWord> {
         ("common", nearest(lines.len() / 10, is_word)),
         ("rare", nearest(1, is_word)),
         ("id", nearest(1, is_id)),
+        (
+            "long_id",
+            nearest(1, |word| {
+                word.len() == 32 && word.bytes().all(|byte| byte.is_ascii_hexdigit())
+            }),
+        ),
         ("absent", Some("quixotically".to_owned())),
         ("any_case", nearest(lines.len() / 100, is_word).map(|word| word.to_ascii_lowercase())),
     ];

@@ -133,7 +133,8 @@ fn compact_encoding_keeps_the_smaller_format() {
     let format = |chunks: &[Vec<SampleEntry>]| {
         let mut builder = BlockBuilder::new();
         fill(&mut builder, chunks);
-        builder.finish(BlockEncoding::Compact)[0]
+        let block = builder.finish(BlockEncoding::Compact);
+        block[needles::NeedleFilter::end(&block).unwrap_or(0)]
     };
     assert_eq!(format(&samples::fixture()), compact::FORMAT);
     assert_eq!(format(&[vec![SampleEntry::line(1, "1 a2b3 4.5 6:7")]]), plain::FORMAT);

@@ -1,0 +1,158 @@
+//! A Bloom filter that rules out a block for long substrings, such as ids.
+//!
+//! ```text
+//! 3 | length of the filter, u32 LE | its CRC32C, u32 LE | filter | a block of another format
+//! ```
+//!
+//! A *run* is a stretch of `[0-9A-Za-z_-]`. Each 16 consecutive bytes of a run give one key: the smallest hash of their 9
+//! 8-grams, without regard to case. The keys of a needle are therefore among those of any text that contains it, and
+//! neighbouring windows mostly share theirs. The hashes are part of the format.
+//!
+//! The filter has a checksum of its own, so that it can be read without the block.
+
+#![deny(clippy::indexing_slicing)]
+
+/// A filter whose checksum was right.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NeedleFilter<'a>(&'a [u8]);
+
+impl<'a> NeedleFilter<'a> {
+    /// Returns where the filter of a block ends, given at least its [`HEADER_BYTES`].
+    pub(crate) fn end(block: &[u8]) -> Option<usize> {
+        let length = u32::from_le_bytes(*block.strip_prefix(&[FORMAT])?.first_chunk()?);
+        HEADER_BYTES.checked_add(length as usize)
+    }
+
+    /// Returns `None` if the block has no filter, or a damaged one.
+    pub(crate) fn of(block: &'a [u8]) -> Option<Self> {
+        let (checksum, bits) =
+            block.get(HEADER_BYTES - 4..Self::end(block)?)?.split_first_chunk()?;
+        (crc32c::crc32c(bits) == u32::from_le_bytes(*checksum)).then_some(Self(bits))
+    }
+
+    pub(crate) fn may_have(self, keys: &[u64]) -> bool {
+        let mut places = keys.iter().flat_map(|key| places(*key, self.0.len()));
+        places.all(|bit| self.0.get(bit / 8).is_none_or(|byte| byte >> (bit % 8) & 1 == 1))
+    }
+}
+
+/// Puts a filter of `texts` in front of their block, unless it would be too large beside it.
+pub(super) fn with_filter(block: Vec<u8>, texts: &mut dyn Iterator<Item = &[u8]>) -> Vec<u8> {
+    let mut runs = foldhash::HashSet::default();
+    texts.for_each(|text| visit_runs(text, |run| _ = runs.insert(run)));
+    let mut keys = foldhash::HashSet::default();
+    runs.into_iter().for_each(|run| visit_keys(run, |key| _ = keys.insert(key)));
+
+    let bytes = (keys.len() * BITS_PER_KEY / 8 + 8).min(block.len() / SHARE_DIVISOR);
+    if block.len() < BLOCK_BYTES_MIN || bytes * 8 < keys.len() * BITS_PER_KEY_MIN {
+        return block;
+    }
+
+    let mut bits = vec![0_u8; bytes];
+    for bit in keys.into_iter().flat_map(|key| places(key, bytes)) {
+        *bits.get_mut(bit / 8).expect("a place is within the filter") |= 1 << (bit % 8);
+    }
+    let length = u32::try_from(bytes).expect("a block is far below 4 GiB");
+    [&[FORMAT][..], &length.to_le_bytes(), &crc32c::crc32c(&bits).to_le_bytes(), &bits, &block]
+        .concat()
+}
+
+/// Returns the keys that every text with this substring has.
+pub(crate) fn needle_keys(needle: &[u8]) -> Vec<u64> {
+    let mut keys = Vec::new();
+    visit_runs(needle, |run| visit_keys(run, |key| keys.push(key)));
+    keys
+}
+
+/// Visits the runs that are long enough. Most bytes between them are never read.
+fn visit_runs<'t>(mut text: &'t [u8], mut visit: impl FnMut(&'t [u8])) {
+    let is_outside = |byte: &u8| IS_OUTSIDE.get(usize::from(*byte)) == Some(&true);
+    while let Some((window, rest)) = text.split_first_chunk::<WINDOW_BYTES>() {
+        let last = window.iter().rposition(is_outside).unwrap_or_else(|| {
+            let length = WINDOW_BYTES + rest.iter().position(is_outside).unwrap_or(rest.len());
+            visit(text.split_at(length).0);
+            length - 1
+        });
+        text = text.split_at(last + 1).1;
+    }
+}
+
+fn visit_keys(run: &[u8], mut visit: impl FnMut(u64)) {
+    let mut hashes = [0; WINDOW_BYTES - 7];
+    let mut last = None;
+    for (index, gram) in run.windows(8).filter_map(<[u8]>::first_chunk).enumerate() {
+        hashes.copy_within(1.., 0);
+        let [.., newest] = &mut hashes;
+        *newest = mix(u64::from_le_bytes(*gram) | LOWER_CASE);
+
+        let key = hashes.into_iter().fold(u64::MAX, u64::min);
+        if index + 1 >= hashes.len() && last.replace(key) != Some(key) {
+            visit(key);
+        }
+    }
+}
+
+/// Returns a key's bits in a filter of this size.
+fn places(key: u64, bytes: usize) -> [usize; 3] {
+    // A key is a minimum, so it has to be mixed again to be spread evenly.
+    [1, 2, 3].map(|round| {
+        ((mix(key.wrapping_add(round)) >> 32).wrapping_mul(8 * bytes as u64) >> 32) as usize
+    })
+}
+
+fn mix(value: u64) -> u64 {
+    let value = (value ^ value >> 31).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+    (value ^ value >> 29).wrapping_mul(0xD6E8_FEB8_6659_FD93)
+}
+
+const FORMAT: u8 = 3;
+pub(crate) const HEADER_BYTES: usize = 9;
+const WINDOW_BYTES: usize = 16;
+const LOWER_CASE: u64 = u64::from_le_bytes([0x20; 8]);
+/// A 32-digit id has about 4 keys, each of which passes a filter that lacks it one time in 11.
+const BITS_PER_KEY: usize = 5;
+const BITS_PER_KEY_MIN: usize = 3;
+/// A filter takes at most this part of its block's size. Random 32-digit ids need a sixth.
+const SHARE_DIVISOR: usize = 5;
+/// A smaller block is searched about as fast as its filter is read.
+const BLOCK_BYTES_MIN: usize = 128;
+#[expect(clippy::indexing_slicing, reason = "checked at compile time")]
+const IS_OUTSIDE: [bool; 256] = {
+    let mut table = [true; 256];
+    let mut byte = 0_u8;
+    while byte.is_ascii() {
+        table[byte as usize] = !(byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-');
+        byte += 1;
+    }
+    table
+};
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Stored filters would hide lines if the hashes changed.
+    #[test]
+    fn the_format_is_stable() {
+        let block = with_filter(
+            vec![1; 200],
+            &mut [&b"trace=4bf92f3577b34da6A3CE929d0e0e-47_6 ok"[..]].into_iter(),
+        );
+        assert_eq!(
+            block.split_at(NeedleFilter::end(&block).unwrap()).0,
+            [3, 10, 0, 0, 0, 252, 222, 180, 120, 16, 129, 5, 0, 19, 0, 33, 2, 8, 0]
+        );
+    }
+
+    #[test]
+    fn a_damaged_filter_is_not_used() {
+        let block =
+            with_filter(vec![1; 200], &mut [&b"4bf92f3577b34da6a3ce929d0e0e4736"[..]].into_iter());
+        assert!(NeedleFilter::of(&block).is_some());
+        for bit in 0..8 * NeedleFilter::end(&block).unwrap() {
+            let mut damaged = block.clone();
+            *damaged.get_mut(bit / 8).unwrap() ^= 1 << (bit % 8);
+            assert!(NeedleFilter::of(&damaged).is_none());
+        }
+    }
+}
