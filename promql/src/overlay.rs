@@ -8,7 +8,7 @@ use crate::reduce::LOOKBACK_MS;
 use crate::value::{NAME, Sample, SeriesLabels};
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
-use strobe_store::{LabelMatcher, MatchOp, TimeRange, compile_pattern};
+use strobe_store::{CompiledMatcher, LabelMatcher, MatchOp, TimeRange};
 
 /// Series in memory, by metric name. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -100,7 +100,7 @@ impl SeriesOverlay {
         range: TimeRange,
         mut visit: impl FnMut(OverlaySlice<'_>) -> Result<(), QueryError>,
     ) -> Result<(), QueryError> {
-        let filters = matchers.iter().map(LabelFilter::new).collect::<Result<Vec<_>, _>>()?;
+        let filters = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
         let name = matchers.iter().find(|it| it.name == NAME && it.op == MatchOp::Equal);
         let metrics = self.metrics.read().unwrap_or_else(PoisonError::into_inner);
         let candidates: Vec<&OverlayMetric> = match name {
@@ -111,7 +111,9 @@ impl SeriesOverlay {
         for (labels, column) in candidates.into_iter().flat_map(|metric| &metric.series) {
             let first = column.times.partition_point(|time| *time < range.start_ms);
             let end = column.times.partition_point(|time| *time <= range.end_ms);
-            if first < end && filters.iter().all(|filter| filter.accepts(labels)) {
+            if first < end
+                && filters.iter().all(|filter| filter.matches(labels.value(&filter.name)))
+            {
                 let times = column.times.get(first..end).unwrap_or(&[]);
                 let values = column.values.get(first..end).unwrap_or(&[]);
                 visit(OverlaySlice { labels, times, values })?;
@@ -124,26 +126,5 @@ impl SeriesOverlay {
 impl OverlayMetric {
     fn new() -> Self {
         Self { from_ms: i64::MIN, series: BTreeMap::new() }
-    }
-}
-
-/// A matcher with its compiled pattern.
-struct LabelFilter<'a> {
-    matcher: &'a LabelMatcher,
-    pattern: Option<regex::Regex>,
-}
-
-impl<'a> LabelFilter<'a> {
-    fn new(matcher: &'a LabelMatcher) -> Result<Self, QueryError> {
-        let is_pattern = matches!(matcher.op, MatchOp::Regex | MatchOp::NotRegex);
-        let pattern = is_pattern.then(|| compile_pattern(&matcher.value)).transpose();
-        Ok(Self { matcher, pattern: pattern.map_err(QueryError::Parse)? })
-    }
-
-    fn accepts(&self, labels: &SeriesLabels) -> bool {
-        let value = labels.value(&self.matcher.name);
-        let fits =
-            self.pattern.as_ref().map_or(value == self.matcher.value, |it| it.is_match(value));
-        fits == matches!(self.matcher.op, MatchOp::Equal | MatchOp::Regex)
     }
 }

@@ -276,9 +276,10 @@ fn parse_count(text: &str, least: usize, most: usize) -> Result<usize, String> {
 }
 
 const FRONT: FrontLimits = FrontLimits {
-    head_bytes_max: 16 << 10,
+    head_bytes_max: 136 << 10,
     headers_max: HEADERS_MAX,
-    target_bytes_max: 8 << 10,
+    // Grafana sends log queries by GET, with every value of a variable.
+    target_bytes_max: 128 << 10,
     body_bytes_max: 16 << 20,
     head_timeout_ms: 10_000,
     body_timeout_ms: 30_000,

@@ -1,7 +1,9 @@
 //! Label matchers, and their compiled form.
 
+use super::literal_set::literal_set;
 use crate::StoreError;
 use crate::names::NameRef;
+use foldhash::HashSet;
 
 use regex::{Regex, RegexBuilder};
 use serde::{Deserialize, Serialize};
@@ -46,6 +48,8 @@ enum LabelPredicate {
     NotEqual(String),
     Regex(Regex),
     NotRegex(Regex),
+    AnyOf(HashSet<String>),
+    NoneOf(HashSet<String>),
 }
 
 impl CompiledMatcher {
@@ -65,6 +69,12 @@ impl CompiledMatcher {
         let predicate = match matcher.op {
             MatchOp::Equal => LabelPredicate::Equal(matcher.value.clone()),
             MatchOp::NotEqual => LabelPredicate::NotEqual(matcher.value.clone()),
+            MatchOp::Regex if let Some(values) = literal_set(&matcher.value) => {
+                LabelPredicate::AnyOf(values)
+            }
+            MatchOp::NotRegex if let Some(values) = literal_set(&matcher.value) => {
+                LabelPredicate::NoneOf(values)
+            }
             MatchOp::Regex => LabelPredicate::Regex(regex()?),
             MatchOp::NotRegex => LabelPredicate::NotRegex(regex()?),
         };
@@ -86,6 +96,8 @@ impl CompiledMatcher {
         match &self.predicate {
             LabelPredicate::Equal(wanted) => wanted == value,
             LabelPredicate::NotEqual(wanted) => wanted != value,
+            LabelPredicate::AnyOf(values) => values.contains(value),
+            LabelPredicate::NoneOf(values) => !values.contains(value),
             LabelPredicate::Regex(pattern) => pattern.is_match(value),
             LabelPredicate::NotRegex(pattern) => !pattern.is_match(value),
         }
@@ -109,5 +121,5 @@ pub fn compile_pattern(pattern: &str) -> Result<Regex, String> {
     whole.map_err(|error| error.to_string())
 }
 
-/// The bound on a compiled pattern. Prometheus' RE2 has one of the same order.
-const PATTERN_BYTES_MAX: usize = 1 << 20;
+/// The bound on a compiled pattern. Each repetition of `\pL` takes about 45 KiB.
+const PATTERN_BYTES_MAX: usize = 2 << 20;

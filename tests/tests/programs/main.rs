@@ -22,6 +22,7 @@ mod linear;
 mod liveness;
 mod local_targets;
 mod logs;
+mod long_selectors;
 mod metrics;
 mod model;
 mod operator;

@@ -332,8 +332,9 @@ impl HttpConnection {
         policy: &HostPolicy,
     ) -> Option<HttpEvent> {
         // An empty line before a request line is allowed (RFC 9112, 2.2).
-        while self.searched == 0 && self.buffer.starts_with(b"\r\n") {
-            self.buffer.drain(..2);
+        if self.searched == 0 {
+            let lines = self.buffer.chunks(2).take_while(|pair| pair == b"\r\n").count();
+            self.buffer.drain(..2 * lines);
         }
 
         // A method begins with a capital letter. Anything else is refused at once, since its head may never

@@ -45,4 +45,4 @@ fn translate(pattern: &str) -> Result<String, PipelineError> {
     go_regex::translate(pattern).map_err(|why| PipelineError::Regex(describe(why)))
 }
 
-const REGEX_BYTES_MAX: usize = 1 << 20;
+const REGEX_BYTES_MAX: usize = 2 << 20;

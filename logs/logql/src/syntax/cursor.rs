@@ -3,7 +3,7 @@
 use super::error::ParseError;
 use strobe_log_syntax::Strictness;
 use strobe_log_syntax::lexer::{Token, TokenKind, tokenize};
-use strobe_store::{CompiledMatcher, LabelMatcher, MatchOp, compile_pattern};
+use strobe_store::{CompiledMatcher, LabelMatcher, MatchOp, StoreError};
 
 #[derive(Debug)]
 pub(super) struct TokenCursor<'a> {
@@ -136,10 +136,13 @@ impl<'a> TokenCursor<'a> {
     pub(super) fn anchored_regex(&mut self) -> Result<String, ParseError> {
         self.count_regex()?;
         let offset = self.offset();
-        let pattern = self.string()?;
-        match compile_pattern(&pattern) {
-            Ok(_) => Ok(pattern),
-            Err(why) => Err(self.error_at(offset, &crate::stages::regexes::describe(&why))),
+        let matcher =
+            LabelMatcher { name: String::new(), op: MatchOp::Regex, value: self.string()? };
+        match CompiledMatcher::new(&matcher) {
+            Err(StoreError::Pattern { why, .. }) => {
+                Err(self.error_at(offset, &crate::stages::regexes::describe(&why)))
+            }
+            _ => Ok(matcher.value),
         }
     }
 
