@@ -1,7 +1,7 @@
 //! The store's writer, which also notes the jobs whose replies must wait for Redis.
 //!
 //! For each group: [`GatedLogWriter::begin_group`]; for each job, appends and then
-//! [`GatedLogWriter::finish_job`]; the commit; [`GatedLogWriter::hold`] for the replies that have to wait.
+//! [`GatedLogWriter::finish_job`]; the commit; [`GatedLogWriter::acknowledge`] for each reply.
 
 use super::classes::StreamClasses;
 use super::service::LogRedisService;
