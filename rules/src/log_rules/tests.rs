@@ -134,7 +134,7 @@ fn faults_are_refused_with_their_place() {
         r.yml:1:48: say which lines to look for with `contains`, `matches`, `levels` or `logs`
         r.yml:1:59: expected a text, or a list of texts; none may be empty
         r.yml:1:58: in `matches`, invalid regular expression: unclosed group
-        r.yml:1:58: in `matches`, invalid regular expression: Compiled regex exceeds size limit of 1048576 bytes.
+        r.yml:1:58: in `matches`, invalid regular expression: Compiled regex exceeds size limit of 2097152 bytes.
         r.yml:1:57: `warning` is not a level; expected one of unknown, trace, debug, info, warn, error, critical, fatal
         r.yml:1:55: expected a query for lines, such as {service_name="nginx"} |= "error"; a metric query goes in `expr`
         r.yml:1:74: expected 0 to 20 lines

@@ -76,7 +76,14 @@ impl Cluster {
         wait("every broker is connected to every other one", 20, || {
             all.clone().all(|at| self.query(at, count).1.is_empty())
         });
-        let counted: Vec<_> = all.map(|at| self.query(at, count).0).collect();
+
+        // A row that an agent sent just before its stop may not be committed yet.
+        let mut counted = Vec::new();
+        wait("the counts no longer change", 20, || {
+            strobe_tests::pause(200);
+            let now: Vec<_> = all.clone().map(|at| self.query(at, count).0).collect();
+            std::mem::replace(&mut counted, now) == counted
+        });
         end();
         self.stop();
         let mut stored = self.moments_with("node_load1", beside);
