@@ -105,7 +105,7 @@ impl<'a> RequestRound<'a> {
         self.open.is_empty()
     }
 
-    /// Waits up to `timeout` for the next reply.
+    /// Waits up to `timeout` for the next reply. It may return `None` earlier.
     pub(super) fn receive(&mut self, timeout: Duration) -> Option<MemberReply> {
         let DeliveredAnswer { ticket, mut response } = self.answers.recv_timeout(timeout).ok()?;
         // The answer may have been on its way while its request was given up.

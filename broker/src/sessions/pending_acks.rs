@@ -94,7 +94,7 @@ impl PendingAcks {
         if self.must_wait(class, self.synced_through) { 0 } else { stored_seq }
     }
 
-    /// Returns whether frames of this class that lie before `position` still wait for Redis.
+    /// Returns whether frames of this class that lie before `position` still wait for a second copy.
     pub(super) fn must_wait(&self, class: Durability, position: JournalPosition) -> bool {
         match self.peer_through {
             Some(through) => through < position,
@@ -115,7 +115,7 @@ impl PendingAcks {
         self.release_through(through.unwrap_or(JournalPosition { file: u64::MAX, offset: 0 }))
     }
 
-    /// Holds an acknowledgement until Redis has the log up to `position`.
+    /// Holds an acknowledgement until the second copy has the log up to `position`.
     pub(super) fn hold(&mut self, position: JournalPosition, progress: BootProgress) {
         let key = (progress.session, progress.boot);
         let ack = HeldAck { position, progress };

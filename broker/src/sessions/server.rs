@@ -333,7 +333,7 @@ impl SessionServer {
         }
     }
 
-    /// Acknowledges the batches up to `turn`, or holds the acknowledgements until Redis is at `position`.
+    /// Acknowledges the batches up to `turn`, or holds the acknowledgements until the second copy is at `position`.
     fn on_stored(&mut self, turn: u64, position: JournalPosition, now: Instant) {
         // If nothing has to wait, no session's class has to be looked up.
         let may_wait = self.pending_acks.is_in_use();

@@ -1,4 +1,4 @@
-//! How much of each WAL another broker has, for the durability `wal+peer`.
+//! How much of the samples' WAL another broker has, for the durability `wal+peer`.
 //!
 //! Remote-write requests wait here on their own threads. Agents' acknowledgements wait in the network loop, and replies
 //! to logs in a gate of their own.

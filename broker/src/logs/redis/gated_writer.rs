@@ -1,4 +1,4 @@
-//! The store's writer, which also notes the jobs whose replies must wait for Redis.
+//! The store's writer, which also notes the jobs whose replies must wait for Redis or another broker.
 //!
 //! For each group: [`GatedLogWriter::begin_group`]; for each job, appends and then
 //! [`GatedLogWriter::finish_job`]; the commit; [`GatedLogWriter::acknowledge`] for each reply.

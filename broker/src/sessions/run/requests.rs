@@ -35,7 +35,7 @@ pub(crate) struct RequestPools {
     writes: SyncSender<QueuedRequest>,
     /// The series that this broker owns, of writes to others. These wait for no broker's pool but `copies`.
     writes_of_brokers: SyncSender<QueuedRequest>,
-    /// Writes to the copies that this broker holds. These never wait for a broker.
+    /// Writes to the copies that this broker holds, and lists of scrape targets. These never wait for a broker.
     copies: SyncSender<QueuedRequest>,
     logs: LogPools,
     services: Arc<Services>,
