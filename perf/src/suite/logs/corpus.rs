@@ -1,5 +1,6 @@
 //! The logs under test: a private copy of the files, and their entries as the agent decodes them.
 
+use super::fresh_ids::replace_ids;
 use crate::run;
 use std::fs::{self, File};
 use std::io::{self, Error};
@@ -32,8 +33,8 @@ pub(super) struct CorpusEntry {
 }
 
 impl LogCorpus {
-    /// Copies the logs in `source` to `dir`.
-    pub(super) fn read(source: &Path, dir: PathBuf) -> io::Result<Self> {
+    /// Copies the logs in `source` to `dir`, `repeat` times.
+    pub(super) fn read(source: &Path, dir: PathBuf, repeat: u32) -> io::Result<Self> {
         let options = PipelineOptions { zone: Some("UTC".into()), ..PipelineOptions::default() };
         let config = Arc::new(PipelineConfig::new(&options).map_err(Error::other)?);
         let mut corpus = Self { dir, files: Vec::new(), file_bytes: 0, text_bytes: 0 };
@@ -46,11 +47,12 @@ impl LogCorpus {
             } else if path == source {
                 Err(Error::other("not a folder"))
             } else {
-                corpus.add_file(&path, name, &config)
+                (0..repeat).try_for_each(|copy| corpus.add_file(&path, name, copy, &config))
             };
             added.map_err(|why| Error::other(format!("{}: {why}", path.display())))?;
         }
 
+        corpus.files.sort_by(|a, b| a.name.cmp(&b.name));
         if corpus.files.is_empty() {
             return Err(Error::other(format!(
                 "{} has no uncompressed log files",
@@ -76,22 +78,27 @@ impl LogCorpus {
 
     /// Copies the files into a new folder.
     pub(super) fn copy_to(&self, dir: &Path) -> io::Result<()> {
-        self.files
-            .iter()
-            .try_for_each(|file| copy(&self.dir.join(&file.name), &dir.join(&file.name)))
+        self.files.iter().try_for_each(|file| {
+            let path = self.dir.join(&file.name);
+            write_copy(&path, &dir.join(&file.name), &fs::read(&path)?)
+        })
     }
 
     fn add_file(
         &mut self,
         path: &Path,
         name: &Path,
+        copy: u32,
         config: &Arc<PipelineConfig>,
     ) -> io::Result<()> {
         let is_document = path.extension().is_some_and(|ending| ending == "md" || ending == "tsv");
         if is_document || !path.is_file() {
             return Ok(());
         }
-        let bytes = fs::read(path)?;
+        let mut bytes = fs::read(path)?;
+        if copy > 0 {
+            replace_ids(&mut bytes, copy);
+        }
         let modified = path.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
         let times = ReadTimes {
             now_ns: run::wall_us().cast_signed() * 1000,
@@ -115,8 +122,8 @@ impl LogCorpus {
         }
 
         // The agent treats some endings as rotated files. All are read if they end in `.log`.
-        let name = name.with_added_extension("log");
-        copy(path, &self.dir.join(&name))?;
+        let name = Path::new(&copy.to_string()).join(name.with_added_extension("log"));
+        write_copy(path, &self.dir.join(&name), &bytes)?;
         self.file_bytes += bytes.len() as u64;
         self.files.push(CorpusFile { name, entries });
         Ok(())
@@ -137,10 +144,8 @@ fn list(dir: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// Keeps the modification time, from which timestamps without a year or a date are completed.
-fn copy(from: &Path, to: &Path) -> io::Result<()> {
+fn write_copy(from: &Path, to: &Path, bytes: &[u8]) -> io::Result<()> {
     fs::create_dir_all(to.parent().unwrap_or(to))?;
-    let mut source = File::open(from)?;
-    let mut target = File::create(to)?;
-    io::copy(&mut source, &mut target)?;
-    target.set_modified(source.metadata()?.modified()?)
+    fs::write(to, bytes)?;
+    File::open(to)?.set_modified(from.metadata()?.modified()?)
 }

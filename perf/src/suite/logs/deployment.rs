@@ -1,6 +1,7 @@
 //! Strobe as separate processes: a broker, viz, and agents that follow a folder.
 
 use super::corpus::LogCorpus;
+use super::loki_push::PushRequests;
 use super::meters::{self, check_count};
 use super::words::SearchWord;
 use crate::broker::BrokerProcess;
@@ -80,6 +81,14 @@ impl LogDeployment {
         waited.map_err(|why| Error::other(format!("{why}: it has {stored} of {expected}")))
     }
 
+    /// Sends the requests, and compacts. Returns the CPU time of the broker and viz, in ms.
+    pub(super) fn push(&self, requests: &PushRequests) -> io::Result<f64> {
+        let before_ms = meters::cpu_ms(&self.server_pids())?;
+        requests.send(self.viz.address.port(), "/loki/api/v1/push")?;
+        self.compact()?;
+        Ok(meters::cpu_ms(&self.server_pids())? - before_ms)
+    }
+
     pub(super) fn compact(&self) -> io::Result<()> {
         let mut command = Command::new(self.bench.program("strobe").map_err(Error::other)?);
         command.args(["logs", "compact", "--dir"]).arg(&self.broker.dir);
@@ -102,7 +111,12 @@ impl LogDeployment {
 
     /// Fetches the newest 100 entries, and returns how many came.
     pub(super) fn newest(&self) -> io::Result<u64> {
-        let answer = self.loki("query_range", SELECTOR, &format!("limit=100&{}", whole_range()))?;
+        self.lines(SELECTOR)
+    }
+
+    /// The same, for some streams.
+    pub(super) fn lines(&self, selector: &str) -> io::Result<u64> {
+        let answer = self.loki("query_range", selector, &format!("limit=100&{}", whole_range()))?;
         let streams = answer["data"]["result"].as_array().into_iter().flatten();
         Ok(streams.filter_map(|stream| stream["values"].as_array()).flatten().count() as u64)
     }

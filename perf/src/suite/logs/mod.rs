@@ -4,11 +4,14 @@
 
 mod corpus;
 mod deployment;
+mod fresh_ids;
 mod live;
+mod loki_push;
 pub(super) mod meters;
 mod rsyslog;
 mod search;
 mod storage;
+mod streams;
 mod table;
 mod victoria;
 mod words;
@@ -38,14 +41,24 @@ pub struct LogOptions {
     /// How many times the data is loaded in the scale measurement.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(2..=1000))]
     copies: u64,
+    /// Repeat the files this often, with fresh ids in each repetition.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    repeat: u32,
+    /// The larger number of streams in the streams measurement.
+    #[arg(long, default_value_t = 150_000, value_parser = clap::value_parser!(u32).range(10..=200_000))]
+    streams: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
 enum LogMeasurement {
     /// Disk space, CPU for ingest and compaction, and the agent's memory in a burst.
     Storage,
-    /// Substring and case-insensitive searches.
+    /// The same by Loki's push protocol.
+    Push,
+    /// Searches for words and substrings.
     Search,
+    /// Ingest of many short streams, and reading one of them.
+    Streams,
     /// The broker's memory and the newest 100 lines, with many times the data.
     Scale,
     /// The agent's CPU at 100 lines a second.
@@ -60,7 +73,7 @@ enum LogMeasurement {
 /// The folder cannot be read, or has no logs.
 pub fn measure(bench: &BenchPaths, options: &LogOptions) -> io::Result<Measurement> {
     let scratch = bench.scratch("logs").map_err(io::Error::other)?;
-    let corpus = LogCorpus::read(&options.dir, scratch.join("corpus"))?;
+    let corpus = LogCorpus::read(&options.dir, scratch.join("corpus"), options.repeat)?;
 
     let mut table = ComparisonTable::default();
     table.add("files", "files").strobe(corpus.files.len() as f64);
@@ -86,20 +99,26 @@ impl LogOptions {
         let is_wanted = |part| self.only.is_empty() || self.only.contains(&part);
         let duration = Duration::from_secs(self.seconds);
 
-        // The searches need the data that the storage measurement loads.
-        let stored = [LogMeasurement::Storage, LogMeasurement::Search, LogMeasurement::Scale];
-        if stored.into_iter().any(is_wanted) {
-            let needs_peer =
-                is_wanted(LogMeasurement::Storage) || is_wanted(LogMeasurement::Search);
-            let mut systems = LoadedSystems::load(bench, corpus, needs_peer, table)?;
+        // The searches need the data that the push measurement loads.
+        let needs_push = is_wanted(LogMeasurement::Push) || is_wanted(LogMeasurement::Search);
+        let mut peer_cost = None;
+        if needs_push || is_wanted(LogMeasurement::Storage) {
+            let systems = LoadedSystems::push(bench, corpus, table)?;
             if is_wanted(LogMeasurement::Search) {
                 search::measure_words(&systems, corpus, self.turns, table)?;
             }
+            peer_cost = systems.peer_cost;
+        }
+        if is_wanted(LogMeasurement::Storage) || is_wanted(LogMeasurement::Scale) {
+            let strobe = storage::load_by_agent(bench, corpus, peer_cost, table)?;
             if is_wanted(LogMeasurement::Scale) {
-                search::measure_scale(&mut systems, corpus, self.copies, table)?;
+                search::measure_scale(&strobe, corpus, self.copies, table)?;
             }
         }
 
+        if is_wanted(LogMeasurement::Streams) {
+            streams::measure(bench, corpus, self.streams as usize, table)?;
+        }
         if is_wanted(LogMeasurement::Agent) {
             live::measure_agent(bench, corpus, duration, table)?;
         }

@@ -15,7 +15,7 @@ pub(super) fn measure_words(
     turns: u32,
     table: &mut ComparisonTable,
 ) -> io::Result<()> {
-    let LoadedSystems { strobe, victoria } = systems;
+    let LoadedSystems { strobe, victoria, .. } = systems;
     for word in words::pick(&corpus.sample(SAMPLE_ENTRIES)) {
         let SearchWord { kind, text, .. } = &word;
         let expected = corpus.entries().filter(|entry| word.is_in(&entry.text)).count() as u64;
@@ -24,23 +24,36 @@ pub(super) fn measure_words(
         let own = time_request(&strobe.server_pids(), turns, || {
             check("Strobe", strobe.count(Some(&word))?)
         })?;
-        let other = victoria.as_ref().map(|peer| {
-            time_request(&[peer.program.pid()], turns, || {
-                check(VICTORIA_LOGS, peer.count(Some(&word))?)
-            })
-        });
-        let other = other.transpose()?;
+        let time_peer = |filter: String, expected| {
+            let cost = victoria.as_ref().map(|peer| {
+                time_request(&[peer.program.pid()], turns, || {
+                    check_count(&filter, peer.count(&filter)?, expected)
+                })
+            });
+            cost.transpose()
+        };
+        let whole_words =
+            corpus.entries().filter(|entry| word.is_word_in(&entry.text)).count() as u64;
+        let by_word = time_peer(word.word_filter(), whole_words)?;
+        let other = time_peer(word.regex_filter(), expected)?;
         let rg = time_request(&[], turns, || run_rg(corpus, &word))?;
 
         let what = format!("search, {} `{text}`, {expected} matches", kind.replace('_', " "));
         let row =
             table.add(&format!("search_{kind}_ms"), &format!("{what}, ms")).strobe(own.wall_ms);
-        row.beside(VICTORIA_LOGS, other.map(|cost| cost.wall_ms)).target("ratio ≤ 1 (0.1)");
+        row.beside(BY_SUBSTRING, other.map(|cost| cost.wall_ms)).target("ratio ≤ 1 (0.1)");
         let row = table.add(&format!("search_{kind}_ms_rg"), "the same, ms").strobe(own.wall_ms);
         row.beside("rg", Some(rg.wall_ms));
         let row =
             table.add(&format!("search_{kind}_cpu_ms"), "the same, CPU ms").strobe(own.cpu_ms);
-        row.beside(VICTORIA_LOGS, other.map(|cost| cost.cpu_ms));
+        row.beside(BY_SUBSTRING, other.map(|cost| cost.cpu_ms));
+        let what = format!("the same, CPU ms; {whole_words} matches are whole words");
+        let row = table.add(&format!("search_{kind}_word_cpu_ms"), &what).strobe(own.cpu_ms);
+        row.beside(BY_WORD, by_word.map(|cost| cost.cpu_ms)).target(match *kind {
+            "common" => "ratio ≤ 1 (0.3)",
+            "long_id" => "ratio ≤ 2 (0.5)",
+            _ => "",
+        });
     }
 
     let own = time_newest(strobe, corpus.entry_count())?;
@@ -54,13 +67,11 @@ pub(super) fn measure_words(
 
 /// Loads further copies as new streams, and compares the broker with itself.
 pub(super) fn measure_scale(
-    systems: &mut LoadedSystems,
+    strobe: &LogDeployment,
     corpus: &LogCorpus,
     copies: u64,
     table: &mut ComparisonTable,
 ) -> io::Result<()> {
-    systems.victoria = None;
-    let strobe = &systems.strobe;
     let newest_before = time_newest(strobe, corpus.entry_count())?;
     let peak_before_mb = memory_mb(strobe.broker.pid(), "VmHWM:")?;
 
@@ -100,6 +111,8 @@ fn run_rg(corpus: &LogCorpus, word: &SearchWord) -> io::Result<()> {
     meters::run_command(&mut rg, 1).map(drop)
 }
 
+const BY_WORD: &str = "VictoriaLogs, word filter";
+const BY_SUBSTRING: &str = "VictoriaLogs, regex filter";
 const ONE_COPY: &str = "Strobe, 1 copy";
 const SAMPLE_ENTRIES: usize = 10_000;
 /// The query takes milliseconds, so a steady median needs many.

@@ -2,6 +2,7 @@
 
 use super::corpus::LogCorpus;
 use super::deployment::LogDeployment;
+use super::loki_push::PushRequests;
 use super::meters::{self, check_count, cpu_ms, memory_mb};
 use super::table::ComparisonTable;
 use super::victoria::{VICTORIA_LOGS, VictoriaLogs};
@@ -14,45 +15,73 @@ use std::time::Duration;
 pub(super) struct LoadedSystems {
     pub(super) strobe: LogDeployment,
     pub(super) victoria: Option<VictoriaLogs>,
+    pub(super) peer_cost: Option<StorageCost>,
 }
 
-struct StorageCost {
+#[derive(Clone, Copy)]
+pub(super) struct StorageCost {
     cpu_ms: f64,
     disk_bytes: f64,
 }
 
 impl LoadedSystems {
-    pub(super) fn load(
+    /// Sends the same requests to both.
+    pub(super) fn push(
         bench: &BenchPaths,
         corpus: &LogCorpus,
-        needs_peer: bool,
         table: &mut ComparisonTable,
     ) -> io::Result<Self> {
-        let strobe = LogDeployment::start(bench, "logs-storage")?;
-        let own = load_strobe(&strobe, corpus, table)?;
-        let victoria = if needs_peer { VictoriaLogs::start(&strobe.dir)? } else { None };
-        let other = victoria.as_ref().map(|peer| load_victoria(peer, corpus)).transpose()?;
+        let requests = PushRequests::of_corpus(corpus)?;
+        let strobe = LogDeployment::start(bench, "logs-push")?;
+        let own_ms = strobe.push(&requests)?;
+        strobe.verify(corpus, 1)?;
+        let victoria = VictoriaLogs::start(&strobe.dir)?;
+        let peer_cost =
+            victoria.as_ref().map(|peer| load_victoria(peer, corpus, &requests)).transpose()?;
 
-        let mut zstd = meters::require_program("zstd")?;
-        zstd.args(["-3", "--stdout", "-r"]).arg(&corpus.dir);
-        let zstd = meters::run_command(&mut zstd, 0)?;
-
-        let what = "disk, all files, bytes";
-        let row = table.add("disk_bytes", what).strobe(own.disk_bytes);
-        row.beside(VICTORIA_LOGS, other.as_ref().map(|cost| cost.disk_bytes))
-            .target("ratio ≤ 0.6 (0.4)");
-        let row = table.add("disk_bytes_zstd", what).strobe(own.disk_bytes);
-        row.beside("zstd -3", Some(zstd.stdout.len() as f64));
-
-        let what = "broker CPU for ingest and compaction, ms";
-        let row = table.add("ingest_cpu_ms", what).strobe(own.cpu_ms);
-        row.beside(VICTORIA_LOGS, other.map(|cost| cost.cpu_ms)).target("ratio ≤ 1 (0.33)");
-        table
-            .add("ingest_cpu_ms_zstd", what)
-            .strobe(own.cpu_ms)
-            .beside("zstd -3", Some(zstd.cpu_ms));
-        Ok(Self { strobe, victoria })
+        let row =
+            table.add("push_cpu_ms", "Loki push: CPU for ingest and compaction, ms").strobe(own_ms);
+        row.beside(VICTORIA_LOGS, peer_cost.map(|cost| cost.cpu_ms)).target("ratio ≤ 1 (0.4)");
+        let mut add_disk = |key, what, dir| {
+            let row = table.add(key, what).strobe(bytes_of(&strobe.broker.dir.join(dir)) as f64);
+            row.beside(VICTORIA_LOGS, peer_cost.map(|cost| cost.disk_bytes));
+        };
+        add_disk("push_segment_bytes", "Loki push: disk, segments, bytes", "logs/segments");
+        add_disk(
+            "push_disk_bytes",
+            "the same, with the keys that recognise a resend for an hour",
+            "logs",
+        );
+        Ok(Self { strobe, victoria, peer_cost })
     }
+}
+
+/// Has the agent read the files.
+pub(super) fn load_by_agent(
+    bench: &BenchPaths,
+    corpus: &LogCorpus,
+    other: Option<StorageCost>,
+    table: &mut ComparisonTable,
+) -> io::Result<LogDeployment> {
+    let strobe = LogDeployment::start(bench, "logs-storage")?;
+    let own = load_strobe(&strobe, corpus, table)?;
+
+    let mut zstd = meters::require_program("zstd")?;
+    zstd.args(["-3", "--stdout", "-r"]).arg(&corpus.dir);
+    let zstd = meters::run_command(&mut zstd, 0)?;
+
+    let what = "disk, all files, bytes";
+    let row = table.add("disk_bytes", what).strobe(own.disk_bytes);
+    row.beside(VICTORIA_LOGS, other.as_ref().map(|cost| cost.disk_bytes))
+        .target("ratio ≤ 0.5 (0.4)");
+    let row = table.add("disk_bytes_zstd", what).strobe(own.disk_bytes);
+    row.beside("zstd -3", Some(zstd.stdout.len() as f64));
+
+    let what = "broker CPU for ingest and compaction, ms";
+    let row = table.add("ingest_cpu_ms", what).strobe(own.cpu_ms);
+    row.beside(VICTORIA_LOGS, other.map(|cost| cost.cpu_ms)).target("ratio ≤ 1 (0.33)");
+    table.add("ingest_cpu_ms_zstd", what).strobe(own.cpu_ms).beside("zstd -3", Some(zstd.cpu_ms));
+    Ok(strobe)
 }
 
 fn load_strobe(
@@ -85,14 +114,15 @@ fn load_strobe(
     })
 }
 
-fn load_victoria(peer: &VictoriaLogs, corpus: &LogCorpus) -> io::Result<StorageCost> {
-    let bodies = VictoriaLogs::encode(corpus)?;
-    let before_ms = cpu_ms(&[peer.program.pid()])?;
-    peer.load(&bodies)?;
-    let used_ms = cpu_ms(&[peer.program.pid()])? - before_ms;
+fn load_victoria(
+    peer: &VictoriaLogs,
+    corpus: &LogCorpus,
+    requests: &PushRequests,
+) -> io::Result<StorageCost> {
+    let used_ms = peer.load(requests)?;
 
     meters::pause(PEER_FLUSH_WAIT);
-    check_count("entries in VictoriaLogs", peer.count(None)?, corpus.entry_count())?;
+    check_count("entries in VictoriaLogs", peer.count("*")?, corpus.entry_count())?;
     Ok(StorageCost { cpu_ms: used_ms, disk_bytes: bytes_of(&peer.data) as f64 })
 }
 

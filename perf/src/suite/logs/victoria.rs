@@ -1,15 +1,14 @@
-//! VictoriaLogs on loopback, with one stream for each file.
+//! VictoriaLogs on loopback.
 
-use super::corpus::LogCorpus;
 use super::deployment::HISTORY_DAYS;
-use super::meters::find_program;
-use super::words::SearchWord;
-use crate::http::{HttpClient, HttpRequest, url_encode};
+use super::loki_push::PushRequests;
+use super::meters::{cpu_ms, find_program};
+use crate::http::url_encode;
 use crate::peers::free_port;
 use crate::suite::alerts::programs::{ChildProgram, get, wait_until};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::fs;
-use std::io::{self, Error, Write};
+use std::io::{self, Error};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -33,6 +32,8 @@ impl VictoriaLogs {
         command.arg(format!("-retentionPeriod={HISTORY_DAYS}d"));
         // By default it gives empty lines a text, which a search could match, and skips long lines.
         command.args(["-defaultMsgValue=", "-insert.maxLineSizeBytes=1900KiB"]);
+        // It would otherwise store the fields of a JSON line instead of the line.
+        command.arg("-loki.disableMessageParsing");
         let mut program = ChildProgram::start(command, &log)?;
         program.port = port;
 
@@ -40,33 +41,10 @@ impl VictoriaLogs {
         Ok(Some(Self { program, data, log }))
     }
 
-    /// Returns request bodies of JSON lines. They are made before the measurement, so that loading has no pauses.
-    pub(super) fn encode(corpus: &LogCorpus) -> io::Result<Vec<Vec<u8>>> {
-        let mut bodies = Vec::new();
-        let mut body = Vec::new();
-        for file in &corpus.files {
-            let name = json!(file.name.to_string_lossy()).to_string();
-            for entry in &file.entries {
-                write!(body, "{{\"filename\":{name},\"_time\":\"{}\",\"_msg\":", entry.time_ns)?;
-                serde_json::to_writer(&mut body, &entry.text)?;
-                body.extend(b"}\n");
-                if body.len() >= BODY_BYTES {
-                    bodies.push(std::mem::take(&mut body));
-                }
-            }
-        }
-        bodies.extend((!body.is_empty()).then_some(body));
-        Ok(bodies)
-    }
-
-    /// Inserts the bodies, and merges all parts.
-    pub(super) fn load(&self, bodies: &[Vec<u8>]) -> io::Result<()> {
-        let mut http = HttpClient::connect(self.program.port)?;
-        for body in bodies {
-            let path = "/insert/jsonline?_stream_fields=filename";
-            let head = "Content-Type: application/stream+json\r\n";
-            http.must(&HttpRequest { method: "POST", path, head, body })?;
-        }
+    /// Sends the requests, and merges all parts. Returns the CPU time in ms.
+    pub(super) fn load(&self, requests: &PushRequests) -> io::Result<f64> {
+        let before_ms = cpu_ms(&[self.program.pid()])?;
+        requests.send(self.program.port, "/insert/loki/api/v1/push")?;
         get(self.program.port, "/internal/force_flush")?;
         get(self.program.port, "/internal/force_merge")?;
 
@@ -74,15 +52,12 @@ impl VictoriaLogs {
         wait_until("victoria-logs has merged", || {
             let log = fs::read_to_string(&self.log).unwrap_or_default();
             log.lines().any(|line| line.contains("forced merge") && line.contains("finished"))
-        })
+        })?;
+        Ok(cpu_ms(&[self.program.pid()])? - before_ms)
     }
 
-    /// Counts all entries, or those with a word. Its word filters match no substrings, so this is a regular expression.
-    pub(super) fn count(&self, word: Option<&SearchWord>) -> io::Result<u64> {
-        let filter = word.map_or_else(
-            || "*".to_owned(),
-            |word| format!("~\"{}{}\"", if word.ignores_case { "(?i)" } else { "" }, word.text),
-        );
+    /// Counts the entries that pass a filter.
+    pub(super) fn count(&self, filter: &str) -> io::Result<u64> {
         let answer: Value =
             serde_json::from_slice(&self.query(&format!("{filter} | count() n"), "")?)?;
         let count = answer["n"].as_str().and_then(|count| count.parse().ok());
@@ -94,6 +69,11 @@ impl VictoriaLogs {
         Ok(String::from_utf8_lossy(&self.query("*", "&limit=100")?).lines().count() as u64)
     }
 
+    /// Fetches the entries of a stream, and returns how many came.
+    pub(super) fn lines(&self, selector: &str) -> io::Result<u64> {
+        Ok(String::from_utf8_lossy(&self.query(selector, "")?).lines().count() as u64)
+    }
+
     fn query(&self, query: &str, parameters: &str) -> io::Result<Vec<u8>> {
         get(
             self.program.port,
@@ -103,4 +83,3 @@ impl VictoriaLogs {
 }
 
 pub(super) const VICTORIA_LOGS: &str = "VictoriaLogs";
-const BODY_BYTES: usize = 4 << 20;

@@ -18,6 +18,20 @@ impl SearchWord {
         }
         text.contains(&self.text)
     }
+
+    /// Returns whether it is a whole word of the text, as VictoriaLogs defines words.
+    pub(super) fn is_word_in(&self, text: &str) -> bool {
+        let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
+        self.is_in(text) && words.any(|word| word.len() == self.text.len() && self.is_in(word))
+    }
+
+    pub(super) fn word_filter(&self) -> String {
+        if self.ignores_case { format!("i({})", self.text) } else { format!("\"{}\"", self.text) }
+    }
+
+    pub(super) fn regex_filter(&self) -> String {
+        format!("~\"{}{}\"", if self.ignores_case { "(?i)" } else { "" }, self.text)
+    }
 }
 
 /// Leaves out a kind of which the lines have no word.
