@@ -1,7 +1,7 @@
 //! How much memory this process may use: the least of what the machine, its control groups and its resource
 //! limits allow. Swap does not count.
 
-use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit};
+use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -26,6 +26,22 @@ pub fn memory_bytes() -> u64 {
         ];
         limits.into_iter().flatten().min().unwrap_or(ASSUMED_BYTES).max(BYTES_MIN)
     })
+}
+
+/// Raises the limit on open files, which in a shell is commonly 1,024, and returns it.
+#[must_use]
+pub fn open_files() -> usize {
+    let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) else { return 1024 };
+    let wanted = soft.max(hard.min(OPEN_FILES_WANTED.into()));
+    let limit = setrlimit(Resource::RLIMIT_NOFILE, wanted, hard).map_or(soft, |()| wanted);
+    usize::try_from(limit).unwrap_or(usize::MAX)
+}
+
+/// Returns how many connections a listener may have. The stores and scraping need files too.
+#[must_use]
+pub fn connections() -> usize {
+    (open_files() / 16 * 9)
+        .min(usize::try_from(memory_bytes() / CONNECTION_BYTES).unwrap_or(usize::MAX))
 }
 
 /// Returns the limit that `ulimit -v` sets, if there is one.
@@ -101,6 +117,9 @@ const CODE_BYTES: u64 = 64 << 20;
 /// Without `/proc`, a small machine is assumed.
 const ASSUMED_BYTES: u64 = 1 << 30;
 const BYTES_MIN: u64 = 64 << 20;
+const OPEN_FILES_WANTED: u32 = 131_072;
+/// Several times what an idle TLS connection takes.
+const CONNECTION_BYTES: u64 = 64 << 10;
 
 #[cfg(test)]
 mod tests {

@@ -9,6 +9,9 @@
 
 #[doc(hidden)]
 pub mod available;
+#[doc(hidden)]
+#[expect(unsafe_code, reason = "a global allocator")]
+pub mod heap;
 pub mod host;
 pub mod measure;
 pub mod plan;

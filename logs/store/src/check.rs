@@ -7,7 +7,7 @@ use crate::directory::{GONE_EXTENSION, SEGMENT_EXTENSION, StoreDirectory};
 use crate::error::{LogStoreError, damaged, io_error};
 use crate::filter::LineFilter;
 use crate::manifest::Manifest;
-use crate::segment::index::IndexedBlock;
+use crate::segment::index::ListedBlock;
 use crate::segment::reader::{Segment, SegmentFile};
 use crate::write::extents::WalExtents;
 use crate::write::wal::{ValidBytes, WalRecord};
@@ -69,7 +69,7 @@ pub fn check(dir: &Path) -> Result<LogCheckReport, LogStoreError> {
         for block in &index.blocks {
             if report.note(check_block(&segment, block, &mut decoder))?.is_some() {
                 report.blocks += 1;
-                report.entries += block.chunks.iter().map(|chunk| chunk.entries).sum::<u64>();
+                report.entries += block.entries();
             }
         }
     }
@@ -136,9 +136,10 @@ fn check_wal(
 /// Decodes a block, and compares it with the index.
 fn check_block(
     segment: &Segment,
-    block: &IndexedBlock,
+    block: &ListedBlock,
     decoder: &mut BlockDecoder,
 ) -> Result<(), LogStoreError> {
+    let block = block.decoded().ok_or_else(|| segment.file.note_malformed_index())?;
     let chunks = block.chunks.iter();
     let mut found: Vec<_> =
         chunks.map(|chunk| ChunkInfo::new(chunk.origin.clone(), chunk.positions.start)).collect();

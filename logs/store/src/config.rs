@@ -43,6 +43,7 @@ pub(crate) struct CompiledConfig {
 pub(crate) struct StoreSizes {
     /// The memory at which a head is frozen.
     pub(crate) head_bytes: u64,
+    /// In a page of a head, or of an index.
     pub(crate) page_chunks: usize,
     pub(crate) chunk_bytes: u64,
     pub(crate) plain_block_bytes: usize,

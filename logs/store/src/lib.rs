@@ -14,6 +14,7 @@
 
 mod backup;
 mod block;
+mod bloom;
 mod check;
 mod chunk;
 mod cipher;

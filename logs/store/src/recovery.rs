@@ -254,12 +254,13 @@ fn rebuild_manifest(dir: &StoreDirectory, now_ns: i64) -> Result<Manifest, LogSt
         let summary = match file.read_index() {
             Ok(index) => {
                 replaced.extend(index.replaced.iter().copied());
-                for chunk in index.chunks() {
+                // Scans warn about chunks that cannot be listed.
+                _ = index.visit_chunks(|chunk| {
                     let source = chunk.origin.source;
                     let mut positions = coverage.positions(source).cloned().unwrap_or_default();
                     positions.insert(chunk.positions.clone());
                     coverage.set_positions(source, positions, now_ns);
-                }
+                });
                 index.summary
             }
             // Nothing is known of it, so every scan of the past warns until retention removes it.

@@ -1,13 +1,15 @@
 //! Streams, their order in a segment, and selectors.
 
+use crate::bloom;
 use crate::error::LogStoreError;
 use std::cmp::Ordering;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use strobe_store::{CompiledMatcher, LabelMatcher};
+use strobe_wire::limits::LABELS_MAX;
 use strobe_wire::logs::{LogLabel, varint};
 
 /// A set of labels.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LogStream {
     /// A hash of the labels. It is never stored, because it may change with the version.
     pub id: u64,
@@ -17,7 +19,11 @@ pub struct LogStream {
 
 /// Compiled label matchers, all of which must hold.
 #[derive(Debug, Default)]
-pub(crate) struct StreamSelector(Vec<CompiledMatcher>);
+pub(crate) struct StreamSelector {
+    matchers: Vec<CompiledMatcher>,
+    /// A selected stream has one [`label_key`] of each list.
+    required_keys: Vec<Vec<u64>>,
+}
 
 impl LogStream {
     /// Returns the stream with these labels.
@@ -39,10 +45,21 @@ impl LogStream {
 
     /// Orders streams so that those with similar lines are neighbours.
     pub(crate) fn storage_order(&self, other: &Self) -> Ordering {
-        if std::ptr::eq(self, other) {
+        if self.id == other.id {
             return Ordering::Equal;
         }
         self.service().cmp(other.service()).then_with(|| self.labels.cmp(&other.labels))
+    }
+
+    /// Returns bytes that sort as [`Self::storage_order`] does, unless a label has a NUL.
+    pub(crate) fn sort_key(&self) -> Vec<u8> {
+        let mut key = Vec::with_capacity(256);
+        let texts = self.labels.iter().flat_map(|label| [label.name.as_str(), &label.value]);
+        for text in std::iter::once(self.service()).chain(texts) {
+            key.extend_from_slice(text.as_bytes());
+            key.push(0);
+        }
+        key
     }
 
     pub(crate) fn memory_bytes(&self) -> u64 {
@@ -59,25 +76,88 @@ impl LogStream {
     }
 
     pub(crate) fn take(input: &mut &[u8]) -> Option<Self> {
-        let labels = (0..varint::take(input)?)
-            .map(|_| Some(LogLabel::new(varint::take_text(input)?, varint::take_text(input)?)));
-        labels.collect::<Option<_>>().map(Self::new)
+        let count = usize::try_from(varint::take(input)?).ok()?;
+        let mut labels = Vec::with_capacity(count.min(LABELS_MAX));
+        for _ in 0..count {
+            labels.push(LogLabel::new(varint::take_text(input)?, varint::take_text(input)?));
+        }
+        Some(Self::new(labels))
+    }
+
+    /// Returns the bytes that [`Self::take`] would read.
+    pub(crate) fn take_encoded<'a>(input: &mut &'a [u8]) -> Option<&'a [u8]> {
+        let whole = *input;
+        for _ in 0..varint::take(input)?.checked_mul(2)? {
+            varint::take_bytes(input)?;
+        }
+        whole.get(..whole.len() - input.len())
+    }
+}
+
+impl Hash for LogStream {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u64(self.id);
     }
 }
 
 impl StreamSelector {
     pub(crate) fn new(matchers: &[LabelMatcher]) -> Result<Self, LogStoreError> {
-        Ok(Self(matchers.iter().map(CompiledMatcher::new).collect::<Result<_, _>>()?))
+        let matchers: Vec<_> =
+            matchers.iter().map(CompiledMatcher::new).collect::<Result<_, _>>()?;
+        let keys_of = |matcher: &CompiledMatcher| {
+            let values = matcher.listed_values().unwrap_or_else(|| vec![""]);
+            values.into_iter().map(|value| label_key(&matcher.name, value)).collect()
+        };
+        let required_keys =
+            matchers.iter().filter(|matcher| !matcher.matches("")).map(keys_of).collect();
+        Ok(Self { matchers, required_keys })
     }
 
     pub(crate) fn matches(&self, stream: &LogStream) -> bool {
-        self.0.iter().all(|matcher| matcher.matches(stream.label(&matcher.name)))
+        self.matchers.iter().all(|matcher| matcher.matches(stream.label(&matcher.name)))
     }
+
+    /// Returns `None` if the stream is malformed.
+    pub(crate) fn matches_encoded(&self, stream: &[u8]) -> Option<bool> {
+        for matcher in &self.matchers {
+            if !matcher.matches(encoded_label(stream, &matcher.name)?) {
+                return Some(false);
+            }
+        }
+        Some(true)
+    }
+
+    /// Tests a Bloom filter of the keys of some streams.
+    pub(crate) fn may_match(&self, filter: &[u8]) -> bool {
+        self.required_keys.iter().all(|keys| keys.iter().any(|key| bloom::may_have(filter, *key)))
+    }
+}
+
+/// Returns what stands for a label in a stored filter. With an empty value, it stands for the name.
+pub(crate) fn label_key(name: &str, value: &str) -> u64 {
+    u64::from(crc32c::crc32c(name.as_bytes())) << 32 | u64::from(crc32c::crc32c(value.as_bytes()))
+}
+
+fn encoded_label<'a>(mut stream: &'a [u8], name: &str) -> Option<&'a str> {
+    let input = &mut stream;
+    for _ in 0..varint::take(input)? {
+        if varint::take_bytes(input)? == name.as_bytes() {
+            return varint::take_text(input);
+        }
+        varint::take_bytes(input)?;
+    }
+    Some("")
 }
 
 /// Uses SipHash, so that a sender cannot choose labels that have the id of another's stream.
 pub(crate) fn stream_id(sorted_labels: &[LogLabel]) -> u64 {
     let mut hasher = DefaultHasher::new();
-    sorted_labels.hash(&mut hasher);
+    // One long write is several times faster than many short ones. No UTF-8 has the separator.
+    let mut joined = Vec::with_capacity(512);
+    for text in sorted_labels.iter().flat_map(|label| [&label.name, &label.value]) {
+        joined.extend_from_slice(text.as_bytes());
+        joined.push(0xff);
+    }
+    hasher.write(&joined);
     hasher.finish()
 }

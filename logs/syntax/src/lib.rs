@@ -7,6 +7,7 @@
 #![deny(clippy::indexing_slicing)]
 
 pub mod decolorize;
+mod digits;
 pub mod json;
 pub mod logfmt;
 
@@ -23,3 +24,5 @@ pub enum Strictness {
     /// Collection also takes what programs and operators commonly write.
     Lenient,
 }
+
+pub use digits::find_digit;

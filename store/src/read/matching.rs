@@ -90,6 +90,17 @@ impl CompiledMatcher {
         }
     }
 
+    /// Returns all values that match, if the matcher lists them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn listed_values(&self) -> Option<Vec<&str>> {
+        match &self.predicate {
+            LabelPredicate::Equal(value) => Some(vec![value]),
+            LabelPredicate::AnyOf(values) => Some(values.iter().map(String::as_str).collect()),
+            _ => None,
+        }
+    }
+
     /// Tests the label's value, which is empty if the label is absent.
     #[must_use]
     pub fn matches(&self, value: &str) -> bool {

@@ -67,7 +67,12 @@ impl BlockBuilder {
             BlockEncoding::Compact => {
                 let compact = self.compact_block();
                 let bytes_max = compact.as_ref().map_or(usize::MAX, Vec::len);
-                let plain = self.plain_block(EncodingEffort::Thorough, bytes_max);
+                // Trying zstd takes a tenth of the time, and has little to gain on a block that has shrunk this much.
+                let is_worth_trying =
+                    self.raw_bytes < TRIAL_BYTES_MAX || bytes_max > self.raw_bytes / 20;
+                let plain = is_worth_trying
+                    .then(|| self.plain_block(EncodingEffort::Thorough, bytes_max))
+                    .flatten();
                 compact
                     .into_iter()
                     .chain(plain)
@@ -101,3 +106,5 @@ impl BlockBuilder {
         plain::write(&self.entries, &mut self.writer, effort, bytes_max)
     }
 }
+
+const TRIAL_BYTES_MAX: usize = 1 << 20;

@@ -12,6 +12,8 @@
 
 #![deny(clippy::indexing_slicing)]
 
+use crate::bloom::{self, mix};
+
 /// A filter whose checksum was right.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NeedleFilter<'a>(&'a [u8]);
@@ -31,8 +33,7 @@ impl<'a> NeedleFilter<'a> {
     }
 
     pub(crate) fn may_have(self, keys: &[u64]) -> bool {
-        let mut places = keys.iter().flat_map(|key| places(*key, self.0.len()));
-        places.all(|bit| self.0.get(bit / 8).is_none_or(|byte| byte >> (bit % 8) & 1 == 1))
+        keys.iter().all(|key| bloom::may_have(self.0, *key))
     }
 }
 
@@ -48,10 +49,7 @@ pub(super) fn with_filter(block: Vec<u8>, texts: &mut dyn Iterator<Item = &[u8]>
         return block;
     }
 
-    let mut bits = vec![0_u8; bytes];
-    for bit in keys.into_iter().flat_map(|key| places(key, bytes)) {
-        *bits.get_mut(bit / 8).expect("a place is within the filter") |= 1 << (bit % 8);
-    }
+    let bits = bloom::build(keys, bytes);
     let length = u32::try_from(bytes).expect("a block is far below 4 GiB");
     [&[FORMAT][..], &length.to_le_bytes(), &crc32c::crc32c(&bits).to_le_bytes(), &bits, &block]
         .concat()
@@ -90,19 +88,6 @@ fn visit_keys(run: &[u8], mut visit: impl FnMut(u64)) {
             visit(key);
         }
     }
-}
-
-/// Returns a key's bits in a filter of this size.
-fn places(key: u64, bytes: usize) -> [usize; 3] {
-    // A key is a minimum, so it has to be mixed again to be spread evenly.
-    [1, 2, 3].map(|round| {
-        ((mix(key.wrapping_add(round)) >> 32).wrapping_mul(8 * bytes as u64) >> 32) as usize
-    })
-}
-
-fn mix(value: u64) -> u64 {
-    let value = (value ^ value >> 31).wrapping_mul(0x9E37_79B9_7F4A_7C15);
-    (value ^ value >> 29).wrapping_mul(0xD6E8_FEB8_6659_FD93)
 }
 
 const FORMAT: u8 = 3;

@@ -3,6 +3,7 @@
 //! All inputs list their chunks in the same order, so a merge needs only about one decoded block of each. A block that
 //! turns out to be damaged keeps its place in the new index, and scans go on warning about it.
 
+use super::inputs::{BlockRun, InputBlock};
 use super::plan::{JobKind, JobPlan};
 use crate::block::{BlockEncoding, EntryContent};
 use crate::chunk::{ALL_TIME, ChunkInfo};
@@ -33,28 +34,14 @@ pub(super) struct CompactionJob {
     pub(super) epoch: u64,
     writer: SegmentWriter,
     reader: UnitReader,
-    blocks: Vec<InputBlock>,
-    steps: std::vec::IntoIter<JobStep>,
+    kind: JobKind,
+    selector: ChunkSelector,
+    /// The current block of each run of blocks. The last one is next.
+    #[expect(clippy::vec_box, reason = "a merge moves them at every chunk")]
+    blocks: Vec<Box<InputBlock>>,
     /// Entries from this key on go into a last block of their own, which is all that a query for the newest lines reads.
     newest_from: Option<EntryKey>,
     newest: Vec<HeadChunk>,
-}
-
-#[derive(Debug)]
-struct InputBlock {
-    unit: ScanUnit,
-    /// How many entries it has, the hidden ones included.
-    entries: u64,
-    /// Present from its first chunk's step to its last's.
-    decoded: Option<DecodedUnit>,
-    chunks_left: usize,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct JobStep {
-    block: usize,
-    /// The place of one chunk among the block's selected ones, or `None` for the whole block.
-    slot: Option<usize>,
 }
 
 impl CompactionJob {
@@ -65,8 +52,9 @@ impl CompactionJob {
         number: u64,
     ) -> Result<Self, LogStoreError> {
         let JobPlan { kind, inputs } = plan;
-        let blocks = select_blocks(shared, view, &inputs)?;
-        let steps = order_steps(kind, &blocks).into_iter();
+        let mut selector =
+            ChunkSelector::new(view, shared.expiry_ns(view), StreamSelector::default());
+        let blocks = first_blocks(shared, &inputs, &mut selector)?;
 
         let summaries = || inputs.iter().map(|input| &input.summary);
         let raw_bytes: u64 = summaries().map(|summary| summary.raw_bytes).sum();
@@ -90,19 +78,40 @@ impl CompactionJob {
         let writer = SegmentWriter::create(&shared.dir, summary, replaced, &shared.sizes)?;
         let reader = UnitReader::default();
         let newest = Vec::new();
-        Ok(Self { inputs, number, epoch, writer, reader, blocks, steps, newest_from, newest })
+        let mut job = Self {
+            inputs,
+            number,
+            epoch,
+            writer,
+            reader,
+            kind,
+            selector,
+            blocks: Vec::new(),
+            newest_from,
+            newest,
+        };
+        blocks.into_iter().rev().for_each(|block| job.enqueue(block));
+        Ok(job)
     }
 
     /// Processes about `raw_bytes` of entries. Returns whether more are left.
     pub(super) fn step(&mut self, raw_bytes: u64) -> Result<bool, LogStoreError> {
         let mut done = 0;
         while done < raw_bytes {
-            let Some(JobStep { block, slot }) = self.steps.next() else { return Ok(false) };
-            let unit = &self.blocks[block].unit;
-            done += unit.raw_bytes() / slot.map_or(1, |_| unit.chunks.len() as u64);
-            match slot {
-                Some(slot) => self.merge_chunk(block, slot)?,
-                None => self.join_block(block)?,
+            let Some(mut block) = self.blocks.pop() else { return Ok(false) };
+            if self.kind == JobKind::Join {
+                done += block.unit.raw_bytes();
+                self.join_block(&block)?;
+                block.slot = block.unit.chunks.len();
+            } else {
+                done += block.unit.raw_bytes() / block.unit.chunks.len() as u64;
+                self.merge_chunk(&mut block)?;
+            }
+
+            if block.slot < block.unit.chunks.len() {
+                self.enqueue(block);
+            } else if let Some(next) = block.following.first_block(&mut self.selector)? {
+                self.enqueue(next);
             }
         }
         Ok(true)
@@ -119,13 +128,21 @@ impl CompactionJob {
         self.writer.finish()
     }
 
-    fn merge_chunk(&mut self, place: usize, slot: usize) -> Result<(), LogStoreError> {
-        let decoded = match self.blocks[place].decoded.take() {
+    fn enqueue(&mut self, block: Box<InputBlock>) {
+        let place = self.blocks.partition_point(|other| {
+            self.kind == JobKind::Join
+                || other.next_chunk().storage_order(block.next_chunk()).is_ge()
+        });
+        self.blocks.insert(place, block);
+    }
+
+    fn merge_chunk(&mut self, block: &mut InputBlock) -> Result<(), LogStoreError> {
+        let decoded = match block.decoded.take() {
             Some(decoded) => decoded,
-            None => self.decode(place)?,
+            None => self.decode(&block.unit)?,
         };
 
-        let block = &mut self.blocks[place];
+        let slot = block.slot;
         let origin = &block.unit.chunks[slot].info.origin;
         let first = decoded.rows.partition_point(|row| row.slot < slot);
         for row in decoded.rows[first..].iter().take_while(|row| row.slot == slot) {
@@ -139,26 +156,25 @@ impl CompactionJob {
             }
         }
 
-        block.chunks_left -= 1;
-        block.decoded = (block.chunks_left > 0).then_some(decoded);
+        block.slot += 1;
+        block.decoded = Some(decoded);
         Ok(())
     }
 
-    fn join_block(&mut self, place: usize) -> Result<(), LogStoreError> {
-        let InputBlock { unit, entries, .. } = &self.blocks[place];
+    fn join_block(&mut self, block: &InputBlock) -> Result<(), LogStoreError> {
+        let InputBlock { unit, entries, .. } = block;
         let entries = *entries;
         let intact = unit.chunks.iter().filter(|chunk| chunk.is_intact());
         if intact.map(|chunk| chunk.info.entries).sum::<u64>() != entries {
-            let decoded = self.decode(place)?;
+            let decoded = self.decode(unit)?;
             if decoded.rows.len() as u64 != entries {
-                let chunks = &self.blocks[place].unit.chunks;
+                let chunks = &unit.chunks;
                 return decoded.rows.iter().try_for_each(|row| {
                     self.writer.push(&chunks[row.slot].info.origin, &decoded.placed(row))
                 });
             }
         }
 
-        let unit = &self.blocks[place].unit;
         let UnitData::Block(segment, location) = &unit.data else { return Ok(()) };
         self.writer.end_block()?;
         match segment.read_block(*location, &mut Vec::new()) {
@@ -166,23 +182,23 @@ impl CompactionJob {
                 let chunks = unit.chunks.iter().map(|chunk| chunk.info.clone()).collect();
                 self.writer.copy_block(block.to_vec(), chunks, location.raw_bytes)
             }
-            Err(error) => self.keep_as_lost(place, error),
+            Err(error) => self.keep_as_lost(unit, error),
         }
     }
 
     /// Returns the entries that are not hidden, or none if the block is damaged.
-    fn decode(&mut self, place: usize) -> Result<DecodedUnit, LogStoreError> {
+    fn decode(&mut self, unit: &ScanUnit) -> Result<DecodedUnit, LogStoreError> {
         let window = &ScanWindow::new(ALL_TIME);
         let query =
             EntryQuery { window, filter: &LineFilter::default(), content: EntryContent::Full };
-        match self.reader.read(&self.blocks[place].unit, query) {
+        match self.reader.read(unit, query) {
             Ok(decoded) => Ok(decoded),
-            Err(error) => self.keep_as_lost(place, error).map(|()| DecodedUnit::default()),
+            Err(error) => self.keep_as_lost(unit, error).map(|()| DecodedUnit::default()),
         }
     }
 
     /// Lists a damaged block's chunks in the new index. Other errors may pass, so they end the job instead.
-    fn keep_as_lost(&mut self, place: usize, error: LogStoreError) -> Result<(), LogStoreError> {
+    fn keep_as_lost(&mut self, unit: &ScanUnit, error: LogStoreError) -> Result<(), LogStoreError> {
         if !matches!(error, LogStoreError::Damaged { .. }) {
             return Err(error);
         }
@@ -194,48 +210,33 @@ impl CompactionJob {
             info.times.min_ns = info.times.min_ns.max(chunk.mask.cutoff_ns);
             info
         };
-        let chunks = self.blocks[place].unit.chunks.iter().map(unexpired).collect();
+        let chunks = unit.chunks.iter().map(unexpired).collect();
         self.writer.copy_block(Vec::new(), chunks, 0)
     }
 }
 
-/// Lists the inputs' blocks that are not wholly hidden.
-fn select_blocks(
+/// Returns the first block of each sorted run of blocks.
+#[expect(clippy::vec_box, reason = "a merge moves them at every chunk")]
+fn first_blocks(
     shared: &SharedState,
-    view: &StoreView,
     inputs: &[Segment],
-) -> Result<Vec<InputBlock>, LogStoreError> {
-    let mut selector = ChunkSelector::new(view, shared.expiry_ns(view), StreamSelector::default());
-    let window = ScanWindow::new(ALL_TIME);
+    selector: &mut ChunkSelector,
+) -> Result<Vec<Box<InputBlock>>, LogStoreError> {
     let mut blocks = Vec::new();
-    for input in inputs {
-        for block in &shared.indexes.load(input)?.blocks {
-            let chunks = selector.select_in_block(block, input.summary.epoch, &window);
-            if !chunks.is_empty() {
-                blocks.push(InputBlock {
-                    entries: block.chunks.iter().map(|chunk| chunk.entries).sum(),
-                    decoded: None,
-                    chunks_left: chunks.len(),
-                    unit: ScanUnit { data: UnitData::Block(input.clone(), block.location), chunks },
-                });
-            }
+    for segment in inputs {
+        let index = shared.indexes.load(segment)?;
+        // The last block of a compact segment may have the newest entries of all its streams.
+        let end = index.blocks.len();
+        let sorted_end =
+            end.saturating_sub((segment.summary.encoding == BlockEncoding::Compact).into());
+        for places in [0..sorted_end, sorted_end..end] {
+            blocks.extend(
+                BlockRun { segment: segment.clone(), index: Arc::clone(&index), places }
+                    .first_block(selector)?,
+            );
         }
     }
     Ok(blocks)
-}
-
-fn order_steps(kind: JobKind, blocks: &[InputBlock]) -> Vec<JobStep> {
-    if kind == JobKind::Join {
-        return (0..blocks.len()).map(|block| JobStep { block, slot: None }).collect();
-    }
-    let mut chunks = Vec::new();
-    for (block, input) in blocks.iter().enumerate() {
-        for (slot, chunk) in input.unit.chunks.iter().enumerate() {
-            chunks.push((&chunk.info, JobStep { block, slot: Some(slot) }));
-        }
-    }
-    chunks.sort_by(|(a, _), (b, _)| a.storage_order(b));
-    chunks.into_iter().map(|(_, step)| step).collect()
 }
 
 /// Returns the key at which the inputs' newest entries begin.

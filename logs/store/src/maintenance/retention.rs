@@ -59,12 +59,17 @@ impl ExpirySchedule {
             }
             let Ok(index) = indexes.load(segment) else { continue };
             loads += 1;
-            let chunks = index.chunks().map(|chunk| {
-                SegmentExpiry::new(chunk.times, self.config.retention_ns(&chunk.origin.stream))
+            let mut all = SegmentExpiry { remove_ns: i64::MIN, rewrite_ns: i64::MAX };
+            let visited = index.visit_chunks(|chunk| {
+                all = all.union(SegmentExpiry::new(
+                    chunk.times,
+                    self.config.retention_ns(&chunk.origin.stream),
+                ));
             });
-            self.by_rules.extend(
-                chunks.reduce(SegmentExpiry::union).map(|all| (segment.summary.number, all)),
-            );
+            match visited {
+                Some(()) => _ = self.by_rules.insert(segment.summary.number, all),
+                None => _ = segment.file.note_malformed_index(),
+            }
         }
         false
     }

@@ -27,7 +27,10 @@ pub(super) fn seal(
     let mut writer = SegmentWriter::create(&shared.dir, summary, Vec::new(), &shared.sizes)?;
 
     let mut chunks: Vec<_> = head.chunks().collect();
-    chunks.sort_by(|a, b| a.info.storage_order(&b.info));
+    // Comparing the streams themselves would miss the cache at every label.
+    chunks.sort_by_cached_key(|chunk| {
+        (chunk.info.origin.stream.sort_key(), chunk.info.origin.source, chunk.info.positions.start)
+    });
 
     let mut selector = ChunkSelector::new(view, shared.expiry_ns(view), StreamSelector::default());
     let window = ScanWindow::new(ALL_TIME);

@@ -283,7 +283,11 @@ impl LogMaintenance {
             } else if loads < INDEX_LOADS_MAX && self.is_readable(segment) {
                 let Ok(index) = self.shared.indexes.load(segment) else { continue };
                 loads += 1;
-                if index.chunks().any(|chunk| pending.iter().any(|each| each.may_affect(chunk))) {
+                let mut is_affected = false;
+                let visited = index.visit_chunks(|chunk| {
+                    is_affected |= pending.iter().any(|each| each.may_affect(chunk));
+                });
+                if is_affected || visited.is_none() {
                     affected.push(summary.number);
                 } else {
                     untouched.push(place);

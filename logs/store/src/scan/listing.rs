@@ -27,9 +27,22 @@ impl LogSnapshot {
         matchers: &[LabelMatcher],
         time_ns: Range<i64>,
     ) -> Result<Vec<StreamVolume>, LogStoreError> {
+        self.streams_until(matchers, time_ns, &|| false)
+    }
+
+    /// Like [`Self::streams`], but asks `is_cancelled` before each block.
+    ///
+    /// # Errors
+    /// As [`Self::streams`], or it was cancelled.
+    pub fn streams_until(
+        &self,
+        matchers: &[LabelMatcher],
+        time_ns: Range<i64>,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Result<Vec<StreamVolume>, LogStoreError> {
         let mut volumes = HashMap::<u64, StreamVolume>::default();
         let window = ScanWindow::new(time_ns);
-        self.visit_chunks(matchers, &window, &mut |chunk, in_head| {
+        self.visit_chunks(matchers, &window, is_cancelled, &mut |chunk, in_head| {
             let Some(part) = measure(chunk, in_head, &window.time_ns) else { return };
             let volume = volumes.entry(part.stream.id);
             volume
@@ -56,7 +69,7 @@ impl LogSnapshot {
         time_ns: Range<i64>,
     ) -> Result<Vec<SourceCoverage>, LogStoreError> {
         let mut sources = BTreeMap::<LogSourceId, PositionSet>::new();
-        self.visit_chunks(matchers, &ScanWindow::new(time_ns), &mut |chunk, _| {
+        self.visit_chunks(matchers, &ScanWindow::new(time_ns), &|| false, &mut |chunk, _| {
             let positions = sources.entry(chunk.info.origin.source).or_default();
             positions.insert(chunk.info.positions.clone());
         })?;
@@ -96,6 +109,7 @@ impl LogSnapshot {
         &self,
         matchers: &[LabelMatcher],
         window: &ScanWindow,
+        is_cancelled: &dyn Fn() -> bool,
         visit: &mut dyn FnMut(&SelectedChunk, Option<&HeadChunk>),
     ) -> Result<(), LogStoreError> {
         let mut selector = self.selector(matchers)?;
@@ -108,13 +122,19 @@ impl LogSnapshot {
                 loaded => loaded?,
             };
             for block in &index.blocks {
-                if block.location.stored_bytes == 0 {
+                if is_cancelled() {
+                    return Err(LogStoreError::Cancelled);
+                }
+                if block.location().stored_bytes == 0 {
                     segment
                         .file
                         .note_error(&damaged(&segment.file.path, "it lists a block that was lost"));
                     continue;
                 }
-                let chunks = selector.select_in_block(block, segment.summary.epoch, window);
+                // A failure marks the file, for `listing_warnings`.
+                let Ok(chunks) = selector.select_in_segment(segment, block, window) else {
+                    continue;
+                };
                 chunks.iter().for_each(|chunk| visit(chunk, None));
             }
         }

@@ -7,6 +7,8 @@ use super::unit::{ScanUnit, UnitData};
 use crate::error::LogStoreError;
 use crate::head::HeadPage;
 use crate::segment::cache::IndexCache;
+use crate::segment::index::ListedBlock;
+use crate::segment::pages::PagedBlock;
 use crate::segment::reader::Segment;
 use crate::state::StoreView;
 use std::cmp::Ordering;
@@ -30,6 +32,8 @@ struct QueuedPart<'a> {
 enum StorePart<'a> {
     Page(&'a Arc<HeadPage>),
     Segment(&'a Segment),
+    /// Its chunks are listed only when it is next, because they are many.
+    Paged(&'a Segment, Arc<PagedBlock>),
     Unit(Box<ScanUnit>),
 }
 
@@ -72,9 +76,30 @@ impl<'a> UnitQueue<'a> {
                 let index = self.indexes.load(segment);
                 let index = index.map_err(|error| summary.warn(skip_warning(&error))).ok()?;
                 for block in &index.blocks {
-                    let chunks = selector.select_in_block(block, segment.summary.epoch, window);
-                    self.push(chunks, window, || UnitData::Block(segment.clone(), block.location));
+                    match block {
+                        ListedBlock::Decoded(block) => {
+                            let chunks =
+                                selector.select_in_block(block, segment.summary.epoch, window);
+                            self.push(chunks, window, || {
+                                UnitData::Block(segment.clone(), block.location)
+                            });
+                        }
+                        ListedBlock::Paged(block) if selector.may_select(block.times, window) => {
+                            let part = StorePart::Paged(segment, Arc::clone(block));
+                            self.heap
+                                .push(QueuedPart { first: window.first_rank(block.times), part });
+                        }
+                        ListedBlock::Paged(_) => {}
+                    }
                 }
+            }
+            StorePart::Paged(segment, block) => {
+                let block = ListedBlock::Paged(block);
+                let chunks = selector.select_in_segment(segment, &block, window);
+                let chunks = chunks.map_err(|error| summary.warn(skip_warning(&error))).ok()?;
+                // Queued again, the lists of all blocks that overlap in time would pile up.
+                let data = UnitData::Block(segment.clone(), block.location());
+                return (!chunks.is_empty()).then_some(ScanUnit { data, chunks });
             }
         }
         None

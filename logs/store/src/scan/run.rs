@@ -12,6 +12,7 @@ use super::selector::ChunkSelector;
 use super::unit::{EntryQuery, ScanUnit, UnitReader};
 use crate::error::LogStoreError;
 use crate::state::{SharedState, StoreView};
+use hugepage_config::{available, heap};
 use std::num::NonZero;
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -55,7 +56,10 @@ impl ScanRun<'_> {
         let mut rows = FIRST_PASS_ROWS;
         let mut window = ScanWindow::of(self.request);
         loop {
-            let budget = MergeBudget { rows, memory_bytes: self.shared.sizes.merge_bytes };
+            let budget = MergeBudget {
+                rows,
+                memory_bytes: self.shared.sizes.merge_bytes.min(memory_share(32)),
+            };
             let Some(end) = self.run_pass(window.clone(), budget, visit)? else { return Ok(()) };
             window.start_after(end);
             rows = rows.saturating_mul(32);
@@ -103,13 +107,19 @@ impl ScanRun<'_> {
                 return Err(LogStoreError::Cancelled);
             }
             if let Some(unit) = queue.pop(&mut self.selector, window, &mut self.summary) {
-                raw_bytes += unit.raw_bytes();
-                units.push(unit);
+                for chunk in &unit.chunks {
+                    self.summary.entries += chunk.info.entries;
+                    self.summary.bytes += chunk.info.text_bytes;
+                }
+                if unit.may_match(self.request.filter) {
+                    raw_bytes += unit.raw_bytes();
+                    units.push(unit);
+                }
             }
 
             // A batch takes as long as its busiest thread, so all get the same number of units.
             let is_full = units.len() as u64 >= units_max.min(BATCH_UNITS_MAX)
-                || raw_bytes >= BATCH_BYTES_MAX;
+                || raw_bytes >= BATCH_BYTES_MAX.min(memory_share(128) as u64);
             let is_even = units_max == 0 || units.len().is_multiple_of(*THREADS);
             if units.is_empty() || is_full && is_even {
                 break;
@@ -119,12 +129,8 @@ impl ScanRun<'_> {
         let threads = if raw_bytes < PARALLEL_BYTES_MIN { 1 } else { units.len().min(*THREADS) };
         let results = self.read_units(&units, window, threads);
         let mut decoded = Vec::new();
-        for (unit, result) in units.iter().zip(results) {
+        for result in results {
             self.summary.blocks += 1;
-            for chunk in &unit.chunks {
-                self.summary.entries += chunk.info.entries;
-                self.summary.bytes += chunk.info.text_bytes;
-            }
             match result.into_inner().expect("every unit was read") {
                 Ok(unit) => decoded.push(unit),
                 Err(error) => self.summary.warn(skip_warning(&error)),
@@ -159,18 +165,36 @@ impl ScanRun<'_> {
         self.readers.resize_with(self.readers.len().max(threads), UnitReader::default);
         let (first, others) = self.readers[..threads].split_first_mut().expect("there is a thread");
         thread::scope(|scope| {
-            for reader in others {
-                // If no thread can be started, this one does its share.
-                drop(thread::Builder::new().spawn_scoped(scope, || work(reader)));
-            }
+            // If no thread can be started, this one does its share.
+            let helpers = others.iter_mut().flat_map(|reader| {
+                thread::Builder::new().spawn_scoped(scope, || {
+                    work(reader);
+                    heap::take_growth()
+                })
+            });
+            let helpers: Vec<_> = helpers.collect();
             work(first);
+            for helper in helpers {
+                heap::add_growth(
+                    helper.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+                );
+            }
         });
         results
     }
 }
 
-static THREADS: LazyLock<usize> =
-    LazyLock::new(|| thread::available_parallelism().map_or(1, NonZero::get).min(4));
+/// Returns the available memory divided by `divisor`. On a small machine, a scan has to do with smaller buffers.
+fn memory_share(divisor: u64) -> usize {
+    usize::try_from(available::memory_bytes() / divisor).unwrap_or(usize::MAX)
+}
+
+static THREADS: LazyLock<usize> = LazyLock::new(|| {
+    thread::available_parallelism()
+        .map_or(1, NonZero::get)
+        .min(4)
+        .min(memory_share(256 << 20).max(1))
+});
 
 /// Half of it stays after a trim, which is enough for Grafana's default limit of 1000 lines.
 const FIRST_PASS_ROWS: usize = 2048;

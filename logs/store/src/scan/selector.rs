@@ -5,8 +5,11 @@ use super::request::SourceCoverage;
 use crate::chunk::{ChunkInfo, TimeBounds};
 use crate::config::{CompiledConfig, cutoff_ns};
 use crate::deletion::{DeletionList, NumberedDeletion};
+use crate::error::LogStoreError;
 use crate::head::HeadPage;
-use crate::segment::index::IndexedBlock;
+use crate::segment::index::{IndexedBlock, ListedBlock};
+use crate::segment::pages::KnownStreams;
+use crate::segment::reader::Segment;
 use crate::state::StoreView;
 use crate::stream::{LogStream, StreamSelector};
 use foldhash::HashMap;
@@ -16,7 +19,8 @@ use strobe_wire::logs::{LogEntry, LogSourceId, PositionSet};
 /// Applies label matchers, retention, deletions and exclusions to chunks.
 #[derive(Debug)]
 pub(crate) struct ChunkSelector {
-    streams: StreamSelector,
+    streams: Arc<StreamSelector>,
+    pub(super) known: KnownStreams,
     config: Arc<CompiledConfig>,
     deletions: Arc<DeletionList>,
     now_ns: i64,
@@ -45,7 +49,8 @@ pub(crate) struct ChunkMask {
 impl ChunkSelector {
     pub(crate) fn new(view: &StoreView, now_ns: i64, streams: StreamSelector) -> Self {
         Self {
-            streams,
+            streams: Arc::new(streams),
+            known: KnownStreams::default(),
             config: Arc::clone(&view.config),
             deletions: Arc::clone(&view.deletions),
             now_ns,
@@ -76,6 +81,28 @@ impl ChunkSelector {
         chunks
             .filter_map(|(index, chunk)| self.select(index, &chunk.info, chunk.epoch, window))
             .collect()
+    }
+
+    pub(crate) fn select_in_segment(
+        &mut self,
+        segment: &Segment,
+        block: &ListedBlock,
+        window: &ScanWindow,
+    ) -> Result<Vec<SelectedChunk>, LogStoreError> {
+        let epoch = segment.summary.epoch;
+        let paged = match block {
+            ListedBlock::Decoded(block) => return Ok(self.select_in_block(block, epoch, window)),
+            ListedBlock::Paged(paged) if self.may_select(paged.times, window) => paged,
+            ListedBlock::Paged(_) => return Ok(Vec::new()),
+        };
+
+        let mut chunks = Vec::new();
+        let mut known = std::mem::take(&mut self.known);
+        let visited = paged.visit(&Arc::clone(&self.streams), &mut known, &mut |index, info| {
+            chunks.extend(self.select(index, info, epoch, window));
+        });
+        self.known = known;
+        visited.map(|()| chunks).ok_or_else(|| segment.file.note_malformed_index())
     }
 
     pub(crate) fn select_in_block(

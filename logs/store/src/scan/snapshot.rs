@@ -6,6 +6,7 @@ use super::selector::ChunkSelector;
 use crate::config::LogStoreConfig;
 use crate::error::LogStoreError;
 use crate::filter::LineFilter;
+use crate::segment::pages::KnownStreams;
 use crate::state::{SharedState, StoreView};
 use crate::stream::StreamSelector;
 use std::ops::ControlFlow;
@@ -126,7 +127,10 @@ impl LogSnapshot {
         &self,
         matchers: &[LabelMatcher],
     ) -> Result<ChunkSelector, LogStoreError> {
-        Ok(ChunkSelector::new(&self.view, self.now_ns, StreamSelector::new(matchers)?))
+        let mut selector =
+            ChunkSelector::new(&self.view, self.now_ns, StreamSelector::new(matchers)?);
+        selector.known = KnownStreams::for_query();
+        Ok(selector)
     }
 }
 

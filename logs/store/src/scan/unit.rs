@@ -43,6 +43,16 @@ pub(crate) struct UnitReader {
 }
 
 impl ScanUnit {
+    /// Asks the block's filter of long substrings, without reading the block.
+    pub(crate) fn may_match(&self, filter: &LineFilter) -> bool {
+        let UnitData::Block(segment, location) = &self.data else { return true };
+        let plan = filter.plan();
+        !plan.has_needles()
+            || !segment
+                .read_filter(*location, &mut Vec::new())
+                .is_some_and(|start| plan.rules_out(start))
+    }
+
     /// Returns about how much memory the decoded unit can take.
     pub(crate) fn raw_bytes(&self) -> u64 {
         match &self.data {
@@ -118,15 +128,6 @@ impl UnitReader {
         query: EntryQuery<'_>,
         decoded: &mut DecodedUnit,
     ) -> Result<(), LogStoreError> {
-        let plan = query.filter.plan();
-        if plan.has_needles()
-            && segment
-                .read_filter(location, &mut self.stored)
-                .is_some_and(|start| plan.rules_out(start))
-        {
-            return Ok(());
-        }
-
         let block = segment.read_block(location, &mut self.stored)?;
         decode_block(&mut self.decoder, block, chunks, query, decoded).map_err(|why| {
             damaged(&segment.file.path, format!("at byte {}: {why}", location.offset))

@@ -2,18 +2,18 @@
 //!
 //! ```text
 //! index:  summary | numbers of the segments replaced | streams | blocks
-//! block:  stored bytes | CRC32C | raw bytes | chunks
-//! chunk:  origin | start | span | oldest time | time to the newest | entries | text bytes
-//! origin: 0 for that of the chunk before; or stream number + 1 | source | unit
+//! block:  stored bytes | CRC32C | raw bytes | the number of chunks, and each; or 0, and a list in pages
 //! ```
 
 use super::MAGIC;
+use super::chunk_codec::{ChunkEncoder, take_chunk, take_count};
+use super::pages::{KnownStreams, PagedBlock};
 use crate::block::BlockEncoding;
-use crate::chunk::{ChunkInfo, ChunkOrigin, TimeBounds, take_source};
-use crate::stream::LogStream;
-use foldhash::HashMap;
+use crate::chunk::{ChunkInfo, TimeBounds};
+use crate::stream::{LogStream, StreamSelector};
+use std::borrow::Cow;
 use std::sync::Arc;
-use strobe_wire::logs::{PositionUnit, varint};
+use strobe_wire::logs::varint;
 
 /// What the manifest and the memory hold of a segment.
 #[derive(Clone, Debug)]
@@ -40,11 +40,18 @@ pub(crate) struct SegmentIndex {
     /// For rebuilding a lost manifest, as is `replaced`.
     pub(crate) summary: SegmentSummary,
     pub(crate) replaced: Vec<u64>,
-    pub(crate) blocks: Vec<IndexedBlock>,
+    pub(crate) blocks: Vec<ListedBlock>,
+}
+
+/// A block, as an index holds it.
+#[derive(Debug)]
+pub(crate) enum ListedBlock {
+    Decoded(IndexedBlock),
+    Paged(Arc<PagedBlock>),
 }
 
 /// A block and its chunks.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct IndexedBlock {
     pub(crate) location: BlockLocation,
     pub(crate) chunks: Vec<ChunkInfo>,
@@ -106,43 +113,81 @@ impl SegmentSummary {
     }
 }
 
+impl ListedBlock {
+    pub(crate) fn location(&self) -> BlockLocation {
+        match self {
+            Self::Decoded(block) => block.location,
+            Self::Paged(block) => block.location,
+        }
+    }
+
+    pub(crate) fn entries(&self) -> u64 {
+        match self {
+            Self::Decoded(block) => block.chunks.iter().map(|chunk| chunk.entries).sum(),
+            Self::Paged(block) => block.entries,
+        }
+    }
+
+    /// Returns `None` if its pages are malformed.
+    pub(crate) fn decoded(&self) -> Option<Cow<'_, IndexedBlock>> {
+        let paged = match self {
+            Self::Decoded(block) => return Some(Cow::Borrowed(block)),
+            Self::Paged(paged) => paged,
+        };
+        let mut chunks = Vec::new();
+        paged.visit(
+            &StreamSelector::default(),
+            &mut KnownStreams::default(),
+            &mut |_, chunk| chunks.push(chunk.clone()),
+        )?;
+        Some(Cow::Owned(IndexedBlock { location: paged.location, chunks }))
+    }
+}
+
 impl SegmentIndex {
-    pub(crate) fn chunks(&self) -> impl Iterator<Item = &ChunkInfo> {
-        self.blocks.iter().flat_map(|block| &block.chunks)
+    /// Returns `None` if some pages are malformed.
+    pub(crate) fn visit_chunks(&self, mut visit: impl FnMut(&ChunkInfo)) -> Option<()> {
+        self.blocks
+            .iter()
+            .try_for_each(|block| block.decoded().map(|it| it.chunks.iter().for_each(&mut visit)))
     }
 
     /// Completes the summary from the blocks, and returns the encoded index.
     pub(crate) fn finish(&mut self) -> Vec<u8> {
-        let mut numbers = HashMap::<&LogStream, u64>::default();
-        let mut streams = Vec::new();
+        let mut encoder = ChunkEncoder::default();
         let mut blocks = Vec::new();
-        let mut previous = None;
         let summary = &mut self.summary;
-        for IndexedBlock { location, chunks } in &self.blocks {
+        for block in &self.blocks {
+            let location = block.location();
             summary.raw_bytes += location.raw_bytes;
+            summary.entries += block.entries();
             varint::put(&mut blocks, location.stored_bytes);
             varint::put(&mut blocks, location.crc.into());
             varint::put(&mut blocks, location.raw_bytes);
-            varint::put(&mut blocks, chunks.len() as u64);
-            for chunk in chunks {
-                let next_number = numbers.len() as u64;
-                let stream = *numbers.entry(&chunk.origin.stream).or_insert_with(|| {
-                    chunk.origin.stream.encode(&mut streams);
-                    summary.index_bytes += chunk.origin.stream.memory_bytes();
-                    next_number
-                });
-                encode_chunk(chunk, stream, previous.replace(chunk), &mut blocks);
-                summary.times = summary.times.union(chunk.times);
-                summary.entries += chunk.entries;
-                summary.index_bytes += size_of::<ChunkInfo>() as u64;
+
+            match block {
+                ListedBlock::Decoded(IndexedBlock { chunks, .. }) => {
+                    varint::put(&mut blocks, chunks.len() as u64);
+                    for chunk in chunks {
+                        encoder.put(chunk, &mut blocks);
+                        summary.times = summary.times.union(chunk.times);
+                    }
+                }
+                ListedBlock::Paged(paged) => {
+                    blocks.push(0);
+                    paged.encode(&mut blocks);
+                    summary.times = summary.times.union(paged.times);
+                    summary.index_bytes += paged.memory_bytes();
+                }
             }
         }
+        summary.index_bytes += encoder.memory_bytes;
 
         let mut out = Vec::new();
         summary.encode(&mut out);
         varint::put(&mut out, self.replaced.len() as u64);
         self.replaced.iter().for_each(|&number| varint::put(&mut out, number));
-        varint::put_bytes(&mut out, &streams);
+        varint::put_bytes(&mut out, &encoder.streams);
         out.extend_from_slice(&blocks);
         out
     }
@@ -160,7 +205,8 @@ impl SegmentIndex {
             streams.push(Arc::new(LogStream::take(&mut encoded_streams)?));
         }
 
-        let mut blocks = Vec::<IndexedBlock>::new();
+        let mut blocks = Vec::new();
+        let mut previous = None;
         let mut offset = MAGIC.len() as u64;
         while !input.is_empty() {
             let location = BlockLocation {
@@ -171,60 +217,19 @@ impl SegmentIndex {
             };
             offset = offset.checked_add(location.stored_bytes)?;
 
+            let count = varint::take(input)?;
+            if count == 0 {
+                blocks.push(ListedBlock::Paged(Arc::new(PagedBlock::take(input, location)?)));
+                continue;
+            }
             let mut chunks = Vec::new();
-            for _ in 0..varint::take(input).filter(|&count| count > 0)? {
-                let previous = chunks.last().or_else(|| blocks.last()?.chunks.last());
-                chunks.push(take_chunk(input, &streams, previous)?);
+            for _ in 0..count {
+                chunks.push(take_chunk(input, &streams, chunks.last().or(previous.as_ref()))?);
             }
             chunks.shrink_to_fit();
-            blocks.push(IndexedBlock { location, chunks });
+            previous = chunks.last().cloned();
+            blocks.push(ListedBlock::Decoded(IndexedBlock { location, chunks }));
         }
         (offset == blocks_end).then_some(Self { summary, replaced, blocks })
     }
-}
-
-fn encode_chunk(chunk: &ChunkInfo, stream: u64, previous: Option<&ChunkInfo>, out: &mut Vec<u8>) {
-    if let Some(previous) = previous.filter(|previous| previous.origin.is_same(&chunk.origin)) {
-        out.push(0);
-        varint::put(out, chunk.positions.start.wrapping_sub(previous.positions.end));
-    } else {
-        varint::put(out, stream + 1);
-        out.extend_from_slice(&chunk.origin.source.0.to_le_bytes());
-        out.push(chunk.origin.unit as u8);
-        varint::put(out, chunk.positions.start);
-    }
-    varint::put(out, chunk.positions.end - chunk.positions.start);
-    chunk.times.encode(previous.map_or(0, |previous| previous.times.max_ns), out);
-    varint::put(out, chunk.entries);
-    varint::put(out, chunk.text_bytes);
-}
-
-fn take_chunk(
-    input: &mut &[u8],
-    streams: &[Arc<LogStream>],
-    previous: Option<&ChunkInfo>,
-) -> Option<ChunkInfo> {
-    let stream = usize::try_from(varint::take(input)?).ok()?.checked_sub(1);
-    let origin = match stream {
-        None => previous?.origin.clone(),
-        Some(stream) => ChunkOrigin {
-            stream: Arc::clone(streams.get(stream)?),
-            source: take_source(input)?,
-            unit: PositionUnit::from_byte(*input.split_off_first()?)?,
-        },
-    };
-    let base = if stream.is_none() { previous?.positions.end } else { 0 };
-    let start = base.wrapping_add(varint::take(input)?);
-    Some(ChunkInfo {
-        origin,
-        positions: start..start.checked_add(varint::take(input)?)?,
-        times: TimeBounds::take(input, previous.map_or(0, |previous| previous.times.max_ns))?,
-        entries: take_count(input)?,
-        text_bytes: take_count(input)?,
-    })
-}
-
-/// Reads a number that is small enough to be summed without overflow.
-fn take_count(input: &mut &[u8]) -> Option<u64> {
-    varint::take(input).filter(|&count| count < 1 << 40)
 }

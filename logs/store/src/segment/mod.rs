@@ -10,7 +10,9 @@
 #![deny(clippy::indexing_slicing)]
 
 pub(crate) mod cache;
+mod chunk_codec;
 pub(crate) mod index;
+pub(crate) mod pages;
 pub(crate) mod reader;
 pub(crate) mod writer;
 

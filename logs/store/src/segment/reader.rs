@@ -133,6 +133,14 @@ impl SegmentFile {
         }
     }
 
+    /// Returns the error for pages of the index that cannot be decoded.
+    pub(crate) fn note_malformed_index(&self) -> LogStoreError {
+        let error = damaged(&self.path, "malformed index");
+        self.is_index_damaged.store(true, Ordering::Relaxed);
+        self.note_error(&error);
+        error
+    }
+
     pub(crate) fn is_damaged(&self) -> bool {
         self.is_damaged.load(Ordering::Relaxed)
     }

@@ -2,7 +2,8 @@
 //!
 //! The file has its final name from the start. It counts only once a manifest lists it.
 
-use super::index::{BlockLocation, IndexedBlock, SegmentIndex, SegmentSummary};
+use super::index::{BlockLocation, IndexedBlock, ListedBlock, SegmentIndex, SegmentSummary};
+use super::pages::PagedBlock;
 use super::reader::Segment;
 use super::{MAGIC, place_context};
 use crate::block::{BlockBuilder, BlockEncoding};
@@ -29,6 +30,7 @@ pub(crate) struct SegmentWriter {
     chunks: Vec<ChunkInfo>,
     block_bytes: usize,
     chunk_bytes: u64,
+    page_chunks: usize,
 }
 
 impl SegmentWriter {
@@ -56,6 +58,7 @@ impl SegmentWriter {
             chunks: Vec::new(),
             block_bytes,
             chunk_bytes: sizes.chunk_bytes,
+            page_chunks: sizes.page_chunks,
         };
         writer.append(&MAGIC)?;
         Ok(writer)
@@ -96,7 +99,12 @@ impl SegmentWriter {
             location.raw_bytes = raw_bytes;
             self.append(&stored)?;
         }
-        self.index.blocks.push(IndexedBlock { location, chunks });
+        self.index.blocks.push(if chunks.len() <= self.page_chunks.div_ceil(4) {
+            ListedBlock::Decoded(IndexedBlock { location, chunks })
+        } else {
+            let paged = PagedBlock::new(location, &chunks, self.page_chunks);
+            ListedBlock::Paged(paged.map_err(io_error("write", &self.path))?.into())
+        });
         Ok(())
     }
 
@@ -149,6 +157,7 @@ impl SegmentWriter {
             |chunk: &ChunkInfo| chunk.origin.stream.service() != origin.stream.service();
         if self.builder.raw_bytes() >= self.block_bytes / 2
             && self.chunks.last().is_some_and(is_other_service)
+            || self.chunks.len() >= BLOCK_PAGES_MAX * self.page_chunks
         {
             self.end_block()?;
         }
@@ -171,3 +180,5 @@ impl SegmentWriter {
 }
 
 const UNSYNCED_BYTES_MAX: u64 = 4 << 20;
+/// Reading one stream decodes its whole block, so few streams may share one.
+const BLOCK_PAGES_MAX: usize = 4;

@@ -5,6 +5,7 @@ mod encryption;
 mod faulty_disk;
 mod full_disk;
 mod joining;
+mod many_streams;
 mod model;
 mod needles;
 mod reading;

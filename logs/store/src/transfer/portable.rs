@@ -13,7 +13,7 @@ use crate::chunk::ChunkInfo;
 use crate::manifest::DataLoss;
 use crate::scan::request::SourceCoverage;
 use crate::segment::MAGIC;
-use crate::segment::index::{IndexedBlock, SegmentIndex, SegmentSummary};
+use crate::segment::index::{IndexedBlock, ListedBlock, SegmentIndex, SegmentSummary};
 use std::collections::BTreeSet;
 use strobe_wire::logs::{PositionSet, varint};
 
@@ -76,7 +76,7 @@ impl PortableSegment {
         let mut blocks = Vec::new();
         for PortableBlock { mut bytes, listing } in self.blocks {
             blocks.append(&mut bytes);
-            index.blocks.push(listing);
+            index.blocks.push(ListedBlock::Decoded(listing));
         }
 
         // Empty time bounds have no encoding.
@@ -106,6 +106,7 @@ impl PortableSegment {
         let index = varint::take_bytes(input)?;
         let index = SegmentIndex::decode(index, (MAGIC.len() + input.len()) as u64)?;
         let blocks = index.blocks.into_iter().map(|listing| {
+            let ListedBlock::Decoded(listing) = listing else { return None };
             let bytes = input.split_off(..usize::try_from(listing.location.stored_bytes).ok()?)?;
             (crc32c::crc32c(bytes) == listing.location.crc)
                 .then(|| PortableBlock { bytes: bytes.to_vec(), listing })

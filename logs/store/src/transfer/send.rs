@@ -77,7 +77,8 @@ impl<E> SegmentSender<'_, E> {
         match self.snapshot.shared.indexes.load(segment) {
             Ok(index) => {
                 for block in &index.blocks {
-                    let blocks = self.read_block(segment, block);
+                    let block = block.decoded().ok_or_else(|| segment.file.note_malformed_index());
+                    let blocks = block.and_then(|block| self.read_block(segment, &block));
                     self.add(blocks, encoding)?;
                 }
             }

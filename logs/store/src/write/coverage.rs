@@ -76,8 +76,9 @@ impl Coverage {
 
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
-        let mut sources: Vec<_> = self.sources.iter().collect();
-        sources.sort_unstable_by_key(|(source, _)| **source);
+        let mut sources: Vec<_> =
+            self.sources.iter().map(|(source, state)| (*source, state)).collect();
+        sources.sort_unstable_by_key(|(source, _)| *source);
         varint::put(&mut out, sources.len() as u64);
         for (source, state) in sources {
             out.extend_from_slice(&source.0.to_le_bytes());

@@ -189,9 +189,10 @@ impl Intake {
         let mut known = PositionSet::default();
         let mut new_keys = Vec::with_capacity(keys.len());
         self.pending.push_keys.reserve(keys.len());
-        for (placed, &key) in place(entries, start).zip(keys) {
-            if key == NO_KEY || !self.push_keys.contains(key) && self.pending.push_keys.insert(key)
-            {
+        // In a loop of their own, the cache misses of these lookups overlap.
+        let were_pushed: Vec<_> = keys.iter().map(|&key| self.push_keys.contains(key)).collect();
+        for ((placed, &key), was_pushed) in place(entries, start).zip(keys).zip(were_pushed) {
+            if key == NO_KEY || !was_pushed && self.pending.push_keys.insert(key) {
                 new_keys.push(key);
             } else {
                 known.insert(placed.start..placed.end());

@@ -41,6 +41,7 @@ struct PushKeyFile {
 }
 
 impl RecentPushKeys {
+    #[inline]
     pub(crate) fn contains(&self, key: u64) -> bool {
         self.current.keys.contains(&key) || self.previous.keys.contains(&key)
     }

@@ -30,17 +30,22 @@ pub(super) fn write_hex_ids(ids: &StringList, writer: &mut SectionWriter) {
 pub(super) fn read_hex_ids(reader: &mut SectionReader<'_>, strings: &mut StringList) -> Option<()> {
     let mut sizes = Vec::new();
     integers::read(reader, VARIABLES_MAX, &mut sizes)?;
-    let mut binary = reader.take_frame(BLOCK_RAW_BYTES_MAX / 2)?;
+    let binary = reader.take_frame(BLOCK_RAW_BYTES_MAX / 2)?;
+
+    // One pass over all ids is vectorised, unlike one for each.
+    let digit = |nibble: u8| nibble + if nibble < 10 { b'0' } else { b'a' - 10 };
+    let digits: Vec<_> = binary.iter().map(|&byte| [digit(byte >> 4), digit(byte & 15)]).collect();
+    let mut digits = digits.as_flattened();
 
     for size in sizes {
         let size = usize::try_from(size).ok().filter(|&size| size <= HEX_ID_BYTES_MAX / 2)?;
-        let id = binary.split_off(..if size == 0 { 16 } else { size })?;
+        let id = digits.split_off(..if size == 0 { 32 } else { 2 * size })?;
         strings.push_with(|text| {
             if size > 0 {
-                return append_hex(id, text);
+                return text.extend_from_slice(id);
             }
-            for group in [0..4, 4..6, 6..8, 8..10, 10..16] {
-                append_hex(id.get(group).unwrap_or_default(), text);
+            for group in [0..8, 8..12, 12..16, 16..20, 20..32] {
+                text.extend_from_slice(id.get(group).unwrap_or_default());
                 text.push(b'-');
             }
             text.pop();
@@ -59,12 +64,6 @@ pub(super) fn is_uuid(text: &[u8]) -> bool {
         if shape == b'-' { byte == b'-' } else { is_hex_digit(byte) }
     };
     text.len() == UUID_BYTES && text.iter().zip(UUID_SHAPE).fold(true, |all, pair| all & fits(pair))
-}
-
-#[inline]
-fn append_hex(binary: &[u8], text: &mut Vec<u8>) {
-    let digit = |nibble: u8| nibble + if nibble < 10 { b'0' } else { b'a' - 10 };
-    text.extend(binary.iter().flat_map(|&byte| [digit(byte >> 4), digit(byte & 15)]));
 }
 
 /// As text: SHA-512.

@@ -5,6 +5,7 @@
 //! the size of a block, so they can change without a new format.
 
 use std::ops::Range;
+use strobe_log_syntax::find_digit;
 
 use super::dictionary::{HEX_ID_BYTES_MAX, UUID_BYTES, is_hex_digit, is_uuid};
 use super::values::{ClockFormat, NUMBER_DIGITS_MAX, NumberFormat, VariableKind};
@@ -147,22 +148,6 @@ fn find_hex_id(word: &[u8]) -> Option<Range<usize>> {
         start = end + 1;
     }
     None
-}
-
-/// Tests 8 bytes at a time, since most of a line has no digit.
-#[inline]
-fn find_digit(line: &[u8], mut position: usize) -> Option<usize> {
-    const ONES: u64 = u64::MAX / 255;
-    while let Some(bytes) = line[position..].first_chunk() {
-        // A digit becomes 0 to 9, and only those stay below 128 when 118 is added.
-        let values = u64::from_le_bytes(*bytes) ^ (ONES * 0x30);
-        let digits = !(((values & (ONES * 0x7f)) + ONES * 118) | values) & (ONES * 0x80);
-        if digits != 0 {
-            return Some(position + digits.trailing_zeros() as usize / 8);
-        }
-        position += 8;
-    }
-    line[position..].iter().position(u8::is_ascii_digit).map(|offset| position + offset)
 }
 
 #[inline]
