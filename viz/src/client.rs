@@ -27,6 +27,10 @@ pub(crate) struct ClientConnection {
     certificate: Option<VerifiedCertificate>,
     /// The listener asks for sign-in, and the last request, if any, had no valid credentials.
     pub(crate) is_stranger: bool,
+    /// Its last request sent logs or samples.
+    pub(crate) is_sender: bool,
+    /// What the event loop's totals have of it.
+    pub(crate) counted: HeldBytes,
     /// The broker is being asked about its credentials.
     pub(crate) is_being_checked: bool,
     /// Set for a WebSocket that depends on credentials.
@@ -49,6 +53,15 @@ pub(crate) struct ClientConnection {
     close_state: CloseState,
     /// The client has closed its half.
     ended: bool,
+}
+
+/// The memory of one connection, or of all.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct HeldBytes {
+    /// Unsent responses, and bodies being read.
+    pub(crate) buffered: usize,
+    /// Heads, and what was read beyond them.
+    pub(crate) unparsed: usize,
 }
 
 /// What the broker last granted to a stream.
@@ -110,6 +123,8 @@ impl ClientConnection {
             certificate: None,
             is_stranger: peer.access.asks_sign_in,
             is_being_checked: false,
+            is_sender: false,
+            counted: HeldBytes::default(),
             lease: None,
             http: HttpConnection::with_peer(now_ms, limits, peer),
             protocol: ClientProtocol::Http,
@@ -164,6 +179,13 @@ impl ClientConnection {
 
     pub(crate) fn is_web_socket(&self) -> bool {
         matches!(self.protocol, ClientProtocol::WebSocket(_))
+    }
+
+    pub(crate) fn held_bytes(&self) -> HeldBytes {
+        HeldBytes {
+            buffered: self.unsent() + self.http.claimed(),
+            unparsed: self.pending.len() + self.http.unparsed_bytes(),
+        }
     }
 
     pub(crate) fn unsent(&self) -> usize {
@@ -230,6 +252,7 @@ impl ClientConnection {
         if !self.pending.is_empty() && !self.is_web_socket() {
             let taken = self.http.push(&self.pending, limits);
             self.pending.drain(..taken);
+            self.pending.shrink_to_fit();
             progressed |= 0 < taken;
         }
 

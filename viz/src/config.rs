@@ -156,8 +156,9 @@ pub const KEYS: &[SettingKey] = &[
         name: "viz.connections_max",
         flag: "connections-max",
         env: "STROBE_VIZ_CONNECTIONS_MAX",
-        default: "512",
-        help: "Maximum concurrent connections, 1 to 65536; further ones get status 503.",
+        default: "16384",
+        help: "Maximum concurrent connections, 1 to 65536; further ones get status 503. Senders of logs and \
+             samples leave a quarter of them, at most 512, to readers.",
     },
     SettingKey {
         name: "viz.web_sockets_max",
@@ -246,7 +247,7 @@ impl VizConfig {
             tls: None,
             names: Vec::new(),
             dir,
-            connections_max: 512,
+            connections_max: 16_384,
             web_sockets_max: 256,
             workers: 8,
             memory_bytes_max: 128 << 20,

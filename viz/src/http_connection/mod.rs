@@ -164,7 +164,7 @@ impl HttpConnection {
 
     /// Takes no further request, and returns the bytes that followed the last one.
     pub(crate) fn leave_http(&mut self) -> Vec<u8> {
-        self.close();
+        self.state = HttpState::Closed;
         std::mem::take(&mut self.buffer)
     }
 
@@ -206,6 +206,7 @@ impl HttpConnection {
     /// Gives up the current request and takes no further one.
     pub(crate) fn close(&mut self) {
         self.state = HttpState::Closed;
+        self.buffer = Vec::new();
     }
 
     /// Records that the client has sent its last byte.
@@ -236,6 +237,15 @@ impl HttpConnection {
             | HttpState::Held { .. }
             | HttpState::Closed => 0,
         }
+    }
+
+    pub(crate) fn unparsed_bytes(&self) -> usize {
+        self.buffer.len()
+    }
+
+    /// Whether it is between requests.
+    pub(crate) fn is_idle(&self) -> bool {
+        matches!(self.state, HttpState::Head { begun: false, .. })
     }
 
     /// Whether a body of unknown size is being read, so that [`Self::claimed`] grows.
@@ -310,6 +320,7 @@ impl HttpConnection {
 
         let deadline_ms = now_ms.saturating_add(limits.idle_timeout_ms);
         self.state = HttpState::Head { deadline_ms, begun: false };
+        self.buffer.shrink_to_fit();
         AfterResponse::Poll
     }
 
@@ -407,7 +418,8 @@ impl HttpConnection {
 
                 // What is buffered beyond the body is the next pipelined request, and stays.
                 let taken = body_bytes.min(self.buffer.len());
-                request.body.extend(self.buffer.drain(..taken));
+                let rest = self.buffer.split_off(taken);
+                request.body = std::mem::replace(&mut self.buffer, rest);
                 self.state = HttpState::Body { deadline_ms, request, body_bytes, expects_continue };
 
                 // The body may have arrived with the head, or be empty.

@@ -146,6 +146,7 @@ impl EventLoop {
         let room = self.body_room(pool);
 
         let Some(Some(client)) = self.clients.get_mut(slot) else { return };
+        client.is_sender = pool.is_for_writes() && !client.is_stranger;
         if let Some(event) = client.http.release(now, &self.config.front, room) {
             self.on_http_event(slot, event, now);
         }
@@ -153,6 +154,7 @@ impl EventLoop {
 
     /// Refuses a chunked body that has used up the memory budget. Returns whether it has.
     pub(super) fn limit_chunked_body(&mut self, slot: usize, now: u64) -> bool {
+        self.recount(slot);
         let is_full = self.body_room(WorkerPool::LogPushes) == 0;
         if is_full {
             let why = "too many concurrent large requests; retry later".to_owned();
@@ -163,10 +165,11 @@ impl EventLoop {
 
     fn body_room(&self, pool: WorkerPool) -> usize {
         // Pushed logs leave half of the budget to all other requests.
-        let divisor = if pool == WorkerPool::LogPushes { 2 } else { 1 };
+        let divisor =
+            if matches!(pool, WorkerPool::LogPushes | WorkerPool::SmallLogPushes) { 2 } else { 1 };
 
         // A whole body stays in memory until a worker is done with it, even if its client has left.
-        let used = self.buffered_bytes() + self.requests.body_bytes();
+        let used = self.held.buffered + self.requests.body_bytes();
         (self.config.memory_bytes_max / divisor).saturating_sub(used)
     }
 

@@ -1,5 +1,6 @@
 //! The event loop's handling of clients: accepting, reading, writing, timing out and closing.
 
+use crate::client::HeldBytes;
 use bytes::Bytes;
 use mio::net::TcpStream;
 use mio::{Interest, Token};
@@ -59,7 +60,9 @@ impl EventLoop {
             return VizCounters::increment(&self.counters.refused);
         }
 
-        if self.config.connections_max <= self.clients.len() - self.free_slots.len() {
+        if self.config.connections_max <= self.clients.len() - self.free_slots.len()
+            && !self.close_a_sender()
+        {
             self.free_connection();
         }
         let open = self.clients.len() - self.free_slots.len();
@@ -122,8 +125,12 @@ impl EventLoop {
                 self.on_hang_up(slot);
             }
             let handled = self.handle(slot, now);
-
-            let Some(Some(client)) = self.clients.get_mut(slot) else { return };
+            self.recount(slot);
+            let Some(Some(client)) = self.clients.get(slot) else { return };
+            if pulled && self.is_over_head_budget(client) {
+                VizCounters::increment(&self.counters.refused);
+                return self.close(slot);
+            }
             if client.is_finished() {
                 return self.close(slot);
             }
@@ -287,6 +294,7 @@ impl EventLoop {
         if client.flush(now).is_err() {
             return self.close(slot);
         }
+        self.recount(slot);
         self.report_room(slot);
     }
 
@@ -306,6 +314,7 @@ impl EventLoop {
 
     pub(super) fn close(&mut self, slot: usize) {
         let Some(mut client) = self.clients.get_mut(slot).and_then(Option::take) else { return };
+        self.held.replace(client.counted, HeldBytes::default());
         client.transport.shutdown();
         if let Err(error) = self.poll.registry().deregister(client.transport.socket()) {
             log::debug!("error while closing a connection: {error}");

@@ -10,13 +10,16 @@
 //! get no new requests; a client that does not read for 30 s is closed; a slow WebSocket skips rows.
 
 mod admission;
+mod capacity;
 mod clients;
 mod requests;
 mod strangers;
 mod tails;
 
+use crate::client::HeldBytes;
 use mio::net::TcpListener;
 use mio::{Events, Interest, Poll, Token, Waker};
+use nix::sys::socket::{Backlog, listen};
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -107,6 +110,9 @@ impl VizServer {
         }
         let mut listener = TcpListener::bind(config.listen)
             .map_err(|source| VizError::Listen { addr: config.listen, source })?;
+        // After a restart, all senders connect at once.
+        listen(&listener, Backlog::MAXALLOWABLE).map_err(io::Error::from)?;
+        config.connections_max = capacity::possible_connections(config.connections_max);
         let addr = listener.local_addr()?;
         let url = config.url(&access, addr);
 
@@ -148,6 +154,7 @@ impl VizServer {
             requests,
             clients: Vec::new(),
             free_slots: Vec::new(),
+            held: HeldBytes::default(),
             updates,
             live: LiveView::new(config.live),
             tails: BTreeMap::new(),
@@ -299,6 +306,7 @@ struct EventLoop {
     /// The connections by slot. A slot also gives a connection its token and its watcher's id.
     clients: Vec<Option<ClientConnection>>,
     free_slots: Vec<usize>,
+    held: HeldBytes,
     updates: Receiver<FeedUpdate>,
     live: LiveView,
     /// The open log tails, by slot.
@@ -394,11 +402,6 @@ impl EventLoop {
         if let Err(error) = self.waker.wake() {
             log::error!("cannot wake the dashboard's event loop: {error}");
         }
-    }
-
-    /// What connections hold of the memory budget: unsent responses, and bodies being read.
-    fn buffered_bytes(&self) -> usize {
-        self.clients.iter().flatten().map(|client| client.unsent() + client.http.claimed()).sum()
     }
 }
 

@@ -37,7 +37,7 @@ impl EventLoop {
         // until clients have read. Queued bodies do not count here, since only going on frees them.
         let mut delivered = 0;
         while !self.requests.is_idle()
-            && self.buffered_bytes() < self.config.memory_bytes_max
+            && self.held.buffered < self.config.memory_bytes_max
             && let Some(FinishedRequest { target, response }) =
                 self.requests.poll(self.poll.registry())
         {

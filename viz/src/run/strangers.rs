@@ -39,7 +39,9 @@ impl EventLoop {
         let share = self.config.memory_bytes_max / STRANGERS_MEMORY_DIVISOR;
         let unsent = |stranger: &StrangerSlot<'_>| stranger.client.unsent();
 
-        while share < self.strangers().map(|stranger| unsent(&stranger)).sum() {
+        while share < self.held.buffered
+            && share < self.strangers().map(|stranger| unsent(&stranger)).sum()
+        {
             let Some(StrangerSlot { slot, .. }) = self.strangers().max_by_key(unsent) else {
                 return;
             };

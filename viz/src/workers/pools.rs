@@ -22,6 +22,8 @@ pub(crate) enum WorkerPool {
     LogPushes,
     LogQueries,
     TailPolls,
+    /// Pushes that take little memory. The more of them wait for one commit, the more senders are served.
+    SmallLogPushes,
 }
 
 /// What a request is counted against.
@@ -32,18 +34,25 @@ pub(crate) struct WorkerShare {
 }
 
 impl WorkerPool {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::Members,
         Self::Strangers,
         Self::SignIns,
         Self::SampleWrites,
+        Self::SmallLogPushes,
         Self::LogPushes,
         Self::LogQueries,
         Self::TailPolls,
     ];
     /// The pools of a listener that asks for no sign-in.
-    pub(super) const OPEN: [Self; 5] =
-        [Self::Members, Self::SampleWrites, Self::LogPushes, Self::LogQueries, Self::TailPolls];
+    pub(super) const OPEN: [Self; 6] = [
+        Self::Members,
+        Self::SampleWrites,
+        Self::SmallLogPushes,
+        Self::LogPushes,
+        Self::LogQueries,
+        Self::TailPolls,
+    ];
 
     /// Chooses the pool for a request to a listener that asks for sign-in.
     pub(crate) fn of(request: &HttpRequest, is_stranger: bool) -> Self {
@@ -58,12 +67,19 @@ impl WorkerPool {
     pub(crate) fn of_member(request: &HttpRequest) -> Self {
         let path = request.target.split('?').next().unwrap_or_default();
         match LogRequestKind::of(request.method.text(), path) {
+            Some(LogRequestKind::Push) if request.body.len() <= SMALL_PUSH_BYTES => {
+                Self::SmallLogPushes
+            }
             Some(LogRequestKind::Push) => Self::LogPushes,
             Some(LogRequestKind::Query) => Self::LogQueries,
             Some(LogRequestKind::TailPoll) => Self::TailPolls,
             None if path == "/api/v1/write" => Self::SampleWrites,
             None => Self::Members,
         }
+    }
+
+    pub(crate) fn is_for_writes(self) -> bool {
+        matches!(self, Self::SampleWrites | Self::LogPushes | Self::SmallLogPushes)
     }
 
     /// The size of the pool, given `viz.workers`.
@@ -73,6 +89,7 @@ impl WorkerPool {
             Self::Strangers => STRANGER_WORKERS,
             Self::SignIns => SIGN_IN_WORKERS,
             Self::LogPushes | Self::LogQueries => workers.div_ceil(2),
+            Self::SmallLogPushes => SMALL_PUSH_WORKERS,
             Self::TailPolls => TAIL_WORKERS,
         }
     }
@@ -81,3 +98,5 @@ impl WorkerPool {
 const STRANGER_WORKERS: usize = 2;
 const SIGN_IN_WORKERS: usize = 4;
 const TAIL_WORKERS: usize = 2;
+const SMALL_PUSH_WORKERS: usize = 12;
+const SMALL_PUSH_BYTES: usize = 16 << 10;

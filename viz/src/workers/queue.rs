@@ -21,7 +21,9 @@ use strobe_wire::message::RequestOrigin;
 
 /// The requests on their way through the workers.
 pub(crate) struct RequestQueue {
-    waiting: VecDeque<WaitingRequest>,
+    /// By pool.
+    waiting: [VecDeque<WaitingRequest>; WorkerPool::ALL.len()],
+    body_bytes: usize,
     in_flight: Vec<InFlightRequest>,
     /// The size of the members' pool.
     workers: usize,
@@ -90,7 +92,8 @@ impl RequestQueue {
         tickets: Arc<TicketTable>,
     ) -> Self {
         Self {
-            waiting: VecDeque::new(),
+            waiting: Default::default(),
+            body_bytes: 0,
             in_flight: Vec::new(),
             workers,
             last_number: 0,
@@ -116,7 +119,13 @@ impl RequestQueue {
         origin: RequestOrigin,
         share: WorkerShare,
     ) {
-        self.waiting.push_back(WaitingRequest { share, target, request, origin });
+        self.body_bytes += request.body.len();
+        self.waiting[share.pool as usize].push_back(WaitingRequest {
+            share,
+            target,
+            request,
+            origin,
+        });
         self.dispatch();
     }
 
@@ -135,7 +144,8 @@ impl RequestQueue {
             self.in_flight.iter().map(|request| request.response.try_recv()).enumerate();
         let (index, response) =
             responses.find(|(_, got)| !matches!(got, Err(TryRecvError::Empty)))?;
-        let target = self.in_flight.remove(index).target;
+        let InFlightRequest { target, body_bytes, .. } = self.in_flight.remove(index);
+        self.body_bytes -= body_bytes;
         self.dispatch();
         Some(FinishedRequest { target, response: response.ok() })
     }
@@ -147,13 +157,20 @@ impl RequestQueue {
 
     /// The bytes of the bodies that wait for a worker or are with one.
     pub(crate) fn body_bytes(&self) -> usize {
-        let waiting = self.waiting.iter().map(|waiting| waiting.request.body.len());
-        waiting.chain(self.in_flight.iter().map(|request| request.body_bytes)).sum()
+        self.body_bytes
     }
 
     /// Cancels the request of the connection in `slot`: its worker may stop, and its response is discarded.
     pub(crate) fn cancel(&mut self, slot: usize) {
-        self.waiting.retain(|request| request.target.slot() != slot);
+        for queue in &mut self.waiting {
+            queue.retain(|waiting| {
+                let is_cancelled = waiting.target.slot() == slot;
+                if is_cancelled {
+                    self.body_bytes -= waiting.request.body.len();
+                }
+                !is_cancelled
+            });
+        }
         for request in &mut self.in_flight {
             if request.target.take_if(|target| target.slot() == slot).is_some() {
                 request.caller.leave();
@@ -171,9 +188,11 @@ impl RequestQueue {
 
     /// Puts waiting requests in flight while there are idle workers.
     fn dispatch(&mut self) {
-        while let Some(index) = WorkerPool::ALL.into_iter().find_map(|pool| self.next_of(pool))
-            && let Some(WaitingRequest { share, target, request, origin }) =
-                self.waiting.remove(index)
+        while let Some(WaitingRequest { share, target, request, origin }) =
+            WorkerPool::ALL.into_iter().find_map(|pool| {
+                let index = self.next_of(pool)?;
+                self.waiting[pool as usize].remove(index)
+            })
         {
             let caller = CallerHandle::default();
 
@@ -205,18 +224,15 @@ impl RequestQueue {
             return None;
         }
 
-        let mut waiting =
-            self.waiting.iter().enumerate().filter(|(_, request)| request.share.pool == pool);
-        let next = match pool {
-            WorkerPool::Members | WorkerPool::TailPolls => waiting.next(),
-            // The source with the fewest workers goes first, so one that floods mostly delays itself.
-            WorkerPool::Strangers
-            | WorkerPool::SignIns
-            | WorkerPool::SampleWrites
-            | WorkerPool::LogPushes
-            | WorkerPool::LogQueries => waiting
-                .min_by_key(|(_, request)| busy().filter(|share| *share == request.share).count()),
+        // The source with the fewest workers goes first, so one that floods mostly delays itself.
+        let considered = match pool {
+            WorkerPool::Members | WorkerPool::TailPolls => 1,
+            _ if pool.is_for_writes() => CONSIDERED_WRITES_MAX,
+            _ => usize::MAX,
         };
+        let waiting = self.waiting[pool as usize].iter().take(considered).enumerate();
+        let next = waiting
+            .min_by_key(|(_, request)| busy().filter(|share| *share == request.share).count());
         next.map(|(index, _)| index)
     }
 
@@ -243,6 +259,9 @@ impl ResponseTarget {
         slot
     }
 }
+
+/// Thousands of senders may be waiting.
+const CONSIDERED_WRITES_MAX: usize = 128;
 
 impl TicketTable {
     pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<usize, RequestTicket>> {

@@ -56,6 +56,10 @@ impl SyslogListener {
             },
             SyslogAddress::Unix(path) => Self::Unix(bind_unix(path)?),
         };
+        // After a restart, all senders connect at once.
+        if let Self::Stream { socket, .. } = &listener {
+            nix::sys::socket::listen(socket, nix::sys::socket::Backlog::MAXALLOWABLE)?;
+        }
         match &mut listener {
             Self::Udp { socket, .. } => registry.register(socket, token, Interest::READABLE),
             Self::Unix(socket) => registry.register(socket, token, Interest::READABLE),

@@ -25,6 +25,7 @@ pub(super) struct SyslogReceiver {
     connections: HashMap<Token, SyslogConnection>,
     readable: VecDeque<Token>,
     next_token: usize,
+    connections_max: usize,
     /// The memory of all unfinished messages.
     held_bytes: usize,
     next_warning_ns: u64,
@@ -65,6 +66,7 @@ impl SyslogReceiver {
             readable: VecDeque::new(),
             next_token: config.addresses.len(),
             held_bytes: 0,
+            connections_max: hugepage_config::available::connections().min(CONNECTIONS_MAX),
             next_warning_ns: 0,
             buffer: vec![0; MESSAGE_BYTES_MAX + 1],
             counters,
@@ -171,7 +173,7 @@ impl SyslogReceiver {
 
     /// One connection more than the limit is accepted, since only that shows that somebody needs the room.
     fn make_room(&mut self, streams: &mut SyslogStreams, time: RoundTime) -> io::Result<()> {
-        if self.connections.len() <= CONNECTIONS_MAX {
+        if self.connections.len() <= self.connections_max {
             return Ok(());
         }
         let idle =
@@ -182,7 +184,8 @@ impl SyslogReceiver {
         let token = *oldest
             .ok_or_else(|| {
                 io::Error::other(format!(
-                    "more than {CONNECTIONS_MAX} senders are connected; further ones wait"
+                    "more than {} senders are connected; further ones wait",
+                    self.connections_max
                 ))
             })?
             .0;
@@ -321,7 +324,8 @@ pub(super) const MESSAGE_BYTES_MAX: usize = 64 << 10;
 /// The limit while unfinished messages take too much memory. RFC 5425 recommends at least this.
 const MESSAGE_BYTES_MIN: usize = 8 << 10;
 const HELD_BYTES_MAX: usize = 4 << 20;
-pub(super) const CONNECTIONS_MAX: usize = 512;
+pub(super) const CONNECTIONS_MAX: usize =
+    if cfg!(any(test, feature = "small")) { 512 } else { 16_384 };
 const READ_BYTES: usize = 16 << 10;
 const DATAGRAMS_PER_TURN: usize = 256;
 const CONNECTION_TURNS_MAX: usize = 64;
