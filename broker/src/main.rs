@@ -1,11 +1,15 @@
 //! `strobe-broker`: a broker by itself.
 
+use hugepage_config::heap::CountingAllocator;
 use nix::sys::signal::{SigSet, Signal};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use strobe_broker::config::KEYS;
 use strobe_broker::{Broker, BrokerConfig};
 use strobe_wire::program;
+
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();

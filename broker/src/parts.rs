@@ -7,6 +7,7 @@ use crate::settings::config::BrokerConfig;
 use crate::settings::live::LiveSettings;
 use crate::storage::copy_gate::CopyGate;
 use crate::storage::registry::HostRegistry;
+use crate::system::query_memory::QueryMemoryPool;
 use crate::system::threads::BrokerThreads;
 use mio::Waker;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use strobe_store::Store;
 /// Shared handles to the parts of a broker, from which services and threads take what they need at the start.
 #[derive(Clone, Debug)]
 pub(crate) struct BrokerParts {
+    pub(crate) query_memory: Arc<QueryMemoryPool>,
     pub(crate) config: Arc<BrokerConfig>,
     pub(crate) settings: LiveSettings,
     pub(crate) store: Store,

@@ -29,8 +29,12 @@ mod up;
 mod waiting;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use hugepage_config::heap::CountingAllocator;
 use std::path::PathBuf;
 use std::process::ExitCode;
+
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 fn main() -> ExitCode {
     let cli = Cli::from_arg_matches(&help::with_groups(Cli::command()).get_matches())

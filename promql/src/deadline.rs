@@ -30,6 +30,7 @@ pub enum ClockReading {
 pub struct Deadline<'a> {
     clock: &'a (dyn Fn() -> ClockReading + Sync),
     ms_max: u64,
+    check_memory: &'a (dyn Fn() -> Result<(), QueryError> + Sync),
 }
 
 /// Counts the work of one query, whose threads share it, and bounds what it holds.
@@ -58,7 +59,17 @@ impl<'a> Deadline<'a> {
     /// Creates a deadline that passes when `clock` reaches `ms_max`.
     #[must_use]
     pub fn new(clock: &'a (dyn Fn() -> ClockReading + Sync), ms_max: u64) -> Self {
-        Self { clock, ms_max }
+        Self { clock, ms_max, check_memory: &|| Ok(()) }
+    }
+
+    /// Has every check of the deadline call `check_memory` too, on the thread that checks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_memory_check(
+        self,
+        check_memory: &'a (dyn Fn() -> Result<(), QueryError> + Sync),
+    ) -> Self {
+        Self { check_memory, ..self }
     }
 
     /// Shortens the deadline to `ms_max`, if that is sooner.
@@ -84,6 +95,7 @@ impl<'a> Deadline<'a> {
     /// # Errors
     /// The query timed out or was abandoned.
     pub fn elapsed_ms(&self) -> Result<u64, QueryError> {
+        (self.check_memory)()?;
         match (self.clock)() {
             ClockReading::Elapsed(ms) if ms < self.ms_max => Ok(ms),
             ClockReading::Elapsed(_) => Err(QueryError::Timeout { ms_max: self.ms_max }),
@@ -96,7 +108,7 @@ impl Deadline<'static> {
     /// Returns a deadline that never passes, for tests and benchmarks.
     #[must_use]
     pub fn never() -> Self {
-        Self { clock: &|| ClockReading::Elapsed(0), ms_max: u64::MAX }
+        Self::new(&|| ClockReading::Elapsed(0), u64::MAX)
     }
 }
 
@@ -134,7 +146,8 @@ impl<'a> WorkMeter<'a> {
         // Reading the clock costs more than a unit of work, so only the charge that crosses a boundary does
         // it.
         if before / WORK_PER_CLOCK_READ == before.wrapping_add(work) / WORK_PER_CLOCK_READ {
-            return Ok(());
+            let has_grown = hugepage_config::heap::growth() > UNREPORTED_BYTES_MAX;
+            return if has_grown { (self.deadline.check_memory)() } else { Ok(()) };
         }
         self.deadline.check()
     }
@@ -160,6 +173,7 @@ impl<'a> WorkMeter<'a> {
 
 /// A unit takes 1 to 20 ns; reading a clock takes about 25 ns.
 const WORK_PER_CLOCK_READ: u64 = 1 << 16;
+const UNREPORTED_BYTES_MAX: isize = 1 << 20;
 
 #[cfg(test)]
 mod tests {

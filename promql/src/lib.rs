@@ -59,6 +59,7 @@ mod overlay_scan;
 mod reduce;
 mod rollup_plan;
 mod selector;
+mod shortage;
 
 // Queries that are asked repeatedly.
 mod standing;
@@ -82,6 +83,8 @@ pub use overlay::SeriesOverlay;
 pub use parse::{parse, selector};
 pub use peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores};
 pub use scope::LabelScope;
+#[doc(hidden)]
+pub use shortage::MemoryShortage;
 pub use standing::StandingQuery;
 #[doc(hidden)]
 pub use syntax::operands;

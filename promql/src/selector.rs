@@ -15,6 +15,7 @@ use crate::reduce::{CleanColumn, LeafReduction, StepReducer, without_stale};
 use crate::rollup_plan::{ReadPlan, ScannedColumn};
 use crate::syntax;
 use crate::value::{RawSeries, SeriesLabels, StepGrid, StepSeries, Vector};
+use hugepage_config::heap;
 use promql_parser::parser::VectorSelector;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -247,8 +248,14 @@ impl Evaluation<'_> {
             work()?
         } else {
             let (mine, other) = std::thread::scope(|scope| {
-                let other = scope.spawn(work);
-                (work(), other.join())
+                let other = scope.spawn(|| (work(), heap::take_growth()));
+                (
+                    work(),
+                    other.join().map(|(found, growth)| {
+                        heap::add_growth(growth);
+                        found
+                    }),
+                )
             });
             let mut found = mine?;
             found.extend(other.map_err(|_| QueryError::Internal("a scan thread panicked"))??);

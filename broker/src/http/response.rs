@@ -5,6 +5,7 @@ use super::query_error::ApiError;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
+use strobe_promql::MemoryShortage;
 use strobe_promql::{QueryError, QueryLimits};
 use strobe_store::{RemoteSeries, StoreError};
 use strobe_wire::message::ApiResponse;
@@ -111,6 +112,9 @@ pub(crate) fn query_failure(error: &ApiError) -> ApiResponse {
     let (status, kind) = match error {
         ApiError::BadRequest(_) | ApiError::Query(QueryError::Parse(_)) => (400, "bad_data"),
         ApiError::NotFound(_) => (404, "not_found"),
+        ApiError::Query(why) if MemoryShortage::of(why) == Some(MemoryShortage::Contended) => {
+            (503, "unavailable")
+        }
         // A bad pattern is noticed by the store, but it is the query's fault.
         ApiError::Query(
             QueryError::Execution(_)

@@ -39,7 +39,8 @@ pub(crate) const LOG_KEYS: &[SettingKey] = &[
         flag: "logs-streams-max",
         env: "STROBE_LOGS_STREAMS_MAX",
         default: "200000",
-        help: "Maximum log streams written per hour on this broker.",
+        help: "Maximum log streams written per hour on this broker. The default is at most 65536 per GiB of \
+             available memory.",
     },
     SettingKey {
         name: "broker.logs.pipelines",

@@ -8,6 +8,7 @@ use crate::http::error::ServiceError;
 use crate::parts::BrokerParts;
 use crate::peers::{LOG_QUERY_PATH, LOG_TAIL_PATH, PeerWatch};
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms, wall_ns};
+use crate::system::query_memory::{QueryMemoryPool, ShortagePolicy};
 use crate::system::threads::{StopFlag, lock};
 use std::sync::{Arc, Mutex};
 use strobe_log_store::LogStore;
@@ -23,6 +24,7 @@ pub(crate) struct LogQueryService {
     archive: Option<Arc<MysqlArchive>>,
     redis: Option<Arc<LogRedisService>>,
     stopping: StopFlag,
+    memory: Arc<QueryMemoryPool>,
 }
 
 /// The settings `broker.logs.query_*`.
@@ -50,6 +52,7 @@ impl LogQueryService {
             watch,
             archive: None,
             redis: None,
+            memory: Arc::clone(&parts.query_memory),
             stopping: parts.threads.stop_flag(),
         }
     }
@@ -75,12 +78,26 @@ impl LogQueryService {
         caller: LogQueryCaller<'_>,
         query: impl FnOnce(&LogEngine<'_>) -> T,
     ) -> T {
+        self.run_with(ShortagePolicy::Proceed, caller, query)
+    }
+
+    /// Like [`Self::run`], for a query that may be able to wait for memory.
+    pub(crate) fn run_with<T>(
+        &self,
+        policy: ShortagePolicy,
+        caller: LogQueryCaller<'_>,
+        query: impl FnOnce(&LogEngine<'_>) -> T,
+    ) -> T {
         let config = *lock(&self.config);
         let started_at = monotonic();
         let clock = || match self.stopping.is_set() || caller.handle.has_left() {
             true => ClockReading::Abandoned,
             false => ClockReading::Elapsed(elapsed_ms(started_at)),
         };
+        let deadline = Deadline::new(&clock, config.time_ms_max);
+        let lease = self.memory.lease(config.limits.memory_max.max(MEASURED_BYTES_MIN), policy);
+        let check_memory = || lease.check(&|| deadline.elapsed_ms().is_ok());
+
         let path = if caller.is_tail_poll { LOG_TAIL_PATH } else { LOG_QUERY_PATH };
         let transport = self.watch.client.reach().map(|query| PeerTransport {
             watch: &self.watch,
@@ -97,7 +114,7 @@ impl LogQueryService {
             recovering_through_ns: self.redis.as_ref().and_then(|it| it.recovering_through_ns()),
             scope: caller.scope,
             limits: config.limits,
-            deadline: Deadline::new(&clock, config.time_ms_max),
+            deadline: deadline.with_memory_check(&check_memory),
             // Rounded up, since the end of a range is exclusive and a line may be from this millisecond.
             now_ns: wall_ms().saturating_add(1).saturating_mul(1_000_000),
         });
@@ -124,6 +141,7 @@ impl From<LogQueryError> for ServiceError {
         let status = error.status();
         let kind = match status {
             499 => "canceled",
+            503 => "unavailable",
             504 => "timeout",
             500.. => "internal",
             _ => "bad_data",
@@ -134,3 +152,5 @@ impl From<LogQueryError> for ServiceError {
 
 /// Returning free memory takes about a millisecond, which a query of this length does not notice.
 const GIVE_BACK_AFTER_MS: u64 = 200;
+/// A scan's buffers can take this much. A lower limit applies only to the estimated size of the results.
+const MEASURED_BYTES_MIN: usize = 192 << 20;

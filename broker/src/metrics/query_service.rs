@@ -4,7 +4,9 @@ use super::log_series_scope;
 use crate::http::call::ServiceCall;
 use crate::settings::live::LiveSettings;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
+use crate::system::query_memory::{QueryMemoryPool, ShortagePolicy};
 use crate::system::threads::StopFlag;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use strobe_promql::{
     CallerHandle, ClockReading, Deadline, LabelScope, QueryEngine, QueryError, QueryLimits,
@@ -18,6 +20,7 @@ pub(crate) struct QueryService {
     pub(super) engine: QueryEngine,
     pub(super) settings: LiveSettings,
     pub(super) stopping: StopFlag,
+    pub(crate) memory: Arc<QueryMemoryPool>,
     /// Queries whose caller hung up. Relaxed: it is only a count.
     pub(super) abandoned: AtomicU64,
 }
@@ -40,6 +43,7 @@ impl QueryService {
             engine: QueryEngine::new(store),
             settings: self.settings.clone(),
             stopping: self.stopping.clone(),
+            memory: Arc::clone(&self.memory),
             abandoned: AtomicU64::new(0),
         }
     }
@@ -62,7 +66,9 @@ impl QueryService {
             true => ClockReading::Abandoned,
             false => ClockReading::Elapsed(elapsed_ms(started_at)),
         };
-        let deadline = Deadline::new(&clock, limits.time_ms_max);
+        let lease = self.memory.lease(usize::MAX, ShortagePolicy::Proceed);
+        let check_memory = || lease.check(&|| false);
+        let deadline = Deadline::new(&clock, limits.time_ms_max).with_memory_check(&check_memory);
         let result = query(&QueryContext::new(&self.engine, &limits, wall_ms(), deadline));
 
         // The allocator would keep the memory of a large query, and other programs would miss it.

@@ -28,6 +28,7 @@ impl MetricServices {
         let mut options = ReadOptions::default();
         options.overlay = Some(findings.clone());
         let queries = Arc::new(QueryService {
+            memory: Arc::clone(&parts.query_memory),
             engine: QueryEngine::new(store.clone()).with_peers(peers.clone()).with_options(options),
             settings: settings.clone(),
             stopping: threads.stop_flag(),

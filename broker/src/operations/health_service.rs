@@ -18,6 +18,7 @@ use crate::peers::{LIST_TIMEOUT_MS, PeerClient};
 use crate::storage::redis_service::RedisService;
 use crate::storage::registry::HostRegistry;
 use crate::system::clock::{wall_ms, wall_s, with_deadline};
+use crate::system::query_memory::QueryMemoryCounts;
 use crate::system::threads::{StopFlag, lock};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -68,6 +69,7 @@ pub(crate) struct BrokerMetrics {
     /// Queries whose caller hung up before their answer.
     pub(crate) queries_abandoned: u64,
     pub(crate) rule_cache_bytes: usize,
+    pub(crate) query_memory: QueryMemoryCounts,
     /// How often a member of the cluster did not answer a query.
     pub(crate) members_silent: u64,
     pub(crate) checks: LookoutCounts,
@@ -85,6 +87,7 @@ impl HealthService {
             mirror: self.redis.counts(),
             queries_abandoned: self.queries.abandoned_count(),
             rule_cache_bytes: self.queries.standing_bytes(),
+            query_memory: self.queries.memory.counts(),
             members_silent: self.peers.silent(),
             checks: self.checks.counts(),
         }

@@ -40,6 +40,7 @@ impl BrokerConfig {
         let settings = &fit_defaults(settings, memory_bytes)?;
         SeriesLimits::of(settings, memory_bytes)?;
         HaSettings::of(settings)?;
+        crate::settings::config::query_memory_total(settings)?;
         CopySettings::of(settings)?;
         LogSettings::of(settings)?;
         MysqlSettings::of(settings)?;

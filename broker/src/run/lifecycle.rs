@@ -24,6 +24,7 @@ use crate::sessions::run::early_handshakes;
 use crate::sessions::run::network::{NetworkLoop, NetworkSocket};
 use crate::sessions::run::requests::{self, RequestPools};
 use crate::sessions::{LogRelay, SessionParts, SessionServer, StreamAddress, TURNS_MAX};
+use crate::settings::config::query_memory_total;
 use crate::settings::config::{BrokerConfig, trusted_dashboards};
 use crate::settings::live::{LiveSettings, store_config};
 use crate::storage::redis_service as redis;
@@ -31,6 +32,7 @@ use crate::storage::registry::{HostRegistry, LoadedRegistry, SavedWindow};
 use crate::storage::state_dir::{self, StateDir};
 use crate::system::clock::{monotonic, wall_ms, wall_s};
 use crate::system::error::BrokerError;
+use crate::system::query_memory::QueryMemoryPool;
 use crate::system::threads::{join, lock, spawn, wake};
 use std::sync::mpsc::{channel, sync_channel};
 use std::sync::{Arc, Mutex};
@@ -90,7 +92,9 @@ impl RunningBroker {
         let (plane_senders, plane_receivers) = crate::cluster::run::queues(Arc::clone(&waker));
         let plane = Arc::new(PlaneHandle::new(&config, address, authority, plane_senders));
         let peers = PeerClient::new(peer_sender, Arc::clone(&waker));
+        let query_bytes = query_memory_total(&config.settings).expect("checked with the config");
         let parts = BrokerParts {
+            query_memory: Arc::new(QueryMemoryPool::new(query_bytes)),
             settings: LiveSettings::new(&config),
             gate: Arc::new(FeatureGate::new(Arc::clone(&plane), peers.clone())),
             plane,

@@ -96,11 +96,28 @@ pub(crate) fn fit_defaults(
     settings: &Settings,
     memory_bytes: u64,
 ) -> Result<Settings, SettingsError> {
+    let streams_max = (memory_bytes / LOG_STREAM_BYTES).min(200_000);
+    let settings =
+        settings.clone().with_default("broker.logs.streams_max", &streams_max.to_string());
+
     let fitting_mib = (memory_bytes / 4) >> 20;
     if settings.parse("broker.query_memory", size_bytes)? <= fitting_mib << 20 {
-        return Ok(settings.clone());
+        return Ok(settings);
     }
-    Ok(settings.clone().with_default("broker.query_memory", &format!("{fitting_mib}MiB")))
+    Ok(settings.with_default("broker.query_memory", &format!("{fitting_mib}MiB")))
+}
+
+/// Returns the memory that all queries share.
+pub(crate) fn query_memory_total(settings: &Settings) -> Result<usize, SettingsError> {
+    // Somebody who has allowed one query more than that still gets it.
+    let automatic = (hugepage_config::available::memory_bytes() / 3)
+        .max(settings.parse("broker.query_memory", size_bytes)?)
+        .max(QUERY_MEMORY_TOTAL_MIN);
+    let bytes = settings.parse("broker.query_memory_total", |text| match text {
+        "auto" => Ok(automatic),
+        _ => size_within(text, QUERY_MEMORY_TOTAL_MIN, u64::MAX),
+    })?;
+    Ok(usize::try_from(bytes).unwrap_or(usize::MAX))
 }
 
 pub(crate) fn trusted_dashboards(settings: &Settings) -> Result<NetworkList, SettingsError> {
@@ -264,6 +281,11 @@ const SCHEMES: [&str; 7] = [
 pub(crate) fn split_list(text: &str) -> Vec<String> {
     text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
 }
+
+/// An active stream takes about 1.5 KiB, so they get a tenth of the memory.
+const LOG_STREAM_BYTES: u64 = 16 << 10;
+/// One search of logs needs about half of this.
+const QUERY_MEMORY_TOTAL_MIN: u64 = 64 << 20;
 
 #[cfg(test)]
 mod tests {

@@ -172,11 +172,19 @@ pub(crate) const GENERAL_KEYS: &[SettingKey] = &[
         help: "Maximum samples that one query may scan.",
     },
     SettingKey {
+        name: "broker.query_memory_total",
+        flag: "query-memory-total",
+        env: "STROBE_QUERY_MEMORY_TOTAL",
+        default: "auto",
+        help: "Memory that all running queries share, PromQL and LogQL (64MiB or more). auto: a third of the \
+             available memory.",
+    },
+    SettingKey {
         name: "broker.query_memory",
         flag: "query-memory",
         env: "STROBE_QUERY_MEMORY",
         default: "512MiB",
-        help: "Maximum memory per query; 2 queries run concurrently (16MiB or more). The default is at most \
+        help: "Maximum memory per PromQL query (16MiB or more). The default is at most \
              a quarter of the available memory.",
     },
     SettingKey {

@@ -3,6 +3,7 @@
 use crate::stages::PipelineError;
 use crate::syntax::ParseError;
 use strobe_log_store::LogStoreError;
+use strobe_promql::MemoryShortage;
 use strobe_promql::QueryError;
 
 /// Why a query has no answer.
@@ -40,6 +41,9 @@ pub enum LogQueryError {
     /// Nobody waits for the answer.
     #[error("the query was canceled")]
     Abandoned,
+    /// Other queries hold the memory that it needs.
+    #[error("{0}")]
+    Busy(String),
     /// The archive failed. A query reports this as a warning.
     #[error("{0}")]
     Archive(String),
@@ -55,6 +59,7 @@ impl LogQueryError {
         match self {
             Self::Parse(_) | Self::Pipeline(_) | Self::Invalid(_) | Self::Limit { .. } => 400,
             Self::Abandoned => 499,
+            Self::Busy(_) => 503,
             Self::Store(_) | Self::Archive(_) => 500,
             Self::Timeout { .. } => 504,
         }
@@ -70,6 +75,9 @@ impl From<QueryError> for LogQueryError {
         match error {
             QueryError::Timeout { ms_max } => Self::Timeout { ms_max },
             QueryError::Abandoned => Self::Abandoned,
+            other if MemoryShortage::of(&other) == Some(MemoryShortage::Contended) => {
+                Self::Busy(other.to_string())
+            }
             other => Self::Invalid(other.to_string()),
         }
     }

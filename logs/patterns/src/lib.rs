@@ -38,4 +38,5 @@ pub use group::{CountedShape, PatternGroup, group};
 pub use id::{PatternId, PatternIdError};
 pub use miner::{MinerConfig, MinerLoadError, MinerStats, Observation, PatternMiner};
 pub use shape::LineShape;
+pub use shape::cache::ShapeCache;
 pub use writer::SHAPE_BYTES_MAX;

@@ -217,6 +217,7 @@ impl EntryBuffer {
     }
 
     /// Returns the entries in the order in which they were appended.
+    #[inline]
     pub fn iter(&self) -> impl Iterator<Item = LogEntry<'_>> {
         let mut rest = self.bytes.as_slice();
         let mut previous_ns = 0;
@@ -225,6 +226,27 @@ impl EntryBuffer {
             previous_ns = entry.time_ns;
             Some(entry)
         })
+    }
+
+    /// Gives the entries that have no level the one that `level_of` returns.
+    #[doc(hidden)]
+    pub fn fill_levels(&mut self, mut level_of: impl FnMut(&LogEntry<'_>) -> LogLevel) {
+        let mut rest = self.bytes.as_mut_slice();
+        let mut previous_ns = 0;
+        loop {
+            let mut after = &*rest;
+            let Some(entry) = LogEntry::take(&mut after, previous_ns) else { return };
+            previous_ns = entry.time_ns;
+            let level =
+                if entry.level == LogLevel::Unknown { level_of(&entry) } else { entry.level };
+
+            // The flags follow two integers, each of which ends with its first byte below 128.
+            let (packed, later) = rest.split_at_mut(rest.len() - after.len());
+            if let Some([flags, ..]) = packed.splitn_mut(3, |byte| *byte < 0x80).nth(2) {
+                *flags |= level as u8;
+            }
+            rest = later;
+        }
     }
 
     /// Returns the number of entries.

@@ -12,12 +12,19 @@ pub(super) struct SeenLabels {
     values: BTreeMap<String, Option<BTreeSet<String>>>,
     /// Whether it stands for all streams.
     is_unknown: bool,
+    /// The stream that was added last. Lines come in runs of one stream.
+    #[serde(skip)]
+    last_id: Option<u64>,
 }
 
 impl SeenLabels {
-    pub(super) const UNKNOWN: Self = Self { values: BTreeMap::new(), is_unknown: true };
+    pub(super) const UNKNOWN: Self =
+        Self { values: BTreeMap::new(), is_unknown: true, last_id: None };
 
     pub(super) fn add(&mut self, stream: &LogStream) {
+        if self.last_id.replace(stream.id) == Some(stream.id) {
+            return;
+        }
         let is_covered = stream.labels.iter().all(|it| self.values.contains_key(&it.name))
             && self.values.iter().all(|(name, values)| {
                 values.as_ref().is_none_or(|values| values.contains(stream.label(name)))
@@ -27,7 +34,7 @@ impl SeenLabels {
                 .labels
                 .iter()
                 .map(|it| (it.name.clone(), Some(BTreeSet::from([it.value.clone()]))));
-            self.merge(&Self { values: values.collect(), is_unknown: false });
+            self.merge(&Self { values: values.collect(), ..Self::default() });
         }
     }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 use strobe_formats::log_push::SERVICE_NAME;
-use strobe_log_patterns::LineShape;
+use strobe_log_patterns::ShapeCache;
 use strobe_log_store::{LineFilter, LogDeletion, LogStream};
 use strobe_store::CompiledMatcher;
 use strobe_wire::logs::{LogEntry, LogLevel};
@@ -27,6 +27,7 @@ pub(crate) struct LogAnalysis {
 
 #[derive(Debug)]
 pub(crate) struct AnalysisState {
+    shapes: ShapeCache,
     pub(super) miners: ServiceMiners,
     pub(super) counters: LineCounters,
     pub(super) news: PatternNews,
@@ -95,6 +96,7 @@ pub(crate) enum MiningEffort {
 impl LogAnalysis {
     pub(crate) fn new(settings: AnalysisSettings) -> Self {
         let state = AnalysisState {
+            shapes: ShapeCache::default(),
             miners: ServiceMiners::new(settings.learning_ms),
             counters: LineCounters::new(settings.series_max),
             news: PatternNews::default(),
@@ -145,12 +147,9 @@ impl AnalysisState {
             return false;
         };
 
-        let mut shape = LineShape::of(entry.text);
-        if entry.level >= LogLevel::Warn {
-            shape.mark_problem();
-        }
+        let shape = self.shapes.shape(entry.text, entry.level >= LogLevel::Warn);
         known.labels.add(stream);
-        let seen = known.miner.observe_shape(&shape, now_ms.cast_unsigned());
+        let seen = known.miner.observe_shape(shape, now_ms.cast_unsigned());
         let text = known.miner.pattern(seen.id).unwrap_or_default();
         self.counters.count(
             CountedLine { pattern: Some(MinedPattern { id: seen.id, text }), ..line },

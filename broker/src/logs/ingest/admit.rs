@@ -98,19 +98,17 @@ pub(super) fn restamp(
 }
 
 /// Sets the level of pushed entries from their metadata, their stream's labels, or else their text.
-pub(crate) fn with_levels(labels: &[LogLabel], entries: &EntryBuffer) -> EntryBuffer {
+pub(crate) fn fill_levels(labels: &[LogLabel], entries: &mut EntryBuffer) {
     let named_level = |name: &str, value: &str| {
         let is_level = LEVEL_NAMES.iter().any(|known| known.eq_ignore_ascii_case(name));
         is_level.then(|| parse_level(value)).filter(|&level| level != LogLevel::Unknown)
     };
     let stream_level = labels.iter().find_map(|label| named_level(&label.name, &label.value));
 
-    rewrite(entries, |entry| {
-        if entry.level == LogLevel::Unknown {
-            let given = entry.metadata.fields().find_map(|it| named_level(it.name, it.value));
-            entry.level = given.or(stream_level).unwrap_or_else(|| detect_level(entry.text));
-        }
-    })
+    entries.fill_levels(|entry| {
+        let given = entry.metadata.fields().find_map(|it| named_level(it.name, it.value));
+        given.or(stream_level).unwrap_or_else(|| detect_level(entry.text))
+    });
 }
 
 fn rewrite(entries: &EntryBuffer, mut change: impl FnMut(&mut LogEntry<'_>)) -> EntryBuffer {

@@ -60,6 +60,8 @@ pub enum LogReply {
 struct SharedLogQueue {
     state: Mutex<LogQueueState>,
     work: WakeSignal,
+    /// Raised when so many routes wait that no thread may be left to bring more.
+    crowd: WakeSignal,
     counts: LogIngestCounts,
     copied: CopiedPositions,
 }
@@ -68,6 +70,8 @@ struct SharedLogQueue {
 struct LogQueueState {
     jobs: VecDeque<LogJob>,
     bytes: usize,
+    /// The jobs for which a route waits.
+    routes: usize,
     /// Why no entries are taken at present.
     closed_for: Option<&'static str>,
     is_stopped: bool,
@@ -123,6 +127,7 @@ impl LogIngest {
         let mut state = lock(&self.0.state);
         let job = state.jobs.pop_front()?;
         state.bytes -= job.payload.queued_bytes();
+        state.routes -= usize::from(job.payload.queued_bytes() == 0);
         Some(job)
     }
 
@@ -131,6 +136,11 @@ impl LogIngest {
         if lock(&self.0.state).jobs.is_empty() {
             self.0.work.wait(timeout);
         }
+    }
+
+    /// Lets further jobs gather for the next commit.
+    pub(crate) fn gather(&self, timeout: Duration) {
+        self.0.crowd.wait(timeout);
     }
 
     fn submit(&self, job: LogJob) {
@@ -142,6 +152,10 @@ impl LogIngest {
         }
 
         state.bytes += job.payload.queued_bytes();
+        state.routes += usize::from(job.payload.queued_bytes() == 0);
+        if state.routes == CROWD_ROUTES {
+            self.0.crowd.raise();
+        }
         state.jobs.push_back(job);
         drop(state);
         self.0.work.raise();
@@ -169,6 +183,7 @@ impl fmt::Debug for LogJob {
 
 /// The compressed batches of agents that may wait.
 const QUEUED_BYTES_MAX: usize = 8 << 20;
+const CROWD_ROUTES: usize = 4;
 const JOB_OVERHEAD_BYTES: usize = 512;
 const REPLY_TIMEOUT: Duration = Duration::from_secs(25);
 const STOPPING: &str = "the broker is stopping; retry later";

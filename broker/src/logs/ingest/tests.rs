@@ -166,7 +166,15 @@ fn new_values_of_a_crowded_label_become_metadata_until_old_ones_are_forgotten() 
 fn a_sender_over_the_limit_on_streams_keeps_its_lines() {
     let mut rig = WriterRig::new(1);
     assert_eq!(rig.push(&[("service_name", "s")], "a", NOW_NS), LogReply::Stored);
-    let reply = rig.write(from_agent(1, &[], &[(NOW_NS, "b")]), NOW_NS);
+    let batch = || from_agent(1, &[("filename", "f"), ("service_name", "s")], &[(NOW_NS, "b")]);
+    assert_eq!(rig.write(batch(), NOW_NS), LogReply::Stored);
+    assert_eq!(rig.write(batch(), NOW_NS), LogReply::Stored);
+    assert_eq!(
+        rig.stored()[1..],
+        ["b: 0 unknown instance=h1 service_name=s strobe_demoted=filename | filename=f"]
+    );
+
+    let reply = rig.push(&[("service_name", "t")], "c", NOW_NS);
     assert!(matches!(&reply, LogReply::Retry(why) if why.contains("streams_max")), "{reply:?}");
 }
 

@@ -147,7 +147,7 @@ impl LogWriteLoop {
                 let outcomes = batch
                     .runs
                     .into_iter()
-                    .map(|run| self.append_from_agent(run, clock_ahead_ns, now_ns));
+                    .map(|run| self.append_from_agent(run, &labels, clock_ahead_ns, now_ns));
                 outcomes.reduce(Result::and).unwrap_or(Ok(()))
             }
             LogPayload::Handover(compressed) => {
@@ -199,6 +199,7 @@ impl LogWriteLoop {
     fn append_from_agent(
         &mut self,
         run: LogRun,
+        host_labels: &[LogLabel],
         clock_ahead_ns: i64,
         now_ns: i64,
     ) -> Result<(), LogReply> {
@@ -218,7 +219,7 @@ impl LogWriteLoop {
         let mut restamped = 0;
         for mut part in parts {
             restamped += admit::restamp(&mut part.entries, &accepted_ns, now_ns);
-            self.writer.append(&part).map_err(failure)?;
+            self.append_of_host(part, host_labels).map_err(failure)?;
         }
 
         let is_first =
@@ -235,6 +236,40 @@ impl LogWriteLoop {
             );
         }
         Ok(())
+    }
+
+    /// A host's batches are acknowledged in order, so refusing one new stream would hold up all its others.
+    fn append_of_host(
+        &mut self,
+        run: LogRun,
+        host_labels: &[LogLabel],
+    ) -> Result<(), LogStoreError> {
+        match self.writer.append(&run) {
+            Err(LogStoreError::TooManyStreams(_)) => {}
+            appended => return appended.map(drop),
+        }
+
+        // A stream keeps its labels if it owes them its retention or its durability.
+        let is_kept = |label: &LogLabel| {
+            host_labels.contains(label) || label.name == strobe_formats::log_push::SERVICE_NAME
+        };
+        let kept: Vec<_> = run.labels.iter().filter(|label| is_kept(label)).cloned().collect();
+        let treatment = |labels| (self.writer.retention_ns(labels), self.writer.is_copied(labels));
+        let may_demote = treatment(&kept) == treatment(&run.labels);
+
+        let mut stream =
+            PushedStream { labels: run.labels, entries: run.entries, keys: Vec::new() };
+        if may_demote
+            && demote(&mut stream, |label| !is_kept(label))
+            && self.ingest.counts().add(LogIngestEvent::Demoted, stream.entries.len() as u64) == 0
+        {
+            log::warn!(
+                "broker.logs.streams_max is reached; the labels of new streams are stored as structured metadata"
+            );
+        }
+        self.writer
+            .append_beyond_limit(&LogRun { labels: stream.labels, entries: stream.entries, ..run })
+            .map(drop)
     }
 
     fn accepted_ns(&self, labels: &[LogLabel], now_ns: i64) -> RangeInclusive<i64> {
@@ -274,7 +309,7 @@ impl LogWriteLoop {
         if stream.entries.is_empty() {
             return Ok(());
         }
-        stream.entries = admit::with_levels(&stream.labels, &stream.entries);
+        admit::fill_levels(&stream.labels, &mut stream.entries);
         let mut was_demoted = self.demotion.apply(&mut stream, now_ns);
 
         // Labels with few values each can still combine into too many streams.

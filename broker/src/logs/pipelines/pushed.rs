@@ -1,6 +1,6 @@
 //! Prepares pushed entries for the pipelines.
 
-use crate::logs::ingest::admit::with_levels;
+use crate::logs::ingest::admit::fill_levels;
 use strobe_formats::log_push::PushedStream;
 use strobe_wire::logs::EntryBuffer;
 
@@ -14,7 +14,7 @@ pub(super) fn slices(stream: &PushedStream) -> impl Iterator<Item = PushedStream
         while let Some(entry) = rest.next_if(|_| entries.as_bytes().len() < SLICE_BYTES) {
             entries.push(&entry);
         }
-        let entries = with_levels(&stream.labels, &entries);
+        fill_levels(&stream.labels, &mut entries);
         let keys = rest_keys.split_off(..entries.len()).unwrap_or_default().to_vec();
         Some(PushedStream { labels: stream.labels.clone(), entries, keys })
     })

@@ -55,6 +55,15 @@ impl GatedLogWriter {
         self.writer.append(run)
     }
 
+    /// Appends a run that [`Self::append`] has just refused for the limit on streams, and that may have lost labels since.
+    pub(crate) fn append_beyond_limit(
+        &mut self,
+        run: &LogRun,
+    ) -> Result<AppendedRun, LogStoreError> {
+        self.needs_copy |= self.classes.is_copied(&run.labels);
+        self.writer.append_history(run)
+    }
+
     pub(crate) fn append_pushed(
         &mut self,
         labels: &[LogLabel],
@@ -63,6 +72,10 @@ impl GatedLogWriter {
     ) -> Result<AppendedRun, LogStoreError> {
         self.needs_copy |= self.classes.is_copied(labels);
         self.writer.append_pushed(labels, entries, keys)
+    }
+
+    pub(crate) fn is_copied(&self, labels: &[LogLabel]) -> bool {
+        self.classes.is_copied(labels)
     }
 
     pub(crate) fn has_pushed(&self, key: u64) -> bool {

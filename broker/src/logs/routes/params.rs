@@ -6,6 +6,7 @@ use crate::http::log_paths::{CATEGORIZE_PARAM, LogRequestKind};
 use crate::http::response;
 use crate::logs::LogServices;
 use crate::logs::query_service::LogQueryCaller;
+use crate::system::query_memory::ShortagePolicy;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -40,7 +41,13 @@ pub(super) fn with_engine<T>(
 ) -> Result<T, ServiceError> {
     let is_tail_poll = LogRequestKind::of_request(call.request) == Some(LogRequestKind::TailPoll);
     let caller = LogQueryCaller { handle: call.caller, scope: call.scope(), is_tail_poll };
-    call.services.queries.run(caller, query)
+    // Two brokers could otherwise wait for each other's part of a query.
+    let may_wait = !is_tail_poll && call.request.path.starts_with("/loki/");
+    call.services.queries.run_with(
+        if may_wait { ShortagePolicy::Wait } else { ShortagePolicy::Proceed },
+        caller,
+        query,
+    )
 }
 
 pub(super) fn json_response(body: Vec<u8>) -> ApiResponse {

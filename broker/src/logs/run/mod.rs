@@ -14,7 +14,7 @@ use super::live_settings::LiveLogSettings;
 use super::settings::LogSettings;
 use crate::parts::BrokerParts;
 use crate::settings::config::BrokerConfig;
-use crate::system::clock::{monotonic, sleep_until, wall_ns};
+use crate::system::clock::{monotonic, wall_ns};
 use crate::system::error::BrokerError;
 use crate::system::threads::StopFlag;
 use std::io;
@@ -96,7 +96,7 @@ fn write(
 
         // Small batches of many agents share one fsync.
         if written_bytes < FULL_GROUP_BYTES {
-            sleep_until(started_at + COMMIT_INTERVAL);
+            ingest.gather((started_at + COMMIT_INTERVAL).saturating_duration_since(monotonic()));
         }
     }
 }

@@ -78,6 +78,7 @@ fn render(metrics: &BrokerMetrics, hosts: &[KnownHost], now_ms: i64) -> ApiRespo
         mirror,
         queries_abandoned,
         rule_cache_bytes,
+        query_memory,
         members_silent,
         checks,
     } = metrics;
@@ -137,6 +138,21 @@ fn render(metrics: &BrokerMetrics, hosts: &[KnownHost], now_ms: i64) -> ApiRespo
     out.counter("queries_abandoned_total", help, *queries_abandoned);
     let help = "Memory cached between rule evaluations; at most twice broker.query_memory.";
     out.gauge("rule_cache_bytes", help, count(*rule_cache_bytes));
+    out.gauge(
+        "query_memory_bytes",
+        "Memory that running queries hold.",
+        count(query_memory.used_bytes),
+    );
+    out.gauge(
+        "query_memory_max_bytes",
+        "The value of broker.query_memory_total.",
+        count(query_memory.budget_bytes),
+    );
+    out.counter(
+        "query_memory_refusals_total",
+        "Queries stopped for their measured memory.",
+        query_memory.refusals,
+    );
     out.gauge("sessions", "Agents connected.", count(net.sessions));
     out.gauge("connections", "QUIC connections.", count(net.connections));
     out.gauge("subscribers", "Dashboards subscribed over QUIC.", count(net.subscribers));

@@ -6,7 +6,6 @@
 use crate::scraping::ScrapeService;
 use crate::scraping::slot::{ConnectionUse, DueScrape};
 use crate::system::threads::{lock, spawn};
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -33,17 +32,8 @@ struct WorkerTask {
 
 impl ScrapeWorkers {
     pub(super) fn new(service: Arc<ScrapeService>) -> Self {
-        // A shell's soft limit is commonly 1,024.
-        let raise = |(soft, hard): (u64, u64)| {
-            let wanted = soft.max(hard.min(FILES_WANTED));
-            setrlimit(Resource::RLIMIT_NOFILE, wanted, hard).map_or(soft, |()| wanted)
-        };
-        let files_max = getrlimit(Resource::RLIMIT_NOFILE).map_or(1024, raise).min(FILES_WANTED);
-        Self {
-            service,
-            pool: Arc::default(),
-            sockets_max: usize::try_from(files_max / 3).unwrap_or(0),
-        }
+        let files_max = hugepage_config::available::open_files().min(FILES_WANTED);
+        Self { service, pool: Arc::default(), sockets_max: files_max / 3 }
     }
 
     pub(super) fn has_room(&self, is_healthy: bool) -> bool {
@@ -97,5 +87,5 @@ fn work(pool: &Mutex<WorkerPool>, own: &Arc<SyncSender<WorkerTask>>, tasks: &Rec
 }
 
 const THREADS_MAX: usize = 2048;
-const FILES_WANTED: u64 = 65_536;
+const FILES_WANTED: usize = 65_536;
 const IDLE_MAX: Duration = Duration::from_secs(30);

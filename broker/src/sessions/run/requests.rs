@@ -81,7 +81,7 @@ impl RequestPools {
         // Anybody may try a password, and waiting for its hash must hold up nobody who is signed in.
         let sign_ins = start_pool(parts, services, &sender)?;
         let logs = LogPools {
-            pushes: start_pool(parts, services, &sender)?,
+            pushes: start_pool_of(2 * WRITE_THREADS, parts, services, &sender)?,
             queries: start_pool(parts, services, &sender)?,
             tail_polls: start_pool(parts, services, &sender)?,
             queries_of_brokers: start_pool(parts, services, &sender)?,

@@ -156,7 +156,13 @@ impl LocalScan<'_> {
         let matchers = within_scope(matchers, self.engine.scope);
         match self.archive {
             Some(scan) => scan.archive.streams(&matchers, time_ns, self.engine.deadline),
-            None => Ok(self.snapshot.streams(&matchers, time_ns)?),
+            None => {
+                let streams = self
+                    .snapshot
+                    .streams_until(&matchers, time_ns, &|| self.engine.elapsed_ms().is_err());
+                self.engine.elapsed_ms()?;
+                Ok(streams?)
+            }
         }
     }
 

@@ -78,6 +78,7 @@ impl RangeEvaluation<'_, '_> {
 
         let mut by_labels: BTreeMap<_, Vec<PaneValue<P>>> = BTreeMap::new();
         for SeriesPanes { labels, panes } in answers.into_values().flatten() {
+            run.engine.elapsed_ms()?;
             by_labels.entry(labels).or_default().extend(panes);
         }
 

@@ -207,11 +207,12 @@ impl<P: Partial> SeriesTable<P> {
         }
 
         let series = self.series.len();
-        let labels: Vec<_> = line.labels().map(|it| LogLabel::new(it.name, it.value)).collect();
+        let mut labels = Vec::with_capacity(line.labels().count());
+        labels.extend(line.labels().map(|it| LogLabel::new(it.name, it.value)));
         self.limits.map_or(Ok(()), |limits| limits.check_series(series + 1))?;
         self.budget.charge(series_bytes(&labels))?;
         self.by_labels.insert(self.key.clone(), series);
-        self.series.push(SeriesPanes { labels, panes: Vec::new() });
+        self.series.push(SeriesPanes { labels, panes: Vec::with_capacity(1) });
         self.recent_panes.push(0);
         Ok(Some(SeriesSample { series, value: line.value }))
     }

@@ -3,6 +3,7 @@
 //! [`structured`] finds the message of a JSON or logfmt line, [`header`] that of any other line, and [`message`] masks
 //! it, with the help of [`values`]. The result depends on this one line only.
 
+pub(crate) mod cache;
 mod header;
 mod message;
 mod structured;

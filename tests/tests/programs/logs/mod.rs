@@ -24,4 +24,5 @@ mod queries;
 mod redis;
 mod refusals;
 mod restore;
+mod scale;
 mod senders;
