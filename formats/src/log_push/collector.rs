@@ -4,7 +4,7 @@ use super::PUSH_BYTES_MAX;
 use super::attributes::with_distinct_names;
 use super::keys::{EntryIdentity, RequestKeys, stream_key};
 use crate::protobuf::MalformedProtobuf;
-use std::collections::HashMap;
+use foldhash::HashMap;
 use std::ops::RangeInclusive;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 use strobe_wire::logs::{
@@ -87,7 +87,7 @@ impl<'a> PushCollector<'a> {
         Self {
             policy,
             logs: PushedLogs::default(),
-            streams: HashMap::new(),
+            streams: HashMap::default(),
             keys: RequestKeys::default(),
             name_hashes: Vec::new(),
             bytes: 0,

@@ -48,11 +48,12 @@ impl WriterRig {
     }
 
     fn push(&mut self, labels: &[(&str, &str)], text: &str, now_ns: i64) -> LogReply {
-        let stream = PushedStream {
+        let mut stream = PushedStream {
             labels: labelled(labels),
             entries: entries(&[(NOW_NS, text)]),
             keys: vec![0],
         };
+        super::admit::fill_levels(&stream.labels, &mut stream.entries);
         self.write(LogPayload::Pushed { streams: vec![stream], known_keys: None }, now_ns)
     }
 

@@ -309,7 +309,7 @@ impl LogWriteLoop {
         if stream.entries.is_empty() {
             return Ok(());
         }
-        admit::fill_levels(&stream.labels, &mut stream.entries);
+
         let mut was_demoted = self.demotion.apply(&mut stream, now_ns);
 
         // Labels with few values each can still combine into too many streams.

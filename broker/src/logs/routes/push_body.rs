@@ -5,6 +5,7 @@
 use crate::http::call::ServiceCall;
 use crate::http::response::text_with_status;
 use crate::logs::ingest::admit::accepted_ns;
+use crate::logs::ingest::admit::fill_levels;
 use crate::logs::ingest::counts::LogIngestEvent;
 use crate::logs::{LogPayload, LogReply, LogServices};
 use crate::system::clock::wall_ns;
@@ -69,6 +70,9 @@ pub(super) fn store<T>(
         first_rejection.get_or_insert_with(|| format!("after the log pipelines, {why}"));
         false
     });
+
+    // Here the lines are still in the cache, and the one writer has less to do.
+    streams.iter_mut().for_each(|stream| fill_levels(&stream.labels, &mut stream.entries));
 
     // A sender does not repeat a request after a 400, so a failure of the store must win over rejections.
     if streams.iter().any(|stream| !stream.entries.is_empty()) {

@@ -308,4 +308,4 @@ const TRANSFORMS: [IntegerTransform; 6] = [
 ];
 /// Below this length, the headers of a frame cost more than its own entropy table saves.
 const INLINE_COUNT_MAX: usize = 96;
-const THOROUGH_LEVEL: i32 = 6;
+const THOROUGH_LEVEL: i32 = 3;

@@ -63,6 +63,9 @@ impl IntegerPacking {
 
     /// Returns about how many bytes the integers take, by compressing them.
     pub(super) fn trial_size(self, writer: &mut SectionWriter, values: &[u64]) -> usize {
+        if let Some(sample) = values.get(..TRIAL_COUNT).filter(|_| values.len() > 2 * TRIAL_COUNT) {
+            return self.trial_size(writer, sample) * (values.len() / 64) / (TRIAL_COUNT / 64);
+        }
         if self != Self::Buckets {
             return writer.trial_size(&varints(values));
         }
@@ -90,6 +93,9 @@ pub(super) fn estimate_size(values: impl Iterator<Item = u64>) -> usize {
     sixteenths.sum::<usize>() / 128
 }
 
+/// So many values stand for a longer sequence.
+const TRIAL_COUNT: usize = 2048;
+
 /// Interpolates linearly between powers of 2. Integers make the choice of encoding the same on every machine.
 fn log2_sixteenths(value: usize) -> usize {
     let exponent = value.checked_ilog2().unwrap_or(0) as usize;
@@ -97,6 +103,9 @@ fn log2_sixteenths(value: usize) -> usize {
 }
 
 fn varints(values: &[u64]) -> Vec<u8> {
+    if values.iter().fold(0, |bits, value| bits | value) < 0x80 {
+        return values.iter().map(|value| value.to_le_bytes()[0]).collect();
+    }
     let mut bytes = Vec::with_capacity(values.len() * 2);
     values.iter().for_each(|&value| varint::put(&mut bytes, value));
     bytes

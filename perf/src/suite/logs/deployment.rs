@@ -90,9 +90,7 @@ impl LogDeployment {
     }
 
     pub(super) fn compact(&self) -> io::Result<()> {
-        let mut command = Command::new(self.bench.program("strobe").map_err(Error::other)?);
-        command.args(["logs", "compact", "--dir"]).arg(&self.broker.dir);
-        meters::run_command(&mut command, 0).map(drop)
+        compact(&self.bench, &self.broker.dir)
     }
 
     /// Reads every entry, and checks their number and their size.
@@ -146,6 +144,34 @@ impl LogDeployment {
         let path = format!("/loki/api/v1/{route}?query={}&{parameters}", url_encode(query));
         Ok(serde_json::from_slice(&get(self.viz.address.port(), &path)?)?)
     }
+}
+
+/// Like [`LogDeployment::push`], for `strobe up`.
+pub(super) fn push_to_one_process(bench: &BenchPaths, requests: &PushRequests) -> io::Result<f64> {
+    let dir = bench.scratch("logs-up").map_err(Error::other)?.join("state");
+    let port = crate::peers::free_port()?;
+    let mut command = Command::new(bench.program("strobe").map_err(Error::other)?);
+    command.args([
+        "up",
+        "--no-agent",
+        "--broker-listen",
+        "127.0.0.1:0",
+        "--listen",
+        &format!("127.0.0.1:{port}"),
+    ]);
+    command.args(["--logs-retention", &format!("{HISTORY_DAYS}d"), "--dir"]).arg(&dir);
+    let program = ChildProgram::start(command, &dir.with_extension("out"))?;
+    wait_until("strobe is ready", || get(port, "/-/ready").is_ok())?;
+
+    let before_ms = meters::cpu_ms(&[program.pid()])?;
+    requests.send(port, "/loki/api/v1/push")?;
+    compact(bench, &dir)?;
+    Ok(meters::cpu_ms(&[program.pid()])? - before_ms)
+}
+
+fn compact(bench: &BenchPaths, dir: &Path) -> io::Result<()> {
+    let mut command = Command::new(bench.program("strobe").map_err(Error::other)?);
+    meters::run_command(command.args(["logs", "compact", "--dir"]).arg(dir), 0).map(drop)
 }
 
 fn start_agent(

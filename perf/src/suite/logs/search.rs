@@ -24,9 +24,11 @@ pub(super) fn measure_words(
         let own = time_request(&strobe.server_pids(), turns, || {
             check("Strobe", strobe.count(Some(&word))?)
         })?;
+        // Its regular expressions take 100 times as long when they ignore case.
+        let peer_turns = if word.ignores_case { 1 } else { turns };
         let time_peer = |filter: String, expected| {
             let cost = victoria.as_ref().map(|peer| {
-                time_request(&[peer.program.pid()], turns, || {
+                time_request(&[peer.program.pid()], peer_turns, || {
                     check_count(&filter, peer.count(&filter)?, expected)
                 })
             });

@@ -1,7 +1,7 @@
 //! Loads the logs into Strobe and VictoriaLogs, and measures disk space, CPU time and the agent's memory.
 
 use super::corpus::LogCorpus;
-use super::deployment::LogDeployment;
+use super::deployment::{self, LogDeployment};
 use super::loki_push::PushRequests;
 use super::meters::{self, check_count, cpu_ms, memory_mb};
 use super::table::ComparisonTable;
@@ -35,13 +35,19 @@ impl LoadedSystems {
         let strobe = LogDeployment::start(bench, "logs-push")?;
         let own_ms = strobe.push(&requests)?;
         strobe.verify(corpus, 1)?;
+        let single_ms = deployment::push_to_one_process(bench, &requests)?;
         let victoria = VictoriaLogs::start(&strobe.dir)?;
         let peer_cost =
             victoria.as_ref().map(|peer| load_victoria(peer, corpus, &requests)).transpose()?;
 
-        let row =
-            table.add("push_cpu_ms", "Loki push: CPU for ingest and compaction, ms").strobe(own_ms);
+        let row = table
+            .add("push_cpu_ms", "Loki push to `strobe up`: CPU for ingest and compaction, ms")
+            .strobe(single_ms);
         row.beside(VICTORIA_LOGS, peer_cost.map(|cost| cost.cpu_ms)).target("ratio ≤ 1 (0.4)");
+        let row = table
+            .add("push_separate_cpu_ms", "the same, to a separate viz and broker")
+            .strobe(own_ms);
+        row.beside(VICTORIA_LOGS, peer_cost.map(|cost| cost.cpu_ms));
         let mut add_disk = |key, what, dir| {
             let row = table.add(key, what).strobe(bytes_of(&strobe.broker.dir.join(dir)) as f64);
             row.beside(VICTORIA_LOGS, peer_cost.map(|cost| cost.disk_bytes));

@@ -127,6 +127,15 @@ impl CompactDecoder {
                 work_left = work_left
                     .checked_sub(text_bytes + template.parts.len() + fields.parts.len())?;
 
+                // In a search, most lines neither match nor have a value in a column that is read.
+                if template.slots.is_empty()
+                    && fields.slots.is_empty()
+                    && self.search.verdicts.get(number)?.overall == FilterVerdict::No
+                {
+                    offset = offset.wrapping_add(span);
+                    continue;
+                }
+
                 let is_selected = chunk.is_selected && query.time_ns.contains(&time_ns);
                 let verdicts = if is_selected {
                     *self.search.verdicts.get(number)?

@@ -26,6 +26,11 @@ pub(super) fn tokenize(line: &[u8], tokens: &mut Vec<VariableToken>) {
     while let Some(digit) = find_digit(line, position) {
         let before = line[position..digit].iter().rev().take_while(|&&byte| is_word(byte)).count();
         let start = digit - before;
+        if let Some(length) = trace_id_length(&line[start..]) {
+            position = start + length;
+            tokens.push(string_token(start..position, VariableKind::HexId));
+            continue;
+        }
         let digits_end = skip(line, digit, |byte| byte.is_ascii_digit());
         let end = skip(line, digits_end, is_word);
 
@@ -130,6 +135,17 @@ fn parse_clock(line: &[u8], start: usize) -> Option<VariableToken> {
     }
     let range = start..start + format.width();
     Some(VariableToken { value, ..string_token(range, VariableKind::Clock(format)) })
+}
+
+/// Recognises a word of 16 or 32 hex digits without a branch for each, which could not be predicted.
+#[inline]
+fn trace_id_length(text: &[u8]) -> Option<usize> {
+    let is_hex =
+        |digits: &&[u8; 16]| digits.iter().fold(true, |all, &byte| all & is_hex_digit(byte));
+    let first = text.first_chunk().filter(is_hex)?;
+    let has_letter = first.iter().fold(false, |any, &byte| any | (byte > b'9'));
+    let length = text[16..].first_chunk().filter(is_hex).map_or(16, |_| 32);
+    (has_letter && !text.get(length).is_some_and(|&byte| is_word(byte))).then_some(length)
 }
 
 /// Finds the first UUID, or run of 16 or more hex digits that is not a decimal number.
