@@ -44,8 +44,12 @@ pub fn connections() -> usize {
         .min(usize::try_from(memory_bytes() / CONNECTION_BYTES).unwrap_or(usize::MAX))
 }
 
-/// Returns the limit that `ulimit -v` sets, if there is one.
-pub(crate) fn address_space_bytes() -> Option<u64> {
+/// Returns the lower of the limits that `ulimit -v` and `ulimit -d` set, if there is one.
+pub(crate) fn mappable_bytes() -> Option<u64> {
+    address_space_bytes().into_iter().chain(resource_limit(Resource::RLIMIT_DATA)).min()
+}
+
+fn address_space_bytes() -> Option<u64> {
     resource_limit(Resource::RLIMIT_AS)
 }
 
@@ -110,8 +114,8 @@ fn number_after(path: &Path, name: &str) -> Option<u64> {
 
 /// Above `memory.high` a process is not killed, but it is slowed until it is of no use.
 const LIMIT_FILES: [&str; 3] = ["memory.max", "memory.high", "memory.limit_in_bytes"];
-/// Resource limits count the whole stack of each thread, used or not: 64 of 2 MiB.
-const STACKS_BYTES: u64 = 128 << 20;
+/// Resource limits count the whole stack of each thread, used or not: 144 of 2 MiB.
+const STACKS_BYTES: u64 = 288 << 20;
 /// The program and its libraries.
 const CODE_BYTES: u64 = 64 << 20;
 /// Without `/proc`, a small machine is assumed.

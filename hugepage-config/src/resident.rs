@@ -42,8 +42,10 @@ pub fn give_back_heap() {
 ///
 /// Each heap reserves 64 MiB of address space, which costs nothing unless that is limited (`ulimit -v`). Then threads
 /// share so few heaps that these reserve an eighth of the limit at most.
+///
+/// A heap never shrinks in the eyes of `ulimit -d`, so under that limit too the threads share few heaps.
 pub fn allow_heap_per_thread() {
-    let heaps_max = crate::available::address_space_bytes()
+    let heaps_max = crate::available::mappable_bytes()
         .filter(|_| std::env::var_os("MALLOC_ARENA_MAX").is_none())
         .map(|bytes| i32::try_from(bytes / (8 * HEAP_BYTES)).unwrap_or(i32::MAX));
     configure_heaps(heaps_max);
@@ -59,6 +61,16 @@ fn configure_heaps(heaps_max: Option<i32>) {
     // SAFETY: it sets one number under the allocator's lock.
     unsafe {
         libc::mallopt(parameter, count);
+    }
+
+    // Left alone, glibc raises these to 32 and 64 MiB, and every heap then keeps that much.
+    if crate::available::memory_bytes() <= SMALL_MACHINE_BYTES {
+        for parameter in [libc::M_MMAP_THRESHOLD, libc::M_TRIM_THRESHOLD] {
+            // SAFETY: as above.
+            unsafe {
+                libc::mallopt(parameter, 4 << 20);
+            }
+        }
     }
 }
 
@@ -98,6 +110,8 @@ fn parse_range(range: &str) -> Option<MappedRange> {
 const HEAP_BYTES: u64 = 64 << 20;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 const HEAPS_MAX: i32 = 128;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+const SMALL_MACHINE_BYTES: u64 = 4 << 30;
 
 #[cfg(test)]
 mod tests {

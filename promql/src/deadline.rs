@@ -31,6 +31,7 @@ pub struct Deadline<'a> {
     clock: &'a (dyn Fn() -> ClockReading + Sync),
     ms_max: u64,
     check_memory: &'a (dyn Fn() -> Result<(), QueryError> + Sync),
+    forget_refusal: &'a (dyn Fn() + Sync),
 }
 
 /// Counts the work of one query, whose threads share it, and bounds what it holds.
@@ -59,17 +60,34 @@ impl<'a> Deadline<'a> {
     /// Creates a deadline that passes when `clock` reaches `ms_max`.
     #[must_use]
     pub fn new(clock: &'a (dyn Fn() -> ClockReading + Sync), ms_max: u64) -> Self {
-        Self { clock, ms_max, check_memory: &|| Ok(()) }
+        Self { clock, ms_max, check_memory: &|| Ok(()), forget_refusal: &|| () }
     }
 
-    /// Has every check of the deadline call `check_memory` too, on the thread that checks.
+    /// Has every check of the deadline call `check_memory` too, on the thread that checks. Once that has failed, it
+    /// fails until `forget_refusal` is called.
     #[doc(hidden)]
     #[must_use]
     pub fn with_memory_check(
         self,
         check_memory: &'a (dyn Fn() -> Result<(), QueryError> + Sync),
+        forget_refusal: &'a (dyn Fn() + Sync),
     ) -> Self {
-        Self { check_memory, ..self }
+        Self { check_memory, forget_refusal, ..self }
+    }
+
+    /// Begins another evaluation, which may fit in memory although an earlier one did not.
+    #[doc(hidden)]
+    pub fn begin_attempt(&self) {
+        (self.forget_refusal)();
+    }
+
+    /// Reports this thread's allocations.
+    ///
+    /// # Errors
+    /// The query may not have that much memory.
+    #[doc(hidden)]
+    pub fn check_memory(&self) -> Result<(), QueryError> {
+        (self.check_memory)()
     }
 
     /// Shortens the deadline to `ms_max`, if that is sooner.
@@ -150,6 +168,15 @@ impl<'a> WorkMeter<'a> {
             return if has_grown { (self.deadline.check_memory)() } else { Ok(()) };
         }
         self.deadline.check()
+    }
+
+    /// Asks for memory that is about to be allocated at once.
+    pub(crate) fn announce(&self, bytes: usize) -> Result<(), QueryError> {
+        let bytes = isize::try_from(bytes).unwrap_or(isize::MAX).min(isize::MAX / 2);
+        hugepage_config::heap::add_growth(bytes);
+        let checked = self.spend(0);
+        hugepage_config::heap::add_growth(-bytes);
+        checked
     }
 
     /// Checks the size of a vector before it is built.

@@ -235,6 +235,7 @@ impl QueryEngine {
         limits: &'a QueryLimits,
         deadline: Deadline<'a>,
     ) -> Result<Evaluation<'a>, QueryError> {
+        deadline.begin_attempt();
         // The clock has run since the query arrived, so it may be late before any work is done.
         deadline.check()?;
 

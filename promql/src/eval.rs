@@ -22,6 +22,7 @@ impl Evaluation<'_> {
         let before = self.meter.memory.held();
         let value = self.value_of(expr, steps)?;
         self.meter.memory.settle(before, value.bytes())?;
+        self.meter.spend(0)?;
         Ok(value)
     }
 
@@ -156,6 +157,7 @@ impl Evaluation<'_> {
         // The limit on a query's steps does not cover subqueries, and even a number takes a value for each
         // step.
         self.meter.check_vector_size(1, count)?;
+        self.meter.announce(count.saturating_mul(size_of::<f64>()))?;
         self.matrix(steps, self.vector(&subquery.expr, steps)?)
     }
 
@@ -171,8 +173,12 @@ impl Evaluation<'_> {
             .memory
             .charge(vector.iter().map(|series| size_of_val(&series.values[..])).sum())?;
 
-        let series = vector.into_iter().map(|series| to_points(series, steps));
-        Ok(series.filter(|raw| !raw.times.is_empty()).collect())
+        let mut matrix = Vec::new();
+        for series in vector {
+            self.meter.announce(2 * size_of_val(&series.values[..]))?;
+            matrix.extend(Some(to_points(series, steps)).filter(|raw| !raw.times.is_empty()));
+        }
+        Ok(matrix)
     }
 }
 

@@ -240,7 +240,9 @@ fn label_replace(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryError>
     })?;
     check_label_name(destination, "label_replace")?;
 
-    LabelReplacement { destination, replacement, source, regex: &regex }.apply(&mut vector);
+    let rewrite = LabelReplacement { destination, replacement, source, regex: &regex };
+    call.evaluation.meter.announce(rewrite.added_bytes_max(&vector).saturating_mul(2))?;
+    rewrite.apply(&mut vector);
     Ok(ExpressionValue::Vector(vector))
 }
 
@@ -260,6 +262,9 @@ fn label_join(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryError> {
 
     for series in &mut vector {
         let values: Vec<&str> = sources.iter().map(|name| series.labels.value(name)).collect();
+        let bytes: usize = values.iter().map(|value| value.len() + separator.len()).sum();
+        // The label is a copy of the joined text.
+        call.evaluation.meter.announce(bytes.saturating_mul(2))?;
         let joined = values.join(separator);
         series.labels.set(destination, joined);
     }

@@ -82,6 +82,17 @@ impl<'a> VectorOperators<'a> {
 }
 
 impl LabelReplacement<'_> {
+    /// Bounds the size of the new labels. Each `$1` can repeat the source, so nested calls multiply it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn added_bytes_max(&self, vector: &[StepSeries]) -> usize {
+        let copies = self.replacement.matches('$').count();
+        vector
+            .iter()
+            .map(|it| self.replacement.len() + copies * it.labels.value(self.source).len())
+            .sum()
+    }
+
     /// Rewrites the labels of every series, which can leave two with equal labels.
     pub fn apply(&self, vector: &mut [StepSeries]) {
         // A missing source label is matched as "", and an empty result removes the destination label.

@@ -257,7 +257,10 @@ impl ClientConnection {
         }
 
         while self.wants_read(limits) {
-            let length = match self.transport.read(buffer) {
+            // A body stays in the kernel until its head is admitted, or each waiting sender would hold a buffer.
+            let room =
+                if self.http.is_idle() { buffer.len().min(FIRST_READ_BYTES) } else { buffer.len() };
+            let length = match self.transport.read(&mut buffer[..room]) {
                 Ok(0) => {
                     self.on_end_of_stream();
                     return Ok(true);
@@ -340,5 +343,6 @@ impl ClientConnection {
 
 const STALL_MS: u64 = 30_000;
 const LINGER_MS: u64 = 2_000;
+const FIRST_READ_BYTES: usize = 4 << 10;
 /// Unsent bytes over which a WebSocket's client is not read from.
 const PAUSE_BYTES: usize = 1 << 20;

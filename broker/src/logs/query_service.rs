@@ -96,6 +96,7 @@ impl LogQueryService {
         };
         let deadline = Deadline::new(&clock, config.time_ms_max);
         let lease = self.memory.lease(config.limits.memory_max.max(MEASURED_BYTES_MIN), policy);
+        let forget_refusal = || lease.forget_refusal();
         let check_memory = || lease.check(&|| deadline.elapsed_ms().is_ok());
 
         let path = if caller.is_tail_poll { LOG_TAIL_PATH } else { LOG_QUERY_PATH };
@@ -114,7 +115,7 @@ impl LogQueryService {
             recovering_through_ns: self.redis.as_ref().and_then(|it| it.recovering_through_ns()),
             scope: caller.scope,
             limits: config.limits,
-            deadline: deadline.with_memory_check(&check_memory),
+            deadline: deadline.with_memory_check(&check_memory, &forget_refusal),
             // Rounded up, since the end of a range is exclusive and a line may be from this millisecond.
             now_ns: wall_ms().saturating_add(1).saturating_mul(1_000_000),
         });

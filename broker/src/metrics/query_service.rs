@@ -67,8 +67,10 @@ impl QueryService {
             false => ClockReading::Elapsed(elapsed_ms(started_at)),
         };
         let lease = self.memory.lease(usize::MAX, ShortagePolicy::Proceed);
+        let forget_refusal = || lease.forget_refusal();
         let check_memory = || lease.check(&|| false);
-        let deadline = Deadline::new(&clock, limits.time_ms_max).with_memory_check(&check_memory);
+        let deadline = Deadline::new(&clock, limits.time_ms_max)
+            .with_memory_check(&check_memory, &forget_refusal);
         let result = query(&QueryContext::new(&self.engine, &limits, wall_ms(), deadline));
 
         // The allocator would keep the memory of a large query, and other programs would miss it.

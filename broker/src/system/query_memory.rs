@@ -90,6 +90,10 @@ impl QueryMemoryPool {
 }
 
 impl QueryMemoryLease<'_> {
+    pub(crate) fn forget_refusal(&self) {
+        lock(&self.pool.ledger).account(self.id).refusal = None;
+    }
+
     /// Reports this thread's allocations. Waits for memory only while `is_in_time`.
     pub(crate) fn check(&self, is_in_time: &dyn Fn() -> bool) -> Result<(), QueryError> {
         loop {
@@ -149,14 +153,15 @@ impl MemoryLedger {
 
     fn report(&mut self, id: u64, growth: isize) -> MemoryVerdict {
         let account = self.account(id);
-        if let Some(shortage) = account.refusal {
-            return MemoryVerdict::Refuse(shortage);
-        }
+
         let before = account.bytes;
         account.bytes = before.saturating_add_signed(growth);
         account.peak_bytes = account.peak_bytes.max(account.bytes);
-        let QueryAccount { bytes, bytes_max, policy, .. } = *account;
+        let QueryAccount { bytes, bytes_max, policy, refusal, .. } = *account;
         self.counts.used_bytes = self.counts.used_bytes - before + bytes;
+        if let Some(shortage) = refusal {
+            return MemoryVerdict::Refuse(shortage);
+        }
 
         let QueryMemoryCounts { budget_bytes, used_bytes, .. } = self.counts;
         let larger = || self.queries.values().filter(|other| other.bytes > bytes);
@@ -218,7 +223,18 @@ mod tests {
         assert_eq!(ledger.report(rule, 200), Proceed);
         assert_eq!(ledger.report(large, 0), Refuse(MemoryShortage::Contended));
         assert_eq!(ledger.report(large, -900), Refuse(MemoryShortage::Contended));
-        assert_eq!(ledger.counts.refusals, 1);
+        assert_eq!((ledger.counts.refusals, ledger.counts.used_bytes), (1, 200));
+    }
+
+    #[test]
+    fn a_smaller_attempt_may_follow_a_refused_one() {
+        let pool = QueryMemoryPool::new(1000);
+        let lease = pool.lease(usize::MAX, ShortagePolicy::Proceed);
+        heap::add_growth(2000);
+        assert!(lease.check(&|| false).is_err());
+        heap::add_growth(-2000);
+        lease.forget_refusal();
+        assert!(lease.check(&|| false).is_ok());
     }
 
     #[test]

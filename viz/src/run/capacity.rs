@@ -6,15 +6,27 @@ use crate::counters::VizCounters;
 use hugepage_config::available;
 
 impl EventLoop {
-    /// Closes a sender's connection if senders have more than their share. Returns whether it has.
-    pub(super) fn close_a_sender(&mut self) -> bool {
+    /// Frees a connection at the limit, if one can be spared.
+    pub(super) fn make_room(&mut self) {
+        let reserved = self.config.connections_max.div_ceil(4).min(READER_CONNECTIONS);
+        if self.close_a_sender(self.config.connections_max - reserved) {
+            return;
+        }
+        let free = self.free_slots.len();
+        self.free_connection();
+        if self.free_slots.len() == free {
+            self.close_a_sender(0);
+        }
+    }
+
+    /// Closes a sender's connection if senders have more than `share`. Returns whether it has.
+    fn close_a_sender(&mut self, share: usize) -> bool {
         let senders = || {
             self.clients.iter().enumerate().filter_map(|(slot, client)| {
                 Some((slot, client.as_ref().filter(|it| it.is_sender)?))
             })
         };
-        let reserved = self.config.connections_max.div_ceil(4).min(READER_CONNECTIONS);
-        if senders().count() + reserved <= self.config.connections_max {
+        if senders().count() <= share {
             return false;
         }
 

@@ -60,10 +60,8 @@ impl EventLoop {
             return VizCounters::increment(&self.counters.refused);
         }
 
-        if self.config.connections_max <= self.clients.len() - self.free_slots.len()
-            && !self.close_a_sender()
-        {
-            self.free_connection();
+        if self.config.connections_max <= self.clients.len() - self.free_slots.len() {
+            self.make_room();
         }
         let open = self.clients.len() - self.free_slots.len();
         if self.config.connections_max <= open {
@@ -71,9 +69,8 @@ impl EventLoop {
 
             // A TLS client could read a response only after a handshake, so it is just closed.
             if self.tls.is_none() {
-                let why = "too many connections: close some dashboards or raise \
-                    viz.connections_max"
-                    .to_owned();
+                let why =
+                    "too many connections: retry later, or raise viz.connections_max".to_owned();
                 let bytes = refusal_bytes(&HttpRefusal { status: 503, why });
                 // A single short write into an empty socket buffer. If it fails, it is not retried.
                 if let Err(error) = write_some(&mut stream, &bytes) {

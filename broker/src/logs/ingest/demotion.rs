@@ -43,7 +43,7 @@ impl LabelDemotion {
         demote(stream, |label| !self.admit(label))
     }
 
-    fn advance(&mut self, now_ns: i64) {
+    pub(super) fn advance(&mut self, now_ns: i64) {
         let hour = now_ns / 3_600_000_000_000;
         if hour == self.hour {
             return;
@@ -58,7 +58,7 @@ impl LabelDemotion {
         self.tracked = self.names.values().map(|values| values.last_hour.len()).sum();
     }
 
-    fn admit(&mut self, label: &LogLabel) -> bool {
+    pub(super) fn admit(&mut self, label: &LogLabel) -> bool {
         if !self.names.contains_key(&label.name) && self.names.len() < NAMES_MAX {
             self.names.insert(label.name.clone(), RecentValues::default());
         }
@@ -78,7 +78,7 @@ impl LabelDemotion {
         }
         if !std::mem::replace(&mut values.was_reported, true) {
             log::warn!(
-                "the label {} of pushed logs has {count} values; new ones are stored as structured metadata \
+                "the log label {} has {count} values; new ones are stored as structured metadata \
                  (broker.logs.label_values_max)",
                 label.name
             );

@@ -167,12 +167,16 @@ fn new_values_of_a_crowded_label_become_metadata_until_old_ones_are_forgotten() 
 fn a_sender_over_the_limit_on_streams_keeps_its_lines() {
     let mut rig = WriterRig::new(1);
     assert_eq!(rig.push(&[("service_name", "s")], "a", NOW_NS), LogReply::Stored);
-    let batch = || from_agent(1, &[("filename", "f"), ("service_name", "s")], &[(NOW_NS, "b")]);
-    assert_eq!(rig.write(batch(), NOW_NS), LogReply::Stored);
-    assert_eq!(rig.write(batch(), NOW_NS), LogReply::Stored);
+    for (host, file) in [(1, "d"), (2, "e"), (3, "f"), (3, "f")] {
+        let labels = [("filename", file), ("service_name", "s"), ("team", "t")];
+        assert_eq!(
+            rig.write(from_agent(host, &labels, &[(NOW_NS, file)]), NOW_NS),
+            LogReply::Stored
+        );
+    }
     assert_eq!(
-        rig.stored()[1..],
-        ["b: 0 unknown instance=h1 service_name=s strobe_demoted=filename | filename=f"]
+        rig.stored()[3..],
+        ["f: 0 unknown instance=h3 service_name=s strobe_demoted=filename team=t | filename=f"]
     );
 
     let reply = rig.push(&[("service_name", "t")], "c", NOW_NS);

@@ -27,6 +27,7 @@ pub(crate) struct LogWriteLoop {
     /// For the batches of agents that do not run the fleet's pipelines themselves.
     pub(crate) pipelines: Option<Arc<LogPipelines>>,
     demotion: LabelDemotion,
+    has_passed_stream_limit: bool,
     client_sources: ClientSourceQuota,
     decompressor: zstd::zstd_safe::DCtx<'static>,
     decompressed: Vec<u8>,
@@ -42,6 +43,7 @@ impl LogWriteLoop {
             writer: GatedLogWriter::new(writer),
             ingest,
             demotion: LabelDemotion::new(settings.label_values_max),
+            has_passed_stream_limit: false,
             client_sources: ClientSourceQuota::default(),
 
             pipelines: None,
@@ -219,7 +221,7 @@ impl LogWriteLoop {
         let mut restamped = 0;
         for mut part in parts {
             restamped += admit::restamp(&mut part.entries, &accepted_ns, now_ns);
-            self.append_of_host(part, host_labels).map_err(failure)?;
+            self.append_of_host(part, host_labels, now_ns).map_err(failure)?;
         }
 
         let is_first =
@@ -243,28 +245,34 @@ impl LogWriteLoop {
         &mut self,
         run: LogRun,
         host_labels: &[LogLabel],
+        now_ns: i64,
     ) -> Result<(), LogStoreError> {
         match self.writer.append(&run) {
             Err(LogStoreError::TooManyStreams(_)) => {}
             appended => return appended.map(drop),
         }
 
-        // A stream keeps its labels if it owes them its retention or its durability.
-        let is_kept = |label: &LogLabel| {
-            host_labels.contains(label) || label.name == strobe_formats::log_push::SERVICE_NAME
+        // Rules and rights select by labels with few values, so those stay.
+        self.demotion.advance(now_ns);
+        let mut is_kept = |label: &LogLabel| {
+            host_labels.contains(label)
+                || label.name == strobe_formats::log_push::SERVICE_NAME
+                || self.demotion.admit(label)
         };
         let kept: Vec<_> = run.labels.iter().filter(|label| is_kept(label)).cloned().collect();
+
+        // A stream also keeps its labels if it owes them its retention or its durability.
         let treatment = |labels| (self.writer.retention_ns(labels), self.writer.is_copied(labels));
         let may_demote = treatment(&kept) == treatment(&run.labels);
 
         let mut stream =
             PushedStream { labels: run.labels, entries: run.entries, keys: Vec::new() };
-        if may_demote
-            && demote(&mut stream, |label| !is_kept(label))
-            && self.ingest.counts().add(LogIngestEvent::Demoted, stream.entries.len() as u64) == 0
-        {
+        if may_demote && demote(&mut stream, |label| !kept.contains(label)) {
+            self.ingest.counts().add(LogIngestEvent::Demoted, stream.entries.len() as u64);
+        }
+        if !std::mem::replace(&mut self.has_passed_stream_limit, true) {
             log::warn!(
-                "broker.logs.streams_max is reached; the labels of new streams are stored as structured metadata"
+                "broker.logs.streams_max is reached; broker.logs.label_values_max now applies to agents too"
             );
         }
         self.writer

@@ -9,8 +9,10 @@ use crate::logs::ingest::admit::fill_levels;
 use crate::logs::ingest::counts::LogIngestEvent;
 use crate::logs::{LogPayload, LogReply, LogServices};
 use crate::system::clock::wall_ns;
+use crate::system::permits::PermitPool;
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::io::Read;
 use std::sync::mpsc::SyncSender;
 use strobe_formats::log_push::{PUSH_BYTES_MAX, PushCollector, PushError, PushPolicy, PushedLogs};
@@ -51,7 +53,8 @@ pub(super) fn store<T>(
     let policy = PushPolicy { now_ns, accepted_ns, forbid: &forbid };
 
     let mut collector = PushCollector::new(policy);
-    let decoded = decompress(call.request)
+    let permit = OnceCell::new();
+    let decoded = decompress(call.request, || _ = permit.set(LARGE_BODIES.acquire()))
         .and_then(|body| decode(&body, &mut collector).map_err(|why| refusal(&why)))
         .inspect_err(|_| _ = ingest.counts().add(LogIngestEvent::Malformed, 1))?;
 
@@ -100,7 +103,10 @@ pub(super) fn is_json(request: &ApiRequest) -> bool {
     media_type.trim().eq_ignore_ascii_case("application/json")
 }
 
-fn decompress(request: &ApiRequest) -> Result<Cow<'_, [u8]>, ApiResponse> {
+fn decompress(
+    request: &ApiRequest,
+    before_growing: impl FnOnce(),
+) -> Result<Cow<'_, [u8]>, ApiResponse> {
     let body = request.body.as_slice();
     let encoding = request.content_encoding.trim().to_ascii_lowercase();
     let malformed =
@@ -121,7 +127,13 @@ fn decompress(request: &ApiRequest) -> Result<Cow<'_, [u8]>, ApiResponse> {
     };
 
     let mut plain = Vec::new();
-    reader.take(PUSH_BYTES_MAX as u64 + 1).read_to_end(&mut plain).map_err(malformed)?;
+    let mut reader = reader.take(PUSH_BYTES_MAX as u64 + 1);
+    if reader.by_ref().take(LARGE_BYTES).read_to_end(&mut plain).map_err(malformed)? as u64
+        == LARGE_BYTES
+    {
+        before_growing();
+        reader.read_to_end(&mut plain).map_err(malformed)?;
+    }
     if plain.len() > PUSH_BYTES_MAX {
         return Err(refusal(&PushError::TooLarge));
     }
@@ -138,3 +150,7 @@ fn has_zlib_header(body: &[u8]) -> bool {
 fn refusal(error: &PushError) -> ApiResponse {
     text_with_status(if *error == PushError::TooLarge { 413 } else { 400 }, &error.to_string())
 }
+
+/// Many threads serve small requests, and a small request can inflate to the largest size.
+static LARGE_BODIES: PermitPool = PermitPool::new(4);
+const LARGE_BYTES: u64 = 1 << 20;

@@ -41,6 +41,8 @@ pub(crate) enum TaskCost {
 
 impl<'a> QueryRun<'a> {
     pub(crate) fn new(engine: &LogEngine<'a>) -> Self {
+        engine.deadline.begin_attempt();
+
         // The members come first, so that one which is removed in between is warned of.
         let members = engine.peers.map(LogPeers::members).unwrap_or_default();
         let warnings = engine.peers.and_then(LogPeers::warning).into_iter().collect();
@@ -227,6 +229,8 @@ impl<'a> QueryRun<'a> {
             None => Vec::new(),
         };
         run_own();
+        // A lack of memory ends the exchange too, and no other broker is to blame for it.
+        engine.deadline.check_memory()?;
 
         let mut answers = BTreeMap::new();
         if let Some(TaskReply { notes, answer }) = own_reply.transpose()? {

@@ -117,7 +117,8 @@ impl LogEngine<'_> {
 
 fn blame(error: &LogQueryError) -> TaskError {
     match error.status() {
-        400 => TaskError::Query(error.to_string()),
+        // A broker that is short of memory is not down, and the others would get its share on top of theirs.
+        400 | 503 => TaskError::Query(error.to_string()),
         _ => TaskError::Broker(format!("returned an error ({error})")),
     }
 }

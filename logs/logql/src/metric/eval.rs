@@ -162,12 +162,9 @@ impl MetricEvaluation<'_, '_> {
         })?;
         let mut vector = self.vector(inner, budget)?;
 
-        // Each `$1` can repeat the source, so nested calls could multiply a label's size without bound.
-        let copies = replacement.matches('$').count();
-        let bytes = |it: &StepSeries| replacement.len() + copies * it.labels.value(source).len();
-        budget.charge(vector_bytes(&vector) + vector.iter().map(bytes).sum::<usize>())?;
-
-        LabelReplacement { destination, replacement, source, regex: &regex }.apply(&mut vector);
+        let rewrite = LabelReplacement { destination, replacement, source, regex: &regex };
+        budget.charge(vector_bytes(&vector) + rewrite.added_bytes_max(&vector))?;
+        rewrite.apply(&mut vector);
         Ok(VectorOperators::merge_equal_labels(vector)?)
     }
 

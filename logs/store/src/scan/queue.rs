@@ -97,9 +97,12 @@ impl<'a> UnitQueue<'a> {
                 let block = ListedBlock::Paged(block);
                 let chunks = selector.select_in_segment(segment, &block, window);
                 let chunks = chunks.map_err(|error| summary.warn(skip_warning(&error))).ok()?;
-                // Queued again, the lists of all blocks that overlap in time would pile up.
                 let data = UnitData::Block(segment.clone(), block.location());
-                return (!chunks.is_empty()).then_some(ScanUnit { data, chunks });
+                // Queued again, the long lists of all blocks that overlap in time would pile up.
+                if chunks.len() > REQUEUED_CHUNKS_MAX {
+                    return Some(ScanUnit { data, chunks });
+                }
+                self.push(chunks, window, || data);
             }
         }
         None
@@ -142,3 +145,5 @@ impl Eq for QueuedPart<'_> {}
 pub(super) fn skip_warning(error: &LogStoreError) -> String {
     format!("log lines are missing from this result: {error}")
 }
+
+const REQUEUED_CHUNKS_MAX: usize = 256;

@@ -67,7 +67,7 @@ fn a_new_file_at_the_stream_limit_holds_up_no_known_one() {
         agent.append(file, &numbered(count..count + 1));
         wait_for(file, || server.lines("{instance=~`.+`}").len() as u64 == count);
     }
-    assert_eq!(server.lines("{strobe_demoted=~`.+`} | filename=~`.*new.log`"), numbered(2..3));
+    assert_eq!(server.lines("{filename=~`.*new.log`}"), numbered(2..3));
 }
 
 #[test]
@@ -94,7 +94,21 @@ fn queries_of_both_languages_share_one_measured_budget() {
     let count =
         |steps| ask("/loki/api/v1", "count(count_over_time({app=`x`} | logfmt [1h]))", steps);
     let promql = ask("/api/v1", "count(count_values(`t`, vector(time())))", 4000);
-    for ((status, body), expected) in [(count(8000), 400), (promql, 422)] {
+    let nest = |wrap: &dyn Fn(String) -> String| {
+        ask(
+            "/api/v1",
+            &(0..12).fold("label_replace(vector(1), `a`, `x`, ``, ``)".to_owned(), |inner, _| {
+                wrap(inner)
+            }),
+            1,
+        )
+    };
+    let joined = nest(&|inner| format!("label_join({inner}, `a`, ``{})", ", `a`".repeat(6)));
+    let replaced =
+        nest(&|inner| format!("label_replace({inner}, `a`, `{}`, `a`, `(.*)`)", "$1".repeat(100)));
+    for ((status, body), expected) in
+        [(count(8000), 400), (promql, 422), (joined, 422), (replaced, 422)]
+    {
         assert!(
             status == expected && body.contains("broker.query_memory_total"),
             "{status} {body:.300}"
