@@ -20,7 +20,7 @@
 //! caller takes the result from [`Uplink::renewed`] and calls [`Uplink::reconnect`]. As with any reconnect,
 //! no frame is lost or stored twice.
 //!
-//! Unacknowledged frames are bounded by the ring's slots, and chunks that wait for QUIC by `CHUNKS_MAX`. A
+//! Unacknowledged frames are bounded by the ring's slots, and what waits for QUIC by `CHUNK_BYTES`. A
 //! full ring refuses the sampler, which counts the loss.
 
 mod brokers;
@@ -41,6 +41,7 @@ use brokers::BrokerRotation;
 use fleet::FleetMessages;
 use replay::SpoolReplay;
 use silence::{AwaitedReply, SilenceDetector, SilenceLimits};
+use strobe_wire::message::FrameWriter;
 
 use crate::remote_config::PushedVersion;
 use crate::ring::{RingReader, SlotTicket};
@@ -91,6 +92,7 @@ pub struct Uplink {
     /// What QUIC could not take yet.
     chunks: VecDeque<Bytes>,
     schemas_sent: HashSet<SchemaId>,
+    frames: FrameWriter,
     /// Frames up to this one are stored at the broker.
     stored_seq: u64,
     /// The host's clocks, for the next greeting.
@@ -161,6 +163,7 @@ impl Uplink {
             unacknowledged: VecDeque::new(),
             chunks: VecDeque::new(),
             schemas_sent: HashSet::new(),
+            frames: FrameWriter::default(),
             stored_seq: 0,
             clocks: None,
             spooled: None,
@@ -380,6 +383,7 @@ impl Uplink {
     fn greet(&mut self, now: Instant, link: &mut QuicLink, conn: ConnId) {
         self.status.connections += 1;
         self.reader = MessageReader::default();
+        self.frames = link.frame_writer(conn);
         let Some(stream) = link.open(conn) else {
             link.close(now, conn, "an agent needs a stream");
             return self.fail(now, "the broker does not allow opening a stream".to_owned(), false);

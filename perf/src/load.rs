@@ -27,6 +27,7 @@ use strobe_wire::back_off::BackOff;
 use strobe_wire::ids::{BootId, HostId, SchemaId};
 use strobe_wire::link::{Alpn, ConnId, DialMode, LinkEvent, QuicLink, ReceiveProgress, StreamId};
 use strobe_wire::message::{ControlMessage, Hello, IncomingMessage, MessageReader, encode};
+use strobe_wire::message::{FrameWriter, frame_prefix};
 use strobe_wire::schema::Schema;
 
 #[doc(hidden)]
@@ -83,6 +84,7 @@ pub struct SimulatedAgent {
     instance: String,
     state: AgentState,
     reader: MessageReader,
+    frames: FrameWriter,
     out: VecDeque<Bytes>,
     unacked: VecDeque<UnackedFrame>,
     /// The latest schemas of [`Self::push_section`], with their messages.
@@ -181,6 +183,7 @@ impl SimulatedAgent {
             instance: format!("load-{:08x}", host.0 >> 96),
             state: AgentState::Idle,
             reader: MessageReader::default(),
+            frames: FrameWriter::default(),
             out: VecDeque::new(),
             unacked: VecDeque::new(),
             own_schemas: VecDeque::new(),
@@ -378,9 +381,10 @@ impl SimulatedAgent {
         let message = rows::row_message(self.host, self.boot, self.seq, wall_ns, schema, values);
         stats.made += 1;
         stats.samples += values.len() as u64;
-        stats.bytes += message.len() as u64;
 
-        self.send_if_open(&message);
+        if matches!(self.state, AgentState::Open(..)) {
+            self.out.push_back(as_sent(&mut self.frames, &message, stats));
+        }
         self.unacked.push_back(UnackedFrame { seq: self.seq, made: now, message });
     }
 
@@ -406,6 +410,7 @@ impl SimulatedAgent {
                 self.state = AgentState::Greeting(*conn, stream);
                 self.greeting = Some(PendingWelcome { since: now, heard_at: now });
                 self.reader = MessageReader::default();
+                self.frames = link.frame_writer(*conn);
                 self.out.clear();
 
                 if self.has_choice() {
@@ -485,7 +490,11 @@ impl SimulatedAgent {
                 } else {
                     stats.welcomed += 1;
                 }
-                self.out.extend(self.unacked.iter().map(|waiting| waiting.message.clone()));
+                self.out.extend(
+                    self.unacked
+                        .iter()
+                        .map(|waiting| as_sent(&mut self.frames, &waiting.message, stats)),
+                );
             }
             ControlMessage::Ack { boot, seq } if *boot == self.boot.0 => {
                 self.back_off.succeeded();
@@ -556,6 +565,14 @@ impl SimulatedAgent {
             interval_ms: u64::try_from(self.plan.interval.as_millis()).unwrap_or(u64::MAX),
         }
     }
+}
+
+/// Encodes a whole frame's message for a stream, and counts its bytes.
+fn as_sent(frames: &mut FrameWriter, message: &[u8], stats: &mut LoadStats) -> Bytes {
+    let mut sent = Vec::with_capacity(message.len());
+    frames.put(&message[frame_prefix(0).len()..], &mut sent);
+    stats.bytes += sent.len() as u64;
+    sent.into()
 }
 
 impl LoadStats {

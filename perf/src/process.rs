@@ -65,6 +65,12 @@ pub(crate) fn whole_cpu_ns(pid: u32) -> Option<u64> {
     ticks_of(&stat)?.checked_mul(1_000_000_000 / CLOCK_TICKS)
 }
 
+/// Returns the bytes that a process has caused to be written to disks.
+pub(crate) fn written_bytes(pid: u32) -> Option<u64> {
+    let io = fs::read_to_string(format!("/proc/{pid}/io")).ok()?;
+    io.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse().ok())
+}
+
 /// Proportional set size, KiB.
 #[must_use]
 pub fn pss_kib(pid: u32) -> Option<u64> {

@@ -27,6 +27,8 @@
 //! and sealing 77 instead of 113. That needs 0.7 MB of tables, so it is a feature, `fast-crc`, which
 //! brokers use. An agent seals a dozen frames a second and uses the instruction.
 
+#[doc(hidden)]
+pub mod delta;
 mod shared;
 
 pub use shared::SharedFrame;

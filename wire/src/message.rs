@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! length of what follows, u32 LE | tag u8 | body
-//!                                  1: frame, raw ([`crate::frame`]); 2: control, rkyv [`ControlMessage`]
+//!                                  1: frame, raw ([`crate::frame`]); 2: control, rkyv [`ControlMessage`];
+//!                                  3: a row, as an item of `frame::delta`
 //! ```
 //!
 //! The conversations, each on one bidirectional stream:
@@ -22,13 +23,16 @@
 //! | messages | since |
 //! |---|---|
 //! | `Configure`, `Configured`, `Ask`, `Answer` | [`ALPN_AGENT_SECOND`] |
-//! | `Clock` | [`ALPN_AGENT`] |
+//! | `Clock` | `strobe-agent/3` |
+//! | tag 3 | [`ALPN_AGENT`] |
 //! | `Origin`, `Headers` | [`ALPN_VIZ`] |
 
+mod frame_writer;
 mod http;
 
 pub use http::{ClientCertificate, HttpAnswer, RequestOrigin, ResponseHeader};
 
+use crate::frame::delta::{DeltaDecoder, DeltaLimits};
 use crate::limits::MESSAGE_BYTES_MAX;
 use crate::schema::Schema;
 use bytes::{Buf, Bytes, BytesMut};
@@ -39,10 +43,14 @@ use std::time::Duration;
 
 #[doc(hidden)]
 pub use crate::deprecated::names::in_message::*;
+#[doc(hidden)]
+pub use frame_writer::FrameWriter;
 
 /// ALPN of an agent's connection (client certificate required).
-pub const ALPN_AGENT: &[u8] = b"strobe-agent/3";
-/// The second version of the agent's protocol, which lacks `Clock`.
+pub const ALPN_AGENT: &[u8] = b"strobe-agent/4";
+/// The third version of the agent's protocol, which lacks delta frames.
+pub(crate) const ALPN_AGENT_THIRD: &[u8] = b"strobe-agent/3";
+/// The second version of the agent's protocol, which also lacks `Clock`.
 pub const ALPN_AGENT_SECOND: &[u8] = b"strobe-agent/2";
 /// The first version of the agent's protocol, which also lacks fleet configuration and questions.
 pub const ALPN_AGENT_FIRST: &[u8] = b"strobe-agent/1";
@@ -413,7 +421,7 @@ pub enum MessageError {
     /// A tag that this version does not know.
     #[error("message tag {0} is not supported by this version")]
     Tag(u8),
-    /// The body is not a valid [`ControlMessage`].
+    /// The body is not a valid [`ControlMessage`], or not a valid delta.
     #[error("malformed control message")]
     Body,
 }
@@ -441,6 +449,9 @@ impl fmt::Debug for UndecodedMessage {
 pub struct MessageReader {
     buffer: BytesMut,
     message_bytes_max: usize,
+    deltas: DeltaDecoder,
+    /// The frames of one read share an allocation.
+    decoded: BytesMut,
 }
 
 // The buffered bytes may hold a key or the secret of a token.
@@ -497,7 +508,12 @@ impl MessageReader {
     /// Creates a reader with its own limit on message size, instead of [`MESSAGE_BYTES_MAX`].
     #[must_use]
     pub fn up_to(message_bytes_max: usize) -> Self {
-        Self { buffer: BytesMut::new(), message_bytes_max }
+        Self {
+            buffer: BytesMut::new(),
+            message_bytes_max,
+            deltas: DeltaDecoder::new(DeltaLimits::STREAM),
+            decoded: BytesMut::new(),
+        }
     }
 
     /// Appends bytes received from the stream.
@@ -550,8 +566,24 @@ impl MessageReader {
         match tag {
             TAG_FRAME => Ok(Some(UndecodedMessage::Frame(body))),
             TAG_CONTROL => Ok(Some(UndecodedMessage::Control(body))),
+            TAG_DELTA => self.expand(&body).map(|frame| Some(UndecodedMessage::Frame(frame))),
             other => Err(MessageError::Tag(other)),
         }
+    }
+
+    fn expand(&mut self, item: &[u8]) -> Result<Bytes, MessageError> {
+        let frame = self.deltas.decode(item).ok_or(MessageError::Body)?;
+        if self.decoded.capacity() < frame.len() {
+            // A frame is about 8 times as long as its delta.
+            self.decoded = BytesMut::with_capacity(frame.len() + 8 * self.buffer.len().min(1024));
+        }
+        self.decoded.extend_from_slice(frame);
+        Ok(if self.buffer.is_empty() {
+            std::mem::take(&mut self.decoded)
+        } else {
+            self.decoded.split()
+        }
+        .freeze())
     }
 }
 
@@ -568,6 +600,7 @@ const PREFIX_BYTES: usize = 5;
 pub const ANSWER_BYTES_MAX: usize = 64 << 10;
 const TAG_FRAME: u8 = 1;
 const TAG_CONTROL: u8 = 2;
+const TAG_DELTA: u8 = 3;
 
 #[cfg(test)]
 mod tests {
@@ -645,7 +678,7 @@ mod tests {
 
     #[test]
     fn a_reader_is_printed_without_its_bytes() {
-        let reader = MessageReader { buffer: BytesMut::from("hunter2"), message_bytes_max: 9 };
+        let reader = MessageReader { buffer: BytesMut::from("hunter2"), ..MessageReader::up_to(9) };
         assert!(!format!("{reader:?}").contains("hunter2"), "{reader:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! The CAS ring between sampler and network loop: rows are sealed in place, sent in place, and
+//! The CAS ring between sampler and network loop: rows are sealed in place, read in place, and
 //! stay until they are acknowledged.
 //!
 //! ```text

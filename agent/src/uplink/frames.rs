@@ -5,11 +5,10 @@ use super::{UnackedFrame, Uplink, UplinkState};
 use crate::ring::RingReader;
 use crate::schemas::SchemaTableState;
 use crate::spool;
-use bytes::Bytes;
 use std::time::Instant;
 use strobe_wire::frame::{self, FrameKind};
 use strobe_wire::link::QuicLink;
-use strobe_wire::message::{ControlMessage, encode, frame_prefix};
+use strobe_wire::message::{ControlMessage, encode};
 use strobe_wire::schema::Schema;
 
 impl Uplink {
@@ -24,7 +23,7 @@ impl Uplink {
         let (UplinkState::Greeting { conn, stream, .. }
         | UplinkState::Streaming { conn, stream, .. }) = self.state
         else {
-            // Even without a connection, the slots that QUIC has let go of must be freed.
+            // Even without a connection, the slots that were released must be freed.
             ring.settle();
             return;
         };
@@ -63,11 +62,12 @@ impl Uplink {
         self.status.acknowledged_seq = self.status.acknowledged_seq.max(seq);
     }
 
-    /// Takes frames from the ring until enough chunks wait.
+    /// Takes frames from the ring, and queues their messages as one chunk.
     fn fill(&mut self, now: Instant, ring: &mut RingReader, table: &SchemaTableState) {
-        // A queued frame holds its slot, so only a few are taken ahead of QUIC.
-        while self.chunks.len() < CHUNKS_MAX {
-            let Some(slot) = ring.next() else { return };
+        ring.settle();
+        let mut chunk = Vec::new();
+        while self.chunks.is_empty() && chunk.len() < CHUNK_BYTES {
+            let Some(slot) = ring.next() else { break };
             let (ticket, header) = (slot.ticket(), frame::open(&slot).map(|frame| frame.header));
             let Ok(header) = header else {
                 self.status.unsendable += 1;
@@ -97,21 +97,19 @@ impl Uplink {
                 let Some(schema) = table.schema(header.schema) else {
                     // Send a loss frame instead, because the broker never acknowledges frames after a gap.
                     self.status.unsendable += 1;
-                    let loss = spool::no_schema(&header);
-                    self.chunks.push_back(Bytes::copy_from_slice(&frame_prefix(loss.len())));
-                    self.chunks.push_back(loss);
+                    self.frames.put(&spool::no_schema(&header), &mut chunk);
                     continue;
                 };
-                self.chunks.push_back(encode(&ControlMessage::Schema(Schema::clone(&schema))));
+                chunk.extend_from_slice(&encode(&ControlMessage::Schema(Schema::clone(&schema))));
                 mark_schema_sent(&mut self.schemas_sent, header.schema);
             }
 
-            self.chunks.push_back(Bytes::copy_from_slice(&frame_prefix(bytes.len())));
-            self.chunks.push_back(bytes);
+            chunk.reserve(bytes.len());
+            self.frames.put(&bytes, &mut chunk);
             self.status.frames_sent += 1;
         }
+        self.chunks.extend((!chunk.is_empty()).then(|| chunk.into()));
     }
 }
 
-/// Ten frames with their prefixes and a schema or two.
-const CHUNKS_MAX: usize = 24;
+const CHUNK_BYTES: usize = 16 << 10;

@@ -14,7 +14,8 @@ use std::collections::{HashSet, VecDeque};
 use std::time::{Duration, Instant};
 use strobe_wire::ids::{BootId, SchemaId};
 use strobe_wire::link::{ConnId, QuicLink, ReceiveProgress, StreamId};
-use strobe_wire::message::{ControlMessage, IncomingMessage, MessageReader, encode, frame_prefix};
+use strobe_wire::message::FrameWriter;
+use strobe_wire::message::{ControlMessage, IncomingMessage, MessageReader, encode};
 use strobe_wire::schema::Schema;
 
 /// The state of the replay stream.
@@ -22,6 +23,7 @@ use strobe_wire::schema::Schema;
 pub(super) struct SpoolReplay {
     stream: Option<StreamId>,
     reader: MessageReader,
+    frames: FrameWriter,
     chunks: VecDeque<Bytes>,
     sent: VecDeque<ReplayedFrame>,
     sent_bytes: usize,
@@ -151,6 +153,7 @@ impl SpoolReplay {
                     self.failures = 0;
                 }
                 self.chunks.push_back(encode(&ControlMessage::Replay));
+                self.frames = link.frame_writer(conn);
                 *self.stream.insert(stream)
             }
         };
@@ -203,8 +206,9 @@ impl SpoolReplay {
 
             self.sent.push_back(ReplayedFrame { mark, bytes: Some(bytes.len()) });
             self.sent_bytes += bytes.len();
-            self.chunks.push_back(Bytes::copy_from_slice(&frame_prefix(bytes.len())));
-            self.chunks.push_back(bytes);
+            let mut message = Vec::new();
+            self.frames.put(&bytes, &mut message);
+            self.chunks.push_back(message.into());
         }
     }
 }

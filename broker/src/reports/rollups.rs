@@ -8,6 +8,7 @@ use crate::metrics::query_service::QueryService;
 use mysql::prelude::Queryable;
 use mysql::{Conn, Value};
 use std::collections::BTreeMap;
+use strobe_promql::MemoryShortage;
 use strobe_promql::{CallerHandle, NAME, QueryError, QueryOutput};
 use strobe_store::{LabelMatcher, LabelQuestion, MatchOp, TimeRange};
 use strobe_wire::logs::MetadataField;
@@ -47,6 +48,10 @@ impl RollupWriter<'_> {
                 match self.rows(&name, hour_ns) {
                     Ok(rows) => SAVE_ROLLUPS.execute(connection, rows)?,
                     Err(QueryError::Abandoned) => return Ok(()),
+                    // The hour is not marked as done, so it is tried again.
+                    Err(why) if MemoryShortage::of(&why) == Some(MemoryShortage::Contended) => {
+                        return Err(MysqlError::Refused(why.to_string()));
+                    }
                     // A metric that is over a query's limit must not hold up all others.
                     Err(why) => {
                         log::warn!(

@@ -95,8 +95,13 @@ pub fn measure(bench: &BenchPaths, options: &LoadOptions) -> Result<Measurement,
         .iter()
         .map(|(name, counter)| (*name, broker.counter(counter).ok().flatten()))
         .collect();
+    let written = crate::process::written_bytes(broker.pid())
+        .map(|bytes| bytes as f64 / outcome.tally.samples as f64);
     let stored = broker.stored(from_ms).map_err(|e| text(&e))?;
     let mut measurement = report(options, &outcome, &counted, &stored);
+
+    measurement.value["written_bytes_per_sample"] = json!(written);
+    measurement.table.rows.push(row("bytes a sample written to disk", format_number(written, 2)));
 
     // On a virtual machine this tells a disturbed run from a slow broker.
     measurement.value["stolen_percent_of_core"] = json!(stolen_percent);
@@ -196,7 +201,7 @@ fn table(value: &Value) -> MarkdownTable {
             "stored bytes a sample: longest blocks, all",
             &[("stored_bytes_per_sample", 3), ("stored_bytes_per_sample_all", 3)],
         ),
-        ("bytes a sample on the wire and in the WAL", &[("wire_bytes_per_sample", 2)]),
+        ("bytes a sample on the wire", &[("wire_bytes_per_sample", 2)]),
         ("WAL at the end, MiB", &[("wal_mib_end", 0)]),
         ("blocks sealed in the run", &[("blocks_sealed", 0)]),
         ("all connected after s, for broker CPU s", &[("connect_s", 2), ("connect_cpu_s", 2)]),

@@ -376,7 +376,7 @@ impl AckLog {
                     }
                 }
                 Some(WalRecord::Samples(samples)) => add(&mut writes, samples.source, None, record),
-                Some(WalRecord::Definitions(_) | WalRecord::NumberedSamples(_)) | None => {}
+                _ => {}
             });
         let at = read.map_err(|error| std::io::Error::other(error.to_string()))?;
 

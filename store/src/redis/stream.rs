@@ -15,8 +15,11 @@ use crate::wal::pack::read_between;
 use crate::wal::{self, WalRecord};
 use redis::RedisResult;
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
+use std::sync::{Mutex, PoisonError};
 use strobe_journal::JournalPosition;
+use strobe_wire::frame::delta::{DeltaDecoder, DeltaLimits};
 use strobe_wire::frame::{self, FramePayload};
 
 /// Writes rows as they come; part of the mirror.
@@ -28,6 +31,14 @@ pub(super) struct RowStream {
     /// The approximate length of a shard's stream; 0 turns the streams off.
     length_max: u64,
     ttl_s: u64,
+    decoded: Mutex<Option<DecodedRows>>,
+}
+
+/// What the rows after a place in the WAL are relative to.
+#[derive(Debug)]
+struct DecodedRows {
+    through: JournalPosition,
+    decoder: DeltaDecoder,
 }
 
 /// What one pass has streamed.
@@ -45,6 +56,7 @@ impl RowStream {
             keys: RedisKeys::new(&config.prefix),
             store,
             length_max: config.queue_max,
+            decoded: Mutex::default(),
             ttl_s: u64::try_from(config.queue_ms / 1000).unwrap_or(0).max(TTL_MIN_S),
         }
     }
@@ -70,6 +82,11 @@ impl RowStream {
 
         let (mut writes, mut rows, mut shards) = (ShardWrites::default(), 0, BTreeSet::new());
         let dir = self.shared.config().dir.join(WAL_DIR);
+        let mut decoded = self.decoded.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut decoder = decoded
+            .take()
+            .filter(|it| it.through == from)
+            .map_or_else(|| decoder_at(&dir, from), |it| it.decoder);
         let read = read_between(&dir, from, through, BATCH_BYTES, &mut |record| match wal::decode(
             record,
         ) {
@@ -77,9 +94,21 @@ impl RowStream {
             Some(WalRecord::Labels(source, labels)) => {
                 catalog.add_labels(&mut writes, source, &labels);
             }
+            Some(WalRecord::Delta(item)) => {
+                rows += decoder
+                    .decode(item)
+                    .map_or(0, |bytes| self.add_row(&mut writes, &mut shards, bytes));
+            }
             Some(WalRecord::Frame(bytes)) => rows += self.add_row(&mut writes, &mut shards, bytes),
             _ => {}
         });
+
+        // A new file starts with an empty decoder.
+        *decoded = read
+            .as_ref()
+            .ok()
+            .filter(|at| at.file == from.file)
+            .map(|&through| DecodedRows { through, decoder });
 
         // An unreadable WAL must not block the stream forever. Those rows still arrive as blocks.
         let at = read.unwrap_or_else(|error| {
@@ -123,6 +152,26 @@ impl RowStream {
     }
 }
 
+/// Reads a WAL file from its start up to `position`.
+fn decoder_at(dir: &Path, position: JournalPosition) -> DeltaDecoder {
+    let mut decoder = DeltaDecoder::new(DeltaLimits::FILE);
+    let read = read_between(
+        dir,
+        JournalPosition { offset: 0, ..position },
+        position,
+        usize::MAX,
+        &mut |record| {
+            if let [wal::DELTA, item @ ..] = record {
+                decoder.decode(item);
+            }
+        },
+    );
+    if let Err(error) = read {
+        log::warn!("{error}: some rows are missing from the Redis stream");
+    }
+    decoder
+}
+
 /// Formats a WAL position for a mark.
 pub(super) fn format_position(at: JournalPosition) -> String {
     format!("{:x}.{:x}", at.file, at.offset)
@@ -135,7 +184,7 @@ pub(super) fn parse_position(text: &str) -> Option<JournalPosition> {
 }
 
 /// How much of the WAL one pass reads.
-const BATCH_BYTES: usize = 2 << 20;
+const BATCH_BYTES: usize = 512 << 10;
 
 #[cfg(test)]
 mod tests {

@@ -17,7 +17,7 @@ pub(crate) use copied_range::CopiedRange;
 #[cfg(any(fuzzing, feature = "fuzz"))]
 pub(crate) use record::{DEFINITIONS, NUMBERED_SAMPLES};
 pub(crate) use record::{
-    FRAME, LABELS, SAMPLES, SCHEMA, SamplesRecord, WalRecord, decode, encode_labels,
+    DELTA, FRAME, LABELS, SAMPLES, SCHEMA, SamplesRecord, WalRecord, decode, encode_labels,
     encode_samples, encode_schema, is_copied, kind_byte,
 };
 

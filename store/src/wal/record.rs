@@ -13,6 +13,8 @@ pub(crate) enum WalRecord<'a> {
     Schema(Schema),
     Labels(u128, Labels),
     Frame(&'a [u8]),
+    /// A row as an item of `frame::delta`, relative to the earlier ones of its file. Never of class `wal+redis`.
+    Delta(&'a [u8]),
     Samples(SamplesRecord),
     /// See [`super::series_records`]. Neither is ever of class `wal+redis`.
     Definitions(&'a [u8]),
@@ -64,6 +66,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<WalRecord<'_>> {
             .ok()
             .map(|(source, labels)| WalRecord::Labels(source, labels)),
         FRAME => Some(WalRecord::Frame(body)),
+        DELTA => Some(WalRecord::Delta(body)),
         SAMPLES => rkyv::from_bytes::<_, Failure>(body).ok().map(WalRecord::Samples),
         DEFINITIONS => Some(WalRecord::Definitions(body)),
         NUMBERED_SAMPLES => Some(WalRecord::NumberedSamples(body)),
@@ -77,5 +80,6 @@ pub(crate) const FRAME: u8 = 3;
 pub(crate) const SAMPLES: u8 = 4;
 pub(crate) const DEFINITIONS: u8 = 5;
 pub(crate) const NUMBERED_SAMPLES: u8 = 6;
+pub(crate) const DELTA: u8 = 7;
 /// A flag in the kind byte of frames and samples whose durability is `wal+redis`.
 const COPIED: u8 = 0x80;

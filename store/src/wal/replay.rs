@@ -3,7 +3,7 @@
 //! Segments are loaded first. Each names its cut and the last WAL file that it covers, so a row that is
 //! sealed already is recognised by (file, time) and stays out of the head.
 //!
-//! Memory is bounded whatever the WAL holds. Rows take about their size in the WAL, so they are sealed between
+//! Memory is bounded whatever the WAL holds. Rows take a few times their size in the WAL, so they are sealed between
 //! two files. Names take several times as much, and are sealed within a file too. Such a segment does not claim
 //! to cover that file; the seal at the file's end does. If the process dies in between, the next replay stores
 //! those rows again, and readers deduplicate them.
@@ -33,6 +33,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, PoisonError};
 use strobe_journal::{JournalDamage, JournalPosition};
 use strobe_wire::at_rest::is_encrypted;
+use strobe_wire::frame::delta::{DeltaDecoder, DeltaLimits};
 use strobe_wire::frame::{self, FramePayload};
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::schema::Labels;
@@ -56,6 +57,9 @@ pub(crate) struct WalReplay {
     /// Its records of labels for whose sources there is no room. They stay encoded, which takes less memory.
     unplaced: HashMap<u128, Box<[u8]>>,
     series: DefinedSeries,
+    rows: Option<DeltaDecoder>,
+    /// For each file, the frames that are damaged or follow from a damaged one.
+    lost_frames: BTreeMap<u64, u64>,
     /// Bytes of records with names since their memory was last measured.
     unmeasured_bytes: usize,
     /// The last file in which a record of class `wal+redis` was seen.
@@ -97,6 +101,8 @@ impl WalReplay {
             is_partly_sealed: false,
             unplaced: HashMap::new(),
             series: DefinedSeries::default(),
+            rows: None,
+            lost_frames: BTreeMap::new(),
             unmeasured_bytes: 0,
             copied_in: 0,
             plain_through: None,
@@ -136,6 +142,7 @@ impl WalReplay {
             self.is_partly_sealed = false;
             self.unplaced = HashMap::new();
             self.series = DefinedSeries::default();
+            self.rows = None;
         }
 
         // A record's offset is not known here, so the range starts with its file.
@@ -155,6 +162,12 @@ impl WalReplay {
             }
             Some(WalRecord::Labels(id, labels)) => self.replay_labels(id, labels, bytes),
             Some(WalRecord::Frame(bytes)) => self.replay_frame(file, bytes, from_ms),
+            Some(WalRecord::Delta(item)) => {
+                let mut rows =
+                    self.rows.take().unwrap_or_else(|| DeltaDecoder::new(DeltaLimits::FILE));
+                self.replay_frame(file, rows.decode(item).unwrap_or_default(), from_ms);
+                self.rows = Some(rows);
+            }
             Some(WalRecord::Samples(samples)) => {
                 for &(time, _) in &samples.samples {
                     self.note_time(file, time);
@@ -174,6 +187,8 @@ impl WalReplay {
             }
             Some(WalRecord::NumberedSamples(record)) => self.replay_numbered(record, from_ms),
             None => {
+                // Queries warn of it too.
+                self.lost_frames.entry(file).or_default();
                 let why = format!("WAL file {file}: skipped a record of an unknown kind");
                 self.report_damage(why);
             }
@@ -189,7 +204,8 @@ impl WalReplay {
     /// Makes queries warn from the last seal until `now_ms`, if an unsealed file is missing or damaged.
     pub(crate) fn note_losses(&mut self, missing: &[u64], damage: &[JournalDamage], now_ms: i64) {
         missing.iter().for_each(|file| self.report_damage(format!("WAL file {file} is missing")));
-        let damaged = damage.iter().filter_map(losses::damaged_file);
+        let damaged =
+            damage.iter().filter_map(losses::damaged_file).chain(self.lost_frames.keys().copied());
         let segments = self.shared.segments();
         let sealed = segments
             .iter()
@@ -222,6 +238,11 @@ impl WalReplay {
         for place in damage {
             let text = format!("{} at byte {}: {}", place.path.display(), place.offset, place.why);
             self.report_damage(text);
+        }
+
+        for (file, count) in std::mem::take(&mut self.lost_frames).into_iter().filter(|it| it.1 > 0)
+        {
+            self.report_damage(format!("WAL file {file}: rows lost with a damaged frame: {count}"));
         }
 
         // Spooled frames arrive between live ones, so ranges were collected out of order.
@@ -399,7 +420,7 @@ impl WalReplay {
 
     fn replay_frame(&mut self, file: u64, bytes: &[u8], from_ms: i64) {
         let Ok(frame) = frame::open(bytes) else {
-            self.report_damage(format!("WAL file {file}: a frame is damaged"));
+            *self.lost_frames.entry(file).or_default() += 1;
             return;
         };
 

@@ -12,7 +12,7 @@ use strobe_journal::disk::{CallOutcome, DiskCall, watch};
 #[test]
 fn wal_files_are_bounded_and_go_when_their_rows_are_sealed() {
     let place = Place::new("rotate");
-    let config = StoreConfig { wal_file_bytes: 16 << 10, ..place.config() };
+    let config = StoreConfig { wal_file_bytes: 4 << 10, ..place.config() };
     let OpenedStore { store, mut writer, .. } = OpenedStore::open(config.clone(), T0).unwrap();
     for second in 0..700 {
         write(&mut writer, HOST, second..second + 1);
@@ -23,7 +23,7 @@ fn wal_files_are_bounded_and_go_when_their_rows_are_sealed() {
     };
     let before = sizes(&wal);
     assert!(5 < before.len(), "{before:?}");
-    assert!(before.iter().all(|bytes| *bytes < 17 << 10), "{before:?}");
+    assert!(before.iter().all(|bytes| *bytes < 5 << 10), "{before:?}");
     assert_eq!(store.counts().wal_bytes, before.iter().sum::<u64>());
     // Every file stands alone: each has the schema and the labels that its rows need.
     drop((store, writer));
@@ -185,4 +185,31 @@ fn an_import_reports_a_damaged_frame_and_stores_the_others() {
 
     assert_eq!(damage.len(), 1, "{damage:?}");
     assert_eq!(dump(&store)[0].1, [(T0 + 1, 0.01_f64.to_bits()), (T0 + 3, 0.03_f64.to_bits())]);
+}
+
+#[test]
+fn a_damaged_record_costs_the_rows_up_to_the_next_whole_one_and_is_reported() {
+    // The first is a delta, and the second a whole frame.
+    for (damaged_second, lost) in [(70, 50), (60, 60)] {
+        let place = Place::new("damaged-delta");
+        let (store, mut writer, _) = place.open();
+        write(&mut writer, HOST, 0..damaged_second);
+        let offset = usize::try_from(writer.synced().offset).unwrap();
+        write(&mut writer, HOST, damaged_second..200);
+        let mut rows = dump(&store).remove(0).1;
+        drop((store, writer));
+
+        let path = &files(&place.0.join("wal"), "log")[0];
+        let mut bytes = fs::read(path).unwrap();
+        bytes[offset + 12] ^= 1;
+        fs::write(path, bytes).unwrap();
+
+        let (store, _, recovery) = place.open();
+        rows.drain(120 - lost..120);
+        assert_eq!(dump(&store)[0].1, rows);
+        assert_eq!(
+            recovery.damage[1],
+            format!("WAL file 1: rows lost with a damaged frame: {}", lost - 1)
+        );
+    }
 }

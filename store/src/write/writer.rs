@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use strobe_journal::{Journal, free_bytes};
 use strobe_wire::frame::SharedFrame;
+use strobe_wire::frame::delta::{DeltaEncoder, DeltaLimits};
 use strobe_wire::ids::HostId;
 use strobe_wire::schema::{Labels, Schema};
 
@@ -40,13 +41,16 @@ pub struct StoreWriter {
     pub(crate) listed_file: u64,
 }
 
-/// The schemas and labels that the active WAL file already contains.
+/// The schemas, labels and rows that the active WAL file already contains.
 #[derive(Debug, Default)]
 pub(crate) struct LoggedDefinitions {
     pub(crate) schemas: HashSet<u64>,
     /// With each source, so that a frame needs only this one lookup.
     pub(crate) labels: HashMap<u128, Arc<SeriesSource>>,
     pub(crate) series: Option<LoggedSeries>,
+    rows: Option<DeltaEncoder>,
+    /// Kept for its allocation.
+    delta: Vec<u8>,
 }
 
 impl StoreWriter {
@@ -138,8 +142,7 @@ impl StoreWriter {
             self.pending.push(PendingWrite::HeaderOnly(self.shared.source(host.0), frame.header));
         }
 
-        // The frame is logged as it arrived, so the replay reads it with the same checks as ingest.
-        self.packer.append(&mut self.journal, wal::kind_byte(wal::FRAME, class), bytes)?;
+        self.log_frame(bytes, class)?;
         self.has_pending_copies |= class.is_copied();
         self.pending_bytes += bytes.len();
         Ok(())
@@ -223,6 +226,22 @@ impl StoreWriter {
         let closed = self.journal.rotate()?;
         self.logged = LoggedDefinitions::default();
         Ok(closed)
+    }
+
+    /// The replay gets the frame's exact bytes, and reads it with the same checks as ingest.
+    fn log_frame(&mut self, frame: &[u8], class: Durability) -> Result<(), StoreError> {
+        let LoggedDefinitions { rows, delta, .. } = &mut self.logged;
+        delta.clear();
+        // A record that is copied to Redis has to stand alone.
+        if class.is_copied()
+            || rows
+                .get_or_insert_with(|| DeltaEncoder::new(DeltaLimits::FILE))
+                .encode(frame, delta)
+                .is_none()
+        {
+            return self.packer.append(&mut self.journal, wal::kind_byte(wal::FRAME, class), frame);
+        }
+        self.packer.append(&mut self.journal, wal::DELTA, delta).inspect_err(|_| *rows = None)
     }
 
     fn check_free_space(&self) -> Result<(), StoreError> {

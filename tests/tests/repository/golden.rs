@@ -58,7 +58,7 @@ fn messages_are_what_they_were() {
 fn stores_are_what_they_were() {
     let folder = Folder::new("golden-new");
     write_store(folder.path());
-    for kind in ["segments", "wal"] {
+    for (version, kind) in [("v1", "segments"), ("v2", "wal")] {
         let made = folder.path().join(kind);
         let mut files: Vec<PathBuf> =
             std::fs::read_dir(&made).expect("a folder").flatten().map(|file| file.path()).collect();
@@ -66,17 +66,16 @@ fn stores_are_what_they_were() {
         for path in files {
             let name = path.file_name().and_then(|name| name.to_str()).expect("a name");
             let bytes = std::fs::read(&path).expect("readable");
-            same(&format!("v1/store/{kind}/{name}"), &bytes);
+            same(&format!("{version}/store/{kind}/{name}"), &bytes);
         }
     }
+    ["v1", "v2"].into_iter().for_each(expect_readable_store);
+}
+
+fn expect_readable_store(wal_version: &str) {
     let old = Folder::new("golden-old");
-    for kind in ["segments", "wal"] {
-        let (from, to) = (root().join("v1/store").join(kind), old.path().join(kind));
-        std::fs::create_dir_all(&to).expect("writable");
-        for file in std::fs::read_dir(&from).expect("golden files").flatten() {
-            std::fs::copy(file.path(), to.join(file.file_name())).expect("writable");
-        }
-    }
+    copy_golden("v1/store/segments", &old.path().join("segments"));
+    copy_golden(&format!("{wal_version}/store/wal"), &old.path().join("wal"));
     assert_eq!(strobe_store::check(old.path()).expect("it is read").damage, [""; 0]);
     let OpenedStore { store, writer: _writer, recovery } =
         OpenedStore::open(config(old.path()), T0).expect("it opens");

@@ -7,6 +7,7 @@ use super::endpoint::QuicLink;
 use super::event::{CODE_CLOSED, CloseReason, LinkEvent, TrafficCounts, sanitize_reason};
 use super::slot::{ConnId, ConnectionPhase, ConnectionSlot, slot_mut};
 use super::transport;
+use crate::message::FrameWriter;
 use crate::pki::fingerprint;
 use bytes::Bytes;
 use quinn_proto::{ConnectionHandle, Dir, StreamEvent, VarInt};
@@ -50,6 +51,16 @@ impl QuicLink {
     /// Returns whether both ends of an agent's connection know the `Clock` message.
     pub fn knows_clocks(&mut self, conn: ConnId) -> bool {
         self.slot(conn).is_some_and(|slot| alpn::knows_clocks(&slot.quic))
+    }
+
+    /// Returns the writer for a new stream of frames. It sends deltas if the peer reads them.
+    #[doc(hidden)]
+    pub fn frame_writer(&mut self, conn: ConnId) -> FrameWriter {
+        if self.slot(conn).is_some_and(|slot| alpn::knows_deltas(&slot.quic)) {
+            FrameWriter::with_deltas()
+        } else {
+            FrameWriter::default()
+        }
     }
 
     /// Returns whether both ends of a viz's connection know the `Origin` message. Ask after

@@ -246,7 +246,7 @@ impl SessionServer {
             }
 
             ControlMessage::Hello(hello) => self.route_hello(address, hello, now, now_ms)?,
-            // An agent that knows logs speaks the newest protocol.
+            // An agent that knows logs speaks version 3 or later.
             ControlMessage::ApiRequest(request) if self.link.knows_clocks(address.conn) => {
                 self.open_log_stream(address, &request, now)?;
             }

@@ -65,9 +65,7 @@ impl WriteReceiver {
 
     pub(super) fn used(&self) -> io::Result<ResourceUse> {
         let pid = self.program.pid();
-        let io = std::fs::read_to_string(format!("/proc/{pid}/io"))?;
-        let written_bytes =
-            io.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse().ok());
+        let written_bytes = crate::process::written_bytes(pid).map(|bytes| bytes as f64);
         let written_bytes =
             written_bytes.ok_or_else(|| Error::other("the kernel does not count written bytes"))?;
         Ok(ResourceUse { cpu_us: cpu_ms(&[pid])? * 1e3, written_bytes })

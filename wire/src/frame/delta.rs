@@ -1,0 +1,216 @@
+//! Encodes a row's frame as its difference from the previous one of the same host and schema.
+//!
+//! ```text
+//! whole: slot × 2 + 1 | the frame
+//! delta: slot × 2     | the frame's CRC | for each 8 words: a byte with a bit for each changed one, and their changes
+//! ```
+//!
+//! A word is 8 bytes, from the sequence number on; the last may be shorter. Slots and changes are varints, the latter
+//! in zigzag. Each slot holds the last frame that named it. The encoder alone decides which slots to use.
+//!
+//! Decoding restores the exact bytes and checks nothing. After a lost item, [`super::open`] refuses the frames of its
+//! slot by their CRC, up to the next whole one.
+
+#![deny(clippy::indexing_slicing)]
+
+use super::{FrameKind, parse_header};
+use crate::ids::{HostId, SchemaId};
+use crate::limits::{FRAME_BYTES_MAX, FRAME_HEADER_BYTES};
+use crate::logs::varint;
+use foldhash::HashMap;
+use std::ops::Range;
+
+/// What both ends may remember. The first two are part of the format.
+#[derive(Clone, Copy, Debug)]
+pub struct DeltaLimits {
+    slots: usize,
+    bytes: usize,
+    /// How many deltas may follow a whole frame.
+    deltas: u32,
+}
+
+/// Encodes the frames of one stream or file, in order.
+#[derive(Debug)]
+pub struct DeltaEncoder {
+    limits: DeltaLimits,
+    numbers: HashMap<SectionKey, usize>,
+    slots: Vec<EncoderSlot>,
+    bytes: usize,
+    /// Where the search for an idle slot goes on.
+    next_candidate: usize,
+}
+
+/// Decodes what one [`DeltaEncoder`] wrote, in order.
+#[derive(Debug)]
+pub struct DeltaDecoder {
+    limits: DeltaLimits,
+    frames: Vec<Box<[u8]>>,
+    bytes: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct SectionKey {
+    host: HostId,
+    schema: SchemaId,
+}
+
+#[derive(Debug)]
+struct EncoderSlot {
+    key: SectionKey,
+    frame: Box<[u8]>,
+    wall_ns: i64,
+    deltas: u32,
+}
+
+impl DeltaLimits {
+    /// For one agent's QUIC stream, which loses nothing.
+    pub const STREAM: Self = Self { slots: 512, bytes: 256 << 10, deltas: u32::MAX };
+    /// For a WAL file. A damaged record costs at most 60 rows of one section.
+    pub const FILE: Self = Self { slots: 1 << 20, bytes: 256 << 20, deltas: 59 };
+}
+
+impl DeltaEncoder {
+    /// Returns an encoder that remembers nothing yet.
+    #[must_use]
+    pub fn new(limits: DeltaLimits) -> Self {
+        Self { limits, numbers: HashMap::default(), slots: Vec::new(), bytes: 0, next_candidate: 0 }
+    }
+
+    /// Appends an item for a sealed frame. After `None` the frame has to be sent as it is: it is no row, or there is
+    /// no room to remember it.
+    #[must_use]
+    pub fn encode(&mut self, frame: &[u8], out: &mut Vec<u8>) -> Option<()> {
+        let header = parse_header(frame.first_chunk()?).ok()?;
+        if header.kind != FrameKind::Row || frame.len() > FRAME_BYTES_MAX {
+            return None;
+        }
+        let number =
+            self.slot_of(SectionKey { host: header.host, schema: header.schema }, header.wall_ns)?;
+        let slot = self.slots.get_mut(number)?;
+        slot.wall_ns = header.wall_ns;
+
+        let is_alike = slot.frame.len() == frame.len()
+            && FIXED.into_iter().all(|part| slot.frame.get(part.clone()) == frame.get(part));
+        if is_alike && slot.deltas < self.limits.deltas {
+            slot.deltas += 1;
+            varint::put(out, 2 * number as u64);
+            out.extend_from_slice(frame.get(CRC)?);
+            put_changes(slot.frame.get(WORDS_START..)?, frame.get(WORDS_START..)?, out);
+            slot.frame.copy_from_slice(frame);
+            return Some(());
+        }
+
+        self.bytes = Some(self.bytes - slot.frame.len() + frame.len())
+            .filter(|bytes| *bytes <= self.limits.bytes)?;
+        slot.frame = frame.into();
+        slot.deltas = 0;
+        varint::put(out, 2 * number as u64 + 1);
+        out.extend_from_slice(frame);
+        Some(())
+    }
+
+    fn slot_of(&mut self, key: SectionKey, wall_ns: i64) -> Option<usize> {
+        if let Some(&number) = self.numbers.get(&key) {
+            return Some(number);
+        }
+
+        // A section gets a new schema whenever its processes or devices change, and the old one is never used again.
+        for _ in 0..self.slots.len().min(CANDIDATES) {
+            self.next_candidate = (self.next_candidate + 1) % self.slots.len();
+            let slot = self.slots.get_mut(self.next_candidate)?;
+            if wall_ns.abs_diff(slot.wall_ns) > IDLE_NS {
+                self.numbers.remove(&std::mem::replace(&mut slot.key, key));
+                slot.deltas = u32::MAX;
+                return Some(*self.numbers.entry(key).or_insert(self.next_candidate));
+            }
+        }
+
+        let number = Some(self.slots.len()).filter(|number| *number < self.limits.slots)?;
+        self.slots.push(EncoderSlot { key, frame: Box::default(), wall_ns, deltas: 0 });
+        Some(*self.numbers.entry(key).or_insert(number))
+    }
+}
+
+impl DeltaDecoder {
+    /// Returns a decoder that remembers nothing yet.
+    #[must_use]
+    pub fn new(limits: DeltaLimits) -> Self {
+        Self { limits, frames: Vec::new(), bytes: 0 }
+    }
+
+    /// Returns the frame, or `None` if the item is malformed, over a limit, or names an empty slot.
+    pub fn decode(&mut self, mut item: &[u8]) -> Option<&[u8]> {
+        let code = usize::try_from(varint::take(&mut item)?).ok()?;
+        let number = Some(code / 2).filter(|number| *number < self.limits.slots)?;
+        if code % 2 == 0 {
+            let frame = self.frames.get_mut(number)?;
+            frame.get_mut(CRC)?.copy_from_slice(item.split_off(..CRC.len())?);
+            apply_changes(frame.get_mut(WORDS_START..)?, item)?;
+            return Some(frame);
+        }
+
+        if !(FRAME_HEADER_BYTES..=FRAME_BYTES_MAX).contains(&item.len()) {
+            return None;
+        }
+        self.frames.resize_with(self.frames.len().max(number + 1), Box::default);
+        let frame = self.frames.get_mut(number)?;
+        self.bytes = Some(self.bytes - frame.len() + item.len())
+            .filter(|bytes| *bytes <= self.limits.bytes)?;
+        *frame = item.into();
+        Some(frame)
+    }
+}
+
+fn put_changes(old: &[u8], new: &[u8], out: &mut Vec<u8>) {
+    for (old, new) in old.chunks(GROUP_BYTES).zip(new.chunks(GROUP_BYTES)) {
+        // Which words have changed cannot be predicted, so they are found without a branch.
+        let mut changes = [0; 8];
+        let mut changed = 0_u8;
+        for (index, (change, (old, new))) in
+            changes.iter_mut().zip(old.chunks(8).zip(new.chunks(8))).enumerate()
+        {
+            *change = read_word(new).wrapping_sub(read_word(old));
+            changed |= u8::from(*change != 0) << index;
+        }
+        out.push(changed);
+        while let Some(&change) = changes.get(changed.trailing_zeros() as usize) {
+            varint::put_signed(out, change);
+            changed &= changed - 1;
+        }
+    }
+}
+
+fn apply_changes(words: &mut [u8], mut changes: &[u8]) -> Option<()> {
+    for group in words.chunks_mut(GROUP_BYTES) {
+        let mut changed = *changes.split_off_first()?;
+        while changed != 0 {
+            let word = group.chunks_mut(8).nth(changed.trailing_zeros() as usize)?;
+            let new =
+                read_word(word).wrapping_add(varint::take_signed(&mut changes)?).to_le_bytes();
+            match word.first_chunk_mut() {
+                Some(whole) => *whole = new,
+                None => word.copy_from_slice(new.get(..word.len())?),
+            }
+            changed &= changed - 1;
+        }
+    }
+    changes.is_empty().then_some(())
+}
+
+#[inline]
+fn read_word(bytes: &[u8]) -> i64 {
+    let short = || bytes.iter().rfold(0, |word, &byte| word << 8 | i64::from(byte));
+    bytes.first_chunk().map_or_else(short, |whole| i64::from_le_bytes(*whole))
+}
+
+/// The parts of a header that a delta cannot change: kind and length, and host and boot.
+const FIXED: [Range<usize>; 2] = [0..CRC.start, CRC.end..WORDS_START];
+const CRC: Range<usize> = 12..16;
+const WORDS_START: usize = 48;
+const GROUP_BYTES: usize = 64;
+const CANDIDATES: usize = 4;
+/// A section that is sampled once a minute keeps its slot.
+const IDLE_NS: u64 = 65_000_000_000;
+
+#[cfg(test)]
+mod tests;
