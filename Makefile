@@ -23,6 +23,9 @@ lint: setup-lint web
 	cargo clippy --workspace --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --document-private-items
 
+# Puts the agent that is shipped among the other release builds.
+SHIPPED_AGENT = scripts/agent-build && cd "$${CARGO_TARGET_DIR:-target}" && install agent/strobe-agent release/
+
 # Before a release: all tests with every seed, the builds that users make, the public API, and the agents' sizes.
 release-check: setup-test web
 	STROBE_ALL_SEEDS=1 NEXTEST_PROFILE=release-check scripts/test
@@ -56,6 +59,7 @@ bench: setup-bench
 
 perf: setup-perf web
 	cargo build --release --workspace
+	$(SHIPPED_AGENT)
 	scripts/perf
 
 # The long searches (simulation, fuzzing, a cluster under faults), until it is ended or one finds something. ARGS=sim: one alone.
@@ -68,11 +72,10 @@ soak-week: setup-perf web
 	cargo build --release --workspace
 	scripts/perf week
 
-# Debian and RPM packages, in target/package.
-package: setup-package web
+# Debian and RPM packages, in target/package. It fails if a static agent is over its size limit.
+package: setup-package web agent-small
 	cargo build --release --bin strobe --bin strobe-broker --bin strobe-viz --bin strobe-hugepages
-	# By itself, without what only a broker needs.
-	cargo build --release --package strobe-agent
+	$(SHIPPED_AGENT)
 	cargo build --release --package strobe-log-c
 	scripts/package
 

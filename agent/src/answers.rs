@@ -7,6 +7,7 @@ use crate::kernel::text::{number, words};
 use crate::sampler::CATALOG;
 use crate::sampler::{Sampler, SamplerConfig, TickTime};
 use crate::schemas::SchemaTableState;
+use crate::shared_sort::SharedSort;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs;
@@ -85,9 +86,9 @@ pub(crate) fn top(
         }
     };
 
-    rows.sort_by_key(|(permille, pid, _)| (std::cmp::Reverse(*permille), *pid));
+    rows.shared_sort_by_key(|(permille, pid, _)| (std::cmp::Reverse(*permille), *pid));
     print_top(&rows);
-    rows.sort_by_key(|(_, pid, process)| (std::cmp::Reverse(process.pages), *pid));
+    rows.shared_sort_by_key(|(_, pid, process)| (std::cmp::Reverse(process.pages), *pid));
     print_top(&rows);
     out
 }

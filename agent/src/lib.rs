@@ -51,5 +51,6 @@ pub mod doctor;
 pub mod exporter;
 pub mod exposition;
 mod family_notes;
+mod shared_sort;
 
 mod deprecated;

@@ -10,6 +10,7 @@
 //! of zeros) are left out, as are addresses that were generated or set by software.
 
 use crate::kernel::sysfs::{list_names, read_text};
+use crate::shared_sort::SharedSort;
 use std::fs;
 use std::path::Path;
 
@@ -73,7 +74,7 @@ impl HardwarePart {
 fn read_board_fact(path: &Path) -> Option<HardwareFact> {
     let text = read_text(path)?.trim_matches(['\0', ' ']).to_ascii_lowercase();
     let mut letters: Vec<_> = text.bytes().filter(u8::is_ascii_alphanumeric).collect();
-    letters.sort_unstable();
+    letters.shared_sort_by(Ord::cmp);
     letters.dedup();
 
     // Placeholders are repetitive, or are words without a digit, or are known.

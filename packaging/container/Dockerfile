@@ -1,6 +1,6 @@
 # An agent that monitors the container's host:
-#   cargo build --release --bin strobe-agent
-#   docker build --file packaging/container/Dockerfile --tag strobe-agent target/release
+#   scripts/agent-build
+#   docker build --file packaging/container/Dockerfile --tag strobe-agent target/agent
 #   docker run --detach --pid host --network host --read-only --cap-drop ALL --security-opt no-new-privileges \
 #     --volume /:/host:ro,rslave --volume strobe-agent:/var/lib/strobe-agent \
 #     strobe-agent --broker broker.example:7801 --token …

@@ -5,6 +5,7 @@ use super::common::{
     Collector, DiscoveredFiles, FileRoots, RootOnlyFile, ValueFormat, column, metric_name_part,
 };
 use crate::kernel::sysfs::{list_names, read_text};
+use crate::shared_sort::SharedSort;
 use strobe_wire::schema::ColumnKind;
 
 pub(super) const COLLECTOR: Collector = Collector::discovered("rapl", discover)
@@ -20,7 +21,7 @@ fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
 
     // Sorted by bytes, because the index of a name that occurs twice depends on the order.
     let mut zones = list_names(&base);
-    zones.sort();
+    zones.shared_sort_by(Ord::cmp);
     for zone in zones {
         let dir = base.join(&zone);
         let Some(text) = read_text(&dir.join("name")) else { continue };

@@ -14,6 +14,7 @@ use super::common::{
     StatefulSource, column,
 };
 use crate::kernel::dbus::{DbusBody, DbusCall, DbusConnection};
+use crate::shared_sort::SharedSort;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -156,7 +157,7 @@ impl SystemdUnits {
         }
 
         units.retain(|unit| unit.loaded && !COUNTED_ONLY.iter().any(|kind| unit.is_kind(kind)));
-        units.sort_by(|a, b| a.name.cmp(&b.name));
+        units.shared_sort_by(|a, b| a.name.cmp(&b.name));
         units.truncate(UNITS_MAX);
 
         // Forgetting the types of unloaded services bounds the map.

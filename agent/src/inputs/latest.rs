@@ -6,6 +6,7 @@
 use super::outbox::RowOutbox;
 use super::series_table::{SILENCE_NS, STALE};
 use crate::exposition::ExpositionWriter;
+use crate::shared_sort::SharedSort;
 use std::collections::HashMap;
 use strobe_wire::schema::Labels;
 
@@ -73,7 +74,7 @@ impl LatestSeries {
     /// Adds all series to `exposition`, sorted by name and labels.
     pub(crate) fn expose(&self, exposition: &mut ExpositionWriter) {
         let mut series: Vec<_> = self.series.iter().collect();
-        series.sort_by_key(|(key, _)| *key);
+        series.shared_sort_by_key(|(key, _)| *key);
         for ((name, labels), latest) in series {
             exposition.add_series(name, labels, latest.value);
         }

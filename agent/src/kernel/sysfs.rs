@@ -1,5 +1,6 @@
 //! One-off looks at files and directories, for discovery. All of them allocate.
 
+use crate::shared_sort::SharedSort;
 use std::borrow::Cow;
 use std::fs::File;
 use std::io;
@@ -48,7 +49,7 @@ pub(crate) fn list_names(dir: &Path) -> Vec<String> {
     let Ok(entries) = std::fs::read_dir(dir) else { return Vec::new() };
     let name = |entry: io::Result<std::fs::DirEntry>| entry.ok()?.file_name().into_string().ok();
     let mut names: Vec<_> = entries.filter_map(name).take(NAMES_MAX).collect();
-    names.sort_by(|a, b| natural_order(a).cmp(&natural_order(b)).then_with(|| a.cmp(b)));
+    names.shared_sort_by(|a, b| natural_order(a).cmp(&natural_order(b)).then_with(|| a.cmp(b)));
     names
 }
 

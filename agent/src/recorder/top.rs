@@ -3,6 +3,7 @@
 //! A short-lived thread takes two snapshots, half a second apart. Nobody waits for it, and only one runs at
 //! a time.
 
+use crate::shared_sort::SharedSort;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError, channel};
@@ -159,7 +160,7 @@ fn busiest(mut all: Vec<CpuConsumer>) -> Vec<CpuConsumer> {
     all.retain(|one| 0 < one.ratio_e4);
 
     // The labels break ties, so that the result does not depend on the order of a hash map.
-    all.sort_by(|a, b| b.ratio_e4.cmp(&a.ratio_e4).then_with(|| a.labels.cmp(&b.labels)));
+    all.shared_sort_by(|a, b| b.ratio_e4.cmp(&a.ratio_e4).then_with(|| a.labels.cmp(&b.labels)));
     all.truncate(TOP);
     all
 }

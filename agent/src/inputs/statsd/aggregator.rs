@@ -18,6 +18,7 @@ use crate::inputs::series_table::{AbsentSeriesPolicy, SILENCE_NS, SeriesTable, s
 use crate::kernel::text::lines;
 use crate::sampler::TickTime;
 use crate::schemas::SchemaTableState;
+use crate::shared_sort::SharedSort;
 use std::collections::{HashMap, HashSet};
 use std::hash::BuildHasher;
 use std::sync::Arc;
@@ -194,7 +195,7 @@ impl StatsdAggregator {
             .filter(|(_, metric)| !metric.is_reserved && metric.is_idle(now_ns))
             .map(|(key, metric)| (metric.kind == StatsdKind::Gauge, metric.last_ns, key.clone()))
             .collect();
-        idle.sort_unstable();
+        idle.shared_sort_by(Ord::cmp);
         for (_, _, spelling) in idle {
             if unreserved <= self.budget.left() {
                 break;

@@ -2,6 +2,7 @@
 //! options of its own.
 
 use super::path_glob::PathGlob;
+use crate::shared_sort::SharedSort;
 use std::path::PathBuf;
 use strobe_log_pipeline::{PipelineConfig, PipelineOptions};
 use strobe_wire::logs::LogLabel;
@@ -137,7 +138,7 @@ fn parse_tables(text: &str, defaults: &FileSourceConfig) -> Result<Vec<FileSourc
         }
         sources[index].set(option, value).map_err(|why| format!("{name}.{option}: {why}"))?;
     }
-    sources.sort_by(|a, b| a.name.cmp(&b.name));
+    sources.shared_sort_by(|a, b| a.name.cmp(&b.name));
     Ok(sources)
 }
 

@@ -8,6 +8,7 @@ use super::problems::ProblemKind;
 use super::scan::LogDirectoryListing;
 use super::selection::SelectedFile;
 use super::state::TailState;
+use crate::shared_sort::SharedSort;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -98,7 +99,7 @@ impl TailState {
             }
         }
 
-        members.sort_by_key(|member| {
+        members.shared_sort_by_key(|member| {
             (member.path != base, member.stat.stamp.modified_ns, member.name.age_rank)
         });
         Ok(Some(FamilyMatch {

@@ -2,6 +2,7 @@
 
 #![deny(clippy::indexing_slicing)]
 
+use crate::shared_sort::SharedSort;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
@@ -30,7 +31,7 @@ impl LogMountTable {
         // Of two mounts on one point the later is visible. The sort is stable, so it stays first.
         let lines = text.rsplit(|&byte| byte == b'\n');
         let mut mounts: Vec<LogMount> = lines.filter_map(parse_line).collect();
-        mounts.sort_by_key(|mount| std::cmp::Reverse(mount.point.as_os_str().len()));
+        mounts.shared_sort_by_key(|mount| std::cmp::Reverse(mount.point.as_os_str().len()));
         Self { mounts }
     }
 

@@ -18,6 +18,7 @@ use super::handles::HandleNeed;
 use super::names::Compression;
 use super::relatives::is_relative;
 use super::state::TailState;
+use crate::shared_sort::SharedSort;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::io;
@@ -110,7 +111,7 @@ impl TailState {
         };
         let mut keys: Vec<_> =
             self.table.family(&family.base).iter().copied().filter(is_missing).collect();
-        keys.sort_by_key(|&key| {
+        keys.shared_sort_by_key(|&key| {
             let generation = &self.table[key];
             (
                 generation.role != GenerationRole::Read,

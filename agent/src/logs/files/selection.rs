@@ -7,6 +7,7 @@ use super::file_system::{FileSystem, ListedName, is_absent};
 use super::names::{LogFileName, is_archive_directory};
 use crate::logs::config::path_glob::{DirectoryKind, GlobState, PathGlob};
 use crate::logs::config::{FileSourceConfig, FilesConfig};
+use crate::shared_sort::SharedSort;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind};
@@ -304,7 +305,7 @@ impl GlobSearch<'_> {
                     let mut listed = listed?;
                     self.selection.entry_count += listed.len();
                     listed.retain(|entry| !entry.file_type.is_file());
-                    listed.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+                    listed.shared_sort_by(|a, b| a.name.cmp(&b.name));
                     return Ok(listed);
                 }
             }

@@ -2,6 +2,7 @@
 
 use super::copies::SystemJournal;
 use super::file::{JournalFile, JournalFileError, JournalHeader};
+use crate::shared_sort::SharedSort;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, HashMap};
 use std::fs::{self, File};
@@ -73,7 +74,7 @@ impl JournalDirectories {
             let why = "it has no journal files yet; check that systemd-journald runs and stores its journal there";
             self.problems.extend(self.roots.first().map(|root| (root.clone(), why.to_owned())));
         }
-        files.sort_by_key(|file| file.header.first_realtime_us);
+        files.shared_sort_by_key(|file| file.header.first_realtime_us);
         files
     }
 

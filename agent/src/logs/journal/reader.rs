@@ -15,6 +15,7 @@ use super::streams::{EntryPlace, JournalStreams};
 use crate::logs::counters::LogCounters;
 use crate::logs::records::RecordBatch;
 use crate::logs::source_status::SourceStatus;
+use crate::shared_sort::SharedSort;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
@@ -91,7 +92,7 @@ impl JournalReader {
     /// Learns of new entries in the open files.
     pub(super) fn refresh(&mut self) {
         // The runtime journal comes last: then the original of every copy that is visible is in a range.
-        self.files.sort_by_key(|open| open.listed.is_runtime());
+        self.files.shared_sort_by_key(|open| open.listed.is_runtime());
         for open in &mut self.files {
             if !open.listed.header.is_archived
                 && let Err(error) = open.file.refresh()

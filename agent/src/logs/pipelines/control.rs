@@ -2,6 +2,7 @@
 
 use crate::config::AgentConfig;
 use crate::remote_config::PushedVersion;
+use crate::shared_sort::SharedSort;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -69,7 +70,7 @@ impl PipelineControl {
         let others = hello.labels.iter().filter(|(name, _)| name != "instance" && name != "job");
         let others = others.map(|(name, value)| LogLabel::new(name, value));
         let mut labels: Vec<_> = others.chain(own).collect();
-        labels.sort_unstable();
+        labels.shared_sort_by(Ord::cmp);
 
         let mut update = self.mailbox.lock();
         update.host_labels = Some(labels);
