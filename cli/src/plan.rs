@@ -57,9 +57,10 @@ pub(crate) fn run(args: &PlanArgs) -> String {
     let layout = args.layout();
     let FleetLayout { clusters, brokers_per_cluster: brokers, hosts_usual, hosts_peak } = layout;
     let wire_bytes_per_s = hosts_peak * args.samples_per_s() * WIRE_BYTES_PER_SAMPLE;
+    let written_bytes_per_s = hosts_peak * args.samples_per_s() * WRITTEN_BYTES_PER_SAMPLE;
 
     // The log may take a quarter of `size_max` before it causes early seals.
-    let wal_bytes = wire_bytes_per_s * WAL_SECONDS;
+    let wal_bytes = written_bytes_per_s * WAL_SECONDS;
     let disk_bytes = (hosts_usual * args.stored_bytes() + wal_bytes).max(4.0 * wal_bytes);
     let head_bytes = (2.0 * hosts_peak * args.size_factor() * HEAD_BYTES_PER_HOST).max(64.0 * MIB);
     let memory_bytes = BASE_MEMORY_BYTES
@@ -70,7 +71,8 @@ pub(crate) fn run(args: &PlanArgs) -> String {
     // Lines enter the WAL uncompressed, and a batch of a few lines hardly shrinks on the network.
     let inbound_bytes_per_s = wire_bytes_per_s + hosts_peak * args.log_bytes_per_s();
     let network = format!("{:.1} Mbit/s", inbound_bytes_per_s * PACKET_FACTOR * 8.0 / 1e6);
-    let written_per_day = format_bytes(inbound_bytes_per_s * DAY_S);
+    let written_per_day =
+        format_bytes((written_bytes_per_s + hosts_peak * args.log_bytes_per_s()) * DAY_S);
 
     let division = match (clusters, brokers) {
         (1, 1) => "1 (3 for failover)".to_owned(),
@@ -228,7 +230,9 @@ const MEASURED_SERIES: f64 = 175.0;
 const CORES_PER_HOST: f64 = 0.000_061;
 const MEMORY_BYTES_PER_HOST: f64 = 70_000.0;
 const HEAD_BYTES_PER_HOST: f64 = 9_600.0;
-const WIRE_BYTES_PER_SAMPLE: f64 = 11.25;
+/// From `perf/results/load-bytes`. Each commit writes whole pages, so the log itself is smaller than what is written.
+const WIRE_BYTES_PER_SAMPLE: f64 = 1.8;
+const WRITTEN_BYTES_PER_SAMPLE: f64 = 4.0;
 /// From `perf/results/bytes`: a real host's samples.
 const STORED_BYTES_PER_SAMPLE: f64 = 0.513;
 /// From a host with the default collectors: 151 of 690 series came each second, and the others every 5 s to a
@@ -245,15 +249,15 @@ const REDIS_EXPIRY_FACTOR: f64 = 1.025;
 const MINUTE_BYTES_PER_DAY: f64 = 0.9e6;
 const HOUR_BYTES_PER_DAY: f64 = 0.07e6;
 const BASE_MEMORY_BYTES: f64 = 32.0 * MIB;
-/// IPv6, UDP and QUIC add about 80 bytes to each 1,400.
-const PACKET_FACTOR: f64 = 1.06;
+/// IPv6, UDP and QUIC add about 80 bytes to the 400 of a tick.
+const PACKET_FACTOR: f64 = 1.2;
 /// The log holds a window of ten minutes, and what comes until that is sealed.
 const WAL_SECONDS: f64 = 720.0;
 
 /// From `perf/results/logs`: real logs of applications and daemons.
-const LOG_CPU_S_PER_BYTE: f64 = 1.0e-8;
+const LOG_CPU_S_PER_BYTE: f64 = 1.9e-8;
 const STORED_BYTES_PER_LOG_BYTE: f64 = 0.021;
-const LOG_MEMORY_BYTES: f64 = 150e6;
+const LOG_MEMORY_BYTES: f64 = 240e6;
 /// Expired lines stay on the disk for up to a tenth of their retention.
 const LOG_EXPIRY_FACTOR: f64 = 1.1;
 /// The WAL of three heads of 16 MiB, and the segments that wait for compaction.
@@ -311,7 +315,8 @@ mod tests {
                 (load("broker_pss_mib_peak") * MIB - BASE_MEMORY_BYTES) / 5000.0,
             ),
             (HEAD_BYTES_PER_HOST, load("head_bytes") / 5000.0),
-            (WIRE_BYTES_PER_SAMPLE, load("wire_bytes_per_sample")),
+            (WIRE_BYTES_PER_SAMPLE, figure("load-bytes", "wire_bytes_per_sample")),
+            (WRITTEN_BYTES_PER_SAMPLE, figure("load-bytes", "written_bytes_per_sample")),
             (STORED_BYTES_PER_SAMPLE, figure("bytes", "strobe_bytes_per_sample")),
             (LOG_CPU_S_PER_BYTE, logs("ingest_cpu_ms") / 1000.0 / logs("input_bytes")),
             (STORED_BYTES_PER_LOG_BYTE, logs("disk_bytes") / logs("input_bytes")),
