@@ -17,6 +17,7 @@ use strobe_broker::ingest::{FrameVerdict, Ingest, PeerCredentials, SessionId};
 use strobe_journal::disk::{CallOutcome, watch};
 use strobe_store::{OpenedStore, check};
 use strobe_store::{ScanBuffers, ScanLimits, Store, StoreConfig, StoreWriter, TimeRange};
+use strobe_wire::frame::delta::{DeltaDecoder, DeltaLimits};
 use strobe_wire::frame::{FrameHeader, FrameKind, FramePayload, RowPayload, open, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
@@ -426,15 +427,19 @@ fn in_logs(dir: &Path) -> BTreeSet<Id> {
     let mut found = BTreeSet::new();
     for path in logs(dir) {
         let log = fs::read(path).expect("it is there");
+        let mut deltas = DeltaDecoder::new(DeltaLimits::FILE);
         let mut rest = log.get(MAGIC_BYTES as usize..).unwrap_or(&[]);
         while let Some((head, tail)) = rest.split_first_chunk::<8>() {
             let length = u32::from_le_bytes([head[0], head[1], head[2], head[3]]) as usize;
             let Some((record, tail)) = tail.split_at_checked(length) else { break };
             rest = tail;
-            if let [FRAME, bytes @ ..] = record {
-                let header = open(bytes).expect("it was sealed here").header;
-                found.insert((header.host.0 as usize - 1, header.seq.0));
-            }
+            let bytes = match record {
+                [FRAME, bytes @ ..] => bytes,
+                [DELTA, item @ ..] => deltas.decode(item).expect("no record before it is missing"),
+                _ => continue,
+            };
+            let header = open(bytes).expect("it was sealed here").header;
+            found.insert((header.host.0 as usize - 1, header.seq.0));
         }
     }
     found
@@ -460,3 +465,5 @@ const T0_MS: i64 = 1_699_999_200_000;
 const MAGIC_BYTES: u64 = 4;
 /// A WAL record that holds a frame.
 const FRAME: u8 = 3;
+/// The kind of a record with a delta frame.
+const DELTA: u8 = 7;

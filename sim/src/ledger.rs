@@ -10,6 +10,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
 use strobe_store::{LabelMatcher, MatchOp, ScanBuffers, ScanLimits, Store, TimeRange};
+use strobe_wire::frame::delta::{DeltaDecoder, DeltaLimits};
 use strobe_wire::frame::{self, ArchivedLossPayload, FramePayload};
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::schema::{ColumnKind, STALE, Schema};
@@ -293,6 +294,8 @@ fn compare(store: &Store, samples: &BTreeSet<SeriesSample>, expired: &ExpiredSam
 /// checked against itself.
 fn frames(log: &[u8]) -> Vec<Bytes> {
     let mut frames = Vec::new();
+    let mut deltas = DeltaDecoder::new(DeltaLimits::FILE);
+    let mut is_torn = false;
 
     // After the file's first four bytes come records: a length, a CRC of length and payload, the payload.
     let mut at = 4;
@@ -302,12 +305,17 @@ fn frames(log: &[u8]) -> Vec<Bytes> {
         let sum = |record| crc32c::crc32c_append(crc32c::crc32c(&[a, b, c, d]), record);
         let Some(record) = record.filter(|r| sum(r) == u32::from_le_bytes([e, f, g, h])) else {
             // An intact record may follow a torn one, so search on byte by byte.
+            is_torn = true;
             at += 1;
             continue;
         };
 
         if let [FRAME | COPIED, bytes @ ..] = record {
             frames.push(Bytes::copy_from_slice(bytes));
+        } else if let [DELTA, item @ ..] = record {
+            let frame = deltas.decode(item).filter(|bytes| frame::open(bytes).is_ok());
+            assert!(frame.is_some() || is_torn, "only a torn record can spoil a delta");
+            frames.extend(frame.map(Bytes::copy_from_slice));
         }
         at += 8 + length;
     }
@@ -380,3 +388,5 @@ const STEP_MS: i64 = 60_000;
 const FRAME: u8 = 3;
 /// A WAL record that holds a frame of class `wal+redis`.
 const COPIED: u8 = 0x83;
+/// The kind of a record with a delta frame.
+const DELTA: u8 = 7;

@@ -82,7 +82,7 @@ fn a_recording_rule_over_its_limit_fails_with_the_reason() {
 #[test]
 fn strobe_up_works_with_little_address_space_and_limits_its_series_to_fit() {
     for (option, kib, series_max) in
-        [("-v", 1_500_000, 124_218), ("-v", 1_000_000, 76_562), ("-d", 500_000, 35_156)]
+        [("-v", 1_500_000, 108_593), ("-v", 1_000_000, 60_937), ("-d", 500_000, 19_531)]
     {
         let folder = Folder::new("address-space");
         let (address, quic) = (reserve_address(), reserve_address());

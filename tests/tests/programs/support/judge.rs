@@ -9,6 +9,7 @@ use strobe_store::{
     LabelMatcher, MatchOp, OpenedStore, ScanBuffers, ScanLimits, StoreConfig, TimeRange,
 };
 use strobe_tests::wait;
+use strobe_wire::frame::delta::{DeltaDecoder, DeltaLimits};
 use strobe_wire::frame::{self, FramePayload};
 use strobe_wire::ids::HostId;
 use strobe_wire::schema::Labels;
@@ -164,11 +165,18 @@ impl Cluster {
 /// too, and knows it from then on, so a store that is opened says of it what it says of frames.
 pub(crate) fn numbers(dir: &Path) -> (BTreeMap<HostId, Vec<u64>>, Vec<JournalDamage>) {
     let mut held: BTreeMap<HostId, Vec<u64>> = BTreeMap::new();
-    let visit = &mut |_: u64, record: &[u8]| {
-        let Some((kind, bytes)) = record.split_first() else { return };
-        if kind & OF_ANY_CLASS != FRAME {
-            return;
-        }
+    let mut decoders = BTreeMap::new();
+    let visit = &mut |file: u64, record: &[u8]| {
+        let deltas = decoders.entry(file).or_insert_with(|| DeltaDecoder::new(DeltaLimits::FILE));
+        let bytes = match record {
+            [kind, bytes @ ..] if kind & OF_ANY_CLASS == FRAME => bytes,
+            // One that follows a damaged record is not stored.
+            [DELTA, item @ ..] => match deltas.decode(item) {
+                Some(bytes) if frame::open(bytes).is_ok() => bytes,
+                _ => return,
+            },
+            _ => return,
+        };
         let frame = frame::open(bytes).expect("a frame of the log opens");
         let (host, seq) = (frame.header.host, frame.header.seq.0);
         let numbers = held.entry(host).or_default();
@@ -205,3 +213,5 @@ const KEPT: &str = "kept";
 /// Of a record of the log: a frame, and what is left of its kind whatever the class of its host.
 const FRAME: u8 = 3;
 const OF_ANY_CLASS: u8 = 0x7F;
+/// The kind of a record with a delta frame.
+const DELTA: u8 = 7;
