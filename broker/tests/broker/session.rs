@@ -189,7 +189,8 @@ fn a_liar_is_closed_and_told_why() {
 fn a_broker_stops_though_its_directory_is_gone() {
     let dir = dir("gone");
     let broker = start(&dir);
-    std::fs::remove_dir_all(&dir).unwrap();
+    // The broker may create a file meanwhile.
+    assert!((0..100).any(|_| std::fs::remove_dir_all(&dir).is_ok()));
     let (done, stopped) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         broker.stop();

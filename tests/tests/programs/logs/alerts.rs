@@ -222,7 +222,9 @@ fn a_scope_hides_the_lines_of_an_alert_a_rehearsal_and_a_notification() {
 
 #[test]
 fn the_next_leader_keeps_an_alert_whose_lines_have_gone_with_the_last() {
-    let mut all = TestStrobe::start_cluster("log-alerts-cluster", &["--default-rules=false"]);
+    // A copy would keep the lines.
+    let args = ["--default-rules=false", "--set", "broker.copies=1"];
+    let mut all = TestStrobe::start_cluster("log-alerts-cluster", &args);
     let key = all[0].create_key("admin", "administrator", "");
     let clients = all.each_ref().map(|strobe| strobe.with_key(&key));
     let receiver = WebhookReceiver::start();
