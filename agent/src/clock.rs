@@ -29,6 +29,12 @@ pub(crate) fn thread_cpu_ns() -> u64 {
     read(ClockId::CLOCK_THREAD_CPUTIME_ID)
 }
 
+/// The CPU time that another thread of this process has used, in ns.
+pub(crate) fn cpu_ns_of_thread(thread_id: i32) -> u64 {
+    // The kernel's ABI for pthread_getcpuclockid(3): 4 selects a thread, and 2 the scheduler's clock.
+    read(ClockId::from_raw(!thread_id << 3 | 6))
+}
+
 /// Returns the time from `now_ns` to the next multiple of `every`, offset by `after`. It is at least a
 /// quarter of `every`, so that a slewed clock does not repeat the tick that has just happened.
 #[must_use]
@@ -95,5 +101,12 @@ mod tests {
         }
         let of = |host| moment(Duration::from_secs(1), host);
         assert!(of(1 << 14) < of(1 << 15));
+    }
+
+    #[test]
+    fn a_thread_reads_the_cpu_time_of_another() {
+        let (id, before) = (nix::unistd::gettid().as_raw(), thread_cpu_ns());
+        let seen = std::thread::spawn(move || cpu_ns_of_thread(id)).join().unwrap();
+        assert!((before..=thread_cpu_ns()).contains(&seen));
     }
 }

@@ -23,7 +23,7 @@ use crate::schemas::SchemaTableState;
 use crate::uplink::UplinkStatus;
 use nix::sys::eventfd::{EfdFlags, EventFd};
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -41,9 +41,10 @@ pub(super) struct ReloadSlot {
     /// Stored with `Release` after the slot is filled, and loaded with `Acquire` before it is read.
     fresh: AtomicBool,
     slot: Mutex<Option<Box<ReloadedSampler>>>,
-    /// This and `cost_ns` publish no other data, so they are `Relaxed`.
+    /// This and `thread_id` publish no other data, so they are `Relaxed`.
     ticks: AtomicU64,
-    cost_ns: AtomicU64,
+    /// The sampler's thread, or 0 before its first tick.
+    thread_id: AtomicI32,
 }
 
 /// Builds the sampler and the recorder for a new configuration.
@@ -73,10 +74,11 @@ impl ReloadSlot {
         slot.take()
     }
 
-    /// Counts a tick. It must be called on the sampler's thread, whose CPU time it records.
+    /// Counts a tick. It must be called on the sampler's thread.
     pub(super) fn ticked(&self) {
-        self.ticks.fetch_add(1, Relaxed);
-        self.cost_ns.store(clock::thread_cpu_ns(), Relaxed);
+        if self.ticks.fetch_add(1, Relaxed) == 0 {
+            self.thread_id.store(nix::unistd::gettid().as_raw(), Relaxed);
+        }
     }
 
     /// Combines the sampler's figures with the uplink's.
@@ -85,7 +87,10 @@ impl ReloadSlot {
             streaming: status.streaming,
             ticks: self.ticks.load(Relaxed),
             acknowledged_seq: status.acknowledged_seq,
-            cost_ns: self.cost_ns.load(Relaxed),
+            cost_ns: match self.thread_id.load(Relaxed) {
+                0 => 0,
+                id => clock::cpu_ns_of_thread(id),
+            },
         }
     }
 

@@ -25,6 +25,8 @@ pub(super) struct BlockingCollector {
     worker: CollectorWorker,
     /// There is nothing to read while this is empty or missing.
     directory: PathBuf,
+    /// How long it waits before it looks into an empty directory again.
+    absent_ns: u64,
     interval_ns: u64,
     next_ns: u64,
 }
@@ -44,6 +46,12 @@ impl BlockingCollector {
             status: CollectorStatus::new(name, absence.is_fine(roots)),
             refused: 0,
             repeats_rows: false,
+            // Devices seldom appear, but whoever writes a text file expects to see it soon.
+            absent_ns: if name == "textfile" {
+                inner.interval_ns.min(ABSENT_NS)
+            } else {
+                ABSENT_NS
+            },
             directory,
             interval_ns: inner.interval_ns,
             next_ns: 0,
@@ -51,7 +59,7 @@ impl BlockingCollector {
         }
     }
 
-    /// Requests a reading if one is due, or emits the one that is done. Returns whether the set of columns has
+    /// Emits the reading that is done, and requests one if it is due. Returns whether the set of columns has
     /// changed.
     pub(super) fn tick(
         &mut self,
@@ -61,15 +69,19 @@ impl BlockingCollector {
         sink: &mut impl FnMut(SectionRow<'_>),
     ) -> bool {
         let now_ns = pass.now.boottime_ns;
-        match self.worker.status(now_ns) {
-            ReadingStatus::Done => return self.emit_reading(roots, table, pass, sink),
-            ReadingStatus::Hung => self.status.succeeded = false,
-            ReadingStatus::Idle if self.next_ns <= now_ns.saturating_add(SLACK_NS) => {
-                self.request(now_ns);
+        let changed = match self.worker.status(now_ns) {
+            ReadingStatus::Done => self.emit_reading(roots, table, pass, sink),
+            ReadingStatus::Idle => false,
+            ReadingStatus::Busy => return false,
+            ReadingStatus::Hung => {
+                self.status.succeeded = false;
+                return false;
             }
-            ReadingStatus::Idle | ReadingStatus::Busy => {}
+        };
+        if self.next_ns <= now_ns.saturating_add(SLACK_NS) {
+            self.request(now_ns);
         }
-        false
+        changed
     }
 
     /// Requests a reading, due or not, and waits for it.
@@ -80,7 +92,11 @@ impl BlockingCollector {
 
     /// Returns whether its last row is good and no newer one is waiting.
     pub(super) fn can_repeat_row(&self, now_ns: u64) -> bool {
-        self.status.succeeded && self.worker.status(now_ns) != ReadingStatus::Done
+        self.status.succeeded && !self.is_done(now_ns)
+    }
+
+    pub(super) fn is_done(&self, now_ns: u64) -> bool {
+        self.worker.status(now_ns) == ReadingStatus::Done
     }
 
     fn request(&mut self, now_ns: u64) {
@@ -88,7 +104,7 @@ impl BlockingCollector {
         let has_any =
             || std::fs::read_dir(&self.directory).is_ok_and(|mut names| names.next().is_some());
         if !self.worker.is_started() && !has_any() {
-            self.next_ns = now_ns.saturating_add(ABSENT_NS);
+            self.next_ns = now_ns.saturating_add(self.absent_ns);
             return;
         }
 

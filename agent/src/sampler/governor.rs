@@ -60,7 +60,7 @@ impl CostGovernor {
         // Between half the budget and the whole neither streak grows, so the interval does not swing.
         if self.budget_ns < cost_ns {
             (self.costly_streak, self.cheap_streak) = (self.costly_streak + 1, 0);
-        } else if cost_ns < self.budget_ns / 2 {
+        } else if self.is_cheap(cost_ns) {
             (self.costly_streak, self.cheap_streak) = (0, self.cheap_streak + 1);
         } else {
             (self.costly_streak, self.cheap_streak) = (0, 0);
@@ -79,6 +79,10 @@ impl CostGovernor {
             self.cheap_streak = 0;
             self.exponent = self.exponent.saturating_sub(1);
         }
+    }
+
+    pub(super) fn is_cheap(&self, cost_ns: u64) -> bool {
+        cost_ns < self.budget_ns / 2
     }
 
     /// How long until the next reading.

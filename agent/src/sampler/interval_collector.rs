@@ -83,7 +83,9 @@ impl IntervalCollector {
         buffer: &mut ReadBuffer,
     ) -> bool {
         let start_ns = clock();
-        let start_cpu_ns = self.cpu_clock.map_or(0, |read| read());
+        // The CPU clock takes a system call, which a collector far below its budget does without.
+        let cpu_clock = self.cpu_clock.filter(|_| !self.governor.is_cheap(self.cost_ns));
+        let start_cpu_ns = cpu_clock.map_or(0, |read| read());
         let was_due = self.is_due(now_ns);
         let planned_discovery_ns = self.next_discovery_ns;
 
@@ -95,7 +97,7 @@ impl IntervalCollector {
             changed |= self.read_files(now_ns, reader, buffer);
         }
 
-        let cpu_ns = self.cpu_clock.map(|read| read().saturating_sub(start_cpu_ns));
+        let cpu_ns = cpu_clock.map(|read| read().saturating_sub(start_cpu_ns));
 
         // A call that had nothing to do must not replace the cost of the last real reading.
         let cost_ns = clock().saturating_sub(start_ns);
@@ -106,7 +108,9 @@ impl IntervalCollector {
         }
 
         // A longer interval would not make discovery cheaper, so the governor sees plain readings only.
-        if was_due && !involved_discovery && !self.found.is_empty() {
+        let may_have_waited =
+            self.cpu_clock.is_some() && cpu_ns.is_none() && !self.governor.is_cheap(cost_ns);
+        if was_due && !involved_discovery && !self.found.is_empty() && !may_have_waited {
             self.governor.record(cpu_ns.unwrap_or(cost_ns));
         }
         changed

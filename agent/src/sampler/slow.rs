@@ -174,6 +174,11 @@ impl SlowCollectors {
         }
     }
 
+    #[cfg(test)]
+    pub(super) fn has_finished_reading(&self) -> bool {
+        self.blocking.iter().any(|it| it.is_done(0))
+    }
+
     /// Returns whether the regular status row is due in this tick.
     pub(super) fn is_status_due(&self, now_ns: u64) -> bool {
         self.emits_all_rows || self.next_status_ns <= now_ns.saturating_add(SLACK_NS)

@@ -506,3 +506,33 @@ fn a_dear_collector_is_read_less_often_until_it_is_cheap_again() {
     age(2081, 2440, 100_000);
     assert_eq!(age(4521, 300, 100_000), (0.0, 20, Some(1.0)));
 }
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "it waits for the collector's thread")]
+fn text_files_are_found_and_read_at_their_interval() {
+    let (tree, texts) = (Tree::new("text-interval"), TestDir::new("text-files"));
+    let config = SamplerConfig {
+        procfs: tree.0.clone(),
+        sysfs: tree.0.join("no-sys"),
+        rootfs: "/".into(),
+        filesystem_interval_ms: 1000,
+        choice: CollectorChoice {
+            textfiles: Some(texts.clone()),
+            intervals: vec![("textfile".into(), 1000)],
+            ..CollectorChoice::default()
+        },
+    };
+    let mut sampler = Sampler::new(&config, || 0, Arc::new(SchemaTableState::new()));
+    read_at(&mut sampler, 1_000_000_000);
+    fs::write(texts.join("a.prom"), "jobs 7\n").unwrap();
+    read_at(&mut sampler, 2_000_000_000);
+
+    for second in 3..8 {
+        let has_row = (0..2000).any(|_| {
+            std::thread::sleep(Duration::from_millis(5));
+            sampler.slow.has_finished_reading()
+                && read_at(&mut sampler, second * 1_000_000_000).1.contains_key("jobs{}")
+        });
+        assert!(has_row, "second {second}");
+    }
+}
