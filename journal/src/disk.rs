@@ -190,6 +190,7 @@ impl Write for OutputFile {
 /// An I/O operation failed.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     check_hook(DiskCall::Rename(from, to))?;
+    let _name = crate::cold::lock_name(to);
     fs::rename(from, to)
 }
 
@@ -211,6 +212,7 @@ pub fn replace(path: &Path, draft: &Path, bytes: &[u8]) -> io::Result<()> {
 /// An I/O operation failed.
 pub fn remove(path: &Path) -> io::Result<()> {
     check_hook(DiskCall::Remove(path))?;
+    let _name = crate::cold::lock_name(path);
     fs::remove_file(path)
 }
 

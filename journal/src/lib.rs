@@ -20,6 +20,8 @@
 //! After a failed sync the contents of the disk are unknown, and the kernel reports the failure only once.
 //! The file is therefore abandoned at its last synced length, and the next commit begins another.
 
+#[doc(hidden)]
+pub mod cold;
 mod directory;
 pub mod disk;
 mod error;

@@ -14,7 +14,7 @@
 //! | `names/` | the names of application series, each held once, and the handles by which they are written |
 //! | `block/` | HB1, the compressed form of one section's samples |
 //! | `segment/` | the immutable files that hold blocks and schemas |
-//! | `compact/` | maintenance: when to seal, rollups, retention, and the worker that does them |
+//! | `compact/` | maintenance: when to seal, rollups, merges, retention, and the worker that does them |
 //! | `read/` | the reader's handle: selects series and scans them, also for other brokers |
 //! | `encryption/` | keys, and the encrypted form of all of this |
 //! | [`redis`] | an optional copy of the blocks and of the WAL in Redis |
@@ -33,6 +33,7 @@
 
 mod config;
 mod counts;
+mod deletion;
 mod directory;
 mod error;
 mod expiry_limit;
@@ -60,6 +61,8 @@ pub use compact::limit_changes::RemovalEstimate;
 pub use compact::worker::MaintenanceWorker;
 pub use config::StoreConfig;
 pub use counts::{SegmentSummary, StoreCounts};
+#[doc(hidden)]
+pub use deletion::SeriesDeletion;
 pub use error::StoreError;
 #[doc(hidden)]
 pub use expiry_limit::ExpiryLimit;
@@ -84,6 +87,8 @@ pub use read::usage::{SeriesUsage, UsageEntry};
 #[doc(hidden)]
 pub use read::{follow::FollowedSelection, followed_part::FollowedPart};
 pub use segment::check::{CheckReport, SegmentReport, check};
+#[doc(hidden)]
+pub use segment::evicted::segment_outline;
 pub use segment::handover::{
     HiddenSegments, IncomingSegment, SegmentId, SegmentListing, SentSegment, WholeFrom,
 };

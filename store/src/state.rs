@@ -3,6 +3,7 @@
 use crate::compact::horizon::RetentionHorizon;
 use crate::compact::level::{HOURS, MINUTES, RollupLevel};
 use crate::config::DEFAULT_HEAD_BYTES;
+use crate::deletion::Deletions;
 use crate::directory::{SCHEMAS_FILE, SEGMENTS_DIR, SPILL_FILE, segment_files};
 use crate::expiry_limit::ExpiryLimit;
 use crate::labels::INSTANCE;
@@ -44,6 +45,12 @@ pub(crate) struct StoreState {
     /// The segment files that could not be opened at the start, and are in no listing.
     pub(crate) unopened_segments: Mutex<Vec<PathBuf>>,
     pub(crate) snapshots: OpenSnapshots,
+    pub(crate) deletions: Deletions,
+    /// Whether maintenance begins no step. Relaxed: it guards no other data.
+    pub(crate) is_held: AtomicBool,
+    /// Locked by the worker during a step.
+    pub(crate) stepping: Mutex<()>,
+    replaced: Mutex<ReplacedSegments>,
     pub(crate) counts: Mutex<StoreCounts>,
     pub(crate) horizon: Mutex<RetentionHorizon>,
     /// Up to which time minutes and hours are rolled up. Relaxed: the segments have their own lock.
@@ -81,10 +88,22 @@ pub(crate) struct StoreState {
     staged_series: AtomicUsize,
 }
 
+/// The replaced segments that are still on the disk. No rewrite begins while there are any.
+#[derive(Debug, Default)]
+pub(crate) struct ReplacedSegments {
+    pub(crate) segments: Vec<Arc<Segment>>,
+    /// How often a query was in the way.
+    pub(crate) waits: u32,
+}
+
 impl StoreState {
     /// Returns a state without sources or segments. The replay fills it.
     pub(crate) fn new(config: StoreConfig, horizon: RetentionHorizon) -> Self {
         Self {
+            deletions: Deletions::new(&config.dir),
+            replaced: Mutex::default(),
+            is_held: AtomicBool::new(false),
+            stepping: Mutex::default(),
             spill: SpillFile::new(config.dir.join(SPILL_FILE)),
             schemas: SchemaCatalog::new(config.dir.join(SCHEMAS_FILE)),
             block_cache: BlockCache::new(config.head_bytes_max),
@@ -291,11 +310,33 @@ impl StoreState {
             self.snapshots.add_raw(&segment);
         }
         segments.push(segment);
-        segments.sort_by_key(|segment| (segment.first_ms, segment.path.clone()));
+        sort_segments(segments);
 
         let bytes = segments.iter().map(|segment| segment.bytes).sum();
         drop(shared);
         self.update_counts(|counts| counts.segment_bytes = bytes);
+    }
+
+    /// Puts one segment in the place of others, unless a handover has hidden those. Running queries keep the old ones.
+    pub(crate) fn replace_segments(&self, old: &[Arc<Segment>], new: Segment) -> bool {
+        let mut shared = self.segments.write().unwrap_or_else(PoisonError::into_inner);
+        let mut segments = shared.to_vec();
+        segments.retain(|segment| !old.iter().any(|it| Arc::ptr_eq(it, segment)));
+        if segments.len() + old.len() != shared.len() {
+            return false;
+        }
+
+        segments.push(Arc::new(new));
+        sort_segments(&mut segments);
+        let bytes = segments.iter().map(|segment| segment.bytes).sum();
+        *shared = Arc::new(segments);
+        drop(shared);
+        self.update_counts(|counts| counts.segment_bytes = bytes);
+        true
+    }
+
+    pub(crate) fn replaced(&self) -> MutexGuard<'_, ReplacedSegments> {
+        self.replaced.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn remove_segment(&self, path: &Path) {
@@ -426,6 +467,10 @@ impl StoreState {
         self.last_number.fetch_max(next, Ordering::Relaxed);
         Ok(dir.join(format!("{kind}-{next:016x}.seg")))
     }
+}
+
+fn sort_segments(segments: &mut [Arc<Segment>]) {
+    segments.sort_by_key(|it| (it.first_ms, std::cmp::Reverse(it.step_ms), it.number));
 }
 
 /// Recounts the memory of unsealed rows into `head_bytes`.

@@ -91,7 +91,7 @@ fn write_wal(view: &StoreView, copy: &StoreDirectory) -> Result<(), LogStoreErro
 /// Copies a segment to another file system, or one that has been removed since the view was taken.
 fn copy_segment(segment: &Segment, to: &Path) -> Result<(), LogStoreError> {
     match segment.file.open() {
-        Ok(from) => copy_file(&from, to).map_err(io_error("copy a segment to", to)),
+        Ok(from) => copy_file(from.local(), to).map_err(io_error("copy a segment to", to)),
         // The file is missing, and the copy will warn about that as the store does.
         Err(error @ LogStoreError::Damaged { .. }) => {
             segment.file.note_error(&error);

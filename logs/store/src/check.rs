@@ -64,6 +64,9 @@ pub fn check(dir: &Path) -> Result<LogCheckReport, LogStoreError> {
         let file = Arc::new(SegmentFile::new(&dir, number));
         let Some(index) = report.note(file.read_index())? else { continue };
         report.bytes += index.summary.file_bytes;
+        if file.open()?.stub().is_some() {
+            continue;
+        }
 
         let segment = Segment { summary: index.summary.clone(), file };
         for block in &index.blocks {

@@ -55,6 +55,8 @@ pub use scan::request::{
     TailSummary,
 };
 pub use scan::snapshot::LogSnapshot;
+#[doc(hidden)]
+pub use segment::reader::segment_outline;
 pub use store::{LogStore, LogStoreStats};
 pub use stream::LogStream;
 pub use transfer::portable::PortableSegment;

@@ -197,7 +197,7 @@ fn expired_samples(
     for segment in
         std::fs::read_dir(removed_segments.dir.join("segments")).expect("a folder").flatten()
     {
-        if segment.file_name().to_string_lossy().starts_with("raw-") {
+        if segment.file_name().to_string_lossy().starts_with("raw") {
             any = true;
         } else {
             std::fs::remove_file(segment.path()).expect("a file of the simulation");
@@ -218,7 +218,7 @@ fn expired_samples(
 fn rollups(config: &StoreConfig) -> u64 {
     let Ok(segments) = std::fs::read_dir(config.dir.join("segments")) else { return 0 };
     let names = segments.flatten().map(|entry| entry.file_name());
-    let rolled = |name: &str| name.starts_with("min-") || name.starts_with("hour-");
+    let rolled = |name: &str| name.starts_with("min") || name.starts_with("hour-");
     names.filter(|name| name.to_str().is_some_and(rolled)).count() as u64
 }
 

@@ -35,8 +35,8 @@ pub(crate) struct Block<'a> {
     pub(crate) columns: usize,
     pub(crate) first_ms: i64,
     pub(crate) last_ms: i64,
-    rows: usize,
-    has_own_times: bool,
+    pub(crate) rows: usize,
+    pub(crate) has_own_times: bool,
     regions: Vec<BlockRegion>,
 }
 

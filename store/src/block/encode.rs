@@ -42,6 +42,17 @@ pub(crate) fn encode(
     kinds: &[ColumnKind],
     level: i32,
 ) -> Vec<u8> {
+    encode_spanning(meta, content, kinds, level, span(content))
+}
+
+/// Like [`encode`], with the first and last time that the header states.
+pub(crate) fn encode_spanning(
+    meta: &BlockMeta,
+    content: BlockContent<'_>,
+    kinds: &[ColumnKind],
+    level: i32,
+    span: TimeRange,
+) -> Vec<u8> {
     // The regions are encoded first, because the directory in front of them holds their lengths.
     let columns = TransposedRows::new(content);
     let mut regions = vec![encode_region(&encode_times(content), &[], level)];
@@ -52,7 +63,6 @@ pub(crate) fn encode(
     }
 
     let flags = u32::from(matches!(content, BlockContent::OwnTimes(_)));
-    let span = span(content);
     let mut out = MAGIC.to_vec();
     out.extend(flags.to_le_bytes());
     out.extend(meta.source.to_le_bytes());

@@ -107,6 +107,16 @@ impl RowTable {
         }
     }
 
+    /// Removes a value. Returns whether there was one.
+    pub(crate) fn unset(&mut self, row: usize, column: usize) -> bool {
+        let had_value = self.value(row, column).is_some();
+        let stride = self.stride();
+        if let Some(byte) = self.valid.get_mut(row * stride + column / 8) {
+            *byte &= !(1 << (column % 8));
+        }
+        had_value
+    }
+
     /// Appends a table with the same number of columns.
     pub(crate) fn append(&mut self, other: Self) {
         assert!(other.columns == self.columns);

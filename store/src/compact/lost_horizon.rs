@@ -34,7 +34,7 @@ fn input_floor(segments: &[Arc<Segment>], level: RollupLevel) -> i64 {
         let is_input = |segment: &&Arc<Segment>| {
             segment.step_ms == level.input_step_ms
                 && segment.origin == rollup.origin
-                && segment.number < rollup.number
+                && (segment.number < rollup.number || segment.generation > 0)
         };
         let steps_of = |segment: &Arc<Segment>| {
             TimeRange::new(step_end(segment.first_ms, step_ms), step_end(segment.last_ms, step_ms))

@@ -1,20 +1,23 @@
 //! Decides which step of maintenance is next, and does the parts of it that concern the WAL.
 //!
 //! Each tick applies retention if it is due, and then does the first of these that applies: continue a
-//! seal, start a seal, continue a rollup, start a rollup, encrypt an old segment. The steps themselves are in
-//! [`super::task`]. With a [`super::worker`], a tick ends when it has handed one out.
+//! seal, start a seal, continue a rollup, start a rollup, encrypt an old segment, merge or delete.
+//! The steps themselves are in [`super::task`]. With a [`super::worker`], a tick ends when it has handed one out.
 
 use super::expired_sources;
 use super::level::{HOURS, MINUTES, RollupLevel};
 use super::retention::RetentionPass;
+use super::rewrite::RewriteProgress;
 use super::rollup::{RollupJob, skip_empty_windows};
 use super::schedule::{Maintenance, first_window, next_window};
 use super::task::{MaintenanceTask, StepOutcome};
 use super::worker::WorkerHandle;
 use crate::directory::{SEGMENTS_DIR, remove_unfinished};
+use crate::error::io_error;
 use crate::write::seal::SealJob;
 use crate::{StoreError, StoreWriter, TimeRange};
 use std::sync::atomic::Ordering;
+use strobe_journal::cold;
 
 impl StoreWriter {
     /// Does a bounded amount of maintenance: sealing, rollups, retention, and removal of WAL files. Call it
@@ -38,7 +41,11 @@ impl StoreWriter {
 
             // A small job starts and ends within one tick, so being idle does not yet mean being done.
             let progress = self.maintenance.progress();
-            if !progress.is_busy && before == Some(progress) {
+            let Maintenance { rewrite_due_ms, retry_ms, .. } = self.maintenance;
+            if !progress.is_busy
+                && before == Some(progress)
+                && now_ms < rewrite_due_ms.max(retry_ms)
+            {
                 return Ok(());
             }
             before = Some(progress);
@@ -80,6 +87,8 @@ fn follow_clock_back(maintenance: &mut Maintenance, now_ms: i64) {
     maintenance.sealed_ms = maintenance.sealed_ms.min(now_ms);
     maintenance.retry_ms = at_most(maintenance.retry_ms, RETRY_MS);
     maintenance.retention_due_ms = at_most(maintenance.retention_due_ms, RETENTION_EVERY_MS);
+    maintenance.rewrite_due_ms = at_most(maintenance.rewrite_due_ms, REWRITE_RETRY_MS);
+    maintenance.rollup_retry_ms = at_most(maintenance.rollup_retry_ms, REWRITE_RETRY_MS);
     maintenance.rest_due_ms = at_most(maintenance.rest_due_ms, REST_EVERY_MS);
     maintenance.conversion_due_ms =
         maintenance.conversion_due_ms.map(|due_ms| at_most(due_ms, CONVERSION_RETRY_MS));
@@ -99,6 +108,7 @@ pub(crate) fn await_worker(writer: &mut StoreWriter, now_ms: i64) -> Result<(), 
 fn abandon_jobs(writer: &mut StoreWriter, now_ms: i64) {
     let maintenance = &mut writer.maintenance;
     (maintenance.seal, maintenance.rollup, maintenance.conversion) = (None, None, None);
+    (maintenance.rewrite, maintenance.sealing_revision) = (None, None);
     maintenance.sealed_ms = maintenance.finished_cut_ms.min(now_ms - SEAL_MS);
     maintenance.retry_ms = now_ms + RETRY_MS;
 
@@ -114,7 +124,7 @@ fn run_next_step(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError
     if let Some(outcome) = outcome {
         note_outcome(writer, outcome, now_ms)?;
     }
-    if writer.maintenance.is_step_out() {
+    if writer.maintenance.is_step_out() || writer.shared.is_held.load(Ordering::Relaxed) {
         return Ok(());
     }
 
@@ -164,14 +174,36 @@ fn note_outcome(
         StepOutcome::SealContinues(job) => maintenance.seal = Some(job),
         StepOutcome::Sealed { cut_ms, wal_through } => {
             maintenance.finished_cut_ms = maintenance.sealed_ms;
+            if let Some(revision) = maintenance.sealing_revision.take() {
+                writer.shared.deletions.sealed_revision.store(revision, Ordering::Relaxed);
+                maintenance.rewrite_due_ms = now_ms;
+            }
             note_sealed_wal(writer, cut_ms, wal_through);
             release_wal(writer)?;
+        }
+        StepOutcome::RollupPostponed(why) => {
+            log::warn!("rollups are postponed: {why}");
+            maintenance.rollup_retry_ms = now_ms + REWRITE_RETRY_MS;
+            (maintenance.rewrite, maintenance.conversion) = (None, None);
+            remove_unfinished(&writer.shared.config().dir.join(SEGMENTS_DIR))?;
         }
         StepOutcome::RollupContinues(job) => maintenance.rollup = Some(job),
         StepOutcome::RolledUp { level: MINUTES, next_ms } => {
             maintenance.next_minutes_ms = Some(next_ms);
         }
         StepOutcome::RolledUp { next_ms, .. } => maintenance.next_hours_ms = Some(next_ms),
+        StepOutcome::Rewritten(Ok(RewriteProgress::Continues(job))) => {
+            maintenance.rewrite = Some(job);
+        }
+        StepOutcome::Rewritten(Ok(RewriteProgress::Finished)) => maintenance.rewrites += 1,
+        StepOutcome::Rewritten(Ok(RewriteProgress::Idle)) => {
+            maintenance.rewrite_due_ms = now_ms + REWRITE_LOOK_MS;
+        }
+        StepOutcome::Rewritten(Err(error)) => {
+            log::warn!("cannot merge segments or remove deleted samples now: {error}");
+            maintenance.rewrite_due_ms = now_ms + REWRITE_RETRY_MS;
+            remove_unfinished(&writer.shared.config().dir.join(SEGMENTS_DIR))?;
+        }
         StepOutcome::Converted(Ok(job)) => {
             // No segment becomes plain again, except one that is adopted.
             maintenance.conversion_due_ms =
@@ -198,10 +230,16 @@ fn due_retention(writer: &mut StoreWriter, now_ms: i64) -> Option<RetentionPass>
     if is_rest_due {
         maintenance.rest_due_ms = now_ms + REST_EVERY_MS;
     }
-    let journal = &writer.journal;
-    let wal_oldest =
-        journal.closed().first().map_or_else(|| journal.active(), |(number, _)| *number);
-    Some(RetentionPass { now_ms, wal_bytes: journal.bytes(), wal_oldest, is_rest_due })
+    Some(RetentionPass {
+        now_ms,
+        wal_bytes: writer.journal.bytes(),
+        wal_oldest: wal_oldest(writer),
+        is_rest_due,
+    })
+}
+
+fn wal_oldest(writer: &StoreWriter) -> u64 {
+    writer.journal.closed().first().map_or_else(|| writer.journal.active(), |(number, _)| *number)
 }
 
 /// Returns the job that is to take a step now, starting it if need be.
@@ -240,15 +278,33 @@ fn next_task(writer: &mut StoreWriter, now_ms: i64) -> Result<Option<Maintenance
     if let Some(job) = writer.maintenance.rollup.take() {
         return Ok(Some(MaintenanceTask::Rollup(job)));
     }
-    if let Some(task) = start_due_rollup(writer, now_ms)? {
+    if let Some(revision) = writer.shared.deletions.awaits_seal() {
+        writer.maintenance.sealing_revision = Some(revision);
+        return start_seal(writer, i64::MAX).map(Some);
+    }
+    if now_ms >= writer.maintenance.rollup_retry_ms
+        && let Some(task) = start_due_rollup(writer, now_ms)?
+    {
         return Ok(Some(task));
     }
     if let Some(task) = start_late_rollup_for_redis(writer, now_ms)? {
         return Ok(Some(task));
     }
 
-    let is_due = writer.maintenance.conversion_due_ms.is_some_and(|due| due <= now_ms);
-    Ok(is_due.then(|| MaintenanceTask::Conversion(writer.maintenance.conversion.take())))
+    Ok(next_copying_task(writer, now_ms))
+}
+
+/// A conversion and a rewrite never run at the same time, since either could replace the other's input.
+fn next_copying_task(writer: &mut StoreWriter, now_ms: i64) -> Option<MaintenanceTask> {
+    let wal_oldest = wal_oldest(writer);
+    let maintenance = &mut writer.maintenance;
+    let job = maintenance.rewrite.take();
+    if job.is_none() && maintenance.conversion_due_ms.is_some_and(|due| due <= now_ms) {
+        return Some(MaintenanceTask::Conversion(maintenance.conversion.take()));
+    }
+    let is_due =
+        job.is_some() || maintenance.conversion.is_none() && maintenance.rewrite_due_ms <= now_ms;
+    is_due.then_some(MaintenanceTask::Rewrite { job, now_ms, wal_oldest })
 }
 
 /// Returns the numbers of the WAL files from before encryption was turned on.
@@ -358,9 +414,13 @@ fn complete_level(
             return Ok(());
         }
 
+        writer.maintenance.rollup_retry_ms = i64::MIN;
         let task = begin_rollup(writer, level, TimeRange::new(start_ms, end_ms))?;
         run_step_here(writer, task, now_ms)?;
         finish_rollup(writer, now_ms)?;
+        if writer.maintenance.rollup_retry_ms != i64::MIN {
+            return Err(StoreError::Visitor(cold::UNREADABLE.to_owned()));
+        }
     }
 }
 
@@ -426,7 +486,10 @@ fn start_due_rollup(
         let Some(start) = start else { continue };
         if start.saturating_add(level.window_ms) <= done_ms {
             let last_due = (done_ms.div_euclid(level.window_ms) - 1) * level.window_ms;
-            let start = skip_empty_windows(&writer.shared, level, start..last_due);
+            let start = cold::without_failure(|| {
+                skip_empty_windows(&writer.shared, level, start..last_due)
+            })
+            .unwrap_or(start);
             return begin_rollup(writer, level, TimeRange::new(start, start + level.window_ms))
                 .map(Some);
         }
@@ -472,7 +535,8 @@ fn begin_rollup(
 ) -> Result<MaintenanceTask, StoreError> {
     let kind = if level == MINUTES { "min" } else { "hour" };
     let path = writer.shared.next_segment_path(kind)?;
-    RollupJob::new(path, level, due, &writer.shared).map(MaintenanceTask::Rollup)
+    let job = cold::without_failure(|| RollupJob::new(path.clone(), level, due, &writer.shared));
+    job.map_err(io_error("plan", &path))?.map(MaintenanceTask::Rollup)
 }
 
 /// Blocks span ten minutes, aligned to wall time.
@@ -485,6 +549,8 @@ const RETENTION_EVERY_MS: i64 = 2_000;
 const REST_EVERY_MS: i64 = 60_000;
 const CONVERSION_LOOK_MS: i64 = 2_000;
 const CONVERSION_RETRY_MS: i64 = 60_000;
+const REWRITE_LOOK_MS: i64 = 5_000;
+const REWRITE_RETRY_MS: i64 = 60_000;
 const RETRY_MS: i64 = 10_000;
 /// The WAL that is removed at once. Commits wait meanwhile, and the kernel takes some 10 ms to free this much.
 const RELEASE_BYTES_MAX: u64 = 64 << 20;

@@ -35,6 +35,7 @@ impl RetentionPass {
             _ => {}
         }
 
+        super::replaced::remove_if_unused(shared)?;
         let has_removed = !shared.expiry.is_suspended() && self.remove_segments(shared)?;
         if has_removed {
             // A rollup may have waited only for input that is gone now.

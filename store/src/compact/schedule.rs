@@ -3,6 +3,7 @@
 use super::conversion::ConversionJob;
 use super::level::{HOURS, MINUTES, RollupLevel};
 use super::lost_horizon;
+use super::rewrite::RewriteJob;
 use super::rollup::RollupJob;
 use super::worker::WorkerHandle;
 use crate::state::StoreState;
@@ -16,6 +17,15 @@ pub(crate) struct Maintenance {
     pub(super) seal: Option<SealJob>,
     pub(super) rollup: Option<RollupJob>,
     pub(super) conversion: Option<ConversionJob>,
+    pub(super) rewrite: Option<Box<RewriteJob>>,
+    /// No rollup starts before this time.
+    pub(super) rollup_retry_ms: i64,
+    /// When to look for a merge or a deletion next.
+    pub(super) rewrite_due_ms: i64,
+    /// How many of those are done.
+    pub(super) rewrites: u64,
+    /// The revision of the deletions for which the running seal was started.
+    pub(super) sealing_revision: Option<u64>,
     /// When to look for plain segments next; `None` without encryption.
     pub(crate) conversion_due_ms: Option<i64>,
     /// The last WAL file from before encryption was turned on.
@@ -45,6 +55,7 @@ pub(crate) struct Maintenance {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct MaintenanceProgress {
     pub(crate) is_busy: bool,
+    rewrites: u64,
     sealed_ms: i64,
     minutes_ms: Option<i64>,
     hours_ms: Option<i64>,
@@ -74,6 +85,11 @@ impl Maintenance {
             seal: None,
             rollup: None,
             conversion: None,
+            rewrite: None,
+            rollup_retry_ms: i64::MIN,
+            rewrite_due_ms: now_ms,
+            rewrites: 0,
+            sealing_revision: None,
             conversion_due_ms: None,
             plain_wal_through: None,
 
@@ -93,9 +109,13 @@ impl Maintenance {
 
     pub(crate) fn progress(&self) -> MaintenanceProgress {
         let Self { sealed_ms, next_minutes_ms: minutes_ms, next_hours_ms: hours_ms, .. } = *self;
-        let has_job = self.seal.is_some() || self.rollup.is_some() || self.conversion.is_some();
+        let has_job = self.seal.is_some()
+            || self.rollup.is_some()
+            || self.conversion.is_some()
+            || self.rewrite.is_some();
         MaintenanceProgress {
             is_busy: has_job || self.is_step_out(),
+            rewrites: self.rewrites,
             sealed_ms,
             minutes_ms,
             hours_ms,

@@ -6,12 +6,14 @@ use super::conversion::ConversionJob;
 use super::coverage_file;
 use super::level::{HOURS, RollupLevel};
 use super::retention::{RetentionPass, horizon_without};
+use super::rewrite::{self, RewriteJob, RewriteProgress};
 use super::rollup::RollupJob;
 use crate::StoreError;
 use crate::directory::SEGMENTS_DIR;
 use crate::state::{StoreState, measure_head};
 use crate::write::seal::SealJob;
 use std::collections::BTreeSet;
+use strobe_journal::cold;
 
 /// A job whose next step is due.
 #[derive(Debug)]
@@ -21,6 +23,12 @@ pub(super) enum MaintenanceTask {
     Rollup(RollupJob),
     /// Without a job, the step looks for the next plain segment.
     Conversion(Option<ConversionJob>),
+    /// Likewise, for the next merge or deletion.
+    Rewrite {
+        job: Option<Box<RewriteJob>>,
+        now_ms: i64,
+        wal_oldest: u64,
+    },
 }
 
 /// What the writer has to note after a step.
@@ -36,6 +44,8 @@ pub(super) enum StepOutcome {
         wal_through: u64,
     },
     RollupContinues(RollupJob),
+    /// Its input is in an archive that cannot be read.
+    RollupPostponed(std::io::Error),
     /// The level is rolled up to the start of its next window.
     RolledUp {
         level: RollupLevel,
@@ -43,6 +53,7 @@ pub(super) enum StepOutcome {
     },
     /// The job to go on with. A failure here must not hold up sealing, so it is no failure of the step.
     Converted(Result<Option<ConversionJob>, StoreError>),
+    Rewritten(Result<RewriteProgress, StoreError>),
 }
 
 impl MaintenanceTask {
@@ -51,6 +62,9 @@ impl MaintenanceTask {
         match self {
             Self::Retention(pass) => {
                 pass.apply(shared).map(|has_removed| StepOutcome::RetentionApplied { has_removed })
+            }
+            Self::Rewrite { job, now_ms, wal_oldest } => {
+                Ok(StepOutcome::Rewritten(rewrite::step(job, shared, now_ms, wal_oldest)))
             }
             Self::Seal(job) => step_seal(job, shared),
             Self::Rollup(job) => step_rollup(job, shared),
@@ -76,9 +90,13 @@ fn step_seal(mut job: SealJob, shared: &StoreState) -> Result<StepOutcome, Store
 }
 
 fn step_rollup(mut job: RollupJob, shared: &StoreState) -> Result<StepOutcome, StoreError> {
-    if !job.step(SECTIONS_PER_STEP, shared)? {
-        return Ok(StepOutcome::RollupContinues(job));
-    }
+    // Late rows may need evicted input. A rollup without that would replace a complete one.
+    let stepped = cold::without_failure(|| job.step(SECTIONS_PER_STEP, shared));
+    match stepped {
+        Err(why) => return Ok(StepOutcome::RollupPostponed(why)),
+        Ok(Ok(false)) => return Ok(StepOutcome::RollupContinues(job)),
+        Ok(is_done) => is_done?,
+    };
 
     let (level, next_ms) = (job.level, job.due.end_ms);
     let inputs = job.inputs();

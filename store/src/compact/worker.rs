@@ -11,8 +11,9 @@
 
 use super::task::{MaintenanceTask, StepOutcome};
 use crate::state::StoreState;
-use crate::{StoreError, StoreWriter};
+use crate::{Store, StoreError, StoreWriter};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 
 /// Takes the steps of a store's maintenance. Give it a thread of its own.
@@ -48,11 +49,26 @@ impl StoreWriter {
     }
 }
 
+impl Store {
+    /// Runs `work` between two steps. Ask for [`StoreWriter::link_to`] in it, or commits may wait for a slow archive.
+    #[doc(hidden)]
+    pub fn between_steps<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.shared.is_held.store(true, Ordering::Relaxed);
+        drop(self.shared.stepping.lock());
+        let outcome = work();
+        self.shared.is_held.store(false, Ordering::Relaxed);
+        outcome
+    }
+}
+
 impl MaintenanceWorker {
     /// Waits for the next step and takes it. Returns `false` once the writer has been dropped.
     #[must_use]
     pub fn work(&self) -> bool {
-        self.tasks.recv().is_ok_and(|task| self.outcomes.send(task.step(&self.shared)).is_ok())
+        self.tasks.recv().is_ok_and(|task| {
+            let _stepping = self.shared.stepping.lock();
+            self.outcomes.send(task.step(&self.shared)).is_ok()
+        })
     }
 }
 

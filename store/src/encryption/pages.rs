@@ -7,18 +7,20 @@
 
 use super::directory_keys::DirectoryKeys;
 use super::message::{Encryptor, is_missing_key};
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, BufWriter, Write};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
+use strobe_journal::cold::{ColdRange, StoredFile};
 use strobe_journal::disk::OutputFile;
 use strobe_wire::at_rest::{OVERHEAD_BYTES, is_encrypted};
 
 /// A file that may be encrypted, read as if it were plain.
 #[derive(Debug)]
 pub(crate) struct PagedFile {
-    file: File,
+    file: StoredFile,
     /// `None` if the file is plain.
     keys: Option<Arc<DirectoryKeys>>,
     /// `None` for an unlinked file.
@@ -46,12 +48,12 @@ pub(crate) struct PagedWriter {
 impl PagedFile {
     /// Opens a segment. Fails if it is encrypted with a key that is missing.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
-        let file = File::open(path)?;
-        let stored = file.metadata()?.len();
+        let file = StoredFile::open(path)?;
+        let stored = file.bytes()?;
 
         // Two pages are asked, so that one damaged header does not decide about the whole file.
         let (mut keys, mut missing) = (None, None);
-        for at in [0, stored.saturating_sub(1) / STORED_PAGE * STORED_PAGE] {
+        for at in probed_offsets(stored) {
             let mut start = [0; OVERHEAD_BYTES];
             if file.read_exact_at(&mut start, at).is_err() || !is_encrypted(&start) {
                 continue;
@@ -79,7 +81,7 @@ impl PagedFile {
         let mut options = OpenOptions::new();
         let file = options.read(true).write(true).create(true).truncate(true).open(path)?;
         fs::remove_file(path)?;
-        Ok(Self { file, keys: DirectoryKeys::of(path), whole: None })
+        Ok(Self { file: StoredFile::whole(file), keys: DirectoryKeys::of(path), whole: None })
     }
 
     /// Returns a segment's length before encryption.
@@ -91,10 +93,34 @@ impl PagedFile {
         self.keys.is_some()
     }
 
+    pub(crate) fn is_evicted(&self) -> bool {
+        self.file.stub().is_some()
+    }
+
+    /// Returns what [`Self::open`] reads.
+    pub(crate) fn probed_ranges(&self) -> io::Result<[Range<u64>; 2]> {
+        let stored = self.file.bytes()?;
+        Ok(probed_offsets(stored).map(|at| at..stored.min(at + OVERHEAD)))
+    }
+
+    /// Returns what is read for a range of the plain segment.
+    pub(crate) fn stored_range(&self, plain: Range<u64>) -> Range<u64> {
+        if self.keys.is_none() {
+            return plain.start..plain.end.min(self.bytes());
+        }
+        plain.start / PAGE * STORED_PAGE
+            ..(plain.end.div_ceil(PAGE) * STORED_PAGE).min(encrypted_bytes(self.bytes()))
+    }
+
+    /// The same, if the segment is evicted.
+    pub(crate) fn cold_range(&self, plain: Range<u64>) -> Option<ColdRange> {
+        Some(ColdRange { stub: Arc::clone(self.file.stub()?), range: self.stored_range(plain) })
+    }
+
     /// Writes an item into an unlinked file. Returns the offset of its end.
     pub(crate) fn write_item(&self, bytes: &[u8], at: u64) -> io::Result<u64> {
         let Some(keys) = &self.keys else {
-            return self.file.write_all_at(bytes, at).map(|()| at + bytes.len() as u64);
+            return self.file.local().write_all_at(bytes, at).map(|()| at + bytes.len() as u64);
         };
 
         let (mut encryptor, mut stored) = (keys.encryptor()?, Vec::new());
@@ -102,7 +128,7 @@ impl PagedFile {
             let page_at = at + stored.len() as u64;
             encryptor.encrypt_into(&page_at.to_le_bytes(), page, &mut stored);
         }
-        self.file.write_all_at(&stored, at).map(|()| at + stored.len() as u64)
+        self.file.local().write_all_at(&stored, at).map(|()| at + stored.len() as u64)
     }
 
     /// Fills `out` from `offset` within an item: a block of a segment, or what [`Self::write_item`] wrote.
@@ -230,6 +256,10 @@ impl PagedWriter {
 /// Returns the length of a run after encryption.
 pub(crate) fn encrypted_bytes(plain_bytes: u64) -> u64 {
     plain_bytes + plain_bytes.div_ceil(PAGE) * OVERHEAD
+}
+
+fn probed_offsets(stored_bytes: u64) -> [u64; 2] {
+    [0, stored_bytes.saturating_sub(1) / STORED_PAGE * STORED_PAGE]
 }
 
 fn to_usize(bytes: u64) -> usize {

@@ -29,7 +29,7 @@ pub struct FollowedSelection<T> {
     staged_known: Revision,
     /// The start of the range when all sources were last searched.
     searched_from_ms: i64,
-    /// The store's count of the same name at the last refresh.
+    /// The store's count of the same name at the last refresh, plus its changes of deletions.
     handovers: u64,
     /// [`Self::write_count`] at the last refresh.
     writes: Option<u64>,
@@ -70,8 +70,9 @@ impl<T: Default> FollowedSelection<T> {
         start_ms: i64,
         limits: &ScanLimits,
     ) -> Result<bool, StoreError> {
-        // Another broker's segments can have samples of any series and any time.
-        let handovers = store.shared.handovers.load(Ordering::Acquire);
+        // Another broker's segments and deletions can concern any series and any time.
+        let handovers =
+            store.shared.handovers.load(Ordering::Acquire) + store.shared.deletions.list().revision;
         let mut has_changed = std::mem::replace(&mut self.handovers, handovers) != handovers;
         if has_changed {
             self.sources.clear();
@@ -135,7 +136,10 @@ impl<T: Default> FollowedSelection<T> {
         let metric =
             self.matchers.iter().find_map(|matcher| matcher.required_value(METRIC_NAME))?;
         let counters = [store.shared.metric_writes.counter(metric), &store.shared.handovers];
-        Some(counters.iter().map(|counter| counter.load(Ordering::Acquire)).sum())
+        Some(
+            counters.iter().map(|counter| counter.load(Ordering::Acquire)).sum::<u64>()
+                + store.shared.deletions.list().revision,
+        )
     }
 
     /// Calls `visit` for each source with matching series, in the same order until a part is new or gone.

@@ -142,11 +142,12 @@ impl FollowedPart {
         mut visit: impl FnMut(usize, &[i64], &[f64]),
     ) -> Result<(), StoreError> {
         let range = TimeRange::new(start_ms, self.unread.end_ms);
-        if self.scan_latest(range, buffers, &mut visit)? {
+        let has_deletions = store.shared.deletions.list().overlaps(range);
+        if !has_deletions && self.scan_latest(range, buffers, &mut visit)? {
             return Ok(());
         }
 
-        if !self.gather_from_head(range, store, buffers)? {
+        if has_deletions || !self.gather_from_head(range, store, buffers)? {
             return store.scan_numbered(
                 &self.part,
                 range,

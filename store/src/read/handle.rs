@@ -32,6 +32,7 @@ pub struct Store {
 }
 
 /// A segment, and the part of a query's range that it answers.
+#[derive(Clone)]
 pub(crate) struct SegmentSlice {
     pub(crate) segment: Arc<Segment>,
     pub(crate) bounds: TimeRange,
@@ -168,6 +169,9 @@ impl Store {
 
     /// Counts an unreadable block, logs it, and adds a warning to the query.
     pub(crate) fn report_corrupt(&self, path: &Path, offset: u64, why: &str) {
+        if why.contains(strobe_journal::cold::UNREADABLE) {
+            return self.note(format!("samples are missing: {why}"));
+        }
         let counts = self.shared.update_counts(|counts| counts.blocks_corrupt += 1);
         let text = format!("{} at byte {offset}: {why}; the block was skipped", path.display());
         if counts.blocks_corrupt < LOG_MAX {

@@ -5,6 +5,7 @@
 //! merged by [`super::rollup_merge`].
 
 use super::finder::SeriesLocation;
+use super::handle::SegmentSlice;
 use super::late_scan::LateScan;
 use super::peer_parts::PeerParts;
 use super::rollup_merge::RollupMerge;
@@ -15,6 +16,7 @@ use crate::compact::bucket::{RollupBucket, encode_plain_tag, encode_step};
 use crate::compact::horizon::RetentionHorizon;
 use crate::compact::level::{HOURS, MINUTES, MergedWindows, RollupLevel, step_end};
 use crate::redis::{ArchiveListing, OtherReaders};
+use crate::segment::evicted::prefetch;
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::{Store, StoreError, TimeRange};
 use std::collections::BTreeMap;
@@ -177,12 +179,15 @@ impl Store {
         visit: &mut dyn FnMut(usize, &RollupSeries) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let uses_sums = !buffers.ignores_sums;
+        let deletions = self.shared.deletions.list();
         self.scan_merged(part, range, step_ms, buffers, &mut |series, merged| {
             let rows = merged.requested_rows();
             if uses_sums && rows.values().any(|row| row.may_repeat) {
                 self.note(MAY_REPEAT.to_owned());
             }
-            let rolled = RollupSeries::of(rows.iter().map(|(time, row)| (*time, *row)));
+            let deleted = deletions.of_series(part, series);
+            let kept = rows.iter().filter(|(time, _)| !deleted.contains(**time, step_ms));
+            let rolled = RollupSeries::of(kept.map(|(time, row)| (*time, *row)));
             if rolled.times.is_empty() {
                 Ok(0)
             } else {
@@ -320,6 +325,14 @@ impl Store {
         // If late rows had a window rolled up again, only the newest file counts.
         let mut overlapping: Vec<_> = overlapping.collect();
         overlapping.sort_by_key(|segment| std::cmp::Reverse(segment.number));
+        let ranges =
+            overlapping.iter().map(|segment| SegmentSlice { segment: Arc::clone(segment), bounds });
+        prefetch(
+            &self.shared,
+            ranges,
+            part.source.id,
+            &location.sections.iter().map(|section| section.0),
+        );
         for segment in overlapping {
             let Some(loaded) = self.open_segment(segment) else { continue };
 

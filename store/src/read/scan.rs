@@ -10,6 +10,7 @@ use crate::block::{Block, BlockData, DecodedGroup, GROUP_COLUMNS, Sample};
 use crate::compact::bucket::{LAST, ROLLUP_FIELDS};
 use crate::names::SectionSchema;
 use crate::redis::ArchiveListing;
+use crate::segment::evicted::prefetch;
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::write::section::{HeadSection, YoungBlock};
 use crate::{Store, StoreError, TimeRange};
@@ -70,6 +71,7 @@ impl Store {
         visit: &mut dyn FnMut(usize, &[i64], &[f64]) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let mut start = 0;
+        let deletions = Some(self.shared.deletions.list()).filter(|it| it.overlaps(range));
 
         // Over a short range many series are read at once, so that a block is opened once for all its
         // groups. Over a long one that would hold too many samples.
@@ -83,6 +85,12 @@ impl Store {
                 self.gather(part, locations, range, buffers)?;
 
                 for series in 0..locations.len() {
+                    if let Some(deleted) =
+                        deletions.as_ref().map(|it| it.of_series(part, start + series))
+                    {
+                        buffers.gathered[series]
+                            .retain(|sample| !deleted.contains(sample.time_ms, 0));
+                    }
                     if buffers.finish_series(series)? {
                         visit(start + series, &buffers.times, &buffers.values)?;
                     }
@@ -201,13 +209,17 @@ impl Store {
         let sections: Vec<_> = by_schema(locations).into_iter().map(with_schema).collect();
 
         let (cache, admission) = (&self.shared.block_cache, buffers.admission);
+        let ranges = slices.iter().cloned();
+        prefetch(&self.shared, ranges, source.id, &sections.iter().map(|section| section.0));
         for SegmentSlice { segment, bounds } in slices {
             let Some(loaded) = self.open_segment(&segment) else { continue };
             for (id, schema, wanted) in &sections {
                 for entry in loaded.blocks(source.id, *id, bounds) {
                     let data = BlockData::File(&loaded.file, entry.offset, entry.length);
-                    let mut block =
-                        LazyBlock::new(data, BlockLocation::Segment(segment.number, entry.offset));
+                    let mut block = LazyBlock::new(
+                        data,
+                        BlockLocation::Segment(segment.cache_id, entry.offset),
+                    );
                     let mut load_group = |group| block.group(group, cache, admission);
                     let out = &mut buffers.gathered;
                     let read = push_block(

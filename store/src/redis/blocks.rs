@@ -22,7 +22,7 @@ struct OutgoingBlock<'a> {
 }
 
 impl RedisMirror {
-    /// Writes the blocks that Redis lacks. Returns `false` if a shutdown interrupted it.
+    /// Writes the blocks that Redis lacks. Returns `false` if a shutdown or an unreadable archive interrupted it.
     pub(super) fn write_segment(
         &mut self,
         link: &mut RedisLink,
@@ -78,7 +78,13 @@ impl RedisMirror {
                 let Some(left_s) = self.left_s(segment.step_ms, entry.last_ms, now_ms) else {
                     continue;
                 };
-                let Some(block) = read_block(&loaded, entry) else {
+                let Ok(block) =
+                    strobe_journal::cold::without_failure(|| read_block(&loaded, entry))
+                else {
+                    std::thread::park_timeout(ARCHIVE_PAUSE);
+                    return Ok(false);
+                };
+                let Some(block) = block else {
                     log::warn!("{}: a damaged block is not mirrored", segment.path.display());
                     continue;
                 };
@@ -180,4 +186,5 @@ fn read_block(loaded: &OpenSegment, entry: &FooterEntry) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
+const ARCHIVE_PAUSE: std::time::Duration = std::time::Duration::from_secs(1);
 const PIPELINE_BYTES: usize = 4 << 20;

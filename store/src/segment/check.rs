@@ -95,8 +95,11 @@ pub(crate) fn check_segment(
     let file = PagedFile::open(path).map_err(io_error("open", path))?;
     let bytes = file.bytes();
 
-    // The footer is read only to report its damage. The scan verifies every chunk, listed or not.
-    let _ = read_footer(&file, path, bytes, damage)?;
+    // The blocks of an evicted segment are not on this disk. Otherwise the scan verifies every chunk, listed or not.
+    let step_ms = read_footer(&file, path, bytes, damage)?.step_ms;
+    if file.is_evicted() {
+        return Ok(SegmentReport { step_ms, bytes, ..SegmentReport::default() });
+    }
     let before = damage.len();
     let footer = scan_chunks(&file, path, bytes, damage)?;
 

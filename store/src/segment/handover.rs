@@ -182,6 +182,17 @@ impl Store {
         files.iter().filter_map(|path| parse_file_name(path)).collect()
     }
 
+    /// Returns whether there are segments that maintenance does not see: unopened ones, or those of a handover.
+    pub(crate) fn has_unlisted_segments(&self) -> bool {
+        let mut senders = fs::read_dir(self.shared.config().dir.join(WAITING_DIR))
+            .into_iter()
+            .flatten()
+            .flatten();
+        self.shared.is_handing_over.load(Ordering::Acquire)
+            || self.unopened_segment().is_some()
+            || senders.any(|it| !segment_paths(&it.path()).is_empty())
+    }
+
     /// Starts receiving a segment from a leaving broker.
     ///
     /// # Errors
@@ -295,8 +306,13 @@ impl StoreWriter {
         disk::sync_dir(&to).map_err(io_error("sync", &to))?;
 
         // Listing the directory also finds files that an interrupted call moved but did not register.
-        let known: BTreeSet<PathBuf> =
-            self.shared.segments().iter().map(|segment| segment.path.clone()).collect();
+        let known: BTreeSet<PathBuf> = self
+            .shared
+            .segments()
+            .iter()
+            .chain(&self.shared.replaced().segments)
+            .map(|segment| segment.path.clone())
+            .collect();
         for path in segment_paths(&to) {
             if number_in_name(&path, 2).is_some() && !known.contains(&path) {
                 self.read_adopted(&path)?;

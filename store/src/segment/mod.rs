@@ -12,6 +12,7 @@
 //! rest is reported.
 
 pub(crate) mod check;
+pub(crate) mod evicted;
 mod format;
 pub(crate) mod handover;
 mod hard_links;

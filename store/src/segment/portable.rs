@@ -78,7 +78,7 @@ impl PortableSegment {
     }
 }
 
-fn footer_offset(file: &PagedFile, length: u64) -> Option<u64> {
+pub(super) fn footer_offset(file: &PagedFile, length: u64) -> Option<u64> {
     let mut at = [0; 8];
     file.read_exact_at(&mut at, length.checked_sub(TRAILER_BYTES as u64)?).ok()?;
     Some(u64::from_le_bytes(at))

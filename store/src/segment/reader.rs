@@ -1,8 +1,8 @@
 //! A finished segment. Its file and index are loaded on first use, and can be unloaded again.
 
 use super::format::{
-    DAMAGE_MAX, FooterEntry, SCHEMA, SegmentFooter, TIMES, read_chunk, read_chunk_of_kind,
-    read_footer,
+    CHUNK_HEADER_BYTES, DAMAGE_MAX, FooterEntry, SCHEMA, SegmentFooter, TIMES, read_chunk,
+    read_chunk_of_kind, read_footer,
 };
 use super::sample_times::{SampleTimes, encode_trailer};
 use super::schema_catalog::SchemaCatalog;
@@ -14,7 +14,7 @@ use crate::encryption::pages::{PagedFile, encrypted_bytes};
 use crate::error::io_error;
 use crate::{StoreError, TimeRange};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A segment file that can be read.
@@ -34,6 +34,15 @@ pub(crate) struct Segment {
     pub(crate) cut: Option<SealCut>,
     /// The disk that it was sealed on if it was adopted ([`super::handover`]), else 0.
     pub(crate) origin: u64,
+    pub(crate) blocks: usize,
+    /// How often this number's file has been written anew.
+    pub(crate) generation: u64,
+    /// Tells its blocks in the cache from those of other generations.
+    pub(crate) cache_id: u64,
+    /// The revision of the deletions of which it has no samples. Relaxed, as is the next: only maintenance uses them.
+    purged_revision: AtomicU64,
+    /// After a failure, no rewrite takes it before this time.
+    rewritable_from_ms: AtomicI64,
     /// Whether the file is plain in a directory with keys. Relaxed: readers look at the file itself.
     awaits_encryption: AtomicBool,
     /// The file and its index, while they are in use.
@@ -68,6 +77,11 @@ impl Segment {
         let bytes = if DirectoryKeys::of(&path).is_some() { encrypted_bytes(bytes) } else { bytes };
         let (awaits_encryption, loaded) = (AtomicBool::new(false), Mutex::new(None));
         Self {
+            blocks: footer.entries.len(),
+            generation: generation(&path).unwrap_or(0),
+            cache_id: NEXT_CACHE_ID.fetch_add(1, Ordering::Relaxed),
+            purged_revision: AtomicU64::new(0),
+            rewritable_from_ms: AtomicI64::new(i64::MIN),
             path,
             step_ms,
             first_ms,
@@ -94,6 +108,29 @@ impl Segment {
         let awaits_encryption = (!file.is_encrypted() && DirectoryKeys::of(path).is_some()).into();
         let segment = Self { awaits_encryption, ..Self::new(path.to_owned(), bytes, &footer) };
         Ok(SegmentWithFooter { segment, footer })
+    }
+
+    pub(crate) fn next_generation_path(&self) -> PathBuf {
+        let name = self.path.file_name().unwrap_or_default().to_string_lossy();
+        let (kind, rest) = name.split_once('-').expect("it was listed by the number in its name");
+        let kind = kind.trim_end_matches(char::is_numeric);
+        self.path.with_file_name(format!("{kind}{}-{rest}", self.generation.wrapping_add(1)))
+    }
+
+    pub(crate) fn purged_revision(&self) -> u64 {
+        self.purged_revision.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn note_purged(&self, revision: u64) {
+        self.purged_revision.store(revision, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_rewritable(&self, now_ms: i64) -> bool {
+        self.rewritable_from_ms.load(Ordering::Relaxed) <= now_ms
+    }
+
+    pub(crate) fn postpone_rewrite(&self, until_ms: i64) {
+        self.rewritable_from_ms.store(until_ms, Ordering::Relaxed);
     }
 
     pub(crate) fn awaits_encryption(&self) -> bool {
@@ -185,6 +222,12 @@ impl OpenSegment {
         SampleTimes::decode(&self.times_chunk(entry)?).ok()
     }
 
+    /// Reads a whole block, and verifies the checksum of its chunk.
+    pub(super) fn verified_block(&self, entry: &FooterEntry) -> Option<Vec<u8>> {
+        let at = entry.offset.checked_sub(CHUNK_HEADER_BYTES as u64)?;
+        read_chunk(&self.file, at, self.file.bytes()).map(|chunk| chunk.payload)
+    }
+
     /// As [`Self::sample_times`], for one series.
     pub(crate) fn column_times(&self, entry: &FooterEntry, column: usize) -> Option<Vec<i64>> {
         SampleTimes::decode_column(&self.times_chunk(entry)?, column).ok()
@@ -228,3 +271,15 @@ impl OpenSegment {
 fn number(path: &Path) -> Option<u64> {
     number_in_name(path, 1)
 }
+
+fn generation(path: &Path) -> Option<u64> {
+    path.file_name()?
+        .to_str()?
+        .split('-')
+        .next()?
+        .trim_start_matches(char::is_alphabetic)
+        .parse()
+        .ok()
+}
+
+static NEXT_CACHE_ID: AtomicU64 = AtomicU64::new(0);

@@ -3,7 +3,7 @@
 use super::format::FooterEntry;
 use super::reader::{OpenSegment, Segment};
 use super::sample_times::SampleTimes;
-use crate::block::BlockData;
+use crate::block::{Block, BlockData};
 use crate::{StoreError, TimeRange};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -41,11 +41,7 @@ impl BlockSearch {
             }
 
             let loaded = segment.loaded()?;
-            let block = |entry: &FooterEntry| StoredBlock {
-                segment: Arc::clone(segment),
-                entry: *entry,
-                loaded: Arc::clone(&loaded),
-            };
+            let block = |entry: &FooterEntry| StoredBlock::new(segment, &loaded, *entry);
             match schema {
                 Some(schema) => found.extend(loaded.blocks(source, schema, bounds).map(block)),
                 None => found.extend(loaded.blocks_of_source(source, bounds).map(block)),
@@ -58,6 +54,29 @@ impl BlockSearch {
 }
 
 impl StoredBlock {
+    pub(crate) fn new(
+        segment: &Arc<Segment>,
+        loaded: &Arc<OpenSegment>,
+        entry: FooterEntry,
+    ) -> Self {
+        Self { segment: Arc::clone(segment), entry, loaded: Arc::clone(loaded) }
+    }
+
+    pub(crate) fn verified_bytes(&self) -> Result<Vec<u8>, StoreError> {
+        self.loaded
+            .verified_block(&self.entry)
+            .ok_or_else(|| self.corrupt("the block is damaged".to_owned()))
+    }
+
+    /// Opens what [`Self::verified_bytes`] has returned.
+    pub(crate) fn open<'a>(&self, bytes: &'a [u8]) -> Result<Block<'a>, StoreError> {
+        Block::open(BlockData::Memory(bytes)).map_err(|why| self.corrupt(why))
+    }
+
+    pub(crate) fn corrupt(&self, why: String) -> StoreError {
+        StoreError::Corrupt { path: self.segment.path.clone(), offset: self.entry.offset, why }
+    }
+
     pub(crate) fn data(&self) -> BlockData<'_> {
         BlockData::File(&self.loaded.file, self.entry.offset, self.entry.length)
     }

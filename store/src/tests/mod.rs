@@ -6,6 +6,7 @@ mod head_reads;
 mod last_values;
 mod repeats;
 mod resting;
+mod rewrites;
 mod snapshots;
 mod totals;
 

@@ -13,6 +13,7 @@ use super::pack::RecordUnpacker;
 use super::record::{SamplesRecord, WalRecord};
 use super::series_records::DefinedSeries;
 use crate::TimeRange;
+use crate::compact::replaced;
 use crate::compact::{coverage_file, expired_cuts};
 use crate::directory::{
     SEGMENTS_DIR, SegmentFile, newest_wal_number, number_in_name, remove_unfinished, segment_files,
@@ -279,6 +280,10 @@ impl WalReplay {
     fn load_segments(&mut self) -> Result<(), StoreError> {
         let dir = self.shared.config().dir.join(SEGMENTS_DIR);
         remove_unfinished(&dir)?;
+        // Samples that are in two files are read once, and the store's owner has the list of deletions too.
+        let recovered =
+            [replaced::recover(&self.shared.config().dir), self.shared.deletions.load()];
+        recovered.into_iter().filter_map(Result::err).for_each(|error| log::warn!("{error}"));
         self.cuts.extend(expired_cuts::read(&dir).iter().map(|cut| (cut.cut_ms, cut.wal_through)));
 
         // These files have a damaged schema, of which a later file may have a copy.

@@ -6,12 +6,11 @@ use crate::block::needles::{HEADER_BYTES, NeedleFilter};
 use crate::cipher::Cipher;
 use crate::directory::{SEGMENT_EXTENSION, StoreDirectory, remove_if_present};
 use crate::error::{LogStoreError, damaged, io_error};
-use std::fs::File;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+use strobe_journal::cold::{SegmentOutline, StoredFile};
 
 /// A segment. Clones share the file.
 #[derive(Clone, Debug)]
@@ -27,10 +26,24 @@ pub(crate) struct SegmentFile {
     number: u64,
     cipher: Cipher,
     /// Opened just before the file is removed.
-    retained: OnceLock<Arc<File>>,
+    retained: OnceLock<Arc<StoredFile>>,
     /// Relaxed, as is the next: they publish no other memory.
     is_damaged: AtomicBool,
     is_index_damaged: AtomicBool,
+}
+
+/// Says which part of a segment stays on the disk when it is evicted: its index. Returns `None` if that is damaged.
+#[must_use]
+pub fn segment_outline(path: &Path) -> Option<SegmentOutline> {
+    let number = u64::from_str_radix(path.file_stem()?.to_str()?, 16).ok()?;
+    let file = SegmentFile::new(&StoreDirectory::new(path.parent()?.parent()?), number);
+    let summary = file.read_index().ok()?.summary;
+
+    let mut length = [0; 4];
+    let length_offset = summary.file_bytes.checked_sub(4)?;
+    file.open().ok()?.read_exact_at(&mut length, length_offset).ok()?;
+    let index = length_offset.checked_sub(u32::from_le_bytes(length).into())?..summary.file_bytes;
+    Some(SegmentOutline { resident: vec![index], last_ms: summary.times.max_ns / 1_000_000 })
 }
 
 impl Segment {
@@ -107,9 +120,9 @@ impl SegmentFile {
         index.inspect_err(|error| self.note_error(error))
     }
 
-    pub(crate) fn open(&self) -> Result<Arc<File>, LogStoreError> {
+    pub(crate) fn open(&self) -> Result<Arc<StoredFile>, LogStoreError> {
         // The handle is looked for last, because the file may be removed during this call.
-        File::open(&self.path).map(Arc::new).or_else(|error| match self.retained.get() {
+        StoredFile::open(&self.path).map(Arc::new).or_else(|error| match self.retained.get() {
             Some(file) => Ok(Arc::clone(file)),
             None if error.kind() == ErrorKind::NotFound => {
                 Err(damaged(&self.path, "the file is missing"))
@@ -149,8 +162,8 @@ impl SegmentFile {
         self.is_index_damaged.load(Ordering::Relaxed)
     }
 
-    fn decode_index(&self, file: &File) -> io::Result<Option<SegmentIndex>> {
-        let file_bytes = file.metadata()?.len();
+    fn decode_index(&self, file: &StoredFile) -> io::Result<Option<SegmentIndex>> {
+        let file_bytes = file.bytes()?;
         let mut length = [0; 4];
         let Some(length_offset) = file_bytes.checked_sub(4) else { return Ok(None) };
         file.read_exact_at(&mut length, length_offset)?;
