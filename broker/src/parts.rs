@@ -5,6 +5,7 @@ use crate::cluster::run::PlaneHandle;
 use crate::peers::PeerClient;
 use crate::settings::config::BrokerConfig;
 use crate::settings::live::LiveSettings;
+use crate::storage::bucket::BucketService;
 use crate::storage::copy_gate::CopyGate;
 use crate::storage::registry::HostRegistry;
 use crate::system::query_memory::QueryMemoryPool;
@@ -27,6 +28,7 @@ pub(crate) struct BrokerParts {
     pub(crate) peers: PeerClient,
     pub(crate) gate: Arc<FeatureGate>,
     pub(crate) copy_gate: Arc<CopyGate>,
+    pub(crate) bucket: Option<Arc<BucketService>>,
     /// Wakes the network loop.
     pub(crate) waker: Arc<Waker>,
     pub(crate) threads: Arc<BrokerThreads>,

@@ -5,6 +5,8 @@ pub use crate::hosts::{certificates, checks as host_checks};
 pub use crate::metrics::{ingest, live_feed, remote_write, writer};
 pub use crate::operations::{backup, scaling, vitals};
 pub use crate::settings::durability;
+#[doc(hidden)]
+pub use crate::storage::bucket::{BucketStatus, keys::open_archive};
 pub use crate::storage::{host_events, registry, remote_config, tokens, trust};
 
 /// The broker's settings: one table of keys, and the typed values they become.

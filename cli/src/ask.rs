@@ -173,7 +173,7 @@ fn send(to: &BrokerTarget, request: ApiRequest) -> Result<String, String> {
 
 fn body_or_error(to: &BrokerTarget, answer: &ApiResponse) -> Result<String, String> {
     let body = String::from_utf8_lossy(&answer.body).trim_end().to_owned();
-    if answer.status == 200 {
+    if matches!(answer.status, 200 | 204) {
         return Ok(body);
     }
 

@@ -1,5 +1,6 @@
 //! `strobe backup` and `strobe restore`.
 
+use crate::archive::download::DownloadArgs;
 use crate::ask::{BrokerTarget, call, percent_encode};
 use crate::encryption::KeyFileArgs;
 use std::path::PathBuf;
@@ -36,7 +37,7 @@ enum BackupCommand {
 /// From where, and where to.
 #[derive(Debug, clap::Args)]
 pub(crate) struct RestoreArgs {
-    /// The backup directory.
+    /// A backup directory, or an archive: s3://BUCKET/PREFIX or a directory.
     #[arg(value_name = "FOLDER")]
     from: PathBuf,
     /// State directory to restore into; must be empty or not exist.
@@ -51,6 +52,8 @@ pub(crate) struct RestoreArgs {
     alone: bool,
     #[command(flatten)]
     keys: KeyFileArgs,
+    #[command(flatten)]
+    download: DownloadArgs,
 }
 
 /// Makes or checks a backup. Returns the text to print.
@@ -71,11 +74,21 @@ pub(crate) fn run(args: &BackupArgs) -> Result<String, String> {
 
 /// Restores a backup. Returns the text to print, which says what to do next.
 pub(crate) fn restore(args: &RestoreArgs) -> Result<String, String> {
-    let RestoreArgs { from, dir, address, alone, keys } = args;
-    keys.unlock(from)?;
-    let restored = match alone {
-        true => backup::restore_alone(from, dir),
-        false => backup::restore(from, dir, address.as_deref()),
+    let RestoreArgs { from, dir, address, alone, keys, download } = args;
+    let is_archive = download.is_archive(from);
+    let restored = if is_archive {
+        download.run(from, dir, keys).map_err(|why| why.to_string())?.restore(
+            dir,
+            address.as_deref(),
+            *alone,
+        )
+    } else {
+        keys.unlock(from)?;
+        if *alone {
+            backup::restore_alone(from, dir)
+        } else {
+            backup::restore(from, dir, address.as_deref())
+        }
     };
     let manifest = restored.map_err(|why| why.to_string())?;
 
@@ -109,8 +122,15 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<String, String> {
     } else {
         String::new()
     };
+    let history = if download.on_demand { " It needs --archive to read its history." } else { "" };
+    let uploads =
+        if is_archive { " It uploads nothing until you run `strobe archive resume`." } else { "" };
     let alerts = "If it has an alertmanager.yml, notifications are paused until you run `strobe alerts resume`.";
-    Ok(format!("Restored {} ({}). {next_step}{redis} {alerts}", dir.display(), describe(&manifest)))
+    Ok(format!(
+        "Restored {} ({}). {next_step}{history}{uploads}{redis} {alerts}",
+        dir.display(),
+        describe(&manifest)
+    ))
 }
 
 fn describe(manifest: &backup::BackupManifest) -> String {

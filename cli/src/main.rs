@@ -2,6 +2,7 @@
 
 mod access;
 mod alerts;
+mod archive;
 mod ask;
 mod backup;
 mod client;
@@ -20,6 +21,7 @@ mod plan;
 mod query;
 mod rules;
 mod score;
+mod series;
 mod settings;
 mod sim;
 mod status;
@@ -107,8 +109,14 @@ enum Command {
     Cluster(cluster::ClusterArgs),
     /// Back up a running broker, or verify a backup.
     Backup(backup::BackupArgs),
-    /// Restore a backup into a state directory.
+    /// Restore a backup or an archive into a state directory.
     Restore(backup::RestoreArgs),
+    /// Inspect and manage the archive in a bucket.
+    #[command(subcommand)]
+    Archive(archive::ArchiveCommand),
+    /// Delete samples by selector and time.
+    #[command(subcommand)]
+    Series(series::SeriesCommand),
     /// Create and rotate the keys for encryption at rest.
     #[command(subcommand)]
     Encryption(encryption::EncryptionCommand),
@@ -255,6 +263,8 @@ fn run(command: Command) -> Result<ExitCode, String> {
         }
         Command::Backup(args) => output::print(&backup::run(&args)?),
         Command::Restore(args) => output::print(&backup::restore(&args)?),
+        Command::Archive(command) => return archive::run(&command),
+        Command::Series(command) => output::print(&series::run(&command)?),
         Command::Encryption(command) => return encryption::run(&command),
         Command::Store(StoreCommand::Check { dir, keys }) => return store_check(&dir, &keys),
         Command::Store(StoreCommand::ResumeExpiry { to }) => {

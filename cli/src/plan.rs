@@ -40,6 +40,9 @@ pub(crate) struct PlanArgs {
     /// Retention of logs.
     #[arg(long, value_name = "DURATION", default_value = "30d", value_parser = parse_seconds, requires = "logs_per_day")]
     logs_retention: f64,
+    /// How often a snapshot is uploaded to the archive.
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_seconds)]
+    archive_interval: f64,
 }
 
 /// How a fleet is divided.
@@ -106,7 +109,7 @@ pub(crate) fn run(args: &PlanArgs) -> String {
 
     let rows =
         rows.into_iter().chain(logs).chain(copy).map(|(what, need)| vec![what.to_owned(), need]);
-    let rows: Vec<_> = rows.collect();
+    let rows: Vec<_> = rows.chain(args.archive_rows(hosts_usual)).collect();
     format!("{}\n\n{CAVEAT}", table(&["WHAT", "NEEDED"], &rows))
 }
 
@@ -139,6 +142,39 @@ impl PlanArgs {
         };
         let clusters_min = self.hosts.div_ceil(CLUSTER_HOSTS_MAX);
         (clusters_min..=self.hosts).find_map(fitting).expect("a broker takes at least one host")
+    }
+
+    /// What a broker with so many hosts needs of an archive.
+    fn archive_rows(&self, hosts: f64) -> [Vec<String>; 3] {
+        let rounds = DAY_S / self.archive_interval;
+        let log_bytes = hosts * self.log_bytes_per_s() * DAY_S;
+        // The WAL goes up once. Segments go up twice: sealed, and merged or compacted.
+        let wal_bytes = hosts * self.samples_per_s() * WIRE_BYTES_PER_SAMPLE * DAY_S
+            + log_bytes.min(rounds * LOG_HEAD_BYTES);
+        let minute_bytes = MINUTE_BYTES_PER_DAY * f64::from(self.series) / MEASURED_SERIES;
+        let segment_bytes = 2.0
+            * (hosts * (self.raw_bytes_per_s() * DAY_S + minute_bytes)
+                + log_bytes * STORED_BYTES_PER_LOG_BYTE);
+        let uploaded_bytes = wal_bytes + segment_bytes + rounds * STATE_BYTES_PER_ROUND;
+        let stored_bytes = hosts * (self.stored_bytes() + self.stored_log_bytes())
+            + uploaded_bytes / rounds * SNAPSHOTS_KEPT;
+
+        // Each piece is written and later deleted. A listing returns 1,000.
+        let pieces = uploaded_bytes / PIECE_BYTES + 2.0 * SEGMENTS_PER_DAY;
+        let requests =
+            2.0 * pieces + rounds * (REQUESTS_PER_ROUND + stored_bytes / PIECE_BYTES / 1000.0);
+        [
+            ["in an archive: size per broker", &format_bytes(stored_bytes)],
+            [
+                "in an archive: uploads per broker",
+                &format!("{} per day", format_bytes(uploaded_bytes)),
+            ],
+            [
+                "in an archive: requests per broker",
+                &format!("{} per day", (requests / 100.0).ceil() * 100.0),
+            ],
+        ]
+        .map(|row| row.map(str::to_owned).into())
     }
 
     fn samples_per_s(&self) -> f64 {
@@ -218,7 +254,7 @@ fn parse_seconds(text: &str) -> Result<f64, String> {
 }
 
 /// Rounds up to a whole number of a unit that `broker.size_max` takes.
-fn format_bytes(bytes: f64) -> String {
+pub(crate) fn format_bytes(bytes: f64) -> String {
     let units = [("TiB", MIB * MIB), ("GiB", 1024.0 * MIB)];
     let (name, size) =
         units.into_iter().find(|(_, size)| 10.0 * size <= bytes).unwrap_or(("MiB", MIB));
@@ -262,6 +298,15 @@ const LOG_MEMORY_BYTES: f64 = 240e6;
 const LOG_EXPIRY_FACTOR: f64 = 1.1;
 /// The WAL of three heads of 16 MiB, and the segments that wait for compaction.
 const LOG_WORKING_BYTES: f64 = 128.0 * MIB;
+
+/// Estimates for the small files, the listings and the snapshot.
+const STATE_BYTES_PER_ROUND: f64 = 1.0e6;
+const REQUESTS_PER_ROUND: f64 = 25.0;
+/// Each has a stub, too.
+const SEGMENTS_PER_DAY: f64 = 171.0;
+const SNAPSHOTS_KEPT: f64 = 13.0;
+const PIECE_BYTES: f64 = 8.0 * MIB;
+const LOG_HEAD_BYTES: f64 = 16.0 * MIB;
 
 /// Ingest may take one of two cores. The other is for queries and rules.
 const INGEST_CORES_MAX: f64 = 1.0;

@@ -40,6 +40,10 @@ impl LoadedSettings {
         Ok(Self { settings })
     }
 
+    pub(crate) fn archive(&self) -> Result<strobe_bucket::ArchiveTarget, String> {
+        strobe_broker::open_archive(&self.settings)
+    }
+
     /// Parses the broker's configuration.
     pub(crate) fn broker(&self) -> Result<broker::BrokerConfig, String> {
         let root = nix::unistd::geteuid().is_root();

@@ -1,5 +1,6 @@
 //! `strobe up`: agent, broker and dashboard in one process, until Ctrl-C.
 
+use crate::archive::BucketArgs;
 use crate::output;
 use crate::settings::LoadedSettings;
 use clap::builder::BoolishValueParser;
@@ -62,6 +63,20 @@ pub(crate) struct UpArgs {
     /// Key file for encryption at rest, from `strobe encryption create` [env: STROBE_ENCRYPTION_KEY_FILE].
     #[arg(long, value_name = "FILE")]
     encryption_key_file: Option<String>,
+    /// Upload all data to s3://BUCKET/PREFIX or an existing directory. It needs --encryption-key-file.
+    #[arg(long, value_name = "URL")]
+    archive: Option<String>,
+    #[command(flatten)]
+    bucket: BucketArgs,
+    /// Allow an archive without encryption. Whoever reads it has the fleet's private key.
+    #[arg(long)]
+    archive_unencrypted: bool,
+    /// How often a snapshot is uploaded [default: 5m].
+    #[arg(long, value_name = "TIME")]
+    archive_interval: Option<String>,
+    /// Disk space for history; older data is read from the archive [default: keep all on the disk].
+    #[arg(long, value_name = "SIZE")]
+    archive_cache: Option<String>,
     /// Prometheus rule files: paths, directories, or quoted glob patterns, which are expanded again on reload [env:
     /// STROBE_RULES].
     #[arg(long, value_name = "FILES", num_args = 1..)]
@@ -295,7 +310,7 @@ fn reachable(bound: SocketAddr) -> SocketAddr {
 
 /// Translates the flags of `strobe up` into `--key=value` arguments.
 fn overrides(args: &UpArgs) -> Vec<String> {
-    let mut out = Vec::new();
+    let mut out = args.bucket.overrides(args.archive.as_deref());
     let mut put = |key: &str, value: Option<String>| {
         out.extend(value.map(|value| format!("--{key}={value}")));
     };
@@ -308,6 +323,9 @@ fn overrides(args: &UpArgs) -> Vec<String> {
     put("broker.dir", args.dir.as_ref().map(|dir| dir.display().to_string()));
     put("broker.listen", args.broker_listen.clone());
     put("broker.encryption_key_file", args.encryption_key_file.clone());
+    put("broker.archive_unencrypted", args.archive_unencrypted.then(|| "true".to_owned()));
+    put("broker.archive_interval", args.archive_interval.clone());
+    put("broker.archive_cache", args.archive_cache.clone());
     put("broker.store", args.store.clone());
     put("broker.dashboards", (!args.dashboards.is_empty()).then(|| args.dashboards.join(",")));
     put("broker.alerts.rules", (!args.rules.is_empty()).then(|| args.rules.join(",")));

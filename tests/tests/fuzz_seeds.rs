@@ -66,6 +66,7 @@ targets! {
     rule_file "../../fuzz/fuzz_targets/rule_file.rs",
     encryption "../../fuzz/fuzz_targets/encryption.rs",
     rule_test "../../fuzz/fuzz_targets/rule_test.rs",
+    bucket "../../fuzz/fuzz_targets/bucket.rs",
     copy_request "../../fuzz/fuzz_targets/copy_request.rs",
     scrape "../../fuzz/fuzz_targets/scrape.rs",
     wal "../../fuzz/fuzz_targets/wal.rs",

@@ -55,6 +55,8 @@ const RIGHTS: &[[&str; 2]] = &[
          POST:/api/prom/rules/{namespace} DELETE:/api/prom/rules/{namespace}",
     ],
     ["administrator", "/loki/api/v1/delete logs/delete logs/compact"],
+["administrator", "archive archive/sync archive/resume series/deletions"],
+["administrator", "/api/v1/admin/tsdb/delete_series /api/v1/admin/tsdb/clean_tombstones"],
     ["open writer operator administrator", "/api/v1/write"],
     [
         "open operator administrator",

@@ -15,6 +15,8 @@ use strobe_wire::message::{ApiRequest, ApiResponse};
 
 /// The owner's routes that leave no audit entry when they are called without parameters.
 const UNAUDITED: &[&str] = &[
+    "archive",
+    "series/deletions",
     "alerts/route",
     "ask",
     "audit",

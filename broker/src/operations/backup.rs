@@ -27,6 +27,7 @@ use super::read_positions::ReadPositions;
 use crate::alerting::documents::mark_restored;
 use crate::cluster::ALONE_FILE;
 use crate::logs::analysis::state_file::PATTERNS_FILE;
+use crate::storage::bucket::PAUSED_FILE;
 use crate::storage::encryption::plain_files;
 use crate::storage::state_dir::StateDir;
 use crate::system::database;
@@ -79,6 +80,15 @@ pub struct BackupFile {
     pub bytes: u64,
     /// The checksum of its contents.
     pub crc32c: u32,
+}
+
+/// A snapshot from an archive, whose files are verified and in [`download_dir`].
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct DownloadedBackup {
+    pub made_ms: i64,
+    pub cluster: Option<BackupOrigin>,
+    pub paths: Vec<String>,
 }
 
 /// Why a backup could not be made, checked or restored.
@@ -190,7 +200,7 @@ pub(crate) fn clear(dir: &Path) {
 }
 
 /// Removes a file or a folder that may not be there.
-fn remove(path: &Path) {
+pub(super) fn remove(path: &Path) {
     let removed = match fs::symlink_metadata(path) {
         Ok(entry) if entry.is_dir() => fs::remove_dir_all(path),
         Ok(_) => fs::remove_file(path),
@@ -308,7 +318,15 @@ pub fn restore(
     dir: &Path,
     address: Option<&str>,
 ) -> Result<BackupManifest, BackupError> {
-    let manifest = check(from)?;
+    restore_checked(check(from)?, from, dir, address)
+}
+
+fn restore_checked(
+    manifest: BackupManifest,
+    from: &Path,
+    dir: &Path,
+    address: Option<&str>,
+) -> Result<BackupManifest, BackupError> {
     let _lock = restore_files(&manifest, from, dir)?;
 
     if let Some(origin) = &manifest.cluster {
@@ -345,7 +363,14 @@ pub fn restore(
 /// # Errors
 /// The backup is not good, or `dir` is not empty.
 pub fn restore_alone(from: &Path, dir: &Path) -> Result<BackupManifest, BackupError> {
-    let manifest = check(from)?;
+    restore_checked_alone(check(from)?, from, dir)
+}
+
+fn restore_checked_alone(
+    manifest: BackupManifest,
+    from: &Path,
+    dir: &Path,
+) -> Result<BackupManifest, BackupError> {
     let _lock = restore_files(&manifest, from, dir)?;
     if manifest.cluster.is_some() {
         expiry_guard::suspend_until_join(dir, manifest.made_ms)
@@ -354,18 +379,56 @@ pub fn restore_alone(from: &Path, dir: &Path) -> Result<BackupManifest, BackupEr
     Ok(manifest)
 }
 
+/// Returns where a snapshot is downloaded to before it is restored into `dir`.
+///
+/// # Errors
+/// `dir` has something else.
+#[doc(hidden)]
+pub fn download_dir(dir: &Path) -> Result<PathBuf, BackupError> {
+    let has_other = fs::read_dir(dir).is_ok_and(|mut entries| {
+        entries.any(|it| {
+            !it.is_ok_and(|it| it.file_name() == DOWNLOAD || it.file_name() == "lost+found")
+        })
+    });
+    if has_other { Err(BackupError::NotEmpty(dir.into())) } else { Ok(dir.join(DOWNLOAD)) }
+}
+
+impl DownloadedBackup {
+    /// Like [`restore`] or [`restore_alone`]. The manifest has no sizes and checksums.
+    ///
+    /// # Errors
+    /// A file operation failed.
+    pub fn restore(
+        self,
+        dir: &Path,
+        address: Option<&str>,
+        is_alone: bool,
+    ) -> Result<BackupManifest, BackupError> {
+        let Self { made_ms, cluster, paths } = self;
+        let files =
+            paths.into_iter().map(|path| BackupFile { path, bytes: 0, crc32c: 0 }).collect();
+        let manifest = BackupManifest { version: VERSION, made_ms, cluster, files };
+        let from = download_dir(dir)?;
+        let restored = if is_alone {
+            restore_checked_alone(manifest, &from, dir)
+        } else {
+            restore_checked(manifest, &from, dir, address)
+        };
+        restored.inspect(|_| remove(&from))
+    }
+}
+
 /// Copies the files of a backup that has passed [`check`]. Returns the lock on `dir`.
 fn restore_files(
     manifest: &BackupManifest,
     from: &Path,
     dir: &Path,
 ) -> Result<StateDir, BackupError> {
-    if fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
-        return Err(BackupError::NotEmpty(dir.into()));
-    }
+    let is_download = download_dir(dir)? == from;
 
     create_dir(dir)?;
     write(&dir.join(RESTORED), b"")?;
+    write(&dir.join(PAUSED_FILE), b"")?;
 
     // The keyring is restored too, so what is written anew below gets the backup's keys.
     match DirectoryKeys::of(from) {
@@ -382,7 +445,7 @@ fn restore_files(
         let path = from.join(&item.path);
         if to.extension().is_some_and(|extension| extension == ENCRYPTED_COPY) {
             write(&to.with_extension(""), &at_rest::read(&path).map_err(io_error("read", &path))?)?;
-        } else {
+        } else if !is_download || fs::hard_link(&path, &to).is_err() {
             copy(&path, &to)?;
         }
     }
@@ -507,7 +570,7 @@ fn checksum(path: &Path) -> Result<FileChecksum, BackupError> {
     }
 }
 
-fn list_files(root: &Path) -> Result<Vec<PathBuf>, BackupError> {
+pub(super) fn list_files(root: &Path) -> Result<Vec<PathBuf>, BackupError> {
     let (mut todo, mut found) = (vec![root.to_owned()], Vec::new());
     while let Some(folder) = todo.pop() {
         for entry in fs::read_dir(&folder).map_err(io_error("list", &folder))? {
@@ -529,6 +592,7 @@ pub const FORMER_SHARED: &str = "shared-store.of-backup";
 const SHARED: &str = "shared-store";
 /// It lies in the state directory, because hard links cannot cross file systems.
 const STAGING: &str = "backup.part";
+const DOWNLOAD: &str = "restore.part";
 const NAMES: &str = "names";
 const DESTINATION: &str = "to";
 /// What is copied as it is.
@@ -543,7 +607,7 @@ const REGISTRY: &str = "registry.redb";
 const VERSION: u32 = 1;
 const MANIFEST: &str = "manifest.json";
 /// Marks an unfinished backup, and is renamed to the manifest at the end.
-const UNSEALED: &str = "manifest.part";
+pub(super) const UNSEALED: &str = "manifest.part";
 const IMAGE: &str = "cluster.image";
 
 #[cfg(test)]

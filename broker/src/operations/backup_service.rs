@@ -6,12 +6,16 @@ use crate::cluster::run::PlaneHandle;
 use crate::cluster::{PlaneRequest, PlaneResponse};
 use crate::http::error::ServiceError;
 use crate::metrics::write_service::WriteService;
+use crate::storage::bucket::BucketService;
 use crate::system::clock::wall_ms;
+use crate::system::threads::lock;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use strobe_cluster::AgreedState;
+use strobe_journal::cold::{StoredFile, is_segment};
 use strobe_log_store::LogStore;
+use strobe_store::Store;
 
 /// Makes backups, one at a time.
 #[derive(Debug)]
@@ -21,8 +25,18 @@ pub(crate) struct BackupService {
     pub(super) plane: Arc<PlaneHandle>,
     pub(super) writes: Arc<WriteService>,
     pub(super) logs: LogStore,
-    /// `Acquire` at the start of a backup, `Release` at its end: the last one's links are gone when the next begins.
+    pub(super) store: Store,
+    pub(super) bucket: Option<Arc<BucketService>>,
+    /// Whether an operator's backup is being made.
     pub(super) is_running: AtomicBool,
+    /// Backups and the archive's snapshots all use the same folder of links in the state directory.
+    pub(super) staging: Mutex<()>,
+}
+
+/// When a backup was made, and of whom.
+pub(super) struct BackupMoment {
+    pub(super) made_ms: i64,
+    pub(super) cluster: Option<BackupOrigin>,
 }
 
 /// This broker's place in its cluster, and an image of the agreed state.
@@ -34,21 +48,52 @@ struct ClusterSnapshot {
 impl BackupService {
     /// Makes a backup in the folder `to`.
     pub(crate) fn create(&self, to: &Path) -> Result<BackupManifest, ServiceError> {
-        // All backups use the same folder of links in the state directory.
         if self.is_running.swap(true, Ordering::Acquire) {
             return Err(ServiceError::unavailable("a backup is already in progress"));
         }
 
-        backup::clear(&self.dir);
-        let made = self.copy_to(to);
-
-        // Also after a failure: links that stayed would keep expired segments on the disk.
-        backup::clear(&self.dir);
+        let made = self.with_staging(|| {
+            let BackupMoment { made_ms, cluster } = self.copy_to(to)?;
+            self.fetch_evicted(to)?;
+            // The manifest is written last, so an interrupted backup has none.
+            backup::seal(to, made_ms, cluster).map_err(ServiceError::refused)
+        });
         self.is_running.store(false, Ordering::Release);
-        made
+        made.inspect(|_| log::info!("created a backup in {}", to.display()))
     }
 
-    fn copy_to(&self, to: &Path) -> Result<BackupManifest, ServiceError> {
+    /// Puts the files of a backup into `to`, without reading them for a manifest. Stubs stay stubs.
+    pub(super) fn stage(&self, to: &Path) -> Result<BackupMoment, ServiceError> {
+        self.with_staging(|| {
+            self.copy_to(to).inspect(|_| backup::remove(&to.join(backup::UNSEALED)))
+        })
+    }
+
+    fn with_staging<T>(&self, work: impl FnOnce() -> T) -> T {
+        let _staging = lock(&self.staging);
+        backup::clear(&self.dir);
+        let outcome = work();
+        // Also after a failure: links that stayed would keep expired segments on the disk.
+        backup::clear(&self.dir);
+        outcome
+    }
+
+    /// A backup must not depend on the archive, which deletes what expires.
+    fn fetch_evicted(&self, to: &Path) -> Result<(), ServiceError> {
+        let is_stub = |path: &&PathBuf| {
+            is_segment(path) && StoredFile::open(path).is_ok_and(|it| it.stub().is_some())
+        };
+        for path in backup::list_files(to).map_err(ServiceError::refused)?.iter().filter(is_stub) {
+            let bucket = self.bucket.as_ref().ok_or_else(|| {
+                ServiceError::refused("older data is in an archive, but --archive is not set")
+            })?;
+            strobe_bucket::fetch_segment(&bucket.target, path).map_err(ServiceError::refused)?;
+        }
+        Ok(())
+    }
+
+    fn copy_to(&self, to: &Path) -> Result<BackupMoment, ServiceError> {
+        let made_ms = wall_ms();
         let links = backup::begin(&self.dir, to).map_err(ServiceError::refused)?;
         let cluster = self.cluster_snapshot().map_err(ServiceError::refused)?;
 
@@ -57,8 +102,9 @@ impl BackupService {
             cluster.is_none().then(|| self.plane.read(AgreedState::image)).transpose()?;
 
         // The writer only links the files. The slow copying is done on this thread, while ingest goes on.
-        self.writes.link_files(links.clone()).map_err(ServiceError::refused)?;
-        let made_ms = wall_ms();
+        self.store
+            .between_steps(|| self.writes.link_files(links.clone()))
+            .map_err(ServiceError::refused)?;
         let logs = PositionedLogs::take(&self.dir, &self.logs).map_err(|why| {
             ServiceError::refused(format!("cannot copy the agent's log read positions: {why}"))
         })?;
@@ -77,11 +123,7 @@ impl BackupService {
         // The keyring comes after the data, so it has every key even if one was added meanwhile.
         backup::copy_keyring(&self.dir, to).map_err(ServiceError::refused)?;
 
-        // The manifest is written last, so an interrupted backup has none.
-        let origin = cluster.map(|cluster| cluster.origin);
-        let manifest = backup::seal(to, made_ms, origin).map_err(ServiceError::refused)?;
-        log::info!("created a backup in {}", to.display());
-        Ok(manifest)
+        Ok(BackupMoment { made_ms, cluster: cluster.map(|cluster| cluster.origin) })
     }
 
     /// Returns `None` outside a cluster.

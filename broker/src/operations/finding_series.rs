@@ -151,6 +151,7 @@ impl BrokerSurvey<'_> {
                         .iter()
                         .any(|it| it.code == ONE_COPY && it.kind == findings::FindingSeverity::Bad),
                 ),
+                (key(findings::ARCHIVE_FAILING, broker), answer.archive_trouble.is_some()),
                 (key("frames-lost", broker), answer.has_lost_frames),
                 (key("damage-found", broker), answer.has_found_damage),
                 (key("series-refused", broker), answer.has_refused_series),

@@ -107,6 +107,10 @@ pub(crate) fn of_reports(
 /// Adds the findings of one broker's copies, retention and log archive.
 pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<ClusterFinding>) {
     report.copy.iter().for_each(|status| of_copies(name, status, found));
+    if let Some(trouble) = &report.archive_trouble {
+        let why = format!("{name} has trouble with its archive: {trouble}");
+        found.push(ClusterFinding { kind: FindingSeverity::Bad, code: ARCHIVE_FAILING, why });
+    }
     if let Some(delay) = &report.expiry_delay {
         let kind = if delay.needs_action { FindingSeverity::Bad } else { FindingSeverity::Note };
         let why = format!("{name} delays expiry: {}", delay.why);
@@ -337,6 +341,7 @@ const VERSIONS_DIFFER: &str = "versions-differ";
 const SCALE_OUT: &str = "scale-out";
 const SCALE_IN: &str = "scale-in";
 pub(crate) const EXPIRY_DELAYED: &str = "expiry-delayed";
+pub(crate) const ARCHIVE_FAILING: &str = "archive-failing";
 const LOG_OUTPUT_BEHIND: &str = "log-output-behind";
 const LOG_ARCHIVE_GAP: &str = "log-archive-gap";
 /// The threshold of the default rule `LogOutputBehind`.

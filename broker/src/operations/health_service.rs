@@ -15,6 +15,7 @@ use crate::logs::redis::LogRedisService;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
 use crate::peers::{LIST_TIMEOUT_MS, PeerClient};
+use crate::storage::bucket::BucketService;
 use crate::storage::redis_service::RedisService;
 use crate::storage::registry::HostRegistry;
 use crate::system::clock::{wall_ms, wall_s, with_deadline};
@@ -57,6 +58,7 @@ pub(crate) struct HealthService {
     /// The present findings, as the query engine reads them.
     pub(super) findings: SeriesOverlay,
     pub(super) copies: Arc<CopyService>,
+    pub(crate) bucket: Option<Arc<BucketService>>,
 }
 
 /// What the broker counts about itself.
@@ -132,6 +134,8 @@ impl HealthService {
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
             expiry_delay: self.expiry.delay(),
             copy: Some(copy),
+            archive_trouble: self.bucket.as_ref().and_then(|it| it.status().trouble()),
+            purged_deletions: self.store.purged_deletions(),
             log_archive_lag_s: archive.lag_s,
             has_unarchived_logs: lock(&self.unarchived_logs)
                 .has_risen(archive.lost_lines, wall_ms()),

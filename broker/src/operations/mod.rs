@@ -8,6 +8,7 @@ pub(crate) mod config_diff;
 pub(crate) mod config_preview_service;
 pub(crate) mod config_service;
 mod copy_findings;
+mod deletion_service;
 pub(crate) mod expiry_guard;
 pub(crate) mod finding_series;
 pub mod findings;

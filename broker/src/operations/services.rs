@@ -4,6 +4,7 @@ use super::backup_service::BackupService;
 use super::cluster_service::ClusterService;
 use super::config_preview_service::ConfigPreviewService;
 use super::config_service::ConfigService;
+use super::deletion_service::DeletionService;
 use super::expiry_guard::ExpiryGuard;
 use super::health_service::HealthService;
 use super::redis_sharing_service::RedisSharingService;
@@ -41,7 +42,8 @@ pub(crate) struct OperationServices {
     pub(crate) health: Arc<HealthService>,
     pub(crate) redis_sharing: Arc<RedisSharingService>,
     pub(crate) takeover: Arc<TakeoverService>,
-    pub(crate) backup: BackupService,
+    pub(crate) backup: Arc<BackupService>,
+    pub(super) deletions: Arc<DeletionService>,
     pub(crate) cluster: ClusterService,
     pub(crate) config: ConfigService,
     pub(crate) config_preview: ConfigPreviewService,
@@ -119,6 +121,7 @@ impl OperationServices {
             unarchived_logs: Mutex::default(),
             findings: metrics.findings.clone(),
             copies: Arc::clone(copies),
+            bucket: parts.bucket.clone(),
         });
         let redis_sharing = Arc::new(RedisSharingService {
             redis: redis.clone(),
@@ -137,13 +140,21 @@ impl OperationServices {
             chosen_by: Mutex::default(),
             sending: Mutex::default(),
         });
-        let backup = BackupService {
+        let deletions = Arc::new(DeletionService {
+            parts: parts.clone(),
+            health: health.clone(),
+            applied: Mutex::default(),
+        });
+        let backup = Arc::new(BackupService {
             dir: config.dir.clone(),
             plane: plane.clone(),
             writes: writes.clone(),
             logs: logs.store.clone(),
+            bucket: parts.bucket.clone(),
             is_running: AtomicBool::new(false),
-        };
+            staging: Mutex::default(),
+            store: store.clone(),
+        });
         let cluster = ClusterService {
             plane: plane.clone(),
             registry: registry.clone(),
@@ -174,6 +185,7 @@ impl OperationServices {
             redis_sharing,
             takeover,
             backup,
+            deletions,
             cluster,
             config,
             config_preview,

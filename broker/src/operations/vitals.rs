@@ -72,6 +72,10 @@ pub(crate) struct VitalsReport {
     pub(crate) expiry_delay: Option<ExpiryDelay>,
     /// `None` from an older version.
     pub(crate) copy: Option<CopyStatus>,
+    /// What is wrong with its archive.
+    pub(crate) archive_trouble: Option<String>,
+    /// The deletions of series that are in force, and whose samples are in none of its files.
+    pub(crate) purged_deletions: Vec<u64>,
     /// How long the oldest line that the log archive lacks has waited.
     pub(crate) log_archive_lag_s: u64,
     /// Whether it has removed lines before they were archived, within the last hour.

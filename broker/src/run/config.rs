@@ -26,6 +26,7 @@ use crate::settings::durability::{WAL_PEER, broker_class};
 use crate::settings::host_checks::HostChecksConfig;
 use crate::settings::keys::GENERAL_KEYS;
 use crate::settings::scaling::ScalingConfig;
+use crate::storage::bucket::keys::{BUCKET_KEYS, BucketSettings};
 use std::path::Path;
 use strobe_store::redis::RedisConfig;
 use strobe_wire::settings::{SettingKey, Settings, SettingsError, duration_within};
@@ -67,8 +68,10 @@ impl BrokerConfig {
         AuthSettings::of(settings)?;
         OidcSettings::of(settings)?;
 
+        let dir = settings.parse("broker.dir", |text| state_dir(text, home, root))?;
+        BucketSettings::check(settings, &dir)?;
         Ok(Self {
-            dir: settings.parse("broker.dir", |text| state_dir(text, home, root))?,
+            dir,
             listen: settings.parse("broker.listen", address)?,
             store: match &url {
                 None => StoreChoice::Local,
@@ -123,6 +126,7 @@ const KEY_LISTS: &[&[SettingKey]] = &[
     HOST_KEYS,
     OPERATION_KEYS,
     COPY_KEYS,
+    BUCKET_KEYS,
     ALERTING_KEYS,
     DASHBOARD_KEYS,
     SERIES_KEYS,

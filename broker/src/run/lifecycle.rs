@@ -27,13 +27,14 @@ use crate::sessions::{LogRelay, SessionParts, SessionServer, StreamAddress, TURN
 use crate::settings::config::query_memory_total;
 use crate::settings::config::{BrokerConfig, trusted_dashboards};
 use crate::settings::live::{LiveSettings, store_config};
+use crate::storage::bucket::BucketService;
 use crate::storage::redis_service as redis;
 use crate::storage::registry::{HostRegistry, LoadedRegistry, SavedWindow};
 use crate::storage::state_dir::{self, StateDir};
 use crate::system::clock::{monotonic, wall_ms, wall_s};
 use crate::system::error::BrokerError;
 use crate::system::query_memory::QueryMemoryPool;
-use crate::system::threads::{join, lock, spawn, wake};
+use crate::system::threads::{BrokerThreads, join, lock, spawn, wake};
 use std::sync::mpsc::{channel, sync_channel};
 use std::sync::{Arc, Mutex};
 use strobe_log_store::OpenedLogStore;
@@ -93,14 +94,17 @@ impl RunningBroker {
         let plane = Arc::new(PlaneHandle::new(&config, address, authority, plane_senders));
         let peers = PeerClient::new(peer_sender, Arc::clone(&waker));
         let query_bytes = query_memory_total(&config.settings).expect("checked with the config");
+        let threads = Arc::new(BrokerThreads::default());
         let parts = BrokerParts {
+            bucket: BucketService::open(&config, &store, threads.stop_flag())
+                .map_err(BrokerError::io("open the archive"))?,
             query_memory: Arc::new(QueryMemoryPool::new(query_bytes)),
             settings: LiveSettings::new(&config),
             gate: Arc::new(FeatureGate::new(Arc::clone(&plane), peers.clone())),
             plane,
             peers,
             config: Arc::new(config),
-            threads: Arc::default(),
+            threads,
             copy_gate: Arc::default(),
             store,
             logs: log_store.store,
@@ -177,6 +181,7 @@ impl RunningBroker {
         self.parts.threads.stop_flag().set();
         wake(&self.parts.waker);
         self.services.alerting.alerts.work.raise();
+        self.parts.bucket.iter().for_each(|bucket| bucket.work.raise());
         self.services.access.session_reports.work.raise();
         logs::run::stop(&self.services.logs);
         self.services.hosts.checks.send(CheckMessage::Stop);

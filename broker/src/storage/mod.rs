@@ -1,5 +1,6 @@
 //! The state directory, the registry of hosts in it, encryption, and the connection to Redis.
 
+pub(crate) mod bucket;
 pub(crate) mod copy_gate;
 pub(crate) mod encryption;
 pub(crate) mod encryption_service;

@@ -14,6 +14,8 @@ pub mod audit;
 pub mod copies;
 #[doc(hidden)]
 pub mod dashboards;
+#[doc(hidden)]
+pub mod deletions;
 pub mod documents;
 pub mod hosts;
 pub mod members;
@@ -61,6 +63,7 @@ const KINDS: &[AgreedKind] = &[
     dashboards::ENTRY,
     replicas::ENTRY,
     copies::ENTRY,
+    deletions::ENTRY,
 ];
 
 // Two kinds with one number would get each other's commands and overwrite each other's records.

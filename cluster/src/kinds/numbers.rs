@@ -19,3 +19,4 @@ pub(super) const SIGN_INS: u8 = 25;
 pub(super) const DASHBOARDS: u8 = 26;
 pub(super) const REPLICAS: u8 = 27;
 pub(super) const COPIES: u8 = 28;
+pub(super) const DELETIONS: u8 = 29;

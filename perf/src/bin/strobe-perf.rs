@@ -18,6 +18,7 @@ use strobe_perf::suite::load::{self, SealTiming};
 use strobe_perf::suite::logs::{self, LogOptions};
 use strobe_perf::suite::patterns::{self, PatternOptions};
 use strobe_perf::suite::queries;
+use strobe_perf::suite::remote_write::history::{self, HistoryOptions};
 use strobe_perf::suite::remote_write::{self, RemoteWriteOptions};
 use strobe_perf::suite::scrape::{self, ScrapeOptions};
 use strobe_perf::suite::week::{self, WeekOptions};
@@ -103,6 +104,8 @@ enum PerfCommand {
     Patterns(PatternOptions),
     /// Remote-write as Prometheus sends it, beside the victoria-metrics on PATH.
     RemoteWrite(RemoteWriteOptions),
+    /// The size of application metrics beside VictoriaMetrics, and queries from a cold bucket.
+    History(HistoryOptions),
     /// Scraping beside Prometheus, with the same prometheus.yml.
     Scrape(ScrapeOptions),
     /// The cost of a second copy in a cluster, and the time until it answers.
@@ -339,6 +342,9 @@ fn run_command(bench: &BenchPaths, command: &PerfCommand) -> Result<(), String> 
         PerfCommand::Copies(options) => cluster::copies::measure(bench, options)?,
         PerfCommand::Scrape(options) => {
             scrape::measure(bench, options).map_err(|why| why.to_string())?
+        }
+        PerfCommand::History(options) => {
+            history::measure(bench, options).map_err(|why| why.to_string())?
         }
         PerfCommand::RemoteWrite(options) => {
             remote_write::measure(bench, options).map_err(|why| why.to_string())?

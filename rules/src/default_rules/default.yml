@@ -338,6 +338,15 @@ groups:
           description: 'The loss of one disk would lose it. The Cluster page shows how much it is, and why.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=one-copy'
 
+      - alert: ArchiveFailing
+        expr: strobe_finding{code="archive-failing"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} has trouble with its archive'
+          description: 'Uploads fail, lag or are paused, or objects are missing. `strobe archive status` says which.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=archive-failing'
+
       - alert: LogOutputBehind
         expr: strobe_log_output_lag_seconds > 300
         labels: {severity: warning}

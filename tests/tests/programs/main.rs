@@ -4,6 +4,7 @@ mod support;
 
 mod access;
 mod alerts;
+mod archive;
 mod burst;
 mod cluster;
 mod config;

@@ -1,9 +1,10 @@
 //! `/metrics`: what the broker counts about itself, in Prometheus's text format.
 
+mod second_copies;
+
 use super::overview::count_by_freshness;
 use crate::access::counts::AuthEvent;
 use crate::alerting::coordinator::AlertCoordinator;
-use crate::copies::status::CopyStatus;
 use crate::hosts::checks::LookoutCounts;
 use crate::hosts::host_service::KnownHost;
 use crate::http::call::ServiceCall;
@@ -50,6 +51,7 @@ pub(crate) fn expose(
     );
 
     out.copies(&health.copies.status());
+    health.bucket.iter().for_each(|bucket| out.archive(bucket));
 
     let audit = &call.services.audit;
     let help = "Audit entries that could not be written.";
@@ -216,25 +218,6 @@ impl MetricsText {
         for (reason, count) in RefusalReason::ALL.iter().zip(store.writes_refused) {
             self.line(name, &format!("{{reason=\"{}\"}}", reason.word()), count);
         }
-    }
-
-    fn copies(&mut self, status: &CopyStatus) {
-        self.gauge(
-            "copy_missing_bytes",
-            "Samples and logs of this broker that no other running broker has.",
-            status.single_bytes,
-        );
-        self.gauge(
-            "copy_lag_seconds",
-            "Time since its partner last had all of this broker's data.",
-            status.lag_s,
-        );
-        self.gauge("copy_held_bytes", "Other brokers' copies on this disk.", status.held_bytes);
-        self.counter(
-            "copy_repairs_total",
-            "Files that were damaged here or in the copy, and repaired.",
-            status.repaired_files,
-        );
     }
 
     fn remote_write(&mut self, writes: &WriteService) {

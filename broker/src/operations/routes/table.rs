@@ -2,14 +2,15 @@
 
 use super::audit_subjects::{CLUSTER, FLEET_CONFIG};
 use super::{
-    backup, cluster, config, copies, expiry, health, metrics, overview, peer_fleet, peer_handover,
+    archive, backup, cluster, config, copies, deletions, expiry, health, metrics, overview,
+    peer_fleet, peer_handover,
 };
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::response::JSON;
-use crate::http::route_entry::RouteAccess::{Anybody, Owner, Peer, Read};
+use crate::http::route_entry::RouteAccess::{Administer, Anybody, Owner, Peer, Read};
 use crate::http::route_entry::RouteAudit::Always;
 use crate::http::route_entry::RouteEntry;
-use crate::http::route_entry::RouteMethods::{Get, LaxGet, LaxPost, Post};
+use crate::http::route_entry::RouteMethods::{Get, LaxGet, LaxPost, Post, Put};
 use crate::http::route_entry::RouteScope::{Refused, Unaffected};
 use crate::operations::OperationServices;
 use crate::peers;
@@ -42,6 +43,28 @@ fn broker_routes() -> Vec<RouteEntry<ServiceHandler<OperationServices>>> {
         route(LaxPost, "/api/strobe/v1/backup", Owner, Refused, backup::create)
             .summary("Backs up the broker to a directory on its machine.")
             .audit(Always),
+        route(Get, "/api/strobe/v1/archive", Administer, Refused, archive::status)
+            .summary("Returns the state of this broker's archive."),
+        route(Post, "/api/strobe/v1/archive/sync", Administer, Refused, archive::sync)
+            .summary("Starts an upload to the archive.")
+            .audit(Always),
+        route(Post, "/api/strobe/v1/archive/resume", Administer, Refused, archive::resume)
+            .summary("Lets a restored broker upload to the archive.")
+            .audit(Always),
+        route(Post, "/api/v1/admin/tsdb/delete_series", Administer, Refused, deletions::delete)
+            .summary("Deletes samples permanently, and responds with 204.")
+            .audit(Always),
+        route(Put, "/api/v1/admin/tsdb/delete_series", Administer, Refused, deletions::delete)
+            .summary("Deletes samples permanently, and responds with 204.")
+            .audit(Always),
+        route(Post, "/api/v1/admin/tsdb/clean_tombstones", Administer, Refused, deletions::clean)
+            .summary("Ends the deletions once their samples are off the disks, and responds with 204.")
+            .audit(Always),
+        route(Put, "/api/v1/admin/tsdb/clean_tombstones", Administer, Refused, deletions::clean)
+            .summary("Ends the deletions once their samples are off the disks, and responds with 204.")
+            .audit(Always),
+        route(Get, "/api/strobe/v1/series/deletions", Administer, Refused, deletions::list)
+            .summary("Lists the deletions of series that are in force."),
     ]
 }
 

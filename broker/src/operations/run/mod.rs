@@ -1,5 +1,6 @@
-//! The threads that guard expiry, publish findings, drain this broker and propose scaling.
+//! The threads that guard expiry, follow deletions, archive, publish findings, drain this broker and propose scaling.
 
+mod archive;
 pub(crate) mod drain;
 mod expiry;
 pub(crate) mod findings;
@@ -8,11 +9,21 @@ pub(crate) mod scaling;
 use super::OperationServices;
 use crate::parts::BrokerParts;
 use crate::system::error::BrokerError;
+use std::time::Duration;
 
 /// Starts this feature's background threads.
 pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result<(), BrokerError> {
     expiry::start(parts, services.health.expiry.clone())?;
+    let deletions = services.deletions.clone();
+    parts.threads.repeat("strobe-deletions", move || {
+        // Without a quorum the store keeps the list that it has.
+        drop(deletions.follow());
+        DELETIONS_EVERY
+    })?;
+    archive::start(parts, services)?;
     findings::start(parts, services)?;
     drain::start(parts, services)?;
     scaling::start(parts, services)
 }
+
+const DELETIONS_EVERY: Duration = Duration::from_millis(500);

@@ -22,9 +22,19 @@ pub(crate) struct MeasuredServer {
 impl MeasuredServer {
     /// Starts it with this text as its configuration.
     pub(crate) fn start(bench: &BenchPaths, config: &str) -> io::Result<Self> {
+        Self::start_in(bench, config, None)
+    }
+
+    /// The same, with an existing state directory.
+    pub(crate) fn start_in(
+        bench: &BenchPaths,
+        config: &str,
+        dir: Option<PathBuf>,
+    ) -> io::Result<Self> {
         let (port, quic) = (free_port()?, SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()?)));
         let scratch = bench.scratch(&format!("access-{port}")).map_err(Error::other)?;
-        let (dir, config_path) = (scratch.join("state"), scratch.join("strobe.toml"));
+        let (dir, config_path) =
+            (dir.unwrap_or_else(|| scratch.join("state")), scratch.join("strobe.toml"));
         std::fs::write(&config_path, config)?;
 
         // An agent and the default rules would add CPU time that belongs to no request.

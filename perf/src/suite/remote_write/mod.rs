@@ -1,5 +1,6 @@
 //! Remote-write beside VictoriaMetrics. docs/internals/performance.md describes the method.
 
+pub mod history;
 mod receiver;
 mod workload;
 

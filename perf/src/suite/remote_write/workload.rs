@@ -61,11 +61,7 @@ impl PodFleet {
             for (series, index) in pod.series.iter_mut().zip(0..) {
                 let id = u64::from(pod.id) << 8 | u64::from(index);
                 series.advance(index, random(id ^ start_ms << 24));
-                sample.clear();
-                sample.push(0x09);
-                sample.extend(series.value.to_le_bytes());
-                sample.push(0x10);
-                varint::put(&mut sample, time_ms);
+                series.encode_sample(time_ms, &mut sample);
 
                 let shard = random(id) as usize % SHARDS;
                 put_series(&mut messages[shard], &series.labels, &sample);
@@ -80,6 +76,26 @@ impl PodFleet {
             bodies.push(compress(&rest));
         }
         bodies
+    }
+
+    /// Returns the samples of so many scrapes as one body.
+    pub(super) fn backlog(&mut self, start_ms: u64, scrapes: u64) -> Vec<u8> {
+        let (mut message, mut sample) = (Vec::new(), Vec::new());
+        for pod in &mut self.pods {
+            let offset_ms = u64::from(random(pod.id.into())) % INTERVAL_MS;
+            for (series, index) in pod.series.iter_mut().zip(0..) {
+                let mut fields = series.labels.to_vec();
+                for time_ms in (0..scrapes).map(|scrape| start_ms + scrape * INTERVAL_MS) {
+                    series.advance(index, random(u64::from(pod.id << 8 | index) ^ time_ms << 24));
+                    series.encode_sample(time_ms + offset_ms, &mut sample);
+                    fields.push(0x12);
+                    varint::put_bytes(&mut fields, &sample);
+                }
+                message.push(0x0a);
+                varint::put_bytes(&mut message, &fields);
+            }
+        }
+        compress(&message)
     }
 
     /// Returns a selector of [`SERIES_PER_METRIC`] series of one pod, another for each `turn`.
@@ -122,6 +138,14 @@ impl Pod {
 }
 
 impl PodSeries {
+    fn encode_sample(&self, time_ms: u64, sample: &mut Vec<u8>) {
+        sample.clear();
+        sample.push(0x09);
+        sample.extend(self.value.to_le_bytes());
+        sample.push(0x10);
+        varint::put(sample, time_ms);
+    }
+
     /// Of ten metrics, four count, one sums seconds, one is a gauge of bytes, and four stand still.
     fn advance(&mut self, index: u32, random: u32) {
         match index / SERIES_PER_METRIC % 10 {

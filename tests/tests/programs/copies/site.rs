@@ -7,21 +7,21 @@ use serde_json::Value;
 use strobe_tests::ledger::LedgerWriter;
 use strobe_tests::{reserve_address, run, wait};
 
-pub(super) struct CopySite {
-    pub(super) cluster: Cluster,
-    pub(super) http: Vec<String>,
+pub(crate) struct CopySite {
+    pub(crate) cluster: Cluster,
+    pub(crate) http: Vec<String>,
 }
 
 /// What was acknowledged. Each writer has an owner of its own.
-pub(super) struct Acknowledged {
-    pub(super) writers: Vec<LedgerWriter>,
-    pub(super) lines: LineMap,
+pub(crate) struct Acknowledged {
+    pub(crate) writers: Vec<LedgerWriter>,
+    pub(crate) lines: LineMap,
     batches: u64,
 }
 
 impl CopySite {
     /// Each broker gets its own settings, separated by spaces.
-    pub(super) fn start(name: &str, args: [&str; 3]) -> Self {
+    pub(crate) fn start(name: &str, args: [&str; 3]) -> Self {
         let http: Vec<_> = (0..3).map(|_| reserve_address()).collect();
         let start = |at: usize| {
             let settings = format!(" {}", args[at]).replace(' ', " --set broker.");
@@ -39,34 +39,34 @@ impl CopySite {
     }
 
     /// Returns what a command printed, whether or not it failed.
-    pub(super) fn command(&self, at: usize, args: &str) -> String {
+    pub(crate) fn command(&self, at: usize, args: &str) -> String {
         let args = format!("{args} --dir {}", self.cluster.dir(at));
         let (_, out, error) = run("strobe", &Vec::from_iter(args.split(' ')));
         out + &error
     }
 
-    pub(super) fn await_text(&self, at: usize, args: &str, text: &str) {
+    pub(crate) fn await_text(&self, at: usize, args: &str, text: &str) {
         wait(&format!("`{args}` prints {text:?}"), PATIENCE_S, || {
             self.command(at, args).contains(text)
         });
     }
 
-    pub(super) fn await_copies(&self, at: usize, count: usize) {
+    pub(crate) fn await_copies(&self, at: usize, count: usize) {
         wait("the copies are complete", PATIENCE_S, || {
             are_settled(&self.cluster.get(at, "/api/strobe/v1/cluster", ""), count)
         });
     }
 
-    pub(super) fn id(&self, at: usize) -> String {
+    pub(crate) fn id(&self, at: usize) -> String {
         self.cluster.get(at, "/api/strobe/v1/cluster", "")["broker"].to_string()
     }
 
-    pub(super) fn remove(&self, at: usize, id: &str) {
+    pub(crate) fn remove(&self, at: usize, id: &str) {
         self.await_text(at, &format!("cluster remove {id}"), "no longer a member");
     }
 
     /// Returns the warnings of a PromQL query and of a LogQL query.
-    pub(super) fn warnings(&self, at: usize) -> [String; 2] {
+    pub(crate) fn warnings(&self, at: usize) -> [String; 2] {
         let of_lines = LineAnswer::ask(&self.http[at], &(now_ms() - 3_600_000..now_ms()))
             .expect("an answer")
             .warnings;
@@ -77,14 +77,14 @@ impl CopySite {
     }
 
     /// Waits for answers without warnings, and checks them.
-    pub(super) fn assert_has(&self, at: usize, sent: &Acknowledged) {
+    pub(crate) fn assert_has(&self, at: usize, sent: &Acknowledged) {
         wait("the warnings end", PATIENCE_S, || self.warnings(at) == ["", ""]);
         sent.assert_at(&self.http[at]);
     }
 }
 
 impl Acknowledged {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let writers = (0..9)
             .map(|number| LedgerWriter::new(&format!("w{number}"), 2).with_instance())
             .collect();
@@ -92,7 +92,7 @@ impl Acknowledged {
     }
 
     /// Returns whether its samples, and its lines, were acknowledged.
-    pub(super) fn send(&mut self, address: &str) -> [bool; 2] {
+    pub(crate) fn send(&mut self, address: &str) -> [bool; 2] {
         self.batches += 1;
         self.writers.rotate_left(1);
         let line = LineMap([(format!("line {}", self.batches), now_ms())].into());
@@ -101,13 +101,13 @@ impl Acknowledged {
         outcomes
     }
 
-    pub(super) fn send_to_each(&mut self, addresses: &[String]) {
+    pub(crate) fn send_to_each(&mut self, addresses: &[String]) {
         for address in addresses.iter().cycle().take(9) {
             wait("a write is acknowledged", PATIENCE_S, || self.send(address) == [true; 2]);
         }
     }
 
-    pub(super) fn assert_at(&self, address: &str) {
+    pub(crate) fn assert_at(&self, address: &str) {
         for writer in &self.writers {
             assert_eq!(writer.missing(address), [""; 0]);
         }
@@ -131,4 +131,4 @@ pub(crate) fn are_settled(overview: &Value, count: usize) -> bool {
         == count
 }
 
-pub(super) const PATIENCE_S: u64 = 90;
+pub(crate) const PATIENCE_S: u64 = 90;

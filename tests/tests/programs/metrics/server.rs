@@ -22,7 +22,10 @@ pub(crate) fn families() -> MetricFamilies {
     wait("Redis listens", WAIT_S, || TcpStream::connect(&redis_address).is_ok());
 
     let store = format!("redis://{redis_address}");
-    let strobe = RunningStrobe::start("metrics-own", &["--store", &store, &archive_flag()]);
+    let strobe = RunningStrobe::start(
+        "metrics-own",
+        &["--store", &store, &archive_flag(), "--archive", folder.text(), "--archive-unencrypted"],
+    );
 
     let mut families = MetricFamilies::new();
     wait("the broker reports its optional metrics", WAIT_S, || {

@@ -146,6 +146,21 @@ export interface ApiRoutes {
     body: never;
     response: UnackCount;
   };
+  "GET /api/strobe/v1/archive": {
+    params: {};
+    body: never;
+    response: BucketStatus;
+  };
+  "POST /api/strobe/v1/archive/resume": {
+    params: {};
+    body: never;
+    response: BucketStatus;
+  };
+  "POST /api/strobe/v1/archive/sync": {
+    params: {};
+    body: never;
+    response: BucketStatus;
+  };
   "POST /api/strobe/v1/ask": {
     params: {
       /**
@@ -681,6 +696,11 @@ export interface ApiRoutes {
     body: RuleFileUpload;
     response: SavedRuleFile;
   };
+  "GET /api/strobe/v1/series/deletions": {
+    params: {};
+    body: never;
+    response: SeriesDeletionStatus[];
+  };
   "GET /api/strobe/v1/sessions": {
     params: {
       all?: "1";
@@ -1154,6 +1174,55 @@ export interface HostAlertCounts {
 }
 export interface UnackCount {
   unacknowledged: number;
+}
+/**
+ * The state of a broker's archive.
+ */
+export interface BucketStatus {
+  /**
+   * The size of the segments that are only there.
+   */
+  evicted_bytes: number;
+  /**
+   * The id of this broker's folder in it.
+   */
+  folder: string;
+  /**
+   * Whether that is too long.
+   */
+  is_behind: boolean;
+  /**
+   * Whether the broker was restored, and only reads.
+   */
+  is_paused: boolean;
+  /**
+   * The time since then, or else since the broker's start.
+   */
+  lag_s: number;
+  /**
+   * The archive has all that was acknowledged before this time, in ms since 1970.
+   */
+  newest_ms: number | null;
+  /**
+   * What went wrong in the last round.
+   */
+  problem: string | null;
+  /**
+   * Rounds since the broker's start.
+   */
+  rounds_begun: number;
+  /**
+   * Those of them that are over.
+   */
+  rounds_ended: number;
+  /**
+   * The size of the folder.
+   */
+  stored_bytes: number;
+  /**
+   * The bucket or directory.
+   */
+  url: string;
 }
 /**
  * The result of checking the log's chain of hashes.
@@ -2564,6 +2633,21 @@ export interface SavedRuleFile {
   name: string;
   rules: number;
   warnings: string[];
+}
+/**
+ * A deletion that is in force.
+ */
+export interface SeriesDeletionStatus {
+  end: string;
+  selectors: string[];
+  /**
+   * Null without a bound.
+   */
+  start: string | null;
+  /**
+   * The brokers that may still have its samples in their files; 0 outside a cluster.
+   */
+  waits_for: number[];
 }
 export interface SessionList {
   sessions: ListedSession[];

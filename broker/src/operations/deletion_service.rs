@@ -1,0 +1,186 @@
+//! Deletes series. The list of deletions is replicated, and each broker hands it to its store.
+
+use super::health_service::HealthService;
+use super::vitals::VitalsReport;
+use crate::http::error::ServiceError;
+use crate::parts::BrokerParts;
+use crate::system::clock::{monotonic, wall_ms};
+use crate::system::threads::lock;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use strobe_cluster::kinds::copies::CopyTable;
+use strobe_cluster::kinds::deletions::DeletionRecord;
+use strobe_cluster::{CommandRefusal, ProposalOutcome};
+use strobe_store::{CompiledMatcher, SeriesDeletion, TimeRange};
+
+#[derive(Debug)]
+pub(crate) struct DeletionService {
+    pub(super) parts: BrokerParts,
+    pub(super) health: Arc<HealthService>,
+    /// What the store was last given.
+    pub(super) applied: Mutex<Option<Vec<DeletionRecord>>>,
+}
+
+/// A deletion, and the brokers that may still have its samples in their files.
+pub(super) struct DeletionProgress {
+    pub(super) record: DeletionRecord,
+    pub(super) waits_for: Vec<u64>,
+}
+
+impl DeletionService {
+    pub(super) fn delete(
+        &self,
+        selectors: Vec<String>,
+        range: TimeRange,
+    ) -> Result<(), ServiceError> {
+        // A deletion that reached into the future would swallow new samples.
+        let id = getrandom::u64().map_err(ServiceError::unavailable)?;
+        let record = DeletionRecord {
+            id,
+            selectors,
+            start_ms: range.start_ms,
+            end_ms: range.end_ms.min(wall_ms()),
+        };
+        if record.end_ms < record.start_ms {
+            return Err(ServiceError::invalid("the start must be before the end, and in the past"));
+        }
+        let request = parse(&record)?;
+        let mut matchers = request.selectors.iter().flatten();
+        matchers
+            .try_for_each(|it| CompiledMatcher::new(it).map(drop))
+            .map_err(ServiceError::invalid)?;
+        self.propose(&record)
+    }
+
+    /// Ends the present deletions, once no broker has their samples.
+    pub(super) fn clean(&self) -> Result<(), ServiceError> {
+        let ids = Vec::from_iter(self.confirmed()?.iter().map(|it| it.id));
+        if ids.is_empty() {
+            return Ok(());
+        }
+        if self.health.redis.is_attached() {
+            return Err(ServiceError::conflict(
+                "Redis keeps deleted samples until they expire, so the deletions stay in force",
+            ));
+        }
+
+        if self.parts.plane.read(|state| !CopyTable::of(state).orphans.is_empty())? {
+            return Err(ServiceError::unavailable(
+                "the data of a removed broker is being recovered; try again later",
+            ));
+        }
+
+        self.wait_for_all("is still removing the samples from its files", |it| {
+            ids.iter().all(|id| it.purged_deletions.contains(id))
+        })?;
+        ids.iter().try_for_each(|&id| {
+            self.propose(&DeletionRecord { id, ..DeletionRecord::default() })
+        })?;
+        self.wait_for_all("has not ended the deletions yet", |it| {
+            !ids.iter().any(|id| it.purged_deletions.contains(id))
+        })
+    }
+
+    pub(super) fn list(&self) -> Result<Vec<DeletionProgress>, ServiceError> {
+        let reports = self.reports()?;
+        let progress = |record: DeletionRecord| {
+            let waits_for = lagging(&reports, |it| it.purged_deletions.contains(&record.id));
+            DeletionProgress { record, waits_for }
+        };
+        Ok(self.parts.plane.read(DeletionRecord::all)?.into_iter().map(progress).collect())
+    }
+
+    /// Brings the store's list up to date.
+    pub(super) fn follow(&self) -> Result<(), ServiceError> {
+        let mut applied = lock(&self.applied);
+        let known = self.parts.plane.read(DeletionRecord::all)?;
+        if applied.as_ref() == Some(&known) || known.is_empty() && !self.parts.store.has_deletions()
+        {
+            return Ok(());
+        }
+
+        // A broker that catches up passes through old states, whose deletions may have ended since.
+        let records = self.confirmed()?;
+        let requests = records.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+        if let Err(why) = self.parts.store.set_deletions(&requests) {
+            log::warn!("the list of deleted series is not saved in the store: {why}");
+        }
+        *applied = Some(records);
+        Ok(())
+    }
+
+    fn confirmed(&self) -> Result<Vec<DeletionRecord>, ServiceError> {
+        let plane = &self.parts.plane;
+        if plane.is_clustered() {
+            plane.confirmed_read(DeletionRecord::all)
+        } else {
+            plane.read(DeletionRecord::all)
+        }
+    }
+
+    fn propose(&self, record: &DeletionRecord) -> Result<(), ServiceError> {
+        match self.parts.gate.propose(record.command())? {
+            ProposalOutcome::Applied(_) => self.follow(),
+            ProposalOutcome::Refused(CommandRefusal::TooMuch) => Err(ServiceError::invalid(
+                "all deletions together may have 256 selectors and 64 KiB; `strobe series clean` ends the earlier ones",
+            )),
+            ProposalOutcome::Refused(why) => Err(ServiceError::refused(why)),
+            ProposalOutcome::Unknown => {
+                Err(ServiceError::unavailable("the change was not confirmed in time; try again"))
+            }
+        }
+    }
+
+    fn wait_for_all(
+        &self,
+        otherwise: &str,
+        is_done: impl Fn(&VitalsReport) -> bool,
+    ) -> Result<(), ServiceError> {
+        let deadline = monotonic() + CLEAN_WAIT;
+        loop {
+            let reports = self.reports()?;
+            let Some(&id) = lagging(&reports, &is_done).first() else { return Ok(()) };
+            if monotonic() > deadline || self.health.stopping.is_set() {
+                let who = if id == 0 { "the broker".to_owned() } else { format!("broker {id}") };
+                let what = if reports[&id].is_some() { otherwise } else { "is not responding" };
+                return Err(ServiceError::unavailable(format!("{who} {what}; try again later")));
+            }
+            std::thread::park_timeout(CLEAN_POLL);
+        }
+    }
+
+    /// Returns each member's report, if it answers. A broker in no cluster has the id 0.
+    fn reports(&self) -> Result<BTreeMap<u64, Option<VitalsReport>>, ServiceError> {
+        if !self.parts.plane.is_clustered() {
+            return Ok([(0, Some(self.health.vitals_report()))].into());
+        }
+        let cluster = self.parts.plane.report()?;
+        let mut answers = self.health.cluster_reports(cluster.me);
+        Ok(cluster.members.iter().map(|member| (member.id, answers.remove(&member.id))).collect())
+    }
+}
+
+fn lagging(
+    reports: &BTreeMap<u64, Option<VitalsReport>>,
+    is_done: impl Fn(&VitalsReport) -> bool,
+) -> Vec<u64> {
+    reports
+        .iter()
+        .filter(|(_, report)| !report.as_ref().is_some_and(&is_done))
+        .map(|(id, _)| *id)
+        .collect()
+}
+
+fn parse(record: &DeletionRecord) -> Result<SeriesDeletion, ServiceError> {
+    let selectors = record.selectors.iter().map(|text| strobe_promql::selector(text));
+    let selectors = selectors.collect::<Result<_, _>>().map_err(ServiceError::invalid)?;
+    Ok(SeriesDeletion {
+        id: record.id,
+        selectors,
+        range: TimeRange { start_ms: record.start_ms, end_ms: record.end_ms },
+    })
+}
+
+const CLEAN_WAIT: Duration = Duration::from_secs(15);
+const CLEAN_POLL: Duration = Duration::from_millis(200);

@@ -1,0 +1,121 @@
+//! The first half of `strobe restore` from an archive: fetches a snapshot into the new state directory.
+
+use super::{BucketArgs, NamedArchive, folder_table};
+use crate::encryption::KeyFileArgs;
+use crate::output;
+use crate::plan::format_bytes;
+use crate::series::parse_time;
+use std::error::Error;
+use std::io::{IsTerminal, Write};
+use std::path::{Path, PathBuf};
+use strobe_broker::backup::{self, DownloadedBackup};
+use strobe_bucket::{ArchiveTarget, Download, DownloadReport, FolderId};
+use strobe_store::encryption::KEYRING_FILES;
+
+#[derive(Debug, clap::Args)]
+#[command(next_help_heading = "From an archive")]
+pub(crate) struct DownloadArgs {
+    /// The broker's folder, if the archive has several; see `strobe archive list`.
+    #[arg(long)]
+    id: Option<FolderId>,
+    /// Take the last snapshot up to this time: RFC 3339 or Unix seconds.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    at: Option<i64>,
+    /// Leave the history in the archive, from where queries read it.
+    #[arg(long)]
+    pub(crate) on_demand: bool,
+    /// Restore the rest even if segments are missing or damaged.
+    #[arg(long)]
+    allow_damage: bool,
+    /// A configuration file with the archive's settings.
+    #[arg(long, value_name = "FILE", env = "STROBE_CONFIG")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    bucket: BucketArgs,
+}
+
+impl DownloadArgs {
+    /// Returns whether `from` is meant as an archive, and not as a backup.
+    pub(crate) fn is_archive(&self, from: &Path) -> bool {
+        let mut entries = std::fs::read_dir(from).into_iter().flatten().flatten();
+        let has_flag =
+            self.id.is_some() || self.at.is_some() || self.on_demand || self.allow_damage;
+        has_flag
+            || from.to_string_lossy().contains("://")
+            || entries.any(|it| it.path().join("snapshots").is_dir())
+    }
+
+    pub(crate) fn run(
+        &self,
+        from: &Path,
+        dir: &Path,
+        keys: &KeyFileArgs,
+    ) -> Result<DownloadedBackup, Box<dyn Error>> {
+        strobe_wire::program::log_to_stderr("strobe", log::LevelFilter::Warn);
+        let to = &backup::download_dir(dir)?;
+        let archive = Some(from.to_string_lossy().into_owned());
+        let target =
+            &NamedArchive { archive, config: self.config.clone(), bucket: self.bucket.clone() }
+                .open()?;
+        let folder = self.id.map_or_else(|| only_folder(target), Ok)?;
+
+        // Times are shown in whole seconds.
+        let snapshot = target.snapshot_at(folder, self.at.map_or(i64::MAX, |ms| ms + 999))?;
+        let age = if self.at.is_some() { " that old" } else { "" };
+        let snapshot =
+            &snapshot.ok_or_else(|| format!("folder {folder} has no intact snapshot{age}"))?;
+        let download = Download { target, folder, snapshot, to, is_on_demand: self.on_demand };
+
+        // A wrong key is noticed before the long part.
+        KEYRING_FILES.iter().for_each(|name| drop(std::fs::remove_file(to.join(name))));
+        download.run(&|path| KEYRING_FILES.contains(&path), &|_| {})?;
+        keys.unlock(to)
+            .map_err(|why| why.replace(&*to.to_string_lossy(), &from.to_string_lossy()))?;
+
+        let report = download.run(&|_| true, &|report| draw(&progress_bar(report)));
+        draw("");
+        let damage =
+            report.map_err(|why| format!("{why}; the same command continues the download"))?.damage;
+        damage.iter().for_each(|place| output::complain(place));
+        if !damage.is_empty() && !self.allow_damage {
+            return Err("the archive is damaged; --allow-damage restores the rest".into());
+        }
+        Ok(DownloadedBackup {
+            made_ms: snapshot.made_ms,
+            cluster: serde_json::from_value(snapshot.origin["cluster"].clone())?,
+            paths: snapshot
+                .paths()
+                .filter(|path| to.join(path).exists())
+                .map(str::to_owned)
+                .collect(),
+        })
+    }
+}
+
+fn only_folder(target: &ArchiveTarget) -> Result<FolderId, Box<dyn Error>> {
+    match target.folders()?.as_slice() {
+        [] => Err("there is no archive at this address; check the prefix".into()),
+        [only] => Ok(only.id),
+        several => {
+            output::print(&folder_table(several));
+            Err("the archive has several folders; choose one with --id".into())
+        }
+    }
+}
+
+fn progress_bar(report: &DownloadReport) -> String {
+    let filled = usize::try_from(report.done_bytes * BAR_WIDTH as u64 / report.total_bytes.max(1))
+        .unwrap_or(0);
+    let [done, total] =
+        [report.done_bytes, report.total_bytes].map(|bytes| format_bytes(bytes as f64));
+    format!("[{:BAR_WIDTH$}] {done} of {total}", "#".repeat(filled))
+}
+
+fn draw(line: &str) {
+    let mut out = std::io::stderr();
+    if out.is_terminal() {
+        drop(write!(out, "\r\x1b[K{line}"));
+    }
+}
+
+const BAR_WIDTH: usize = 30;

@@ -1,0 +1,207 @@
+//! `strobe archive`.
+
+pub(crate) mod download;
+
+use crate::ask::{BrokerTarget, call};
+use crate::output::{self, table};
+use crate::plan::format_bytes;
+use crate::settings::LoadedSettings;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+use strobe_broker::BucketStatus;
+use strobe_broker::api::moment;
+use strobe_bucket::{ArchiveTarget, FolderId, FolderSummary};
+
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum ArchiveCommand {
+    /// Show how current a running broker's archive is; exit code 1 if it needs attention.
+    Status(BrokerTarget),
+    /// Upload now, and wait until that is done.
+    Sync(BrokerTarget),
+    /// Let a restored broker upload, into a new folder.
+    Resume(BrokerTarget),
+    /// List the folders of an archive, one for each state directory that has written to it.
+    List(NamedArchive),
+    /// Permanently delete the folder of a broker that no longer exists.
+    Forget {
+        #[command(flatten)]
+        archive: NamedArchive,
+        /// The folder, as shown by `strobe archive list`.
+        #[arg(long)]
+        id: FolderId,
+        /// Delete it even if it was written to within the last day.
+        #[arg(long)]
+        force: bool,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct NamedArchive {
+    /// s3://BUCKET/PREFIX or a directory [default: broker.archive].
+    archive: Option<String>,
+    /// The configuration file.
+    #[arg(long, value_name = "FILE", env = "STROBE_CONFIG")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    bucket: BucketArgs,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct BucketArgs {
+    /// URL of the S3 server, if it is not AWS.
+    #[arg(long, value_name = "URL")]
+    archive_endpoint: Option<String>,
+    /// The bucket's region [default: AWS_REGION, or us-east-1].
+    #[arg(long, value_name = "REGION")]
+    archive_region: Option<String>,
+    /// Put the bucket's name into the path: true, false or auto.
+    #[arg(long, value_name = "WHEN")]
+    archive_path_style: Option<String>,
+    /// S3 keys, in the format of ~/.aws/credentials [default: AWS's environment variables].
+    #[arg(long, value_name = "FILE")]
+    archive_credentials_file: Option<String>,
+    /// Ask EC2's instance metadata service for S3 keys.
+    #[arg(long)]
+    archive_instance_metadata: bool,
+}
+
+pub(crate) fn run(command: &ArchiveCommand) -> Result<ExitCode, String> {
+    output::print(&match command {
+        ArchiveCommand::Status(broker) => return Ok(show(&ask(broker, "GET", "")?)),
+        ArchiveCommand::Sync(broker) => return Ok(show(&await_round(broker, "/sync")?)),
+        ArchiveCommand::Resume(broker) => return Ok(show(&await_round(broker, "/resume")?)),
+        ArchiveCommand::List(archive) => {
+            folder_table(&archive.open()?.folders().map_err(|why| why.to_string())?)
+        }
+        ArchiveCommand::Forget { archive, id, force } => forget(&archive.open()?, *id, *force)?,
+    });
+    Ok(ExitCode::SUCCESS)
+}
+
+impl NamedArchive {
+    fn open(&self) -> Result<ArchiveTarget, String> {
+        LoadedSettings::load(
+            self.config.as_deref(),
+            &self.bucket.overrides(self.archive.as_deref()),
+        )?
+        .archive()
+    }
+}
+
+impl BucketArgs {
+    /// Returns the flags as [`LoadedSettings::load`] takes them.
+    pub(crate) fn overrides(&self, archive: Option<&str>) -> Vec<String> {
+        let values = [
+            ("", archive),
+            ("_endpoint", self.archive_endpoint.as_deref()),
+            ("_region", self.archive_region.as_deref()),
+            ("_path_style", self.archive_path_style.as_deref()),
+            ("_credentials_file", self.archive_credentials_file.as_deref()),
+            ("_instance_metadata", self.archive_instance_metadata.then_some("true")),
+        ];
+        values
+            .into_iter()
+            .filter_map(|(key, value)| Some(format!("--broker.archive{key}={}", value?)))
+            .collect()
+    }
+}
+
+fn ask(broker: &BrokerTarget, method: &str, action: &str) -> Result<BucketStatus, String> {
+    serde_json::from_str(&call(broker, method, &format!("/api/strobe/v1/archive{action}"), "")?)
+        .map_err(|why| why.to_string())
+}
+
+/// A round that is running already may lack the newest data, so this waits for the one after it.
+#[expect(clippy::disallowed_methods, reason = "it polls the broker")]
+fn await_round(broker: &BrokerTarget, action: &str) -> Result<BucketStatus, String> {
+    let begun = ask(broker, "POST", action)?.rounds_begun;
+    loop {
+        std::thread::sleep(POLL_EVERY);
+        match ask(broker, "GET", "")? {
+            status if status.rounds_ended > begun => return Ok(status),
+            status if status.rounds_begun < begun => {
+                return Err("the broker has restarted; try again".to_owned());
+            }
+            _ => {}
+        }
+    }
+}
+
+fn show(status: &BucketStatus) -> ExitCode {
+    let BucketStatus { url, folder, lag_s, .. } = status;
+    output::print(&match status.newest_ms {
+        None => format!("{url} has no snapshot of this broker yet."),
+        Some(ms) => format!(
+            "{url}, folder {folder}, has all data acknowledged before {} ({lag_s} s ago).",
+            moment(ms)
+        ),
+    });
+    if status.stored_bytes > 0 {
+        let [stored, evicted] =
+            [status.stored_bytes, status.evicted_bytes].map(|bytes| format_bytes(bytes as f64));
+        output::print(&format!(
+            "It holds {stored}. {evicted} of the history is only in the archive."
+        ));
+    }
+    status
+        .trouble()
+        .inspect(|why| output::complain(why))
+        .map_or(ExitCode::SUCCESS, |_| ExitCode::FAILURE)
+}
+
+fn folder_table(folders: &[FolderSummary]) -> String {
+    let row = |FolderSummary { id, snapshot }: &FolderSummary| {
+        let Some(snapshot) = snapshot else {
+            return vec![id.to_string(), "no intact snapshot".to_owned()];
+        };
+        let text = |pointer: &str| {
+            snapshot.origin.pointer(pointer).and_then(|it| it.as_str()).unwrap_or("-").to_owned()
+        };
+        let broker = snapshot
+            .origin
+            .pointer("/cluster/broker")
+            .map_or_else(|| "-".to_owned(), ToString::to_string);
+        let source = format!("{}:{}", text("/host"), text("/dir"));
+        vec![
+            id.to_string(),
+            moment(snapshot.made_ms),
+            format_bytes(snapshot.bytes() as f64),
+            source,
+            broker,
+            text("/cluster/cluster"),
+        ]
+    };
+    table(
+        &["ID", "AS OF", "SIZE", "FROM", "BROKER", "CLUSTER"],
+        &Vec::from_iter(folders.iter().map(row)),
+    )
+}
+
+fn forget(target: &ArchiveTarget, id: FolderId, force: bool) -> Result<String, String> {
+    let folders = target.folders().map_err(|why| why.to_string())?;
+    let folder = folders
+        .iter()
+        .find(|it| it.id == id)
+        .ok_or_else(|| format!("the archive has no folder {id}"))?;
+    if let Some(heir) = folders
+        .iter()
+        .find(|it| it.id != id && it.snapshot.as_ref().is_some_and(|it| it.homes().contains(&id)))
+    {
+        return Err(format!(
+            "the broker of folder {} is still copying history from {id}; try again later",
+            heir.id
+        ));
+    }
+    let now_ms = strobe_agent::clock::wall_ns() / 1_000_000;
+    if !force && folder.snapshot.as_ref().is_none_or(|it| it.made_ms > now_ms - DAY_MS) {
+        return Err(format!(
+            "{id} may be in use, and may have the only copy of its history; if its broker is gone, add --force"
+        ));
+    }
+    let bytes = target.remove_folder(id).map_err(|why| why.to_string())?;
+    Ok(format!("Deleted folder {id} ({}).", format_bytes(bytes as f64)))
+}
+
+const POLL_EVERY: Duration = Duration::from_millis(200);
+const DAY_MS: i64 = 86_400_000;
