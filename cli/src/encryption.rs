@@ -193,7 +193,7 @@ fn retire(broker: &LocalBroker) -> Result<String, String> {
     EncryptionReport::ask(broker, "POST", RELOAD)?;
     Ok(format!(
         "This broker's data now needs only key {newest}.\n\
-         The older keys are in {}: keep that file as long as you keep backups from before the rotation.",
+         The older keys are in {}: keep that file as long as you keep backups or archived snapshots from before the rotation.",
         retired.display()
     ))
 }

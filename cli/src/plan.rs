@@ -299,9 +299,9 @@ const LOG_EXPIRY_FACTOR: f64 = 1.1;
 /// The WAL of three heads of 16 MiB, and the segments that wait for compaction.
 const LOG_WORKING_BYTES: f64 = 128.0 * MIB;
 
-/// Estimates for the small files, the listings and the snapshot.
-const STATE_BYTES_PER_ROUND: f64 = 1.0e6;
-const REQUESTS_PER_ROUND: f64 = 25.0;
+/// From the `archive_*` metrics of an idle, encrypted `strobe up`: its small files, the listings and the snapshot.
+const STATE_BYTES_PER_ROUND: f64 = 0.1e6;
+const REQUESTS_PER_ROUND: f64 = 9.0;
 /// Each has a stub, too.
 const SEGMENTS_PER_DAY: f64 = 171.0;
 const SNAPSHOTS_KEPT: f64 = 13.0;

@@ -73,7 +73,7 @@ fn delete(args: &SeriesDeleteArgs) -> Result<String, String> {
     }
     if args.yes {
         post_form(&args.broker, "/api/v1/admin/tsdb/delete_series", form.join("&"))?;
-        return Ok("Deleted. Samples that arrive later for those series and times are deleted too, until `strobe series clean`.".to_owned());
+        return Ok("Deleted all matching samples. Samples that arrive later for those series and times are deleted too, until `strobe series clean`.".to_owned());
     }
 
     let found = post_form(&args.broker, "/api/v1/series", form.join("&"))?;

@@ -592,7 +592,7 @@ pub const FORMER_SHARED: &str = "shared-store.of-backup";
 const SHARED: &str = "shared-store";
 /// It lies in the state directory, because hard links cannot cross file systems.
 const STAGING: &str = "backup.part";
-const DOWNLOAD: &str = "restore.part";
+pub(crate) const DOWNLOAD: &str = "restore.part";
 const NAMES: &str = "names";
 const DESTINATION: &str = "to";
 /// What is copied as it is.

@@ -34,6 +34,10 @@ impl DeletionService {
         selectors: Vec<String>,
         range: TimeRange,
     ) -> Result<(), ServiceError> {
+        if selectors.is_empty() {
+            return Err(ServiceError::invalid("no match[] parameter provided"));
+        }
+
         // A deletion that reached into the future would swallow new samples.
         let id = getrandom::u64().map_err(ServiceError::unavailable)?;
         let record = DeletionRecord {

@@ -209,6 +209,13 @@ impl RunningBroker {
 
 /// Fails on a mistake in the files that the settings name, before anything is touched.
 fn check_files(config: &BrokerConfig) -> Result<(), BrokerError> {
+    let download = config.dir.join(backup::DOWNLOAD);
+    if download.exists() {
+        let why =
+            format!("a restore is unfinished; run it again, or remove {}", download.display());
+        return Err(BrokerError::io("use the state directory")(std::io::Error::other(why)));
+    }
+
     alert_watch::check_files(config).map_err(BrokerError::Agreed)?;
     let pipelines = logs::pipelines::check_files(config).map_err(std::io::Error::other);
     pipelines.map_err(BrokerError::io("load the log pipelines"))

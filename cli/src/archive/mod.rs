@@ -132,6 +132,9 @@ fn show(status: &BucketStatus) -> ExitCode {
     let BucketStatus { url, folder, lag_s, .. } = status;
     output::print(&match status.newest_ms {
         None => format!("{url} has no snapshot of this broker yet."),
+        Some(ms) if status.stored_bytes == 0 => {
+            format!("{url} has not been read yet. The last upload was at {}.", moment(ms))
+        }
         Some(ms) => format!(
             "{url}, folder {folder}, has all data acknowledged before {} ({lag_s} s ago).",
             moment(ms)

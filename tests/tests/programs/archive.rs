@@ -164,6 +164,7 @@ fn everything_returns_from_s3_after_the_disk_is_lost() {
     drop(site);
 
     assert_says(&strobe(&format!("restore {bucket} --dir {at}/no-key")), "--encryption-key-file");
+    assert_says(&strobe(&format!("up --dir {at}/no-key")), "a restore is unfinished");
     let listed = strobe(&format!("archive list {bucket}"));
     let [_, heir] = ["", "--on-demand"].map(|mode| {
         let site = start(&flags, |dir| {
@@ -223,6 +224,16 @@ fn secrets_are_encrypted_and_deleted_samples_leave_the_archive() {
     assert_says(&site.command(0, "series delete old{n!=\"7\"}"), "199 series match");
     assert_eq!(old_samples(&site, 0), Ok(OLD_SAMPLES));
 
+    let path = "/api/v1/admin/tsdb/delete_series".to_owned();
+    let request =
+        strobe_wire::message::ApiRequest { method: "POST".into(), path, ..Default::default() };
+    let answer = strobe_broker::control::ask(
+        site.cluster.dir(0).as_ref(),
+        request,
+        std::time::Duration::from_secs(30),
+    );
+    assert_eq!(answer.unwrap().status, 400, "without a selector");
+
     let stored = || {
         files_below(&work.path().join("a"))
             .into_iter()
@@ -268,7 +279,7 @@ fn evicted_history_survives_a_failure_a_deletion_and_a_drain_in_a_cluster() {
 
     let drained = folder(&site, 0);
     println!("{}", site.command(1, "cluster drain 1"));
-    wait("it has left", PATIENCE_S, || site.cluster.status(1).voters() == 2);
+    wait("it has left", PATIENCE_S, || site.cluster.status(1).members.len() == 2);
     site.cluster.kill(0);
     assert_says(
         &strobe(&format!("archive forget {} --id {drained} --force", work.text())),

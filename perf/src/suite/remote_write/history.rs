@@ -158,7 +158,6 @@ fn write_history(
             .map_err(Error::other)?
             .writer;
     let mut victoria = PeerProcess::start(PeerKind::VictoriaMetrics, scratch)?;
-    let mut http = HttpClient::connect(victoria.port)?;
     let compared_ms = (10 * DAY_MS).min(time_ms.end - time_ms.start);
 
     for passed_ms in
@@ -174,7 +173,7 @@ fn write_history(
         writer.settle(now_ms).map_err(Error::other)?;
 
         if passed_ms <= compared_ms {
-            http.must(&PeerProcess::write(&body))?;
+            HttpClient::connect(victoria.port)?.must(&PeerProcess::write(&body))?;
         }
         if passed_ms == compared_ms {
             let samples = (compared_ms / INTERVAL_MS * u64::from(pods * SERIES_PER_POD)) as f64;

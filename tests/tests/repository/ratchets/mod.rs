@@ -38,6 +38,8 @@ fn bare_tuples_only_get_fewer() {
     for file in CRATES.into_iter().flat_map(sources) {
         for rest in file.code.split("fn ").skip(1) {
             let signature = rest.split(['{', ';']).next().unwrap_or_default().replace("()", " ");
+            // These parentheses group bounds, as in `&(dyn Fn() + Sync)`.
+            let signature = signature.replace("&(dyn ", " ").replace("&(impl ", " ");
             let name = signature.split(['(', '<', ' ']).next().unwrap_or_default();
             let tuples = TUPLE_STARTS.iter().flat_map(|start| signature.matches(start));
             places.extend(tuples.map(|_| format!("{}: a tuple in fn {name}", file.path)));
