@@ -333,7 +333,7 @@ impl World {
         let samples: u64 = raw.map(|file| file.samples).sum();
 
         // A merge keeps one of the rows that several segments have for one time.
-        let mut files = std::fs::read_dir(self.dir.join("segments")).expect("it exists").flatten();
+        let mut files = fs::read_dir(self.dir.join("segments")).expect("it exists").flatten();
         if files.any(|file| file.file_name().to_string_lossy().starts_with("raw1-")) {
             let sealed = self.stored.iter().filter(|(_, sealed)| *sealed);
             let times: BTreeSet<_> = sealed
