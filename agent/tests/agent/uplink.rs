@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a broken test may panic; its helpers are no tests")]
 
 use crate::broker::{Broker, config, config_with, fresh_dir, open, wall_s};
+use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 use strobe_agent::run::{Agent, AgentError};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::{ControlMessage, encode};
@@ -297,7 +298,7 @@ fn what_the_ring_cannot_hold_waits_on_the_disk_and_comes_beside_what_is_live() {
 /// comes with the schema it was made with, whatever has been outgrown since.
 #[test]
 fn rows_of_sets_that_are_long_gone_come_with_their_schemas() {
-    let (sets, unsendable, told) = after_churn("schemas", 60, 20, 500);
+    let (sets, unsendable, told) = after_churn("schemas", 60, 20);
     assert!(10 < sets, "{sets} sets of links");
     assert_eq!((unsendable, told), (0, 0), "nothing was given up");
 }
@@ -305,13 +306,24 @@ fn rows_of_sets_that_are_long_gone_come_with_their_schemas() {
 /// More columns than are kept for rows that wait: what cannot be told is owned up to, and what is behind it goes on.
 #[test]
 fn a_row_whose_schema_is_gone_is_told_as_a_loss() {
-    let (_, unsendable, told) = after_churn("no-schema", 600, 24, 250);
+    let (_, unsendable, told) = after_churn("no-schema", 600, 24);
     assert!(0 < unsendable && 0 < told, "{unsendable} rows without a schema, {told} told");
+}
+
+/// Waits until the agent has read a file whole, however slow the machine is. The first read may be of an earlier tick.
+#[expect(clippy::disallowed_methods, reason = "it waits for the agent's threads")]
+fn await_reading(path: &std::path::Path) {
+    for _ in 0..2 {
+        let watch = Inotify::init(InitFlags::IN_CLOEXEC).unwrap();
+        watch.add_watch(path, AddWatchFlags::IN_ACCESS).unwrap();
+        watch.read_events().unwrap();
+        std::thread::sleep(std::time::Duration::from_millis(50));
+    }
 }
 
 /// So many links that all get other names so often while the broker is away. Once all is with it: how many sets
 /// it was told of, how many rows nobody had a schema for, how many losses were told.
-fn after_churn(name: &str, count: usize, turns: usize, turn_ms: u64) -> (usize, u64, usize) {
+fn after_churn(name: &str, count: usize, turns: usize) -> (usize, u64, usize) {
     let dir = fresh_dir(name);
     let tree = fresh_dir(&format!("{name}-proc"));
     std::fs::create_dir_all(tree.join("net")).unwrap();
@@ -336,10 +348,7 @@ fn after_churn(name: &str, count: usize, turns: usize, turn_ms: u64) -> (usize, 
     (broker.socket, broker.link, broker.poll) = open(&broker.identity, any);
     for turn in 1..=turns {
         links(turn);
-        let mut over = until_ms(turn_ms);
-        while !over() {
-            std::thread::yield_now();
-        }
+        await_reading(&tree.join("net/dev"));
     }
     (broker.socket, broker.link, broker.poll) = open(&broker.identity, addr);
     broker.conversations.clear();

@@ -102,8 +102,9 @@ test("light and dark follow the system and the person, and the choice is kept", 
     { colorScheme: "dark" },
   ));
 
+// Unsorted, a lost host may come first, and its page opens at a fixed time range.
 test("the page works from the keyboard alone", async () =>
-  visit("#/", async (page) => {
+  visit("#/?sort=host", async (page) => {
     await rows(page).first().waitFor();
     await page.keyboard.press("/");
     await page.keyboard.press("ArrowDown");
@@ -135,7 +136,7 @@ test("the page works from the keyboard alone", async () =>
     await page.waitForURL(/from=\d+/);
     const outline = await page.evaluate(() => getComputedStyle(document.activeElement).outlineStyle);
     assert.equal(outline, "solid");
-    for (const before of [/range=15m$/, /#\/host\/[^?]+$/, /#\/$/]) {
+    for (const before of [/range=15m$/, /#\/host\/[^?]+$/, /#\/\?sort=host$/]) {
       await page.goBack();
       await page.waitForURL(before);
     }
