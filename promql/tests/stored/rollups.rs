@@ -218,6 +218,28 @@ fn hours_answer_where_minutes_are_gone() {
     assert_eq!(dump(&world.store)[1].1.first().map(|s| s.0), Some(START));
 }
 
+#[test]
+fn raw_samples_answer_where_their_minutes_have_expired_first() {
+    let place = Place::new("no-minutes");
+    let mut world = World::new(StoreConfig {
+        raw_retention_ms: 3 * DAY,
+        minute_retention_ms: HOUR,
+        ..place.config()
+    });
+    world.run_to(START + 3 * DAY);
+    (0..60).for_each(|late| world.put(START + 30 * HOUR + late * 10_000 + 3_000));
+    world.run_to(START + 4 * DAY + 2 * HOUR);
+    world.samples.sort_by_key(|sample| sample.0);
+    world.check_windows(START + 4 * DAY + HOUR, 96 * 60);
+    world.check_windows(START + 30 * HOUR + 20 * MINUTE + 1, 15);
+
+    // These windows begin before the raw samples, and hours cannot answer them.
+    let (windows, warnings) =
+        world.ask("count_over_time(avg_over_time(node_1[10m])[4d:1h])", START + 4 * DAY);
+    assert!(windows >= Some(71.0), "{windows:?}");
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
+}
+
 /// A sample of a year ago had every hour since rolled up, one after another and each into a file of its
 /// own, before anything else was.
 #[test]

@@ -153,7 +153,10 @@ impl Store {
         let hour = i64::from(HOURS.step_ms);
         let divides = |step: i64| step <= range_ms && range_ms % step == 0;
         let rolled = |level| self.rolled_ms(level) != i64::MIN || others.raw_ms != i64::MIN;
-        let minutes = rolled(MINUTES) && divides(minute);
+        // Minutes are of no use if they expire before the raw samples.
+        let minutes = rolled(MINUTES)
+            && divides(minute)
+            && horizon.minutes_ms <= horizon.raw_ms.saturating_add(hour);
         let hours = rolled(HOURS) && divides(hour) && horizon.minutes_ms != i64::MIN;
 
         // Incomplete minutes are still the best choice if hours cannot answer.

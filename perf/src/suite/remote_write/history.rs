@@ -1,9 +1,11 @@
 //! Weeks of application metrics: their size beside VictoriaMetrics, and queries from a cold bucket.
 
-use super::workload::{INTERVAL_MS, PodFleet, SERIES_PER_METRIC, SERIES_PER_POD, Scenario};
-use crate::broker::bytes_of;
-use crate::http::{HttpClient, url_encode};
-use crate::peers::{PeerKind, PeerProcess, free_port};
+use super::history_stores::{
+    DAY_MS, WINDOW_MS, compare_sizes, pod_fleet, segment_bytes, write_history,
+};
+use super::workload::{PodFleet, SERIES_PER_METRIC};
+use crate::http::url_encode;
+use crate::peers::free_port;
 use crate::report::MarkdownTable;
 use crate::run::{now, wall_us};
 use crate::suite::access::server::MeasuredServer;
@@ -13,10 +15,8 @@ use crate::suite::{BenchPaths, Measurement, row};
 use serde_json::{Value, json};
 use std::io::{self, Error, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
-use strobe_store::{OpenedStore, StoreConfig};
 
 /// How much history is made.
 #[derive(Clone, Debug, clap::Args)]
@@ -24,7 +24,7 @@ pub struct HistoryOptions {
     /// Pods of 200 series.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
     pods: u32,
-    /// The days that are queried. Sizes are compared after the first 10.
+    /// The days that are queried. Sizes are compared for at most 10.
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=30))]
     days: u64,
 }
@@ -42,14 +42,12 @@ pub fn measure(bench: &BenchPaths, options: &HistoryOptions) -> io::Result<Measu
         result.table.rows.push(row(what, format!("{figure:.2}")));
     };
 
-    let mut fleet = PodFleet::new(Scenario {
-        series: options.pods * SERIES_PER_POD,
-        labels: 12,
-        churn_percent: 0,
-    });
+    compare_sizes(options.pods, options.days.min(10), &scratch, &mut note)?;
+
+    let mut fleet = pod_fleet(options.pods);
     let end_ms = wall_us() / 1000 / WINDOW_MS * WINDOW_MS;
     let start_ms = end_ms - options.days * DAY_MS;
-    write_history(&mut fleet, &scratch, start_ms..end_ms, options.pods, &mut note)?;
+    write_history(&mut fleet, &scratch.join("local"), start_ms..end_ms)?;
 
     let port = free_port()?;
     let mut server = Command::new("scripts/s3-server");
@@ -104,9 +102,20 @@ fn time_queries(
     note: &mut dyn FnMut(&str, f64),
 ) -> io::Result<()> {
     let std::ops::Range { start: start_ms, end: end_ms } = time_ms;
-    for (what, query) in [
-        ("values", fleet.selector(0)),
-        ("avg_over_time", format!("avg_over_time({}[1h])", fleet.selector(0))),
+    let pod_series = u64::from(SERIES_PER_METRIC);
+    for (what, query, series) in [
+        ("a host's load", "node_load1{instance='host'}".to_owned(), 1),
+        (
+            "a host's CPU by mode",
+            "sum by (mode) (rate(node_cpu_seconds_total{instance='host'}[1h]))".to_owned(),
+            8,
+        ),
+        ("a pod's metric", fleet.selector(0), pod_series),
+        (
+            "a pod's hourly averages",
+            format!("avg_over_time({}[1h])", fleet.selector(0)),
+            pod_series,
+        ),
     ] {
         let path = format!(
             "/api/v1/query_range?start={}&end={}&step=3600&query={}",
@@ -122,16 +131,13 @@ fn time_queries(
             let began = now();
             let answer: Value = serde_json::from_slice(&get(server.program.port, &path)?)?;
             note(
-                &format!(
-                    "{} days of one pod's metric, {what}, {place}, s",
-                    (end_ms - start_ms) / DAY_MS
-                ),
+                &format!("{} days of {what}, {place}, s", (end_ms - start_ms) / DAY_MS),
                 began.elapsed().as_secs_f64(),
             );
             check_count(
                 "the series",
                 answer["data"]["result"].as_array().map_or(0, Vec::len) as u64,
-                SERIES_PER_METRIC.into(),
+                series,
             )?;
             if *expected.get_or_insert_with(|| answer.clone()) != answer {
                 return Err(Error::other(format!(
@@ -142,73 +148,6 @@ fn time_queries(
         }
     }
     Ok(())
-}
-
-/// Runs a store with the default retention on a virtual clock, and sends the first days to VictoriaMetrics too.
-fn write_history(
-    fleet: &mut PodFleet,
-    scratch: &Path,
-    time_ms: std::ops::Range<u64>,
-    pods: u32,
-    note: &mut dyn FnMut(&str, f64),
-) -> io::Result<()> {
-    let dir = scratch.join("local");
-    let mut writer =
-        OpenedStore::open(StoreConfig::at(dir.join("store")), time_ms.start.cast_signed())
-            .map_err(Error::other)?
-            .writer;
-    let mut victoria = PeerProcess::start(PeerKind::VictoriaMetrics, scratch)?;
-    let compared_ms = (10 * DAY_MS).min(time_ms.end - time_ms.start);
-
-    for passed_ms in
-        (1..=(time_ms.end - time_ms.start) / WINDOW_MS).map(|windows| windows * WINDOW_MS)
-    {
-        let body = fleet.backlog(time_ms.start + passed_ms - WINDOW_MS, WINDOW_MS / INTERVAL_MS);
-        let now_ms = (time_ms.start + passed_ms).cast_signed() + 31_000;
-        writer
-            .samples(&strobe_broker::remote_write::decode(&body).map_err(Error::other)?)
-            .map_err(Error::other)?;
-        writer.commit(now_ms).map_err(Error::other)?;
-        writer.windows_kept(writer.wal_closed());
-        writer.settle(now_ms).map_err(Error::other)?;
-
-        if passed_ms <= compared_ms {
-            HttpClient::connect(victoria.port)?.must(&PeerProcess::write(&body))?;
-        }
-        if passed_ms == compared_ms {
-            let samples = (compared_ms / INTERVAL_MS * u64::from(pods * SERIES_PER_POD)) as f64;
-            let theirs = (victoria.stored_bytes()? + victoria.index_bytes()) as f64;
-            let ours = bytes_of(&dir.join("store/segments")) as f64;
-            note("VictoriaMetrics, bytes a sample", theirs / samples);
-            note("Strobe, bytes a sample", ours / samples);
-            note("of these in rollups", (ours - segment_bytes(&dir, "raw")?) / samples);
-            note("Strobe ÷ VictoriaMetrics", ours / theirs);
-            note_raw_sizes(&dir, note)?;
-        }
-    }
-    Ok(())
-}
-
-fn note_raw_sizes(dir: &Path, note: &mut dyn FnMut(&str, f64)) -> io::Result<()> {
-    let mut files = strobe_store::check(&dir.join("store")).map_err(Error::other)?.files;
-    files.retain(|file| file.step_ms == 0);
-    for (what, file) in
-        [("ten minutes", files.last()), ("a merged day", files.iter().max_by_key(|it| it.samples))]
-    {
-        note(
-            &format!("raw samples in {what}, bytes each"),
-            file.map_or(f64::NAN, |it| it.bytes as f64 / it.samples as f64),
-        );
-    }
-    Ok(())
-}
-
-fn segment_bytes(dir: &Path, kind: &str) -> io::Result<f64> {
-    let files = std::fs::read_dir(dir.join("store/segments"))?.flatten();
-    files
-        .filter(|it| it.file_name().to_string_lossy().starts_with(kind))
-        .map(|it| Ok(it.metadata()?.len() as f64))
-        .sum()
 }
 
 /// Forwards to a port, and delays each new connection and each GET by [`LATENCY`]. Returns its own port.
@@ -240,5 +179,3 @@ fn delaying_relay(port: u16) -> io::Result<u16> {
 }
 
 const LATENCY: Duration = Duration::from_millis(20);
-const WINDOW_MS: u64 = 600_000;
-const DAY_MS: u64 = 86_400_000;

@@ -1,6 +1,7 @@
 //! Remote-write beside VictoriaMetrics. docs/internals/performance.md describes the method.
 
 pub mod history;
+mod history_stores;
 mod receiver;
 mod workload;
 
