@@ -157,7 +157,7 @@ impl FolderWriter {
         swap_draft(path, file.local())
     }
 
-    fn verify(&mut self, content: ContentId) -> Result<(), BucketError> {
+    pub(crate) fn verify(&mut self, content: ContentId) -> Result<(), BucketError> {
         let read =
             twice_if_damaged(|| content.download(&self.target, self.folder(), &mut |_| Ok(())));
         self.note_if_damaged(content, read)

@@ -20,6 +20,7 @@ mod eviction;
 mod page_cache;
 mod page_reader;
 mod s3;
+mod scrub;
 mod snapshot;
 mod target;
 mod writer;

@@ -139,8 +139,14 @@ impl S3Client {
         let request =
             self.agent.get(self.sign(&action)).config().timeout_global(Some(SMALL_TIMEOUT)).build();
 
-        let listed = ListObjectsV2::parse_response(&self.read_text(folder, request.call())?);
-        let listed = listed.map_err(|_| {
+        let text = self.read_text(folder, request.call()).map_err(|why| match why {
+            BucketError::Missing(_) => BucketError::Refused(format!(
+                "{} has no such bucket; the endpoint must not contain the bucket's name",
+                self.server
+            )),
+            why => why,
+        })?;
+        let listed = ListObjectsV2::parse_response(&text).map_err(|_| {
             BucketError::Unavailable(format!("{} returned no valid S3 listing", self.server))
         })?;
         let name =

@@ -121,6 +121,12 @@ impl FolderWriter {
             );
             names.clear();
         }
+        if names.is_empty() && !self.snapshots.is_empty() && self.made_ms().is_some() {
+            log::warn!(
+                "the archive has lost folder {}: all that is on the disk is uploaded again",
+                self.folder()
+            );
+        }
         self.save_claim()?;
 
         // Deleting comes before uploading, or a full bucket would stay full.

@@ -178,6 +178,9 @@ fn retire(broker: &LocalBroker) -> Result<String, String> {
         return Err(format!("the older keys are still needed: {why}"));
     }
 
+    crate::archive::sync_if_uploading(&broker.target()?)
+        .map_err(|why| format!("the archive's last snapshot may need the older keys: {why}"))?;
+
     // Only keys that the broker has named go. Comments stay, and so does a key that was added just now.
     let is_older = |line: &&str| {
         let ids = MasterKeys::parse(line).map(|keys| keys.ids()).unwrap_or_default();

@@ -44,6 +44,8 @@ struct ListedDeletion {
 #[derive(Deserialize)]
 struct MatchingSeries {
     data: Vec<serde_json::Map<String, serde_json::Value>>,
+    #[serde(default)]
+    warnings: Vec<String>,
 }
 
 /// Returns the text to print.
@@ -71,13 +73,20 @@ fn delete(args: &SeriesDeleteArgs) -> Result<String, String> {
     for (name, time_ms) in [("start", args.start), ("end", args.end)] {
         form.extend(time_ms.map(|ms| format!("{name}={}", ms as f64 / 1000.0)));
     }
+    let found = post_form(&args.broker, "/api/v1/series", form.join("&")).and_then(|text| {
+        serde_json::from_str::<MatchingSeries>(&text).map_err(|why| why.to_string())
+    });
+    if found.as_ref().is_ok_and(|it| it.data.is_empty() && it.warnings.is_empty()) {
+        return Err("no series matches, so nothing was deleted".to_owned());
+    }
+
+    // There may be more series than can be listed.
     if args.yes {
         post_form(&args.broker, "/api/v1/admin/tsdb/delete_series", form.join("&"))?;
         return Ok("Deleted all matching samples. Samples that arrive later for those series and times are deleted too, until `strobe series clean`.".to_owned());
     }
 
-    let found = post_form(&args.broker, "/api/v1/series", form.join("&"))?;
-    let MatchingSeries { data } = serde_json::from_str(&found).map_err(|why| why.to_string())?;
+    let data = found?.data;
     let rows = data.iter().take(SHOWN_MAX).map(|labels| {
         vec![
             Vec::from_iter(labels.iter().map(|(name, value)| format!("{name}={value}"))).join(", "),
@@ -85,7 +94,7 @@ fn delete(args: &SeriesDeleteArgs) -> Result<String, String> {
     });
     let shown = table(&["SERIES"], &Vec::from_iter(rows));
     Ok(format!(
-        "{shown}\n\n{} series match. Nothing was deleted: add --yes to delete their samples.",
+        "{shown}\n\nFound {} series. Nothing was deleted: add --yes to delete their samples.",
         data.len()
     ))
 }

@@ -59,6 +59,8 @@ pub(crate) struct HealthService {
     pub(super) findings: SeriesOverlay,
     pub(super) copies: Arc<CopyService>,
     pub(crate) bucket: Option<Arc<BucketService>>,
+    /// As found at the start.
+    pub(super) stranded_history: Option<String>,
 }
 
 /// What the broker counts about itself.
@@ -134,7 +136,10 @@ impl HealthService {
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
             expiry_delay: self.expiry.delay(),
             copy: Some(copy),
-            archive_trouble: self.bucket.as_ref().and_then(|it| it.status().trouble()),
+            archive_trouble: self
+                .bucket
+                .as_ref()
+                .map_or_else(|| self.stranded_history.clone(), |it| it.status().trouble()),
             purged_deletions: self.store.purged_deletions(),
             log_archive_lag_s: archive.lag_s,
             has_unarchived_logs: lock(&self.unarchived_logs)

@@ -31,6 +31,7 @@ use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
 use crate::parts::BrokerParts;
 use crate::storage::StorageServices;
+use crate::storage::bucket::stranded_history;
 use crate::storage::encryption_service::EncryptionService;
 use crate::storage::redis_service::RedisService;
 use std::sync::atomic::AtomicBool;
@@ -121,6 +122,11 @@ impl OperationServices {
             unarchived_logs: Mutex::default(),
             findings: metrics.findings.clone(),
             copies: Arc::clone(copies),
+            stranded_history: parts
+                .bucket
+                .is_none()
+                .then(|| stranded_history(&parts.config.dir))
+                .flatten(),
             bucket: parts.bucket.clone(),
         });
         let redis_sharing = Arc::new(RedisSharingService {

@@ -250,3 +250,25 @@ fn a_segment_that_vanishes_from_the_disk_stays_in_the_archive() {
     (0..4).for_each(|_| drop(site.round(None).unwrap()));
     assert_eq!(site.restored(&mock, false).verified(), [8]);
 }
+
+#[test]
+fn a_period_reads_each_object_once_and_damage_is_repaired_or_named() {
+    let mock = MockS3::start();
+    let mut site = Site::new(&mock);
+    (1..3).for_each(|number| site.add(number));
+    site.round(Some(1500)).unwrap();
+    let is_intact = |site: &mut Site| {
+        let failures = (13..23).filter_map(|at| {
+            site.writer.scrub(at * 99..at * 99 + 99, 990.try_into().unwrap()).err()
+        });
+        failures.count() == 0
+    };
+    mock.state().requests.clear();
+    assert!(is_intact(&mut site));
+    assert_eq!(mock.state().requests.len(), 4, "two segments and their stubs");
+
+    damage_segments(&mock);
+    assert!(!is_intact(&mut site));
+    assert_eq!(site.round(Some(1500)).unwrap(), ["1.seg"]);
+    assert!(mock.state().objects.values().any(|body| *body == noise(2, 1000)));
+}

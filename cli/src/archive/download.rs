@@ -1,6 +1,6 @@
 //! The first half of `strobe restore` from an archive: fetches a snapshot into the new state directory.
 
-use super::{BucketArgs, NamedArchive, folder_table};
+use super::{BucketArgs, NO_ARCHIVE, NamedArchive, folder_table};
 use crate::encryption::KeyFileArgs;
 use crate::output;
 use crate::plan::format_bytes;
@@ -41,6 +41,7 @@ impl DownloadArgs {
         let has_flag =
             self.id.is_some() || self.at.is_some() || self.on_demand || self.allow_damage;
         has_flag
+            || from.join("snapshots").is_dir()
             || from.to_string_lossy().contains("://")
             || entries.any(|it| it.path().join("snapshots").is_dir())
     }
@@ -52,6 +53,9 @@ impl DownloadArgs {
         keys: &KeyFileArgs,
     ) -> Result<DownloadedBackup, Box<dyn Error>> {
         strobe_wire::program::log_to_stderr("strobe", log::LevelFilter::Warn);
+        if from.join("snapshots").is_dir() {
+            return Err("this is one folder of an archive; specify the directory above it, and the folder with --id".into());
+        }
         let to = &backup::download_dir(dir)?;
         let archive = Some(from.to_string_lossy().into_owned());
         let target =
@@ -94,7 +98,7 @@ impl DownloadArgs {
 
 fn only_folder(target: &ArchiveTarget) -> Result<FolderId, Box<dyn Error>> {
     match target.folders()?.as_slice() {
-        [] => Err("there is no archive at this address; check the prefix".into()),
+        [] => Err(NO_ARCHIVE.into()),
         [only] => Ok(only.id),
         several => {
             output::print(&folder_table(several));

@@ -72,7 +72,10 @@ pub(crate) fn run(command: &ArchiveCommand) -> Result<ExitCode, String> {
         ArchiveCommand::Sync(broker) => return Ok(show(&await_round(broker, "/sync")?)),
         ArchiveCommand::Resume(broker) => return Ok(show(&await_round(broker, "/resume")?)),
         ArchiveCommand::List(archive) => {
-            folder_table(&archive.open()?.folders().map_err(|why| why.to_string())?)
+            match archive.open()?.folders().map_err(|why| why.to_string())?.as_slice() {
+                [] => return Err(NO_ARCHIVE.to_owned()),
+                folders => folder_table(folders),
+            }
         }
         ArchiveCommand::Forget { archive, id, force } => forget(&archive.open()?, *id, *force)?,
     });
@@ -105,6 +108,15 @@ impl BucketArgs {
             .filter_map(|(key, value)| Some(format!("--broker.archive{key}={}", value?)))
             .collect()
     }
+}
+
+/// Waits for a new snapshot, if the broker uploads any.
+pub(crate) fn sync_if_uploading(broker: &BrokerTarget) -> Result<(), String> {
+    let Some(before) = ask(broker, "GET", "").ok().filter(|it| !it.is_paused) else {
+        return Ok(());
+    };
+    let after = await_round(broker, "/sync")?;
+    after.problem.filter(|_| after.newest_ms == before.newest_ms).map_or(Ok(()), Err)
 }
 
 fn ask(broker: &BrokerTarget, method: &str, action: &str) -> Result<BucketStatus, String> {
@@ -208,3 +220,4 @@ fn forget(target: &ArchiveTarget, id: FolderId, force: bool) -> Result<String, S
 
 const POLL_EVERY: Duration = Duration::from_millis(200);
 const DAY_MS: i64 = 86_400_000;
+const NO_ARCHIVE: &str = "there is no archive at this address; check the prefix";

@@ -215,13 +215,21 @@ fn secrets_are_encrypted_and_deleted_samples_leave_the_archive() {
     fs::create_dir(format!("{at}/a")).unwrap();
     sync(&site, 0);
 
+    let without_archive = start(&format!("--encryption-key-file {at}/key"), |dir| {
+        strobe(&format!("restore {at}/a --encryption-key-file {at}/key --on-demand --dir {dir}"));
+    });
+    without_archive.await_text(0, "status", "--archive is not set");
+    drop(without_archive);
+    assert_says(&strobe(&format!("archive list {at}")), "check the prefix");
+    assert_says(&site.command(0, "series delete typo --yes"), "no series matches");
+
     let objects =
         || Vec::from_iter(files_below(&work.path().join("a")).iter().flat_map(fs::read)).concat();
     let before = objects();
     assert!(
         !["PRIVATE KEY", "SGC1\x03"].iter().any(|it| String::from_utf8_lossy(&before).contains(it))
     );
-    assert_says(&site.command(0, "series delete old{n!=\"7\"}"), "199 series match");
+    assert_says(&site.command(0, "series delete old{n!=\"7\"}"), "Found 199 series");
     assert_eq!(old_samples(&site, 0), Ok(OLD_SAMPLES));
 
     let path = "/api/v1/admin/tsdb/delete_series".to_owned();

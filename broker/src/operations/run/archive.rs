@@ -7,7 +7,7 @@ use crate::operations::backup_service::BackupService;
 use crate::parts::BrokerParts;
 use crate::storage::bucket::{BucketService, CLAIM_FILE};
 use crate::storage::encryption_service::EncryptionService;
-use crate::system::clock::monotonic;
+use crate::system::clock::{monotonic, wall_ms};
 use crate::system::error::BrokerError;
 use serde_json::json;
 use std::error::Error;
@@ -25,6 +25,7 @@ struct ArchiveLoop {
     writer: FolderWriter,
     /// Rounds in a row that have failed.
     failures: u32,
+    scrubbed_ms: u64,
 }
 
 pub(super) fn start(parts: &BrokerParts, services: &OperationServices) -> Result<(), BrokerError> {
@@ -40,6 +41,7 @@ pub(super) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
         backups: Arc::clone(&services.backup),
         encryption: services.encryption.clone(),
         failures: 0,
+        scrubbed_ms: 0,
     };
     archive.publish();
 
@@ -95,7 +97,18 @@ impl ArchiveLoop {
 
         // A full disk fails the upload, and is the best reason to evict.
         let balanced = self.balance(until);
-        uploaded.and(balanced)
+        let scrubbed = self.scrub();
+        uploaded.and(balanced).and(scrubbed)
+    }
+
+    fn scrub(&mut self) -> Result<(), Box<dyn Error>> {
+        let Some(period_ms) = self.bucket.settings.verify_ms else { return Ok(()) };
+        let now_ms = u64::try_from(wall_ms())?;
+        // Catching up after an outage would delay the uploads.
+        let from_ms =
+            self.scrubbed_ms.max(now_ms.saturating_sub(2 * self.bucket.settings.interval_ms));
+        self.scrubbed_ms = now_ms;
+        Ok(self.writer.scrub(from_ms..now_ms, period_ms)?)
     }
 
     fn upload(&mut self) -> Result<(), Box<dyn Error>> {
@@ -131,7 +144,7 @@ impl ArchiveLoop {
         {
             [] => vanished.map_or(Ok(()), |why| Err(why.into())),
             lost @ [first, ..] => Err(format!(
-                "{} evicted segments are missing from the archive, such as {first}",
+                "{} evicted segments are missing or damaged in the archive, such as {first}",
                 lost.len()
             )
             .into()),

@@ -2,6 +2,7 @@
 
 use crate::http::client::{HttpRoute, ProxyRules, TlsSettings, parse_url, system_roots};
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use std::path::{Path, absolute};
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +19,7 @@ pub(crate) struct BucketSettings {
     pub(super) options: S3Options,
     pub(crate) interval_ms: u64,
     pub(crate) snapshots_kept: usize,
+    pub(crate) verify_ms: Option<NonZeroU64>,
     cache_bytes: Option<u64>,
 }
 
@@ -52,12 +54,17 @@ impl BucketSettings {
                 .filter(|count| (2..=500).contains(count))
                 .ok_or_else(|| "expected 2 to 500".to_owned())
         })?;
+        let verify_ms = settings.parse("broker.archive_verify", |text| match text {
+            "0" => Ok(None),
+            _ => duration_within(text, 1000, 365 * 86_400_000).map(NonZeroU64::new),
+        })?;
         let options = s3_options(settings)?;
         Ok(address.map(|address| Self {
             address,
             options,
             interval_ms,
             snapshots_kept,
+            verify_ms,
             cache_bytes,
         }))
     }
@@ -194,6 +201,13 @@ pub(crate) const BUCKET_KEYS: &[SettingKey] = &[
         env: "STROBE_ARCHIVE_SNAPSHOTS",
         default: "12",
         help: "How many earlier snapshots are kept (2 to 500). Expired and deleted data stays that long.",
+    },
+    SettingKey {
+        name: "broker.archive_verify",
+        flag: "archive-verify",
+        env: "STROBE_ARCHIVE_VERIFY",
+        default: "30d",
+        help: "All data is read back from the archive and verified once in this time (1s to 365d, or 0 for never).",
     },
     SettingKey {
         name: "broker.archive_cache",

@@ -9,7 +9,7 @@ use crate::system::threads::{StopFlag, WakeSignal, lock};
 use keys::BucketSettings;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::{fs, io};
 use strobe_bucket::{ArchiveTarget, PageReader};
@@ -166,6 +166,17 @@ impl BucketStatus {
                 .then(|| format!("its newest data is {} minutes old", self.lag_s / 60)),
         }
     }
+}
+
+/// Returns what to tell the operator of a broker without an archive, if some of its history is in one.
+pub(crate) fn stranded_history(dir: &Path) -> Option<String> {
+    let is_stub = |path: &PathBuf| cold::StoredFile::open(path).is_ok_and(|it| it.stub().is_some());
+    let files =
+        ["store/segments", "logs/segments"].into_iter().flat_map(|it| fs::read_dir(dir.join(it)));
+    let mut paths = files.flatten().flatten().map(|it| it.path());
+    paths
+        .any(|it| cold::is_segment(&it) && is_stub(&it))
+        .then(|| "part of the history is only in the archive, but --archive is not set".to_owned())
 }
 
 /// It is in the store, so that an emptied store does not empty its folder.
