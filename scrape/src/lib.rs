@@ -9,7 +9,6 @@
 
 pub mod config;
 pub mod groups;
-pub mod kubernetes;
 pub mod relabel;
 pub mod target;
 

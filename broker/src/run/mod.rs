@@ -14,5 +14,4 @@
 
 pub(crate) mod config;
 pub(crate) mod lifecycle;
-mod seeded;
 pub(crate) mod signals;

@@ -12,7 +12,6 @@ pub(crate) mod keys;
 mod service;
 
 pub(crate) mod discovery;
-pub(crate) mod kubernetes;
 mod plan;
 
 mod body;

@@ -35,5 +35,4 @@ mod separate;
 mod sim;
 mod spool;
 mod surface;
-mod unattended;
 mod upgrade;

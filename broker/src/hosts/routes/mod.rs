@@ -4,6 +4,5 @@ mod audit_subjects;
 pub(crate) mod history;
 pub(crate) mod list;
 pub(crate) mod machines;
-mod reusable_tokens;
 pub(crate) mod table;
 pub(crate) mod tokens;

@@ -97,7 +97,6 @@ impl ArchiveLoop {
 
         // A full disk fails the upload, and is the best reason to evict.
         let balanced = self.balance(until);
-        self.publish();
         let scrubbed = self.scrub();
         uploaded.and(balanced).and(scrubbed)
     }
@@ -145,7 +144,7 @@ impl ArchiveLoop {
         {
             [] => vanished.map_or(Ok(()), |why| Err(why.into())),
             lost @ [first, ..] => Err(format!(
-                "evicted segments that are missing or damaged in the archive: {}, such as {first}; check that --archive is unchanged",
+                "{} evicted segments are missing or damaged in the archive, such as {first}",
                 lost.len()
             )
             .into()),
@@ -186,7 +185,7 @@ impl ArchiveLoop {
         })?;
         match local_bytes.filter(|bytes| bytes_max.is_some_and(|max| *bytes > max)) {
             Some(bytes) => Err(format!(
-                "broker.archive_cache is too small: indexes, and data that is not rolled up yet, take {} MiB",
+                "broker.archive_cache is too small: indexes and the last hour take {} MiB",
                 bytes.div_ceil(1 << 20)
             )
             .into()),
@@ -198,7 +197,6 @@ impl ArchiveLoop {
         self.bucket.update(|status| {
             status.folder = self.writer.folder().to_string();
             status.newest_ms = self.writer.made_ms();
-            status.needs_other_folder = self.writer.needs_other_folder();
             status.stored_bytes = self.writer.stored_bytes();
         });
     }
