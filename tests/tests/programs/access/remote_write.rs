@@ -45,7 +45,9 @@ fn cluster(name: &str, args: &[&str]) -> ([TestStrobe; 3], [HttpClient; 3]) {
     let key = all[0].create_key("all", "operator", "");
     let clients = all.each_ref().map(|strobe| strobe.with_key(&key));
     for client in &clients {
-        let has_share = |member: &Value| member["shards"].as_u64().is_some_and(|count| count <= capacity(3) as u64);
+        let has_share = |member: &Value| {
+            member["shards"].as_u64().is_some_and(|count| count <= capacity(3) as u64)
+        };
         client.wait_for("cluster", |it| {
             it["members"].as_array().expect("a list").iter().all(has_share)
         });
