@@ -1,6 +1,6 @@
 # Two commands: `make run` and `make test`. Both do all their own set-up.
 # And `make cluster`: three brokers with Redis and Sentinels on this machine.
-.PHONY: run cluster test web api lint compat release-check tune perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-lint setup-bench setup-perf setup-package clean
+.PHONY: run cluster test test-kubernetes web api lint compat release-check tune perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
 
 run: ARGS ?= --logs '/var/log/**/*.log' --journal
 run: setup-run web
@@ -15,6 +15,11 @@ cluster: setup-cluster web
 # ARGS selects tests: see `scripts/test --help`.
 test: setup-test web
 	scripts/test $(ARGS)
+
+# Discovery and the Helm chart against a real API server. It needs root. ARGS selects files of tests/kubernetes.
+test-kubernetes: setup-kubernetes web
+	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-agent
+	scripts/test-kubernetes $(ARGS)
 
 lint: setup-lint web
 	cargo fmt --all --check
@@ -98,6 +103,9 @@ setup-cluster:
 
 setup-test:
 	scripts/setup test
+
+setup-kubernetes:
+	scripts/setup kubernetes
 
 setup-lint:
 	scripts/setup lint

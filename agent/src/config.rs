@@ -347,6 +347,7 @@ fn parse_interval(pair: &str) -> Result<ConfiguredInterval, String> {
 /// The keys that only affect what is sent to a broker.
 const BROKER_ONLY_KEYS: &[&str] = &[
     "agent.token",
+    "agent.token_file",
     "agent.job",
     "agent.labels",
     "agent.recorder.on",

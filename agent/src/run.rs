@@ -58,6 +58,7 @@ use std::thread::JoinHandle;
 use strobe_wire::limits::FRAME_BYTES_MAX;
 use strobe_wire::message::Hello;
 use strobe_wire::pki::EnrolmentToken;
+use strobe_wire::secret_source::SecretSource;
 use threads::spawn;
 
 #[doc(hidden)]
@@ -155,8 +156,7 @@ fn set_up(
 
     // Without an identity or a token no retry could succeed, so fail before anything is started.
     let identity = state.identity()?;
-    let token = config.token.as_deref().map(str::parse::<EnrolmentToken>).transpose();
-    let token = token.map_err(|error| AgentError::Token(error.to_string()))?;
+    let token = read_token(config, identity.is_some())?;
     if identity.is_none() && token.is_none() {
         return Err(AgentError::NoToken);
     }
@@ -235,6 +235,25 @@ fn start_logs(
     let host = LogHost { hello, schemas, derived_rows: &status.derived_rows };
     LogCollector::start(config, &status.logs, host)
         .map_err(error::io_error("start collecting logs"))
+}
+
+fn read_token(
+    config: &AgentConfig,
+    is_enrolled: bool,
+) -> Result<Option<EnrolmentToken>, AgentError> {
+    let file = config.settings.text("agent.token_file");
+    if config.token.is_some() || file.is_empty() {
+        let token = config.token.as_deref().map(str::parse::<EnrolmentToken>).transpose();
+        return token.map_err(|error| AgentError::Token(error.to_string()));
+    }
+
+    let text = SecretSource::parse(file).read().map_err(|why| why.to_string());
+    match text.and_then(|text| text.parse().map_err(|why| format!("{file}: {why}"))) {
+        Err(why) if !is_enrolled => {
+            Err(error::io_error("use --token-file")(std::io::Error::other(why)))
+        }
+        token => Ok(token.ok()),
+    }
 }
 
 fn map_ring(slots: usize) -> Result<FrameRing, AgentError> {

@@ -94,3 +94,5 @@ pub use system::state_errors::DirError;
 
 #[doc(hidden)]
 pub use crate::deprecated::names::in_root::*;
+#[doc(hidden)]
+pub use cluster::secret::create_cluster_secret;

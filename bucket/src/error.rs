@@ -34,6 +34,14 @@ pub enum BucketError {
 }
 
 impl BucketError {
+    /// Adds the local name to that of an unusable object.
+    pub(crate) fn of_file(mut self, path: &Path) -> Self {
+        if let Self::Missing(name) | Self::Damaged(name) = &mut self {
+            *name = format!("{} ({name})", path.display());
+        }
+        self
+    }
+
     /// Returns whether the archive works, but one object is unusable.
     pub(crate) fn is_loss(&self) -> bool {
         matches!(self, Self::Missing(_) | Self::Damaged(_))

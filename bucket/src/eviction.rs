@@ -49,7 +49,7 @@ impl FolderWriter {
                 Ok(false) => {}
                 Ok(true) if !(policy.on_swap)(&path) => return loss.map_or(Ok(None), Err),
                 Ok(true) => local_bytes = (local_bytes + size(&path)).saturating_sub(bytes_before),
-                Err(why) if why.is_loss() => loss = loss.or(Some(why)),
+                Err(why) if why.is_loss() => _ = loss.get_or_insert_with(|| why.of_file(&path)),
                 Err(why) => return Err(why),
             }
         }

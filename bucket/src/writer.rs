@@ -101,6 +101,12 @@ impl FolderWriter {
         self.claim.made_ms
     }
 
+    /// Returns whether the last snapshot has files in another folder.
+    #[must_use]
+    pub fn needs_other_folder(&self) -> bool {
+        self.newest.files.values().any(|file| file.home != self.folder())
+    }
+
     /// Returns the size of the folder's data.
     #[must_use]
     pub fn stored_bytes(&self) -> u64 {

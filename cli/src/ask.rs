@@ -10,7 +10,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use strobe_broker::control;
 use strobe_wire::message::{ApiRequest, ApiResponse};
-use strobe_wire::settings::duration_ms;
 
 /// Which broker.
 #[derive(Debug, clap::Args)]
@@ -225,17 +224,6 @@ fn ask_socket(dir: &Path, request: ApiRequest, wait: Duration) -> Result<ApiResp
 /// A request that a running broker answers at once, however busy it is.
 fn health_check() -> ApiRequest {
     ApiRequest { method: "GET".to_owned(), path: "/-/healthy".to_owned(), ..ApiRequest::default() }
-}
-
-/// `strobe token create`.
-pub(crate) fn create_token(to: &LocalBroker, lifetime: &str) -> Result<String, String> {
-    let ms = duration_ms(lifetime).map_err(|why| format!("--lifetime: {why}"))?;
-    to.call("POST", "/api/strobe/v1/tokens", &format!("lifetime_ms={ms}"))
-}
-
-/// `strobe token revoke`.
-pub(crate) fn revoke_token(to: &LocalBroker, token: &str) -> Result<String, String> {
-    to.call("POST", "/api/strobe/v1/tokens/revoke", &format!("token={}", percent_encode(token)))
 }
 
 /// `strobe store resume-expiry`.

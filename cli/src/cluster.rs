@@ -5,7 +5,7 @@ use crate::client::{items, parse_answer};
 use crate::output::{print, table};
 use clap::Subcommand;
 use serde_json::Value;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use strobe_wire::foreign;
 use strobe_wire::settings::duration_ms;
@@ -29,6 +29,12 @@ enum ClusterCommand {
         address: Option<String>,
         #[command(flatten)]
         share: ShareArgs,
+    },
+    /// Create the secret with which brokers form a cluster from their settings. It needs no broker.
+    Secret {
+        /// The directory to write it to. Files that are there are kept.
+        #[arg(value_name = "DIRECTORY")]
+        to: PathBuf,
     },
     /// Attach a shared Redis to all brokers, without a restart.
     Share {
@@ -159,6 +165,7 @@ pub(crate) fn run(args: &ClusterArgs) -> Result<ExitCode, String> {
             let forget = if *forget_losses { "&forget_losses=1" } else { "" };
             post("set-copies", &(option("count", &count.map(|it| it.to_string())) + forget))
         }
+        ClusterCommand::Secret { to } => create_secret(to),
         ClusterCommand::Reclaim => post("reclaim", ""),
         ClusterCommand::Join { seed, token, address, force: forced, share } => {
             let (seed, token) = (percent_encode(seed), percent_encode(token));
@@ -195,6 +202,17 @@ pub(crate) fn run(args: &ClusterArgs) -> Result<ExitCode, String> {
 
     print(&text);
     Ok(ExitCode::SUCCESS)
+}
+
+fn create_secret(dir: &Path) -> Result<String, String> {
+    Ok(match strobe_broker::create_cluster_secret(dir).map_err(|why| why.to_string())?.as_slice() {
+        [] => format!("{} has a secret already; nothing was changed.", dir.display()),
+        names => format!(
+            "Created {} in {}.\nGive brokers the directory (--cluster-secret), and agents only agent-token (--token-file).",
+            names.join(", "),
+            dir.display()
+        ),
+    })
 }
 
 fn lifetime_query(lifetime: &str) -> Result<String, String> {

@@ -26,6 +26,7 @@ mod settings;
 mod sim;
 mod status;
 mod targets;
+mod tokens;
 mod top;
 mod up;
 mod waiting;
@@ -90,7 +91,7 @@ enum Command {
     Targets(targets::TargetsArgs),
     /// Create and revoke enrolment tokens for agents and dashboards on other machines.
     #[command(subcommand)]
-    Token(TokenCommand),
+    Token(tokens::TokenCommand),
     /// List and manage the machines known to a running broker.
     Hosts(hosts::HostsArgs),
     /// List firing alerts, and manage notification routes and channels.
@@ -168,25 +169,6 @@ enum Command {
 }
 
 #[derive(Debug, Subcommand)]
-enum TokenCommand {
-    /// Create a single-use enrolment token.
-    Create {
-        #[command(flatten)]
-        to: ask::LocalBroker,
-        /// Token lifetime, up to 7d.
-        #[arg(long, value_name = "DURATION", default_value = "1h")]
-        lifetime: String,
-    },
-    /// Revoke an unused token.
-    Revoke {
-        #[command(flatten)]
-        to: ask::LocalBroker,
-        /// The token, as printed by `strobe token create` or `strobe cluster token`.
-        token: String,
-    },
-}
-
-#[derive(Debug, Subcommand)]
 enum ConfigCommand {
     #[command(flatten)]
     Fleet(fleet::FleetConfigCommand),
@@ -227,11 +209,8 @@ enum StoreCommand {
 fn run(command: Command) -> Result<ExitCode, String> {
     match command {
         Command::Up(args) => up::run(&args)?,
-        Command::Token(TokenCommand::Create { to, lifetime }) => {
-            output::print(&ask::create_token(&to, &lifetime)?);
-        }
-        Command::Token(TokenCommand::Revoke { to, token }) => {
-            output::print(&ask::revoke_token(&to, &token)?);
+        Command::Token(command) => {
+            output::print(&tokens::run(&command)?);
         }
         Command::Targets(args) => targets::run(&args)?,
         Command::Status { to } => return status::run(&to),

@@ -52,6 +52,15 @@ pub(crate) struct UpArgs {
     /// UDP listen address for agents and dashboards [default: 127.0.0.1:7801] [env: STROBE_BROKER_LISTEN].
     #[arg(long, value_name = "ADDR")]
     broker_listen: Option<String>,
+    /// Address at which others reach this broker; one of --seeds [env: STROBE_BROKER_NAME].
+    #[arg(long, value_name = "HOST:PORT")]
+    broker_name: Option<String>,
+    /// Comma-separated names of all brokers, which then form a cluster by themselves [env: STROBE_BROKER_SEEDS].
+    #[arg(long, value_name = "NAMES")]
+    seeds: Option<String>,
+    /// The directory from `strobe cluster secret` [env: STROBE_CLUSTER_SECRET].
+    #[arg(long, value_name = "PATH")]
+    cluster_secret: Option<String>,
     /// Sample storage: local, redis://HOST:PORT, redis+sentinel://… or redis+cluster://… [default: local] [env:
     /// STROBE_STORE].
     #[arg(long, value_name = "STORE")]
@@ -326,6 +335,9 @@ fn overrides(args: &UpArgs) -> Vec<String> {
     put("broker.archive_unencrypted", args.archive_unencrypted.then(|| "true".to_owned()));
     put("broker.archive_interval", args.archive_interval.clone());
     put("broker.archive_cache", args.archive_cache.clone());
+    put("broker.name", args.broker_name.clone());
+    put("broker.seeds", args.seeds.clone());
+    put("broker.cluster_secret", args.cluster_secret.clone());
     put("broker.store", args.store.clone());
     put("broker.dashboards", (!args.dashboards.is_empty()).then(|| args.dashboards.join(",")));
     put("broker.alerts.rules", (!args.rules.is_empty()).then(|| args.rules.join(",")));

@@ -7,12 +7,19 @@ use strobe_scrape::cache::{ScrapeCounts, SeriesCache};
 use strobe_scrape::config::PrometheusConfig;
 use strobe_scrape::exposition::ExpositionReader;
 use strobe_scrape::groups::TargetGroup;
+use strobe_scrape::kubernetes::config::ObjectKind;
+use strobe_scrape::kubernetes::object::KubeObject;
 use strobe_scrape::sharing::TargetId;
 
 fuzz_target!(|data: &[u8]| {
     let mut parts = data.split(|byte| *byte == b'~');
     let file = parts.next().unwrap_or_default();
     drop(TargetGroup::parse_all("targets.yml", file));
+    if let Ok(json) = String::from_utf8_lossy(file).parse() {
+        for kind in ObjectKind::ROLES {
+            assert!(KubeObject::parse(kind, &json).labels.pairs().all(|[_, it]| !it.is_empty()));
+        }
+    }
     let Ok(config) = PrometheusConfig::parse("/p.yml", file) else { return };
     let again = PrometheusConfig::parse("/p.yml", config.alerting_text().as_bytes());
     assert_eq!(again.expect("it was valid").external_labels, config.external_labels);

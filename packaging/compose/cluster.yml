@@ -1,26 +1,38 @@
-# Three brokers, a Redis with two replicas and three Sentinels, this host's agent, and a dashboard on
-# http://127.0.0.1:7800/#/cluster. This is the layout of `make cluster`, for Linux with Docker.
-# Build the image from the compiled programs:
+# Three brokers, a Redis with two replicas and three Sentinels, and this host's agent, for Linux with Docker.
+# The dashboard is on http://127.0.0.1:7800/#/cluster. Brokers 2 and 3 serve it on the ports 7832 and 7833.
 #
-#   cargo build --release --bins
-#   docker build --file packaging/compose/Dockerfile --tag strobe target/release
-#   docker compose --file packaging/compose/cluster.yml up
+#   docker compose --file packaging/compose/cluster.yml up --build
+#   docker compose --file packaging/compose/cluster.yml exec broker-1 strobe cluster status
 #   docker compose --file packaging/compose/cluster.yml down --volumes     # removes all data
 #
-# All services use the host's network on loopback, where the dashboard needs no sign-in.
-# On the first start, the `join` service creates the cluster and exits. Later starts reuse the state in the volume.
+# The services use the host's network on loopback, where the dashboard needs no sign-in.
+# The brokers form the cluster from their settings (docs/operate/unattended.md).
 name: strobe
 
+x-build: &build
+  context: ../..
+  dockerfile: packaging/container/Dockerfile
+  target: server
 x-redis: &redis
   image: redis:7
   network_mode: host
 x-broker: &broker
-  image: strobe
+  build: *build
   network_mode: host
   restart: unless-stopped
-  volumes: [state:/state]
-  depends_on: [sentinel-1, sentinel-2, sentinel-3]
-x-store: &store redis+sentinel://127.0.0.1:7811,127.0.0.1:7812,127.0.0.1:7813/strobe/0
+  stop_grace_period: 60s
+  depends_on:
+    secret: { condition: service_completed_successfully }
+    sentinel-1: { condition: service_started }
+    sentinel-2: { condition: service_started }
+    sentinel-3: { condition: service_started }
+  command:
+    - strobe
+    - up
+    - --no-agent
+    - --set=broker.seeds=127.0.0.1:7801,127.0.0.1:7802,127.0.0.1:7803
+    - --set=broker.cluster_secret=/secret
+    - --store=redis+sentinel://127.0.0.1:7811,127.0.0.1:7812,127.0.0.1:7813/strobe/0
 
 services:
   redis-1:
@@ -47,51 +59,51 @@ services:
   sentinel-2: { <<: *sentinel, environment: { PORT: "7812" } }
   sentinel-3: { <<: *sentinel, environment: { PORT: "7813" } }
 
-  broker-1:
-    <<: *broker
-    command: [strobe-broker, --dir, /state/broker-1, --broker-listen, "127.0.0.1:7801", --store, *store]
-  broker-2:
-    <<: *broker
-    command: [strobe-broker, --dir, /state/broker-2, --broker-listen, "127.0.0.1:7802", --store, *store]
-  broker-3:
-    <<: *broker
-    command: [strobe-broker, --dir, /state/broker-3, --broker-listen, "127.0.0.1:7803", --store, *store]
-
-  join:
-    image: strobe
-    network_mode: host
-    depends_on: [broker-1, broker-2, broker-3]
-    volumes: [state:/state]
+  # Creates the secret on the first start. The agent's token gets a volume of its own, without the fleet's private key.
+  secret:
+    build: *build
+    network_mode: none
+    user: "0"
+    volumes: ["secret:/secret", "token:/token"]
     command:
       - sh
       - -ec
       - |
-        for at in 1 2 3; do until [ -S /state/broker-$$at/control.sock ]; do sleep 1; done; done
-        strobe cluster status --dir /state/broker-1 || strobe cluster init --dir /state/broker-1
-        for at in 2 3; do
-          strobe cluster status --dir /state/broker-$$at && continue
-          strobe cluster join 127.0.0.1:7801 --token "$$(strobe cluster token --dir /state/broker-1)" --dir /state/broker-$$at
-          until [ "$$(strobe cluster status --dir /state/broker-1 | grep -c voter)" = $$at ]; do sleep 1; done
-        done
-        for one in agent viz; do
-          [ -s /state/$$one.token ] || strobe token create --dir /state/broker-1 > /state/$$one.token
-        done
+        strobe cluster secret /secret
+        chown -R 7800:7800 /secret
+        install -m 400 /secret/agent-token /token/
+
+  broker-1:
+    <<: *broker
+    volumes: ["broker-1:/var/lib/strobe", "secret:/secret:ro"]
+    environment:
+      STROBE_BROKER_NAME: 127.0.0.1:7801
+      STROBE_BROKER_LISTEN: 127.0.0.1:7801
+      STROBE_LISTEN: 127.0.0.1:7800
+  broker-2:
+    <<: *broker
+    volumes: ["broker-2:/var/lib/strobe", "secret:/secret:ro"]
+    environment:
+      STROBE_BROKER_NAME: 127.0.0.1:7802
+      STROBE_BROKER_LISTEN: 127.0.0.1:7802
+      STROBE_LISTEN: 127.0.0.1:7832
+  broker-3:
+    <<: *broker
+    volumes: ["broker-3:/var/lib/strobe", "secret:/secret:ro"]
+    environment:
+      STROBE_BROKER_NAME: 127.0.0.1:7803
+      STROBE_BROKER_LISTEN: 127.0.0.1:7803
+      STROBE_LISTEN: 127.0.0.1:7833
 
   agent:
-    image: strobe
+    build: { <<: *build, target: agent }
     network_mode: host
     pid: host
     restart: unless-stopped
-    depends_on: { join: { condition: service_completed_successfully } }
-    volumes: [state:/state, "/:/host:ro,rslave"]
-    command: [sh, -c, 'exec strobe-agent --broker 127.0.0.1:7801 --token "$$(cat /state/agent.token)" --dir /state/agent --rootfs /host --sysfs /host/sys --procfs /host/proc']
+    read_only: true
+    cap_drop: [ALL]
+    depends_on: { secret: { condition: service_completed_successfully } }
+    volumes: ["agent:/var/lib/strobe-agent", "token:/token:ro", "/:/host:ro,rslave"]
+    command: [--broker, "127.0.0.1:7801", --token-file, /token/agent-token]
 
-  viz:
-    image: strobe
-    network_mode: host
-    restart: unless-stopped
-    depends_on: { join: { condition: service_completed_successfully } }
-    volumes: [state:/state]
-    command: [sh, -c, 'exec strobe-viz --broker 127.0.0.1:7801,127.0.0.1:7802,127.0.0.1:7803 --token "$$(cat /state/viz.token)" --dir /state/viz --listen 127.0.0.1:7800']
-
-volumes: { state: {} }
+volumes: { secret: {}, token: {}, broker-1: {}, broker-2: {}, broker-3: {}, agent: {} }

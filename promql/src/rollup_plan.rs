@@ -93,7 +93,13 @@ impl ReadPlan {
 
     /// Adapts the plan to what the peers have answered. Returns whether they have to be asked again.
     pub(crate) fn revise(&mut self, store: &Store, peers: &PeerParts) -> bool {
-        let Some(need) = self.need else { return false };
+        let Some(need) = self.need else {
+            // The minutes were chosen by what this broker has.
+            if self.rollup_step_ms == Some(MINUTE_MS) {
+                store.warn_of_expired_minutes(peers, self.range);
+            }
+            return false;
+        };
         let step_before_ms = self.rollup_step_ms;
         let uncut = TimeRange { start_ms: self.uncut_start_ms, ..self.range };
         self.narrow_to(store.resolution_with(peers, uncut, need.window_ms()));

@@ -1,16 +1,29 @@
 //! What discovery finds: addresses with labels.
 
+use crate::kubernetes::labels::PackedLabels;
 use crate::relabel::is_label_name;
 use strobe_rules::labels::LabelSet;
 use strobe_rules::yaml::{self, FileProblem, YamlNode};
 
-#[derive(PartialEq, Eq, Debug)]
+#[derive(PartialEq, Eq, Hash, Debug, Default)]
 pub struct TargetGroup {
     pub addresses: Vec<String>,
     pub labels: LabelSet,
+    /// Further labels, from Kubernetes. Of two with one name, the later wins.
+    pub shared: Box<[PackedLabels]>,
 }
 
 impl TargetGroup {
+    #[must_use]
+    pub fn all_labels(&self) -> LabelSet {
+        let mut labels = self.labels.clone();
+        let pairs = self.shared.iter().flat_map(PackedLabels::pairs);
+        labels.0.extend(
+            pairs.map(|[name, value]| (["__meta_kubernetes_", name].concat(), value.to_owned())),
+        );
+        labels
+    }
+
     /// Parses a document of file or HTTP discovery, in JSON or YAML.
     pub fn parse_all(name: &str, bytes: &[u8]) -> Result<Vec<Self>, FileProblem> {
         // JSON that is being rewritten is empty for a moment, which must not remove its targets.
@@ -42,6 +55,7 @@ impl TargetGroup {
         Ok(Self {
             addresses: node.optional(targets, YamlNode::texts)?.unwrap_or_default(),
             labels: node.optional(labels, read_labels)?.unwrap_or_default(),
+            shared: Box::default(),
         })
     }
 }

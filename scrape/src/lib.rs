@@ -9,6 +9,7 @@
 
 pub mod config;
 pub mod groups;
+pub mod kubernetes;
 pub mod relabel;
 pub mod target;
 

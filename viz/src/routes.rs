@@ -105,6 +105,11 @@ impl Router {
             return text(503, &format!("{why}\n"));
         }
 
+        let own = self.backend.api(get_request("/-/ready"), &context.caller);
+        if own.status == 503 && own.body.starts_with(b"Strobe is not ready") {
+            return text(503, &String::from_utf8_lossy(&own.body));
+        }
+
         // With a broker that is too old to sign people in, the link is up and still nothing is served.
         if context.origin.asks_sign_in {
             let answer =

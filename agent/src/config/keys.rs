@@ -56,6 +56,13 @@ pub(super) const HOST_KEYS: &[SettingKey] = &[
         help: "Enrolment token (`strobe token create`), needed only on the first start.",
     },
     SettingKey {
+        name: "agent.token_file",
+        flag: "token-file",
+        env: "STROBE_TOKEN_FILE",
+        default: "",
+        help: "File with the enrolment token, if --token is not given. It may be removed after the first start.",
+    },
+    SettingKey {
         name: "agent.listen",
         flag: "listen",
         env: "STROBE_AGENT_LISTEN",

@@ -6,6 +6,7 @@
 use super::services::Services;
 use crate::http::response;
 use crate::system::clock::wall_s;
+use crate::system::threads::lock;
 use serde::{Deserialize, Serialize};
 use strobe_wire::message::{ApiRequest, ApiResponse};
 
@@ -27,6 +28,8 @@ pub(crate) fn answer(services: &Services, request: &ApiRequest) -> ApiResponse {
     let body = match request.path.as_str() {
         AUTHORITY_PATH => Ok(services.access.auth.authority().certificate_der().to_vec()),
         CERTIFICATE_PATH => sign(services, &request.body),
+        // The cluster secret is about to give the first administrator, or the cluster has one.
+        SETUP_PATH if lock(&services.operations.health.unready).is_some() => Ok(Vec::new()),
         SETUP_PATH => Ok(services.access.auth.setup_token().unwrap_or_default().into_bytes()),
         path => Err(format!("{path} is not a path for dashboards")),
     };

@@ -73,6 +73,7 @@ const RIGHTS: &[[&str; 2]] = &[
     [
         "administrator",
         "users users/add users/set users/remove keys keys/create keys/revoke tokens tokens/revoke
+         tokens/reusable tokens/reusable/create
          users/certificate audit audit/entries channels/add channels/remove",
     ],
 ];

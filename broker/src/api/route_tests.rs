@@ -17,6 +17,7 @@ use strobe_wire::message::{ApiRequest, ApiResponse};
 const UNAUDITED: &[&str] = &[
     "archive",
     "series/deletions",
+    "tokens/reusable",
     "alerts/route",
     "ask",
     "audit",

@@ -15,10 +15,12 @@
 mod command_log;
 pub(crate) mod feature_gate;
 pub(crate) mod feature_support;
+pub(crate) mod keys;
 mod peer_names;
 mod plane;
 mod report;
 pub(crate) mod run;
+pub(crate) mod secret;
 mod shard_map;
 mod single_node;
 mod trial_watchdog;

@@ -91,17 +91,6 @@ impl CopyService {
         self.view().table.broker(origin)?.best_copy(|_| true)
     }
 
-    /// Notes that this broker has created a cluster. The count is proposed only when a second broker has joined, since
-    /// it would stop one of an older version.
-    pub(crate) fn note_new_cluster(&self) -> std::io::Result<()> {
-        // A broker that plays the previous release in a test knows nothing of copies.
-        if is_previous() {
-            return Ok(());
-        }
-        std::fs::File::create(self.parts.config.dir.join(NEW_CLUSTER_FILE))?;
-        strobe_journal::disk::sync_dir(&self.parts.config.dir)
-    }
-
     /// Fails while this broker's departure would take a copy with it.
     pub(crate) fn check_holds_nothing(&self) -> Result<(), String> {
         let view = self.refresh().map_err(|why| why.message)?;
@@ -206,6 +195,17 @@ pub(super) fn wal_end(parts: &BrokerParts, store: StoreKind) -> WalPosition {
         StoreKind::Samples => parts.store.wal_end().into(),
         StoreKind::Logs => parts.logs.wal_end().into(),
     }
+}
+
+/// Notes that this broker has created a cluster. The count is proposed only when a second broker has joined, since
+/// it would stop one of an older version.
+pub(crate) fn note_new_cluster(dir: &std::path::Path) -> std::io::Result<()> {
+    // A broker that plays the previous release in a test knows nothing of copies.
+    if is_previous() {
+        return Ok(());
+    }
+    std::fs::File::create(dir.join(NEW_CLUSTER_FILE))?;
+    strobe_journal::disk::sync_dir(dir)
 }
 
 pub(super) fn wal_ends(parts: &BrokerParts) -> WalEnds {

@@ -169,6 +169,7 @@ impl HostService {
     fn is_removed(&self, info: &HostInfo) -> bool {
         let removed_ms = lock(&self.removed_ms).get(&info.hello.instance).copied();
         !info.connected && removed_ms.is_some_and(|removed_ms| info.last_seen_ms <= removed_ms)
+            || self.registry.grants().is_retired(info)
     }
 
     fn listed(&self, hosts: Vec<HostInfo>) -> Vec<KnownHost> {

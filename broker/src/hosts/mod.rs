@@ -1,10 +1,13 @@
 //! The fleet's machines: enrolment, certificates, liveness, discovery and health checks.
 
+pub(crate) mod admission;
 pub mod certificates;
 pub(crate) mod check_service;
 pub mod checks;
 #[doc(hidden)]
 pub mod devices;
+mod ephemeral;
+pub(crate) mod grant_service;
 pub(crate) mod host_service;
 pub(crate) mod keys;
 pub(crate) mod liveness;

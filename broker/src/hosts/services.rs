@@ -1,6 +1,7 @@
 //! Builds this feature's services, and gives each the parts that it needs.
 
 use super::check_service::CheckService;
+use super::grant_service::GrantService;
 use super::host_service::HostService;
 use super::machine_service::MachineService;
 use super::question_service::HostQuestionService;
@@ -19,6 +20,7 @@ pub(crate) struct HostServices {
     pub(crate) hosts: Arc<HostService>,
     pub(crate) checks: Arc<CheckService>,
     pub(crate) tokens: Arc<TokenService>,
+    pub(crate) grants: Arc<GrantService>,
     pub(crate) running_versions: Arc<RunningVersionService>,
     pub(crate) machines: MachineService,
     pub(crate) host_questions: Arc<HostQuestionService>,
@@ -71,6 +73,12 @@ impl HostServices {
             hosts,
             checks,
             tokens,
+            grants: Arc::new(GrantService {
+                registry: registry.clone(),
+                plane: plane.clone(),
+                gate: parts.gate.clone(),
+                refreshing: Mutex::default(),
+            }),
             running_versions,
             machines,
             host_questions,

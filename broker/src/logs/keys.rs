@@ -117,4 +117,18 @@ pub(crate) const LOG_KEYS: &[SettingKey] = &[
         default: "256MiB",
         help: "Maximum memory per log query on one broker (16MiB or more).",
     },
+    SettingKey {
+        name: "broker.logs.pod_labels",
+        flag: "logs-pod-labels",
+        env: "STROBE_LOGS_POD_LABELS",
+        default: "",
+        help: "Comma-separated Kubernetes labels that pods' logs get, such as app.kubernetes.io/name.",
+    },
+    SettingKey {
+        name: "broker.logs.kubeconfig",
+        flag: "logs-kubeconfig",
+        env: "STROBE_LOGS_KUBECONFIG",
+        default: "",
+        help: "The kubeconfig file for pod_labels, if the broker does not run in a pod.",
+    },
 ];

@@ -8,10 +8,12 @@ use super::health_service::HealthService;
 use super::vitals::VitalsReport;
 use crate::cluster::run::PlaneHandle;
 use crate::cluster::{ClusterReport, MemberReport, PlaneRequest};
+use crate::copies::note_new_cluster;
 use crate::http::error::ServiceError;
 use crate::storage::registry::HostRegistry;
 use crate::system::clock::wall_ns;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use strobe_cluster::kinds::copies::CopyStage;
 use strobe_cluster::kinds::members::{MemberChange, MemberStage};
@@ -25,6 +27,7 @@ use strobe_wire::shard::{Shard, capacity};
 /// Reports on the cluster and changes it.
 #[derive(Debug)]
 pub(crate) struct ClusterService {
+    pub(super) dir: PathBuf,
     pub(super) plane: Arc<PlaneHandle>,
     pub(super) registry: HostRegistry,
     pub(super) health: Arc<HealthService>,
@@ -82,7 +85,7 @@ impl ClusterService {
     pub(crate) fn init(&self, address: Option<&str>) -> Result<NodeIdentity, ServiceError> {
         let identity = self.plane.init(address).map_err(ServiceError::refused)?;
         log::warn!("this broker created a cluster and is its broker 1");
-        if let Err(why) = self.health.copies.note_new_cluster() {
+        if let Err(why) = note_new_cluster(&self.dir) {
             log::error!("cannot turn on copies: {why}; run `strobe cluster copies 2`");
         }
         Ok(identity)

@@ -75,9 +75,10 @@ impl DeletionService {
             ));
         }
 
-        self.wait_for_all("is still removing the samples from its files", |it| {
-            ids.iter().all(|id| it.purged_deletions.contains(id))
-        })?;
+        self.wait_for_all(
+            "is still removing the samples from its files (its log names any that it cannot read)",
+            |it| ids.iter().all(|id| it.purged_deletions.contains(id)),
+        )?;
         ids.iter().try_for_each(|&id| {
             self.propose(&DeletionRecord { id, ..DeletionRecord::default() })
         })?;

@@ -9,6 +9,7 @@ use crate::http::error::ServiceError;
 use crate::http::time::moment;
 use crate::logs::live_settings::LiveLogSettings;
 use crate::parts::BrokerParts;
+use crate::peers::PeerClient;
 use crate::settings::live::LiveSettings;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::threads::lock;
@@ -29,6 +30,7 @@ pub(crate) struct ExpiryGuard {
     dir: PathBuf,
     store: Store,
     logs: LogStore,
+    peers: PeerClient,
     settings: LiveSettings,
     log_settings: Arc<LiveLogSettings>,
     jump_ms_max: u64,
@@ -68,6 +70,7 @@ impl ExpiryGuard {
             dir,
             store: parts.store.clone(),
             logs: parts.logs.clone(),
+            peers: parts.peers.clone(),
             settings: parts.settings.clone(),
             log_settings,
             jump_ms_max: clock_jump_ms_max(&parts.config.settings)
@@ -76,6 +79,7 @@ impl ExpiryGuard {
             state: Mutex::new(state),
         };
         guard.set_suspended(true);
+        guard.peers.set_restored_alone(guard.backup_ms().is_some());
         guard.update();
         guard
     }
@@ -167,6 +171,7 @@ impl ExpiryGuard {
     fn accept_retention(&self, state: &mut GuardState) {
         self.log_settings.refresh();
         self.set_suspended(false);
+        self.peers.set_restored_alone(false);
         state.unknown_retention = None;
 
         let path = self.dir.join(JOIN_FILE);

@@ -59,6 +59,8 @@ pub(crate) struct HealthService {
     pub(super) findings: SeriesOverlay,
     pub(super) copies: Arc<CopyService>,
     pub(crate) bucket: Option<Arc<BucketService>>,
+    /// What a broker with seeds waits for after its start.
+    pub(crate) unready: Mutex<Option<String>>,
     /// As found at the start.
     pub(super) stranded_history: Option<String>,
 }

@@ -107,6 +107,7 @@ impl OperationServices {
             net_counts: host_feature.net_counts.clone(),
             scaling_proposal: Mutex::default(),
             drain_status: Mutex::default(),
+            unready: Mutex::default(),
             expiry: Arc::new(ExpiryGuard::new(parts, logs.live_settings.clone())),
             registry: registry.clone(),
             certificate_life_s: config.certificate_life_s,
@@ -162,6 +163,7 @@ impl OperationServices {
             store: store.clone(),
         });
         let cluster = ClusterService {
+            dir: config.dir.clone(),
             plane: plane.clone(),
             registry: registry.clone(),
             health: health.clone(),

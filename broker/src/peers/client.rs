@@ -59,6 +59,8 @@ struct PeerClientState {
     /// This broker's id, or 0 outside a cluster.
     own_id: u64,
     is_in_cluster: bool,
+    /// Whether it was restored with only its share of a cluster's data.
+    is_restored_alone: bool,
     /// Whether this broker has been in the list of members. Before that, the list may lack others too.
     was_listed: bool,
     /// Where each outstanding answer goes, by ticket.
@@ -107,6 +109,15 @@ impl PeerClient {
         self.lock().is_in_cluster = true;
     }
 
+    pub(crate) fn set_restored_alone(&self, is_restored_alone: bool) {
+        self.lock().is_restored_alone = is_restored_alone;
+    }
+
+    pub(crate) fn awaits_join(&self) -> bool {
+        let state = self.lock();
+        state.is_restored_alone && !state.is_in_cluster
+    }
+
     /// Returns whether one of the present members is not among `all`.
     pub(crate) fn has_member_outside(&self, all: &[(u64, String)]) -> bool {
         self.lock().members.keys().any(|member| all.iter().all(|(id, _)| id != member))
@@ -131,7 +142,7 @@ impl PeerClient {
     #[must_use]
     pub fn reach(&self) -> Option<PeerQuery> {
         let state = self.lock();
-        let is_catching_up = state.is_in_cluster && !state.was_listed;
+        let is_catching_up = (state.is_in_cluster || state.is_restored_alone) && !state.was_listed;
         let locations = &state.locations;
         (is_catching_up || !locations.is_empty() || !state.members.is_empty())
             .then(|| PeerQuery::new(self.clone(), is_catching_up, Arc::clone(locations)))

@@ -91,7 +91,9 @@ impl PeerQuery {
     /// Returns the warnings that every answer needs. Call it after reading the members, one of which may just have left.
     pub(crate) fn warnings(&self) -> Vec<String> {
         if self.is_catching_up {
-            return vec![CATCHING_UP.to_owned()];
+            return vec![
+                if self.client.awaits_join() { NOT_JOINED } else { CATCHING_UP }.to_owned(),
+            ];
         }
         let members = self.brokers_for(PATH);
         self.locations.warnings(&members, &self.silent())
@@ -242,5 +244,6 @@ fn standing_request(question: String) -> Vec<u8> {
         .unwrap_or_default()
 }
 
+const NOT_JOINED: &str = "this broker was restored with --alone and has not joined its cluster: the data of the other brokers is missing";
 const CATCHING_UP: &str = "this broker has not caught up with its cluster yet: data stored only on other brokers may be missing";
 const CHECK_DEADLINE_EVERY: Duration = Duration::from_millis(50);

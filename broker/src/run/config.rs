@@ -5,6 +5,7 @@ use crate::access::oidc::settings::OidcSettings;
 use crate::access::settings::AuthSettings;
 use crate::alerting::keys::ALERTING_KEYS;
 use crate::alerting::settings::AlertSettings;
+use crate::cluster::keys::{FORMATION_KEYS, FormationSettings};
 use crate::copies::keys::{COPY_KEYS, CopySettings};
 use crate::dashboards::keys::DASHBOARD_KEYS;
 use crate::hosts::keys::HOST_KEYS;
@@ -17,6 +18,7 @@ use crate::metrics::series_limits::SeriesLimits;
 use crate::metrics::series_limits::keys::SERIES_KEYS;
 use crate::operations::keys::OPERATION_KEYS;
 use crate::scraping::keys::SCRAPE_KEYS;
+use crate::scraping::kubernetes::pod_labels;
 use crate::settings::config::{
     BrokerConfig, Durability, HotSettings, StoreChoice, address, audit_bytes_max, count, file,
     fit_defaults, parse_store, prefix, raft_timing, redis_identity, retention_ms, split_list,
@@ -41,9 +43,11 @@ impl BrokerConfig {
         let settings = &fit_defaults(settings, memory_bytes)?;
         SeriesLimits::of(settings, memory_bytes)?;
         HaSettings::of(settings)?;
+        FormationSettings::of(settings)?;
         crate::settings::config::query_memory_total(settings)?;
         CopySettings::of(settings)?;
         LogSettings::of(settings)?;
+        pod_labels::allowed_names(settings)?;
         MysqlSettings::of(settings)?;
         crate::operations::keys::clock_jump_ms_max(settings)?;
 
@@ -123,6 +127,7 @@ pub const KEYS: &[SettingKey] = &{
 /// In the order of `--help`.
 const KEY_LISTS: &[&[SettingKey]] = &[
     GENERAL_KEYS,
+    FORMATION_KEYS,
     HOST_KEYS,
     OPERATION_KEYS,
     COPY_KEYS,

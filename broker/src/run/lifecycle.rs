@@ -1,5 +1,6 @@
 //! Starts a broker and stops it, each in the order that loses nothing.
 
+use super::seeded::SeededStart;
 use crate::access::audit::AuditLog;
 use crate::alerting::run::watch as alert_watch;
 use crate::api::control;
@@ -20,6 +21,8 @@ use crate::operations::backup;
 use crate::operations::settings_applier::SettingsApplier;
 use crate::parts::BrokerParts;
 use crate::peers::{LETTERS_MAX, PeerClient};
+use crate::scraping::kubernetes::pod_labels;
+use crate::sessions::run::admissions;
 use crate::sessions::run::early_handshakes;
 use crate::sessions::run::network::{NetworkLoop, NetworkSocket};
 use crate::sessions::run::requests::{self, RequestPools};
@@ -76,7 +79,13 @@ impl RunningBroker {
     #[expect(clippy::too_many_lines, reason = "one flat list: every step once, in order")]
     pub(crate) fn start(config: BrokerConfig) -> Result<Self, BrokerError> {
         check_files(&config)?;
+        let seeded = SeededStart::of(&config)?;
         let state_dir = open_state_dir(&config)?;
+        if let Some(seeded) = &seeded {
+            seeded.enter_cluster(&config, |socket, identity| {
+                open_link(&config, socket, Some(identity), wall_s())
+            })?;
+        }
 
         let authority = Arc::new(state_dir::authority(&config.dir, wall_s())?);
         let mut certificates =
@@ -124,13 +133,20 @@ impl RunningBroker {
             SessionParts { link, ingest, registry, hub: live_feed.clone(), certificates };
         let mut sessions = SessionServer::new(session_parts, monotonic());
         sessions.begin_at(store_writer.synced());
+        sessions.set_admissions(admissions::start(&parts, &services.hosts)?);
         sessions.follow_token_claims(token_claims::start(&parts)?);
         sessions.trust_dashboards(trusted_dashboards(&parts.config.settings).unwrap_or_default());
 
         let confirmed = services.storage.redis.confirmed.clone();
         let pools = RequestPools::start(&parts, &services)?;
         let write_events = writer::start(&parts, store_writer, confirmed.clone(), write_queue)?;
-        logs::run::start(&parts, &services.logs, log_store.writer, log_store.maintenance)?;
+        logs::run::start(
+            &parts,
+            &services.logs,
+            log_store.writer,
+            log_store.maintenance,
+            pod_labels::start(&parts.config.settings),
+        )?;
         let control_socket = requests::start_control_socket(&parts, &services)?;
         redis_loops.map_or(Ok(()), |loops| loops.start(&parts.threads))?;
 
@@ -138,6 +154,7 @@ impl RunningBroker {
         parts.plane.resume()?;
         copies::start(&parts, &services.copies, runs)?;
         services.start(&parts, &live_feed, check_messages)?;
+        seeded.map_or(Ok(()), |it| it.watch_readiness(&parts, Arc::clone(&services)))?;
 
         // The network loop comes last, so no agent is let in before everything behind it runs.
         let network = NetworkLoop {

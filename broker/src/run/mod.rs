@@ -14,4 +14,5 @@
 
 pub(crate) mod config;
 pub(crate) mod lifecycle;
+mod seeded;
 pub(crate) mod signals;

@@ -106,6 +106,19 @@ impl ConfiguredClient {
         request: &OutgoingRequest<'_>,
         kept: &mut Option<KeptConnection>,
     ) -> Result<ReceivedResponse, String> {
+        let response = ReceivedResponse::read(self.open(request, kept)?, request)
+            .map_err(|why| explain(why.into()))?;
+        let is_good =
+            response.status == 200 || request.body.is_some() && response.status.is_success();
+        if is_good { Ok(response) } else { Err(response.status_text()) }
+    }
+
+    /// Returns a response of any status, with its body unread and without a limit.
+    pub(super) fn open(
+        &self,
+        request: &OutgoingRequest<'_>,
+        kept: &mut Option<KeptConnection>,
+    ) -> Result<Response<Body>, String> {
         let config = self.http.settings();
         let mut secret_headers = credentials::custom_headers(self, config)?;
         let login = credentials::authorization(self, config, || self.token(request.deadline))?;
@@ -114,21 +127,17 @@ impl ConfiguredClient {
                 .or_else(|| credentials::login_in(request.url))
                 .map(|it| ("authorization".to_owned(), it)),
         );
-
-        let response = self.follow(
+        self.follow(
             RequestHop { config, request, uri: parse_url(request.url)?, secret_headers },
             kept,
-        )?;
-        let is_good =
-            response.status == 200 || request.body.is_some() && response.status.is_success();
-        if is_good { Ok(response) } else { Err(response.status_text()) }
+        )
     }
 
     fn follow(
         &self,
         mut hop: RequestHop<'_>,
         kept: &mut Option<KeptConnection>,
-    ) -> Result<ReceivedResponse, String> {
+    ) -> Result<Response<Body>, String> {
         for _ in 0..REDIRECTS_MAX {
             let response = self.round_trip(&hop, kept)?;
             let status = response.status().as_u16();
@@ -136,8 +145,7 @@ impl ConfiguredClient {
                 || matches!(status, 301..=303) && hop.request.body.is_none();
             let location = header(&response, "location");
             if !is_redirect || location.is_empty() || hop.config.json("follow_redirects") == false {
-                return ReceivedResponse::read(response, hop.request)
-                    .map_err(|why| explain(why.into()));
+                return Ok(response);
             }
 
             let next = url::Url::parse(&hop.uri.to_string()).and_then(|base| base.join(location));
@@ -226,6 +234,8 @@ impl ConfiguredClient {
                 RequestHop { config, request, uri: parse_url(request.url)?, secret_headers },
                 &mut None,
             )?;
+            let response =
+                ReceivedResponse::read(response, request).map_err(|why| explain(why.into()))?;
             let json = response
                 .status
                 .is_success()

@@ -1,4 +1,4 @@
-//! Keeps the targets of static, file, DNS and HTTP discovery current.
+//! Keeps the targets of static, file, DNS, HTTP and Kubernetes discovery current.
 //!
 //! A source has *parts*: its files, its names, or its one URL. A part that fails keeps its last targets. Each refresh
 //! over the network has a thread of its own, so a source that hangs delays no other.
@@ -6,6 +6,7 @@
 use super::body::BodyLimit;
 use super::client::{ConfiguredClient, OutgoingRequest};
 use super::files::{self, DOCUMENT_BYTES_MAX};
+use super::kubernetes::source::KubeSource;
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::config_files::matching_files;
 use crate::system::threads::{lock, spawn};
@@ -35,6 +36,7 @@ struct SourceState {
     parts: BTreeMap<String, SourcePart>,
     started_at: Option<Instant>,
     is_refreshing: bool,
+    kubernetes: KubeSource,
     /// The inode, size and change time of each file.
     stamps: Vec<Option<[i128; 4]>>,
 }
@@ -56,7 +58,8 @@ impl TargetSources {
     /// Refreshes the sources that are due, and forgets all but `configs`.
     pub(crate) fn refresh(&mut self, configs: &[&DiscoveryConfig]) {
         let wanted: BTreeSet<u64> = configs.iter().map(|config| config.digest).collect();
-        self.0.retain(|digest, _| wanted.contains(digest));
+        // The others live until their successors have taken over the watches that they share.
+        let _outdated = Vec::from_iter(self.0.extract_if(.., |digest, _| !wanted.contains(digest)));
         for &config in configs {
             self.0.entry(config.digest).or_insert_with(|| {
                 Arc::new(TargetSource {
@@ -75,7 +78,10 @@ impl TargetSources {
             if let DiscoveryKind::Static(groups) = &source.config.kind {
                 found.groups.extend_from_slice(groups);
             }
-            for part in lock(&source.state).parts.values() {
+            let state = lock(&source.state);
+            found.groups.extend_from_slice(&state.kubernetes.groups);
+            found.errors.extend_from_slice(&state.kubernetes.errors);
+            for part in state.parts.values() {
                 found.groups.extend_from_slice(&part.groups);
                 found.errors.extend(part.error.clone());
             }
@@ -91,6 +97,7 @@ impl TargetSource {
             .started_at
             .is_none_or(|at| elapsed_ms(at) >= self.config.refresh_ms.unsigned_abs());
         match &self.config.kind {
+            DiscoveryKind::Kubernetes(config) => state.kubernetes.poll(config),
             DiscoveryKind::Files(patterns) => state.poll_files(patterns, is_due),
             DiscoveryKind::Dns { .. } | DiscoveryKind::Http { .. }
                 if is_due && !state.is_refreshing =>
@@ -116,7 +123,7 @@ impl TargetSource {
                     self.fetch(self.client.get_or_init(|| ConfiguredClient::new(http)), url),
                 );
             }
-            DiscoveryKind::Static(_) | DiscoveryKind::Files(_) => {}
+            DiscoveryKind::Static(_) | DiscoveryKind::Files(_) | DiscoveryKind::Kubernetes(_) => {}
         }
         lock(&self.state).is_refreshing = false;
     }
@@ -208,7 +215,11 @@ fn resolve(name: &str, record_type: &str, default_port: u16) -> Result<Vec<Targe
         labels
             .0
             .extend(port.map(|port| ("__meta_dns_srv_record_port".to_owned(), port.to_string())));
-        TargetGroup { addresses: vec![format!("{host}:{}", port.unwrap_or(default_port))], labels }
+        TargetGroup {
+            addresses: vec![format!("{host}:{}", port.unwrap_or(default_port))],
+            labels,
+            ..TargetGroup::default()
+        }
     };
 
     // Without the file, a server on this machine is asked.

@@ -43,7 +43,9 @@ fn file_warnings(config: &PrometheusConfig) -> Vec<String> {
                         .filter(|it| matching_files(it).is_ok_and(|all| all.is_empty()));
                     found.extend(unmatched.map(|pattern| format!("no file matches {pattern:?}")));
                 }
-                DiscoveryKind::Static(_) | DiscoveryKind::Dns { .. } => {}
+                DiscoveryKind::Static(_)
+                | DiscoveryKind::Dns { .. }
+                | DiscoveryKind::Kubernetes(_) => {}
             }
         }
         warnings.extend(found.iter().map(|why| format!("{owner}: {why}")));

@@ -12,6 +12,7 @@ pub(crate) mod keys;
 mod service;
 
 pub(crate) mod discovery;
+pub(crate) mod kubernetes;
 mod plan;
 
 mod body;

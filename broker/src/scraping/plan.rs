@@ -3,7 +3,7 @@
 use super::client::ConfiguredClient;
 use super::discovery::{FoundGroups, TargetSources};
 use super::slot::TargetSlot;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use strobe_rules::labels::LabelSet;
 use strobe_scrape::config::{PrometheusConfig, ScrapeJob};
@@ -24,7 +24,7 @@ pub(super) struct ScrapePlan {
 pub(super) struct ScrapePool {
     pub(super) job: Arc<ScrapeJob>,
     pub(super) client: Arc<ConfiguredClient>,
-    pub(super) active: Vec<DiscoveredTarget<ScrapeTarget>>,
+    pub(super) active: Vec<DiscoveredTarget<Arc<ScrapeTarget>>>,
     pub(super) dropped: Vec<DiscoveredTarget<TargetError>>,
     found: FoundGroups,
     is_truncated: bool,
@@ -129,16 +129,39 @@ impl ScrapePool {
             found.groups.iter().enumerate().flat_map(|(at, group)| {
                 (0..group.addresses.len()).map(move |address| [at, address])
             });
+        // One pod that changes must not have all others relabeled.
+        let key = |found: &FoundGroups, [group, address]: [usize; 2]| {
+            (Arc::as_ptr(&found.groups[group]), address)
+        };
+        let mut known = HashMap::new();
+        if let Some(old) = old.filter(|old| Arc::ptr_eq(&old.job, job)) {
+            known.extend(
+                old.active.iter().map(|it| (key(&old.found, it.place), (it.id, Ok(&it.outcome)))),
+            );
+            known.extend(
+                old.dropped.iter().map(|it| (key(&old.found, it.place), (it.id, Err(it.outcome)))),
+            );
+        }
+
         for place in places {
-            let labels = labels_at(job, &found, place);
-            let texts = || labels.0.iter().flat_map(|(name, value)| [name, value]);
-            bytes += texts().map(|text| size_of::<String>() + text.len()).sum::<usize>();
+            let group = &found.groups[place[0]];
+            let own_texts = texts(&group.labels).chain([&group.addresses[place[1]]]);
+            bytes += TARGET_BYTES
+                + own_texts.map(|text| size_of::<String>() + text.len()).sum::<usize>();
             if bytes > DISCOVERED_BYTES_MAX {
                 break;
             }
 
-            let id = texts().fold(TargetId(0).with(&job.name), |id, text| id.with(text));
-            match job.target(labels) {
+            let relabeled = || {
+                let labels = labels_at(job, &found, place);
+                (
+                    texts(&labels).fold(TargetId(0).with(&job.name), |id, text| id.with(text)),
+                    job.target(labels).map(Arc::new),
+                )
+            };
+            let (id, outcome) =
+                known.get(&key(&found, place)).map_or_else(relabeled, |it| (it.0, it.1.cloned()));
+            match outcome {
                 Ok(outcome) => {
                     let id = TargetId::of(&outcome.labels);
                     active.extend(seen.insert(id.with(&outcome.url)).then_some(DiscoveredTarget {
@@ -171,7 +194,7 @@ impl ScrapePool {
 }
 
 impl PlannedTarget {
-    pub(super) fn discovered(&self) -> &DiscoveredTarget<ScrapeTarget> {
+    pub(super) fn discovered(&self) -> &DiscoveredTarget<Arc<ScrapeTarget>> {
         &self.pool.active[self.index]
     }
 
@@ -180,10 +203,19 @@ impl PlannedTarget {
     }
 }
 
+fn texts(labels: &LabelSet) -> impl Iterator<Item = &String> {
+    labels.0.iter().flat_map(|(name, value)| [name, value])
+}
+
 fn labels_at(job: &ScrapeJob, found: &FoundGroups, [group, address]: [usize; 2]) -> LabelSet {
-    job.discovered_labels(&found.groups[group].addresses[address], &found.groups[group].labels)
+    job.discovered_labels(
+        &found.groups[group].addresses[address],
+        &found.groups[group].all_labels(),
+    )
 }
 
 const TARGETS_MAX: usize = 100_000;
 /// Of one job's labels before relabeling. A group's labels are repeated for each of its addresses.
 const DISCOVERED_BYTES_MAX: usize = 128 << 20;
+/// What a target counts besides those. Labels from Kubernetes are shared, and do not count.
+const TARGET_BYTES: usize = 200;

@@ -16,7 +16,7 @@ use crate::metrics::ingest::{FrameVerdict, HostBoot, Ingest, PeerCredentials, Se
 use crate::metrics::live_feed::{FeedUpdate, LiveFeed};
 use crate::metrics::writer::{UnstoredFrames, WriteItem};
 use crate::settings::durability::Durability;
-use crate::storage::host_events::{DEPARTURE, HostEvent};
+use crate::storage::host_events::{DEPARTURE, HostEvent, STOPPED};
 use crate::storage::registry::{HostRegistry, HostRename};
 use bytes::Bytes;
 use foldhash::HashMap;
@@ -112,6 +112,7 @@ impl AgentSessions {
         let host = HostId(hello.host);
         let info = self.registry.hello(hello, now_ms);
         self.registry.events().end(host, DEPARTURE);
+        self.registry.events().end(host, WRONG_LABELS);
 
         // Events do not survive a restart of the broker, so a renamed host gets its event with each hello.
         if info.hello.instance != hello.instance {
@@ -184,6 +185,7 @@ impl AgentSessions {
     ) -> Result<CheckedSchema, String> {
         let id = self.ingest.schema(session, &schema).map_err(|refusal| refusal.to_string())?;
         let checked = CheckedSchema { id, schema: Arc::new(schema) };
+        self.enforce_labels(session, &checked);
         pipeline.push_schema(checked.clone());
         Ok(checked)
     }
@@ -197,6 +199,8 @@ impl AgentSessions {
         let accepted =
             self.ingest.checked_schema(session, checked.id, checked.schema.columns.len());
         accepted.map_err(|refusal| refusal.to_string())?;
+
+        self.enforce_labels(session, &checked);
 
         // The store and the feed may have forgotten it since another host announced it.
         pipeline.push_schema(checked);
@@ -315,7 +319,7 @@ impl AgentSessions {
         reason: &CloseReason,
     ) {
         let why = match reason {
-            CloseReason::Peer(said) if said == AGENT_STOPS => "its agent was stopped",
+            CloseReason::Peer(said) if said == AGENT_STOPS => STOPPED,
             // The agent goes to another broker, or comes back on another connection.
             CloseReason::Peer(_) => return,
             CloseReason::Silence | CloseReason::Reset => SILENT,
@@ -404,6 +408,17 @@ impl AgentSessions {
         self.acks_sent
     }
 
+    /// A series' own label wins over its host's, so it must not contradict the host's token.
+    fn enforce_labels(&mut self, session: SessionId, checked: &CheckedSchema) {
+        let Some(host) = self.host(session) else { return };
+        let Some(why) = self.registry.grants().contradiction(host, &checked.schema) else { return };
+        self.ingest.forbid(session, checked.id);
+        let at_ms = self.registry.host(host).map_or(0, |info| info.last_seen_ms);
+        self.registry
+            .events()
+            .tell(host, HostEvent { name: WRONG_LABELS.to_owned(), at_ms, text: why });
+    }
+
     fn record_namesake(&self, info: &HostInfo, now_ms: i64) {
         let event = HostEvent::namesake(&info.hello.instance, now_ms);
         self.registry.events().tell(HostId(info.hello.host), event);
@@ -416,4 +431,5 @@ impl AgentSessions {
     }
 }
 
+const WRONG_LABELS: &str = "labels";
 const SILENT: &str = "it went silent: the machine, its network or its agent is down";

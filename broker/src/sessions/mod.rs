@@ -25,6 +25,7 @@
 //! | `write_pipeline` | the next batch, and the batches that are with the writer |
 //! | `pending_acks` | durability classes, and acknowledgements that wait for Redis |
 //! | `enrolment` | issuing, renewing and revoking certificates |
+//! | `admissions` | the queues to the thread that checks reusable tokens, their hosts, and the cluster's secret |
 //! | `agreements` | enrolments and joins that wait for the cluster |
 //! | `config_rollout` | which version of the configuration each host runs, and is offered |
 //! | `host_router` | which broker a host belongs to |
@@ -40,6 +41,7 @@
 //! flow control then stops the agents, which keep their frames. Dashboards are still answered.
 
 mod ack_latencies;
+mod admissions;
 mod agents;
 mod agreements;
 mod clocks;

@@ -4,12 +4,14 @@
 //! dispatches what arrives on streams, `cluster` what concerns other brokers, and `send` writes to streams
 //! and tears them down.
 
+mod admissions;
 mod cluster;
 mod dashboards;
 mod logs;
 mod receive;
 mod send;
 
+use super::admissions::AdmissionQueues;
 use super::agents::AgentSessions;
 use super::agreements::PendingAgreements;
 use super::cluster_link::ClusterLink;
@@ -63,6 +65,8 @@ pub struct SessionServer {
     pipeline: WritePipeline,
     pending_acks: PendingAcks,
     enrolment: EnrolmentService,
+    admissions: Option<AdmissionQueues>,
+    grants_mark: u128,
     dashboards: dashboards::DashboardTrust,
     rollout: ConfigRollout,
     feeds: FeedStreams,
@@ -116,6 +120,8 @@ impl SessionServer {
             rollout: ConfigRollout::default(),
             feeds: FeedStreams::new(live_feed, registry.clone()),
             cluster: None,
+            admissions: None,
+            grants_mark: 0,
             router: HostRouter::default(),
             agreements: PendingAgreements::default(),
             questions: PeerQuestions::default(),
@@ -184,6 +190,7 @@ impl SessionServer {
         self.link.on_timeout(now);
         self.check_certificates(now, seconds(now_ms));
         self.check_peers(now);
+        self.poll_admissions(now, now_ms);
 
         while let Some(event) = self.link.poll() {
             self.on_link_event(event, now);

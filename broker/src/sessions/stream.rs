@@ -31,6 +31,8 @@ pub(super) struct StreamState {
     pub(super) origin: Option<Box<RequestOrigin>>,
     /// The durability class of an agent's host, from its hello on.
     pub(super) class: Durability,
+    /// The name under which its host was admitted.
+    pub(super) vetted_instance: Option<Box<str>>,
 }
 
 /// What a stream is used for.
@@ -93,6 +95,7 @@ impl StreamState {
             end: StreamEnd::KeepOpen,
             resume: ResumeInfo::default(),
             origin: None,
+            vetted_instance: None,
             class: Durability::Wal,
         }
     }

@@ -51,6 +51,7 @@ impl HostEvent {
 
 /// The kind of event that only a host that is gone has.
 pub const DEPARTURE: &str = "departure";
+pub(crate) const STOPPED: &str = "its agent was stopped";
 
 impl HostEvents {
     /// Records an event in place of the last one of its kind, unless that has the same text.
@@ -75,6 +76,10 @@ impl HostEvents {
         if let Some(known) = self.lock().get_mut(&host) {
             known.retain(|old| old.name != name);
         }
+    }
+
+    pub(crate) fn was_stopped(&self, host: HostId) -> bool {
+        self.lock().get(&host).is_some_and(|all| all.iter().any(|it| it.text == STOPPED))
     }
 
     /// Returns the current events of all hosts.

@@ -4,6 +4,7 @@ pub(crate) mod bucket;
 pub(crate) mod copy_gate;
 pub(crate) mod encryption;
 pub(crate) mod encryption_service;
+pub(crate) mod grants;
 pub mod host_events;
 pub(crate) mod redis_service;
 pub mod registry;

@@ -5,12 +5,15 @@
 //! it is confirmed. Hosts and windows are saved together, periodically and before the log that they cover
 //! is deleted. So after a restart, the registry and the log together know every stored (host, boot, seq).
 
+mod granted;
 mod namesakes;
 
 pub use namesakes::HostRename;
+pub(crate) use namesakes::{instance_of, unique_instance};
 
 pub use crate::system::state_errors::RegistryError;
 
+use super::grants::GrantTable;
 use super::host_events::HostEvents;
 use super::remote_config::ManagedHosts;
 use super::seq_window::SeqWindow;
@@ -88,6 +91,7 @@ struct RegistryCache {
     namesakes: NamesakeTracker,
     tokens: TokenTable,
     trust: TrustTable,
+    grants: Arc<GrantTable>,
     /// Hosts whose record on disk is out of date.
     dirty: HashSet<HostId>,
     /// The same hosts, in the order in which they became so.
@@ -150,7 +154,7 @@ impl HostRegistry {
         });
 
         let before = info.clone();
-        let instance = namesakes::instance_of(hello, &before.hello.instance);
+        let instance = instance_of(hello, &before.hello.instance);
         info.hello = Hello { instance, ..hello.clone() };
         info.connected = true;
         let info = info.clone();
@@ -239,7 +243,11 @@ impl HostRegistry {
 
         // Host 0 stands for all dashboards.
         let ids = good.map(|(id, _)| id).filter(|id| id.0 != 0);
-        ids.filter(|id| !memory.hosts.contains_key(id)).collect()
+        ids.filter(|id| {
+            !memory.hosts.contains_key(id)
+                && memory.grants.hosts.get(id).is_none_or(|it| it.terms.ephemeral_ms.is_none())
+        })
+        .collect()
     }
 
     /// Records that the host has a certificate that is valid until `expires_s`.

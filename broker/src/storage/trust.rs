@@ -48,6 +48,11 @@ impl TrustTable {
         self.standings.insert(host, standing);
     }
 
+    /// Returns whether the host was known.
+    pub(crate) fn forget(&mut self, host: HostId) -> bool {
+        self.standings.remove(&host).is_some()
+    }
+
     /// Returns one host's standing.
     #[must_use]
     pub fn of(&self, host: HostId) -> CertificateStanding {

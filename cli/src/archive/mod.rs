@@ -116,7 +116,8 @@ pub(crate) fn sync_if_uploading(broker: &BrokerTarget) -> Result<(), String> {
         return Ok(());
     };
     let after = await_round(broker, "/sync")?;
-    after.problem.filter(|_| after.newest_ms == before.newest_ms).map_or(Ok(()), Err)
+    let is_new = after.newest_ms != before.newest_ms && after.rounds_ended > before.rounds_begun;
+    after.problem.filter(|_| !is_new).map_or(Ok(()), Err)
 }
 
 fn ask(broker: &BrokerTarget, method: &str, action: &str) -> Result<BucketStatus, String> {
@@ -124,14 +125,18 @@ fn ask(broker: &BrokerTarget, method: &str, action: &str) -> Result<BucketStatus
         .map_err(|why| why.to_string())
 }
 
-/// A round that is running already may lack the newest data, so this waits for the one after it.
+/// A round that is running already may lack the newest data, so this waits for the one after it, unless it fails.
 #[expect(clippy::disallowed_methods, reason = "it polls the broker")]
 fn await_round(broker: &BrokerTarget, action: &str) -> Result<BucketStatus, String> {
-    let begun = ask(broker, "POST", action)?.rounds_begun;
+    let before = ask(broker, "POST", action)?;
+    let begun = before.rounds_begun;
     loop {
         std::thread::sleep(POLL_EVERY);
         match ask(broker, "GET", "")? {
             status if status.rounds_ended > begun => return Ok(status),
+            status if status.problem.is_some() && status.rounds_ended > before.rounds_ended => {
+                return Ok(status);
+            }
             status if status.rounds_begun < begun => {
                 return Err("the broker has restarted; try again".to_owned());
             }
@@ -147,11 +152,17 @@ fn show(status: &BucketStatus) -> ExitCode {
         Some(ms) if status.stored_bytes == 0 => {
             format!("{url} has not been read yet. The last upload was at {}.", moment(ms))
         }
+        Some(ms) if status.problem.is_some() || status.needs_other_folder => {
+            format!("{url}, folder {folder}, has a snapshot from {} ({lag_s} s ago).", moment(ms))
+        }
         Some(ms) => format!(
             "{url}, folder {folder}, has all data acknowledged before {} ({lag_s} s ago).",
             moment(ms)
         ),
     });
+    if status.needs_other_folder {
+        output::print("That snapshot still needs the folder that this broker was restored from.");
+    }
     if status.stored_bytes > 0 {
         let [stored, evicted] =
             [status.stored_bytes, status.evicted_bytes].map(|bytes| format_bytes(bytes as f64));
@@ -211,7 +222,7 @@ fn forget(target: &ArchiveTarget, id: FolderId, force: bool) -> Result<String, S
     let now_ms = strobe_agent::clock::wall_ns() / 1_000_000;
     if !force && folder.snapshot.as_ref().is_none_or(|it| it.made_ms > now_ms - DAY_MS) {
         return Err(format!(
-            "{id} may be in use, and may have the only copy of its history; if its broker is gone, add --force"
+            "{id} may be in use, and may have the only copy of its history; add --force only if its broker is gone, and each broker that was restored from it has run `strobe archive resume`"
         ));
     }
     let bytes = target.remove_folder(id).map_err(|why| why.to_string())?;

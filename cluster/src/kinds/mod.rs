@@ -17,6 +17,8 @@ pub mod dashboards;
 #[doc(hidden)]
 pub mod deletions;
 pub mod documents;
+#[doc(hidden)]
+pub mod grants;
 pub mod hosts;
 pub mod members;
 mod numbers;
@@ -64,6 +66,7 @@ const KINDS: &[AgreedKind] = &[
     replicas::ENTRY,
     copies::ENTRY,
     deletions::ENTRY,
+    grants::ENTRY,
 ];
 
 // Two kinds with one number would get each other's commands and overwrite each other's records.

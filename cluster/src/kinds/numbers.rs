@@ -20,3 +20,4 @@ pub(super) const DASHBOARDS: u8 = 26;
 pub(super) const REPLICAS: u8 = 27;
 pub(super) const COPIES: u8 = 28;
 pub(super) const DELETIONS: u8 = 29;
+pub(super) const GRANTS: u8 = 30;

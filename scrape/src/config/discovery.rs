@@ -3,6 +3,7 @@
 use super::printer::{Secrets, print_item};
 use super::{duration_ms, folder_of, keys, patterns};
 use crate::groups::TargetGroup;
+use crate::kubernetes::config::KubeDiscovery;
 use std::sync::Arc;
 use strobe_rules::channels::HttpSettings;
 use strobe_rules::yaml::{FileProblem, YamlNode};
@@ -23,6 +24,7 @@ pub enum DiscoveryKind {
     Files(Vec<String>),
     Dns { names: Vec<String>, record_type: String, port: u16 },
     Http { url: SecretUrl, http: HttpSettings },
+    Kubernetes(KubeDiscovery),
 }
 
 impl DiscoveryConfig {
@@ -57,6 +59,14 @@ impl DiscoveryConfig {
             }
             let http = HttpSettings::read(node, folder_of(file), warnings)?;
             add(node, 60_000, DiscoveryKind::Http { url: SecretUrl::new(url.text()?), http })?;
+        }
+        for node in parent.list("kubernetes_sd_configs")? {
+            keys::KUBERNETES.check(node, warnings)?;
+            add(
+                node,
+                i64::MAX,
+                DiscoveryKind::Kubernetes(KubeDiscovery::read(node, folder_of(file), warnings)?),
+            )?;
         }
         Ok(all)
     }

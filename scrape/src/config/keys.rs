@@ -61,7 +61,7 @@ fn unsupported(key: &str) -> Option<&'static str> {
         | "native_histogram_bucket_limit"
         | "native_histogram_min_bucket_factor" => "only classic histograms are stored",
         _ if is_other_discovery(key) => {
-            "its targets are missing; use static, file, DNS or HTTP discovery"
+            "its targets are missing; use static, file, DNS, HTTP or Kubernetes discovery"
         }
         _ => return None,
     })
@@ -111,7 +111,14 @@ pub(super) const ALERTMANAGER: SectionKeys = SectionKeys {
 pub(super) const HTTP_DISCOVERY: SectionKeys =
     SectionKeys { name: "`http_sd_configs`", keys: &["url refresh_interval"], has_http: true };
 
-const DISCOVERY: &str = "static_configs file_sd_configs dns_sd_configs http_sd_configs";
+pub(super) const KUBERNETES: SectionKeys = SectionKeys {
+    name: "`kubernetes_sd_configs`",
+    keys: &["role api_server kubeconfig_file namespaces selectors attach_metadata"],
+    has_http: true,
+};
+
+const DISCOVERY: &str =
+    "static_configs file_sd_configs dns_sd_configs http_sd_configs kubernetes_sd_configs";
 const INHERITED: &str = "scrape_interval scrape_timeout scrape_protocols body_size_limit sample_limit target_limit
     label_limit label_name_length_limit label_value_length_limit keep_dropped_targets extra_scrape_metrics
     scrape_failure_log_file metric_name_validation_scheme metric_name_escaping_scheme scrape_native_histograms

@@ -122,6 +122,19 @@ impl Store {
         resolution
     }
 
+    /// Warns if a store lacks some of the minutes that a query has chosen to read.
+    #[doc(hidden)]
+    pub fn warn_of_expired_minutes(&self, peers: &PeerParts, range: TimeRange) {
+        let readers = self.other_readers(Arc::new(peers.answered()));
+        let minutes_ms = self.horizons(&readers, peers.horizon(), range).others.minutes_ms;
+        if range.start_ms < minutes_ms {
+            self.note(format!(
+                "another broker has no 1-minute rollups before {} s: its samples are missing",
+                minutes_ms / 1000
+            ));
+        }
+    }
+
     /// Returns from when this broker can send minutes to another.
     pub(super) fn minutes_from_ms(&self, range: TimeRange) -> i64 {
         self.horizons(&self.expected_readers(), RetentionHorizon::NONE, range).all.minutes_ms

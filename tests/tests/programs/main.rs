@@ -35,4 +35,5 @@ mod separate;
 mod sim;
 mod spool;
 mod surface;
+mod unattended;
 mod upgrade;

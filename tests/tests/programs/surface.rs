@@ -245,6 +245,7 @@ const OWNER_SESSION: &[&str] = &[
     "tokens?lifetime_ms=600000",
     "hosts/register?host=new&address=127.0.0.1&token=TOKEN",
     "tokens/revoke?token=TOKEN",
+    "tokens/reusable/create?hosts=1",
     "hosts/add?host=web&address=127.0.0.1&group=shop&tag=eu",
     "hosts/retire?host=web",
     "hosts/remove?host=web",

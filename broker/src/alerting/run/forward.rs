@@ -119,9 +119,9 @@ impl AlertForwarder {
             for (address, labels) in found
                 .groups
                 .iter()
-                .flat_map(|it| it.addresses.iter().map(|address| (address, &it.labels)))
+                .flat_map(|it| it.addresses.iter().map(|address| (address, it.all_labels())))
             {
-                match group.url(address, labels) {
+                match group.url(address, &labels) {
                     Ok(url) if self.destinations.len() < ALERTMANAGERS_MAX => {
                         self.destinations
                             .entry((index, url))

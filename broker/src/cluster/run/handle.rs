@@ -184,6 +184,14 @@ impl PlaneHandle {
         wait_for(&result).map_err(|_| ServiceError::unavailable(NO_QUORUM))
     }
 
+    /// Waits until a quorum has confirmed that this broker is up to date, but no longer than `patience`.
+    pub(crate) fn try_to_catch_up(&self, patience: Duration) {
+        drop(
+            self.submit_visitor(|_| (), |look| PlaneRequest::Read(Box::new(look)))
+                .map(|done| done.recv_timeout(patience)),
+        );
+    }
+
     /// Returns the versions of the fleet's configuration as this broker knows them.
     pub(crate) fn config_versions(&self) -> Result<ConfigVersions, ServiceError> {
         into_versions(self.ask(PlaneRequest::Versions)?)
@@ -359,14 +367,14 @@ fn into_versions(response: PlaneResponse) -> Result<ConfigVersions, ServiceError
     }
 }
 
-fn random_id() -> Result<u128, String> {
+pub(super) fn random_id() -> Result<u128, String> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(|why| format!("cannot generate random bytes: {why}"))?;
     Ok(u128::from_le_bytes(bytes))
 }
 
 /// Returns a random id that is never 0.
-fn random_disk_id() -> Result<u64, String> {
+pub(super) fn random_disk_id() -> Result<u64, String> {
     random_id().map(|wide| u64::try_from(wide >> 64).unwrap_or(1).max(1))
 }
 

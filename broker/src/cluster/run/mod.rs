@@ -3,6 +3,7 @@
 //! In a cluster the thread runs Raft; `cluster.redb` in the state directory says that the broker is in one. A broker
 //! by itself has a thread that takes the same commands and keeps the state in a plain file.
 
+pub(crate) mod formation;
 mod handle;
 mod join;
 mod queues;

@@ -4,5 +4,6 @@ mod audit_subjects;
 pub(crate) mod history;
 pub(crate) mod list;
 pub(crate) mod machines;
+mod reusable_tokens;
 pub(crate) mod table;
 pub(crate) mod tokens;

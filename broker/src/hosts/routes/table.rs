@@ -1,13 +1,13 @@
 //! This feature's routes, in the order of the documentation.
 
 use super::audit_subjects::HOST;
-use super::{history, list, machines, tokens};
+use super::{history, list, machines, reusable_tokens, tokens};
 use crate::hosts::HostServices;
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::route_entry::RouteAccess::{Administer, Anybody, Operate, Owner, Read};
 use crate::http::route_entry::RouteAudit::{Always, Described, WithoutAnswer};
 use crate::http::route_entry::RouteEntry;
-use crate::http::route_entry::RouteMethods::{LaxGet, LaxPost, Post};
+use crate::http::route_entry::RouteMethods::{Get, LaxGet, LaxPost, Post};
 use crate::http::route_entry::RouteScope::{Filtered, Refused, Unaffected};
 
 #[rustfmt::skip] // The first line of an entry is a row of the table, even if it is a little long.
@@ -44,8 +44,13 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<HostServices>>> {
             .summary("Creates an enrolment token for one agent or dashboard.")
             .undecoded_params(tokens::LIFETIME_PARAMS)
             .audit(WithoutAnswer),
+        route(Get, "/api/strobe/v1/tokens/reusable", Administer, Refused, reusable_tokens::list)
+            .summary("Lists the reusable tokens."),
+        route(Post, "/api/strobe/v1/tokens/reusable/create", Administer, Refused, reusable_tokens::create)
+            .summary("Creates an enrolment token for many agents.")
+            .audit(WithoutAnswer),
         route(LaxPost, "/api/strobe/v1/tokens/revoke", Administer, Refused, tokens::revoke)
-            .summary("Revokes a token that has not been used.")
+            .summary("Revokes a reusable token, or another that has not been used.")
             .audit(WithoutAnswer),
         route(LaxPost, "/api/strobe/v1/cluster/token", Owner, Refused, tokens::create_for_broker)
             .summary("Creates a join token for one broker.")

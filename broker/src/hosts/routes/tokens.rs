@@ -1,10 +1,13 @@
 //! `strobe token` and `strobe cluster token`: create and revoke one-time tokens.
 
+use crate::cluster::secret::is_reusable;
 use crate::hosts::HostServices;
+use crate::hosts::grant_service::token_id;
 use crate::http::body::{Form, PlainText};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::param::RouteParam;
+use crate::storage::tokens::TokenHash;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::time::Duration;
@@ -18,7 +21,7 @@ pub(crate) struct TokenLifetime {
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct RevokedToken {
-    /// An enrolment token or a join token.
+    /// An enrolment token or a join token, or a reusable token's ID.
     token: String,
 }
 
@@ -45,6 +48,21 @@ pub(crate) fn revoke(
     Form(form): Form<RevokedToken>,
 ) -> Result<PlainText, ServiceError> {
     let token = form.token.parse::<EnrolmentToken>();
+    let reusable = token
+        .as_ref()
+        .ok()
+        .filter(|it| is_reusable(&it.secret))
+        .map(|it| token_id(&TokenHash::of(&it.secret).0));
+    if let Some(id) =
+        reusable.or_else(|| u64::from_str_radix(&form.token, 16).is_ok().then_some(form.token))
+    {
+        call.services.grants.revoke(&id)?;
+        return Ok(PlainText(
+            "The token is revoked. Its hosts stay enrolled; `strobe hosts revoke` revokes one."
+                .to_owned(),
+        ));
+    }
+
     call.services.tokens.revoke(&token.map_err(ServiceError::invalid)?)?;
     Ok(PlainText("The token is revoked.".to_owned()))
 }

@@ -6,6 +6,7 @@
 use crate::cluster::ClusterReport;
 use crate::cluster::run::PlaneHandle;
 use crate::hosts::HostServices;
+use crate::hosts::ephemeral;
 use crate::hosts::host_service::HostService;
 use crate::hosts::liveness::{HostAccount, LivenessTick, LivenessTracker};
 use crate::hosts::session_counts::SessionCounts;
@@ -39,6 +40,8 @@ struct LivenessLoop {
     /// Hosts that other brokers have listed. Some may become this broker's one day, and never connect.
     hosts_at_peers: HashMap<HostId, HostInfo>,
     ask_peers_at: Instant,
+    /// Since when it has had these shards, and has read their frames.
+    listening_since: Instant,
     pending_write: Option<PendingWrite>,
 }
 
@@ -84,6 +87,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &HostServices) -> Result<(), 
         retired: RetiredHosts { targets_mark: None, since_ms: HashMap::new(), refresh_at: now },
         hosts_at_peers: HashMap::new(),
         ask_peers_at: now,
+        listening_since: now,
         pending_write: None,
     };
 
@@ -119,6 +123,9 @@ impl LivenessLoop {
         };
         let have_changed = self.shards != shards;
         self.shards = shards;
+        if have_changed {
+            self.listening_since = monotonic();
+        }
 
         // Peers are also asked while nothing changes, so that a host that dies together with its broker is known.
         let now = monotonic();
@@ -140,7 +147,8 @@ impl LivenessLoop {
 
         for (id, info) in self.hosts_at_peers.extract_if(|id, _| self.shards.contain(*id)) {
             // The peer's list may be a minute old or more, so it never replaces what is known here.
-            if self.registry.host(id).is_none() {
+            // Of a known host only the times are merged, on which an ephemeral one retires.
+            if self.registry.host(id).is_none() || self.registry.grants().hosts.contains_key(&id) {
                 self.registry.restore(HostInfo { connected: false, ..info });
             }
         }
@@ -155,14 +163,44 @@ impl LivenessLoop {
         let now_ms = elapsed_ms(self.started_at);
         self.tracker.begin_pass(LivenessTick { now_ms, wall_ms: wall_ms(), is_listening });
 
+        if !is_listening {
+            self.listening_since = now;
+        }
+
+        let grants = self.registry.grants();
+        let mut changes = Vec::new();
         self.registry.each_host(&mut |info, certificates| {
+            let id = HostId(info.hello.host);
+            let grant = grants
+                .hosts
+                .get(&id)
+                .filter(|it| it.terms.ephemeral_ms.is_some() && self.shards.contain(id));
+            let change = grant.and_then(|it| {
+                ephemeral::change_for(
+                    it,
+                    info,
+                    wall_ms(),
+                    elapsed_ms(self.listening_since).cast_signed(),
+                )
+            });
+            changes.extend(change.map(|it| it.command(Some(id))));
+            let has_left = grant.is_some()
+                && (grants.is_retired(info) || self.registry.events().was_stopped(id));
+
             // Nobody expects a revoked or retired host to send, so it is not reported as down.
-            let is_expected = !certificates.is_revoked() && !self.retired.contains(info);
-            if is_expected && self.shards.contain(HostId(info.hello.host)) {
+            let is_expected =
+                !certificates.is_revoked() && !self.retired.contains(info) && !has_left;
+            if is_expected && self.shards.contain(id) {
                 let HostInfo { hello, last_seen_ms, .. } = info;
                 self.tracker.observe_host(HostAccount { hello, last_seen_ms: *last_seen_ms });
             }
         });
+
+        // The next pass finds the others, and those that were lost.
+        changes
+            .into_iter()
+            .take(CHANGES_AT_ONCE)
+            .for_each(|it| self.plane.propose_without_waiting(it));
     }
 
     /// Submits the samples that are due, once the previous ones are stored.
@@ -241,3 +279,4 @@ impl RetiredHosts {
 const NETWORK_STALL: Duration = Duration::from_secs(2);
 const ASK_PEERS_EVERY: Duration = Duration::from_secs(60);
 const REFRESH_RETIRED_EVERY: Duration = Duration::from_secs(2);
+const CHANGES_AT_ONCE: usize = 16;

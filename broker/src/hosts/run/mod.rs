@@ -2,6 +2,7 @@
 
 pub(crate) mod checks;
 pub(crate) mod discovery;
+mod grants;
 pub(crate) mod liveness;
 pub(crate) mod token_claims;
 
@@ -17,6 +18,7 @@ pub(crate) fn start(
     services: &HostServices,
     check_messages: Receiver<CheckMessage>,
 ) -> Result<(), BrokerError> {
+    grants::start(parts, services.grants.clone())?;
     checks::start(parts, services, check_messages)?;
     liveness::start(parts, services)
 }

@@ -26,6 +26,7 @@ pub(crate) struct LogWriteLoop {
     ingest: LogIngest,
     /// For the batches of agents that do not run the fleet's pipelines themselves.
     pub(crate) pipelines: Option<Arc<LogPipelines>>,
+    pub(crate) labeler: Option<RunLabeler>,
     demotion: LabelDemotion,
     has_passed_stream_limit: bool,
     client_sources: ClientSourceQuota,
@@ -37,6 +38,10 @@ pub(crate) struct LogWriteLoop {
     logged: Option<String>,
 }
 
+/// Adds labels from a feature above this one to an agent's run.
+#[expect(clippy::type_complexity, reason = "this is its name")]
+pub(crate) struct RunLabeler(pub(crate) Box<dyn FnMut(&mut LogRun) -> Result<(), LogReply> + Send>);
+
 impl LogWriteLoop {
     pub(crate) fn new(writer: LogWriter, ingest: LogIngest, settings: &LogSettings) -> Self {
         Self {
@@ -47,6 +52,7 @@ impl LogWriteLoop {
             client_sources: ClientSourceQuota::default(),
 
             pipelines: None,
+            labeler: None,
             decompressor: zstd::zstd_safe::DCtx::create(),
             decompressed: Vec::new(),
             group_bytes: 0,
@@ -143,6 +149,9 @@ impl LogWriteLoop {
                     && !compressed.starts_with(&PROCESSED_BATCH_MARK)
                 {
                     batch.runs = pipelines.process_for_host(batch.runs, host, &labels, now_ns)?;
+                }
+                if let Some(RunLabeler(label)) = &mut self.labeler {
+                    batch.runs.iter_mut().try_for_each(label)?;
                 }
                 batch.runs.iter_mut().for_each(|run| admit::attribute_to_host(run, host, &labels));
                 // A run that is over a limit does not keep the others from being stored.

@@ -13,7 +13,7 @@ pub(super) fn start(parts: &BrokerParts, queries: LogQueryService) -> Result<(),
         // Deleted lines show again until the first success, so the first attempts follow each other closely.
         let mut pause = FIRST_PAUSE;
         while !stopping.is_set() {
-            let is_member = peers.reach().is_some();
+            let is_member = peers.reach().is_some() && !peers.awaits_join();
             if is_member {
                 fetch(&queries);
             }

@@ -9,7 +9,7 @@ pub(crate) mod series;
 use super::LogServices;
 use super::compaction::CompactionRequests;
 use super::ingest::queue::LogIngest;
-use super::ingest::writer::LogWriteLoop;
+use super::ingest::writer::{LogWriteLoop, RunLabeler};
 use super::live_settings::LiveLogSettings;
 use super::settings::LogSettings;
 use crate::parts::BrokerParts;
@@ -36,6 +36,7 @@ pub(crate) fn start(
     services: &LogServices,
     writer: LogWriter,
     maintenance: LogMaintenance,
+    labeler: Option<RunLabeler>,
 ) -> Result<(), BrokerError> {
     analysis::start(parts, services)?;
     deletions::start(parts, services.queries.clone())?;
@@ -50,6 +51,7 @@ pub(crate) fn start(
 
     let ingest = services.ingest.clone();
     let mut writer = LogWriteLoop::new(writer, ingest.clone(), &services.settings);
+    writer.labeler = labeler;
     writer.pipelines = Some(Arc::clone(&services.pipelines));
     let settings = Arc::clone(&services.live_settings);
     writer.wait_for_redis(Arc::clone(&services.redis));

@@ -317,7 +317,7 @@ impl Ingest {
         // Identity and clocks are inherited, but each stream announces its own schemas.
         let (schemas, schema_order) = (HashMap::default(), VecDeque::new());
         let origin = FrameOrigin::Spool;
-        let spool = IngestSession { origin, schemas, schema_order, ..*live };
+        let spool = IngestSession { origin, schemas, schema_order, forbidden: Vec::new(), ..*live };
         self.sessions.insert(session, spool);
         Ok(())
     }
@@ -453,9 +453,19 @@ impl Ingest {
                 elsewhere: None,
                 schemas: HashMap::default(),
                 schema_order: VecDeque::new(),
+                forbidden: Vec::new(),
             },
         );
         Ok(AcceptedSession { stored: Seq(stored), replaced })
+    }
+
+    /// Makes the rows of a schema that was just accepted count as lost.
+    pub(crate) fn forbid(&mut self, session: SessionId, id: SchemaId) {
+        if let Some(session) =
+            self.sessions.get_mut(&session).filter(|it| !it.forbidden.contains(&id))
+        {
+            session.forbidden.push(id);
+        }
     }
 
     fn try_schema(
@@ -480,6 +490,7 @@ impl Ingest {
             && let Some(oldest) = session.schema_order.pop_front()
         {
             session.schemas.remove(&oldest);
+            session.forbidden.retain(|id| *id != oldest);
         }
         Ok(())
     }
@@ -549,14 +560,17 @@ impl Ingest {
         let in_time = (-TIME_BEHIND_MAX_MS..=TIME_AHEAD_MAX_MS).contains(&ahead_ms);
 
         // The bounds exist to keep blocks apart. Frames without columns are stored whatever their time.
-        if in_time || frame.payload.columns().is_none() {
+        if in_time && !session.forbidden.contains(&header.schema)
+            || frame.payload.columns().is_none()
+        {
             return Ok(FrameVerdict::store(&header, wall_ns));
         }
 
         // The number stays taken and is acknowledged. A refusal would only make the agent send the row
         // again.
         let seq = header.seq.0;
-        let out_of_bounds = LostRange { reason: "time", first: seq, last: seq };
+        let out_of_bounds =
+            LostRange { reason: if in_time { "labels" } else { "time" }, first: seq, last: seq };
         self.losses.push_back(seal(&header, &out_of_bounds, header.wall_ns, now_ms));
         self.counts.add_lost(&out_of_bounds);
         Ok(FrameVerdict::Lost)

@@ -27,6 +27,8 @@ pub(super) struct IngestSession {
     pub(super) schemas: HashMap<SchemaId, usize>,
     /// The keys of `schemas`, in the order in which they are evicted.
     pub(super) schema_order: VecDeque<SchemaId>,
+    /// Those with a series that contradicts the labels of the host's token.
+    pub(super) forbidden: Vec<SchemaId>,
 }
 
 /// Where a session's frames come from. This decides whether earlier frames can still arrive.

@@ -5,6 +5,7 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::response;
 use crate::operations::OperationServices;
+use crate::system::threads::lock;
 use strobe_wire::message::ApiResponse;
 
 pub(crate) fn healthy(_: &ServiceCall<'_, OperationServices>) -> Result<PlainText, ServiceError> {
@@ -15,6 +16,9 @@ pub(crate) fn healthy(_: &ServiceCall<'_, OperationServices>) -> Result<PlainTex
 pub(crate) fn ready(
     call: &ServiceCall<'_, OperationServices>,
 ) -> Result<ApiResponse, ServiceError> {
+    if let Some(why) = &*lock(&call.services.health.unready) {
+        return Ok(response::text_with_status(503, &format!("Strobe is not ready: {why}.")));
+    }
     Ok(match call.services.health.is_stopping() {
         true => response::text_with_status(503, "Strobe is stopping."),
         false => response::text("Strobe is ready."),

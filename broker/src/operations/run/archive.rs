@@ -97,6 +97,7 @@ impl ArchiveLoop {
 
         // A full disk fails the upload, and is the best reason to evict.
         let balanced = self.balance(until);
+        self.publish();
         let scrubbed = self.scrub();
         uploaded.and(balanced).and(scrubbed)
     }
@@ -144,7 +145,7 @@ impl ArchiveLoop {
         {
             [] => vanished.map_or(Ok(()), |why| Err(why.into())),
             lost @ [first, ..] => Err(format!(
-                "{} evicted segments are missing or damaged in the archive, such as {first}",
+                "evicted segments that are missing or damaged in the archive: {}, such as {first}; check that --archive is unchanged",
                 lost.len()
             )
             .into()),
@@ -185,7 +186,7 @@ impl ArchiveLoop {
         })?;
         match local_bytes.filter(|bytes| bytes_max.is_some_and(|max| *bytes > max)) {
             Some(bytes) => Err(format!(
-                "broker.archive_cache is too small: indexes and the last hour take {} MiB",
+                "broker.archive_cache is too small: indexes, and data that is not rolled up yet, take {} MiB",
                 bytes.div_ceil(1 << 20)
             )
             .into()),
@@ -197,6 +198,7 @@ impl ArchiveLoop {
         self.bucket.update(|status| {
             status.folder = self.writer.folder().to_string();
             status.newest_ms = self.writer.made_ms();
+            status.needs_other_folder = self.writer.needs_other_folder();
             status.stored_bytes = self.writer.stored_bytes();
         });
     }

@@ -53,7 +53,15 @@ pub(super) fn prometheus_list(
         pool: call.form.optional("scrapePool").map(str::to_owned),
         ..TargetFilter::default()
     };
-    let TargetReport { list, gaps, .. } = call.services.cluster_report(filter, call.scope(), None);
+    let TargetReport { mut list, gaps, .. } =
+        call.services.cluster_report(filter, call.scope(), None);
+
+    // Prometheus only logs invalid targets.
+    for row in
+        list.targets.extract_if(.., |row| row.state == TargetState::Dropped && row.error.is_some())
+    {
+        list.pools.entry(row.pool).and_modify(|pool| pool.dropped = pool.dropped.saturating_sub(1));
+    }
 
     // One tree of all targets would take ten times the memory of its text.
     let [active, dropped] = [false, true].map(|is_dropped| {

@@ -1,5 +1,6 @@
 //! The network thread, and the threads that answer requests.
 
+pub(crate) mod admissions;
 pub(crate) mod early_handshakes;
 pub(crate) mod network;
 pub(crate) mod requests;

@@ -103,11 +103,14 @@ impl SessionServer {
     ) -> Result<(), String> {
         let silent_broker = &self.connections.stream(address)?.resume.silent_broker;
         let Some(cluster) = &mut self.cluster else {
+            let Some(hello) = self.vetted(address, hello, now_ms)? else { return Ok(()) };
             return self.welcome(address, &hello, now, now_ms);
         };
 
         let reply = match self.router.route(address, hello, silent_broker, now) {
             HelloRoute::Accept(hello) => {
+                let Some(hello) = self.vetted(address, hello, now_ms)? else { return Ok(()) };
+
                 // What the agent claims is acted on only after `welcome` has checked who it is.
                 self.welcome(address, &hello, now, now_ms)?;
                 if let Ok(stream) = self.connections.stream(address) {

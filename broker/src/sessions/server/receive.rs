@@ -8,6 +8,8 @@
 //! An error from a handler closes the connection, and its text is the reason that the other end sees.
 
 use super::{IncomingRequest, SessionServer};
+use crate::cluster::secret::is_reusable;
+use crate::hosts::admission::AdmissionRequest;
 use crate::hosts::certificates::{EnrolmentRequest, seconds};
 use crate::http::response;
 use crate::metrics::ingest::HostClock;
@@ -371,6 +373,9 @@ impl SessionServer {
         match message {
             ControlMessage::Enrol { secret, host, role, csr } => {
                 let request = EnrolmentRequest { secret, host: HostId(host), role, csr };
+                if is_reusable(&request.secret) {
+                    return self.request_admission(address, AdmissionRequest::Enrol(request));
+                }
 
                 // In a cluster, the local registry only has the tokens from before the cluster was formed.
                 if let Some(cluster) = &mut self.cluster
@@ -394,6 +399,12 @@ impl SessionServer {
                     return self.send_last(address, &ControlMessage::Refused { why });
                 };
 
+                if is_reusable(&secret) {
+                    return self.request_admission(
+                        address,
+                        AdmissionRequest::Join { secret, address: broker_address, disk },
+                    );
+                }
                 let broker = JoiningBroker { address: broker_address, disk };
                 self.agreements.join(cluster, address, &secret, broker, now_ms)
             }

@@ -47,6 +47,8 @@ pub struct BucketStatus {
     pub is_behind: bool,
     /// What went wrong in the last round.
     pub problem: Option<String>,
+    /// Whether its newest snapshot still needs the folder that it was restored from.
+    pub needs_other_folder: bool,
     /// The size of the folder.
     pub stored_bytes: u64,
     /// The size of the segments that are only there.

@@ -168,12 +168,12 @@ fn is_alike(a: &Hello, b: &Hello) -> bool {
 }
 
 /// Returns the `instance` for a hello: the one that it reports, unless the host was renamed `before`.
-pub(super) fn instance_of(hello: &Hello, before: &str) -> String {
+pub(crate) fn instance_of(hello: &Hello, before: &str) -> String {
     let own = unique_instance(hello);
     if before == own { own } else { hello.instance.clone() }
 }
 
-fn unique_instance(hello: &Hello) -> String {
+pub(crate) fn unique_instance(hello: &Hello) -> String {
     let id = HostId(hello.host).to_string();
     let digits = id.get(id.len() - SUFFIX_DIGITS..).unwrap_or(&id);
     let own = format!("{}~{digits}", hello.instance);

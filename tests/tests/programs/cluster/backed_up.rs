@@ -169,6 +169,7 @@ fn a_cluster_comes_back_from_one_backup() {
         let (ok, said, why) = run("strobe", &["restore", from, "--dir", &dir, "--alone"]);
         assert!(ok && said.contains("strobe cluster join"), "{said}{why}");
         cluster.restart(at);
+        assert!(cluster.query(at, &count).1.concat().contains("--alone"));
         let token = cluster.join_token(1);
         let join = ["cluster", "join", cluster.address(1), "--token", &token, "--dir", &dir];
         // The backup may or may not know of enrolled hosts, whose authority is the cluster's anyway.

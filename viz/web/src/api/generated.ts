@@ -849,10 +849,37 @@ export interface ApiRoutes {
     body: never;
     response: unknown;
   };
+  "GET /api/strobe/v1/tokens/reusable": {
+    params: {};
+    body: never;
+    response: ListedToken[];
+  };
+  "POST /api/strobe/v1/tokens/reusable/create": {
+    params: {
+      /**
+       * Its hosts retire after so many milliseconds of silence.
+       */
+      ephemeral_ms?: number;
+      /**
+       * How many hosts may enrol.
+       */
+      hosts?: number;
+      /**
+       * `NAME=VALUE`: a label that its hosts get, whatever they claim.
+       */
+      label: string[];
+      /**
+       * How long the token is valid, in milliseconds. By default, until it is revoked.
+       */
+      lifetime_ms?: number;
+    };
+    body: never;
+    response: unknown;
+  };
   "POST /api/strobe/v1/tokens/revoke": {
     params: {
       /**
-       * An enrolment token or a join token.
+       * An enrolment token or a join token, or a reusable token's ID.
        */
       token: string;
     };
@@ -2757,6 +2784,24 @@ export interface RelabelStep {
   labels: LabelSet;
   line: number;
   rule: string;
+}
+export interface ListedToken {
+  created_ms: number;
+  ephemeral_ms: number | null;
+  expires_ms: number | null;
+  /**
+   * How many hosts have enrolled.
+   */
+  hosts: number;
+  hosts_max: number | null;
+  id: string;
+  labels: {
+    [k: string]: string;
+  };
+  /**
+   * `valid`, `used up`, `expired` or `revoked`.
+   */
+  state: string;
 }
 export interface UserList {
   users: ListedUser[];

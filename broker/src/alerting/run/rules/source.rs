@@ -229,6 +229,13 @@ impl RuleEnvironment {
         let ended = all.map(|target| (target.name, target.retired_ms.max(target.removed_ms)));
         let mut ended_ms: HashMap<_, _> = ended.filter(|(_, at_ms)| *at_ms != 0).collect();
 
+        for retirement in
+            self.registry.grants().hosts.values().filter_map(|it| it.retirement.as_ref())
+        {
+            let at_ms = ended_ms.entry(retirement.instance.clone()).or_default();
+            *at_ms = retirement.at_ms.max(*at_ms);
+        }
+
         // A name is in use again if a host has sent under it since.
         let mut seen = Vec::new();
         self.registry.each_host(&mut |info, certificates| {

@@ -1,0 +1,165 @@
+//! The extra steps in the start of a broker with `broker.seeds`.
+
+use crate::api::services::Services;
+use crate::cluster::keys::FormationSettings;
+use crate::cluster::run::formation::{FoundPlace, find_place};
+use crate::cluster::run::{PlaneHandle, RAFT_FILE};
+use crate::cluster::secret::ClusterSecret;
+use crate::copies::note_new_cluster;
+use crate::http::account::{AccountRecord, AccountRole};
+use crate::http::error::ServiceError;
+use crate::parts::BrokerParts;
+use crate::sessions::run::network::NetworkSocket;
+use crate::settings::config::BrokerConfig;
+use crate::system::clock::wall_s;
+use crate::system::error::BrokerError;
+use crate::system::threads::lock;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use strobe_cluster::kinds::grants::{HostTerms, ReusableToken};
+use strobe_cluster::kinds::members::MemberStage;
+use strobe_wire::ids::HostId;
+use strobe_wire::link::{LinkSocket, QuicLink};
+use strobe_wire::pki::{CertificateAuthority, CertificateRole, CertificateSubject, TlsIdentity};
+
+/// Call [`Self::enter_cluster`] before the stores are opened, and [`Self::watch_readiness`] once the services exist.
+pub(super) struct SeededStart {
+    settings: FormationSettings,
+    secret: ClusterSecret,
+}
+
+impl SeededStart {
+    pub(super) fn of(config: &BrokerConfig) -> Result<Option<Self>, BrokerError> {
+        let Some(settings) =
+            FormationSettings::of(&config.settings).expect("checked with the config")
+        else {
+            return Ok(None);
+        };
+        let secret = ClusterSecret::read(&settings.secret_dir)
+            .map_err(BrokerError::io("use the cluster secret"))?;
+        Ok(Some(Self { settings, secret }))
+    }
+
+    pub(super) fn enter_cluster(
+        &self,
+        config: &BrokerConfig,
+        open_link: impl FnOnce(&LinkSocket, TlsIdentity) -> Result<QuicLink, BrokerError>,
+    ) -> Result<(), BrokerError> {
+        let authority = &self.secret.authority;
+        let ca_dir = config.dir.join("ca");
+        if ["store", RAFT_FILE].iter().any(|name| config.dir.join(name).exists()) {
+            return match CertificateAuthority::load(&ca_dir)? {
+                Some(own) if own.fingerprint() == authority.fingerprint() => Ok(()),
+                Some(_) => Err(BrokerError::io("use the cluster secret")(io::Error::other(
+                    OTHER_AUTHORITY,
+                ))),
+                None => Ok(authority.save(&ca_dir)?),
+            };
+        }
+        authority.save(&ca_dir)?;
+
+        let mut socket = NetworkSocket::bind(config.listen)?.socket;
+        let subject = CertificateSubject { role: CertificateRole::Broker, host: HostId(0) };
+        let mut link = open_link(&socket, authority.issue(&subject, wall_s(), WAIT_S_MAX)?)?;
+        let entered =
+            find_place(&self.settings, authority, &mut socket, &mut link).and_then(|place| {
+                if matches!(place, FoundPlace::Founder { .. }) {
+                    note_new_cluster(&config.dir)?;
+                }
+                place.save(&config.dir)
+            });
+        entered.map_err(BrokerError::io("enter the cluster"))
+    }
+
+    /// A broker stays ready once it was. Without a quorum it still answers, which is when people need it most.
+    pub(super) fn watch_readiness(
+        self,
+        parts: &BrokerParts,
+        services: Arc<Services>,
+    ) -> Result<(), BrokerError> {
+        *lock(&services.operations.health.unready) = Some(CATCHING_UP.to_owned());
+        let plane = Arc::clone(&parts.plane);
+        let stopping = parts.threads.stop_flag();
+        parts.threads.spawn("strobe-ready", move || {
+            while !stopping.is_set() {
+                let outcome =
+                    check_membership(&plane).and_then(|()| self.register_secret(&services));
+                let mut unready = lock(&services.operations.health.unready);
+                let Err(why) = outcome else { return *unready = None };
+                if !why.is_temporary() && unready.as_ref() != Some(&why.message) {
+                    log::error!("not ready: {why}");
+                }
+                *unready = Some(why.message);
+                drop(unready);
+                std::thread::park_timeout(CHECK_EVERY);
+            }
+        })
+    }
+
+    /// Each broker tries this, since the founder may have died first.
+    fn register_secret(&self, services: &Services) -> Result<(), ServiceError> {
+        if let Some(token) = &self.secret.agent_token {
+            let terms = HostTerms {
+                ephemeral_ms: self.settings.ephemeral_ms.map(u64::cast_signed),
+                ..HostTerms::default()
+            };
+            services
+                .hosts
+                .grants
+                .register(token, ReusableToken { terms, ..ReusableToken::default() })?;
+        }
+
+        let access = &services.access;
+        access.auth.refresh()?;
+        if let Some(password) = &self.secret.admin_password
+            && let Some(token) =
+                access.auth.setup_token().filter(|_| access.auth.directory().setup_round == 0)
+        {
+            let hash = access
+                .accounts
+                .hash_password(password)
+                .map_err(|why| ServiceError::invalid(format!("admin-password: {why}")))?;
+            access.accounts.add_by_link(
+                &token,
+                &AccountRecord {
+                    hash: Some(hash),
+                    ..AccountRecord::new("admin", AccountRole::Administrator)
+                },
+            )?;
+            log::warn!("created the user admin, with the password in the cluster secret");
+        }
+        Ok(())
+    }
+}
+
+fn check_membership(plane: &PlaneHandle) -> Result<(), ServiceError> {
+    if !plane.is_clustered() {
+        return Err(ServiceError::refused(
+            "this broker has data but no cluster; run `strobe cluster join`, or empty its directory",
+        ));
+    }
+    if plane.report()?.left {
+        return Err(ServiceError::refused(
+            "this broker has left the cluster; empty its directory to join again",
+        ));
+    }
+
+    plane.confirmed_read(|_| ())?;
+    let report = plane.report()?;
+    let is_up = report
+        .members
+        .iter()
+        .any(|it| it.id == report.me && !it.down && it.stage != MemberStage::Learner);
+    if is_up && report.voters.contains(&report.me) {
+        Ok(())
+    } else {
+        Err(ServiceError::unavailable(CATCHING_UP))
+    }
+}
+
+const CATCHING_UP: &str = "this broker is catching up with its cluster";
+const OTHER_AUTHORITY: &str = "the state directory was made with another certificate authority; restore the secret that it was made with";
+const CHECK_EVERY: Duration = Duration::from_millis(200);
+/// The life of the certificate with which an empty broker answers.
+const WAIT_S_MAX: u64 = 365 * 86_400;

@@ -1,0 +1,102 @@
+//! Adds a pod's Kubernetes labels to its logs. The broker does it, so that agents need no access to the API.
+
+use super::watch::{ResourceWatch, WatchState, WatchedResource};
+use crate::logs::LogReply;
+use crate::logs::ingest::writer::RunLabeler;
+use crate::settings::config::split_list;
+use crate::system::clock::monotonic;
+use crate::system::threads::lock;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use strobe_scrape::kubernetes::config::{ApiServer, ObjectKind, ObjectSelector};
+use strobe_scrape::kubernetes::labels::{PackedLabels, label_name};
+use strobe_wire::logs::{LogLabel, LogRun};
+use strobe_wire::schema::is_label_name;
+use strobe_wire::settings::{Settings, SettingsError};
+
+struct PodLabels {
+    names: BTreeSet<String>,
+    pods: Arc<ResourceWatch>,
+    /// Until then, pods' logs wait for the first list.
+    patient_until: Instant,
+    logged_error: Option<String>,
+}
+
+/// Returns the allow-list, as the labels are named on logs.
+pub(crate) fn allowed_names(settings: &Settings) -> Result<BTreeSet<String>, SettingsError> {
+    let parse = |text: &String| {
+        let is_key = text.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_./".contains(&it));
+        Some(label_name(text))
+            .filter(|name| is_key && is_label_name(name) && !name.starts_with('_'))
+            .ok_or_else(|| format!("{text:?} is not a label name that begins with a letter"))
+    };
+    settings.parse("broker.logs.pod_labels", |text| split_list(text).iter().map(parse).collect())
+}
+
+/// Returns `None` if no label is allowed.
+pub(crate) fn start(settings: &Settings) -> Option<RunLabeler> {
+    let names = Some(allowed_names(settings).expect("checked with the config"))
+        .filter(|it| !it.is_empty())?;
+    let server = match settings.text("broker.logs.kubeconfig") {
+        "" => ApiServer::InCluster,
+        path => ApiServer::Kubeconfig(path.into()),
+    };
+    let kind = ObjectKind::Pod;
+    let pods = ResourceWatch::shared(WatchedResource {
+        server,
+        kind,
+        path: kind.path(None),
+        selector: ObjectSelector::default(),
+    });
+    lock(&pods.state).keeps_deleted = true;
+
+    let mut labels =
+        PodLabels { names, pods, patient_until: monotonic() + PATIENCE, logged_error: None };
+    Some(RunLabeler(Box::new(move |run| labels.add_to(run))))
+}
+
+impl PodLabels {
+    fn add_to(&mut self, run: &mut LogRun) -> Result<(), LogReply> {
+        let value =
+            |name: &str| run.labels.iter().find(|it| it.name == name).map(|it| it.value.as_str());
+        let [Some(namespace), Some(pod)] = ["namespace", "pod"].map(value) else { return Ok(()) };
+
+        let state = lock(&self.pods.state);
+        if state.error != self.logged_error {
+            state
+                .error
+                .iter()
+                .for_each(|why| log::warn!("the logs of new pods lack their labels: {why}"));
+            self.logged_error.clone_from(&state.error);
+        }
+        if state.revision == 0 && monotonic() < self.patient_until {
+            return Err(LogReply::Retry("the broker is listing the pods".to_owned()));
+        }
+
+        let labels =
+            find(&state, &format!("{namespace}/{pod}"), value("filename").unwrap_or_default());
+        for [name, value] in labels.into_iter().flat_map(PackedLabels::pairs) {
+            // Whoever owns a pod must not be able to move its logs to another namespace.
+            if let Some(name) =
+                name.strip_prefix("pod_label_").filter(|it| self.names.contains(*it))
+                && run.labels.iter().all(|it| it.name != name)
+            {
+                run.labels.push(LogLabel::new(name, value));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A StatefulSet reuses its pods' names, which the UID in the path tells apart. That of a static pod matches nothing.
+fn find<'a>(state: &'a WatchState, key: &str, path: &str) -> Option<&'a PackedLabels> {
+    let mut deleted =
+        state.deleted.range([key.into(), Box::default()]..).take_while(|it| *it.0[0] == *key);
+    let exact = deleted.clone().find(|it| path.contains(&*it.0[1])).map(|it| it.1);
+    exact
+        .or_else(|| state.objects.get(key).map(|it| &it.labels))
+        .or_else(|| deleted.next().map(|it| it.1))
+}
+
+const PATIENCE: Duration = Duration::from_secs(60);

@@ -1,0 +1,248 @@
+//! Keeps the objects of one resource current: a paged list, and then a watch from its resource version.
+//!
+//! All who want the same objects share one watch. Its thread ends within a minute after the last has dropped it. A
+//! failure leaves the objects as they are, and a new list replaces them only once it is complete.
+
+use super::client::{ApiClient, KubeError};
+use crate::http::client::encode_form;
+use crate::system::clock::{monotonic, sleep_until};
+use crate::system::threads::{lock, spawn};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{self, BufRead, BufReader, Read};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::{Duration, Instant};
+use strobe_scrape::kubernetes::config::{ApiServer, ObjectKind, ObjectSelector};
+use strobe_scrape::kubernetes::labels::PackedLabels;
+use strobe_scrape::kubernetes::object::{KubeObject, object_key};
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct WatchedResource {
+    pub(super) server: ApiServer,
+    pub(super) kind: ObjectKind,
+    pub(super) path: String,
+    pub(super) selector: ObjectSelector,
+}
+
+#[derive(Debug)]
+pub(super) struct ResourceWatch {
+    pub(super) resource: WatchedResource,
+    pub(super) state: Mutex<WatchState>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct WatchState {
+    pub(super) objects: BTreeMap<Box<str>, Arc<KubeObject>>,
+    /// Counts their changes. It is 0 until the first list is complete.
+    pub(super) revision: u64,
+    pub(super) error: Option<String>,
+    pub(super) keeps_deleted: bool,
+    /// The labels of deleted objects, by key and UID.
+    pub(super) deleted: BTreeMap<[Box<str>; 2], PackedLabels>,
+    deletion_times: VecDeque<(Instant, [Box<str>; 2])>,
+}
+
+struct WatchLoop {
+    watch: Weak<ResourceWatch>,
+    resource: WatchedResource,
+    /// Where the next watch begins. Without one, a list is due.
+    version: Option<String>,
+}
+
+impl ResourceWatch {
+    pub(super) fn shared(resource: WatchedResource) -> Arc<Self> {
+        let mut all = lock(&WATCHES);
+        all.retain(|it| it.strong_count() > 0);
+        if let Some(known) = all.iter().filter_map(Weak::upgrade).find(|it| it.resource == resource)
+        {
+            return known;
+        }
+
+        let watch = Arc::new(Self { resource: resource.clone(), state: Mutex::default() });
+        all.push(Arc::downgrade(&watch));
+        let runner = WatchLoop { watch: Arc::downgrade(&watch), resource, version: None };
+        if let Err(why) = spawn("strobe-kube", move || runner.run()) {
+            lock(&watch.state).error = Some(why.to_string());
+        }
+        watch
+    }
+}
+
+impl WatchState {
+    /// Adds, changes or removes an object.
+    fn set(&mut self, key: Box<str>, new: Option<Arc<KubeObject>>) {
+        if self.objects.get(&key) == new.as_ref() {
+            return;
+        }
+        self.revision += 1;
+        let old = self
+            .objects
+            .remove(&key)
+            .filter(|old| new.as_ref().is_none_or(|new| new.uid != old.uid));
+        if let Some(old) = old.filter(|_| self.keeps_deleted) {
+            let now = monotonic();
+            let name = [key.clone(), old.uid.clone()];
+            self.deleted.insert(name.clone(), old.labels.clone());
+            self.deletion_times.push_back((now, name));
+            while self.deletion_times.len() > DELETED_MAX
+                || self.deletion_times.front().is_some_and(|it| it.0 + DELETED_KEPT < now)
+            {
+                self.deletion_times.pop_front().and_then(|it| self.deleted.remove(&it.1));
+            }
+        }
+        self.objects.extend(new.map(|new| (key, new)));
+    }
+}
+
+impl WatchLoop {
+    fn run(mut self) {
+        let mut pause = PAUSE_MIN;
+        while self.watch.strong_count() > 0 {
+            let began = monotonic();
+            match self.follow() {
+                Ok(()) => {}
+                Err(KubeError::Outdated) => self.version = None,
+                Err(KubeError::Failed(why)) => _ = self.update(|state| state.error = Some(why)),
+            }
+
+            // Whatever ends a watch early must not make a loop of requests.
+            pause =
+                if monotonic() > began + PAUSE_MAX { PAUSE_MIN } else { PAUSE_MAX.min(pause * 2) };
+            sleep_until(began + pause);
+        }
+    }
+
+    fn follow(&mut self) -> Result<(), KubeError> {
+        let mut client = ApiClient::new(&self.resource.server).map_err(KubeError::Failed)?;
+        if self.version.is_none() {
+            self.version = Some(self.list(&mut client).map_err(|why| match why {
+                KubeError::Outdated => {
+                    KubeError::Failed("the list expired before its last page".to_owned())
+                }
+                failed @ KubeError::Failed(_) => failed,
+            })?);
+        }
+
+        // The server ends the watch, so a connection that has silently died is noticed by the timeout.
+        let query = json!({"watch": "1", "allowWatchBookmarks": "true", "resourceVersion": self.version, "timeoutSeconds": "50"});
+        let mut events = BufReader::new(client.get(&self.path(query), TIMEOUT)?);
+        while self.update(|state| state.error = None).is_some() {
+            let mut line = Vec::new();
+            if events.by_ref().take(EVENT_BYTES_MAX).read_until(b'\n', &mut line)? == 0 {
+                break;
+            }
+            // After an event that cannot be used, the same version would lead to it again.
+            self.apply(&line).inspect_err(|_| self.version = None)?;
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, line: &[u8]) -> Result<(), KubeError> {
+        let event: Value = serde_json::from_slice(line).map_err(io::Error::from)?;
+        let json = &event["object"];
+        let key = object_key(&json["metadata"]);
+        match event["type"].as_str() {
+            Some("BOOKMARK") => {}
+            Some("DELETED") => _ = self.update(|state| state.set(key, None)),
+            Some("ADDED" | "MODIFIED") => {
+                let object = Arc::new(KubeObject::parse(self.resource.kind, json));
+                check_count(self.update(|state| state.objects.len()).unwrap_or(0))?;
+                self.update(|state| state.set(key, Some(object)));
+            }
+            _ => return Err(KubeError::of_status(json["code"].as_u64().unwrap_or(0), json)),
+        }
+        self.version = Some(resource_version(json)?);
+        Ok(())
+    }
+
+    /// Returns the list's resource version.
+    fn list(&self, client: &mut ApiClient) -> Result<String, KubeError> {
+        let mut objects = BTreeMap::new();
+        let mut token = String::new();
+        let version = loop {
+            let mut bytes = Vec::new();
+            client
+                .get(&self.path(json!({"limit": PAGE_OBJECTS, "continue": token})), TIMEOUT)?
+                .take(PAGE_BYTES_MAX)
+                .read_to_end(&mut bytes)?;
+            let page: Value = serde_json::from_slice(&bytes).map_err(io::Error::from)?;
+            let version = resource_version(&page)?;
+
+            for json in page["items"].as_array().into_iter().flatten() {
+                // Unchanged objects are shared, so a second list takes little memory.
+                let key = object_key(&json["metadata"]);
+                let object = KubeObject::parse(self.resource.kind, json);
+                let known = self
+                    .update(|state| state.objects.get(&key).cloned())
+                    .ok_or(KubeError::Outdated)?;
+                objects.insert(
+                    key,
+                    known.filter(|it| **it == object).unwrap_or_else(|| object.into()),
+                );
+            }
+            check_count(objects.len())?;
+
+            match page["metadata"]["continue"].as_str() {
+                None | Some("") => break version,
+                Some(next) if next == token => {
+                    return Err(io::Error::other("it repeats a page").into());
+                }
+                Some(next) => next.clone_into(&mut token),
+            }
+        };
+
+        self.update(|state| {
+            for key in Vec::from_iter(
+                state.objects.keys().filter(|it| !objects.contains_key(*it)).cloned(),
+            ) {
+                state.set(key, None);
+            }
+            objects.into_iter().for_each(|(key, object)| state.set(key, Some(object)));
+            state.revision += 1;
+        });
+        Ok(version)
+    }
+
+    fn path(&self, mut query: Value) -> String {
+        query["labelSelector"] = self.resource.selector.label.as_str().into();
+        query["fieldSelector"] = self.resource.selector.field.as_str().into();
+        format!("{}?{}", self.resource.path, encode_form(&query))
+    }
+
+    /// Returns `None` if nobody wants the objects any more.
+    fn update<T>(&self, change: impl FnOnce(&mut WatchState) -> T) -> Option<T> {
+        self.watch.upgrade().map(|watch| change(&mut lock(&watch.state)))
+    }
+}
+
+fn resource_version(json: &Value) -> io::Result<String> {
+    json["metadata"]["resourceVersion"]
+        .as_str()
+        .map(str::to_owned)
+        .ok_or_else(|| io::Error::other("it has no resource version"))
+}
+
+fn check_count(objects: usize) -> Result<(), KubeError> {
+    if objects > OBJECTS_MAX {
+        Err(KubeError::Failed(format!(
+            "there are more than {OBJECTS_MAX} objects; use selectors or namespaces"
+        )))
+    } else {
+        Ok(())
+    }
+}
+
+static WATCHES: Mutex<Vec<Weak<ResourceWatch>>> = Mutex::new(Vec::new());
+
+/// A parsed page takes about ten times its JSON.
+const PAGE_OBJECTS: &str = "100";
+/// etcd takes objects of up to 1.5 MiB.
+const PAGE_BYTES_MAX: u64 = 256 << 20;
+const EVENT_BYTES_MAX: u64 = 16 << 20;
+/// Kubernetes supports 150,000 pods.
+const OBJECTS_MAX: usize = 300_000;
+const DELETED_MAX: usize = 50_000;
+const DELETED_KEPT: Duration = Duration::from_secs(3600);
+const TIMEOUT: Duration = Duration::from_secs(65);
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(10);

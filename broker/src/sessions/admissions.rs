@@ -1,0 +1,16 @@
+//! The network loop's end of the queues to [`crate::hosts::admission`].
+
+use super::stream::StreamAddress;
+use crate::hosts::admission::{AdmissionOrder, AdmissionRequest};
+use crate::http::error::ServiceError;
+use std::sync::mpsc::{Receiver, SyncSender};
+
+#[derive(Debug)]
+pub(crate) struct AdmissionQueues {
+    /// When it is full, the newcomer's connection is closed, and it dials again.
+    pub(super) requests: SyncSender<(StreamAddress, AdmissionRequest)>,
+    /// The same for hellos, which must not wait behind requests that need a quorum.
+    pub(super) hellos: SyncSender<(StreamAddress, AdmissionRequest)>,
+    /// One for each request.
+    pub(super) answers: Receiver<(StreamAddress, Result<AdmissionOrder, ServiceError>)>,
+}

@@ -1,0 +1,46 @@
+{{/* The prefix of all names. A StatefulSet's name must leave room for a revision hash in a label of 63 characters. */}}
+{{- define "strobe.name" -}}
+{{ contains "strobe" .Release.Name | ternary .Release.Name (print .Release.Name "-strobe") | trunc 52 | trimSuffix "-" }}
+{{- end }}
+
+{{/* The name of the headless Service, which resolves to all brokers. */}}
+{{- define "strobe.brokerDomain" -}}
+{{ include "strobe.name" . }}-brokers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* Takes a list: the root context, and "broker" or "agent". So do the next three. */}}
+{{- define "strobe.selector" -}}
+app.kubernetes.io/name: strobe
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{- define "strobe.labels" -}}
+{{ include "strobe.selector" . }}
+app.kubernetes.io/version: {{ (first .).Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ (first .).Release.Service }}
+{{- end }}
+
+{{/* There is no default repository: a bare name would be pulled from a public registry, where it is not ours. */}}
+{{- define "strobe.image" -}}
+{{- $image := (get (first .).Values (last .)).image }}
+{{- $hint := printf "set %s.image.repository to an image built from packaging/container/Dockerfile" (last .) -}}
+image: "{{ required $hint $image.repository }}:{{ $image.tag | default (first .).Chart.AppVersion }}"
+imagePullPolicy: {{ $image.pullPolicy }}
+{{- end }}
+
+{{- define "strobe.podFields" -}}
+{{- $values := get (first .).Values (last .) -}}
+# Service links would define STROBE_* variables, which are reserved for settings.
+enableServiceLinks: false
+nodeSelector: {{ merge (dict "kubernetes.io/os" "linux") $values.nodeSelector | toJson }}
+{{- with $values.tolerations }}
+tolerations: {{ toJson . }}
+{{- end }}
+{{- with $values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with (first .).Values.imagePullSecrets }}
+imagePullSecrets: {{ toJson . }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,89 @@
+# The manual is docs/operate/kubernetes.md.
+
+# An existing Secret with the files of `strobe cluster secret`.
+secretName: strobe
+# The cluster's DNS suffix. It is part of the brokers' names, so it cannot change after the installation.
+clusterDomain: cluster.local
+imagePullSecrets: []
+
+broker:
+  # Built from packaging/container/Dockerfile. The tag defaults to the chart's appVersion.
+  image: { repository: "", tag: "", pullPolicy: IfNotPresent }
+  # 1 or 3.
+  replicas: 3
+  # Allows an upgrade to reduce replicas. Set it only after `strobe cluster drain`.
+  allowScaleDown: false
+  storage:
+    # Each broker's volume, in Gi or Ti. Samples may take 25 % and logs 15 %; a partner's copy takes as much again.
+    size: 50Gi
+    # Empty selects the default StorageClass.
+    className: ""
+  # Further host names by which clients reach the dashboard, such as that of an Ingress.
+  names: []
+  # Any broker or viz setting, such as `broker.retention: 14d`. These override the chart's.
+  settings: {}
+  # A broker derives its series and query limits from the memory limit.
+  resources:
+    requests: { cpu: 250m, memory: 1Gi }
+    limits: { memory: 2Gi }
+  # preferred or required: whether brokers must run on different nodes. A podAntiAffinity in `affinity` replaces it.
+  antiAffinity: preferred
+  affinity: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podAnnotations: {}
+  serviceAccountAnnotations: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+
+# The dashboard and the HTTP API, over HTTPS.
+service:
+  type: ClusterIP
+  port: 7800
+  annotations: {}
+
+agent:
+  enabled: true
+  image: { repository: "", tag: "", pullPolicy: IfNotPresent }
+  # A node is retired after this much silence; "0" is never. Only the value at the first installation counts.
+  retireAfter: 15m
+  # The node's directory for the agent's identity, spool and log positions. The default is /var/lib/strobe-NAMESPACE-RELEASE.
+  stateDirectory: ""
+  # Further flags of strobe-agent, such as --interval=5s.
+  extraArgs: []
+  resources:
+    requests: { cpu: 20m, memory: 32Mi }
+    limits: { memory: 256Mi }
+  affinity: {}
+  nodeSelector: {}
+  tolerations:
+    - operator: Exists
+  priorityClassName: ""
+  podAnnotations: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+
+logs:
+  # Collect the logs of all containers.
+  enabled: true
+  # Pod labels that become labels of the pod's logs.
+  podLabels: [app, app.kubernetes.io/name]
+
+scrape:
+  interval: 30s
+  kubelet: true
+  cadvisor: true
+  # Set this if the cluster's CA did not sign the kubelets' serving certificates.
+  kubeletInsecureSkipVerify: false
+  # Pods with the annotation prometheus.io/scrape: "true".
+  pods: true
+  # Further entries of scrape_configs. The brokers get the permissions that their kubernetes_sd_configs need.
+  extraConfigs: []
+
+rbac:
+  create: true
+  # Further rules for the brokers' ClusterRole.
+  extraRules: []

@@ -1,0 +1,13 @@
+//! What Kubernetes' objects mean as targets. The labels are those of Prometheus 2.53.
+//!
+//! ```text
+//! JSON ─ object ─► KubeObject, with only its labels and references ─ targets ─► TargetGroup
+//! ```
+
+pub mod config;
+pub mod labels;
+pub mod object;
+pub mod targets;
+
+#[cfg(test)]
+mod tests;

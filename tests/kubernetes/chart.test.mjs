@@ -1,0 +1,104 @@
+// Installs and upgrades the chart on a real API server. The tests run in order.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ApiServer } from "./support/api-server.mjs";
+import { CHART, helm, IMAGES, installed, kubectl, NAMESPACE } from "./support/helm.mjs";
+import { object } from "./support/objects.mjs";
+import { run } from "./support/system.mjs";
+
+const api = await ApiServer.create();
+const brokerTemplate = () => installed("statefulset", "strobe").spec.template;
+
+test("the chart passes helm lint", () => {
+  run("helm", "lint", "--strict", IMAGES, CHART);
+});
+
+test("invalid values are refused", () => {
+  assert.throws(() => run("helm", "template", CHART), /set \w+.image.repository/);
+  assert.throws(() => helm("install", { broker: { replicas: 2 } }), /replicas/);
+  assert.throws(() => helm("install", { broker: { replicaCount: 3 } }), /replicaCount/);
+  assert.throws(() => helm("install", { broker: { storage: { size: "50GB" } } }), /size/);
+  assert.throws(() => helm("install", extraJob({ role: "pods" })), /unknown role pods/);
+});
+
+test("an installation without the Secret says how to create it", () => {
+  assert.match(helm("install"), /strobe cluster secret/);
+});
+
+test("brokers get only the permissions that the default jobs need", () => {
+  assert.deepEqual(permissions(), ["list,watch nodes", "list,watch pods", "get nodes/metrics"]);
+});
+
+test("a broker's pod meets the restricted Pod Security Standard", async () => {
+  await api.add(object("Namespace", "strict", { labels: { "pod-security.kubernetes.io/enforce": "restricted" } }));
+  const { spec } = brokerTemplate();
+  spec.volumes.push({ name: "data", persistentVolumeClaim: { claimName: "data" } });
+  await api.add(object("Pod", "strict/broker", { spec }));
+});
+
+test("an upgrade without changes restarts nothing", () => {
+  const before = brokerTemplate();
+  helm("upgrade");
+  assert.deepEqual(brokerTemplate(), before);
+});
+
+test("a new job restarts the brokers and extends their permissions", () => {
+  const before = brokerTemplate();
+  helm("upgrade", extraJob({ role: "endpointslice", attach_metadata: { namespace: true } }));
+  assert.notDeepEqual(brokerTemplate(), before);
+  for (const resource of ["endpointslices", "services", "namespaces"]) {
+    kubectl("auth", "can-i", "watch", resource, "--all-namespaces", `--as=system:serviceaccount:${NAMESPACE}:strobe`);
+  }
+});
+
+test("optional values reach the pods", () => {
+  const common = {
+    extraEnv: [{ name: "TZ", value: "UTC" }],
+    extraVolumes: [{ name: "extra", emptyDir: {} }],
+    extraVolumeMounts: [{ name: "extra", mountPath: "/extra" }],
+    podAnnotations: { team: "ops" },
+    nodeSelector: { pool: "system" },
+    tolerations: [{ key: "dedicated", operator: "Exists" }],
+    priorityClassName: "monitoring",
+  };
+  const settings = { "broker.series_max": 2000000, "broker.size_max": "1GiB", "broker.alerts.send": false };
+  helm("upgrade", {
+    imagePullSecrets: [{ name: "images" }],
+    broker: { ...common, settings, antiAffinity: "required", serviceAccountAnnotations: { team: "ops" } },
+    agent: { ...common, extraArgs: ["--interval=5s"] },
+    service: { type: "LoadBalancer", port: 443, annotations: { team: "ops" } },
+    rbac: { extraRules: [{ nonResourceURLs: ["/metrics"], verbs: ["get"] }] },
+  });
+
+  const { args } = brokerTemplate().spec.containers[0];
+  for (const [key, value] of Object.entries(settings)) {
+    assert.deepEqual(
+      args.filter((word) => word.includes(key)),
+      [`--set=${key}=${value}`],
+    );
+  }
+  for (const { spec } of [brokerTemplate(), installed("daemonset", "strobe-agent").spec.template]) {
+    assert.deepEqual(spec.containers[0].env.at(-1), common.extraEnv[0]);
+    assert.deepEqual(spec.containers[0].volumeMounts.at(-1), common.extraVolumeMounts[0]);
+  }
+});
+
+test("brokers that discover nothing get no permissions", () => {
+  helm("upgrade", { logs: { enabled: false }, scrape: { kubelet: false, cadvisor: false, pods: false } });
+  assert.deepEqual(permissions(), []);
+});
+
+test("scaling down needs an override", () => {
+  assert.throws(() => helm("upgrade", { broker: { replicas: 1 } }), /strobe cluster drain/);
+  helm("upgrade", { broker: { replicas: 1, allowScaleDown: true } });
+  assert.equal(installed("statefulset", "strobe").spec.replicas, 1);
+});
+
+function extraJob(discovery) {
+  return { scrape: { extraConfigs: [{ job_name: "extra", kubernetes_sd_configs: [discovery] }] } };
+}
+
+function permissions() {
+  const rules = installed("clusterrole", `strobe:${NAMESPACE}`).rules ?? [];
+  return rules.map(({ verbs, resources }) => `${verbs} ${resources}`);
+}
