@@ -1227,6 +1227,10 @@ export interface BucketStatus {
    */
   lag_s: number;
   /**
+   * Whether its newest snapshot still needs the folder that it was restored from.
+   */
+  needs_other_folder: boolean;
+  /**
    * The archive has all that was acknowledged before this time, in ms since 1970.
    */
   newest_ms: number | null;
