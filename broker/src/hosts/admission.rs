@@ -53,6 +53,7 @@ pub(crate) struct AdmissionRound<'a> {
     caught_up: OnceCell<()>,
     /// The names that were given out in this round.
     named: BTreeSet<String>,
+
     fleet: OnceCell<Vec<HostInfo>>,
 }
 
@@ -163,7 +164,16 @@ impl<'a> AdmissionRound<'a> {
         }
 
         if let Some(grant) = registry.grants().hosts.get(&id) {
+            // A broker that has just joined, or reaches no other, knows of no namesake.
+            let unique = unique_instance(&hello);
+            if grant.unique_name == unique {
+                return Ok(Hello { instance: unique, ..hello });
+            }
+
             let name = free_name(&hello, grant.enrolled_ms, self.fleet(), wall_ms());
+            if name.as_ref() == Some(&unique) {
+                plane.propose_without_waiting(GrantChange::Rename(unique).command(Some(id)));
+            }
             hello.instance =
                 name.filter(|name| self.named.insert(name.clone())).ok_or_else(|| {
                     ServiceError::unavailable(

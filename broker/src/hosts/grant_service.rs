@@ -62,6 +62,9 @@ impl GrantService {
             ProposalOutcome::Refused(CommandRefusal::TooMuch) => Err(ServiceError::refused(
                 "the limits are 1,000 reusable tokens, 100,000 hosts with one, and 500 bytes of labels for each",
             )),
+            ProposalOutcome::Refused(CommandRefusal::Spent) => Err(ServiceError::refused(
+                "the token is used up, revoked or expired; see `strobe token list`",
+            )),
             ProposalOutcome::Refused(why) => {
                 Err(ServiceError::refused(format!("the token was rejected: {why}")))
             }

@@ -63,6 +63,9 @@ pub struct HostGrant {
     /// Set while it is retired.
     #[prost(message, optional, tag = "5")]
     pub retirement: Option<HostRetirement>,
+    /// The name that it was given because its own was taken.
+    #[prost(string, tag = "6")]
+    pub unique_name: String,
 }
 
 /// The end of an ephemeral host.
@@ -94,18 +97,21 @@ pub enum GrantChange {
     /// Forgets the hosts that were retired before this time.
     #[prost(int64, tag = "6")]
     Forget(i64),
+    /// Gives the host a unique name.
+    #[prost(string, tag = "7")]
+    Rename(String),
 }
 
 #[derive(Clone, PartialEq, Message)]
 struct GrantCommand {
     #[prost(bytes = "vec", tag = "1")]
     host: Vec<u8>,
-    #[prost(oneof = "GrantChange", tags = "2, 3, 4, 5, 6")]
+    #[prost(oneof = "GrantChange", tags = "2, 3, 4, 5, 6, 7")]
     change: Option<GrantChange>,
 }
 
 impl GrantChange {
-    /// Returns its command. Only `Enrol` and `Retire` have a host.
+    /// Returns its command. Only `Enrol`, `Retire` and `Rename` have a host.
     #[must_use]
     pub fn command(self, host: Option<HostId>) -> EncodedCommand {
         let host = host.map_or_else(Vec::new, |id| id.0.to_be_bytes().to_vec());
@@ -166,6 +172,10 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
                 host_key,
                 &HostGrant { retirement: Some(retirement).filter(|it| it.at_ms != 0), ..grant },
             );
+        }
+        GrantChange::Rename(unique_name) => {
+            let grant = load(state, &host_key).ok_or(CommandRefusal::Missing)?;
+            save(state, host_key, &HostGrant { unique_name, ..grant });
         }
         GrantChange::Forget(before_ms) => {
             for (id, grant) in grants(state) {

@@ -19,6 +19,7 @@ use std::path::Path;
 use std::time::Duration;
 use strobe_cluster::{AgreedState, NodeIdentity, RaftStore};
 use strobe_journal::disk;
+use strobe_wire::link::DistrustReason;
 use strobe_wire::link::{Alpn, LinkEvent, LinkSocket, QuicLink};
 use strobe_wire::lookup::addresses;
 use strobe_wire::message::{ControlMessage, IncomingMessage, MessageReader, encode};
@@ -130,7 +131,13 @@ fn ask(seed: &str, name: &str, token: EnrolmentToken, disk: u64) -> Result<NodeI
             }
             Ok(None) => {}
             Err(why) if why == empty_answer(seed) => return Err(why),
-            Err(why) => failure = why,
+            Err(why) if why.contains(&DistrustReason::BrokerForeign.to_string()) => {
+                "it has another cluster secret, or none".clone_into(&mut failure);
+            }
+            Err(why) => {
+                failure =
+                    why.replace("the token is from its cluster", "it has the same cluster secret");
+            }
         }
     }
     Err(failure)

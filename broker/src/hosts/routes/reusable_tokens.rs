@@ -54,7 +54,7 @@ pub(crate) fn create(
             return Err(bad_value(
                 "label",
                 text,
-                "NAME=VALUE, with each name once, and not `instance` or `service_name`",
+                "NAME=VALUE, with each name once, of letters, digits and _, and not `instance`, `service_name` or `__…`",
             ));
         }
     }

@@ -81,5 +81,10 @@ fn certificates(
 }
 
 pub(crate) fn unusable(reason: impl Display) -> String {
-    format!("cannot use `tls_config`: {reason}")
+    let text = format!("cannot use `tls_config`: {reason}");
+    if text.contains("UnsupportedCertVersion") {
+        text + "; the certificate must be X.509 version 3"
+    } else {
+        text
+    }
 }

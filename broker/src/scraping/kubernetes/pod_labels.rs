@@ -1,13 +1,13 @@
 //! Adds a pod's Kubernetes labels to its logs. The broker does it, so that agents need no access to the API.
 
-use super::watch::{ResourceWatch, WatchState, WatchedResource};
+use super::watch::{ResourceWatch, WATCHES, WatchState, WatchedResource};
 use crate::logs::LogReply;
 use crate::logs::ingest::writer::RunLabeler;
 use crate::settings::config::split_list;
 use crate::system::clock::monotonic;
 use crate::system::threads::lock;
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use strobe_scrape::kubernetes::config::{ApiServer, ObjectKind, ObjectSelector};
 use strobe_scrape::kubernetes::labels::{PackedLabels, label_name};
@@ -56,6 +56,19 @@ pub(crate) fn start(settings: &Settings) -> Option<RunLabeler> {
     Some(RunLabeler(Box::new(move |run| labels.add_to(run))))
 }
 
+/// Returns why pods cannot be watched for their logs' sake.
+pub(crate) fn problem() -> Option<String> {
+    let watches = Vec::from_iter(lock(&WATCHES).iter().filter_map(Weak::upgrade));
+    watches.iter().find_map(|watch| {
+        let state = lock(&watch.state);
+        state
+            .error
+            .as_ref()
+            .filter(|_| state.keeps_deleted)
+            .map(|why| format!("the logs of new pods lack their labels: {why}"))
+    })
+}
+
 impl PodLabels {
     fn add_to(&mut self, run: &mut LogRun) -> Result<(), LogReply> {
         let value =
@@ -71,7 +84,9 @@ impl PodLabels {
             self.logged_error.clone_from(&state.error);
         }
         if state.revision == 0 && monotonic() < self.patient_until {
-            return Err(LogReply::Retry("the broker is listing the pods".to_owned()));
+            return Err(LogReply::Retry(
+                state.error.clone().unwrap_or_else(|| "the broker is listing the pods".to_owned()),
+            ));
         }
 
         let labels =

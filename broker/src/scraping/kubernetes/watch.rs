@@ -232,7 +232,7 @@ fn check_count(objects: usize) -> Result<(), KubeError> {
     }
 }
 
-static WATCHES: Mutex<Vec<Weak<ResourceWatch>>> = Mutex::new(Vec::new());
+pub(super) static WATCHES: Mutex<Vec<Weak<ResourceWatch>>> = Mutex::new(Vec::new());
 
 /// A parsed page takes about ten times its JSON.
 const PAGE_OBJECTS: &str = "100";

@@ -1,5 +1,6 @@
 {{/* The prefix of all names. A StatefulSet's name must leave room for a revision hash in a label of 63 characters. */}}
 {{- define "strobe.name" -}}
+{{- if not (regexMatch "^[a-z][-a-z0-9]*$" .Release.Name) }}{{ fail "the release's name must begin with a letter, and have no dots" }}{{ end -}}
 {{ contains "strobe" .Release.Name | ternary .Release.Name (print .Release.Name "-strobe") | trunc 52 | trimSuffix "-" }}
 {{- end }}
 

@@ -45,6 +45,38 @@ fn a_renamed_host_is_welcomed_without_a_quorum() {
     });
 }
 
+/// After its shard had moved to a broker that knew neither host, a namesake sent as the other host.
+#[test]
+fn a_namesake_keeps_its_name_at_a_broker_that_knows_neither_host() {
+    let mut site = CopySite::start("namesake", ["copies=2"; 3]);
+    let work = Folder::new("namesake-agents");
+    let token = site.command(0, "token create --reusable");
+    let flags = format!("--broker {} --instance db --token {token}", site.cluster.address(0));
+    let mut first = LoggedProgram::agent(&work, "first", &flags);
+    site.await_text(0, "hosts", "db");
+    let _second = LoggedProgram::agent(&work, "second", &flags);
+    site.await_text(0, "hosts", "db~");
+
+    first.process.terminate();
+    let sessions = |site: &CopySite| [0, 1, 2].map(|at| site.cluster.sessions(at) == 1);
+    wait("one is left", PATIENCE_S, || sessions(&site).iter().filter(|it| **it).count() == 1);
+    let owner = sessions(&site).iter().position(|it| *it).unwrap();
+    site.cluster.kill(owner);
+    let others = [1, 2].map(|step| (owner + step) % 3);
+    wait("it has moved", PATIENCE_S, || others.iter().any(|at| site.cluster.sessions(*at) == 1));
+    let moved_s = crate::access::client::now_ms() / 1000 + 1;
+    let senders = || {
+        Vec::from_iter(
+            site.cluster
+                .query(others[0], &format!("(timestamp(node_load1) > {moved_s}) * 0"))
+                .0
+                .into_keys(),
+        )
+    };
+    wait("it sends", PATIENCE_S, || !senders().is_empty());
+    assert!(senders()[0].starts_with("db~"), "{:?}", senders());
+}
+
 fn check(mut site: CopySite) {
     let work = Folder::new("reusable-agents");
     let file = |name: &str| work.path().join(name);
