@@ -12,7 +12,6 @@ use crate::error::QueryError;
 use crate::reduce::{LOOKBACK_MS, LeafReduction, StepReducer};
 use crate::syntax;
 use crate::value::{ABSENT, NAME};
-use crate::version::PromQlVersion;
 use promql_parser::parser::VectorSelector;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -83,17 +82,12 @@ impl StandingRound<'_> {
 
     /// Returns `None` for a leaf that cannot be followed.
     fn key_of(&self, matchers: Vec<LabelMatcher>, leaf: &LeafReduction) -> Option<LeafKey> {
-        let lookback_ms = -leaf.timing.version.first_ms(-LOOKBACK_MS);
         let (function, range_ms) = match &leaf.reducer {
-            StepReducer::Newest => (LeafFunction::Newest, lookback_ms),
-            StepReducer::NewestTime => (LeafFunction::NewestTime, lookback_ms),
+            StepReducer::Newest => (LeafFunction::Newest, LOOKBACK_MS),
+            StepReducer::NewestTime => (LeafFunction::NewestTime, LOOKBACK_MS),
             StepReducer::Window { function, range_ms, .. } => {
                 function.summary?;
-                let name = function.name.to_owned();
-                match leaf.timing.version {
-                    PromQlVersion::V2 => (LeafFunction::Window(name), *range_ms),
-                    PromQlVersion::V3 => (LeafFunction::OpenWindow(name), *range_ms),
-                }
+                (LeafFunction::Window(function.name.to_owned()), *range_ms)
             }
         };
 

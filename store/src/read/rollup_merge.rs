@@ -95,32 +95,27 @@ impl RollupMerge {
             ),
         };
 
-        let mut cells = Vec::new();
-        let wanted = (0..ROLLUP_FIELDS).map(|field| column * stride + field).chain(steps);
-        for adjacent in Vec::from_iter(wanted.enumerate())
-            .chunk_by(|a, b| a.1 / GROUP_COLUMNS == b.1 / GROUP_COLUMNS)
-        {
-            let group = block.group(adjacent[0].1 / GROUP_COLUMNS)?;
-            for &(field, column) in adjacent {
-                block.column(&group, column, &times, &valid, &mut |time, raw| {
-                    cells.extend(bounds.contains(time).then_some((
-                        time,
-                        field,
-                        f64::from_bits(raw),
-                    )));
-                })?;
-            }
-        }
+        let mut tags = BTreeMap::new();
+        let read = |column: usize, each: &mut dyn FnMut(i64, f64)| {
+            let group = block.group(column / GROUP_COLUMNS)?;
+            block.column(&group, column, &times, &valid, &mut |time, raw| {
+                if bounds.contains(time) {
+                    each(time, f64::from_bits(raw));
+                }
+            })
+        };
 
-        // Finding a bucket costs more than decoding it, so each is looked up once. Its tag sorts last.
-        cells.sort_by_key(|cell| cell.0);
-        for cells in cells.chunk_by(|a, b| a.0 == b.0) {
-            let (fields, tags) =
-                cells.split_at(cells.partition_point(|cell| cell.1 < ROLLUP_FIELDS));
-            let Some(&(time, ..)) = fields.first() else { continue };
-            let tag = tags.last().map_or(0.0, |cell| cell.2);
-            let row = self.row(decode_step(tag), time);
-            for &(_, field, value) in fields {
+        // The tags come first, since they decide which bucket a value goes to.
+        if let Some(steps) = steps {
+            read(steps, &mut |time, step| {
+                tags.insert(time, step);
+            })?;
+        }
+        for field in 0..ROLLUP_FIELDS {
+            read(column * stride + field, &mut |time, value| {
+                let tag = tags.get(&time).copied().unwrap_or(0.0);
+                let row = self.row(decode_step(tag), time);
+
                 if field == COUNT && value > 0.0 {
                     match first_in_step(sample_times, time, block.meta.step_ms.into(), value) {
                         Some(first_ms) => row.first_ms = row.first_ms.min(first_ms),
@@ -138,7 +133,7 @@ impl RollupMerge {
                     Some(sample_ms) => row.merge_last(sample_ms, value),
                     None => row.merge(time, field, value),
                 }
-            }
+            })?;
         }
         Ok(())
     }

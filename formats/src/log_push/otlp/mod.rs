@@ -3,12 +3,10 @@
 //! Some resource attributes become labels, and the body becomes the line. Everything else is structured metadata.
 
 mod json;
-pub(crate) mod message;
 mod protobuf;
 
 pub use json::decode_json;
-pub(crate) use json::parse_tree;
-pub use protobuf::{decode_protobuf, partial_success, status};
+pub use protobuf::{decode_protobuf, partial_success};
 
 use super::attributes::{as_text, flatten};
 use super::collector::StreamHandle;

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use std::fmt::Write;
 
 /// Bounds the values that one resource, scope or record expands to.
-pub(super) struct ValueBudget {
+struct ValueBudget {
     values_left: usize,
 }
 
@@ -45,15 +45,7 @@ pub fn decode_protobuf(body: &[u8], collector: &mut PushCollector<'_>) -> Result
     Ok(())
 }
 
-/// Encodes the `Status` that is the body of an error.
-#[must_use]
-pub fn status(why: &str) -> Vec<u8> {
-    let mut status = Vec::new();
-    put_bytes(&mut status, 2, why.as_bytes());
-    status
-}
-
-/// Encodes the response that says how many records or points were rejected, and why.
+/// Encodes the `ExportLogsServiceResponse` that says how many records were rejected, and why.
 #[must_use]
 pub fn partial_success(rejected: u64, why: &str) -> Vec<u8> {
     let mut partial = Vec::new();
@@ -88,11 +80,11 @@ fn record(message: &[u8]) -> Result<OtlpRecord, PushError> {
 }
 
 impl ValueBudget {
-    pub(super) fn new() -> Self {
+    fn new() -> Self {
         Self { values_left: VALUES_MAX }
     }
 
-    pub(super) fn attributes(
+    fn attributes(
         &mut self,
         fields: MessageFields<'_>,
         number: u64,
@@ -110,7 +102,7 @@ impl ValueBudget {
     fn value(&mut self, fields: MessageFields<'_>, depth: usize) -> Result<Value, PushError> {
         if self.values_left == 0 || depth > DEPTH_MAX {
             return Err(PushError::Malformed(format!(
-                "a record has over {VALUES_MAX} values, or nests them over {DEPTH_MAX} deep"
+                "a log record has over {VALUES_MAX} values, or nests them over {DEPTH_MAX} deep"
             )));
         }
         self.values_left -= 1;

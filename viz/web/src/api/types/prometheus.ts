@@ -3,14 +3,8 @@
 export type Labels = Record<string, string>;
 
 export interface MatrixResponse {
-  data?: { result?: { metric: Labels; values?: [seconds: number, value: string][]; histograms?: HistogramSample[] }[] };
+  data?: { result?: { metric: Labels; values: [seconds: number, value: string][] }[] };
 }
-
-/** A native histogram. Empty buckets are left out. */
-export type HistogramSample = [
-  seconds: number,
-  { buckets?: [boundaryRule: number, lower: string, upper: string, count: string][] },
-];
 
 export interface LabelValues {
   data: string[];
