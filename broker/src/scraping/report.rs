@@ -152,7 +152,7 @@ impl ScrapeService {
         let buffer = &self.writes.scraped;
         let is_skipping = wall_ms() < self.skipped_at_ms.load(Ordering::Relaxed) + SKIP_SHOWN_MS;
         let own = [
-super::kubernetes::pod_labels::problem(),
+            super::kubernetes::pod_labels::problem(),
             lock(&self.loaded).has_reload_failed.then(|| "the last reload failed, so the previous prometheus.yml is in force; run `strobe alerts reload` to see why".to_owned()),
             lock(&buffer.failure).as_ref().map(|why| format!("scraped samples are being dropped: {why}")),
             is_skipping.then(|| "scrapes were skipped in the last 5 minutes: the broker is overloaded, or too many targets hang".to_owned()),
