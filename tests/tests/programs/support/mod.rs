@@ -385,6 +385,16 @@ impl Cluster {
         usize::try_from(number).expect("small")
     }
 
+    /// Waits for the broker that has the only agent. Sessions are counted a moment after they begin or end.
+    pub(crate) fn await_owner(&self) -> usize {
+        let mut sessions = Vec::new();
+        wait("one session is counted", 60, || {
+            sessions = Vec::from_iter((0..self.brokers.len()).map(|at| self.sessions(at)));
+            sessions.iter().sum::<usize>() == 1
+        });
+        sessions.iter().position(|count| *count == 1).expect("one has it")
+    }
+
     pub(crate) fn get(&self, at: usize, path: &str, query: &str) -> serde_json::Value {
         serde_json::from_str(&self.brokers[at].text(path, query)).expect("JSON")
     }

@@ -29,7 +29,7 @@ fn a_renamed_host_is_welcomed_without_a_quorum() {
         &format!("--broker {} --instance web --token {token}", site.cluster.address(0)),
     );
     site.await_text(0, "hosts", "web");
-    let owner = (0..3).find(|at| site.cluster.sessions(*at) == 1).unwrap();
+    let owner = site.cluster.await_owner();
 
     agent.process.terminate();
     (0..3)
@@ -57,10 +57,11 @@ fn a_namesake_keeps_its_name_at_a_broker_that_knows_neither_host() {
     let _second = LoggedProgram::agent(&work, "second", &flags);
     site.await_text(0, "hosts", "db~");
 
+    wait("both are counted", PATIENCE_S, || {
+        (0..3).map(|at| site.cluster.sessions(at)).sum::<usize>() == 2
+    });
     first.process.terminate();
-    let sessions = |site: &CopySite| [0, 1, 2].map(|at| site.cluster.sessions(at) == 1);
-    wait("one is left", PATIENCE_S, || sessions(&site).iter().filter(|it| **it).count() == 1);
-    let owner = sessions(&site).iter().position(|it| *it).unwrap();
+    let owner = site.cluster.await_owner();
     site.cluster.kill(owner);
     let others = [1, 2].map(|step| (owner + step) % 3);
     wait("it has moved", PATIENCE_S, || others.iter().any(|at| site.cluster.sessions(*at) == 1));
