@@ -28,7 +28,10 @@ const GROUPS: [[&str; 2]; 6] = [
     ["Alert commands", "alerts ack silence rules"],
     ["Host commands", "hosts token config host burst"],
     ["Access commands", "user key session audit"],
-    ["Cluster and storage commands", "cluster backup archive restore series store encryption"],
+    [
+        "Cluster and storage commands",
+        "cluster backup archive restore import series store encryption",
+    ],
     ["Other commands", "plan score sim completions version"],
 ];
 

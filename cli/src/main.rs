@@ -15,9 +15,11 @@ mod help;
 mod host_table;
 mod hosts;
 mod http;
+mod import;
 mod logs;
 mod output;
 mod plan;
+mod progress;
 mod query;
 mod rules;
 mod score;
@@ -115,6 +117,9 @@ enum Command {
     /// Inspect and manage the archive in a bucket.
     #[command(subcommand)]
     Archive(archive::ArchiveCommand),
+    /// Import history from Prometheus.
+    #[command(subcommand)]
+    Import(import::ImportCommand),
     /// Delete samples by selector and time.
     #[command(subcommand)]
     Series(series::SeriesCommand),
@@ -243,6 +248,7 @@ fn run(command: Command) -> Result<ExitCode, String> {
         Command::Backup(args) => output::print(&backup::run(&args)?),
         Command::Restore(args) => output::print(&backup::restore(&args)?),
         Command::Archive(command) => return archive::run(&command),
+        Command::Import(command) => import::run(&command)?,
         Command::Series(command) => output::print(&series::run(&command)?),
         Command::Encryption(command) => return encryption::run(&command),
         Command::Store(StoreCommand::Check { dir, keys }) => return store_check(&dir, &keys),

@@ -54,6 +54,12 @@ pub(crate) fn run(args: &QueryArgs) -> Result<(), String> {
         return Ok(());
     }
     let answer: Value = serde_json::from_str(&body).map_err(|why| why.to_string())?;
+    if items(&answer["data"]["result"])
+        .iter()
+        .any(|it| it.get("histogram").or_else(|| it.get("histograms")).is_some())
+    {
+        return Err("the result is a native histogram: apply histogram_quantile or histogram_count, or use --json".to_owned());
+    }
     if args.export.is_requested() {
         return command_result(samples::write(&args.export, &answer));
     }

@@ -98,6 +98,12 @@ pub(crate) struct UpArgs {
     /// STROBE_PROMETHEUS_CONFIG].
     #[arg(long, value_name = "FILE")]
     prometheus_config: Option<String>,
+    /// Major version of Prometheus whose results queries and rules have: 2 or 3 [default: 2] [env: STROBE_PROMQL].
+    #[arg(long, value_name = "VERSION")]
+    promql: Option<String>,
+    /// Comma-separated OpenTelemetry resource attributes that become labels [env: STROBE_OTLP_PROMOTE].
+    #[arg(long, value_name = "NAMES")]
+    otlp_promote: Option<String>,
     /// Path to an alertmanager.yml with notification routes and receivers [env: STROBE_ALERTMANAGER_CONFIG].
     #[arg(long, value_name = "FILE")]
     alertmanager_config: Option<String>,
@@ -337,6 +343,8 @@ fn overrides(args: &UpArgs) -> Vec<String> {
     put("broker.archive_cache", args.archive_cache.clone());
     put("broker.name", args.broker_name.clone());
     put("broker.seeds", args.seeds.clone());
+    put("broker.promql", args.promql.clone());
+    put("broker.otlp_promote", args.otlp_promote.clone());
     put("broker.cluster_secret", args.cluster_secret.clone());
     put("broker.store", args.store.clone());
     put("broker.dashboards", (!args.dashboards.is_empty()).then(|| args.dashboards.join(",")));

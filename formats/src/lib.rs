@@ -6,8 +6,16 @@ pub mod go_regex;
 #[cfg(feature = "log-push")]
 #[doc(hidden)]
 pub mod log_push;
+#[doc(hidden)]
+pub mod native_histogram;
+#[cfg(feature = "log-push")]
+#[doc(hidden)]
+pub mod otlp_metrics;
 pub mod prometheus_text;
 mod protobuf;
 pub mod remote_write;
 #[doc(hidden)]
 pub mod syslog;
+#[cfg(feature = "log-push")]
+#[doc(hidden)]
+pub mod tsdb;

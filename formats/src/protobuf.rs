@@ -129,6 +129,55 @@ impl<'m> MessageFields<'m> {
         self.clone().numbered(number).try_fold([].as_slice(), |_, bytes| bytes).map(Self::new)
     }
 
+    /// Returns the last field of this number.
+    pub(crate) fn field(
+        &self,
+        number: u64,
+    ) -> Result<Option<ProtobufField<'m>>, MalformedProtobuf> {
+        self.clone().try_fold(None, |found, field| {
+            Ok(Some(field?).filter(|it| it.number == number).or(found))
+        })
+    }
+
+    /// Returns the bits of a number field, which is 0 if it is absent.
+    pub(crate) fn bits(&self, number: u64) -> Result<u64, MalformedProtobuf> {
+        match self.field(number)?.map(|it| it.value) {
+            None => Ok(0),
+            Some(FieldValue::Varint(bits) | FieldValue::Fixed64(bits)) => Ok(bits),
+            Some(_) => Err(MalformedProtobuf),
+        }
+    }
+
+    /// Returns the bits of a repeated number field, packed or not. `take` reads one that is packed.
+    pub(crate) fn repeated(
+        &self,
+        number: u64,
+        take: fn(&mut &[u8]) -> Option<u64>,
+    ) -> Result<Vec<u64>, MalformedProtobuf> {
+        let mut all = Vec::new();
+        for field in self.clone() {
+            match Some(field?).filter(|it| it.number == number).map(|it| it.value) {
+                None => {}
+                Some(FieldValue::Varint(bits) | FieldValue::Fixed64(bits))
+                    if all.len() < REPEATED_MAX =>
+                {
+                    all.push(bits);
+                }
+                Some(FieldValue::Bytes(mut packed)) => {
+                    while !packed.is_empty() {
+                        all.push(
+                            take(&mut packed)
+                                .filter(|_| all.len() < REPEATED_MAX)
+                                .ok_or(MalformedProtobuf)?,
+                        );
+                    }
+                }
+                Some(_) => return Err(MalformedProtobuf),
+            }
+        }
+        Ok(all)
+    }
+
     /// Returns a string field, with invalid UTF-8 replaced.
     pub(crate) fn last_text(
         &self,
@@ -151,6 +200,21 @@ impl ProtobufField<'_> {
         }
     }
 }
+
+#[cfg(feature = "log-push")]
+pub(crate) fn take_fixed64(input: &mut &[u8]) -> Option<u64> {
+    Some(u64::from_le_bytes(input.split_off(..8)?.try_into().ok()?))
+}
+
+/// Decodes an `sint32` or `sint64`.
+#[cfg(feature = "log-push")]
+pub(crate) fn zigzag(bits: u64) -> i64 {
+    (bits >> 1).cast_signed() ^ -(bits & 1).cast_signed()
+}
+
+/// Packed numbers take up to 8 times their size once they are decoded.
+#[cfg(feature = "log-push")]
+pub(crate) const REPEATED_MAX: usize = 1 << 17;
 
 /// Appends a string, bytes or an inner message.
 pub(crate) fn put_bytes(out: &mut Vec<u8>, number: u8, bytes: &[u8]) {

@@ -10,7 +10,16 @@
 //! [`WriteTally`], whose text the sender gets with status 400. Only a malformed body is refused as a whole.
 //! Metadata and exemplars, which are not in the specification, are skipped.
 
+#[cfg(feature = "log-push")]
+#[doc(hidden)]
+pub mod builder;
+#[cfg(feature = "log-push")]
+#[doc(hidden)]
+pub mod histograms;
 mod raw;
+#[cfg(feature = "log-push")]
+#[doc(hidden)]
+pub mod second_version;
 mod tally;
 
 pub use crate::protobuf::MalformedProtobuf;

@@ -133,7 +133,14 @@ impl PeerProcess {
             PeerKind::VictoriaMetrics => {
                 http.must(&get("/internal/force_flush"))?;
                 http.must(&get("/internal/force_merge"))?;
-                run::sleep_until(run::now() + MERGE_WAIT);
+                // Until the merge ends, the data is on the disk twice.
+                loop {
+                    run::sleep_until(run::now() + MERGE_WAIT);
+                    let metrics = http.must(&get("/metrics"))?;
+                    if String::from_utf8_lossy(&metrics).contains("vm_active_force_merges 0") {
+                        break;
+                    }
+                }
                 self.terminate();
                 Ok(bytes_of(&self.dir.join("data/data")))
             }

@@ -4,8 +4,9 @@
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
-use crate::statistics::quantile;
+use crate::statistics::{CompensatedSum, mean, quantile};
 use crate::value::{ABSENT, SeriesLabels, StepSeries, Vector, drop_empty, is_absent, number};
+use crate::version::PromQlVersion;
 use promql_parser::parser::LabelModifier;
 use promql_parser::parser::token::{
     T_AVG, T_BOTTOMK, T_COUNT, T_GROUP, T_MAX, T_MIN, T_QUANTILE, T_STDDEV, T_STDVAR, T_SUM,
@@ -19,6 +20,9 @@ use std::collections::HashMap;
 pub(crate) enum Aggregation {
     Sum,
     Avg,
+    /// PromQL 3's `sum`, which keeps what rounding loses.
+    CompensatedSum,
+    CompensatedAvg,
     Min,
     Max,
     Count,
@@ -50,7 +54,15 @@ struct RankedMember {
 }
 
 impl Aggregation {
-    /// Returns `None` for the experimental operators, and for [`count_values`], which takes a string.
+    pub(crate) fn in_version(self, version: PromQlVersion) -> Self {
+        match (self, version) {
+            (Self::Sum, PromQlVersion::V3) => Self::CompensatedSum,
+            (Self::Avg, PromQlVersion::V3) => Self::CompensatedAvg,
+            _ => self,
+        }
+    }
+
+    /// Returns `None` for those of `aggregate_limit`, and for [`count_values`], which takes a string.
     #[must_use]
     pub(crate) fn from_token(token: TokenId) -> Option<Self> {
         Some(match token {
@@ -212,6 +224,9 @@ pub(crate) fn fold(
             )
         }
 
+        Aggregation::CompensatedSum | Aggregation::CompensatedAvg => {
+            compensated(aggregation, members, meter)
+        }
         Aggregation::Avg => moments(members, meter, |step| step.mean),
         Aggregation::Stddev => moments(members, meter, |step| (step.squares / step.n).sqrt()),
         Aggregation::Stdvar => moments(members, meter, |step| step.squares / step.n),
@@ -241,6 +256,28 @@ fn accumulate(
         }
     }
     Ok(out)
+}
+
+fn compensated(
+    aggregation: Aggregation,
+    members: &[&[f64]],
+    meter: &WorkMeter<'_>,
+) -> Result<Vec<f64>, QueryError> {
+    let mut by_step = vec![(CompensatedSum::default(), 0.0); step_count(members)];
+    for values in members {
+        meter.spend(values.len())?;
+        for ((sum, n), &value) in by_step.iter_mut().zip(*values).filter(|it| !is_absent(*it.1)) {
+            sum.add(value);
+            *n += 1.0;
+        }
+    }
+
+    let results = by_step.into_iter().enumerate().map(|(step, (sum, n))| match aggregation {
+        _ if n == 0.0 => ABSENT,
+        Aggregation::CompensatedSum => sum.value(),
+        _ => sum.divided_by(n).unwrap_or_else(|| mean(&Vec::from_iter(at_step(members, step)))),
+    });
+    Ok(results.collect())
 }
 
 fn quantiles(
@@ -403,7 +440,7 @@ fn rank_members(
     clippy::cast_sign_loss,
     reason = "k was checked to be at least 1 and below 2^63; more than usize::MAX is all"
 )]
-fn k_as_count(k: f64) -> Result<usize, QueryError> {
+pub(crate) fn k_as_count(k: f64) -> Result<usize, QueryError> {
     // This is 2^63. No range contains NaN, so NaN is refused as well.
     const LIMIT: f64 = 9_223_372_036_854_775_808.0;
     if !(-LIMIT..LIMIT).contains(&k) {

@@ -8,7 +8,7 @@
 //! it makes no two series equal, and the sources differ in `job` or `instance`.
 
 use crate::aggregate::{Aggregation, fold, group_labels};
-use crate::call::range_argument;
+use crate::call_arguments::range_argument;
 use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
@@ -90,6 +90,10 @@ impl Evaluation<'_> {
             self.meter.memory.charge(size_of_val(&values[..]))?;
             Ok(Some((group, values)))
         })?;
+
+        if let Some(part) = parts.first().filter(|_| !found.is_empty()) {
+            self.annotate_window(&leaf.reducer, part.label(0, NAME).unwrap_or_default());
+        }
 
         let mut members: Vec<Vec<&[f64]>> = vec![Vec::new(); groups.labels.len()];
         for (group, values) in &found {

@@ -13,9 +13,10 @@ use crate::reduce::LeafReduction;
 use crate::scope::LabelScope;
 use crate::syntax::{self, millis};
 use crate::value::{StepGrid, Vector};
+use crate::version::PromQlVersion;
 use crate::windows::LeafTiming;
 use promql_parser::parser::{AtModifier, Expr, Offset, VectorSelector};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::SystemTime;
 use strobe_store::{Store, TimeRange};
 
@@ -33,6 +34,8 @@ pub(crate) struct Evaluation<'a> {
     pub(crate) samples_scanned: AtomicU64,
     pub(crate) notes: &'a QueryNotes,
     pub(crate) audience: QueryAudience,
+    pub(crate) version: PromQlVersion,
+    pub(crate) histograms: HistogramUse,
     pub(crate) shortcut: Option<&'a dyn VectorShortcut>,
 }
 
@@ -62,6 +65,20 @@ pub(crate) enum QueryAudience {
     Chart,
 }
 
+/// Where a query may have histograms. Only the evaluating thread uses the flags, so they are relaxed.
+pub(crate) struct HistogramUse {
+    pub(crate) may_be_result: bool,
+    pub(crate) is_in_function: AtomicBool,
+    /// The error that is being returned is that of a selected histogram.
+    pub(crate) was_refused: AtomicBool,
+}
+
+impl HistogramUse {
+    pub(crate) fn new(may_be_result: bool) -> Self {
+        Self { may_be_result, is_in_function: false.into(), was_refused: false.into() }
+    }
+}
+
 impl Evaluation<'_> {
     /// Returns the shortcut, except for the steps of a subquery.
     pub(crate) fn shortcut_for(&self, steps: StepGrid) -> Option<&dyn VectorShortcut> {
@@ -75,7 +92,12 @@ impl Evaluation<'_> {
         at: Option<&AtModifier>,
         offset: Option<&Offset>,
     ) -> Result<LeafTiming, QueryError> {
-        Ok(LeafTiming { steps, at_ms: self.at_ms(at)?, offset_ms: syntax::offset_ms(offset)? })
+        Ok(LeafTiming {
+            steps,
+            version: self.version,
+            at_ms: self.at_ms(at)?,
+            offset_ms: syntax::offset_ms(offset)?,
+        })
     }
 
     /// Resolves an `@` modifier to milliseconds since 1970.

@@ -3,14 +3,14 @@
 //! A broker builds one [`QueryEngine`]. For each request it calls `for_query`, then `instant` or `range` on
 //! the result, and last collects `notes` and the store's warnings.
 
-use crate::context::{Evaluation, QueryAudience};
+use crate::context::{Evaluation, HistogramUse, QueryAudience};
 use crate::deadline::{Deadline, WorkMeter};
 use crate::error::QueryError;
 use crate::limits::QueryLimits;
 use crate::memory::QueryMemory;
 use crate::notes::QueryNotes;
 use crate::options::ReadOptions;
-use crate::parse::parse;
+use crate::parse::{parse, parse_for_step};
 use crate::peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores};
 use crate::rollup_plan::ReadPlan;
 use crate::scope::LabelScope;
@@ -19,6 +19,7 @@ use crate::syntax::{matchers, millis, without_parens};
 use crate::value::{
     ExpressionValue, RawSeries, Sample, SeriesLabels, StepGrid, StepSeries, drop_empty,
 };
+use crate::version::PromQlVersion;
 use promql_parser::parser::Expr;
 use promql_parser::parser::value::ValueType;
 use std::sync::Arc;
@@ -37,6 +38,8 @@ pub struct QueryEngine {
     standing: Arc<SharedWork>,
     notes: QueryNotes,
     audience: QueryAudience,
+    version: PromQlVersion,
+    returns_histograms: bool,
     /// Accessed with relaxed ordering, since no other data is published through it.
     peak_bytes: Arc<AtomicUsize>,
 }
@@ -75,6 +78,8 @@ impl QueryEngine {
             peer_selector: None,
             options,
             scope: LabelScope::default(),
+            version: PromQlVersion::default(),
+            returns_histograms: false,
             standing,
             notes,
             audience,
@@ -92,6 +97,34 @@ impl QueryEngine {
     #[must_use]
     pub fn with_options(self, options: ReadOptions) -> Self {
         Self { options, ..self }
+    }
+
+    /// Chooses the dialect of this engine, and of those made from it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_version(self, version: PromQlVersion) -> Self {
+        Self { version, ..self }
+    }
+
+    /// Returns the dialect.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn version(&self) -> PromQlVersion {
+        self.version
+    }
+
+    /// Returns an engine whose results may be the parts of native histograms, for [`crate::regroup_histograms`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn returning_histograms(&self) -> Self {
+        Self { returns_histograms: true, ..self.clone() }
+    }
+
+    /// Returns whether this query's result consists of such parts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_returned_histograms(&self) -> bool {
+        self.notes.returns_histograms()
     }
 
     /// Limits which stored series this engine, and those made from it, can select. An overlay that is
@@ -135,6 +168,8 @@ impl QueryEngine {
             peer_selector,
             options,
             scope: self.scope.clone(),
+            version: self.version,
+            returns_histograms: self.returns_histograms,
             standing,
             notes,
             audience,
@@ -252,6 +287,8 @@ impl QueryEngine {
             notes: &self.notes,
             audience: self.audience,
             shortcut: None,
+            version: self.version,
+            histograms: HistogramUse::new(self.returns_histograms),
         })
     }
 
@@ -327,7 +364,8 @@ impl QueryEngine {
         match without_parens(expr) {
             Expr::MatrixSelector(matrix) => {
                 let (at, offset) = (matrix.vs.at.as_ref(), matrix.vs.offset.as_ref());
-                let range = evaluation.timing(steps, at, offset)?.span(millis(matrix.range)?);
+                let mut range = evaluation.timing(steps, at, offset)?.span(millis(matrix.range)?);
+                range.start_ms = evaluation.version.first_ms(range.start_ms);
                 if let Some(series) = evaluation.read_overlay_raw(&matrix.vs, range)? {
                     return Ok(QueryOutput::Matrix(series));
                 }
@@ -341,7 +379,7 @@ impl QueryEngine {
             _ => {}
         }
 
-        Ok(match evaluation.eval(expr, steps)? {
+        Ok(match evaluation.eval_result(expr, steps)? {
             ExpressionValue::Scalar(values) => QueryOutput::Scalar(only_sample(at_ms, &values)),
             ExpressionValue::Text(text) => QueryOutput::Text(at_ms, text),
             ExpressionValue::Vector(vector) => {
@@ -367,7 +405,7 @@ impl QueryEngine {
         limits: &QueryLimits,
         deadline: Deadline<'_>,
     ) -> Result<QueryOutput, QueryError> {
-        let expr = parse(text)?;
+        let expr = parse_for_step(text, step_ms)?;
         let steps = range_steps(range, step_ms, limits)?;
         if !matches!(expr.value_type(), ValueType::Scalar | ValueType::Vector) {
             let wanted = "must be Scalar or instant Vector";
@@ -378,7 +416,7 @@ impl QueryEngine {
         }
 
         let evaluation = self.evaluation(range, limits, deadline)?;
-        let vector = match evaluation.eval(&expr, steps)? {
+        let vector = match evaluation.eval_result(&expr, steps)? {
             ExpressionValue::Scalar(values) => {
                 // The result is always a matrix, so a scalar becomes one series without labels.
                 vec![StepSeries { labels: SeriesLabels::default(), values }]

@@ -1,6 +1,7 @@
 //! Walks a syntax tree and evaluates it over all steps at once.
 
 use crate::aggregate::{Aggregation, aggregate, count_values};
+use crate::aggregate_limit::{limit_k, limit_ratio};
 use crate::binary;
 use crate::context::Evaluation;
 use crate::error::QueryError;
@@ -10,9 +11,10 @@ use crate::reduce::StepReducer;
 use crate::syntax::{millis, without_parens};
 use crate::value::{
     ExpressionValue, RawSeries, StepGrid, StepSeries, Vector, drop_empty, drop_names, is_absent,
-    is_label_name, map_samples,
+    map_samples,
 };
-use promql_parser::parser::token::T_COUNT_VALUES;
+use crate::version::PromQlVersion;
+use promql_parser::parser::token::{T_ATAN2, T_COUNT_VALUES, T_LIMIT_RATIO, T_LIMITK};
 use promql_parser::parser::{AggregateExpr, BinaryExpr, Expr, SubqueryExpr};
 use strobe_store::TimeRange;
 
@@ -20,7 +22,8 @@ impl Evaluation<'_> {
     /// Evaluates an expression. Afterwards only its value counts against the query's memory.
     pub(crate) fn eval(&self, expr: &Expr, steps: StepGrid) -> Result<ExpressionValue, QueryError> {
         let before = self.meter.memory.held();
-        let value = self.value_of(expr, steps)?;
+        let value =
+            self.value_of(expr, steps).or_else(|why| self.retry_with_counts(expr, steps, why))?;
         self.meter.memory.settle(before, value.bytes())?;
         self.meter.spend(0)?;
         Ok(value)
@@ -98,7 +101,25 @@ impl Evaluation<'_> {
         } else {
             (self.eval(&expr.lhs, steps)?, self.eval(&expr.rhs, steps)?)
         };
-        combine(expr.op, modifier, [left, right], &self.meter)
+        if self.version == PromQlVersion::V2 {
+            return combine(expr.op, modifier, [left, right], &self.meter);
+        }
+
+        if let (ExpressionValue::Vector(left), ExpressionValue::Vector(right)) = (&left, &right)
+            && expr.op.is_comparison_operator()
+        {
+            // An ambiguous match is an error even if the comparison filters it out. Like a comparison, `atan2`
+            // keeps the name here, but it filters nothing.
+            let held = self.meter.memory.held();
+            binary::vectors(binary::BinaryOperator::Atan2, left, right, modifier, &self.meter)?;
+            self.meter.memory.settle(held, 0)?;
+        }
+        match combine(expr.op, modifier, [left, right], &self.meter)? {
+            ExpressionValue::Vector(vector) if expr.op.id() == T_ATAN2 => {
+                binary::merge_equal_labels(drop_names(vector)).map(ExpressionValue::Vector)
+            }
+            value => Ok(value),
+        }
     }
 
     fn aggregate(&self, expr: &AggregateExpr, steps: StepGrid) -> Result<Vector, QueryError> {
@@ -109,20 +130,38 @@ impl Evaluation<'_> {
             let Some(Expr::StringLiteral(name)) = expr.param.as_deref().map(without_parens) else {
                 return Err(QueryError::Parse("count_values needs a label name".to_owned()));
             };
-            if !is_label_name(&name.val) {
+            if !self.version.is_label_name(&name.val) {
                 return Err(QueryError::Execution(format!("invalid label name {:?}", name.val)));
             }
             let vector = self.vector(&expr.expr, steps)?;
             return count_values(&name.val, &vector, modifier, &self.meter);
         }
 
-        let Some(aggregation) = Aggregation::from_token(expr.op.id()) else {
-            return Err(QueryError::Unsupported(format!("the aggregation {}", expr.op)));
-        };
         let parameter = match &expr.param {
             Some(parameter) => self.scalar(parameter, steps)?,
             None => Vec::new(),
         };
+
+        let Some(aggregation) = Aggregation::from_token(expr.op.id()) else {
+            return match expr.op.id() {
+                T_LIMITK => limit_k(self.vector(&expr.expr, steps)?, modifier, &parameter),
+                T_LIMIT_RATIO => {
+                    self.annotate_ratio(&parameter);
+                    limit_ratio(self.vector(&expr.expr, steps)?, &parameter)
+                }
+                _ => Err(QueryError::Unsupported(format!("the aggregation {}", expr.op))),
+            };
+        };
+        let aggregation = aggregation.in_version(self.version);
+        if self.version == PromQlVersion::V3
+            && matches!(aggregation, Aggregation::Topk | Aggregation::Bottomk)
+            && parameter.iter().any(|k| k.is_nan())
+        {
+            return Err(QueryError::Execution("Parameter value is NaN".to_owned()));
+        }
+        if aggregation == Aggregation::Quantile {
+            self.annotate_quantile(&parameter);
+        }
 
         // Directly over stored series there is a faster way, which does not build the labels of each.
         if let Some(vector) = self.scan_aggregated(aggregation, expr, steps, &parameter)? {
@@ -140,6 +179,7 @@ impl Evaluation<'_> {
     ) -> Result<Vec<RawSeries>, QueryError> {
         let timing = self.timing(outer, subquery.at.as_ref(), subquery.offset.as_ref())?;
         let TimeRange { start_ms: first, end_ms: last } = timing.span(millis(subquery.range)?);
+        let first = self.version.first_ms(first);
         let default_step_ms = self.options.subquery_step_ms.unwrap_or(SUBQUERY_STEP_MS);
         let step_ms = subquery.step.map_or(Ok(default_step_ms), millis)?;
         if step_ms < 1 {

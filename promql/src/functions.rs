@@ -6,13 +6,16 @@
 //! has checked the number and the types of the arguments. If promql-parser does not know the function,
 //! give its [`InstantFunction::signature`] too: `InstantFunction { signature: Some(..), ..entry(..) }`.
 
-use crate::call::FunctionCall;
+use crate::call_arguments::FunctionCall;
 use crate::error::QueryError;
 use crate::histogram;
+use crate::info::info;
+use crate::label_order::sort_by_label;
+use crate::native_histograms::{self as native, HistogramOperand};
 use crate::operators::{LabelReplacement, sort_by_value};
 use crate::reduce::StepReducer;
 use crate::value::{
-    ABSENT, ExpressionValue, NAME, SeriesLabels, StepSeries, is_absent, is_label_name, map_samples,
+    ABSENT, ExpressionValue, NAME, SeriesLabels, StepSeries, is_absent, map_samples,
 };
 use MetricName::{Dropped, Kept};
 use promql_parser::parser::Expr;
@@ -44,11 +47,18 @@ pub(crate) const FUNCTIONS: &[InstantFunction] = &[
     per_sample("deg", |call| call.map(|radians| radians * 180.0 / PI)),
     per_sample("exp", |call| call.map(f64::exp)),
     per_sample("floor", |call| call.map(f64::floor)),
+    entry("histogram_avg", Dropped, |call| call.map_native(|it| it.sum / it.count)),
+    entry("histogram_count", Dropped, |call| call.map_native(|it| it.count)),
+    entry("histogram_fraction", Dropped, histogram_fraction),
     InstantFunction {
         shape: FunctionShape::BucketQuantile,
         ..entry("histogram_quantile", Dropped, histogram_quantile)
     },
+    entry("histogram_stddev", Dropped, |call| call.map_native(|it| native::variance(it).sqrt())),
+    entry("histogram_stdvar", Dropped, |call| call.map_native(native::variance)),
+    entry("histogram_sum", Dropped, |call| call.map_native(|it| it.sum)),
     entry("hour", Dropped, |call| call.map_date(|date| date.hour)),
+    entry("info", Kept, info),
     entry("label_join", Kept, label_join),
     entry("label_replace", Kept, label_replace),
     per_sample("ln", |call| call.map(f64::ln)),
@@ -64,6 +74,8 @@ pub(crate) const FUNCTIONS: &[InstantFunction] = &[
     per_sample("sin", |call| call.map(f64::sin)),
     per_sample("sinh", |call| call.map(f64::sinh)),
     entry("sort", Kept, |call| sort(call, f64::total_cmp)),
+    entry("sort_by_label", Kept, |call| sort_by_label(call, |order| order)),
+    entry("sort_by_label_desc", Kept, |call| sort_by_label(call, Ordering::reverse)),
     entry("sort_desc", Kept, |call| sort(call, |a, b| b.total_cmp(a))),
     per_sample("sqrt", |call| call.map(f64::sqrt)),
     per_sample("tan", |call| call.map(f64::tan)),
@@ -219,7 +231,15 @@ fn sort(
 
 /// `histogram_quantile(φ, v)`
 fn histogram_quantile(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryError> {
-    let quantiles = histogram::quantiles(&call.scalar(0)?, &call.vector(1)?);
+    let phi = call.scalar(0)?;
+    call.evaluation.annotate_quantile(&phi);
+    let buckets = match call.histograms(1, |it, step| native::quantile(it, phi[step]))? {
+        HistogramOperand::Computed(vector) => return Ok(ExpressionValue::Vector(vector)),
+        HistogramOperand::Floats(buckets) => buckets,
+    };
+
+    call.evaluation.annotate_buckets(&buckets);
+    let quantiles = histogram::quantiles(&phi, &buckets);
     if quantiles.is_falling {
         call.evaluation.notes.add(
             "histogram_quantile: some buckets have lower counts than the buckets below them, so the \
@@ -227,6 +247,22 @@ fn histogram_quantile(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryE
         );
     }
     Ok(ExpressionValue::Vector(quantiles.vector))
+}
+
+/// `histogram_fraction(lower, upper, v)`
+fn histogram_fraction(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryError> {
+    let ranges = Vec::from_iter(
+        call.scalar(0)?.into_iter().zip(call.scalar(1)?).map(|(lower, upper)| lower..upper),
+    );
+    Ok(ExpressionValue::Vector(
+        match call.histograms(2, |it, step| native::fraction(it, &ranges[step]))? {
+            HistogramOperand::Computed(vector) => vector,
+            HistogramOperand::Floats(buckets) => {
+                call.evaluation.annotate_buckets(&buckets);
+                histogram::fractions(&ranges, &buckets)
+            }
+        },
+    ))
 }
 
 /// `label_replace(v, destination, replacement, source, regex)`
@@ -238,7 +274,7 @@ fn label_replace(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryError>
     let regex = compile_pattern(pattern).map_err(|why| {
         QueryError::Execution(format!("invalid regular expression in label_replace(): {why}"))
     })?;
-    check_label_name(destination, "label_replace")?;
+    check_label_name(call, destination, "label_replace")?;
 
     let rewrite = LabelReplacement { destination, replacement, source, regex: &regex };
     call.evaluation.meter.announce(rewrite.added_bytes_max(&vector).saturating_mul(2))?;
@@ -253,12 +289,12 @@ fn label_join(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryError> {
     let sources = sources.collect::<Result<Vec<_>, _>>()?;
     let mut vector = call.vector(0)?;
 
-    if let Some(name) = sources.iter().find(|name| !is_label_name(name)) {
+    if let Some(name) = sources.iter().find(|name| !call.evaluation.version.is_label_name(name)) {
         return Err(QueryError::Execution(format!(
             "invalid source label name in label_join(): {name}"
         )));
     }
-    check_label_name(destination, "label_join")?;
+    check_label_name(call, destination, "label_join")?;
 
     for series in &mut vector {
         let values: Vec<&str> = sources.iter().map(|name| series.labels.value(name)).collect();
@@ -271,8 +307,8 @@ fn label_join(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryError> {
     Ok(ExpressionValue::Vector(vector))
 }
 
-fn check_label_name(name: &str, function: &str) -> Result<(), QueryError> {
-    if is_label_name(name) || name == NAME {
+fn check_label_name(call: &FunctionCall<'_>, name: &str, function: &str) -> Result<(), QueryError> {
+    if call.evaluation.version.is_label_name(name) || name == NAME {
         return Ok(());
     }
     Err(QueryError::Execution(format!("invalid destination label name in {function}(): {name}")))

@@ -1,7 +1,10 @@
-//! Quantiles of classic histograms, whose buckets are series with an `le` label.
+//! Quantiles and fractions of classic histograms, whose buckets are series with an `le` label.
 
+use crate::native_histograms::fraction;
 use crate::value::{ABSENT, SeriesLabels, StepSeries, Vector, drop_empty, is_absent};
 use std::collections::HashMap;
+use std::ops::Range;
+use strobe_formats::native_histogram::{BucketScale, HistogramBucket, NativeHistogram};
 
 /// The result of `histogram_quantile`.
 pub(crate) struct HistogramQuantiles {
@@ -61,6 +64,37 @@ pub(crate) fn quantiles(phi: &[f64], vector: &Vector) -> HistogramQuantiles {
     HistogramQuantiles { vector: drop_empty(out), is_falling }
 }
 
+/// Estimates the share of every histogram's observations that lie in a range. There is one range for each step.
+pub(crate) fn fractions(ranges: &[Range<f64>], vector: &Vector) -> Vector {
+    let series = group_histograms(vector).into_iter().map(|histogram| {
+        let values = ranges
+            .iter()
+            .enumerate()
+            .map(|(step, range)| bucket_fraction(range, buckets_at(&histogram, step)));
+        StepSeries { values: values.collect(), labels: histogram.labels }
+    });
+    drop_empty(series.collect())
+}
+
+fn bucket_fraction(range: &Range<f64>, mut buckets: Vec<CumulativeBucket>) -> f64 {
+    if buckets.is_empty() {
+        return ABSENT;
+    }
+    let Some(count) = sort_buckets(&mut buckets) else { return f64::NAN };
+
+    let mut below = CumulativeBucket { upper_bound: f64::NEG_INFINITY, count: 0.0 };
+    let buckets = buckets.into_iter().map(|bucket| {
+        let below = std::mem::replace(&mut below, bucket);
+        HistogramBucket {
+            lower: below.upper_bound,
+            upper: bucket.upper_bound,
+            scale: BucketScale::Custom,
+            count: bucket.count - below.count,
+        }
+    });
+    fraction(&NativeHistogram { count, sum: 0.0, buckets: buckets.collect() }, range)
+}
+
 fn group_histograms(vector: &Vector) -> Vec<ClassicHistogram<'_>> {
     let mut indices: HashMap<SeriesLabels, usize> = HashMap::new();
     let mut histograms: Vec<ClassicHistogram<'_>> = Vec::new();
@@ -104,10 +138,27 @@ pub(crate) fn bucket_quantile(phi: f64, buckets: &mut Vec<CumulativeBucket>) -> 
         return plain(f64::INFINITY);
     }
 
+    if sort_buckets(buckets).is_none() {
+        return plain(f64::NAN);
+    }
+
+    // Interpolation needs counts that never fall, so each is raised to the highest one before it.
+    let (mut highest, mut is_falling) = (f64::NEG_INFINITY, false);
+    for CumulativeBucket { count, .. } in buckets.iter_mut() {
+        highest = if highest < *count || highest == f64::NEG_INFINITY { *count } else { highest };
+        is_falling |= (highest + *count) * ROUNDING < highest - *count;
+        *count = if *count < highest { highest } else { *count };
+    }
+
+    BucketQuantile { value: interpolate(phi, buckets), is_falling }
+}
+
+/// Sorts buckets, and returns the number of observations.
+fn sort_buckets(buckets: &mut Vec<CumulativeBucket>) -> Option<f64> {
     // Without a `+Inf` bucket the number of observations is unknown.
     buckets.sort_by(|a, b| a.upper_bound.total_cmp(&b.upper_bound));
     if buckets.last().is_none_or(|last| last.upper_bound != f64::INFINITY) {
-        return plain(f64::NAN);
+        return None;
     }
 
     // Different series can be the same bucket, such as `le="1"` and `le="1.0"`.
@@ -120,15 +171,7 @@ pub(crate) fn bucket_quantile(phi: f64, buckets: &mut Vec<CumulativeBucket>) -> 
         is_same
     });
 
-    // Interpolation needs counts that never fall, so each is raised to the highest one before it.
-    let (mut highest, mut is_falling) = (f64::NEG_INFINITY, false);
-    for CumulativeBucket { count, .. } in buckets.iter_mut() {
-        highest = if highest < *count || highest == f64::NEG_INFINITY { *count } else { highest };
-        is_falling |= (highest + *count) * ROUNDING < highest - *count;
-        *count = if *count < highest { highest } else { *count };
-    }
-
-    BucketQuantile { value: interpolate(phi, buckets), is_falling }
+    buckets.last().map(|last| last.count)
 }
 
 /// Computes the φ-quantile of sorted buckets whose counts do not fall, linearly within a bucket.

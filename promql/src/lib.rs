@@ -6,11 +6,10 @@
 //!                     └─► store.select, store.scan: one pass a series, one value a step kept
 //! ```
 //!
-//! Semantics are those of Prometheus 2.42, the release this is tested against: range windows are
-//! closed at both ends (`t - range ≤ ts ≤ t`; version 3 leaves the start out), an instant
-//! selector looks back five minutes, both ends included, and ends at a stale marker.
+//! Results are those of Prometheus 2.42, or of Prometheus 3: see `version.rs`. An instant selector looks back five
+//! minutes, and ends at a stale marker.
 //!
-//! What is not supported (native histograms, most experimental functions) is an error that says so.
+//! What is not supported is an error that says so.
 //! Everything is bounded by [`QueryLimits`]; an error names the limit.
 //!
 //! A function is one entry in `functions.rs`, or in `range_functions.rs` if it takes a range vector.
@@ -25,8 +24,10 @@ mod peers;
 mod scope;
 mod scope_text;
 mod value;
+mod version;
 
 // From text to a syntax tree.
+mod durations;
 mod error_position;
 mod parse;
 mod patterns;
@@ -35,8 +36,10 @@ mod tokens;
 
 // Walking the tree, and the operators.
 mod aggregate;
+mod aggregate_limit;
 mod binary;
 mod call;
+mod call_arguments;
 mod context;
 mod dry_run;
 mod eval;
@@ -48,6 +51,9 @@ mod absent;
 mod calendar;
 mod functions;
 mod histogram;
+mod info;
+mod label_order;
+mod native_histograms;
 mod range_functions;
 mod statistics;
 mod summaries;
@@ -65,6 +71,7 @@ mod shortage;
 mod standing;
 
 // What is tracked while a query runs.
+mod annotations;
 mod deadline;
 mod memory;
 mod notes;
@@ -89,3 +96,10 @@ pub use standing::StandingQuery;
 #[doc(hidden)]
 pub use syntax::operands;
 pub use value::{NAME, RawSeries, Sample, SeriesLabels, number};
+#[doc(hidden)]
+pub use {
+    annotations::is_warning,
+    native_histograms::{HistogramSeries, regroup_histograms},
+    parse::prettify,
+    version::PromQlVersion,
+};

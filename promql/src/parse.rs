@@ -1,5 +1,6 @@
 //! Parses a query into a syntax tree, within limits that keep every later recursion shallow.
 
+use crate::durations::{duration_seconds, resolve_durations};
 use crate::error::QueryError;
 use crate::error_position::locate;
 use crate::functions::{FUNCTIONS, FunctionSignature};
@@ -7,6 +8,7 @@ use crate::patterns::parse_with_patterns;
 use crate::range_functions::RANGE_FUNCTIONS;
 use crate::syntax::matchers;
 use crate::tokens::is_line_end;
+use crate::value::seconds;
 use promql_parser::parser::value::ValueType;
 use promql_parser::parser::{Expr, Function, register_extra_functions};
 use std::sync::Once;
@@ -25,6 +27,21 @@ static REGISTER_FUNCTIONS: Once = Once::new();
 /// # Errors
 /// The query is malformed or too large. The message has the position, where there is one.
 pub fn parse(text: &str) -> Result<Expr, QueryError> {
+    parse_for_step(text, 0)
+}
+
+/// Formats a query. One with a duration expression stays as it is, since the tree has only its value.
+///
+/// # Errors
+/// As [`parse`].
+pub fn prettify(text: &str) -> Result<String, QueryError> {
+    let expr = parse_for_step(text, 60_000)?;
+    let is_plain = resolve_durations(text, 60.0).is_ok_and(|resolved| resolved == text);
+    Ok(if is_plain { expr.prettify() } else { text.to_owned() })
+}
+
+/// Parses a query in whose durations `step()` is `step_ms`.
+pub(crate) fn parse_for_step(text: &str, step_ms: i64) -> Result<Expr, QueryError> {
     if QUERY_BYTES_MAX < text.len() {
         let found = text.len();
         return Err(QueryError::Parse(format!(
@@ -32,7 +49,10 @@ pub fn parse(text: &str) -> Result<Expr, QueryError> {
         )));
     }
 
-    // This has to come first: it refuses what would make the parser panic or recurse too deeply.
+    let text =
+        &resolve_durations(text, seconds(step_ms)).map_err(|it| error_at(text, it.at, &it.what))?;
+
+    // This refuses what would make the parser panic or recurse too deeply.
     check_brackets(text)?;
 
     // The parser keeps its functions in one table for the whole process.
@@ -181,7 +201,7 @@ impl ScannedWord {
         if self.text.is_empty() {
             return Ok(0);
         }
-        if self.expects_duration && !is_duration(&self.text) {
+        if self.expects_duration && self.text != "0" && duration_seconds(&self.text).is_none() {
             let what = format!("{:?} is not a duration such as 5m or 1h30m", self.text);
             return Err(error_at(text, self.at, &what));
         }
@@ -193,24 +213,6 @@ impl ScannedWord {
         self.text.clear();
         Ok(usize::from(operator))
     }
-}
-
-/// Returns whether `text` is a sequence of numbers that fit 32 bits, each with a unit.
-fn is_duration(text: &str) -> bool {
-    let mut rest = text;
-    while !rest.is_empty() {
-        let digits = rest.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(rest.len());
-        let Some((number, tail)) = rest.split_at_checked(digits) else { return false };
-        let letters = tail.find(|letter: char| letter.is_ascii_digit()).unwrap_or(tail.len());
-        let Some((unit, tail)) = tail.split_at_checked(letters) else { return false };
-
-        let known = ["y", "w", "d", "h", "m", "s", "ms"].contains(&unit);
-        if !known || number.parse::<u32>().is_err() {
-            return false;
-        }
-        rest = tail;
-    }
-    true
 }
 
 fn skip_string(
@@ -260,7 +262,7 @@ mod tests {
         check("up[1e999]", "1:4: parse error: \"1e999\" is not a duration");
         check("up offset -NaN", "1:12: parse error: \"NaN\" is not a duration");
         check("up[1d5000000000s]", "is not a duration");
-        check("max_over_time(up[5m:0x10])", "is not a duration");
+        check("max_over_time(up[5m:1x])", "is not a duration");
     }
 
     /// `(query, place, what)`: the place is line and column from 1, as Prometheus has them.

@@ -6,10 +6,13 @@
 
 use crate::absent::absent;
 use crate::error::QueryError;
-use crate::statistics::{CompensatedSum, differ, largest, mean, quantile, smallest, sum, variance};
+use crate::statistics::{
+    CompensatedSum, differ, direct_mean, largest, mean, quantile, smallest, sum, variance,
+};
 use crate::summaries::SummaryUse::{self, Change, Extremes, Jumps, Moments, Tail, Total};
 use crate::summaries::{ChangeSummary, MomentsSummary, TailSummary};
 use crate::value::{ABSENT, Sample, Vector, count, is_absent, seconds};
+use crate::version::PromQlVersion;
 use crate::windows::{SampleWindow, SeriesWindows};
 use RollupUse::{FoldsRows, NeedsEverySample, TakesRowLastsAsSamples};
 use promql_parser::parser::Expr;
@@ -21,8 +24,11 @@ pub(crate) const RANGE_FUNCTIONS: &[RangeFunction] = &[
     entry("absent_over_time", FoldsRows(|_| 1.0), |windows| windows.map_values(|_| 1.0))
         .with_summary(Extremes(|_, _| Some(1.0)))
         .with_output(RangeOutput::Combined(absent)),
-    entry("avg_over_time", FoldsRows(mean_of_rows), |windows| windows.map_values(mean))
-        .with_summary(Total(|total, _| Some(total.sum.value() / count(total.count.get())))),
+    entry("avg_over_time", FoldsRows(mean_of_rows), |windows| match windows.timing.version {
+        PromQlVersion::V2 => windows.map_values(mean),
+        PromQlVersion::V3 => windows.map_values(direct_mean),
+    })
+    .with_summary(Total(|total, _| Some(total.sum.value() / count(total.count.get())))),
     entry("changes", NeedsEverySample, |windows| windows.map_values(changes))
         .with_summary(Jumps(|jumps, _| Some(count(jumps.changes)))),
     entry("count_over_time", FoldsRows(|rows| rows.sample_count), |windows| {
@@ -35,7 +41,11 @@ pub(crate) const RANGE_FUNCTIONS: &[RangeFunction] = &[
         .with_summary(Moments(|moments, _| slope(moments))),
     entry("double_exponential_smoothing", NeedsEverySample, |windows| windows.map(holt_winters))
         .with_parameter_check(check_smoothing_factor),
-    // Prometheus 2's name for the function above. The parser knows only the newer one.
+    entry("first_over_time", NeedsEverySample, |windows| {
+        windows.map(|it| it.values.first().copied())
+    })
+    .with_output(RangeOutput::KeepsName),
+    // Prometheus 2's name for `double_exponential_smoothing`. The parser knows only the newer one.
     entry("holt_winters", NeedsEverySample, |windows| windows.map(holt_winters))
         .with_parameter_check(check_smoothing_factor)
         .with_signature(&[ValueType::Matrix, ValueType::Scalar, ValueType::Scalar]),
@@ -48,6 +58,7 @@ pub(crate) const RANGE_FUNCTIONS: &[RangeFunction] = &[
     entry("last_over_time", FoldsRows(last_of_rows), |windows| windows.map(last))
         .with_summary(Tail(|tail, _| Some(tail.last.value)))
         .with_output(RangeOutput::KeepsName),
+    entry("mad_over_time", NeedsEverySample, |windows| windows.map_values(median_deviation)),
     entry("max_over_time", FoldsRows(|rows| largest(rows.max)), |windows| {
         windows.map_values(largest)
     })
@@ -74,6 +85,18 @@ pub(crate) const RANGE_FUNCTIONS: &[RangeFunction] = &[
         .with_summary(Moments(|moments, _| Some(moments.value_squares / moments.count))),
     entry("sum_over_time", FoldsRows(|rows| sum(rows.sum)), |windows| windows.map_values(sum))
         .with_summary(Total(|total, _| Some(total.sum.value()))),
+    entry("ts_of_first_over_time", NeedsEverySample, |windows| {
+        windows.map(|it| it.times.first().copied().map(seconds))
+    }),
+    entry("ts_of_last_over_time", NeedsEverySample, |windows| {
+        windows.map(|it| it.times.last().copied().map(seconds))
+    }),
+    entry("ts_of_max_over_time", NeedsEverySample, |windows| {
+        windows.map(|it| last_time_of(it, largest(it.values)))
+    }),
+    entry("ts_of_min_over_time", NeedsEverySample, |windows| {
+        windows.map(|it| last_time_of(it, smallest(it.values)))
+    }),
 ];
 
 /// All there is to know about one function over a range vector.
@@ -127,15 +150,15 @@ pub(crate) enum RangeOutput {
 
 /// Whether a fall of the value is a reset (counter) or a real change (gauge).
 #[derive(Clone, Copy)]
-enum MetricKind {
+pub(crate) enum MetricKind {
     Counter,
     Gauge,
 }
 
 /// The change between the first and the last sample, and what stretches it to the whole window.
-struct Extrapolation {
+pub(crate) struct Extrapolation {
     change: f64,
-    factor: f64,
+    pub(crate) factor: f64,
 }
 
 /// A straight line fitted to the samples of a window.
@@ -261,8 +284,8 @@ fn extrapolated(
 }
 
 /// Samples rarely lie on the ends of a window, so the change between the first and the last is extrapolated.
-/// The arithmetic is in the order of Prometheus 2.42, since unit tests of rules compare every bit.
-fn extrapolation(
+/// The arithmetic is in the order of Prometheus, since unit tests of rules compare every bit.
+pub(crate) fn extrapolation(
     samples: &ChangeSummary,
     window: &SampleWindow<'_>,
     kind: MetricKind,
@@ -280,19 +303,22 @@ fn extrapolation(
 
     let covered = seconds(last_ms - first_ms);
     let distance = covered / count(gaps.get());
-    let mut to_start = seconds(first_ms - window.start_ms);
+    let to_start = seconds(first_ms - window.start_ms);
     let to_end = seconds(window.end_ms - last_ms);
 
     // A counter is never extrapolated back beyond the time at which it would have been zero.
-    if is_counter && 0.0 < change && 0.0 <= first {
-        to_start = to_start.min(covered * (first / change));
-    }
+    let reaches_zero = is_counter && 0.0 < change && 0.0 <= first;
+    let to_zero = if reaches_zero { covered * (first / change) } else { f64::INFINITY };
 
     // A gap of about one sample distance means that the series goes on beyond the window. A longer one
     // means that it begins or ends inside, which is taken to be half a distance from the outermost sample.
     let near = distance * 1.1;
     let stretch = |gap: f64| if gap < near { gap } else { distance / 2.0 };
-    let factor = (covered + stretch(to_start) + stretch(to_end)) / covered;
+    let before = match window.version {
+        PromQlVersion::V2 => stretch(to_start.min(to_zero)),
+        PromQlVersion::V3 => stretch(to_start).min(to_zero),
+    };
+    let factor = (covered + before + stretch(to_end)) / covered;
     Some(Extrapolation { change, factor })
 }
 
@@ -416,6 +442,18 @@ fn last(window: &SampleWindow<'_>) -> Option<f64> {
     window.values.last().copied()
 }
 
+fn last_time_of(window: &SampleWindow<'_>, value: f64) -> Option<f64> {
+    let index = window.values.iter().rposition(|it| !differ(*it, value))?;
+    window.times.get(index).copied().map(seconds)
+}
+
+fn median_deviation(values: &[f64]) -> f64 {
+    let mut values = values.to_vec();
+    let median = quantile(0.5, &mut values);
+    values.iter_mut().for_each(|value| *value = (*value - median).abs());
+    quantile(0.5, &mut values)
+}
+
 fn last_of_rows(rows: &RollupWindow<'_>) -> f64 {
     rows.last.iter().copied().rfind(|last| !is_absent(*last)).unwrap_or(ABSENT)
 }
@@ -454,7 +492,12 @@ mod tests {
         let windows = SeriesWindows {
             times: &times,
             values: &values,
-            timing: LeafTiming { steps: StepGrid::once(60_000), at_ms: None, offset_ms: 0 },
+            timing: LeafTiming {
+                steps: StepGrid::once(60_000),
+                at_ms: None,
+                offset_ms: 0,
+                version: PromQlVersion::V2,
+            },
             range_ms: 60_000,
             parameters: &[vec![0.5], vec![0.5]],
             meter: &WorkMeter::new(Deadline::never(), 10),

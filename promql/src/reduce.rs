@@ -96,7 +96,8 @@ impl LeafReduction {
         let by_step = (0..self.timing.steps.count).map(|step| {
             let reference_ms = self.timing.reference_ms(step);
             end += advance(times.get(end..).unwrap_or(&[]), |time| time <= reference_ms);
-            newest_sample(times, values, end, reference_ms).map_or(ABSENT, &pick)
+            let first_ms = self.timing.version.first_ms(reference_ms.saturating_sub(LOOKBACK_MS));
+            newest_sample(times, values, end, first_ms).map_or(ABSENT, &pick)
         });
         by_step.collect()
     }
@@ -112,13 +113,13 @@ pub(crate) fn without_stale(times: &[i64], values: &[f64]) -> CleanColumn {
     CleanColumn { times, values }
 }
 
-/// Returns the sample before index `end`, if it still counts at `reference_ms`.
-fn newest_sample(times: &[i64], values: &[f64], end: usize, reference_ms: i64) -> Option<Sample> {
+/// Returns the sample before index `end`, unless it is older than `first_ms`.
+fn newest_sample(times: &[i64], values: &[f64], end: usize, first_ms: i64) -> Option<Sample> {
     let last = end.checked_sub(1)?;
     let (at_ms, value) = (*times.get(last)?, *values.get(last)?);
 
     // A stale marker says that the series has ended, so the samples before it do not count either.
-    let fresh = reference_ms.saturating_sub(LOOKBACK_MS) <= at_ms;
+    let fresh = at_ms >= first_ms;
     (fresh && !is_absent(value)).then_some(Sample { at_ms, value })
 }
 
@@ -133,7 +134,15 @@ mod tests {
 
     fn leaf(reducer: StepReducer) -> LeafReduction {
         let steps = StepGrid { start_ms: 100_000, step_ms: 100_000, count: 5 };
-        LeafReduction { timing: LeafTiming { steps, at_ms: None, offset_ms: 0 }, reducer }
+        LeafReduction {
+            timing: LeafTiming {
+                steps,
+                at_ms: None,
+                offset_ms: 0,
+                version: crate::PromQlVersion::V2,
+            },
+            reducer,
+        }
     }
 
     #[test]

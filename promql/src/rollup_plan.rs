@@ -15,6 +15,7 @@ use crate::reduce::{LeafReduction, StepReducer, unless_all_absent};
 use crate::statistics::sum;
 use crate::summaries::SummaryUse;
 use crate::value::{ABSENT, seconds};
+use crate::version::PromQlVersion;
 use crate::windows::LeafTiming;
 use strobe_store::{PageDepth, PeerParts, Resolution, RollupSeries, Store, TimeRange};
 
@@ -40,6 +41,8 @@ pub(crate) struct ReadPlan {
     need: Option<WindowNeed>,
     /// Whether a sample that is counted twice would change the result.
     pub(crate) uses_sums: bool,
+    /// Whether rollup rows have the times of their last samples.
+    pub(crate) wants_sample_times: bool,
 }
 
 /// The resolution that a range function needs.
@@ -63,6 +66,7 @@ impl ReadPlan {
             uncut_start_ms,
             need: None,
             uses_sums: false,
+            wants_sample_times: false,
         }
     }
 
@@ -214,13 +218,22 @@ fn reduce_rows(
     rows: &RollupSeries,
     meter: &WorkMeter<'_>,
 ) -> Result<Option<Vec<f64>>, QueryError> {
-    let StepReducer::Window { function, range_ms, .. } = &leaf.reducer else {
+    let StepReducer::Window { function, range_ms, parameters } = &leaf.reducer else {
         // The last value of a row is what an instant selector finds at the row's time.
         return leaf.reduce(&rows.times, &rows.last, meter);
     };
 
     match function.rollups {
-        RollupUse::TakesRowLastsAsSamples => leaf.reduce_stored(&rows.times, &rows.last, meter),
+        RollupUse::TakesRowLastsAsSamples => {
+            // Without the row at its start, a window of one step would have no rate.
+            let timing = LeafTiming { version: PromQlVersion::V2, ..leaf.timing };
+            let reducer = StepReducer::Window {
+                function: *function,
+                range_ms: *range_ms,
+                parameters: parameters.clone(),
+            };
+            LeafReduction { timing, reducer }.reduce_stored(&rows.times, &rows.last, meter)
+        }
         RollupUse::FoldsRows(fold) => {
             fold_rows(leaf.timing, *range_ms, rows, fold, meter).map(unless_all_absent)
         }
@@ -282,7 +295,12 @@ mod tests {
         let reduce = |name| {
             let function = RangeFunction::named(name).unwrap();
             let leaf = LeafReduction {
-                timing: LeafTiming { steps: StepGrid::once(60_000), at_ms: None, offset_ms: 0 },
+                timing: LeafTiming {
+                    steps: StepGrid::once(60_000),
+                    at_ms: None,
+                    offset_ms: 0,
+                    version: PromQlVersion::V2,
+                },
                 reducer: StepReducer::Window { function, range_ms: 60_000, parameters: Vec::new() },
             };
             reduce_rows(&leaf, &rows, &WorkMeter::new(Deadline::never(), 10))

@@ -14,7 +14,7 @@ use crate::peers::{PeerSelection, PeerSelectionResult};
 use crate::reduce::{CleanColumn, LeafReduction, StepReducer, without_stale};
 use crate::rollup_plan::{ReadPlan, ScannedColumn};
 use crate::syntax;
-use crate::value::{RawSeries, SeriesLabels, StepGrid, StepSeries, Vector};
+use crate::value::{NAME, RawSeries, SeriesLabels, StepGrid, StepSeries, Vector};
 use hugepage_config::heap;
 use promql_parser::parser::VectorSelector;
 use std::collections::HashMap;
@@ -32,7 +32,7 @@ pub(crate) struct ScanPosition<'a> {
 }
 
 impl ScanPosition<'_> {
-    fn labels(&self) -> SeriesLabels {
+    pub(crate) fn labels(&self) -> SeriesLabels {
         SeriesLabels::from_pairs(self.part.labels(self.series_index).0)
     }
 }
@@ -72,11 +72,28 @@ impl Evaluation<'_> {
         // The selection gives the size of the result, so one that is too large is refused before the scan.
         let series_count = parts.iter().map(SelectedPart::len).sum();
         self.meter.check_vector_size(series_count, leaf.timing.steps.count)?;
-        self.scan_leaf(&parts, leaf, &plan)
+        let found = self.scan_leaf(&parts, leaf, &plan)?;
+        if let Some(first) = found.first() {
+            self.annotate_window(&leaf.reducer, first.labels.value(NAME));
+        }
+        Ok(found)
     }
 
     /// Finds the matching series here and at the peers. This may change `plan`, so scan only afterwards.
     pub(crate) fn select(
+        &self,
+        matchers: &[LabelMatcher],
+        plan: &mut ReadPlan,
+    ) -> Result<Vec<SelectedPart>, QueryError> {
+        let parts = self.select_with_histograms(matchers, plan)?;
+        match self.excluding_histograms(matchers, &parts)? {
+            Some(narrower) => self.select_with_histograms(&narrower, plan),
+            None => Ok(parts),
+        }
+    }
+
+    /// Like [`Self::select`], for a caller that expects the parts of native histograms.
+    pub(crate) fn select_with_histograms(
         &self,
         matchers: &[LabelMatcher],
         plan: &mut ReadPlan,
@@ -295,6 +312,7 @@ impl Evaluation<'_> {
             }),
             Some(step_ms) => {
                 buffers.set_ignores_sums(!plan.uses_sums);
+                buffers.set_wants_sample_times(plan.wants_sample_times);
                 store.scan_rolled(part, range, step_ms, buffers, &mut |series, rows| {
                     each(series, ScannedColumn::RollupRows(rows))
                 })

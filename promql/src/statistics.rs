@@ -29,6 +29,13 @@ pub(crate) fn mean(values: &[f64]) -> f64 {
     mean.value()
 }
 
+/// Returns the mean as Prometheus 3 computes it: of a compensated sum, unless that overflows.
+pub(crate) fn direct_mean(values: &[f64]) -> f64 {
+    let mut total = CompensatedSum::default();
+    values.iter().for_each(|value| total.add(*value));
+    total.divided_by(count(values.len())).unwrap_or_else(|| mean(values))
+}
+
 /// Returns the smallest value, which is NaN only if all are.
 #[must_use]
 pub(crate) fn smallest(values: &[f64]) -> f64 {
@@ -110,6 +117,11 @@ impl CompensatedSum {
     pub(crate) fn of(value: f64) -> Self {
         // An empty sum is +0, which turns -0 into +0 as well.
         Self { sum: 0.0 + value, lost: 0.0 }
+    }
+
+    /// Returns `None` unless the sum is finite.
+    pub(crate) fn divided_by(self, n: f64) -> Option<f64> {
+        self.sum.is_finite().then(|| self.sum / n + self.lost / n)
     }
 
     pub(crate) fn plus(mut self, other: Self) -> Self {

@@ -1,11 +1,12 @@
 //! Slides a window over the samples of one series. This is what a range function is given to work with.
 //!
-//! A window holds the samples of `[end - range, end]`, both ends included (Prometheus 2.x; version 3 leaves
+//! A window holds the samples of `[end - range, end]`, both ends included (PromQL 3 leaves
 //! the start out). Its times ascend, and stale markers have been removed.
 
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::value::{ABSENT, StepGrid};
+use crate::version::PromQlVersion;
 use strobe_store::TimeRange;
 
 /// The times at which a selector or subquery looks at its samples.
@@ -17,6 +18,7 @@ pub(crate) struct LeafTiming {
     pub(crate) at_ms: Option<i64>,
     /// The `offset` modifier; a positive one looks back.
     pub(crate) offset_ms: i64,
+    pub(crate) version: PromQlVersion,
 }
 
 /// The windows of one series, one for each step.
@@ -41,6 +43,7 @@ pub(crate) struct SampleWindow<'a> {
     pub(crate) step_at_ms: i64,
     /// The function's scalar arguments at this step, in order; 0 where it has none.
     pub(crate) parameters: [f64; 2],
+    pub(crate) version: PromQlVersion,
 }
 
 impl LeafTiming {
@@ -74,7 +77,8 @@ impl SeriesWindows<'_> {
             let end_ms = timing.reference_ms(step);
             let start_ms = end_ms.saturating_sub(range_ms);
             end += advance(times.get(end..).unwrap_or(&[]), |time| time <= end_ms);
-            start += advance(times.get(start..).unwrap_or(&[]), |time| time < start_ms);
+            let first_ms = timing.version.first_ms(start_ms);
+            start += advance(times.get(start..).unwrap_or(&[]), |time| time < first_ms);
             if end <= start {
                 out.push(ABSENT);
                 continue;
@@ -88,6 +92,7 @@ impl SeriesWindows<'_> {
                 start_ms,
                 end_ms,
                 step_at_ms: timing.steps.at(step),
+                version: timing.version,
                 parameters: parameters.map(|by_step| by_step.get(step).copied().unwrap_or(0.0)),
             });
             out.push(value.unwrap_or(ABSENT));
@@ -107,6 +112,11 @@ impl SeriesWindows<'_> {
 /// Returns how many of the first times satisfy `holds`, like `partition_point`.
 pub(crate) fn advance(times: &[i64], holds: impl Fn(i64) -> bool) -> usize {
     // From one step to the next a window moves by a few samples, so the search gallops from the front.
+    if let [first, second, ..] = *times
+        && !holds(second)
+    {
+        return holds(first).into();
+    }
     let mut bound = 1;
     while times.get(bound - 1).is_some_and(|&time| holds(time)) {
         bound *= 2;

@@ -442,13 +442,17 @@ impl StoreState {
 
     /// Returns whether the head, as last measured, has to be sealed early.
     pub(crate) fn is_head_full(&self) -> bool {
+        self.head_excess_bytes() > 0
+    }
+
+    pub(crate) fn head_excess_bytes(&self) -> u64 {
         // Whoever sets less than the default is short of memory.
         let mut bytes_max = self.config().head_bytes_max;
         if bytes_max >= DEFAULT_HEAD_BYTES {
             bytes_max =
                 bytes_max.max(self.staged_series.load(Ordering::Relaxed) * HEAD_BYTES_PER_SERIES);
         }
-        self.counts().head_bytes > bytes_max as u64
+        self.counts().head_bytes.saturating_sub(bytes_max as u64)
     }
 
     /// Returns the number of a new seal. Rows that arrive from now on are not part of it.

@@ -152,3 +152,12 @@ fn run(command_line: &str) {
     let status = command.status().expect("sh is installed");
     assert!(status.success(), "`{command_line}` failed: {status}");
 }
+
+mod metrics {
+    use super::run;
+
+    #[test]
+    fn prometheus3() {
+        run("npm --prefix tests/prometheus3 test");
+    }
+}

@@ -8,7 +8,7 @@ use flate2::write::GzEncoder;
 use serde::Serialize;
 use std::io::{self, Write as _};
 use std::sync::Arc;
-use strobe_broker::api::{LogRequestKind, is_elasticsearch_path};
+use strobe_broker::api::{LogRequestKind, WRITTEN_HEADERS, is_elasticsearch_path, is_sample_push};
 use strobe_broker::dashboard::GRANT_PATH;
 use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer, ResponseHeader};
 use strobe_wire::pki;
@@ -67,7 +67,7 @@ impl Router {
             path if is_elasticsearch_path(path) => {
                 self.forward(request, context).header("X-Elastic-Product", "Elasticsearch")
             }
-            _ if is_about_logs => self.forward(request, context),
+            path if is_about_logs || is_sample_push(path) => self.forward(request, context),
             path if matches!(&*request.method, "PUT" | "DELETE") && !path.starts_with("/api/") => {
                 text(405, "PUT and DELETE are supported only under /api/.\n")
                     .header("Allow", "GET, HEAD, POST, OPTIONS")
@@ -185,7 +185,12 @@ fn with_headers(response: HttpResponse, headers: &[ResponseHeader]) -> HttpRespo
     // A fixed list keeps the framing of the response and the security policy in viz's hands.
     headers
         .iter()
-        .filter(|header| BROKER_HEADERS.iter().any(|name| header.name.eq_ignore_ascii_case(name)))
+        .filter(|header| {
+            BROKER_HEADERS
+                .iter()
+                .chain(&WRITTEN_HEADERS)
+                .any(|name| header.name.eq_ignore_ascii_case(name))
+        })
         .fold(response, |response, header| response.header(&header.name, &header.value))
 }
 

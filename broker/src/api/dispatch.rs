@@ -198,7 +198,7 @@ fn call_handler(
             .queries
             .run(caller, |query| call_query(route, *handler, query, request, requester))),
         RouteHandler::Store(StoreHandler::Write) => {
-            Ok(write::remote_write(&services.metrics.writes, request, requester))
+            Ok(write::remote_write(&services.metrics.writes, request, requester, effects))
         }
     }
 }

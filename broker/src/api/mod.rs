@@ -36,6 +36,8 @@ pub use crate::http::requester::{Requester, RequesterRole};
 pub use crate::http::response::{ApiOutcome, written};
 pub use crate::http::time::{moment, moment_ms};
 pub use crate::metrics::routes::bursts::PATH as BURSTS;
+#[doc(hidden)]
+pub use crate::metrics::routes::write::{WRITTEN_HEADERS, is_sample_push};
 pub use standalone::{answer_bursts, answer_history, handle};
 
 #[doc(hidden)]

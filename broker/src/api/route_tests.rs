@@ -41,6 +41,8 @@ const UNAUDITED: &[&str] = &[
 /// The public routes that take only POST, and that `broker.alerts.http_changes` does not close.
 const OPEN_POSTS: &[&str] = &[
     "/api/prom/push",
+    "/api/v1/otlp/v1/logs",
+    "/api/v1/otlp/v1/metrics",
     "/api/v1/write",
     "/elasticsearch/",
     "/elasticsearch/_bulk",
@@ -49,7 +51,9 @@ const OPEN_POSTS: &[&str] = &[
     "/loki/api/v1/push",
     "/loki/api/v1/tail",
     "/otlp/v1/logs",
+    "/otlp/v1/metrics",
     "/v1/logs",
+    "/v1/metrics",
     "alerts/link",
     "history",
     "hosts/register",

@@ -4,6 +4,8 @@ use super::grid::ComparisonGrid;
 use super::ranking::{ChangeRanking, GridSeries, RankedChange};
 use crate::metrics::query_service::QueryContext;
 use std::collections::BTreeMap;
+use strobe_formats::native_histogram::PART_LABEL;
+use strobe_promql::PromQlVersion;
 use strobe_promql::{NAME, QueryError, QueryLimits, QueryOutput, RawSeries};
 use strobe_store::{LabelQuestion, TimeRange};
 
@@ -116,9 +118,11 @@ impl<'a> SeriesReader<'a> {
         };
 
         let mut by_host = BTreeMap::<String, Vec<GridSeries>>::new();
-        for series in
-            self.last_samples(&format!("{{{metrics},{hosts}}}"), self.grid, TIME_MS_MAX)?
-        {
+        for series in self.last_samples(
+            &format!("{{{metrics},{hosts},{PART_LABEL}=\"\"}}"),
+            self.grid,
+            TIME_MS_MAX,
+        )? {
             let host = series.labels.get("instance").cloned().unwrap_or_default();
             by_host.entry(host).or_default().push(series);
         }
@@ -141,7 +145,7 @@ impl<'a> SeriesReader<'a> {
         let limits = QueryLimits { values_max: limits.values_max.min(VALUES_MAX), ..**limits };
 
         Ok(
-            match engine.range(
+            match engine.clone().with_version(PromQlVersion::V2).range(
                 &text,
                 time_range(grid),
                 grid.step_ms,

@@ -1,7 +1,8 @@
 //! JSON as Prometheus writes it, built as text in one pass and cut off at a limit.
 
 use std::fmt::Write;
-use strobe_promql::{QueryOutput, RawSeries, Sample, SeriesLabels, number};
+use strobe_formats::native_histogram::{BucketScale, TimedHistogram};
+use strobe_promql::{HistogramSeries, QueryOutput, RawSeries, Sample, SeriesLabels, number};
 
 /// A body being written: `{"status":"success","data":` and what follows.
 #[derive(Debug)]
@@ -95,6 +96,36 @@ impl JsonBody {
         self.text.push_str("\"]");
     }
 
+    fn histogram(&mut self, row: &TimedHistogram) {
+        self.raw("[");
+        self.time(row.at_ms);
+        self.number_after(r#",{"count":"#, row.histogram.count);
+        self.number_after(r#","sum":"#, row.histogram.sum);
+        if !row.histogram.buckets.is_empty() {
+            self.raw(r#","buckets":"#);
+            self.list(&row.histogram.buckets, |body, bucket| {
+                // The number says which bounds belong to the bucket: the upper, the lower, or both.
+                body.raw(match bucket.scale {
+                    BucketScale::Exponential { .. } if bucket.lower < 0.0 => "[1",
+                    _ if bucket.scale == BucketScale::Zero || bucket.lower.is_infinite() => "[3",
+                    _ => "[0",
+                });
+                for value in [bucket.lower, bucket.upper, bucket.count] {
+                    body.number_after(",", value);
+                }
+                body.raw("]");
+            });
+        }
+        self.raw("}]");
+    }
+
+    fn number_after(&mut self, before: &str, value: f64) {
+        self.raw(before);
+        self.text.push('"');
+        write_value(&mut self.text, value);
+        self.text.push('"');
+    }
+
     fn time(&mut self, ms: i64) {
         // The sign is written apart, since -0.5 s has no negative whole part.
         let sign = if ms < 0 { "-" } else { "" };
@@ -161,6 +192,32 @@ pub(crate) fn output(output: &QueryOutput, bytes_max: usize) -> JsonBody {
         QueryOutput::Matrix(series) => body.list(series, JsonBody::series),
     }
 
+    body.raw("}");
+    body
+}
+
+/// Writes native histograms as a result of the same type as `output`.
+pub(crate) fn histograms(
+    output: &QueryOutput,
+    all: impl Iterator<Item = HistogramSeries>,
+    bytes_max: usize,
+) -> JsonBody {
+    let mut body = JsonBody::success(bytes_max);
+    let is_instant = matches!(output, QueryOutput::Vector(_));
+    body.raw(r#"{"resultType":"#);
+    body.text(if is_instant { "vector" } else { "matrix" });
+    body.raw(r#","result":"#);
+    body.list(all, |body, series| {
+        body.metric(&series.labels);
+        if let Some(row) = series.rows.first().filter(|_| is_instant) {
+            body.raw(r#","histogram":"#);
+            body.histogram(row);
+        } else {
+            body.raw(r#","histograms":"#);
+            body.list(&series.rows, JsonBody::histogram);
+        }
+        body.raw("}");
+    });
     body.raw("}");
     body
 }

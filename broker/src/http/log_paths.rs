@@ -22,7 +22,9 @@ impl LogRequestKind {
     #[must_use]
     pub fn of(method: &str, path: &str) -> Option<Self> {
         match path {
-            "/loki/api/v1/push" | "/otlp/v1/logs" | "/v1/logs" => Some(Self::Push),
+            "/loki/api/v1/push" | "/otlp/v1/logs" | "/v1/logs" | "/api/v1/otlp/v1/logs" => {
+                Some(Self::Push)
+            }
             "/api/prom/push" | "/api/strobe/v1/logs/push" => Some(Self::Push),
             _ if is_elasticsearch_path(path) => Some(Self::Push),
             // A tail begins with a GET, which searches for the latest lines.

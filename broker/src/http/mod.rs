@@ -13,6 +13,7 @@ pub(crate) mod json;
 pub(crate) mod log_paths;
 pub(crate) mod param;
 pub(crate) mod proof;
+pub(crate) mod pushed_body;
 pub(crate) mod query_error;
 pub(crate) mod requester;
 pub(crate) mod response;

@@ -24,6 +24,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use strobe_cluster::kinds::replicas::{ElectedReplica, PAIRS_MAX};
+use strobe_formats::remote_write::builder::MessageBuilder;
+use strobe_formats::remote_write::histograms;
 use strobe_formats::remote_write::{TimeBounds, WriteTally};
 use strobe_formats::remote_write::{WriteBodyError, visit_raw_series};
 use strobe_promql::LabelScope;
@@ -178,10 +180,19 @@ impl HaPairs {
                 if !part.is_candidate {
                     let mut buffer = Vec::new();
                     let mut decoded = DecodedSeries::new();
-                    decoded.add(
-                        series.without(&self.settings.replica_label, |_| true, &mut buffer)?,
-                        &mut tally,
-                    )?;
+                    let series =
+                        series.without(&self.settings.replica_label, |_| true, &mut buffer)?;
+                    decoded.add(series, &mut tally)?;
+                    if series.has_histograms() {
+                        let mut expanded =
+                            MessageBuilder::new(super::remote_write::expanded_bytes_max());
+                        histograms::expand(series, &mut expanded, &mut tally)?;
+                        for message in expanded.finish().iter().take(1) {
+                            drop(visit_raw_series(message, |it| {
+                                decoded.add(it, &mut tally).map(drop)
+                            }));
+                        }
+                    }
                     part.is_candidate = decoded.series.iter().any(|it| {
                         !it.samples.is_empty() && scope.allows(|name| it.labels.value(name))
                     });

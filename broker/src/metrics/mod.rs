@@ -1,7 +1,9 @@
 //! Metrics: ingest of agents' frames, remote-write, the writer, queries and the live feed.
 
+mod delta_totals;
 pub(crate) mod ha_pairs;
 pub mod ingest;
+pub(crate) mod keys;
 pub mod live_feed;
 pub(crate) mod log_series_scope;
 pub(crate) mod query_service;

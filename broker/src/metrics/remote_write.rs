@@ -111,6 +111,15 @@ impl RemoteWriteError {
     }
 }
 
+/// Returns how large a request may become when its histograms and shared labels are written out.
+pub(super) fn expanded_bytes_max() -> usize {
+    static BYTES_MAX: LazyLock<u64> = LazyLock::new(|| {
+        (hugepage_config::available::memory_bytes() / REQUEST_MEMORY_DIVISOR)
+            .min(EXPANDED_BYTES_MAX)
+    });
+    usize::try_from(*BYTES_MAX).unwrap_or(usize::MAX)
+}
+
 /// Samples are taken as far back as the retention would keep them.
 pub(super) fn time_bounds(store: &Store, now_ms: i64) -> TimeBounds {
     TimeBounds { now_ms, behind_max_ms: store.age_max_ms(), ahead_max_ms: TIME_AHEAD_MAX_MS }
@@ -173,6 +182,7 @@ pub fn encode(series: &[RemoteSeries]) -> Vec<u8> {
 /// One decoded request may take the available memory divided by this. Series take up to 14 times their size in
 /// the message, and several requests are decoded at once.
 const REQUEST_MEMORY_DIVISOR: u64 = 32;
+const EXPANDED_BYTES_MAX: u64 = 256 << 20;
 const DECODED_SERIES_BYTES: usize = 96;
 const DECODED_LABEL_BYTES: usize = 96;
 

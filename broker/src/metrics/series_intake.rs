@@ -7,7 +7,9 @@
 //!
 //! The upper path allocates nothing for a series, and refuses nothing: whatever is unusual takes the lower one.
 
-use super::remote_write::{DecodedSeries, RefusalReason, WriteTally, time_bounds};
+use super::remote_write::{
+    DecodedSeries, RefusalReason, WriteTally, expanded_bytes_max, time_bounds,
+};
 use super::series_limits::{
     SeriesCounts, SeriesHash, SeriesLimit, SeriesLimiter, SeriesLimits, SeriesRefusal, SeriesSender,
 };
@@ -17,6 +19,8 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
+use strobe_formats::remote_write::builder::MessageBuilder;
+use strobe_formats::remote_write::histograms;
 use strobe_formats::remote_write::{
     MalformedProtobuf, RawSeries, WriteBodyError, WrittenLabel, WrittenSample, WrittenSeries,
     visit_raw_series,
@@ -56,6 +60,8 @@ struct MessageReader<'a> {
     waiting_samples: Vec<WrittenSample>,
     batch: SampleBatch,
     unknown: DecodedSeries,
+    /// The series of native histograms' parts, which are read after the message.
+    expanded: MessageBuilder,
     /// The hashes of labels as they were sent and as they are sorted, where those differ.
     aliases: Vec<[SeriesHash; 2]>,
     tally: WriteTally,
@@ -94,9 +100,14 @@ impl SeriesIntake {
             batch: SampleBatch::with_capacity(LOOKUPS_AT_ONCE),
             unknown: DecodedSeries::new(),
             aliases: Vec::new(),
+            expanded: MessageBuilder::new(expanded_bytes_max()),
             tally: WriteTally::new(time_bounds(&self.store, wall_ms())),
         };
         visit_raw_series(message, |series| reader.add(series))?;
+        let expanded = std::mem::replace(&mut reader.expanded, MessageBuilder::new(0)).finish();
+        for message in &expanded {
+            visit_raw_series(message, |series| reader.add(series))?;
+        }
         reader.look_up()?;
 
         let MessageReader { mut batch, mut unknown, aliases, mut tally, .. } = reader;
@@ -156,6 +167,9 @@ impl<'a> MessageReader<'a> {
     fn add(&mut self, raw: RawSeries<'a>) -> Result<(), MalformedProtobuf> {
         let start = self.waiting_samples.len();
         let labels = raw.split(self.tally.times(), &mut self.waiting_samples);
+        if labels.is_none() && raw.has_histograms() {
+            return histograms::expand(raw, &mut self.expanded, &mut self.tally);
+        }
         let samples = start..self.waiting_samples.len();
         let hash = labels.filter(|_| !samples.is_empty()).map(SeriesHash::of_bytes);
         self.waiting.push(HashedSeries { raw, hash, samples });

@@ -41,6 +41,8 @@ pub(crate) struct SeriesOwners {
     map: Mutex<Option<Arc<ShardMap>>>,
     /// Parts that were stored here in their owner's place. Relaxed: it guards no other data.
     pub(crate) kept_parts: AtomicU64,
+    /// Counts the maps since another broker first owned a shard. Relaxed likewise.
+    pub(super) map_changes: AtomicU64,
 }
 
 /// The line of JSON before a forwarded body. A member is believed about the sender's rights.
@@ -59,17 +61,24 @@ pub(super) struct ForwardedWrite<'b> {
 
 impl SeriesOwners {
     pub(super) fn new(peers: PeerClient) -> Self {
-        Self { peers, map: Mutex::default(), kept_parts: AtomicU64::new(0) }
+        Self {
+            peers,
+            map: Mutex::default(),
+            kept_parts: AtomicU64::new(0),
+            map_changes: AtomicU64::new(0),
+        }
     }
 
     pub(crate) fn follow(&self, map: &Arc<ShardMap>) {
-        *lock(&self.map) =
-            map.owned().any(|(_, owner)| owner.broker != map.me).then(|| Arc::clone(map));
+        let is_shared = map.owned().any(|(_, owner)| owner.broker != map.me);
+        let before = std::mem::replace(&mut *lock(&self.map), is_shared.then(|| Arc::clone(map)));
+        self.map_changes.fetch_add((is_shared || before.is_some()).into(), Ordering::Relaxed);
     }
 
     /// Has each part of a remote-write message stored, and returns the response for all of them.
     pub(super) fn route(
         &self,
+        path: &'static str,
         message: &[u8],
         origin: &WriteOrigin,
         store: &dyn Fn(&[u8]) -> ApiResponse,
@@ -83,16 +92,18 @@ impl SeriesOwners {
         let mut responses = BTreeMap::new();
         let own = parts.remove(&map.me);
         let bodies = parts.iter().map(|(owner, part)| (*owner, compress(part)));
-        let mut answers =
-            self.forward(origin, bodies, || responses.extend(own.map(|own| (map.me, store(&own)))));
+        let mut answers = self.forward(path, origin, bodies, || {
+            responses.extend(own.map(|own| (map.me, store(&own))));
+        });
         for (owner, part) in parts {
             let response = match answers.remove(&owner) {
                 Some(Some(response)) if response.status != 404 => response,
-                Some(_) => {
+                // Only the owner has the totals that deltas are added to.
+                Some(_) if path == PEER_WRITE_PATH => {
                     self.kept_parts.fetch_add(1, Ordering::Relaxed);
                     store(&part)
                 }
-                None => written(Err(format!("broker {owner} is not responding; retry later"))),
+                _ => written(Err(format!("broker {owner} is not responding; retry later"))),
             };
             responses.insert(owner, response);
         }
@@ -125,7 +136,7 @@ impl SeriesOwners {
             };
             let sent: Vec<_> = parts.iter_mut().map(|(owner, part)| (*owner, last(part))).collect();
             let bodies = sent.iter().map(|(owner, part)| (*owner, encode(part)));
-            let mut answers = self.forward(&WriteOrigin::rules(), bodies, || {});
+            let mut answers = self.forward(PEER_WRITE_PATH, &WriteOrigin::rules(), bodies, || {});
             for (owner, part) in sent {
                 match answers.remove(&owner).flatten() {
                     Some(ApiResponse { status: 204, .. }) => {}
@@ -149,6 +160,7 @@ impl SeriesOwners {
     /// Returns what [`PeerClient::ask_each`] does. An owner whose body fits no message counts as not connected.
     fn forward(
         &self,
+        path: &'static str,
         origin: &WriteOrigin,
         bodies: impl Iterator<Item = (u64, Vec<u8>)>,
         meanwhile: impl FnOnce(),
@@ -172,8 +184,7 @@ impl SeriesOwners {
             let is_patient = origin.sender != SeriesSender::Rules && has_shards(broker);
             elapsed_ms(sent_at) < if is_patient { WAIT_MS_MAX } else { WAIT_MS_MIN }
         };
-        let mut answers =
-            self.peers.ask_each(PEER_WRITE_PATH, fitting.into_iter(), meanwhile, is_awaited);
+        let mut answers = self.peers.ask_each(path, fitting.into_iter(), meanwhile, is_awaited);
         answers.extend(oversized.into_iter().map(|(owner, _)| (owner, None)));
         answers
     }
@@ -236,7 +247,8 @@ fn combine(responses: BTreeMap<u64, ApiResponse>) -> ApiResponse {
 }
 
 pub(crate) const PEER_WRITE_PATH: &str = "/peer/v1/write";
-const SOURCE_LABELS: [&str; 2] = ["instance", "job"];
+pub(crate) const PEER_DELTAS_PATH: &str = "/peer/v1/deltas";
+pub(super) const SOURCE_LABELS: [&str; 2] = ["instance", "job"];
 /// Well within what an owner decodes of one request.
 const RECORDED_AT_ONCE: usize = 5000;
 const WAIT_MS_MIN: u64 = 2_000;

@@ -1,5 +1,6 @@
 //! Builds this feature's services, and gives each the parts that it needs.
 
+use super::keys::MetricSettings;
 use super::query_service::QueryService;
 use super::write_service::WriteService;
 use crate::metrics::writer::WriterInput;
@@ -17,6 +18,7 @@ pub(crate) struct MetricServices {
     pub(crate) writes: Arc<WriteService>,
     /// The current findings about brokers, which queries read as series.
     pub(crate) findings: SeriesOverlay,
+    pub(super) promoted_attributes: Vec<String>,
 }
 
 impl MetricServices {
@@ -24,18 +26,24 @@ impl MetricServices {
     pub(crate) fn new(parts: &BrokerParts, write_commands: SyncSender<WriterInput>) -> Self {
         let BrokerParts { settings, store, peers, threads, .. } = parts;
 
+        let MetricSettings { promql, promoted_attributes } =
+            MetricSettings::of(&parts.config.settings)
+                .expect("`BrokerConfig::of` has checked them");
         let findings = SeriesOverlay::default();
         let mut options = ReadOptions::default();
         options.overlay = Some(findings.clone());
         let queries = Arc::new(QueryService {
             memory: Arc::clone(&parts.query_memory),
-            engine: QueryEngine::new(store.clone()).with_peers(peers.clone()).with_options(options),
+            engine: QueryEngine::new(store.clone())
+                .with_peers(peers.clone())
+                .with_options(options)
+                .with_version(promql),
             settings: settings.clone(),
             stopping: threads.stop_flag(),
             abandoned: AtomicU64::new(0),
         });
         let writes = Arc::new(WriteService::new(write_commands, parts));
 
-        Self { queries, writes, findings }
+        Self { queries, writes, findings, promoted_attributes }
     }
 }

@@ -1,24 +1,27 @@
 //! The way to the writer thread for everything but agents' frames, which the network loop submits itself.
 
+use super::delta_totals::{DeltaTotals, drop_stored, read_deltas};
 use super::ha_pairs::HaPairs;
-use super::remote_write::{RemoteWriteError, partial_refusal};
+use super::remote_write::{RemoteWriteError, WriteTally, partial_refusal, time_bounds};
 use super::scrape_buffer::ScrapeBuffer;
 use super::series_intake::{AdmittedWrite, SeriesIntake, WriteOrigin};
 use super::series_limits::SeriesSender;
 use super::series_limits::{SeriesCounts, SeriesRefusal};
-use super::series_owners::SeriesOwners;
+use super::series_owners::{PEER_DELTAS_PATH, PEER_WRITE_PATH, SeriesOwners};
 use super::writer::{HandoverCommand, WriteCommand};
-use crate::http::response::written;
+use crate::http::response::{text_with_status, written};
 use crate::metrics::writer::WriterInput;
 use crate::parts::BrokerParts;
 use crate::settings::live::LiveSettings;
 use crate::storage::copy_gate::CopyGate;
-use std::sync::Arc;
+use crate::system::clock::{monotonic, sleep_until, wall_ms};
+use crate::system::threads::lock;
+use std::sync::{Arc, Mutex};
 use strobe_wire::message::ApiResponse;
 
 use std::path::PathBuf;
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use strobe_store::{Durability, HostSample, RemoteSeries, SampleBatch, StoreError};
@@ -32,6 +35,10 @@ pub(crate) struct WriteService {
     waiting: AtomicUsize,
     pub(super) intake: SeriesIntake,
     copy_gate: Arc<CopyGate>,
+    /// OpenTelemetry's points that were rejected. Relaxed: it is only a count.
+    pub(crate) otlp_rejected: AtomicU64,
+    delta_totals: Mutex<DeltaTotals>,
+    started_ms: i64,
     pub(crate) scraped: ScrapeBuffer,
     pub(crate) owners: SeriesOwners,
     /// `None` unless it is switched on.
@@ -50,7 +57,48 @@ impl WriteService {
             owners: SeriesOwners::new(parts.peers.clone()),
             pairs: HaPairs::new(parts),
             scraped: ScrapeBuffer::default(),
+            started_ms: wall_ms(),
+            otlp_rejected: AtomicU64::new(0),
+            delta_totals: Mutex::new(DeltaTotals::new()),
         }
+    }
+
+    /// Has the series of a remote-write message stored by their owners.
+    pub(super) fn route_message(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+        self.owners
+            .route(PEER_WRITE_PATH, message, origin, &|part| self.store_message(part, origin))
+    }
+
+    pub(super) fn route_deltas(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+        self.owners
+            .route(PEER_DELTAS_PATH, message, origin, &|part| self.store_deltas(part, origin))
+    }
+
+    /// Adds deltas to their totals on this broker, and stores those.
+    pub(super) fn store_deltas(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+        // The ends have been checked, and a start may be older than the retention.
+        let mut times = time_bounds(&self.intake.store, wall_ms());
+        times.behind_max_ms = i64::MAX;
+        let mut tally = WriteTally::new(times);
+        let mut points = match read_deltas(message, &origin.scope, &mut tally) {
+            Ok(points) => points,
+            Err(why) => return RemoteWriteError::from(why).response(),
+        };
+
+        if let Err(why) = drop_stored(&mut points, &self.intake.store.for_query(), self.started_ms)
+        {
+            return written(Err(why.to_string()));
+        }
+        let map_changes = self.owners.map_changes.load(Ordering::Relaxed);
+        let totals = lock(&self.delta_totals).add(&points, map_changes, &mut tally);
+        // Several senders of one total are no conflict.
+        let origin = WriteOrigin {
+            sender: origin.sender.clone(),
+            scope: origin.scope.clone(),
+            address: None,
+        };
+        let stored = totals.iter().map(|message| self.store_message(message, &origin));
+        join_responses(stored.chain(partial_refusal(&self.intake.store, &tally)))
     }
 
     /// Stores the series of a remote-write message on this broker, whoever owns them.
@@ -93,6 +141,16 @@ impl WriteService {
     }
 
     fn store_batch(&self, batch: SampleBatch) -> Result<(), String> {
+        let deadline = monotonic() + BACKFILL_WAIT;
+        while batch.is_backfill() && self.intake.store.is_sealing_behind() {
+            if monotonic() > deadline {
+                return Err(
+                    "history is arriving faster than it is compressed; retry later".to_owned()
+                );
+            }
+            sleep_until(monotonic() + BACKFILL_POLL);
+        }
+
         if batch.is_empty() {
             Ok(())
         } else {
@@ -164,7 +222,27 @@ impl WriteService {
     }
 }
 
+/// Returns one response for the messages of a request. It stops at a failure, after which all is sent again.
+pub(super) fn join_responses(responses: impl Iterator<Item = ApiResponse>) -> ApiResponse {
+    let mut refusals = Vec::new();
+    let mut success: Option<ApiResponse> = None;
+    for response in responses {
+        match response.status {
+            400 => refusals.push(String::from_utf8_lossy(&response.body).trim().to_owned()),
+            202 | 204 => success = success.filter(|it| it.status == 204).or(Some(response)),
+            _ => return response,
+        }
+    }
+    if refusals.is_empty() {
+        success.unwrap_or_else(|| written(Ok(())))
+    } else {
+        text_with_status(400, &refusals.join("; "))
+    }
+}
+
 /// Calls of [`WriteService::store`] that may wait at once. One more is refused.
 pub(crate) const WRITES_MAX: usize = 64;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 const LINK_TIMEOUT: Duration = Duration::from_secs(60);
+const BACKFILL_WAIT: Duration = Duration::from_secs(3);
+const BACKFILL_POLL: Duration = Duration::from_millis(20);

@@ -8,7 +8,9 @@ use crate::metrics::query_service::QueryService;
 use mysql::prelude::Queryable;
 use mysql::{Conn, Value};
 use std::collections::BTreeMap;
+use strobe_formats::native_histogram::PART_LABEL;
 use strobe_promql::MemoryShortage;
+use strobe_promql::PromQlVersion;
 use strobe_promql::{CallerHandle, NAME, QueryError, QueryOutput};
 use strobe_store::{LabelMatcher, LabelQuestion, MatchOp, TimeRange};
 use strobe_wire::logs::MetadataField;
@@ -87,15 +89,23 @@ impl RollupWriter<'_> {
     fn rows(self, name: &str, hour_ns: i64) -> Result<Vec<Vec<Value>>, QueryError> {
         // A range includes both its ends, and a sample on the hour belongs to only one hour.
         let TimeRange { start_ms, end_ms } = milliseconds(hour_ns);
-        let range =
-            format!("{{{NAME}={}}}[{}ms]", serde_json::Value::from(name), end_ms - start_ms);
+        let range = format!(
+            "{{{NAME}={},{PART_LABEL}=\"\"}}[{}ms]",
+            serde_json::Value::from(name),
+            end_ms - start_ms
+        );
 
         let mut series = BTreeMap::<String, [Option<f64>; FUNCTIONS.len()]>::new();
         let mut is_complete = true;
         for (column, function) in FUNCTIONS.iter().enumerate() {
             let output = self.queries.run(&CallerHandle::default(), |query| {
                 let text = format!("{function}_over_time({range})");
-                let output = query.engine.instant(&text, end_ms, query.limits, query.deadline);
+                let output = query.engine.clone().with_version(PromQlVersion::V2).instant(
+                    &text,
+                    end_ms,
+                    query.limits,
+                    query.deadline,
+                );
                 is_complete &= query.engine.notes().is_empty();
                 output
             })?;

@@ -14,6 +14,7 @@ use crate::logs::mysql::keys::MYSQL_KEYS;
 use crate::logs::mysql::settings::MysqlSettings;
 use crate::logs::settings::LogSettings;
 use crate::metrics::ha_pairs::keys::{HA_KEYS, HaSettings};
+use crate::metrics::keys::{METRIC_KEYS, MetricSettings};
 use crate::metrics::series_limits::SeriesLimits;
 use crate::metrics::series_limits::keys::SERIES_KEYS;
 use crate::operations::keys::OPERATION_KEYS;
@@ -43,6 +44,7 @@ impl BrokerConfig {
         let settings = &fit_defaults(settings, memory_bytes)?;
         SeriesLimits::of(settings, memory_bytes)?;
         HaSettings::of(settings)?;
+        MetricSettings::of(settings)?;
         FormationSettings::of(settings)?;
         crate::settings::config::query_memory_total(settings)?;
         CopySettings::of(settings)?;
@@ -136,6 +138,7 @@ const KEY_LISTS: &[&[SettingKey]] = &[
     DASHBOARD_KEYS,
     SERIES_KEYS,
     HA_KEYS,
+    METRIC_KEYS,
     SCRAPE_KEYS,
     LOG_KEYS,
     MYSQL_KEYS,

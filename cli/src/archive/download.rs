@@ -4,9 +4,9 @@ use super::{BucketArgs, NO_ARCHIVE, NamedArchive, folder_table};
 use crate::encryption::KeyFileArgs;
 use crate::output;
 use crate::plan::format_bytes;
+use crate::progress::{bar, draw};
 use crate::series::parse_time;
 use std::error::Error;
-use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use strobe_broker::backup::{self, DownloadedBackup};
 use strobe_bucket::{ArchiveTarget, Download, DownloadReport, FolderId};
@@ -108,18 +108,6 @@ fn only_folder(target: &ArchiveTarget) -> Result<FolderId, Box<dyn Error>> {
 }
 
 fn progress_bar(report: &DownloadReport) -> String {
-    let filled = usize::try_from(report.done_bytes * BAR_WIDTH as u64 / report.total_bytes.max(1))
-        .unwrap_or(0);
-    let [done, total] =
-        [report.done_bytes, report.total_bytes].map(|bytes| format_bytes(bytes as f64));
-    format!("[{:BAR_WIDTH$}] {done} of {total}", "#".repeat(filled))
+    let [done, total] = [report.done_bytes, report.total_bytes].map(|bytes| bytes as f64);
+    format!("{} {} of {}", bar(done / total), format_bytes(done), format_bytes(total))
 }
-
-fn draw(line: &str) {
-    let mut out = std::io::stderr();
-    if out.is_terminal() {
-        drop(write!(out, "\r\x1b[K{line}"));
-    }
-}
-
-const BAR_WIDTH: usize = 30;

@@ -4,6 +4,7 @@ use super::check::{RuleDialect, expand, read_all};
 use crate::output::{complain, print};
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use strobe_promql::PromQlVersion;
 use strobe_rules::rule_file::RuleFile;
 use strobe_rules::unit_test::{RuleTestFile, RuleTestOutcome};
 use strobe_wire::foreign;
@@ -17,6 +18,9 @@ pub(crate) struct RuleTestArgs {
     /// Run only tests whose names match this regular expression. Can be repeated.
     #[arg(long, value_name = "REGEX")]
     run: Vec<String>,
+    /// Evaluate as this major version of Prometheus does: 2 or 3.
+    #[arg(long, value_name = "VERSION", default_value = "2", env = "STROBE_PROMQL")]
+    promql: PromQlVersion,
     #[command(flatten)]
     dialect: RuleDialect,
 }
@@ -30,8 +34,8 @@ pub(super) fn run(args: &RuleTestArgs) -> Result<(), String> {
     let (mut failed_files, mut passed_checks) = (0, 0);
     for path in &paths {
         let name = foreign::line(&path.to_string_lossy()).into_owned();
-        let Ok(outcome) = run_file(path, args.dialect, &|test| chosen.is_match(test))
-            .inspect_err(|why| complain(why))
+        let Ok(outcome) =
+            run_file(path, args, &|test| chosen.is_match(test)).inspect_err(|why| complain(why))
         else {
             failed_files += 1;
             continue;
@@ -56,7 +60,7 @@ pub(super) fn run(args: &RuleTestArgs) -> Result<(), String> {
 
 fn run_file(
     path: &Path,
-    dialect: RuleDialect,
+    args: &RuleTestArgs,
     is_chosen: &dyn Fn(&str) -> bool,
 ) -> Result<RuleTestOutcome, String> {
     let (name, mut bytes) = (path.to_string_lossy(), Vec::new());
@@ -69,13 +73,13 @@ fn run_file(
     // Groups run in the order of their files, so the patterns are read one by one.
     let mut rules: Vec<RuleFile> = Vec::new();
     for pattern in tests.rule_files() {
-        for file in read_all(&[path.with_file_name(pattern)], dialect).map_err(in_file)? {
+        for file in read_all(&[path.with_file_name(pattern)], args.dialect).map_err(in_file)? {
             if rules.iter().all(|known| known.name != file.parsed.name) {
                 rules.push(file.parsed);
             }
         }
     }
-    Ok(tests.run(&rules, is_chosen))
+    Ok(tests.with_version(args.promql).run(&rules, is_chosen))
 }
 
 /// More than the YAML reader takes, so that it is the one to name its limit.

@@ -6,12 +6,12 @@ use super::{
     LabelBytes, TimeBounds, WriteBodyError, WriteTally, WrittenSample, WrittenSeries,
     read_one_series, read_sample,
 };
-use crate::protobuf::{MalformedProtobuf, MessageFields, put_bytes};
+use crate::protobuf::{MalformedProtobuf, MessageFields, ProtobufField, put_bytes};
 use strobe_wire::logs::varint;
 
 /// One `TimeSeries` message, not validated.
 #[derive(Clone, Copy, Debug)]
-pub struct RawSeries<'m>(&'m [u8]);
+pub struct RawSeries<'m>(pub(super) &'m [u8]);
 
 /// Visits each series of a decompressed request.
 ///
@@ -107,6 +107,12 @@ impl<'m> RawSeries<'m> {
         Ok(values)
     }
 
+    /// Returns whether any of its samples is a native histogram.
+    #[must_use]
+    pub fn has_histograms(self) -> bool {
+        MessageFields::new(self.0).flatten().any(|field| field.number == 4)
+    }
+
     /// Appends it to a request's message.
     pub fn put(self, message: &mut Vec<u8>) {
         put_bytes(message, 1, self.0);
@@ -128,13 +134,20 @@ impl<'m> RawSeries<'m> {
             let number = match field.number {
                 1 if LabelBytes::read(field.bytes()?)?.name != label.as_bytes() => 1,
                 2 if is_kept(read_sample(field.bytes()?)?.at_ms) => 2,
-                4 => 4,
+                4 if is_kept(histogram_time_ms(field.bytes()?)?) => 4,
                 _ => continue,
             };
             put_bytes(buffer, number, field.bytes()?);
         }
         Ok(RawSeries(buffer))
     }
+}
+
+fn histogram_time_ms(message: &[u8]) -> Result<i64, MalformedProtobuf> {
+    MessageFields::new(message)
+        .flatten()
+        .find(|field| field.number == 15)
+        .map_or(Ok(0), ProtobufField::int64)
 }
 
 /// Appends labels as Prometheus encodes them in a series.

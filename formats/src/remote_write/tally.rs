@@ -9,7 +9,7 @@ pub enum RefusalReason {
     TooOld,
     /// Later than the [`TimeBounds`] allow.
     TooFarAhead,
-    /// Native histograms are not stored.
+    /// A native histogram that is invalid, or that the receiver does not store.
     NativeHistogram,
     /// Its series has no `__name__`.
     NoMetricName,
@@ -95,7 +95,7 @@ impl RefusalReason {
         }
     }
 
-    fn explain(self, times: TimeBounds) -> String {
+    pub(crate) fn explain(self, times: TimeBounds) -> String {
         use strobe_wire::limits as max;
         match self {
             Self::TooOld => format!("older than {}", span(times.behind_max_ms)),
@@ -183,6 +183,14 @@ impl WriteTally {
     pub fn refused(&self) -> impl Iterator<Item = (RefusalReason, u64)> {
         let counts = self.refused.iter().map(|refused| refused.count);
         RefusalReason::ALL.into_iter().zip(counts).filter(|(_, count)| 0 < *count)
+    }
+
+    /// Returns how many samples were refused, according to a text that has the `Display` of tallies in it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn refused_in(text: &str) -> u64 {
+        let count = |rest: &str| rest.trim_start_matches("all ").split(' ').next()?.parse().ok();
+        text.split("remote-write: rejected ").skip(1).filter_map(count).fold(0, u64::saturating_add)
     }
 
     /// Returns whether no sample was refused.

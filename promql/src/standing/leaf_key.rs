@@ -4,6 +4,7 @@ use super::panes::NARROW_ONLY_MAX;
 use super::series_list::SeriesList;
 use crate::range_functions::RangeFunction;
 use crate::summaries::SummaryUse;
+use crate::version::PromQlVersion;
 use serde::{Deserialize, Serialize};
 use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
@@ -26,6 +27,8 @@ pub(super) enum LeafFunction {
     NewestTime,
     /// The range function of this name.
     Window(String),
+    /// The same in PromQL 3. An older broker cannot read this, and so sends samples.
+    OpenWindow(String),
 }
 
 /// What differs from one evaluation of a leaf to the next.
@@ -62,9 +65,18 @@ pub(super) struct TrackerKey {
     interval_ms: i64,
     /// Set if all panes begin this long after a multiple of the interval.
     phase_ms: Option<i64>,
+    is_left_open: bool,
 }
 
 impl LeafKey {
+    pub(super) fn version(&self) -> PromQlVersion {
+        if matches!(self.function, LeafFunction::OpenWindow(_)) {
+            PromQlVersion::V3
+        } else {
+            PromQlVersion::V2
+        }
+    }
+
     pub(super) fn range(&self, moment: LeafMoment) -> TimeRange {
         let end_ms = moment.at_ms - self.offset_ms;
         TimeRange { start_ms: end_ms - self.range_ms, end_ms }
@@ -77,7 +89,9 @@ impl LeafKey {
     }
 
     pub(super) fn summary(&self) -> Option<SummaryUse> {
-        let LeafFunction::Window(name) = &self.function else { return None };
+        let (LeafFunction::Window(name) | LeafFunction::OpenWindow(name)) = &self.function else {
+            return None;
+        };
         RangeFunction::named(name)?.summary
     }
 
@@ -86,7 +100,9 @@ impl LeafKey {
         let Self { ref matchers, ref function, range_ms, offset_ms, interval_ms } = *self;
         let summary = match function {
             LeafFunction::Newest | LeafFunction::NewestTime => None,
-            LeafFunction::Window(_) => Some(discriminant(&self.summary()?)),
+            LeafFunction::Window(_) | LeafFunction::OpenWindow(_) => {
+                Some(discriminant(&self.summary()?))
+            }
         };
 
         // If its start falls between two panes, a shorter window is just the last panes of the usual one.
@@ -99,6 +115,7 @@ impl LeafKey {
         let range_ms = if is_on_grid { USUAL_RANGE_MS } else { range_ms };
         Some(TrackerKey {
             matchers: matchers.clone(),
+            is_left_open: self.version() == PromQlVersion::V3,
             summary,
             range_ms,
             offset_ms,

@@ -12,6 +12,7 @@ use crate::error::QueryError;
 use crate::reduce::{LOOKBACK_MS, LeafReduction, StepReducer};
 use crate::syntax;
 use crate::value::{ABSENT, NAME};
+use crate::version::PromQlVersion;
 use promql_parser::parser::VectorSelector;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -82,12 +83,17 @@ impl StandingRound<'_> {
 
     /// Returns `None` for a leaf that cannot be followed.
     fn key_of(&self, matchers: Vec<LabelMatcher>, leaf: &LeafReduction) -> Option<LeafKey> {
+        let lookback_ms = -leaf.timing.version.first_ms(-LOOKBACK_MS);
         let (function, range_ms) = match &leaf.reducer {
-            StepReducer::Newest => (LeafFunction::Newest, LOOKBACK_MS),
-            StepReducer::NewestTime => (LeafFunction::NewestTime, LOOKBACK_MS),
+            StepReducer::Newest => (LeafFunction::Newest, lookback_ms),
+            StepReducer::NewestTime => (LeafFunction::NewestTime, lookback_ms),
             StepReducer::Window { function, range_ms, .. } => {
                 function.summary?;
-                (LeafFunction::Window(function.name.to_owned()), *range_ms)
+                let name = function.name.to_owned();
+                match leaf.timing.version {
+                    PromQlVersion::V2 => (LeafFunction::Window(name), *range_ms),
+                    PromQlVersion::V3 => (LeafFunction::OpenWindow(name), *range_ms),
+                }
             }
         };
 

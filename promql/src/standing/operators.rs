@@ -11,6 +11,7 @@ use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::histogram::{CumulativeBucket, bucket_quantile};
 use crate::value::{ABSENT, is_absent};
+use crate::version::PromQlVersion;
 use promql_parser::parser::LabelModifier;
 use std::sync::Arc;
 
@@ -143,7 +144,16 @@ impl StandingRound<'_> {
         })?;
 
         let mut values = vec![ABSENT; results.output.labels.len()];
+        let mut is_matched = vec![false; values.len()];
         for (&(index, partner), target) in pairs.iter().zip(&results.targets) {
+            // In PromQL 3, a pair that a comparison filters out has matched all the same.
+            if evaluation.version == PromQlVersion::V3
+                && !is_absent(many.values[index])
+                && !is_absent(one.values[partner])
+                && std::mem::replace(&mut is_matched[*target], true)
+            {
+                return None;
+            }
             let value = matching.value(many.values[index], one.values[partner]);
             // Two results with equal labels are an error, which the ordinary evaluator reports.
             if !is_absent(value) && !is_absent(std::mem::replace(&mut values[*target], value)) {

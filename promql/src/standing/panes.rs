@@ -149,7 +149,9 @@ impl<S: SampleSummary> SlidingWindows for PaneTable<S> {
 
     fn value(&self, series: usize, function: SummaryUse, window: &SampleWindow<'_>) -> Option<f64> {
         // A shorter window may share this table, and uses only its last panes.
-        let first_pane = self.ends_ms.partition_point(|end_ms| *end_ms < window.start_ms);
+        let first_pane = self
+            .ends_ms
+            .partition_point(|end_ms| *end_ms < window.version.first_ms(window.start_ms));
         let summary = |pane: usize| self.summaries[pane * self.series_count + series];
         let whole = (first_pane..self.ends_ms.len()).filter_map(summary).reduce(S::then);
         let Some(whole) = whole else { return Some(ABSENT) };

@@ -6,7 +6,7 @@ use super::round::StandingRound;
 use super::series_list::ListedVector;
 use crate::aggregate::Aggregation;
 use crate::binary::{BinaryOperator, ComparisonMode, VectorMatching};
-use crate::call::range_argument;
+use crate::call_arguments::range_argument;
 use crate::context::{Evaluation, VectorShortcut};
 use crate::error::QueryError;
 use crate::functions::{FunctionShape, InstantFunction};
@@ -14,7 +14,7 @@ use crate::range_functions::{RangeFunction, RangeOutput};
 use crate::reduce::{LeafReduction, StepReducer};
 use crate::syntax::millis;
 use crate::value::{NAME, StepGrid, Vector, is_absent};
-use promql_parser::parser::token::{T_LAND, T_LOR};
+use promql_parser::parser::token::{T_ATAN2, T_LAND, T_LOR};
 use promql_parser::parser::value::ValueType;
 use promql_parser::parser::{AggregateExpr, BinaryExpr, Call, Expr, LabelModifier, VectorSelector};
 
@@ -146,7 +146,13 @@ impl ListedWalk<'_> {
         };
 
         let modifier = expr.modifier.as_ref();
-        self.round.aggregate(self.evaluation, aggregation, modifier, &parameter, &vector)
+        self.round.aggregate(
+            self.evaluation,
+            aggregation.in_version(self.evaluation.version),
+            modifier,
+            &parameter,
+            &vector,
+        )
     }
 
     fn binary(&self, expr: &BinaryExpr) -> Result<Option<ListedVector>, QueryError> {
@@ -222,7 +228,8 @@ fn can_be_listed(expr: &Expr) -> bool {
             let [left, right] = [&it.lhs, &it.rhs].map(|side| can_be_listed(side));
             let has_operands = left && (right || is_scalar(&it.rhs)) || right && is_scalar(&it.lhs);
             // `or` takes series from both sides, whose metric names may differ.
-            it.op.id() != T_LOR && !is_special && has_operands
+            // Whether `atan2` keeps the name depends on the version.
+            !matches!(it.op.id(), T_LOR | T_ATAN2) && !is_special && has_operands
         }
         _ => false,
     }

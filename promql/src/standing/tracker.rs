@@ -10,6 +10,7 @@ use crate::error::QueryError;
 use crate::value::{NAME, SeriesLabels, is_absent, seconds};
 use crate::windows::SampleWindow;
 use std::sync::Arc;
+use strobe_formats::native_histogram::PART_LABEL;
 use strobe_store::{FollowedSelection, ScanBuffers, StoreError, TimeRange};
 
 /// What the leaves of one [`super::leaf_key::TrackerKey`] keep between rounds.
@@ -67,7 +68,8 @@ impl LeafTracker {
             (self.at_ms, self.write_count) = (moment.at_ms, None);
             self.computed.clear();
             let end_ms = key.range(moment).end_ms;
-            let range = TimeRange { start_ms: end_ms - self.range_ms, end_ms };
+            let range =
+                TimeRange { start_ms: key.version().first_ms(end_ms - self.range_ms), end_ms };
 
             if self.select(range, pool, evaluation).is_none() || !self.update(range, evaluation)? {
                 // What is kept is too large or lacks samples, so the next round starts afresh.
@@ -126,8 +128,15 @@ impl LeafTracker {
         let (TimeRange { start_ms, end_ms }, summary) = (key.range(moment), key.summary());
         let (step_at_ms, parameters) = (moment.at_ms, moment.parameters.map(f64::from_bits));
         // The panes stand in for the samples, so the window carries only its times and parameters.
-        let window =
-            SampleWindow { times: &[], values: &[], start_ms, end_ms, step_at_ms, parameters };
+        let window = SampleWindow {
+            times: &[],
+            values: &[],
+            start_ms,
+            end_ms,
+            step_at_ms,
+            parameters,
+            version: key.version(),
+        };
 
         let mut outcomes = Vec::new();
         self.selection.try_for_each(|_, kept| {
@@ -135,7 +144,7 @@ impl LeafTracker {
                 return Err(QueryError::Internal("a source of a rule was not read"));
             };
             outcomes.extend(newest.iter().enumerate().map(|(series, newest)| {
-                if newest.at_ms < start_ms {
+                if newest.at_ms < window.version.first_ms(start_ms) {
                     SeriesOutcome::NoSamples
                 } else if let Some((windows, summary)) = windows.as_ref().zip(summary) {
                     let value = windows.value(series, summary, &window);
@@ -193,6 +202,10 @@ impl LeafTracker {
             Ok(())
         });
         listed.ok()?;
+        // Only the ordinary evaluator knows native histograms.
+        if labels.iter().any(|it| !it.value(PART_LABEL).is_empty()) {
+            return None;
+        }
 
         let lease = pool.memory.lease(bytes, limits.standing_bytes_max())?;
         let list = pool.list(labels, limits.standing_bytes_max())?;

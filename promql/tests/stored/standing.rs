@@ -2,7 +2,7 @@
 
 use super::standing_world::TwoStores;
 use std::sync::atomic::Ordering::Relaxed;
-use strobe_promql::{Deadline, QueryError, QueryLimits, QueryOutput, StandingQuery};
+use strobe_promql::{Deadline, PromQlVersion, QueryError, QueryLimits, QueryOutput, StandingQuery};
 use strobe_test_support::few_or_all;
 
 struct TestRule {
@@ -13,11 +13,21 @@ struct TestRule {
 /// `STROBE_SEEDS=200` runs more.
 #[test]
 fn standing_queries_equal_instant_ones_whatever_is_written() {
+    compare_under_trouble(PromQlVersion::V2);
+}
+
+#[test]
+fn standing_queries_equal_instant_ones_in_promql_3() {
+    compare_under_trouble(PromQlVersion::V3);
+}
+
+fn compare_under_trouble(version: PromQlVersion) {
     let seeds = std::env::var("STROBE_SEEDS")
         .map_or_else(|_| few_or_all(1, 3), |seeds| seeds.parse().unwrap());
     for seed in 0..seeds {
         println!("seed {seed}");
-        let mut world = TwoStores::new("equal", seed);
+        let mut world = TwoStores::new(&format!("equal-{version:?}"), seed);
+        world.engine = world.engine.clone().with_version(version);
         world.has_trouble = true;
         let interval_s = [15, 2, 35][usize::try_from(seed % 3).unwrap()];
         let rules = rules(&mut world, interval_s);

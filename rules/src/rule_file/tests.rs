@@ -82,14 +82,12 @@ fn an_expression_tells_what_to_draw_and_how_to_look_for_its_data() {
     "#]].assert_eq(&expressions.map(describe).concat());
 }
 
-/// `rules check` accepted `limitk`, and the rule then failed in every round.
+/// `rules check` accepted an unsupported function, and the rule then failed in every round.
 #[test]
 fn what_the_engine_cannot_evaluate_is_refused_with_its_line() {
     for (rule, wanted) in [
-        ("expr: 'limitk(1, a)'", "the aggregation limitk is not supported"),
-        ("expr: 'sum(limit_ratio(0.5, a)) > 1'", "the aggregation limit_ratio is not supported"),
-        ("expr: 'topk(scalar(mad_over_time(a[5m])), b)'", "mad_over_time() is not supported"),
-        ("expr: 'max_over_time(histogram_count(a)[5m:])'", "histogram_count() is not supported"),
+        ("expr: 'topk(scalar(start_timestamp(a)), b)'", "start_timestamp() is not supported"),
+        ("expr: 'max_over_time(start_timestamp(a)[5m:])'", "start_timestamp() is not supported"),
         ("expr: 'a + fill(0) b'", "the `fill` modifier is not supported"),
         (r#"expr: 'rate(a{b="1" or c="2"}[5m])'"#, "`or` between label matchers"),
         (r#"expr: 'label_replace(a, "b", "", "c", "(")'"#, "invalid regular expression"),
@@ -98,8 +96,14 @@ fn what_the_engine_cannot_evaluate_is_refused_with_its_line() {
         (r#"expr: 'count_values("a b", a)'"#, "invalid label name"),
         (r#"expr: 'a{b=~"(?x) c"}'"#, "in the expression"),
         ("expr: 'holt_winters(a[5m], 0.5, 3 - 1)'", "invalid smoothing or trend factor"),
-        ("threshold: {metric: 'limitk(1, a)', above: 1}", "limitk is not supported"),
-        ("combination: {any: [{expr: a}, {expr: 'info(a)'}]}", "info() is not supported"),
+        (
+            "threshold: {metric: 'start_timestamp(a)', above: 1}",
+            "start_timestamp() is not supported",
+        ),
+        (
+            "combination: {any: [{expr: a}, {expr: 'start_timestamp(a)'}]}",
+            "start_timestamp() is not supported",
+        ),
     ] {
         let found = parse_rules("f", &format!("alert: A, {rule}")).expect_err(rule);
         assert!(found.starts_with("f:4:") && found.contains(wanted), "{rule}: {found}");

@@ -5,6 +5,7 @@ use super::notation::{ValueRun, parse_series, parse_values};
 use crate::labels::{ALERT_NAME, LabelSet};
 use crate::rule_state::{MissingDataPolicy, RecordedSample, RuleSettings};
 use crate::yaml::{self, FileProblem, YamlNode};
+use strobe_promql::PromQlVersion;
 use strobe_promql::SeriesLabels;
 
 /// A file of unit tests for rules.
@@ -15,6 +16,7 @@ pub struct RuleTestFile {
     pub(super) group_order: Vec<String>,
     /// Whether values may differ in their last bit.
     pub(super) is_fuzzy: bool,
+    pub(super) version: PromQlVersion,
     pub(super) tests: Vec<RuleTest>,
 }
 
@@ -85,9 +87,17 @@ impl RuleTestFile {
             rule_files: root.optional("rule_files", YamlNode::texts)?.unwrap_or_default(),
             evaluation_interval_ms,
             group_order: read_group_order(&root)?,
+            version: PromQlVersion::default(),
             is_fuzzy: root.optional("fuzzy_compare", YamlNode::boolean)?.unwrap_or(false),
             tests: tests.collect::<Result<_, _>>()?,
         })
+    }
+
+    /// Chooses the dialect in which its expressions and rules are evaluated.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_version(self, version: PromQlVersion) -> Self {
+        Self { version, ..self }
     }
 
     /// Returns the paths or globs of the rule files under test, relative to this file.

@@ -68,6 +68,7 @@ impl RuleTestFile {
     ) -> Result<(), FileProblem> {
         let step_ms = self.evaluation_interval_ms;
         let mut series = TestSeries::new(test, groups, step_ms);
+        series.engine = series.engine.with_version(self.version);
         if groups.iter().flat_map(|group| &group.rules).any(|rule| rule.is_logql()) {
             let logs = InputLogStore::new(&test.streams, test.start_ms);
             series.logs = Some(logs.map_err(|why| test.place.problem(why))?);

@@ -49,7 +49,8 @@ fn unsupported(key: &str) -> Option<&'static str> {
         "remote_write" => "samples are not forwarded",
         "remote_read" => "queries read only Strobe's samples",
         "storage" => "set retention with broker.retention",
-        "runtime" | "tracing" | "otlp" => "it has no effect",
+        "runtime" | "tracing" => "it has no effect",
+        "otlp" => "promote resource attributes with broker.otlp_promote",
         "query_log_file" | "scrape_failure_log_file" => "the file is not written",
         "rule_query_offset" => "set `query_offset` in each rule group",
         "sigv4" => "requests are not signed",
@@ -59,7 +60,7 @@ fn unsupported(key: &str) -> Option<&'static str> {
         "scrape_native_histograms"
         | "convert_classic_histograms_to_nhcb"
         | "native_histogram_bucket_limit"
-        | "native_histogram_min_bucket_factor" => "only classic histograms are stored",
+        | "native_histogram_min_bucket_factor" => "only classic histograms are scraped",
         _ if is_other_discovery(key) => {
             "its targets are missing; use static, file, DNS, HTTP or Kubernetes discovery"
         }

@@ -93,6 +93,12 @@ impl SampleBatch {
         self.samples.len()
     }
 
+    /// Returns whether it is large, and has history rather than the latest samples.
+    #[must_use]
+    pub fn is_backfill(&self) -> bool {
+        self.samples.len() >= (8 * self.series.len()).max(4096)
+    }
+
     /// Returns whether it has no samples.
     #[must_use]
     pub fn is_empty(&self) -> bool {

@@ -270,6 +270,13 @@ impl Store {
         let config = self.shared.config();
         config.raw_retention_ms.max(config.minute_retention_ms).max(config.hour_retention_ms)
     }
+
+    /// Returns the settings in force, which a fleet configuration may have changed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn active_config(&self) -> StoreConfig {
+        StoreConfig::clone(&self.shared.config())
+    }
 }
 
 const EXPIRED: &str = "samples expired during the query and are missing; run it again";

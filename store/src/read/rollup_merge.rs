@@ -95,27 +95,32 @@ impl RollupMerge {
             ),
         };
 
-        let mut tags = BTreeMap::new();
-        let read = |column: usize, each: &mut dyn FnMut(i64, f64)| {
-            let group = block.group(column / GROUP_COLUMNS)?;
-            block.column(&group, column, &times, &valid, &mut |time, raw| {
-                if bounds.contains(time) {
-                    each(time, f64::from_bits(raw));
-                }
-            })
-        };
-
-        // The tags come first, since they decide which bucket a value goes to.
-        if let Some(steps) = steps {
-            read(steps, &mut |time, step| {
-                tags.insert(time, step);
-            })?;
+        let mut cells = Vec::new();
+        let wanted = (0..ROLLUP_FIELDS).map(|field| column * stride + field).chain(steps);
+        for adjacent in Vec::from_iter(wanted.enumerate())
+            .chunk_by(|a, b| a.1 / GROUP_COLUMNS == b.1 / GROUP_COLUMNS)
+        {
+            let group = block.group(adjacent[0].1 / GROUP_COLUMNS)?;
+            for &(field, column) in adjacent {
+                block.column(&group, column, &times, &valid, &mut |time, raw| {
+                    cells.extend(bounds.contains(time).then_some((
+                        time,
+                        field,
+                        f64::from_bits(raw),
+                    )));
+                })?;
+            }
         }
-        for field in 0..ROLLUP_FIELDS {
-            read(column * stride + field, &mut |time, value| {
-                let tag = tags.get(&time).copied().unwrap_or(0.0);
-                let row = self.row(decode_step(tag), time);
 
+        // Finding a bucket costs more than decoding it, so each is looked up once. Its tag sorts last.
+        cells.sort_by_key(|cell| cell.0);
+        for cells in cells.chunk_by(|a, b| a.0 == b.0) {
+            let (fields, tags) =
+                cells.split_at(cells.partition_point(|cell| cell.1 < ROLLUP_FIELDS));
+            let Some(&(time, ..)) = fields.first() else { continue };
+            let tag = tags.last().map_or(0.0, |cell| cell.2);
+            let row = self.row(decode_step(tag), time);
+            for &(_, field, value) in fields {
                 if field == COUNT && value > 0.0 {
                     match first_in_step(sample_times, time, block.meta.step_ms.into(), value) {
                         Some(first_ms) => row.first_ms = row.first_ms.min(first_ms),
@@ -133,7 +138,7 @@ impl RollupMerge {
                     Some(sample_ms) => row.merge_last(sample_ms, value),
                     None => row.merge(time, field, value),
                 }
-            })?;
+            }
         }
         Ok(())
     }
@@ -228,13 +233,16 @@ impl RollupMerge {
 
     /// Returns everything as rows of the requested step.
     pub(crate) fn requested_rows(&self) -> BTreeMap<i64, RollupBucket> {
-        let mut out: BTreeMap<i64, RollupBucket> = BTreeMap::new();
-        for rows in self.steps.values() {
-            for (&time, row) in rows {
-                let end = step_end(time, self.asked_ms);
-                out.entry(end).or_insert(RollupBucket::EMPTY).absorb(time, row);
-            }
-        }
+        // A map is built several times faster from sorted rows than by inserting them.
+        let rows = self.steps.values().flatten();
+        let mut rows =
+            Vec::from_iter(rows.map(|(time, row)| (step_end(*time, self.asked_ms), *time, row)));
+        rows.sort_by_key(|it| it.0);
+        let mut out = BTreeMap::from_iter(rows.chunk_by(|a, b| a.0 == b.0).map(|rows| {
+            let mut sum = RollupBucket::EMPTY;
+            rows.iter().for_each(|(_, time, row)| sum.absorb(*time, row));
+            (rows[0].0, sum)
+        }));
         add_rows(&mut out, &self.plain, self.asked_ms);
         out
     }
@@ -267,6 +275,10 @@ fn add_rows(
     sent: &BTreeMap<i64, RollupBucket>,
     step_ms: i64,
 ) {
+    if rows.is_empty() {
+        return rows.clone_from(sent);
+    }
+
     let mut added = Vec::with_capacity(sent.len());
     for (&time, bucket) in sent {
         let Some(known) = rows.get(&time) else {

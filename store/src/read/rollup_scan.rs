@@ -195,6 +195,7 @@ impl Store {
         visit: &mut dyn FnMut(usize, &RollupSeries) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let uses_sums = !buffers.ignores_sums;
+        let wants_sample_times = buffers.wants_sample_times;
         let deletions = self.shared.deletions.list();
         self.scan_merged(part, range, step_ms, buffers, &mut |series, merged| {
             let rows = merged.requested_rows();
@@ -203,7 +204,9 @@ impl Store {
             }
             let deleted = deletions.of_series(part, series);
             let kept = rows.iter().filter(|(time, _)| !deleted.contains(**time, step_ms));
-            let rolled = RollupSeries::of(kept.map(|(time, row)| (*time, *row)));
+            let rolled = RollupSeries::of(kept.map(|(time, row)| {
+                (row.last_sample_ms().filter(|_| wants_sample_times).unwrap_or(*time), *row)
+            }));
             if rolled.times.is_empty() {
                 Ok(0)
             } else {

@@ -23,6 +23,7 @@ pub struct ScanBuffers {
     bytes_max: usize,
     pub(crate) admission: CacheAdmission,
     pub(crate) ignores_sums: bool,
+    pub(crate) wants_sample_times: bool,
     pub(crate) times: Vec<i64>,
     pub(crate) values: Vec<f64>,
     /// One buffer for each of the series that are read together.
@@ -39,6 +40,7 @@ impl ScanBuffers {
             bytes_max: usize::MAX,
             admission: CacheAdmission::AtOnce,
             ignores_sums: false,
+            wants_sample_times: false,
             times: Vec::new(),
             values: Vec::new(),
             gathered: Vec::new(),
@@ -61,6 +63,12 @@ impl ScanBuffers {
         self.ignores_sums = ignores_sums;
     }
 
+    /// Says whether a rollup row is to have the time of its last sample, where that is known.
+    #[doc(hidden)]
+    pub fn set_wants_sample_times(&mut self, wants_sample_times: bool) {
+        self.wants_sample_times = wants_sample_times;
+    }
+
     /// Returns the allocated bytes, which are kept for the next scan.
     pub fn bytes(&self) -> usize {
         let gathered: usize = self.gathered.iter().map(Vec::capacity).sum();
@@ -77,9 +85,18 @@ impl ScanBuffers {
     pub(crate) fn finish_series(&mut self, series: usize) -> Result<bool, StoreError> {
         let Some(gathered) = self.gathered.get_mut(series) else { return Ok(false) };
 
+        // Usually all that is out of order is the head, which is read first.
+        let ascends = |a: &Sample, b: &Sample| a.time_ms < b.time_ms;
+        let first_run = gathered.chunk_by(ascends).next().map_or(0, <[_]>::len);
+        let (head, rest) = gathered.split_at(first_run);
+        let is_rotated = rest.is_sorted_by(ascends)
+            && rest.last().zip(head.first()).is_none_or(|(a, b)| ascends(a, b));
+
         // The head, segments and peers may overlap. The sort is stable, so the first gathered sample wins,
         // unless it is a stale marker: a row that comes late may have the very time of one.
-        if !gathered.is_sorted_by(|a, b| a.time_ms < b.time_ms) {
+        if is_rotated {
+            gathered.rotate_left(first_run);
+        } else {
             gathered.sort_by_key(|sample| (sample.time_ms, sample.value.to_bits() == STALE));
             gathered.dedup_by_key(|sample| sample.time_ms);
         }

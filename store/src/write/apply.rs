@@ -113,6 +113,11 @@ impl StoreState {
                 count += samples.len() as u64;
             }
         }
+
+        // A backfill can fill the head several times between two measurements.
+        if batch.is_backfill() {
+            self.update_counts(|counts| counts.head_bytes += batch.bytes() as u64);
+        }
         count
     }
 

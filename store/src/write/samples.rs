@@ -36,6 +36,13 @@ pub struct HostSample {
 }
 
 impl Store {
+    /// Returns whether samples have come faster than they are sealed, so that a backfill should wait.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_sealing_behind(&self) -> bool {
+        self.shared.head_excess_bytes() > HEAD_EXCESS_BYTES_MAX
+    }
+
     /// Returns a handle for the series with these labels, which must be sorted, valid and include `__name__`.
     #[doc(hidden)]
     pub fn series_handle<'l>(
@@ -243,3 +250,4 @@ impl StoreWriter {
 
 /// The most samples in one WAL record.
 const SAMPLES_MAX: usize = 1 << 18;
+const HEAD_EXCESS_BYTES_MAX: u64 = 32 << 20;

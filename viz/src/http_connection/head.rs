@@ -4,7 +4,7 @@
 
 use super::log_targets;
 use std::net::IpAddr;
-use strobe_broker::api::{LOKI_TAIL_PATH, LogRequestKind, is_elasticsearch_path};
+use strobe_broker::api::{LOKI_TAIL_PATH, LogRequestKind, is_elasticsearch_path, is_sample_push};
 use strobe_wire::message::RequestOrigin;
 
 use super::headers::{RequestHeaders, refusal};
@@ -100,7 +100,7 @@ pub(super) fn parse(
     } else {
         // HTTP/1.0 connections are always closed after one response.
         let keep_alive = head.version == Some(1) && !headers.has_token("connection", "close");
-        let is_chunked = head.version == Some(1) && is_chunked_log_push(&headers, method, &target);
+        let is_chunked = head.version == Some(1) && is_chunked_push(&headers, method, &target);
         let body_bytes =
             if is_chunked { limits.body_bytes_max } else { content_length(&headers, limits)? };
         let expects_continue = expects_continue(&headers)?;
@@ -213,9 +213,9 @@ fn web_socket_key(headers: &RequestHeaders<'_, '_>, path: &str) -> Result<String
     Ok(key.to_owned())
 }
 
-fn is_chunked_log_push(headers: &RequestHeaders<'_, '_>, method: HttpMethod, target: &str) -> bool {
+fn is_chunked_push(headers: &RequestHeaders<'_, '_>, method: HttpMethod, target: &str) -> bool {
     let path = target.split('?').next().unwrap_or_default();
-    LogRequestKind::of(method.text(), path) == Some(LogRequestKind::Push)
+    (LogRequestKind::of(method.text(), path) == Some(LogRequestKind::Push) || is_sample_push(path))
         && headers.one("transfer-encoding").is_ok_and(|name| name.eq_ignore_ascii_case("chunked"))
         && headers.all("content-length").next().is_none()
 }

@@ -3,7 +3,7 @@
 //! A pool is a number of requests that may be in flight. Any thread takes any of them.
 
 use std::net::IpAddr;
-use strobe_broker::api::{LogRequestKind, is_sign_in_path};
+use strobe_broker::api::{LogRequestKind, is_sample_push, is_sign_in_path};
 
 use crate::http_connection::HttpRequest;
 
@@ -73,7 +73,7 @@ impl WorkerPool {
             Some(LogRequestKind::Push) => Self::LogPushes,
             Some(LogRequestKind::Query) => Self::LogQueries,
             Some(LogRequestKind::TailPoll) => Self::TailPolls,
-            None if path == "/api/v1/write" => Self::SampleWrites,
+            None if is_sample_push(path) => Self::SampleWrites,
             None => Self::Members,
         }
     }

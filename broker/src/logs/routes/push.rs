@@ -1,8 +1,9 @@
 //! Receives Loki's push requests and OpenTelemetry's logs.
 
-use super::push_body::{StoredPush, is_json, store};
+use super::push_body::{StoredPush, store};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
+use crate::http::pushed_body::is_json;
 use crate::http::response::{self, JSON, text_with_status, written};
 use crate::logs::LogServices;
 use serde_json::json;

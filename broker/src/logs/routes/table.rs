@@ -48,6 +48,10 @@ fn push_routes() -> Vec<RouteEntry<ServiceHandler<LogServices>>> {
         route(Post, "/otlp/v1/logs", Ingest, Filtered, push::loki_otlp)
             .summary("Stores OpenTelemetry logs, and responds as Loki does.")
             .body(push::PROTOBUF),
+        route(Post, "/api/v1/otlp/v1/logs", Ingest, Filtered, push::otlp)
+            .summary("The same as `/v1/logs`, beside Prometheus' path for metrics.")
+            .body(push::PROTOBUF)
+            .returns(push::PROTOBUF),
         route(Post, "/v1/logs", Ingest, Filtered, push::otlp)
             .summary("Stores OpenTelemetry logs, and responds as OTLP specifies.")
             .body(push::PROTOBUF)

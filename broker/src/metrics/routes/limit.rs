@@ -6,6 +6,7 @@ use crate::http::param::RouteParam;
 use crate::http::query_error::ApiError;
 use crate::http::response;
 use crate::metrics::routes::store_handler::QueryCall;
+use strobe_promql::is_warning;
 use strobe_wire::message::ApiResponse;
 
 /// The most series, names or values that an answer may have.
@@ -32,8 +33,10 @@ impl ResultLimit {
     ) -> Result<ApiResponse, ApiError> {
         let mut warnings = call.query.engine.store().warnings();
         warnings.extend((self.count_max < found_count).then(|| TRUNCATED.to_owned()));
+        let mut notes = call.query.engine.notes();
+        warnings.extend(notes.extract_if(.., |note| is_warning(note)));
         body.warnings(&warnings);
-        body.infos(&call.query.engine.notes());
+        body.infos(&notes);
         response::within_limit(body, call.query.limits)
     }
 }

@@ -4,6 +4,7 @@ use crate::http::json::JsonBody;
 use crate::http::param::RouteParam;
 use crate::http::query_error::ApiError;
 use crate::metrics::routes::store_handler::QueryCall;
+use strobe_promql::PromQlVersion;
 use strobe_wire::message::ApiResponse;
 
 pub(crate) const PARAMS: &[RouteParam] = &[
@@ -39,7 +40,10 @@ pub(crate) fn build_info(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> 
     let mut body = JsonBody::success(usize::MAX);
     body.labels([
         // Clients choose features by this, so it is the version of the Prometheus whose dialect is spoken.
-        ("version", "2.42.0"),
+        (
+            "version",
+            if call.query.engine.version() == PromQlVersion::V3 { "3.5.0" } else { "2.42.0" },
+        ),
         ("revision", concat!("strobe-", env!("CARGO_PKG_VERSION"))),
         ("branch", ""),
         ("buildUser", ""),

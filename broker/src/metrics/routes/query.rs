@@ -7,7 +7,7 @@ use crate::http::param::RouteParam;
 use crate::http::query_error::ApiError;
 use crate::http::time;
 use crate::metrics::routes::store_handler::QueryCall;
-use strobe_promql::{Deadline, QueryError, QueryOutput, parse};
+use strobe_promql::{Deadline, QueryError, QueryOutput, RawSeries, prettify, regroup_histograms};
 use strobe_store::TimeRange;
 use strobe_wire::message::ApiResponse;
 
@@ -25,7 +25,12 @@ pub(crate) fn instant(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
     let (deadline, limit) = (deadline(call)?, ResultLimit::of(form)?);
     let at_ms = time::optional_time(form, "time")?.unwrap_or(query.now_ms);
 
-    let output = query.engine.instant(form.required("query")?, at_ms, query.limits, deadline)?;
+    let output = query.engine.returning_histograms().instant(
+        form.required("query")?,
+        at_ms,
+        query.limits,
+        deadline,
+    )?;
     respond(call, output, limit)
 }
 
@@ -50,16 +55,22 @@ pub(crate) fn range(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
 
     // The engine checks the range and the step against each other and against the limits.
     let (promql, range) = (form.required("query")?, TimeRange { start_ms, end_ms });
-    let output = query.engine.range(promql, range, step_ms, query.limits, deadline)?;
+    let output = query.engine.returning_histograms().range(
+        promql,
+        range,
+        step_ms,
+        query.limits,
+        deadline,
+    )?;
     respond(call, output, limit)
 }
 
 pub(crate) const FORMAT_PARAMS: &[RouteParam] = &[QUERY];
 
 pub(crate) fn format(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
-    let expr = parse(call.form.required("query")?)?;
+    let text = prettify(call.form.required("query")?)?;
     let mut body = JsonBody::success(usize::MAX);
-    body.text(&expr.prettify());
+    body.text(&text);
     call.respond(body)
 }
 
@@ -68,17 +79,36 @@ fn respond(
     mut output: QueryOutput,
     limit: ResultLimit,
 ) -> Result<ApiResponse, ApiError> {
-    let found_count = match &mut output {
-        QueryOutput::Vector(series) => truncate(series, limit),
-        QueryOutput::Matrix(series) => truncate(series, limit),
-        QueryOutput::Scalar(_) | QueryOutput::Text(..) => 1,
-    };
-
-    let mut body = json::output(&output, call.query.limits.output_bytes_max);
+    let bytes_max = call.query.limits.output_bytes_max;
+    let found_count;
+    let mut body;
+    if call.query.engine.has_returned_histograms() {
+        let all = regroup_histograms(take_series(&mut output));
+        found_count = all.len();
+        body = json::histograms(&output, all.take(limit.count_max), bytes_max);
+    } else {
+        found_count = match &mut output {
+            QueryOutput::Vector(series) => truncate(series, limit),
+            QueryOutput::Matrix(series) => truncate(series, limit),
+            QueryOutput::Scalar(_) | QueryOutput::Text(..) => 1,
+        };
+        body = json::output(&output, bytes_max);
+    }
     if call.form.optional("count_samples") == Some("true") {
         body.raw(&format!(r#","samplesRead":{}"#, call.query.engine.samples_read()));
     }
     limit.respond(call, body, found_count)
+}
+
+fn take_series(output: &mut QueryOutput) -> Vec<RawSeries> {
+    match output {
+        QueryOutput::Vector(series) => series
+            .drain(..)
+            .map(|(labels, it)| RawSeries { labels, times: vec![it.at_ms], values: vec![it.value] })
+            .collect(),
+        QueryOutput::Matrix(series) => std::mem::take(series),
+        QueryOutput::Scalar(_) | QueryOutput::Text(..) => Vec::new(),
+    }
 }
 
 /// Returns how many series there were.

@@ -1,7 +1,7 @@
 //! This feature's routes, in the order of the documentation.
 
 use super::store_handler::StoreHandler::{self, Query, Write};
-use super::{bursts, labels, metadata, peer_samples, query, usage, write};
+use super::{bursts, labels, metadata, otlp, peer_samples, query, retention, usage, write};
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::response::JSON;
 use crate::http::route_entry::RouteAccess::{Ingest, Peer, Read};
@@ -22,7 +22,7 @@ pub(crate) fn store_routes() -> Vec<RouteEntry<StoreHandler>> {
             .summary("Evaluates a range query.")
             .form(query::RANGE_PARAMS),
         RouteEntry::new(Post, write::WRITE_PATH, Ingest, Filtered, Write)
-            .summary("Stores samples sent by Prometheus remote-write 1.0.")
+            .summary("Stores samples sent by Prometheus remote-write 1.0 or 2.0.")
             .body("application/x-protobuf"),
         RouteEntry::new(GetOrPost, "/api/v1/series", Read, Filtered, Query(labels::series))
             .summary("Lists the series that match selectors.")
@@ -55,6 +55,24 @@ pub(crate) fn store_routes() -> Vec<RouteEntry<StoreHandler>> {
 #[rustfmt::skip] // The first line of an entry is a row of the table, even if it is a little long.
 pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<MetricServices>>> {
     vec![
+        route(Post, "/v1/metrics", Ingest, Filtered, otlp::receive)
+            .summary("Stores OpenTelemetry metrics.")
+            .body(otlp::PROTOBUF)
+            .returns(otlp::PROTOBUF),
+        route(Post, "/api/v1/otlp/v1/metrics", Ingest, Filtered, otlp::receive)
+            .summary("The same, at Prometheus' path.")
+            .body(otlp::PROTOBUF)
+            .returns(otlp::PROTOBUF),
+        route(Post, "/otlp/v1/metrics", Ingest, Filtered, otlp::receive)
+            .summary("The same, beside Loki's path for logs.")
+            .body(otlp::PROTOBUF)
+            .returns(otlp::PROTOBUF),
+        route(Get, "/api/strobe/v1/store/retention", Ingest, Unaffected, retention::show)
+            .summary("Returns how long this broker keeps samples.")
+            .returns_json::<retention::SampleRetention>(),
+        route(LaxPost, series_owners::PEER_DELTAS_PATH, Peer, Refused, write::of_peer)
+            .summary("Adds OpenTelemetry's deltas to the totals that this broker owns.")
+            .body("application/octet-stream"),
         route(LaxPost, peers::PATH, Peer, Refused, peer_samples::page)
             .summary("Returns a page of this broker's samples for a selector.")
             .body(JSON),

@@ -1,45 +1,127 @@
 //! Receives Prometheus remote-write. Its errors are plain text, which senders put into their logs.
 
-use crate::http::call::ServiceCall;
+use crate::http::call::{CallEffects, ServiceCall};
 use crate::http::error::ServiceError;
+use crate::http::pushed_body;
 use crate::http::requester::Requester;
 use crate::http::response::{self, ApiOutcome, text_with_status};
 use crate::metrics::MetricServices;
 use crate::metrics::remote_write::{
-    BODY_BYTES_MAX, ReceivedWrite, RemoteWriteError, partial_refusal, receive, time_bounds,
+    BODY_BYTES_MAX, ReceivedWrite, RemoteWriteError, WriteTally, expanded_bytes_max,
+    partial_refusal, receive, time_bounds,
 };
 use crate::metrics::series_intake::{WriteOrigin, refuse_outside};
 use crate::metrics::series_limits::SeriesSender;
-use crate::metrics::series_owners::{ForwardedWrite, unpack};
-use crate::metrics::write_service::WriteService;
+use crate::metrics::series_owners::{ForwardedWrite, PEER_DELTAS_PATH, unpack};
+use crate::metrics::write_service::{WriteService, join_responses};
 use crate::system::clock::wall_ms;
+use strobe_formats::remote_write::second_version::{self, TranslationError};
 use strobe_formats::remote_write::{check_media_type, decompress};
 use strobe_store::Store;
-use strobe_wire::message::{ApiRequest, ApiResponse};
+use strobe_wire::message::{ApiRequest, ApiResponse, ResponseHeader};
 
 /// Stores a request's samples, each series on the broker that owns it.
 pub(crate) fn remote_write(
     writes: &WriteService,
     request: &ApiRequest,
     requester: &Requester,
+    effects: &CallEffects,
 ) -> ApiResponse {
+    let mut origin = origin_of(requester);
+    let mut store = |message| {
+        let filtered = match &writes.pairs {
+            Some(pairs) => {
+                pairs.filter(message, &mut origin, time_bounds(&writes.intake.store, wall_ms()))
+            }
+            None => Ok(message),
+        };
+        filtered.map_or_else(|early| early, |message| writes.route_message(&message, &origin))
+    };
+    let message = match read_body(request) {
+        Ok(message) if second_version::is_named_by(&request.content_type) => message,
+        Ok(message) => return store(message),
+        Err(refusal) => return refusal,
+    };
+
+    let sent = match second_version::translate(&message, expanded_bytes_max()) {
+        Ok(sent) => sent,
+        Err(why) => {
+            return text_with_status(
+                if matches!(why, TranslationError::Large(_)) { 413 } else { 400 },
+                &format!("remote-write: {why}"),
+            );
+        }
+    };
+    let unresolved = (sent.unresolved_series > 0).then(|| {
+        text_with_status(
+            400,
+            &format!(
+                "remote-write: skipped {} series whose labels are not pairs of symbols",
+                sent.unresolved_series
+            ),
+        )
+    });
+    let mut counts = [0; 3];
+    let responses = sent.kinds.into_iter().zip(&mut counts).filter(|it| it.0.count > 0).map(
+        |(kind, written)| {
+            let response = join_responses(kind.messages.finish().into_iter().map(&mut store));
+            *written = kind.count.saturating_sub(refused_count(&response));
+            response
+        },
+    );
+    let response = join_responses(responses.chain(unresolved));
+    let headers = WRITTEN_HEADERS.into_iter().zip(counts);
+    effects
+        .headers
+        .borrow_mut()
+        .extend(headers.map(|(name, count)| ResponseHeader::new(name, count.to_string())));
+    response
+}
+
+/// Returns whether requests to this path bring samples, and so wait for a commit.
+#[must_use]
+pub fn is_sample_push(path: &str) -> bool {
+    matches!(path, WRITE_PATH | "/api/v1/otlp/v1/metrics" | "/otlp/v1/metrics" | "/v1/metrics")
+}
+
+pub(super) fn origin_of(requester: &Requester) -> WriteOrigin {
     let sender = match requester.account() {
         Some(_) => SeriesSender::Account(requester.name().to_owned()),
         None => SeriesSender::Anonymous,
     };
     let address = requester.address().map(|address| address.ip());
-    let mut origin = WriteOrigin { sender, scope: requester.scope().clone(), address };
+    WriteOrigin { sender, scope: requester.scope().clone(), address }
+}
 
-    let mut write = || {
-        check_headers(request)?;
-        let mut message = message_of(&request.body)?;
-        if let Some(pairs) = &writes.pairs {
-            message =
-                pairs.filter(message, &mut origin, time_bounds(&writes.intake.store, wall_ms()))?;
-        }
-        Ok(writes.owners.route(&message, &origin, &|part| writes.store_message(part, &origin)))
-    };
-    write().unwrap_or_else(|early: ApiResponse| early)
+/// A histogram over a series limit or outside the sender's rights counts once for each of its series.
+fn refused_count(response: &ApiResponse) -> u64 {
+    match response.status {
+        ..300 => 0,
+        400 => WriteTally::refused_in(&String::from_utf8_lossy(&response.body)),
+        _ => u64::MAX,
+    }
+}
+
+fn read_body(request: &ApiRequest) -> Result<Vec<u8>, ApiResponse> {
+    let is_zstd = request.content_encoding.eq_ignore_ascii_case("zstd");
+    let content_type =
+        if second_version::is_named_by(&request.content_type) { "" } else { &request.content_type };
+    check_media_type(content_type, if is_zstd { "" } else { &request.content_encoding }).map_err(|why| {
+let expected = "remote-write 1.0 or 2.0 (Content-Type: application/x-protobuf, Content-Encoding: snappy or zstd)";
+text_with_status(415, &format!("expected {expected}, not {:?}", why.found))
+})?;
+    if !is_zstd {
+        return message_of(&request.body);
+    }
+
+    let message = pushed_body::decompress(request, || {})?;
+    if message.len() > BODY_BYTES_MAX {
+        return Err(text_with_status(
+            400,
+            &format!("remote-write: the body has more than {BODY_BYTES_MAX} bytes decompressed"),
+        ));
+    }
+    Ok(message.into_owned())
 }
 
 /// Stores the part of a write that another broker has passed on. It is never passed on again.
@@ -48,7 +130,10 @@ pub(crate) fn of_peer(call: &ServiceCall<'_, MetricServices>) -> Result<ApiRespo
         .ok_or_else(|| ServiceError::invalid("a forwarded write is malformed"))?;
     Ok(message_of(body).map_or_else(
         |refusal| refusal,
-        |message| call.services.writes.store_message(&message, &origin),
+        |message| match call.request.path.as_str() {
+            PEER_DELTAS_PATH => call.services.writes.store_deltas(&message, &origin),
+            _ => call.services.writes.store_message(&message, &origin),
+        },
     ))
 }
 
@@ -93,3 +178,9 @@ fn message_of(body: &[u8]) -> Result<Vec<u8>, ApiResponse> {
 }
 
 pub(crate) const WRITE_PATH: &str = "/api/v1/write";
+/// A sender of remote-write 2.0 takes a response without these for a failure.
+pub const WRITTEN_HEADERS: [&str; 3] = [
+    "X-Prometheus-Remote-Write-Samples-Written",
+    "X-Prometheus-Remote-Write-Histograms-Written",
+    "X-Prometheus-Remote-Write-Exemplars-Written",
+];

@@ -224,6 +224,12 @@ impl MetricsText {
         let counts = writes.series_counts();
         let help = "Writes to a series that two senders write in turns.";
         self.counter("remote_write_conflicts_total", help, counts.conflicts);
+        let rejected = writes.otlp_rejected.load(Ordering::Relaxed);
+        self.counter(
+            "otlp_points_rejected_total",
+            "OpenTelemetry data points that were rejected.",
+            rejected,
+        );
         let help = "Parts of writes stored here because their owner could not be reached.";
         self.counter(
             "remote_write_unforwarded_total",

@@ -11,8 +11,8 @@ use crate::copies::{COPY_PATH, ROOM_PATH};
 use crate::http::log_paths::LogRequestKind;
 use crate::http::requester::Requester;
 use crate::http::response;
-use crate::metrics::routes::write::WRITE_PATH;
-use crate::metrics::series_owners::PEER_WRITE_PATH;
+use crate::metrics::routes::write::is_sample_push;
+use crate::metrics::series_owners::{PEER_DELTAS_PATH, PEER_WRITE_PATH};
 use crate::parts::BrokerParts;
 use crate::peers::COPY_LOG_QUERY_PATH;
 use crate::peers::{FORWARD_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH};
@@ -137,7 +137,7 @@ impl RequestPools {
                 Some(LogRequestKind::Push) => (&self.logs.pushes, *stream),
                 Some(LogRequestKind::Query) => (&self.logs.queries, *stream),
                 Some(LogRequestKind::TailPoll) => (&self.logs.tail_polls, *stream),
-                None if request.path == WRITE_PATH => (&self.writes, *stream),
+                None if is_sample_push(&request.path) => (&self.writes, *stream),
                 None => (&self.from_dashboards, *stream),
             },
             IncomingRequest::Peer(stream, request, _) => match request.path.as_str() {
@@ -145,7 +145,7 @@ impl RequestPools {
                 PING_PATH => return sessions.answer(*stream, response::bytes(200, [])),
                 // Behind slow queries, this broker would lose its scrape targets.
                 TARGET_IDS_PATH | COPY_PATH | ROOM_PATH => (&self.copies, *stream),
-                PEER_WRITE_PATH => (&self.writes_of_brokers, *stream),
+                PEER_WRITE_PATH | PEER_DELTAS_PATH => (&self.writes_of_brokers, *stream),
                 FORWARD_PATH => (&self.forwarded, *stream),
                 LOG_QUERY_PATH | COPY_LOG_QUERY_PATH => (&self.logs.queries_of_brokers, *stream),
                 LOG_TAIL_PATH => (&self.logs.tail_polls_of_brokers, *stream),

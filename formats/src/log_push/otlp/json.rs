@@ -10,10 +10,7 @@ use serde_json::Value;
 /// # Errors
 /// It is malformed or too large.
 pub fn decode_json(body: &[u8], collector: &mut PushCollector<'_>) -> Result<(), PushError> {
-    if count_json_values(body) > TREE_VALUES_MAX {
-        return Err(PushError::TooLarge);
-    }
-    let request: Value = parse_leniently(body)?;
+    let request = parse_tree(body)?;
     if !request.is_object() {
         return Err(PushError::Malformed("expected an object with resourceLogs".to_owned()));
     }
@@ -34,6 +31,13 @@ pub fn decode_json(body: &[u8], collector: &mut PushCollector<'_>) -> Result<(),
         }
     }
     Ok(())
+}
+
+pub(crate) fn parse_tree(body: &[u8]) -> Result<Value, PushError> {
+    if count_json_values(body) > TREE_VALUES_MAX {
+        return Err(PushError::TooLarge);
+    }
+    Ok(parse_leniently(body)?)
 }
 
 fn scope(object: &Value) -> Result<OtlpScope, PushError> {
@@ -58,7 +62,7 @@ fn record(object: &Value) -> Result<OtlpRecord, PushError> {
     })
 }
 
-fn attributes(object: &Value, name: &str) -> Result<Vec<OtlpAttribute>, PushError> {
+pub(super) fn attributes(object: &Value, name: &str) -> Result<Vec<OtlpAttribute>, PushError> {
     let attribute = |pair: &Value| {
         Ok(OtlpAttribute { key: text(pair, "key"), value: any_value(member(pair, "value"))? })
     };
@@ -91,7 +95,7 @@ fn any_value(object: &Value) -> Result<Value, PushError> {
     })
 }
 
-fn member<'a>(object: &'a Value, name: &str) -> &'a Value {
+pub(super) fn member<'a>(object: &'a Value, name: &str) -> &'a Value {
     // Protobuf's JSON mapping also allows a field's original name, such as `log_records`.
     let is_original = |key: &str| {
         let letters = key.bytes().filter(|&byte| byte != b'_');
@@ -101,7 +105,7 @@ fn member<'a>(object: &'a Value, name: &str) -> &'a Value {
     object.get(name).or_else(original).unwrap_or(&Value::Null)
 }
 
-fn text(object: &Value, name: &str) -> String {
+pub(super) fn text(object: &Value, name: &str) -> String {
     member(object, name).as_str().unwrap_or_default().to_owned()
 }
 
@@ -111,7 +115,7 @@ fn id(object: &Value, name: &str) -> String {
     if id.bytes().all(|digit| digit == b'0') { String::new() } else { id }
 }
 
-fn list<'a>(object: &'a Value, name: &str) -> Result<&'a [Value], PushError> {
+pub(super) fn list<'a>(object: &'a Value, name: &str) -> Result<&'a [Value], PushError> {
     match member(object, name) {
         Value::Array(items) => Ok(items),
         Value::Null => Ok(&[]),
@@ -120,7 +124,10 @@ fn list<'a>(object: &'a Value, name: &str) -> Result<&'a [Value], PushError> {
 }
 
 /// Reads an integer, which may be written as a string.
-fn integer<T: std::str::FromStr + Default>(object: &Value, name: &str) -> Result<T, PushError> {
+pub(super) fn integer<T: std::str::FromStr + Default>(
+    object: &Value,
+    name: &str,
+) -> Result<T, PushError> {
     let parsed = match member(object, name) {
         Value::Null => Some(T::default()),
         Value::String(digits) => digits.parse().ok(),

@@ -3,10 +3,12 @@
 //! Some resource attributes become labels, and the body becomes the line. Everything else is structured metadata.
 
 mod json;
+pub(crate) mod message;
 mod protobuf;
 
 pub use json::decode_json;
-pub use protobuf::{decode_protobuf, partial_success};
+pub(crate) use json::parse_tree;
+pub use protobuf::{decode_protobuf, partial_success, status};
 
 use super::attributes::{as_text, flatten};
 use super::collector::StreamHandle;

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use std::fmt::Write;
 
 /// Bounds the values that one resource, scope or record expands to.
-struct ValueBudget {
+pub(super) struct ValueBudget {
     values_left: usize,
 }
 
@@ -45,7 +45,15 @@ pub fn decode_protobuf(body: &[u8], collector: &mut PushCollector<'_>) -> Result
     Ok(())
 }
 
-/// Encodes the `ExportLogsServiceResponse` that says how many records were rejected, and why.
+/// Encodes the `Status` that is the body of an error.
+#[must_use]
+pub fn status(why: &str) -> Vec<u8> {
+    let mut status = Vec::new();
+    put_bytes(&mut status, 2, why.as_bytes());
+    status
+}
+
+/// Encodes the response that says how many records or points were rejected, and why.
 #[must_use]
 pub fn partial_success(rejected: u64, why: &str) -> Vec<u8> {
     let mut partial = Vec::new();
@@ -80,11 +88,11 @@ fn record(message: &[u8]) -> Result<OtlpRecord, PushError> {
 }
 
 impl ValueBudget {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self { values_left: VALUES_MAX }
     }
 
-    fn attributes(
+    pub(super) fn attributes(
         &mut self,
         fields: MessageFields<'_>,
         number: u64,
@@ -102,7 +110,7 @@ impl ValueBudget {
     fn value(&mut self, fields: MessageFields<'_>, depth: usize) -> Result<Value, PushError> {
         if self.values_left == 0 || depth > DEPTH_MAX {
             return Err(PushError::Malformed(format!(
-                "a log record has over {VALUES_MAX} values, or nests them over {DEPTH_MAX} deep"
+                "a record has over {VALUES_MAX} values, or nests them over {DEPTH_MAX} deep"
             )));
         }
         self.values_left -= 1;

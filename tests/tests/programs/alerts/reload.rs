@@ -79,8 +79,9 @@ fn the_fleets_configuration_changes_rules_and_routing_and_is_rolled_back() {
     };
 
     assert!(apply("rules_text = 'groups: 5'").unwrap_err().contains("rules_text:1:"));
-    let unsupported = "rules_text = 'groups: [{name: g, rules: [{alert: A, expr: info(a)}]}]'";
-    assert!(apply(unsupported).unwrap_err().contains("info() is not supported"));
+    let unsupported =
+        "rules_text = 'groups: [{name: g, rules: [{alert: A, expr: start_timestamp(a)}]}]'";
+    assert!(apply(unsupported).unwrap_err().contains("start_timestamp() is not supported"));
     let missing = format!("rules = '{}/missing.yml'", strobe.folder.text());
     assert!(apply(&missing).unwrap_err().contains("missing.yml"));
 

@@ -149,11 +149,11 @@ fn alerts_on_recorded_series_fire_and_resolve_as_in_prometheus() {
     }
 }
 
-/// `limitk` was accepted everywhere, and the rule then failed in every round.
+/// An unsupported function was accepted everywhere, and the rule then failed in every round.
 #[test]
 fn a_rule_that_cannot_be_evaluated_is_refused_at_every_entry_point() {
-    let yaml = "groups:\n- name: g\n  rules:\n  - alert: A\n    expr: limitk(1, up)\n";
-    let wanted = ":5:11: in the expression, the aggregation limitk is not supported";
+    let yaml = "groups:\n- name: g\n  rules:\n  - alert: A\n    expr: start_timestamp(up)\n";
+    let wanted = ":5:11: in the expression, the function start_timestamp() is not supported";
     let receiver = WebhookReceiver::start();
     let strobe = start("rule-unsupported", "groups: []", &receiver);
     let (path, dir) = (format!("{}/rules.yml", strobe.folder.text()), strobe.folder.text());

@@ -831,6 +831,11 @@ export interface ApiRoutes {
     body: never;
     response: unknown;
   };
+  "GET /api/strobe/v1/store/retention": {
+    params: {};
+    body: never;
+    response: SampleRetention;
+  };
   "GET /api/strobe/v1/targets": {
     params: {
       limit?: number;
@@ -2718,6 +2723,15 @@ export interface SilenceId {
    * The id of the silence.
    */
   id: string;
+}
+/**
+ * How long this broker keeps raw samples and each level of rollups, and in how much space.
+ */
+export interface SampleRetention {
+  bytes_max: number;
+  hours_ms: number;
+  minutes_ms: number;
+  raw_ms: number;
 }
 export interface ScrapeTargetList {
   /**

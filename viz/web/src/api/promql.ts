@@ -1,6 +1,7 @@
 // PromQL queries that return series over time.
 
 import { get, post } from "./client";
+import { NATIVE_HISTOGRAM_ERROR } from "./promql-results";
 import type { Labels, MatrixResponse } from "./types/prometheus";
 
 export interface Series {
@@ -50,7 +51,8 @@ export function hostSelector(metricPattern: string, instance: string): string {
 }
 
 function seriesOf({ data }: MatrixResponse): Series[] {
-  return (data?.result ?? []).map(({ metric, values }) => ({
+  if (data?.result?.some(({ histograms }) => histograms)) throw new Error(NATIVE_HISTOGRAM_ERROR);
+  return (data?.result ?? []).map(({ metric, values = [] }) => ({
     metric: metric["__name__"] ?? "",
     labels: metric,
     times: values.map(([time]) => time),

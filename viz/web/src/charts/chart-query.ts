@@ -2,6 +2,7 @@
 
 import { now } from "../api/clock";
 import { logQueryRange, queryRange } from "../api/promql";
+import { NATIVE_HISTOGRAM_ERROR } from "../api/promql-results";
 import { type QueryResult, useQuery } from "../api/query";
 import type { Labels } from "../api/types/prometheus";
 import { isLogqlChart } from "../ui/query-editor/tokens";
@@ -51,7 +52,7 @@ async function loadWithFallback(chart: ChartQuery, signal: AbortSignal): Promise
   } catch (error) {
     // Hours of a large fleet may exceed the limits of a query, while the last minutes do not.
     const from = (chart.window.to ?? now()) - FALLBACK_MS;
-    if (signal.aborted || from <= chart.window.from) throw error;
+    if (signal.aborted || from <= chart.window.from || (error as Error).message === NATIVE_HISTOGRAM_ERROR) throw error;
     const data = await load({ ...chart, window: { ...chart.window, from } }, signal);
     return { ...data, shortenedBecause: (error as Error).message };
   }

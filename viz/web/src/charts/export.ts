@@ -46,9 +46,9 @@ export function csvRows(frames: readonly Frame[]): CsvCell[][] {
   return [["Time", ...names], ...[...rows].sort(([a], [b]) => a - b).map(([, row]) => row)];
 }
 
-function isTimeSeries({ fields: [time, ...others] }: Frame): boolean {
+function isTimeSeries({ kind, fields: [time, ...others] }: Frame): boolean {
   const hasUniqueTimes = time?.type === "time" && new Set(time.values).size === time.values.length;
-  return hasUniqueTimes && others.every(({ type }) => type === "number");
+  return kind !== "heatmap-cells" && hasUniqueTimes && others.every(({ type }) => type === "number");
 }
 
 function cell({ type }: Field, value: FieldValue | undefined): CsvCell {

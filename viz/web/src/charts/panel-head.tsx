@@ -23,6 +23,7 @@ interface PanelHeadProps extends PanelFrameProps {
 }
 
 const LINKS_MAX = 20;
+const PROBLEM_TITLES = { alarm: "Errors", warn: "Warnings", info: "Remarks" };
 
 export function PanelHead(props: PanelHeadProps): VNode {
   const { panel, scope, data, actions = [], handle } = props;
@@ -51,14 +52,15 @@ export function PanelHead(props: PanelHeadProps): VNode {
   );
 }
 
-function Problems({ data: { errors, warnings }, name }: { data: PanelData; name: string }): VNode | null {
-  const problems = [...new Set([...errors, ...warnings])];
+function Problems({ data: { errors, warnings, remarks = [] }, name }: { data: PanelData; name: string }): VNode | null {
+  const problems = [...new Set([...errors, ...warnings, ...remarks])];
   if (problems.length === 0) return null;
 
-  const label = `${errors.length > 0 ? "Errors" : "Warnings"} of ${name}`;
+  const tone = errors.length > 0 ? "alarm" : warnings.length > 0 ? "warn" : "info";
+  const label = `${PROBLEM_TITLES[tone]} of ${name}`;
   const icon = (
-    <span data-tone={errors.length > 0 ? "alarm" : "warn"} title={problems.join("\n")}>
-      !
+    <span data-tone={tone} title={problems.join("\n")}>
+      {tone === "info" ? "i" : "!"}
     </span>
   );
   return (

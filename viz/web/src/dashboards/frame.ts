@@ -20,9 +20,18 @@ export interface Frame {
   refId?: string;
   /** The distance between the points of a range query. A larger one is a gap. */
   stepMs?: number;
-  /** `heatmap-rows` has a time field, then the count of each histogram bucket, named after its upper bound. */
-  kind?: "heatmap-rows" | "logs";
+  /**
+   * `heatmap-rows` has a time field, then the count of each histogram bucket, named after its upper bound.
+   * `heatmap-cells` has a row for each bucket of a native histogram: its time, lower bound, upper bound and count.
+   */
+  kind?: "heatmap-rows" | "heatmap-cells" | "logs";
   fields: Field[];
+}
+
+export interface HistogramBucket {
+  lower: number;
+  upper: number;
+  count: number;
 }
 
 export interface TimeRange {
@@ -59,4 +68,6 @@ export interface PanelData {
   errors: string[];
   /** What the result lacks: the broker's warnings, and whatever the browser left out. */
   warnings: string[];
+  /** What PromQL notes about the queries. The result is complete regardless. */
+  remarks?: string[];
 }

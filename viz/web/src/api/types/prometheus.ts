@@ -3,8 +3,14 @@
 export type Labels = Record<string, string>;
 
 export interface MatrixResponse {
-  data?: { result?: { metric: Labels; values: [seconds: number, value: string][] }[] };
+  data?: { result?: { metric: Labels; values?: [seconds: number, value: string][]; histograms?: HistogramSample[] }[] };
 }
+
+/** A native histogram. Empty buckets are left out. */
+export type HistogramSample = [
+  seconds: number,
+  { buckets?: [boundaryRule: number, lower: string, upper: string, count: string][] },
+];
 
 export interface LabelValues {
   data: string[];

@@ -16,6 +16,7 @@ import { ChartLayout, omittedNote } from "./chart/layout";
 import { numberOption } from "./chart/traces";
 import { edgeAxis, formatTick } from "./chart/value-axes";
 import { type HeatmapCells, heatmapCells } from "./heatmap/cells";
+import { nativeAxis } from "./heatmap/native";
 import { heatmapPalette } from "./heatmap/palette";
 
 export { upgradeHeatmap as upgrade } from "./heatmap/upgrade";
@@ -35,13 +36,14 @@ export function View(props: PanelProps): VNode {
   const { panel, data, interpolate } = props;
   const heatmap = useMemo(() => heatmapOf(props), [data, panel, interpolate, colorScheme.value]);
   const scene = useMemo(() => heatmap && sceneOf(heatmap, props), [heatmap]);
+  const isNative = data.frames.some(({ kind }) => kind === "heatmap-cells");
   const hasLegend = asObject(panel.options?.["legend"])["show"] !== false;
 
   return (
     <ChartLayout
       panelProps={props}
       scene={scene}
-      problem="The data has no time series."
+      problem={isNative ? "The histograms have no observations in this range." : "The data has no time series."}
       note={omittedNote(heatmap?.omitted ?? 0, "rows")}
     >
       {heatmap && hasLegend && (
@@ -102,6 +104,7 @@ function sceneOf(heatmap: Heatmap, { panel, data, interpolate }: PanelProps): Sc
     return palette[Math.max(0, Math.min(palette.length - 1, index))]!;
   };
 
+  const spans = heatmap.buckets ?? rows.map((_, row) => ({ from: row / rows.length, to: (row + 1) / rows.length }));
   const { axis, titles } = rowAxis(heatmap, yAxis);
   const { mode, show } = asObject(options["tooltip"]);
   return {
@@ -117,15 +120,18 @@ function sceneOf(heatmap: Heatmap, { panel, data, interpolate }: PanelProps): Sc
     ],
     draw: (context, area) => {
       const x = (ms: number) => Math.round(pixelX(area, positionOfTime(time, ms)));
-      const y = (row: number) => Math.round(pixelY(area, flipped(row / rows.length)));
+      const y = (at: number) => Math.round(pixelY(area, flipped(at)));
 
       // Small cells would disappear behind their gaps.
       const gapPx = (cellPx: number) => Math.min(numberOption(options["cellGap"], 1, 0, 25), Math.floor(cellPx / 5));
       const columnGap = gapPx((stepMs / (time.to - time.from)) * area.width);
-      const rowGap = gapPx(area.height / rows.length);
       rows.forEach((values, row) => {
-        const top = Math.min(y(row), y(row + 1));
-        const height = Math.max(1, Math.abs(y(row) - y(row + 1)) - rowGap);
+        const { from, to } = spans[row]!;
+        const top = Math.min(y(from), y(to));
+        const height = Math.max(
+          1,
+          Math.abs(y(from) - y(to)) - gapPx(area.height * (heatmap.buckets ? to - from : 1 / rows.length)),
+        );
         values.forEach((value, column) => {
           if (value === null) return;
           const left = x(times[column]!);
@@ -137,7 +143,10 @@ function sceneOf(heatmap: Heatmap, { panel, data, interpolate }: PanelProps): Sc
     inspect: (point) => {
       const startMs = timeAt(time, point.x) - stepMs / 2;
       const column = nearestIndex(times, startMs);
-      const row = Math.min(rows.length - 1, Math.floor(flipped(point.y) * rows.length));
+      const at = flipped(point.y);
+      const row = spans.findIndex(
+        ({ from, to }, i) => at >= from && (at < to || to === 1) && rows[i]![column] !== null,
+      );
       const value = rows[row]?.[column] ?? null;
       if (value === null || Math.abs(times[column]! - startMs) > stepMs || mode === "none" || show === false)
         return null;
@@ -150,11 +159,12 @@ function sceneOf(heatmap: Heatmap, { panel, data, interpolate }: PanelProps): Sc
 }
 
 function rowAxis(
-  { edges, names = [] }: HeatmapCells,
+  { buckets, edges, names = [] }: HeatmapCells,
   { unit, decimals }: JsonObject,
 ): { axis: Axis; titles: string[] } {
   const format = (value: number, needed?: number) =>
     formatTick(value, asText(unit) || "short", needed ?? asNumber(decimals));
+  if (buckets) return nativeAxis(buckets, format);
   if (edges) {
     const { axis, labels } = edgeAxis(edges, format, 18);
     return { axis, titles: labels.slice(1).map((upper, row) => `${labels[row]} – ${upper}`) };

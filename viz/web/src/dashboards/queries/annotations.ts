@@ -1,6 +1,7 @@
 // Turns the Prometheus and Loki annotation queries of a dashboard into marks on the time axis.
 
 import { useMemo } from "preact/hooks";
+import { NATIVE_HISTOGRAM_ERROR } from "../../api/promql-results";
 import { useQuery } from "../../api/query";
 import type { TimeRange } from "../frame";
 import { asObject, asObjects, asText, lookUp } from "../json";
@@ -112,7 +113,8 @@ async function loadMarks(
     }));
   }
   const fetchSeries = query.language === "logql" ? fetchLogSeries : fetchRange;
-  const { series } = await fetchSeries(query, untilNow(range), undefined, signal);
+  const { series, histograms } = await fetchSeries(query, untilNow(range), undefined, signal);
+  if (histograms.length > 0) throw new Error(NATIVE_HISTOGRAM_ERROR);
   return series.flatMap((one) => {
     const description = describe(one.labels ?? {});
     const spans = annotation["useValueForTime"] ? valueTimes(one, range) : activeSpans(one, query.stepMs);

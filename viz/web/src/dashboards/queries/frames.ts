@@ -2,7 +2,7 @@
 // those names in overrides and transformations.
 
 import { formatLabels } from "../field-names";
-import type { Field, FieldValue, Frame, LogLine } from "../frame";
+import type { Field, FieldValue, Frame, HistogramBucket, LogLine } from "../frame";
 import { lookUp } from "../json";
 import { lineTimeMs } from "./lines";
 import type { PlannedQuery } from "./plan";
@@ -22,6 +22,24 @@ export function seriesFrames(query: PlannedQuery, series: Series[], tableCount: 
     ...(query.language === "logql" && { name: legendOf(query, one.labels ?? {}) }),
     fields: [makeField("Time", "time", one.times), valueField(query, one)],
   }));
+}
+
+/** Native histograms have this shape in every format. A sample without buckets keeps one row, without bounds. */
+export function histogramFrame(query: PlannedQuery, { labels, times, values }: Series<HistogramBucket[]>): Frame {
+  const column = (read: (bucket: HistogramBucket | null, index: number) => FieldValue) =>
+    values.flatMap((buckets, index) => (buckets.length > 0 ? buckets : [null]).map((bucket) => read(bucket, index)));
+  const ends = column((_, index) => times[index]!);
+  const lowers = column((bucket) => bucket?.lower ?? null);
+  const uppers = column((bucket) => bucket?.upper ?? null);
+  const counts = column((bucket) => bucket?.count ?? 0);
+
+  const fields = [
+    makeField("xMax", "time", ends),
+    makeField("yMin", "number", lowers),
+    makeField("yMax", "number", uppers),
+    { ...makeField("count", "number", counts), labels: labels ?? {} },
+  ];
+  return { ...frameBase(query), kind: "heatmap-cells", fields };
 }
 
 /** The field `labels` holds JSON, for `extractFields`. */

@@ -24,12 +24,15 @@ export interface PanelRequest {
   widthPx: number;
   /** Queries this much earlier, and moves the results back into `range`. The sign is ignored. */
   shiftMs?: number | undefined;
+  /** The caller draws native histograms. By default only a heatmap does. */
+  showsHistograms?: boolean;
 }
 
 export interface PanelPlan {
   /** After the panel's own relative time and time shift. */
   range: TimeRange;
   shiftMs: number;
+  showsHistograms: boolean;
   queries: PlannedQuery[];
   transformations: Transformation[];
   errors: string[];
@@ -84,7 +87,8 @@ export function planPanel(request: PanelRequest): PanelPlan {
   const errors: string[] = [];
   const range = panelRange(request, errors);
   const shiftMs = Math.abs(request.shiftMs ?? 0);
-  const plan: PanelPlan = { range, shiftMs, queries: [], transformations: [], errors, warnings: [] };
+  const showsHistograms = request.showsHistograms ?? panel.type === "heatmap";
+  const plan: PanelPlan = { range, shiftMs, showsHistograms, queries: [], transformations: [], errors, warnings: [] };
 
   const source = reusedPanel(panel, scope);
   if (source === null) errors.push("The panel whose results this one uses is missing, or reuses results itself.");

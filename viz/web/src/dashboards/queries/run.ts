@@ -2,9 +2,10 @@
 // data, so old numbers are never shown as current ones.
 
 import { now } from "../../api/clock";
+import { NATIVE_HISTOGRAM_ERROR } from "../../api/promql-results";
 import type { Frame, LogLine, PanelData, TimeRange } from "../frame";
 import { applyTransformations } from "../transformations";
-import { linesFrame, seriesFrames } from "./frames";
+import { histogramFrame, linesFrame, seriesFrames } from "./frames";
 import { fetchLines, type LinesResult } from "./lines";
 import { fetchLogSeries } from "./log-series";
 import type { PanelPlan, PlannedQuery } from "./plan";
@@ -61,7 +62,7 @@ export async function runPanel(
   };
   for (const [index, outcome] of outcomes.entries()) {
     const query = plan.queries[index]!;
-    const prefix = plan.queries.length > 1 ? `Query ${query.refId}: ` : "";
+    const prefix = messagePrefix(query, plan);
     if (outcome.status === "rejected") data.errors.push(prefix + (outcome.reason as Error).message.trim());
     else if (result.stats.points > PANEL_POINTS_MAX)
       data.warnings.push(`${prefix}Left out, because the panel has too many points.`);
@@ -123,6 +124,16 @@ function addResult(
     stats.samplesRead += result.samplesRead;
     stats.series += result.series.length;
     stats.points += result.series.reduce((sum, { times }) => sum + times.length, 0);
+
+    const prefix = messagePrefix(query, plan);
+    if (result.remarks.length > 0)
+      data.remarks = [...new Set([...(data.remarks ?? []), ...result.remarks.map((remark) => prefix + remark)])];
+    if (plan.showsHistograms) {
+      const frames = result.histograms.map((series) => histogramFrame(query, series));
+      data.frames = data.frames.concat(frames);
+      stats.series += frames.length;
+      stats.points += frames.reduce((sum, { fields }) => sum + fields[0]!.values.length, 0);
+    } else if (result.histograms.length > 0) data.errors.push(prefix + NATIVE_HISTOGRAM_ERROR);
     return result.warnings;
   }
 
@@ -131,6 +142,10 @@ function addResult(
   stats.lines += result.lines.length;
   const limit = `Only the ${query.isForward ? "oldest" : "newest"} ${result.lines.length.toLocaleString("en")} lines are shown.`;
   return result.hasMore ? [...result.warnings, limit] : result.warnings;
+}
+
+function messagePrefix({ refId }: PlannedQuery, { queries }: PanelPlan): string {
+  return queries.length > 1 ? `Query ${refId}: ` : "";
 }
 
 function queryKey({ language, kind, expr, stepMs, linesMax, isForward }: PlannedQuery): string {

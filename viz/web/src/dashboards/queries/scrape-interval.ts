@@ -2,6 +2,7 @@
 // for a whole data source. Strobe holds agents' 1 s samples beside scrapes at any interval, so it asks the data.
 
 import { now } from "../../api/clock";
+import { isRemark } from "../../api/promql-results";
 import type { MatrixResponse } from "../../api/types/prometheus";
 import type { TimeRange } from "../frame";
 import { fetchApi, toSeconds } from "./requests";
@@ -73,6 +74,6 @@ async function probe(selector: string, range: TimeRange): Promise<number | null>
   if (seconds === 0) return null;
 
   // The shortest window gets a warning where only rollups are left. Those answer only windows of whole minutes.
-  const unitMs = warnings?.length ? FALLBACK_MS : 1000;
+  const unitMs = warnings?.some((warning) => !isRemark(warning)) ? FALLBACK_MS : 1000;
   return Math.max(1, Math.round((seconds * 1000) / unitMs)) * unitMs;
 }

@@ -5,20 +5,25 @@
 // `FULL_FETCH_MS`, for imports and backfills that the overlap does not touch.
 
 import { now } from "../../api/clock";
-import type { TimeRange } from "../frame";
+import { isRemark } from "../../api/promql-results";
+import type { HistogramSample } from "../../api/types/prometheus";
+import type { HistogramBucket, TimeRange } from "../frame";
 import { type Language, withoutStrings } from "./data-sources";
 import { type ApiResponse, fetchApi, type Labels, toNanoseconds, toSeconds } from "./requests";
 
-export interface Series {
+export interface Series<Value = number | string> {
   /** Null for a scalar or a string. */
   labels: Labels | null;
   times: number[];
-  values: (number | string)[];
+  values: Value[];
 }
 
 export interface SeriesResult {
   series: Series[];
+  /** Native histograms. A series that has both kinds of samples is in both lists. */
+  histograms: Series<HistogramBucket[]>[];
   warnings: string[];
+  remarks: string[];
   /** What this fetch cost. */
   requestCount: number;
   /** LogQL only. */
@@ -42,7 +47,15 @@ interface MetricQuery {
 type Sample = [seconds: number, value: string];
 type ResultData =
   | { resultType: "scalar" | "string"; result: Sample }
-  | { resultType: "vector" | "matrix"; result: { metric: Labels; value?: Sample; values?: Sample[] }[] | null };
+  | { resultType: "vector" | "matrix"; result: ResultSeries[] | null };
+
+interface ResultSeries {
+  metric: Labels;
+  value?: Sample;
+  values?: Sample[];
+  histogram?: HistogramSample;
+  histograms?: HistogramSample[];
+}
 
 interface LokiStats {
   stats?: { summary?: { totalBytesProcessed?: number } };
@@ -54,6 +67,8 @@ const INSTANT_SERIES_MAX = 10_000;
 const RANGE_SERIES_MAX = 2000;
 /** At up to 35 bytes a point, this fits the broker's default limit of 15 MiB for a response. */
 const POINTS_MAX = 400_000;
+/** These make every point depend on the range. */
+const RANGE_REFERENCE = /@|\b(start|end|range)\s*\(/;
 
 /** "Today" ends in the future, where an instant query finds nothing and a range query repeats the last sample. */
 export function untilNow({ fromMs, toMs }: TimeRange): TimeRange {
@@ -87,19 +102,20 @@ export async function fetchRange(
     return fetchSeries({ language, route: "query_range", seriesMax }, fields, signal);
   };
 
-  // The modifier `@ end()` makes every point depend on the range.
   const fetchedAtMs = now();
   const old = previous?.covered;
   const overlapMs = old ? Math.floor((Math.min(old.toMs, old.fetchedAtMs) - OVERLAP_MS) / stepMs) * stepMs : -Infinity;
   const canExtend = old && overlapMs > fromMs && fromMs >= old.fromMs && toMs >= old.toMs;
   const isExtended =
-    canExtend && fetchedAtMs - old.fullyFetchedAtMs < FULL_FETCH_MS && !withoutStrings(expr).includes("@");
+    canExtend && fetchedAtMs - old.fullyFetchedAtMs < FULL_FETCH_MS && !RANGE_REFERENCE.test(withoutStrings(expr));
   if (isExtended) {
     const tail = await fetchFrom(overlapMs);
     const series =
       tail.warnings.length === 0 && spliceSeries(previous.series, tail.series, { fromMs, toMs: overlapMs });
-    if (series && series.length <= seriesMax)
-      return { ...tail, series, covered: { ...old, fromMs, toMs, fetchedAtMs } };
+    const histograms = spliceSeries(previous.histograms, tail.histograms, { fromMs, toMs: overlapMs });
+    const remarks = tail.remarks.length > 0 ? tail.remarks : previous.remarks;
+    if (series && histograms && series.length + histograms.length <= seriesMax)
+      return { ...tail, series, histograms, remarks, covered: { ...old, fromMs, toMs, fetchedAtMs } };
   }
 
   // A result with warnings is incomplete, so nothing is built on it.
@@ -110,19 +126,15 @@ export async function fetchRange(
 
 /** Joins the results for consecutive times. A point that repeats the one before it is left out. */
 export function concatResults(parts: SeriesResult[]): SeriesResult {
-  const byKey = new Map<string, Series>();
-  for (const added of parts.flatMap(({ series }) => series)) {
-    const { labels, times, values } = byKey.get(seriesKey(added)) ?? { ...added, times: [], values: [] };
-    if (times.at(-1) !== added.times[0])
-      byKey.set(seriesKey(added), { labels, times: times.concat(added.times), values: values.concat(added.values) });
-  }
-
+  const series = concatSeries(parts.flatMap((part) => part.series));
   const warnings = parts.flatMap((part) => part.warnings);
-  if (byKey.size > RANGE_SERIES_MAX && warnings.length === 0) warnings.push(truncationWarning(RANGE_SERIES_MAX));
+  if (series.length > RANGE_SERIES_MAX && warnings.length === 0) warnings.push(truncationWarning(RANGE_SERIES_MAX));
   const total = (cost: "requestCount" | "bytesRead" | "samplesRead") =>
     parts.reduce((sum, part) => sum + part[cost], 0);
   return {
-    series: [...byKey.values()].slice(0, RANGE_SERIES_MAX),
+    series: series.slice(0, RANGE_SERIES_MAX),
+    histograms: concatSeries(parts.flatMap((part) => part.histograms)),
+    remarks: parts.flatMap((part) => part.remarks),
     warnings,
     requestCount: total("requestCount"),
     bytesRead: total("bytesRead"),
@@ -130,10 +142,20 @@ export function concatResults(parts: SeriesResult[]): SeriesResult {
   };
 }
 
+function concatSeries<Value>(parts: Series<Value>[]): Series<Value>[] {
+  const byKey = new Map<string, Series<Value>>();
+  for (const added of parts) {
+    const { labels, times, values } = byKey.get(seriesKey(added)) ?? { ...added, times: [], values: [] };
+    if (times.at(-1) !== added.times[0])
+      byKey.set(seriesKey(added), { labels, times: times.concat(added.times), values: values.concat(added.values) });
+  }
+  return [...byKey.values()];
+}
+
 /** Appends `tail` to the old points in `kept`. Both have a point at `kept.toMs`; returns null if those differ. */
-function spliceSeries(old: Series[], tail: Series[], kept: TimeRange): Series[] | null {
+function spliceSeries<Value>(old: Series<Value>[], tail: Series<Value>[], kept: TimeRange): Series<Value>[] | null {
   const unmatched = new Map(tail.map((series) => [seriesKey(series), series]));
-  const spliced: Series[] = [];
+  const spliced: Series<Value>[] = [];
   for (const series of old) {
     const key = seriesKey(series);
     const added = unmatched.get(key) ?? { labels: null, times: [], values: [] };
@@ -155,7 +177,13 @@ function spliceSeries(old: Series[], tail: Series[], kept: TimeRange): Series[] 
 
 /** A sum may be added up in another order each time, which changes its last digits. */
 function isSameValue(a: unknown, b: unknown): boolean {
+  if (Array.isArray(a) && Array.isArray(b))
+    return a.length === b.length && a.every((one, i) => isSameBucket(one, b[i]));
   return Object.is(a, b) || (typeof a === "number" && typeof b === "number" && Math.abs(a / b - 1) < 1e-9);
+}
+
+function isSameBucket(a: HistogramBucket, b: HistogramBucket): boolean {
+  return a.lower === b.lower && a.upper === b.upper && isSameValue(a.count, b.count);
 }
 
 function firstIndexFrom(times: number[], ms: number): number {
@@ -163,7 +191,7 @@ function firstIndexFrom(times: number[], ms: number): number {
   return index < 0 ? times.length : index;
 }
 
-function seriesKey({ labels }: Series): string {
+function seriesKey({ labels }: Series<unknown>): string {
   return JSON.stringify(Object.entries(labels ?? {}).sort());
 }
 
@@ -181,10 +209,15 @@ async function fetchSeries(
   );
 
   const all = response.data ? parseSeries(response.data) : [];
-  const warnings = (response.warnings ?? []).filter((warning) => warning !== "results truncated due to limit");
-  if (all.length > seriesMax) warnings.push(truncationWarning(seriesMax));
+  const histograms = response.data ? parseHistograms(response.data) : [];
+  const warnings = (response.warnings ?? []).filter(
+    (warning) => !isRemark(warning) && warning !== "results truncated due to limit",
+  );
+  if (all.length + histograms.length > seriesMax) warnings.push(truncationWarning(seriesMax));
   return {
     series: all.slice(0, seriesMax),
+    histograms: histograms.slice(0, Math.max(0, seriesMax - all.length)),
+    remarks: (response.warnings ?? []).filter(isRemark),
     warnings,
     requestCount: 1,
     bytesRead: response.data?.stats?.summary?.totalBytesProcessed ?? 0,
@@ -203,11 +236,28 @@ function parseSeries(data: ResultData): Series[] {
     values: samples.map(([, text]) => (data.resultType === "string" ? text : parseSample(text))),
   });
   if (data.resultType === "vector" || data.resultType === "matrix") {
-    return (data.result ?? []).map(({ metric, value, values }) =>
-      parse(metric ?? {}, values ?? (value ? [value] : [])),
+    return (data.result ?? []).flatMap(({ metric, value, values }) =>
+      values || value ? parse(metric ?? {}, values ?? [value!]) : [],
     );
   }
   return [parse(null, [data.result as Sample])];
+}
+
+function parseHistograms(data: ResultData): Series<HistogramBucket[]>[] {
+  if (data.resultType !== "vector" && data.resultType !== "matrix") return [];
+  return (data.result ?? []).flatMap(({ metric, histogram, histograms }) => {
+    const samples = histograms ?? (histogram ? [histogram] : []);
+    if (samples.length === 0) return [];
+
+    const values = samples.map(([, { buckets = [] }]) =>
+      buckets.map(([, lower, upper, count]) => ({
+        lower: parseSample(lower),
+        upper: parseSample(upper),
+        count: parseSample(count),
+      })),
+    );
+    return { labels: metric ?? {}, times: samples.map(([seconds]) => Math.round(seconds * 1000)), values };
+  });
 }
 
 function parseSample(text: string): number {

@@ -1,5 +1,6 @@
 // Runs the queries of variables: `label_values`, `label_names`, `metrics`, `query_result` and series selectors.
 
+import { isPublicLabel, NATIVE_HISTOGRAM_ERROR } from "../../api/promql-results";
 import type { TimeRange } from "../frame";
 import { asObject, asText, lookUp } from "../json";
 import type { Variable } from "../model";
@@ -64,7 +65,12 @@ export async function runVariableQuery(
   }
   if (name === "query_result") {
     const { toMs } = queryText(variable).includes("__range") ? range : untilNow(range);
-    const { series, warnings } = await fetchInstant({ language: lookup.language, expr: argument }, toMs, signal);
+    const { series, histograms, warnings } = await fetchInstant(
+      { language: lookup.language, expr: argument },
+      toMs,
+      signal,
+    );
+    if (histograms.length > 0) throw new Error(NATIVE_HISTOGRAM_ERROR);
     const values = series.map(({ labels, times, values }) =>
       labels ? `${seriesText(labels, ", ")} ${values[0]} ${times[0]}` : String(values[0]),
     );
@@ -77,7 +83,7 @@ export async function runVariableQuery(
 
 export async function labelNames(selector: string, lookup: Lookup): Promise<ValueList> {
   const { items, warnings } = await fetchList<string>("labels", selector, lookup);
-  return { values: items, warnings };
+  return { values: items.filter(isPublicLabel), warnings };
 }
 
 export async function labelValues(label: string, selector: string, lookup: Lookup): Promise<ValueList> {

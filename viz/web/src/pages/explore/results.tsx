@@ -84,10 +84,12 @@ function Result({ title, panel, range, runCount }: ResultProps): VNode {
     widthPx: POINTS_PER_SERIES,
     isEnabled: true,
     refreshKey: runCount,
+    showsHistograms: panel.type === "timeseries",
   };
   const loaded = usePanelData(request);
   const { data, isLoading, tookMs, stats } = loaded;
   const reason = useEmptyReason(loaded);
+  const views = useMemo(() => viewsOf(panel, data), [panel, data]);
   const isEmpty = data !== undefined && data.frames.length === 0 && data.errors.length > 0;
   const facts = joinFacts(
     panel.type === "logs" ? counted(stats.lines, "line") : `${stats.series.toLocaleString("en")} series`,
@@ -124,10 +126,36 @@ function Result({ title, panel, range, runCount }: ResultProps): VNode {
             {sentence(warning)}
           </Notice>
         ))}
+        {data?.remarks?.map((remark) => (
+          <Notice key={remark} tone="info">
+            {sentence(remark)}
+          </Notice>
+        ))}
       </div>
-      {!isEmpty && <StandalonePanel panel={panel} data={data} height={heightOf(panel, data)} onZoom={zoom} />}
+      {!isEmpty &&
+        views.map((view) => (
+          <StandalonePanel key={view.panel.title} {...view} height={heightOf(panel, data)} onZoom={zoom} />
+        ))}
     </section>
   );
+}
+
+/** Each query that returns native histograms gets a heatmap, below the chart of any other series. */
+function viewsOf(panel: Panel, data: PanelData | undefined): { panel: Panel; data: PanelData | undefined }[] {
+  const native = data?.frames.filter(({ kind }) => kind === "heatmap-cells") ?? [];
+  if (!data || native.length === 0) return [{ panel, data }];
+
+  const heatmaps = [...new Set(native.map(({ refId }) => refId))].map((name) => ({
+    panel: {
+      ...panel,
+      type: "heatmap",
+      title: `Histograms of ${name}`,
+      options: { yAxis: { axisLabel: `Query ${name}` } },
+    },
+    data: { ...data, frames: native.filter(({ refId }) => refId === name) },
+  }));
+  const frames = data.frames.filter(({ kind }) => kind !== "heatmap-cells");
+  return frames.length > 0 ? [{ panel, data: { ...data, frames } }, ...heatmaps] : heatmaps;
 }
 
 /** The selected range. A live one moves on about once per step. */

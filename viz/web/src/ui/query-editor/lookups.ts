@@ -2,6 +2,7 @@
 
 import { get, post, type RequestFields } from "../../api/client";
 import { now } from "../../api/clock";
+import { isPublicLabel } from "../../api/promql-results";
 import type { QueryLanguage } from "./tokens";
 
 export interface MetricHelp {
@@ -36,8 +37,8 @@ export async function checkSyntax(language: QueryLanguage, query: string): Promi
   await postCompatible(`${API_ROOTS[language]}/format_query`, { query });
 }
 
-export function labelNames(language: QueryLanguage, selector: string | null): Promise<string[]> {
-  return list(language, "labels", selector);
+export async function labelNames(language: QueryLanguage, selector: string | null): Promise<string[]> {
+  return (await list(language, "labels", selector)).filter(isPublicLabel);
 }
 
 export function labelValues(language: QueryLanguage, name: string, selector: string | null): Promise<string[]> {

@@ -13,6 +13,7 @@ import { BUCKETS_MAX, type Buckets, evenBuckets, logBuckets } from "../bars/buck
 import { finiteValue, isNumeric, timeFieldOf } from "../chart/series";
 import { numberOption } from "../chart/traces";
 import { tickSteps } from "../chart/value-axes";
+import { nativeCells } from "./native";
 
 export interface HeatmapCells {
   /** When each column begins. */
@@ -23,8 +24,18 @@ export interface HeatmapCells {
   /** The limits between the rows, one more than there are rows; or else the name of each row. */
   edges?: number[];
   names?: string[];
+  /** Native histograms have these instead, one for each row. */
+  buckets?: PlacedBucket[];
   /** How many rows were left out. */
   omitted: number;
+}
+
+export interface PlacedBucket {
+  lower: number;
+  upper: number;
+  /** Where its bounds are on the y-axis, from 0 to 1. */
+  from: number;
+  to: number;
 }
 
 interface Source {
@@ -37,6 +48,14 @@ const ROWS_MAX = 300;
 
 /** `frames` have been through `applyFieldConfig`. Returns null if they hold no values. */
 export function heatmapCells(frames: Frame[], options: JsonObject, range: TimeRange): HeatmapCells | null {
+  // Other series cannot share the axis of native histograms.
+  const native = frames.filter(({ kind }) => kind === "heatmap-cells");
+  if (native.length > 0) {
+    const cells = nativeCells(native, asObject(options["yAxis"]), range);
+    const others = frames.flatMap(({ kind, fields }) => (kind === "heatmap-cells" ? [] : fields.filter(isNumeric)));
+    return cells && { ...cells, omitted: cells.omitted + others.length };
+  }
+
   const sources = frames.flatMap((frame) => {
     const times = timeFieldOf(frame)?.values as number[] | undefined;
     if (!times?.length) return [];

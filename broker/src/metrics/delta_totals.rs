@@ -1,0 +1,336 @@
+//! Adds up OpenTelemetry's deltas, on the broker that owns their series.
+//!
+//! Totals are kept in memory only. Each begins with a zero, so after a restart, a change of owner or an idle hour,
+//! queries see a counter's reset and lose no increase. When the table is full, new series are refused.
+
+use super::remote_write::{RefusalReason, TimeBounds, WriteTally, expanded_bytes_max};
+use super::series_limits::SeriesHash;
+use super::series_owners::SOURCE_LABELS;
+use std::collections::{HashMap, HashSet, VecDeque};
+use strobe_formats::native_histogram::{
+    HistogramPart, NativeHistogram, PART_LABEL, TimedHistogram,
+};
+use strobe_formats::remote_write::builder::MessageBuilder;
+use strobe_formats::remote_write::{
+    WriteBodyError, WrittenSample, WrittenSeries, put_labels, read_series,
+};
+use strobe_promql::LabelScope;
+use strobe_store::{LabelMatcher, MatchOp, ScanBuffers, ScanLimits, Store, StoreError, TimeRange};
+
+#[derive(Debug)]
+pub(super) struct DeltaTotals {
+    totals: HashMap<SeriesHash, RunningTotal>,
+    bytes: usize,
+    bytes_max: usize,
+    swept_ms: i64,
+}
+
+/// One delta. A number is treated as a histogram that has only a sum.
+pub(super) struct DeltaPoint<'m> {
+    series: WrittenSeries<'m>,
+    is_histogram: bool,
+    value: NativeHistogram,
+    id: PointId,
+}
+
+/// Tells a repeated point from that of another sender.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct PointId {
+    start_ms: i64,
+    end_ms: i64,
+    sum_bits: u64,
+}
+
+#[derive(Debug)]
+struct RunningTotal {
+    total: TimedHistogram,
+    /// The time of its zero, until the second point.
+    zero_ms: Option<i64>,
+    recent: VecDeque<PointId>,
+    /// Points up to this time may have been added, and are no longer in `recent`.
+    forgotten_ms: i64,
+    used_ms: i64,
+    map_changes: u64,
+}
+
+/// Reads a message in which each series has a zero at its start, and its value at its end.
+pub(super) fn read_deltas<'m>(
+    message: &'m [u8],
+    scope: &LabelScope,
+    tally: &mut WriteTally,
+) -> Result<Vec<DeltaPoint<'m>>, WriteBodyError> {
+    let mut points: Vec<DeltaPoint<'m>> = Vec::new();
+    read_series(message, tally, |mut series| {
+        let Some((&first, &last)) = series.samples.first().zip(series.samples.last()) else {
+            return;
+        };
+        let part = series
+            .labels
+            .extract_if(.., |it| it.name == PART_LABEL)
+            .next()
+            .and_then(|it| HistogramPart::parse(it.value));
+        if matches!(part, None | Some(HistogramPart::Count(_))) {
+            let id = PointId { start_ms: first.at_ms, end_ms: last.at_ms, sum_bits: 0 };
+            points.push(DeltaPoint {
+                series,
+                is_histogram: part.is_some(),
+                value: NativeHistogram::default(),
+                id,
+            });
+        }
+        if let Some(point) = points.last_mut() {
+            point.value.insert(part.unwrap_or(HistogramPart::Sum(0.0)), last.value);
+            point.id.sum_bits = point.value.sum.to_bits();
+        }
+    })?;
+
+    // A sender must not change a total that it may not write.
+    let is_outside = |point: &mut DeltaPoint<'_>| !scope.allows(|name| point.label(name));
+    for point in points.extract_if(.., is_outside) {
+        tally.refuse(RefusalReason::OutOfScope, 1, || point.series.describe());
+    }
+    points.sort_by_key(|point| point.id.end_ms);
+    Ok(points)
+}
+
+/// Removes the points that an earlier run of this broker has added, as shown by a total of their time.
+pub(super) fn drop_stored(
+    points: &mut Vec<DeltaPoint<'_>>,
+    store: &Store,
+    started_ms: i64,
+) -> Result<(), StoreError> {
+    let mut sources: HashMap<[&str; 2], HashSet<i64>> = HashMap::new();
+    for point in points.iter().filter(|it| it.id.end_ms < started_ms) {
+        sources
+            .entry(SOURCE_LABELS.map(|name| point.label(name).unwrap_or_default()))
+            .or_default()
+            .insert(point.id.end_ms);
+    }
+
+    let limits = &ScanLimits { series_max: usize::MAX, samples_max: u64::MAX };
+    let buffers = &mut ScanBuffers::new(limits);
+    let mut stored = HashSet::new();
+    for (source, ends) in sources {
+        let matchers = [0, 1].map(|at| LabelMatcher {
+            name: SOURCE_LABELS[at].into(),
+            op: MatchOp::Equal,
+            value: source[at].into(),
+        });
+        let range = TimeRange {
+            start_ms: ends.iter().copied().fold(i64::MAX, i64::min),
+            end_ms: ends.iter().copied().fold(i64::MIN, i64::max),
+        };
+        for part in store.select(&matchers, range, limits)? {
+            store.scan(&part, range, buffers, &mut |labels, times, _| {
+                let mut encoded = vec![labels.value(PART_LABEL).is_some().into()];
+                put_labels(
+                    &mut encoded,
+                    labels.0.iter().filter(|it| it.0 != PART_LABEL).map(|it| (&*it.0, &*it.1)),
+                );
+                let key = SeriesHash::of_bytes(&encoded);
+                stored.extend(times.iter().filter(|it| ends.contains(it)).map(|it| (key, *it)));
+                Ok(())
+            })?;
+        }
+    }
+    points.retain(|it| stored.is_empty() || !stored.contains(&(it.key(), it.id.end_ms)));
+    Ok(())
+}
+
+impl DeltaPoint<'_> {
+    fn label(&self, name: &str) -> Option<&str> {
+        self.series.labels.iter().find(|it| it.name == name).map(|it| it.value)
+    }
+
+    fn key(&self) -> SeriesHash {
+        let mut encoded = vec![self.is_histogram.into()];
+        put_labels(&mut encoded, self.series.labels.iter().map(|it| (it.name, it.value)));
+        SeriesHash::of_bytes(&encoded)
+    }
+}
+
+impl DeltaTotals {
+    pub(super) fn new() -> Self {
+        Self { totals: HashMap::new(), bytes: 0, bytes_max: 2 * expanded_bytes_max(), swept_ms: 0 }
+    }
+
+    /// Adds the points, and returns messages with their totals. `map_changes` rises when shards may have moved.
+    pub(super) fn add(
+        &mut self,
+        points: &[DeltaPoint<'_>],
+        map_changes: u64,
+        tally: &mut WriteTally,
+    ) -> Vec<Vec<u8>> {
+        self.sweep(tally.times().now_ms);
+        let mut out = MessageBuilder::new(expanded_bytes_max());
+        for point in points {
+            let labels = &point.series.labels;
+            let written = self.add_one(point, map_changes, tally.times()).and_then(|rows| {
+                let sums = rows
+                    .iter()
+                    .map(|row| WrittenSample { at_ms: row.at_ms, value: row.histogram.sum });
+                let added = if point.is_histogram {
+                    out.add_histograms(labels, &rows)
+                } else {
+                    out.add(labels, &Vec::from_iter(sums))
+                };
+                added.map_err(|_| RefusalReason::TooMuchAtOnce)
+            });
+            if let Err(reason) = written {
+                tally.refuse(reason, 1, || point.series.describe());
+            }
+        }
+        tally.explain(
+            RefusalReason::TooOld,
+            format!("deltas that are more than {RECENT_MAX} points late"),
+        );
+        tally.explain(
+            RefusalReason::TooManySeries,
+            "deltas for whose totals the broker has no memory".to_owned(),
+        );
+        out.finish()
+    }
+
+    fn add_one(
+        &mut self,
+        point: &DeltaPoint<'_>,
+        map_changes: u64,
+        times: TimeBounds,
+    ) -> Result<Vec<TimedHistogram>, RefusalReason> {
+        let key = point.key();
+        let known = self.totals.remove(&key);
+        match &known {
+            Some(known) => self.bytes -= known.bytes(),
+            None if self.bytes > self.bytes_max => return Err(RefusalReason::TooManySeries),
+            None => {}
+        }
+        // Going on from an old total, after another broker has counted from zero, would look like a large increase.
+        let known =
+            known.filter(|it| it.map_changes == map_changes || point.id.start_ms <= it.total.at_ms);
+        let mut total = known.unwrap_or_else(|| RunningTotal::new(point.id));
+        total.map_changes = map_changes;
+        total.used_ms = times.now_ms;
+
+        let rows = total.add(point);
+        self.bytes += total.bytes();
+        self.totals.insert(key, total);
+        rows
+    }
+
+    fn sweep(&mut self, now_ms: i64) {
+        if now_ms.abs_diff(self.swept_ms) > IDLE_MS / 10 {
+            self.swept_ms = now_ms;
+            self.totals.retain(|_, it| now_ms.abs_diff(it.used_ms) < IDLE_MS);
+            self.bytes = self.totals.values().map(RunningTotal::bytes).sum();
+        }
+    }
+}
+
+impl RunningTotal {
+    fn new(first: PointId) -> Self {
+        // An earlier total may have its last sample at this point's start.
+        let at_ms = (first.start_ms + 1).clamp(first.end_ms - ZERO_AGE_MS_MAX, first.end_ms - 1);
+        let total = TimedHistogram { at_ms, histogram: NativeHistogram::default() };
+        Self {
+            total,
+            zero_ms: Some(at_ms),
+            recent: VecDeque::new(),
+            forgotten_ms: i64::MIN,
+            used_ms: 0,
+            map_changes: 0,
+        }
+    }
+
+    /// Returns the samples to store. A repeated point has them stored again, as that may have failed.
+    fn add(&mut self, point: &DeltaPoint<'_>) -> Result<Vec<TimedHistogram>, RefusalReason> {
+        if !self.recent.contains(&point.id) {
+            if point.id.end_ms <= self.forgotten_ms {
+                return Err(RefusalReason::TooOld);
+            }
+            // One NaN must not stay in the total for ever.
+            let sum_before = self.total.histogram.sum;
+            self.total.histogram.add(&point.value).map_err(|_| RefusalReason::NativeHistogram)?;
+            if !point.is_histogram && !point.value.sum.is_finite() {
+                self.total.histogram.sum = sum_before;
+            }
+
+            // Processes that share their labels are not in step, and a total must never fall.
+            self.total.at_ms = point.id.end_ms.max(self.total.at_ms + 1);
+            self.zero_ms = self.zero_ms.filter(|_| self.recent.is_empty());
+            if self.recent.len() == RECENT_MAX
+                && let Some(oldest) = self.recent.pop_front()
+            {
+                self.forgotten_ms = self.forgotten_ms.max(oldest.end_ms);
+            }
+            self.recent.push_back(point.id);
+        }
+        let zero = self
+            .zero_ms
+            .map(|at_ms| TimedHistogram { at_ms, histogram: NativeHistogram::default() });
+        Ok(zero.into_iter().chain([self.total.clone()]).collect())
+    }
+
+    fn bytes(&self) -> usize {
+        2 * size_of::<Self>() + RECENT_MAX * size_of::<PointId>() + self.total.histogram.bytes()
+    }
+}
+
+const RECENT_MAX: usize = 16;
+const IDLE_MS: u64 = 3_600_000;
+/// Keeps the zero within the usual windows.
+const ZERO_AGE_MS_MAX: i64 = 60_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use strobe_formats::remote_write::WrittenLabel;
+
+    /// Returns the stored samples as `time=value`, or the refusal.
+    fn send(
+        totals: &mut DeltaTotals,
+        [start_ms, end_ms]: [i64; 2],
+        value: f64,
+        map_changes: u64,
+    ) -> String {
+        let mut tally = WriteTally::new(TimeBounds {
+            now_ms: 0,
+            behind_max_ms: i64::MAX,
+            ahead_max_ms: i64::MAX,
+        });
+        let mut builder = MessageBuilder::new(1000);
+        let samples =
+            [WrittenSample { at_ms: start_ms, value: 0.0 }, WrittenSample { at_ms: end_ms, value }];
+        builder.add(&[WrittenLabel { name: "__name__", value: "a" }], &samples).unwrap();
+        let message = builder.finish().concat();
+        let points = read_deltas(&message, &LabelScope::default(), &mut tally).unwrap();
+
+        let stored = totals.add(&points, map_changes, &mut tally).concat();
+        let mut words = Vec::from_iter(tally.refused().map(|it| it.0.word().to_owned()));
+        read_series(&stored, &mut tally, |it| {
+            words.extend(it.samples.iter().map(|it| format!("{}={}", it.at_ms, it.value)));
+        })
+        .unwrap();
+        words.join(" ")
+    }
+
+    #[test]
+    fn repeated_points_count_once_and_late_ones_are_added() {
+        let totals = &mut DeltaTotals::new();
+        assert_eq!(send(totals, [10, 20], 3.0, 0), "11=0 20=3");
+        assert_eq!(send(totals, [10, 20], 3.0, 0), "11=0 20=3");
+        assert_eq!(send(totals, [20, 30], 4.0, 0), "30=7");
+        assert_eq!(send(totals, [15, 25], 1.0, 0), "31=8");
+        assert_eq!(send(totals, [10, 20], 3.0, 0), "31=8");
+        (40..60).for_each(|at| drop(send(totals, [at, at + 1], 1.0, 0)));
+        assert_eq!(send(totals, [10, 20], 3.0, 0), "too_old");
+    }
+
+    #[test]
+    fn a_total_starts_again_if_another_broker_may_have_counted_meanwhile() {
+        let totals = &mut DeltaTotals::new();
+        send(totals, [10, 20], 3.0, 0);
+        assert_eq!(send(totals, [20, 30], 1.0, 1), "30=4");
+        assert_eq!(send(totals, [50, 60], 1.0, 1), "60=5");
+        assert_eq!(send(totals, [80, 90], 1.0, 2), "81=0 90=1");
+    }
+}

@@ -1,0 +1,88 @@
+//! Receives OpenTelemetry's metrics, and responds as OTLP specifies: in the request's encoding, and with 200 even if
+//! some points are rejected.
+
+use super::write::origin_of;
+use crate::http::call::ServiceCall;
+use crate::http::error::ServiceError;
+use crate::http::pushed_body::{LARGE_BODIES, decompress, is_json, refusal};
+use crate::http::response::{self, JSON, text_with_status};
+use crate::metrics::MetricServices;
+use crate::metrics::remote_write::{WriteTally, expanded_bytes_max, time_bounds};
+use crate::metrics::write_service::join_responses;
+use crate::system::clock::wall_ms;
+use serde_json::json;
+use std::cell::OnceCell;
+use std::sync::atomic::Ordering;
+use strobe_formats::log_push::otlp::{partial_success, status};
+use strobe_formats::otlp_metrics::{OtlpMetrics, OtlpPolicy, decode_json, decode_protobuf};
+use strobe_wire::message::ApiResponse;
+
+struct RejectedPoints {
+    count: u64,
+    why: String,
+}
+
+pub(super) fn receive(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
+    let (code, json, protobuf) = match store(call) {
+        Ok(None) => (200, json!({}), Vec::new()),
+        Ok(Some(RejectedPoints { count, why })) => {
+            call.services.writes.otlp_rejected.fetch_add(count, Ordering::Relaxed);
+            let partial = json!({"rejectedDataPoints": count.to_string(), "errorMessage": why});
+            (200, json!({"partialSuccess": partial}), partial_success(count, &why))
+        }
+        Err(failure) => {
+            let why = String::from_utf8_lossy(failure.body.trim_ascii());
+            (failure.status, json!({"message": why}), status(&why))
+        }
+    };
+    Ok(if is_json(call.request) {
+        response::new(code, JSON, json.to_string())
+    } else {
+        response::new(code, PROTOBUF, protobuf)
+    })
+}
+
+fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints>, ApiResponse> {
+    let MetricServices { writes, promoted_attributes, .. } = call.services;
+    if !is_json(call.request)
+        && !call.request.content_type.to_ascii_lowercase().contains("protobuf")
+    {
+        return Err(text_with_status(
+            415,
+            "Content-Type must be application/x-protobuf or application/json",
+        ));
+    }
+
+    let permit = OnceCell::new();
+    let body = decompress(call.request, || _ = permit.set(LARGE_BODIES.acquire()))?;
+    let times = time_bounds(&writes.intake.store, wall_ms());
+    let policy = OtlpPolicy {
+        times,
+        promoted: promoted_attributes,
+        expanded_bytes_max: expanded_bytes_max(),
+    };
+    let decode = if is_json(call.request) { decode_json } else { decode_protobuf };
+    let OtlpMetrics { cumulative, deltas, accepted, rejected, first_rejection } =
+        decode(&body, policy).map_err(|why| refusal(&why))?;
+
+    let origin = origin_of(call.requester);
+    let cumulative = cumulative.finish().into_iter().map(|it| writes.route_message(&it, &origin));
+    let stored = join_responses(
+        cumulative.chain(deltas.finish().into_iter().map(|it| writes.route_deltas(&it, &origin))),
+    );
+    if !matches!(stored.status, 204 | 400) {
+        return Err(stored);
+    }
+
+    // The store counts samples, of which a histogram's point has several.
+    let refusal = String::from_utf8_lossy(stored.body.trim_ascii());
+    let count = rejected + WriteTally::refused_in(&refusal).min(accepted);
+    let refusal = (stored.status == 400).then(|| refusal.replace("remote-write: ", ""));
+    let why = first_rejection
+        .into_iter()
+        .chain(refusal)
+        .reduce(|first, second| format!("{first}; {second}"));
+    Ok(why.map(|why| RejectedPoints { count, why }))
+}
+
+pub(super) const PROTOBUF: &str = "application/x-protobuf";

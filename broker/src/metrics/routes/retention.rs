@@ -1,0 +1,34 @@
+//! Tells a sender of history what will be kept of it.
+
+use crate::http::call::ServiceCall;
+use crate::http::error::ServiceError;
+use crate::http::response;
+use crate::metrics::MetricServices;
+use schemars::JsonSchema;
+use serde::Serialize;
+use std::time::UNIX_EPOCH;
+use strobe_wire::message::ApiResponse;
+
+/// How long this broker keeps raw samples and each level of rollups, and in how much space.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct SampleRetention {
+    raw_ms: i64,
+    minutes_ms: i64,
+    hours_ms: i64,
+    bytes_max: u64,
+    /// When the store's directory was created, if its file system knows. It tells a new store from the one before.
+    created_ms: Option<u64>,
+}
+
+pub(super) fn show(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
+    let config = call.services.queries.local_store().active_config();
+    Ok(response::serialized(&SampleRetention {
+        raw_ms: config.raw_retention_ms,
+        minutes_ms: config.minute_retention_ms,
+        hours_ms: config.hour_retention_ms,
+        bytes_max: config.bytes_max,
+        created_ms: config.dir.metadata().ok().and_then(|it| {
+            it.created().ok()?.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok()
+        }),
+    }))
+}

@@ -1,0 +1,52 @@
+// Deltas, native histograms and PromQL 3 on 2 brokers, each of which owns some of the series.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { instant, result, values } from "./support/client.mjs";
+import { assertSameData } from "./support/compare.mjs";
+import { floatSeries, minute, sequence } from "./support/float-data.mjs";
+import { CASES, HISTOGRAM_TIMES, histogramQueries, histogramSeries } from "./support/histogram-data.mjs";
+import { deltaQueries, deltas, exportMetrics, service } from "./support/otlp.mjs";
+import { write } from "./support/remote-write.mjs";
+import { startCluster, startPrometheus, stopAll } from "./support/servers.mjs";
+
+const INSTANCE_COUNT = 8;
+
+let brokers;
+let prometheus;
+before(async () => {
+  [brokers, prometheus] = await Promise.all([startCluster(), startPrometheus()]);
+});
+after(stopAll);
+
+test("deltas that reach the brokers in turns make one total", async () => {
+  // The repeated minute is a retry that reaches the other broker.
+  for (const [turn, end] of [1, 2, 2, 3, 4].entries()) {
+    await Promise.all(
+      sequence(INSTANCE_COUNT, (at) => exportMetrics(brokers[turn % 2], service("turns", `web-${at}`), deltas(end))),
+    );
+  }
+  for (const broker of brokers) {
+    for (const total of deltaQueries("turns"))
+      assert.deepEqual(await values(broker, total, instant(minute(5))), Array(INSTANCE_COUNT).fill(12), total);
+  }
+});
+
+test("histograms that reach both brokers equal those of Prometheus", async () => {
+  const series = histogramSeries("latency", CASES.resets, INSTANCE_COUNT);
+  const part = (from, to) => series.map((it) => ({ ...it, histograms: it.histograms.slice(from, to) }));
+  await write(prometheus, series);
+  await write(brokers[0], part(0, 22), 1);
+  await write(brokers[1], part(18, 40), 2);
+  for (const strobe of brokers) {
+    await assertSameData({ strobe, prometheus }, histogramQueries("latency"), HISTOGRAM_TIMES);
+    await assert.rejects(result(strobe, "count(latency)", instant(minute(10))), /native histogram/);
+  }
+});
+
+test("windows are left-open on both brokers", async () => {
+  for (const server of [prometheus, brokers[0]]) await write(server, floatSeries(), 2);
+  const queries = ["node_load1", "count_over_time(stepped[1m])", "sum by (job) (rate(node_cpu_seconds_total[1m]))"];
+  for (const strobe of brokers)
+    await assertSameData({ strobe, prometheus }, queries, [instant(minute(17)), ...HISTOGRAM_TIMES]);
+});
