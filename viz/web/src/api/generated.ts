@@ -2729,6 +2729,10 @@ export interface SilenceId {
  */
 export interface SampleRetention {
   bytes_max: number;
+  /**
+   * When the store's directory was created, if its file system knows. It tells a new store from the one before.
+   */
+  created_ms: number | null;
   hours_ms: number;
   minutes_ms: number;
   raw_ms: number;
