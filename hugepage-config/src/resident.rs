@@ -108,8 +108,9 @@ fn parse_range(range: &str) -> Option<MappedRange> {
 
 /// `HEAP_MAX_SIZE` in glibc's `malloc/arena.c`.
 const HEAP_BYTES: u64 = 64 << 20;
+/// It must exceed the threads that stay, of which `strobe up` has about 140.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
-const HEAPS_MAX: i32 = 128;
+const HEAPS_MAX: i32 = 512;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 const SMALL_MACHINE_BYTES: u64 = 4 << 30;
 

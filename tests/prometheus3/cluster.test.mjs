@@ -40,7 +40,7 @@ test("histograms that reach both brokers equal those of Prometheus", async () =>
   await write(brokers[1], part(18, 40), 2);
   for (const strobe of brokers) {
     await assertSameData({ strobe, prometheus }, histogramQueries("latency"), HISTOGRAM_TIMES);
-    await assert.rejects(result(strobe, "count(latency)", instant(minute(10))), /native histogram/);
+    await assert.rejects(result(strobe, "max(latency)", instant(minute(10))), /native histogram/);
   }
 });
 

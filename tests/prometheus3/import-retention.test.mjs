@@ -39,13 +39,14 @@ test("samples beyond the raw retention count once, however often they are import
     assert.deepEqual(await byBlock(strobe, "count"), [0, BLOCK_SAMPLES, BLOCK_SAMPLES, BLOCK_SAMPLES]);
     assert.deepEqual(await byBlock(strobe, "sum"), [0, sum, sum, sum]);
   };
-  for (let round = 0; round < 2; round++) {
-    const earlier = hourSegments(strobe);
+  // The second import reaches the hours only when a day is due, which depends on the time of day.
+  for (const level of ["hour", "min"]) {
+    const earlier = segments(strobe, level);
     await outputOf(launchImport(strobe, dir, "--yes"));
     await assertStoredOnce();
     await strobe.kill("SIGTERM");
     await strobe.restart();
-    await until("the samples are rolled up", () => hourSegments(strobe).some((name) => !earlier.includes(name)));
+    await until("the samples are rolled up", () => segments(strobe, level).some((name) => !earlier.includes(name)));
     await assertStoredOnce();
   }
 });
@@ -56,8 +57,8 @@ test("--end leaves out the later samples", async () => {
   assert.deepEqual(await byBlock(strobe, "count"), [BLOCK_SAMPLES, BLOCK_SAMPLES / 2, 0, 0]);
 });
 
-function hourSegments(strobe) {
-  return readdirSync(join(strobe.state, "store/segments")).filter((name) => /^hour-.*\.seg$/.test(name));
+function segments(strobe, level) {
+  return readdirSync(join(strobe.state, "store/segments")).filter((name) => name.startsWith(level) && name.endsWith(".seg"));
 }
 
 function byBlock(strobe, what) {
