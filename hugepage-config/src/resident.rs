@@ -12,11 +12,22 @@ struct MappedRange {
 /// Returns to the kernel the memory that was needed only during start-up.
 ///
 /// That is the allocator's unused pages (only glibc's keeps any), and pages of code and constants. The
-/// latter come back from the page cache when they are next touched, 64 KiB at a time.
+/// latter come back from the page cache when they are next touched.
 pub fn give_back() {
     give_back_heap();
     let Ok(smaps) = fs::read_to_string("/proc/self/smaps") else { return };
     for MappedRange { start, bytes } in clean_file_mappings(&smaps) {
+        // A fault also maps its neighbours in the page cache, from 64 KiB to 2 MiB, but stops at the end of a mapping.
+        // A flag on every other piece makes each piece a mapping, for some 200 bytes of kernel memory.
+        let piece_bytes = (bytes / PIECES_MAX).next_power_of_two().max(PIECE_BYTES_MIN);
+        for piece in (1..bytes / piece_bytes).step_by(2) {
+            let address = (start + piece * piece_bytes) as *mut libc::c_void;
+            // SAFETY: this advice changes no content, and by default a core dump leaves out such pages anyway.
+            unsafe {
+                libc::madvise(address, piece_bytes, libc::MADV_DONTDUMP);
+            }
+        }
+
         // SAFETY: the mapping is of a file, cannot be written, and none of its pages differs from
         // the file (`Anonymous: 0 kB`): what is dropped reads the same when it is next touched.
         // An error leaves things as they were.
@@ -108,6 +119,8 @@ fn parse_range(range: &str) -> Option<MappedRange> {
 
 /// `HEAP_MAX_SIZE` in glibc's `malloc/arena.c`.
 const HEAP_BYTES: u64 = 64 << 20;
+const PIECES_MAX: usize = 512;
+const PIECE_BYTES_MIN: usize = 16 << 10;
 /// It must exceed the threads that stay, of which `strobe up` has about 140.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 const HEAPS_MAX: i32 = 512;
@@ -161,6 +174,7 @@ Anonymous:             0 kB
         let here = give_back as *const () as usize;
         let holds =
             |MappedRange { start, bytes }: &MappedRange| (*start..start + bytes).contains(&here);
-        assert!(clean_file_mappings(&smaps).iter().any(holds));
+        let piece = clean_file_mappings(&smaps).into_iter().find(holds).unwrap();
+        assert!(piece.bytes < 2 * PIECE_BYTES_MIN);
     }
 }
