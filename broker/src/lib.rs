@@ -39,6 +39,9 @@ mod changes;
 // Rules, routing, notifications.
 mod alerting;
 
+// Outputs, plug-ins, aggregation and federation.
+mod forwarding;
+
 // The targets of a prometheus.yml.
 mod scraping;
 // Stored and provisioned dashboards.

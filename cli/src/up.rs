@@ -104,6 +104,12 @@ pub(crate) struct UpArgs {
     /// Comma-separated OpenTelemetry resource attributes that become labels [env: STROBE_OTLP_PROMOTE].
     #[arg(long, value_name = "NAMES")]
     otlp_promote: Option<String>,
+    /// Address on which to accept Graphite plaintext over TCP and UDP [env: STROBE_GRAPHITE].
+    #[arg(long, value_name = "ADDRESS")]
+    graphite: Option<String>,
+    /// Path to a file with aggregations, InfluxDB outputs and plug-ins [env: STROBE_AGGREGATOR_CONFIG].
+    #[arg(long, value_name = "FILE")]
+    aggregator_config: Option<String>,
     /// Path to an alertmanager.yml with notification routes and receivers [env: STROBE_ALERTMANAGER_CONFIG].
     #[arg(long, value_name = "FILE")]
     alertmanager_config: Option<String>,
@@ -343,6 +349,8 @@ fn overrides(args: &UpArgs) -> Vec<String> {
     put("broker.archive_cache", args.archive_cache.clone());
     put("broker.name", args.broker_name.clone());
     put("broker.seeds", args.seeds.clone());
+    put("broker.graphite", args.graphite.clone());
+    put("broker.aggregator_config", args.aggregator_config.clone());
     put("broker.promql", args.promql.clone());
     put("broker.otlp_promote", args.otlp_promote.clone());
     put("broker.cluster_secret", args.cluster_secret.clone());

@@ -5,6 +5,9 @@ pub mod escaped_name;
 pub mod go_regex;
 #[cfg(feature = "log-push")]
 #[doc(hidden)]
+pub mod line_metrics;
+#[cfg(feature = "log-push")]
+#[doc(hidden)]
 pub mod log_push;
 #[doc(hidden)]
 pub mod native_histogram;

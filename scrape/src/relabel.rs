@@ -96,7 +96,7 @@ impl RelabelRule {
         self.node.line()
     }
 
-    pub(crate) fn read_all(parent: &YamlNode, key: &str) -> Result<Vec<Self>, FileProblem> {
+    pub fn read_all(parent: &YamlNode, key: &str) -> Result<Vec<Self>, FileProblem> {
         parent.list(key)?.iter().map(Self::read).collect()
     }
 

@@ -58,7 +58,7 @@ fn a_series_that_the_store_cannot_hold_costs_only_itself() {
 
 #[test]
 fn what_is_not_supported_is_named_with_its_line() {
-    let text = "remote_read: []\nremote_write: [{url: x}]\nscrape_configs:\n- job_name: node\n  consul_sd_configs: [{}]\n- job_name: p\n  static_configs: [{targets: ['localhost:9090']}]";
+    let text = "remote_write: []\nremote_read: [{url: x}]\nscrape_configs:\n- job_name: node\n  consul_sd_configs: [{}]\n- job_name: p\n  static_configs: [{targets: ['localhost:9090']}]";
     let warnings: Vec<_> = parse(text)
         .unwrap()
         .warnings
@@ -68,7 +68,7 @@ fn what_is_not_supported_is_named_with_its_line() {
     assert_eq!(
         warnings,
         [
-            "2 `remote_write` is not sup",
+            "2 `remote_read` is not supp",
             "4 job \"node\" has the agents",
             "5 `consul_sd_configs` is no",
             "6 job \"p\" appears to scrape"
@@ -78,7 +78,7 @@ fn what_is_not_supported_is_named_with_its_line() {
 
 #[test]
 fn the_shown_file_has_no_secret() {
-    let text = "# hunter2\nremote_write: [{headers: {a: hunter2}}]\nscrape_configs:\n- job_name: j
+    let text = "# hunter2\nremote_write: [{url: 'http://h', headers: {a: hunter2}}]\nscrape_configs:\n- job_name: j
   basic_auth: {username: ann, password: hunter2}\n  proxy_url: http://u:hunter2@p\n  consul_sd_configs: [{token: hunter2}]
   http_headers: {X: {secrets: [hunter2]}}\n  tls_config: {cert: c, key: hunter2}
   http_sd_configs: [{url: 'http://h/?token=hunter2', authorization: {credentials: hunter2}}]";

@@ -95,7 +95,11 @@ pub use segment::handover::{
 #[doc(hidden)]
 pub use segment::repeats::find_repeated_rollups;
 pub use time_range::TimeRange;
+#[doc(hidden)]
+pub use wal::backlog::BacklogFile;
 pub use wal::durability::Durability;
+#[doc(hidden)]
+pub use wal::follower::{FollowedChunk, FollowedSample, WalFollower};
 pub use wal::report::{DurableFrames, RecoveryReport};
 #[doc(hidden)]
 pub use write::name_sizes::{schema_bytes, staged_series_bytes};

@@ -65,6 +65,10 @@ pub(crate) struct StoreState {
     /// The end of the last committed WAL record.
     pub(crate) synced: Mutex<JournalPosition>,
     pub(crate) copied: CopiedRange,
+    /// Released WAL files that could not be kept. Relaxed: it is only a count.
+    pub(crate) unkept_files: AtomicU64,
+    /// Where released WAL files are kept for followers.
+    pub(crate) backlog_dir: OnceLock<PathBuf>,
     /// How many WAL files are left from before encryption. Relaxed: it guards no other data.
     pub(crate) plain_wal_files: AtomicUsize,
     pub(crate) expiry: ExpiryLimit,
@@ -123,6 +127,8 @@ impl StoreState {
             removed_ms: AtomicI64::new(horizon.raw_ms.max(horizon.minutes_ms)),
             synced: Mutex::default(),
             copied: CopiedRange::default(),
+            unkept_files: AtomicU64::new(0),
+            backlog_dir: OnceLock::new(),
             plain_wal_files: AtomicUsize::new(0),
             expiry: ExpiryLimit::default(),
             last_number: AtomicU64::new(0),

@@ -58,7 +58,9 @@ test("--end leaves out the later samples", async () => {
 });
 
 function segments(strobe, level) {
-  return readdirSync(join(strobe.state, "store/segments")).filter((name) => name.startsWith(level) && name.endsWith(".seg"));
+  return readdirSync(join(strobe.state, "store/segments")).filter(
+    (name) => name.startsWith(level) && name.endsWith(".seg"),
+  );
 }
 
 function byBlock(strobe, what) {

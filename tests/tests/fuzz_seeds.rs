@@ -58,6 +58,7 @@ targets! {
     logql "../../fuzz/fuzz_targets/logql.rs",
     message "../../fuzz/fuzz_targets/message.rs",
     message_template "../../fuzz/fuzz_targets/message_template.rs",
+    line_metrics "../../fuzz/fuzz_targets/line_metrics.rs",
     metric_push "../../fuzz/fuzz_targets/metric_push.rs",
     proc "../../fuzz/fuzz_targets/proc.rs",
     promql "../../fuzz/fuzz_targets/promql.rs",

@@ -160,4 +160,9 @@ mod metrics {
     fn prometheus3() {
         run("npm --prefix tests/prometheus3 test");
     }
+
+    #[test]
+    fn aggregator() {
+        run("node --test --test-concurrency=1 tests/aggregator/*.test.mjs");
+    }
 }

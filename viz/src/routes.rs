@@ -74,6 +74,8 @@ impl Router {
             }
             "/-/healthy" => text(200, "Strobe viz is healthy.\n"),
             "/-/ready" => self.readiness(context, "Strobe viz is ready.\n"),
+            // InfluxDB's clients check this before they write.
+            "/ping" => HttpResponse::new(204, Vec::new()).header("X-Influxdb-Version", "1.8.0"),
             // Loki's path and answer.
             "/ready" => self.readiness(context, "ready\n"),
             // Every TLS handshake shows both anyway, so they need no sign-in.
@@ -83,7 +85,9 @@ impl Router {
             "/metrics" => self.metrics(context),
             // Loki's ruler has its lists of rules and alerts there.
             path if path.starts_with("/prometheus/api/") => self.forward(request, context),
-            path if matches!(path, "/federate" | "/-/reload") || path.starts_with("/api/") => {
+            path if matches!(path, "/federate" | "/query" | "/-/reload")
+                || path.starts_with("/api/") =>
+            {
                 self.forward(request, context)
             }
             path => match assets::find(path) {

@@ -43,7 +43,8 @@ pub(crate) fn presented_key(authorization: &str) -> Option<Cow<'_, str>> {
     let (scheme, rest) = authorization.trim().split_once(' ')?;
 
     // The scheme's case does not matter (RFC 9110, 11.1).
-    let secret = if scheme.eq_ignore_ascii_case("bearer") {
+    // Clients of InfluxDB 2 say `Token`.
+    let secret = if scheme.eq_ignore_ascii_case("bearer") || scheme.eq_ignore_ascii_case("token") {
         Cow::Borrowed(rest.trim())
     } else if scheme.eq_ignore_ascii_case("basic") {
         // The user's name may be in any encoding, and `echo … | base64` leaves a line end behind the key.

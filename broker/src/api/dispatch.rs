@@ -18,7 +18,7 @@ use crate::http::response::{self};
 use crate::http::route_entry::{RouteAccess, RouteAudit, RouteEntry};
 use crate::metrics::query_service::QueryContext;
 use crate::metrics::routes::store_handler::{QueryCall, StoreHandler};
-use crate::metrics::routes::write;
+use crate::metrics::routes::{influx, write};
 use crate::scraping::routes::metadata::by_metric;
 use strobe_promql::CallerHandle;
 use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer, ResponseHeader};
@@ -30,6 +30,8 @@ pub(crate) fn answer_http(
     requester: &Requester,
     caller: &CallerHandle,
 ) -> HttpAnswer {
+    let with_password = influx::requester_with_password(request, requester);
+    let requester = with_password.as_ref().unwrap_or(requester);
     dispatch(services, request, &services.access.auth.authenticate(requester), caller)
 }
 

@@ -22,7 +22,7 @@ const RIGHTS: &[[&str; 2]] = &[
         "/api/v1/query /api/v1/query_range /api/v1/series /api/v1/labels /api/v1/label/{name}/values
          /api/v1/format_query /api/v1/status/tsdb /api/v1/status/config /api/v1/status/flags
          /api/v1/status/runtimeinfo /api/v1/targets /api/v1/targets/metadata /api/v1/scrape_pools
-         /api/v1/alertmanagers targets
+         /api/v1/alertmanagers targets /federate
          /api/v1/metadata /api/v1/status/buildinfo /api/v1/rules /api/v1/alerts
          /api/v2/status /api/v2/receivers GET:/api/v2/alerts /api/v2/alerts/groups
          GET:/api/v2/silences GET:/api/v2/silence/{id} /metrics
@@ -57,7 +57,7 @@ const RIGHTS: &[[&str; 2]] = &[
     ["administrator", "/loki/api/v1/delete logs/delete logs/compact"],
 ["administrator", "archive archive/sync archive/resume series/deletions"],
 ["administrator", "/api/v1/admin/tsdb/delete_series /api/v1/admin/tsdb/clean_tombstones"],
-    ["open writer operator administrator", "/api/v1/write /api/v1/otlp/v1/metrics /otlp/v1/metrics /v1/metrics /api/v1/otlp/v1/logs store/retention"],
+    ["open writer operator administrator", "/write /api/v2/write /query /api/v1/write /api/v1/otlp/v1/metrics /otlp/v1/metrics /v1/metrics /api/v1/otlp/v1/logs store/retention"],
     [
         "open operator administrator",
         "POST:/api/v2/alerts POST:/api/v2/silences DELETE:/api/v2/silence/{id} /-/reload

@@ -7,6 +7,7 @@ use crate::alerting::{self, AlertingServices};
 use crate::changes::{self, ChangeServices};
 use crate::copies::{self, CopyService};
 use crate::dashboards::{self, DashboardService};
+use crate::forwarding::{self, ForwardingService};
 use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::{self, HostServices};
 use crate::http::handler::{ServiceHandler, route};
@@ -21,6 +22,7 @@ use crate::metrics::routes::store_handler::StoreHandler;
 use crate::metrics::routes::table::store_routes;
 use crate::metrics::writer::WriterInput;
 use crate::scraping::{self, ScrapeService};
+use strobe_aggregator::config::AggregatorConfig;
 
 use crate::metrics::{self, MetricServices};
 use crate::operations::{self, OperationServices};
@@ -45,6 +47,7 @@ pub(crate) struct Services {
     pub(crate) hosts: HostServices,
     pub(crate) dashboards: Arc<DashboardService>,
     pub(crate) scraping: Arc<ScrapeService>,
+    pub(crate) forwarding: Arc<ForwardingService>,
     pub(crate) alerting: AlertingServices,
     pub(crate) copies: Arc<CopyService>,
     pub(crate) operations: OperationServices,
@@ -64,6 +67,7 @@ pub(super) static ROUTES: LazyLock<Vec<RouteEntry<RouteHandler>>> = LazyLock::ne
         store_routes().into_iter().map(|route| route.map_handler(RouteHandler::Store)),
     );
     all.extend(within(scraping::routes(), |all| &*all.scraping));
+    all.extend(within(forwarding::routes(), |all| &*all.forwarding));
     all.extend(within(logs::routes(), |all| &all.logs));
     all.extend(within(changes::routes(), |all| &all.changes));
     all.extend(within(alerting::routes(), |all| &all.alerting));
@@ -85,22 +89,32 @@ impl Services {
         write_commands: SyncSender<WriterInput>,
         audit_log: AuditLog,
         checks: CheckService,
+        aggregator: AggregatorConfig,
     ) -> Self {
         let BrokerParts { config, store, registry, plane, threads, .. } = parts;
         let storage = StorageServices::new(config, store, &parts.logs, registry, plane, threads);
         let access = AccessServices::new(parts, audit_log);
-        let metrics = MetricServices::new(parts, write_commands);
+        let metrics = MetricServices::new(parts, write_commands, &aggregator.aggregations);
         let logs = LogServices::new(parts);
         let changes =
             ChangeServices { queries: metrics.queries.clone(), log_queries: logs.queries.clone() };
         let hosts = HostServices::new(parts, &metrics, checks);
         let dashboards = Arc::new(DashboardService::new(parts, &access));
         let scraping = Arc::new(ScrapeService::new(parts, metrics.writes.clone()));
+        let forwarding = Arc::new(ForwardingService::new(parts, &metrics, &scraping, aggregator));
         let alerting =
             AlertingServices::new(parts, &access, &metrics, &logs, &dashboards, &scraping);
         let copies = Arc::new(CopyService::new(parts, &metrics, &logs));
         let operations = OperationServices::new(
-            parts, &storage, &access, &metrics, &logs, &hosts, &alerting, &copies,
+            parts,
+            &storage,
+            &access,
+            &metrics,
+            &logs,
+            &hosts,
+            &alerting,
+            &copies,
+            &forwarding,
         );
         Self {
             peers: parts.peers.clone(),
@@ -112,6 +126,7 @@ impl Services {
             hosts,
             dashboards,
             scraping,
+            forwarding,
             alerting,
             copies,
             operations,
@@ -132,8 +147,11 @@ impl Services {
         let LogServices { redis, ingest, series, .. } = &self.logs;
         logs::redis::run::start(parts, redis, ingest, series, &self.storage.redis)?;
         hosts::start(parts, &self.hosts, check_messages)?;
-        operations::start(parts, &self.operations)?;
+
         scraping::start(parts, &self.scraping)?;
+        forwarding::start(&self.forwarding)?;
+        metrics::run::graphite::start(parts, &self.metrics.writes)?;
+        operations::start(parts, &self.operations)?;
         dashboards::start(&parts.threads, &self.dashboards)?;
         if let Some(archive) = &self.logs.archive {
             reports::start(parts, archive, &self.metrics.queries, &self.alerting)?;

@@ -1,12 +1,15 @@
-//! The settings for PromQL and OpenTelemetry's metrics.
+//! The settings for PromQL, OpenTelemetry's metrics and Graphite.
 
-use strobe_promql::PromQlVersion;
+use std::net::SocketAddr;
+use strobe_promql::{LabelScope, PromQlVersion};
 use strobe_wire::settings::{SettingKey, Settings, SettingsError};
 
 #[derive(Debug)]
 pub(crate) struct MetricSettings {
     pub(super) promql: PromQlVersion,
     pub(super) promoted_attributes: Vec<String>,
+    pub(super) graphite: Option<SocketAddr>,
+    pub(super) graphite_scope: LabelScope,
 }
 
 impl MetricSettings {
@@ -19,6 +22,15 @@ impl MetricSettings {
         Ok(Self {
             promql: settings.parse("broker.promql", str::parse)?,
             promoted_attributes: names.map(str::to_owned).collect(),
+            graphite: settings.parse("broker.graphite", |text| {
+                (!text.is_empty())
+                    .then(|| text.parse())
+                    .transpose()
+                    .map_err(|_| "expected an address such as 127.0.0.1:2003".to_owned())
+            })?,
+            graphite_scope: settings.parse("broker.graphite_scope", |text| {
+                LabelScope::from_stored(text).map_err(|why| why.to_string())
+            })?,
         })
     }
 }
@@ -37,5 +49,19 @@ pub(crate) const METRIC_KEYS: &[SettingKey] = &[
         env: "STROBE_OTLP_PROMOTE",
         default: "",
         help: "Comma-separated OpenTelemetry resource attributes that become labels of every series.",
+    },
+    SettingKey {
+        name: "broker.graphite",
+        flag: "graphite",
+        env: "STROBE_GRAPHITE",
+        default: "",
+        help: "Address on which to accept Graphite plaintext over TCP and UDP. It has no authentication.",
+    },
+    SettingKey {
+        name: "broker.graphite_scope",
+        flag: "graphite-scope",
+        env: "STROBE_GRAPHITE_SCOPE",
+        default: "",
+        help: "Label matchers that every series sent to the Graphite port must match.",
     },
 ];

@@ -1,9 +1,11 @@
 //! Metrics: ingest of agents' frames, remote-write, the writer, queries and the live feed.
 
+pub(crate) mod aggregation_windows;
 mod delta_totals;
 pub(crate) mod ha_pairs;
 pub mod ingest;
 pub(crate) mod keys;
+pub(crate) mod line_counts;
 pub mod live_feed;
 pub(crate) mod log_series_scope;
 pub(crate) mod query_service;
@@ -12,7 +14,7 @@ pub mod remote_write;
 pub(crate) mod routes;
 pub(crate) mod run;
 pub(crate) mod scrape_buffer;
-mod series_intake;
+pub(crate) mod series_intake;
 pub(crate) mod series_limits;
 pub(crate) mod series_owners;
 mod services;

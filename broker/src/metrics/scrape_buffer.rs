@@ -75,6 +75,7 @@ impl WriteService {
             }
         }
 
+        let mut batch = self.aggregation.divert(batch);
         let mut pending = lock(&self.scraped.pending);
         if pending.len() < PENDING_SAMPLES_MAX {
             pending.append(&mut batch);

@@ -39,7 +39,7 @@ pub(super) struct SeriesIntake {
 }
 
 /// Who has sent a write.
-pub(super) struct WriteOrigin {
+pub(crate) struct WriteOrigin {
     pub(super) sender: SeriesSender,
     pub(super) scope: LabelScope,
     pub(super) address: Option<IpAddr>,
@@ -158,6 +158,11 @@ impl SeriesIntake {
 }
 
 impl WriteOrigin {
+    /// Returns a sender that is no account, but has the series limits of one.
+    pub(crate) fn local(name: String, scope: LabelScope) -> Self {
+        Self { sender: SeriesSender::Account(name), scope, address: None }
+    }
+
     pub(super) fn rules() -> Self {
         Self { sender: SeriesSender::Rules, scope: LabelScope::default(), address: None }
     }

@@ -75,6 +75,11 @@ impl SeriesOwners {
         self.map_changes.fetch_add((is_shared || before.is_some()).into(), Ordering::Relaxed);
     }
 
+    /// Returns `None` while no other broker owns a shard.
+    pub(crate) fn shared_map(&self) -> Option<Arc<ShardMap>> {
+        lock(&self.map).clone()
+    }
+
     /// Has each part of a remote-write message stored, and returns the response for all of them.
     pub(super) fn route(
         &self,
@@ -83,7 +88,7 @@ impl SeriesOwners {
         origin: &WriteOrigin,
         store: &dyn Fn(&[u8]) -> ApiResponse,
     ) -> ApiResponse {
-        let Some(map) = lock(&self.map).clone() else { return store(message) };
+        let Some(map) = self.shared_map() else { return store(message) };
         let mut parts = match divide(message, &map) {
             Ok(parts) => parts,
             Err(why) => return RemoteWriteError::from(why).response(),
@@ -117,7 +122,7 @@ impl SeriesOwners {
         series: Vec<RemoteSeries>,
         store: &dyn Fn(Vec<RemoteSeries>) -> Result<(), String>,
     ) -> Result<(), String> {
-        let Some(map) = lock(&self.map).clone() else { return store(series) };
+        let Some(map) = self.shared_map() else { return store(series) };
         let mut parts: BTreeMap<u64, Vec<RemoteSeries>> = BTreeMap::new();
         for one in series {
             let source =

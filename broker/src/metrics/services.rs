@@ -4,6 +4,7 @@ use super::keys::MetricSettings;
 use super::query_service::QueryService;
 use super::write_service::WriteService;
 use crate::metrics::writer::WriterInput;
+use strobe_aggregator::rule::AggregationRule;
 
 use crate::parts::BrokerParts;
 use std::sync::Arc;
@@ -23,10 +24,14 @@ pub(crate) struct MetricServices {
 
 impl MetricServices {
     /// Builds the services. No thread is started.
-    pub(crate) fn new(parts: &BrokerParts, write_commands: SyncSender<WriterInput>) -> Self {
+    pub(crate) fn new(
+        parts: &BrokerParts,
+        write_commands: SyncSender<WriterInput>,
+        aggregations: &[Arc<AggregationRule>],
+    ) -> Self {
         let BrokerParts { settings, store, peers, threads, .. } = parts;
 
-        let MetricSettings { promql, promoted_attributes } =
+        let MetricSettings { promql, promoted_attributes, .. } =
             MetricSettings::of(&parts.config.settings)
                 .expect("`BrokerConfig::of` has checked them");
         let findings = SeriesOverlay::default();
@@ -42,7 +47,7 @@ impl MetricServices {
             stopping: threads.stop_flag(),
             abandoned: AtomicU64::new(0),
         });
-        let writes = Arc::new(WriteService::new(write_commands, parts));
+        let writes = Arc::new(WriteService::new(write_commands, parts, aggregations));
 
         Self { queries, writes, findings, promoted_attributes }
     }

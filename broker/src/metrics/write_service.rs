@@ -1,7 +1,9 @@
 //! The way to the writer thread for everything but agents' frames, which the network loop submits itself.
 
+use super::aggregation_windows::AggregationWindows;
 use super::delta_totals::{DeltaTotals, drop_stored, read_deltas};
 use super::ha_pairs::HaPairs;
+use super::line_counts::LineCounts;
 use super::remote_write::{RemoteWriteError, WriteTally, partial_refusal, time_bounds};
 use super::scrape_buffer::ScrapeBuffer;
 use super::series_intake::{AdmittedWrite, SeriesIntake, WriteOrigin};
@@ -15,8 +17,10 @@ use crate::parts::BrokerParts;
 use crate::settings::live::LiveSettings;
 use crate::storage::copy_gate::CopyGate;
 use crate::system::clock::{monotonic, sleep_until, wall_ms};
-use crate::system::threads::lock;
+use crate::system::threads::{StopFlag, lock};
 use std::sync::{Arc, Mutex};
+use strobe_aggregator::rule::AggregationRule;
+use strobe_formats::line_metrics::DecodedLines;
 use strobe_wire::message::ApiResponse;
 
 use std::path::PathBuf;
@@ -39,6 +43,10 @@ pub(crate) struct WriteService {
     pub(crate) otlp_rejected: AtomicU64,
     delta_totals: Mutex<DeltaTotals>,
     started_ms: i64,
+    pub(crate) lines: LineCounts,
+    pub(crate) aggregation: AggregationWindows,
+    /// The `User-Agent` of this cluster's outputs.
+    pub(crate) output_agent: Mutex<String>,
     pub(crate) scraped: ScrapeBuffer,
     pub(crate) owners: SeriesOwners,
     /// `None` unless it is switched on.
@@ -47,7 +55,11 @@ pub(crate) struct WriteService {
 
 impl WriteService {
     /// Creates the service, and reads from the store which series were active before the start.
-    pub(crate) fn new(commands: SyncSender<WriterInput>, parts: &BrokerParts) -> Self {
+    pub(crate) fn new(
+        commands: SyncSender<WriterInput>,
+        parts: &BrokerParts,
+        aggregations: &[Arc<AggregationRule>],
+    ) -> Self {
         Self {
             commands,
             settings: parts.settings.clone(),
@@ -58,6 +70,9 @@ impl WriteService {
             pairs: HaPairs::new(parts),
             scraped: ScrapeBuffer::default(),
             started_ms: wall_ms(),
+            lines: LineCounts::default(),
+            aggregation: AggregationWindows::new(aggregations),
+            output_agent: Mutex::default(),
             otlp_rejected: AtomicU64::new(0),
             delta_totals: Mutex::new(DeltaTotals::new()),
         }
@@ -67,6 +82,38 @@ impl WriteService {
     pub(super) fn route_message(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
         self.owners
             .route(PEER_WRITE_PATH, message, origin, &|part| self.store_message(part, origin))
+    }
+
+    /// Stores decoded lines. The response is a 400 if any line or sample was left out.
+    pub(super) fn route_lines(&self, lines: DecodedLines, origin: &WriteOrigin) -> ApiResponse {
+        let mistakes = self.lines.count(&lines).map(|text| text_with_status(400, &text));
+        let stored = lines.messages.finish().into_iter().map(|it| self.route_message(&it, origin));
+        join_responses(mistakes.into_iter().chain(stored))
+    }
+
+    /// Like [`Self::route_lines`], for a sender that never retries. Returns what was left out.
+    pub(crate) fn route_lines_patiently(
+        &self,
+        lines: DecodedLines,
+        origin: &WriteOrigin,
+        stopping: &StopFlag,
+    ) -> Option<String> {
+        let mistakes = self.lines.count(&lines);
+        let mut refusal = None;
+        for message in lines.messages.finish() {
+            let mut response = self.route_message(&message, origin);
+            while response.status >= 500 && !stopping.is_set() {
+                sleep_until(monotonic() + RETRY_WAIT);
+                response = self.route_message(&message, origin);
+            }
+            if response.status != 204 {
+                refusal = Some(
+                    String::from_utf8_lossy(response.body.trim_ascii())
+                        .replace("remote-write: ", ""),
+                );
+            }
+        }
+        mistakes.into_iter().chain(refusal).reduce(|first, second| format!("{first}; {second}"))
     }
 
     pub(super) fn route_deltas(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
@@ -110,7 +157,7 @@ impl WriteService {
 
         // A sender does not repeat a request after a 400, so a failure of the store must win over it.
         let refusal = partial_refusal(&self.intake.store, &tally);
-        let mut stored = self.store_batch(batch);
+        let mut stored = self.store_batch(self.aggregation.divert(batch));
 
         // Rules have nobody to acknowledge to, and must go on without a partner.
         if !matches!(origin.sender, SeriesSender::Rules) {
@@ -246,3 +293,4 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 const LINK_TIMEOUT: Duration = Duration::from_secs(60);
 const BACKFILL_WAIT: Duration = Duration::from_secs(3);
 const BACKFILL_POLL: Duration = Duration::from_millis(20);
+const RETRY_WAIT: Duration = Duration::from_millis(250);

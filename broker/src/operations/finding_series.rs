@@ -152,6 +152,7 @@ impl BrokerSurvey<'_> {
                         .any(|it| it.code == ONE_COPY && it.kind == findings::FindingSeverity::Bad),
                 ),
                 (key(findings::ARCHIVE_FAILING, broker), answer.archive_trouble.is_some()),
+                (key(findings::FORWARDING_FAILING, broker), !answer.forwarding_troubles.is_empty()),
                 (key("frames-lost", broker), answer.has_lost_frames),
                 (key("damage-found", broker), answer.has_found_damage),
                 (key("series-refused", broker), answer.has_refused_series),

@@ -111,6 +111,9 @@ pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<
         let why = format!("{name} has trouble with its archive: {trouble}");
         found.push(ClusterFinding { kind: FindingSeverity::Bad, code: ARCHIVE_FAILING, why });
     }
+    for trouble in &report.forwarding_troubles {
+        push_bad(found, FORWARDING_FAILING, &format!("{name}: {trouble}"));
+    }
     if let Some(delay) = &report.expiry_delay {
         let kind = if delay.needs_action { FindingSeverity::Bad } else { FindingSeverity::Note };
         let why = format!("{name} delays expiry: {}", delay.why);
@@ -342,6 +345,7 @@ const SCALE_OUT: &str = "scale-out";
 const SCALE_IN: &str = "scale-in";
 pub(crate) const EXPIRY_DELAYED: &str = "expiry-delayed";
 pub(crate) const ARCHIVE_FAILING: &str = "archive-failing";
+pub(crate) const FORWARDING_FAILING: &str = "forwarding-failing";
 const LOG_OUTPUT_BEHIND: &str = "log-output-behind";
 const LOG_ARCHIVE_GAP: &str = "log-archive-gap";
 /// The threshold of the default rule `LogOutputBehind`.

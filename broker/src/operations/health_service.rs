@@ -5,6 +5,7 @@ use super::finding_series::CounterWatch;
 use super::scaling::ScalingProposal;
 use super::vitals::{BrokerVitals, VitalsReport};
 use crate::copies::CopyService;
+use crate::forwarding::status::AggregatorStatus;
 use crate::hosts::check_service::CheckService;
 use crate::hosts::checks::LookoutCounts;
 use crate::hosts::session_counts::SessionCounts;
@@ -58,6 +59,7 @@ pub(crate) struct HealthService {
     /// The present findings, as the query engine reads them.
     pub(super) findings: SeriesOverlay,
     pub(super) copies: Arc<CopyService>,
+    pub(super) forwarding: Arc<AggregatorStatus>,
     pub(crate) bucket: Option<Arc<BucketService>>,
     /// What a broker with seeds waits for after its start.
     pub(crate) unready: Mutex<Option<String>>,
@@ -138,6 +140,7 @@ impl HealthService {
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
             expiry_delay: self.expiry.delay(),
             copy: Some(copy),
+            forwarding_troubles: self.forwarding.troubles(),
             archive_trouble: self
                 .bucket
                 .as_ref()

@@ -17,6 +17,7 @@ use crate::alerting::alert_service::AlertService;
 use crate::alerting::document_service::DocumentService;
 use crate::alerting::peer_service::AlertPeerService;
 use crate::copies::CopyService;
+use crate::forwarding::ForwardingService;
 use crate::hosts::HostServices;
 use crate::hosts::host_service::HostService;
 use crate::hosts::question_service::HostQuestionService;
@@ -81,6 +82,7 @@ impl OperationServices {
         host_feature: &HostServices,
         alerting: &AlertingServices,
         copies: &Arc<CopyService>,
+        forwarding: &ForwardingService,
     ) -> Self {
         let BrokerParts { config, settings, store, registry, plane, peers, threads, .. } = parts;
         let redis = storage.redis.clone();
@@ -123,6 +125,7 @@ impl OperationServices {
             unarchived_logs: Mutex::default(),
             findings: metrics.findings.clone(),
             copies: Arc::clone(copies),
+            forwarding: Arc::clone(&forwarding.status),
             stranded_history: parts
                 .bucket
                 .is_none()

@@ -72,6 +72,8 @@ pub(crate) struct VitalsReport {
     pub(crate) expiry_delay: Option<ExpiryDelay>,
     /// `None` from an older version.
     pub(crate) copy: Option<CopyStatus>,
+    /// What is wrong with its outputs and aggregations.
+    pub(crate) forwarding_troubles: Vec<String>,
     /// What is wrong with its archive.
     pub(crate) archive_trouble: Option<String>,
     /// The deletions of series that are in force, and whose samples are in none of its files.

@@ -8,6 +8,7 @@ use crate::alerting::settings::AlertSettings;
 use crate::cluster::keys::{FORMATION_KEYS, FormationSettings};
 use crate::copies::keys::{COPY_KEYS, CopySettings};
 use crate::dashboards::keys::DASHBOARD_KEYS;
+use crate::forwarding::keys::{FORWARDING_KEYS, backlog_bytes_max};
 use crate::hosts::keys::HOST_KEYS;
 use crate::logs::keys::LOG_KEYS;
 use crate::logs::mysql::keys::MYSQL_KEYS;
@@ -45,6 +46,7 @@ impl BrokerConfig {
         SeriesLimits::of(settings, memory_bytes)?;
         HaSettings::of(settings)?;
         MetricSettings::of(settings)?;
+        backlog_bytes_max(settings)?;
         FormationSettings::of(settings)?;
         crate::settings::config::query_memory_total(settings)?;
         CopySettings::of(settings)?;
@@ -140,6 +142,7 @@ const KEY_LISTS: &[&[SettingKey]] = &[
     HA_KEYS,
     METRIC_KEYS,
     SCRAPE_KEYS,
+    FORWARDING_KEYS,
     LOG_KEYS,
     MYSQL_KEYS,
     ACCESS_KEYS,

@@ -79,6 +79,7 @@ impl RunningBroker {
     #[expect(clippy::too_many_lines, reason = "one flat list: every step once, in order")]
     pub(crate) fn start(config: BrokerConfig) -> Result<Self, BrokerError> {
         check_files(&config)?;
+        let aggregator = crate::forwarding::keys::read_config(&config.settings)?;
         let seeded = SeededStart::of(&config)?;
         let state_dir = open_state_dir(&config)?;
         if let Some(seeded) = &seeded {
@@ -125,7 +126,8 @@ impl RunningBroker {
         let audit_log =
             AuditLog::open(&parts.config.dir).map_err(BrokerError::io("open the audit log"))?;
         let checks = CheckService::new(check_sender);
-        let services = Arc::new(Services::new(&parts, write_commands, audit_log, checks));
+        let services =
+            Arc::new(Services::new(&parts, write_commands, audit_log, checks, aggregator));
         let redis_loops = services.storage.redis.open_mirror(wall_ms())?;
 
         let live_feed = LiveFeed::default();
@@ -192,6 +194,7 @@ impl RunningBroker {
 
         // Recording what came of the last messages needs the control plane and the network.
         self.services.alerting.alerts.finish_sending();
+        self.services.forwarding.stop();
         self.services.metrics.writes.flush_scraped();
 
         // Each loop waits in its own way: in a poll, on a queue, or parked.

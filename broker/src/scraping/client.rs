@@ -38,7 +38,7 @@ pub(crate) struct OutgoingRequest<'a> {
     pub(crate) url: &'a str,
     pub(crate) headers: &'a [[&'a str; 2]],
     /// Makes it a POST.
-    pub(crate) body: Option<&'a str>,
+    pub(crate) body: Option<&'a [u8]>,
     pub(crate) deadline: Instant,
     pub(crate) limit: BodyLimit,
 }
@@ -114,7 +114,7 @@ impl ConfiguredClient {
     }
 
     /// Returns a response of any status, with its body unread and without a limit.
-    pub(super) fn open(
+    pub(crate) fn open(
         &self,
         request: &OutgoingRequest<'_>,
         kept: &mut Option<KeptConnection>,
@@ -191,7 +191,9 @@ impl ConfiguredClient {
         let options = Agent::config_builder()
             .input_buffer_size(HEAD_BYTES_MAX)
             .max_response_header_size(HEAD_BYTES_MAX - 1)
-            .output_buffer_size(line_bytes + 1024)
+            .output_buffer_size(
+                line_bytes + if hop.request.body.is_some() { 64 << 10 } else { 1024 },
+            )
             .max_idle_age(IDLE_MAX);
         let agent = HttpRoute::new(proxy, tls.map(|it| it.settings)).into_pooling_agent(options);
         let response = hop.run(&agent).map_err(explain)?;
@@ -221,10 +223,11 @@ impl ConfiguredClient {
 
         let config = self.http.settings().section("oauth2");
         let post = |form: &Value, login: Option<String>| {
+            let form = encode_form(form);
             let request = &OutgoingRequest {
                 url: config.text("token_url"),
                 headers: &[["content-type", "application/x-www-form-urlencoded"]],
-                body: Some(&encode_form(form)),
+                body: Some(form.as_bytes()),
                 deadline,
                 limit: BodyLimit::of(1 << 20),
             };

@@ -28,8 +28,10 @@ fn file_warnings(config: &PrometheusConfig) -> Vec<String> {
         .alertmanagers
         .iter()
         .map(|group| ("`alertmanagers`".to_owned(), &group.http, &group.discovery));
-    let mut warnings =
-        Vec::from_iter(config.jobs.is_empty().then(|| "there are no `scrape_configs`".to_owned()));
+    let mut warnings = Vec::from_iter(
+        (config.jobs.is_empty() && config.remote_write.is_empty())
+            .then(|| "there are no `scrape_configs`".to_owned()),
+    );
     for (owner, http, sources) in jobs.chain(alertmanagers) {
         let mut found = ConfiguredClient::new(http).unreadable_files();
         for source in sources {
@@ -54,7 +56,7 @@ fn file_warnings(config: &PrometheusConfig) -> Vec<String> {
 }
 
 /// Reads one byte more than the YAML parser accepts.
-pub(super) fn read(path: &Path) -> Result<Vec<u8>, FileProblem> {
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>, FileProblem> {
     read_at_most(path, DOCUMENT_BYTES_MAX + 1)
         .map_err(|why| FileProblem::new(&path.to_string_lossy(), why.to_string()))
 }

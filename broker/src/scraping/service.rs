@@ -91,7 +91,7 @@ impl ScrapeService {
         self.skipped_at_ms.store(now_ms, Ordering::Relaxed);
     }
 
-    pub(super) fn config(&self) -> Option<Arc<PrometheusConfig>> {
+    pub(crate) fn config(&self) -> Option<Arc<PrometheusConfig>> {
         lock(&self.loaded).config.clone()
     }
 

@@ -4,6 +4,7 @@ pub(crate) mod clock;
 pub(crate) mod config_files;
 pub(crate) mod database;
 pub(crate) mod error;
+pub(crate) mod line_buffer;
 pub(crate) mod permits;
 pub(crate) mod query_memory;
 pub(crate) mod replace;

@@ -1,5 +1,6 @@
 //! Starting, waking and joining threads.
 
+use super::clock::{monotonic, sleep_until};
 use super::error::BrokerError;
 use mio::Waker;
 use std::os::unix::net::UnixListener;
@@ -78,6 +79,14 @@ impl StopFlag {
 
     pub(crate) fn is_set(&self) -> bool {
         self.0.load(Ordering::Acquire)
+    }
+
+    /// Waits for so long, or until soon after the flag is set.
+    pub(crate) fn sleep(&self, time: Duration) {
+        let end = monotonic() + time;
+        while !self.is_set() && monotonic() < end {
+            sleep_until(end.min(monotonic() + Duration::from_millis(100)));
+        }
     }
 
     /// Returns the flag as other crates take it.

@@ -4,6 +4,7 @@ use super::{WrittenLabel, WrittenSample, put_labels};
 use crate::native_histogram::{BucketScale, HistogramPart, PART_LABEL, TimedHistogram};
 use crate::protobuf::{put_bytes, put_double, put_int64};
 use std::collections::BTreeMap;
+use strobe_wire::logs::varint;
 
 /// Collects series in messages of about [`MESSAGE_BYTES`].
 #[derive(Debug)]
@@ -78,6 +79,18 @@ impl MessageBuilder {
         added.inspect_err(|_| self.current.truncate(start))
     }
 
+    /// Adds a series with one sample, whose labels are encoded already.
+    pub(crate) fn add_sample(
+        &mut self,
+        labels: &[&[u8]],
+        sample: WrittenSample,
+    ) -> Result<(), ExpansionError> {
+        self.cut_if_full();
+        self.spend(labels.iter().map(|it| it.len()).sum::<usize>() + size_of_val(&sample))?;
+        put_single_sample(&mut self.current, labels, sample);
+        Ok(())
+    }
+
     /// Adds a `TimeSeries` message.
     pub(super) fn add_encoded(&mut self, series: &[u8]) -> Result<(), ExpansionError> {
         self.cut_if_full();
@@ -131,6 +144,19 @@ impl MessageBuilder {
         put_bytes(&mut self.current, 1, &self.series);
         Ok(())
     }
+}
+
+/// Appends a series with one sample to a message. `labels` are the pieces of what [`put_labels`] writes.
+pub fn put_single_sample(message: &mut Vec<u8>, labels: &[&[u8]], sample: WrittenSample) {
+    // Two tags, the value and the time.
+    let sample_bytes = 11 + u64::from(sample.at_ms.cast_unsigned().max(1).ilog2() / 7);
+    message.push(1 << 3 | 2);
+    varint::put(message, labels.iter().map(|it| it.len() as u64).sum::<u64>() + 2 + sample_bytes);
+    labels.iter().for_each(|piece| message.extend_from_slice(piece));
+    message.push(2 << 3 | 2);
+    varint::put(message, sample_bytes);
+    put_double(message, 1, sample.value);
+    put_int64(message, 2, sample.at_ms);
 }
 
 /// A broker with little memory still decodes this much at once.

@@ -347,6 +347,15 @@ groups:
           description: 'Uploads fail, lag or are paused, or objects are missing. `strobe archive status` says which.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=archive-failing'
 
+      - alert: ForwardingFailing
+        expr: strobe_finding{code="forwarding-failing"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} has trouble forwarding or aggregating metrics'
+          description: 'An output lags or drops samples, or aggregates are incomplete. `strobe cluster doctor` says which.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=forwarding-failing'
+
       - alert: LogOutputBehind
         expr: strobe_log_output_lag_seconds > 300
         labels: {severity: warning}

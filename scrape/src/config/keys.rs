@@ -46,14 +46,15 @@ impl SectionKeys {
 /// Returns what happens instead, if Strobe ignores the key.
 fn unsupported(key: &str) -> Option<&'static str> {
     Some(match key {
-        "remote_write" => "samples are not forwarded",
+        "send_exemplars" => "exemplars are not stored",
+        "round_robin_dns" => "the first address that answers is used",
         "remote_read" => "queries read only Strobe's samples",
         "storage" => "set retention with broker.retention",
         "runtime" | "tracing" => "it has no effect",
         "otlp" => "promote resource attributes with broker.otlp_promote",
         "query_log_file" | "scrape_failure_log_file" => "the file is not written",
         "rule_query_offset" => "set `query_offset` in each rule group",
-        "sigv4" => "requests are not signed",
+        "sigv4" | "azuread" | "google_iam" => "requests are not signed",
         "metric_name_validation_scheme" | "metric_name_escaping_scheme" => {
             "names follow the rules of Prometheus 2"
         }
@@ -111,6 +112,23 @@ pub(super) const ALERTMANAGER: SectionKeys = SectionKeys {
 };
 pub(super) const HTTP_DISCOVERY: SectionKeys =
     SectionKeys { name: "`http_sd_configs`", keys: &["url refresh_interval"], has_http: true };
+
+pub(super) const RECEIVER: SectionKeys = SectionKeys {
+    name: "an output",
+    keys: &[
+        "url name remote_timeout headers write_relabel_configs queue_config metadata_config protobuf_message",
+        "send_exemplars send_native_histograms round_robin_dns sigv4 azuread google_iam",
+    ],
+    has_http: true,
+};
+pub(super) const QUEUE: SectionKeys = SectionKeys {
+    name: "`queue_config`",
+    keys: &[
+        "capacity max_shards min_shards max_samples_per_send batch_send_deadline",
+        "min_backoff max_backoff retry_on_http_429 sample_age_limit",
+    ],
+    has_http: false,
+};
 
 pub(super) const KUBERNETES: SectionKeys = SectionKeys {
     name: "`kubernetes_sd_configs`",

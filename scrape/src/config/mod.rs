@@ -4,9 +4,11 @@ mod discovery;
 mod job;
 mod keys;
 mod printer;
+mod receiver;
 
 pub use discovery::{DiscoveryConfig, DiscoveryKind};
 pub use job::{AlertmanagerGroup, ScrapeJob, ScrapeLimits};
+pub use receiver::{QueueConfig, ReceiverConfig};
 
 use crate::groups::read_labels;
 use crate::relabel::RelabelRule;
@@ -26,6 +28,7 @@ pub struct PrometheusConfig {
     pub external_labels: LabelSet,
     pub alertmanagers: Vec<AlertmanagerGroup>,
     pub alert_relabeling: Vec<RelabelRule>,
+    pub remote_write: Vec<Arc<ReceiverConfig>>,
     pub warnings: Vec<FileProblem>,
     root: YamlNode,
     global: YamlNode,
@@ -67,6 +70,11 @@ impl PrometheusConfig {
             external_labels,
             alertmanagers,
             alert_relabeling: RelabelRule::read_all(&alerting, "alert_relabel_configs")?,
+            remote_write: ReceiverConfig::read_all(
+                file,
+                root.list("remote_write")?,
+                &mut warnings,
+            )?,
             warnings,
             root: root.clone(),
             global,

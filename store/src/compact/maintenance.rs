@@ -358,6 +358,7 @@ fn release_wal(writer: &mut StoreWriter) -> Result<(), StoreError> {
             writer.maintenance.sealed_wal_files.iter().position(|number| Some(*number) <= kept)
     {
         let number = writer.maintenance.sealed_wal_files.remove(at);
+        crate::wal::backlog::keep(&writer.shared, number);
         crate::wal::losses::list_files(&writer.shared.config().dir, Some(number));
         if let Err(error) = writer.journal.remove(number) {
             // Put back, so that the next call tries again.

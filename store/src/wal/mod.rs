@@ -3,8 +3,10 @@
 //! Every WAL file stands alone: the schemas and labels that its rows need are written into it
 //! before them, so that a file can be removed without a look at the others.
 
+pub(crate) mod backlog;
 mod copied_range;
 pub(crate) mod durability;
+pub(crate) mod follower;
 mod import;
 pub(crate) mod losses;
 pub(crate) mod pack;

@@ -67,6 +67,28 @@ impl Store {
     }
 }
 
+impl SampleBatch {
+    /// Offers each sample of the wanted series to `take`, and returns the samples that are left.
+    #[must_use]
+    pub fn divert(
+        &self,
+        is_wanted: impl Fn(&SeriesHandle) -> bool,
+        mut take: impl FnMut(&mut RemoteSeries),
+    ) -> Self {
+        let mut rest = Self::default();
+        for (handle, samples) in self.iter() {
+            if is_wanted(handle) {
+                let mut series = handle.with_samples(samples);
+                take(&mut series);
+                rest.push(handle.clone(), series.samples);
+            } else {
+                rest.push_raw(handle.clone(), samples.iter().copied());
+            }
+        }
+        rest
+    }
+}
+
 impl SeriesHandle {
     fn with_samples(&self, samples: &[(i64, u64)]) -> RemoteSeries {
         RemoteSeries {

@@ -69,8 +69,8 @@ export function startBroker(args = [], options = {}) {
 }
 
 /** Returns 2 brokers once each owns its share of the shards. */
-export async function startCluster() {
-  const pair = await Promise.all([startBroker(CLUSTER_TIMING), startBroker(CLUSTER_TIMING)]);
+export async function startCluster(args = [], options = {}) {
+  const pair = await Promise.all([0, 1].map(() => startBroker([...CLUSTER_TIMING, ...args], options)));
   const [first, second] = pair;
   await first.command("cluster", "init");
   await second.command("cluster", "join", first.quic, "--token", (await first.command("cluster", "token")).trim());

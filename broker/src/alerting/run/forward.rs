@@ -210,7 +210,7 @@ fn deliver(
         let request = OutgoingRequest {
             url,
             headers: &[["content-type", "application/json"]],
-            body: Some(&Value::from(batch).to_string()),
+            body: Some(&Value::from(batch).to_string().into_bytes()),
             deadline: monotonic() + Duration::from_millis(group.timeout_ms.unsigned_abs()),
             limit: BodyLimit::of(1 << 20),
         };

@@ -1,7 +1,7 @@
 //! This feature's routes, in the order of the documentation.
 
 use super::store_handler::StoreHandler::{self, Query, Write};
-use super::{bursts, labels, metadata, otlp, peer_samples, query, retention, usage, write};
+use super::{bursts, influx, labels, metadata, otlp, peer_samples, query, retention, usage, write};
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::response::JSON;
 use crate::http::route_entry::RouteAccess::{Ingest, Peer, Read};
@@ -67,6 +67,17 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<MetricServices>>> {
             .summary("The same, beside Loki's path for logs.")
             .body(otlp::PROTOBUF)
             .returns(otlp::PROTOBUF),
+        route(Post, "/write", Ingest, Filtered, influx::write)
+            .summary("Stores Influx line protocol.")
+            .query_string(influx::WRITE_PARAMS)
+            .body("text/plain"),
+        route(Post, "/api/v2/write", Ingest, Filtered, influx::write)
+            .summary("The same, at the path of InfluxDB 2.")
+            .query_string(influx::WRITE_PARAMS)
+            .body("text/plain"),
+        route(GetOrPost, "/query", Ingest, Unaffected, influx::query)
+            .summary("Accepts the `CREATE DATABASE` with which Influx clients begin.")
+            .form(influx::QUERY_PARAMS),
         route(Get, "/api/strobe/v1/store/retention", Ingest, Unaffected, retention::show)
             .summary("Returns how long this broker keeps samples.")
             .returns_json::<retention::SampleRetention>(),

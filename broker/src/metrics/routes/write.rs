@@ -15,6 +15,7 @@ use crate::metrics::series_limits::SeriesSender;
 use crate::metrics::series_owners::{ForwardedWrite, PEER_DELTAS_PATH, unpack};
 use crate::metrics::write_service::{WriteService, join_responses};
 use crate::system::clock::wall_ms;
+use crate::system::threads::lock;
 use strobe_formats::remote_write::second_version::{self, TranslationError};
 use strobe_formats::remote_write::{check_media_type, decompress};
 use strobe_store::Store;
@@ -27,6 +28,9 @@ pub(crate) fn remote_write(
     requester: &Requester,
     effects: &CallEffects,
 ) -> ApiResponse {
+    if let Err(refusal) = check_loop(writes, requester) {
+        return refusal;
+    }
     let mut origin = origin_of(requester);
     let mut store = |message| {
         let filtered = match &writes.pairs {
@@ -81,7 +85,27 @@ pub(crate) fn remote_write(
 /// Returns whether requests to this path bring samples, and so wait for a commit.
 #[must_use]
 pub fn is_sample_push(path: &str) -> bool {
-    matches!(path, WRITE_PATH | "/api/v1/otlp/v1/metrics" | "/otlp/v1/metrics" | "/v1/metrics")
+    matches!(
+        path,
+        WRITE_PATH
+            | "/api/v1/otlp/v1/metrics"
+            | "/otlp/v1/metrics"
+            | "/v1/metrics"
+            | "/write"
+            | "/api/v2/write"
+    )
+}
+
+/// A `prometheus.yml` may still have the `remote_write` by which Prometheus has fed this cluster.
+pub(super) fn check_loop(writes: &WriteService, requester: &Requester) -> Result<(), ApiResponse> {
+    let agent = &requester.origin().user_agent;
+    if !agent.is_empty() && *agent == *lock(&writes.output_agent) {
+        return Err(text_with_status(
+            400,
+            "this output leads back to the Strobe that it comes from; remove it",
+        ));
+    }
+    Ok(())
 }
 
 pub(super) fn origin_of(requester: &Requester) -> WriteOrigin {

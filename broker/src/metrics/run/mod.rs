@@ -1,5 +1,6 @@
 //! The threads that write samples and keep the live feed's schemas.
 
+pub(crate) mod graphite;
 pub(crate) mod schema_recall;
 pub(crate) mod writer;
 

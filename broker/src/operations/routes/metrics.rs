@@ -1,5 +1,6 @@
 //! `/metrics`: what the broker counts about itself, in Prometheus's text format.
 
+mod forwarding;
 mod second_copies;
 
 use super::overview::count_by_freshness;
@@ -50,6 +51,8 @@ pub(crate) fn expose(
         call.services.log_series.failed_writes(),
     );
 
+    out.line_inputs(&call.services.writes.lines);
+    out.forwarding(&health.forwarding);
     out.copies(&health.copies.status());
     health.bucket.iter().for_each(|bucket| out.archive(bucket));
 

@@ -26,6 +26,7 @@ use crate::operations::takeover_service::{
 use crate::parts::BrokerParts;
 use crate::peers::{self, PeerClient};
 use crate::storage::redis_service::RedisService;
+use crate::system::clock::wall_ms;
 use crate::system::error::BrokerError;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,6 +48,8 @@ struct DrainLoop {
     heirs: Vec<u64>,
     /// Whether writes are refused for good.
     is_closed: bool,
+    /// When its samples were first found handed over. Its outputs have to get that far.
+    handed_over_ms: Option<i64>,
 }
 
 /// This broker's segments after another has adopted them. Queries here no longer read them.
@@ -77,6 +80,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
         adopted: None,
         heirs: Vec::new(),
         is_closed: false,
+        handed_over_ms: None,
     };
 
     // A broker may never learn from its own state that it has left, so one that was draining takes no more writes.
@@ -112,6 +116,7 @@ impl DrainLoop {
         self.store.set_leaving(draining.is_some());
         if draining.is_none() {
             self.logs.cancel();
+            self.handed_over_ms = None;
         }
         let waits_for = draining.and_then(|me| self.try_to_leave(me, &report).err());
 
@@ -177,6 +182,7 @@ impl DrainLoop {
             self.heirs = heirs;
         }
         self.health.copies.check_copied(&self.heirs)?;
+        self.health.forwarding.check_sent(*self.handed_over_ms.get_or_insert_with(wall_ms))?;
 
         log::warn!("this broker's data has been handed over: leaving the cluster");
         let left = self.plane.propose_to_cluster(MemberChange::leave(me.id));

@@ -1,0 +1,125 @@
+//! Aggregation across brokers, and the file.
+
+use crate::config::AggregatorConfig;
+use crate::merger::RuleMerger;
+use crate::rule::AggregationRule;
+use crate::windows::{RuleWindows, WindowPage, WindowRefusal};
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use std::sync::Arc;
+use strobe_formats::remote_write::WrittenSample;
+use strobe_store::RemoteSeries;
+use strobe_wire::schema::Labels;
+
+fn rule() -> Arc<AggregationRule> {
+    let text = "aggregations: [{match: m, interval: 1s, delay: 1s, without: [pod], outputs: [count_series, min, max, avg, total]}]";
+    AggregatorConfig::parse("a.yml", text.as_bytes()).unwrap().aggregations.remove(0)
+}
+
+fn add(windows: &mut RuleWindows, pod: usize, at_ms: i64, value: u8) -> Result<(), WindowRefusal> {
+    let series = windows.input(&Labels::of(&[("__name__", "m"), ("pod", &pod.to_string())]));
+    windows.add(&series, WrittenSample { at_ms, value: value.into() })
+}
+
+fn page(windows: &mut RuleWindows, end_ms: i64) -> WindowPage {
+    windows.close(end_ms + 1000);
+    windows.page(end_ms, 0).unwrap()
+}
+
+fn show(all: &[RemoteSeries]) -> String {
+    let line = |it: &RemoteSeries| {
+        format!(
+            "{} {}",
+            it.labels.0[0].1.replace("m:1s_without_pod_", ""),
+            it.samples.last().unwrap().1
+        )
+    };
+    Vec::from_iter(all.iter().map(line)).join(", ")
+}
+
+#[test]
+fn a_total_survives_resets_and_catches_up_after_a_missing_broker() {
+    let mut windows = RuleWindows::new(rule(), 1 << 20, 0);
+    for (pod, at_ms, value) in [
+        (0, 1, 10),
+        (0, 500, 14),
+        (0, 500, 14),
+        (0, 1000, 3),
+        (1, 9, 1),
+        (0, 1500, 5),
+        (0, 2500, 9),
+    ] {
+        add(&mut windows, pod, at_ms, value).unwrap();
+    }
+    assert!(windows.page(1000, 0).is_none());
+
+    let mut merger = RuleMerger::default();
+    let first = merger.merge(&rule(), 1000, vec![page(&mut windows, 1000)]);
+    assert_eq!(show(&first), "count_series 2, min 1, max 14, avg 7, total 7");
+    assert_eq!(first[4].samples[0], (1, 0.0));
+    assert_eq!(add(&mut windows, 2, 1000, 1), Err(WindowRefusal::Late));
+    assert_eq!(show(&merger.merge(&rule(), 2000, vec![WindowPage::default()])), "total 7");
+    assert_eq!(
+        show(&merger.merge(&rule(), 3000, vec![page(&mut windows, 3000), WindowPage::default()])),
+        "total 13"
+    );
+}
+
+#[test]
+fn a_full_window_says_so_and_its_room_comes_back() {
+    let mut windows = RuleWindows::new(rule(), 1000, 0);
+    assert_eq!(
+        [0, 1, 2].map(|pod| add(&mut windows, pod, 1, 1)),
+        [Ok(()), Ok(()), Err(WindowRefusal::Full)]
+    );
+    assert!(!page(&mut windows, 1000).is_whole);
+    windows.close(60_000);
+    assert_eq!(add(&mut windows, 2, 60_000, 1), Ok(()));
+}
+
+#[test]
+fn a_large_window_comes_in_pages() {
+    let mut windows = RuleWindows::new(rule(), 1 << 30, 0);
+    (0..30_000).for_each(|pod| add(&mut windows, pod, 1, 1).unwrap());
+    let first = page(&mut windows, 1000);
+    let second = windows.page(1000, first.next.unwrap()).unwrap();
+    assert!(
+        show(&RuleMerger::default().merge(&rule(), 1000, vec![first, second]))
+            .starts_with("count_series 30000,")
+    );
+}
+
+#[test]
+fn a_mistake_in_the_file_is_explained() {
+    for [text, expected] in [
+        ["aggregations: [{match: m, interval: 1ms, outputs: [min]}]", "1s to 1d"],
+        ["aggregations: [{match: m, interval: 1m, outputs: [p99]}]", "one of total,"],
+        ["aggregations: [{match: m, interval: 1m, by: [a], without: [b]}]", "either"],
+        ["plugins: [{name: a, type: input, command: [cat]}]", "processor or output"],
+        ["influxdb: [{url: 'http://a'}, {url: 'http://a'}]", "same"],
+        ["influxdb: [{url: 'http://a', headers: {Content-Type: x}}]", "reserved"],
+    ] {
+        let why = AggregatorConfig::parse("a.yml", text.as_bytes()).unwrap_err().to_string();
+        assert!(why.contains(expected), "{why}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(55), ..ProptestConfig::default() })]
+
+    #[test]
+    fn series_that_move_between_brokers_give_the_results_of_one(values: [[u8; 30]; 3], moves in [1..30_usize, 1..30, 1..30]) {
+        let [mut alone, mut old, mut new] = [(); 3].map(|()| RuleWindows::new(rule(), 1 << 20, 0));
+        for (pod, values) in values.iter().enumerate() {
+            for ((index, value), tick) in values.iter().enumerate().zip(1..) {
+                add(&mut alone, pod, 100 * tick, *value).unwrap();
+                add(if index < moves[pod] { &mut old } else { &mut new }, pod, 100 * tick, *value).unwrap();
+            }
+        }
+        let [mut one, mut both] = [(); 2].map(|()| RuleMerger::default());
+        for end_ms in [1000, 2000, 3000] {
+            let expected = one.merge(&rule(), end_ms, vec![page(&mut alone, end_ms)]);
+            assert_eq!(both.merge(&rule(), end_ms, vec![page(&mut new, end_ms), page(&mut old, end_ms)]), expected);
+        }
+    }
+}

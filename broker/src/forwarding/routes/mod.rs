@@ -1,0 +1,4 @@
+//! The routes of forwarding.
+
+pub(super) mod federate;
+pub(super) mod table;

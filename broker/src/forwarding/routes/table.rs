@@ -1,0 +1,38 @@
+//! This feature's routes.
+
+use super::federate;
+use crate::forwarding::service::{ForwardingService, WINDOW_PATH};
+use crate::http::call::ServiceCall;
+use crate::http::error::ServiceError;
+use crate::http::handler::{ServiceHandler, route};
+use crate::http::response::{self, JSON};
+use crate::http::route_entry::RouteAccess::{Peer, Read};
+use crate::http::route_entry::RouteEntry;
+use crate::http::route_entry::RouteMethods::{Get, LaxPost};
+use crate::http::route_entry::RouteScope::{Filtered, Refused};
+use strobe_wire::message::ApiResponse;
+
+pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<ForwardingService>>> {
+    vec![
+        route(Get, "/federate", Read, Filtered, federate::latest)
+            .summary("Returns the latest sample of each matching series, for Prometheus to scrape.")
+            .form(federate::PARAMS)
+            .returns("text/plain"),
+        route(LaxPost, WINDOW_PATH, Peer, Refused, window_page)
+            .summary("Returns a page of this broker's part of an aggregation window.")
+            .body(JSON),
+    ]
+}
+
+fn window_page(call: &ServiceCall<'_, ForwardingService>) -> Result<ApiResponse, ServiceError> {
+    let request = serde_json::from_slice(&call.request.body).map_err(ServiceError::invalid)?;
+    Ok(match call.services.window_page(&request) {
+        Ok(page) => response::bytes(
+            200,
+            rkyv::to_bytes::<rkyv::rancor::Failure>(&page)
+                .map_err(ServiceError::unavailable)?
+                .into_vec(),
+        ),
+        Err(why) => response::text_with_status(404, &why),
+    })
+}

@@ -1,0 +1,145 @@
+//! How the outputs and the aggregations are doing.
+
+use crate::system::clock::wall_ms;
+use crate::system::threads::lock;
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex};
+use strobe_journal::JournalPosition;
+
+#[derive(Debug, Default)]
+pub(crate) struct AggregatorStatus {
+    pub(super) outputs: Mutex<BTreeMap<String, Arc<Mutex<OutputStatus>>>>,
+    pub(crate) aggregation: Mutex<AggregationStatus>,
+    /// Relaxed: it guards no other data.
+    pub(crate) backlog_bytes: AtomicU64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct OutputStatus {
+    pub(crate) name: String,
+    pub(crate) sent_samples: u64,
+    pub(crate) dropped_samples: [u64; DropReason::NAMES.len()],
+    pub(crate) failures: u64,
+    pub(crate) gaps: u64,
+    /// Everything before it has been dealt with.
+    pub(super) position: JournalPosition,
+    /// So has everything that was committed before this time.
+    pub(super) complete_ms: i64,
+    /// How long it may gather a batch.
+    pub(super) deadline_ms: i64,
+    /// Why the last attempt failed.
+    pub(super) failure: Option<String>,
+    pub(super) trouble: RecentTrouble,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AggregationStatus {
+    pub(crate) skipped_samples: u64,
+    pub(crate) incomplete_windows: u64,
+    /// The WAL file that is being read.
+    pub(super) file: Option<u64>,
+    pub(super) trouble: RecentTrouble,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DropReason {
+    Rejected,
+    /// Rejected as out of order on a second attempt, so the first has probably arrived.
+    Repeated,
+    TooOld,
+    NotFinite,
+}
+
+/// An event that is reported for a while, and logged at most once a minute.
+#[derive(Clone, Debug, Default)]
+pub(super) struct RecentTrouble {
+    text: String,
+    until_ms: i64,
+    logged_ms: i64,
+}
+
+impl AggregatorStatus {
+    pub(crate) fn outputs(&self) -> Vec<OutputStatus> {
+        lock(&self.outputs).values().map(|it| lock(it).clone()).collect()
+    }
+
+    pub(crate) fn troubles(&self) -> Vec<String> {
+        let mut all = Vec::from_iter(lock(&self.aggregation).trouble.current());
+        for it in self.outputs() {
+            let is_behind = it.failure.is_some()
+                || wall_ms() - it.complete_ms > it.deadline_ms.saturating_add(LAG_MS_MAX);
+            all.extend(is_behind.then(|| it.describe_lag()));
+            all.extend(it.trouble.current());
+        }
+        all
+    }
+
+    /// Fails unless every output has dealt with all that was committed by `at_ms`.
+    pub(crate) fn check_sent(&self, at_ms: i64) -> Result<(), String> {
+        self.outputs()
+            .iter()
+            .find(|it| it.complete_ms <= at_ms)
+            .map_or(Ok(()), |it| Err(it.describe_lag()))
+    }
+}
+
+impl OutputStatus {
+    pub(crate) fn lag_s(&self) -> u64 {
+        u64::try_from((wall_ms() - self.complete_ms) / 1000).unwrap_or(0)
+    }
+
+    pub(super) fn note_sent(&mut self, samples: usize) {
+        self.sent_samples += samples as u64;
+        if self.failure.take().is_some() {
+            log::info!("output {} works again", self.name);
+        }
+    }
+
+    pub(super) fn note_failure(&mut self, why: String) {
+        self.failures += 1;
+        if self.failure.is_none() {
+            log::warn!("output {} has failed, and will retry: {why}", self.name);
+        }
+        self.failure = Some(why);
+    }
+
+    pub(super) fn note_gap(&mut self, count: u64, why: &str) {
+        self.gaps += count;
+        self.note_loss(&format!("has skipped samples: {why}"));
+    }
+
+    /// Reports it for long enough that the alert fires.
+    pub(super) fn note_loss(&mut self, what: &str) {
+        self.trouble.note(format!("output {} {what}", self.name), LOSS_SHOWN_MS);
+    }
+
+    fn describe_lag(&self) -> String {
+        let why = self.failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+        format!("output {} is {} s behind{why}", self.name, self.lag_s())
+    }
+}
+
+impl DropReason {
+    pub(crate) const NAMES: [&str; 4] = ["rejected", "repeated", "too_old", "not_finite"];
+}
+
+impl RecentTrouble {
+    pub(super) fn note(&mut self, text: String, shown_ms: i64) {
+        let now_ms = wall_ms();
+        if now_ms.abs_diff(self.logged_ms) >= LOG_EVERY_MS {
+            self.logged_ms = now_ms;
+            log::warn!("{text}");
+        }
+        self.text = text;
+        self.until_ms = now_ms + shown_ms;
+    }
+
+    fn current(&self) -> Option<String> {
+        (wall_ms() < self.until_ms).then(|| self.text.clone())
+    }
+}
+
+const LAG_MS_MAX: i64 = 60_000;
+const LOSS_SHOWN_MS: i64 = 15 * 60_000;
+const LOG_EVERY_MS: u64 = 60_000;

@@ -1,0 +1,74 @@
+//! This broker's windows of all aggregation rules. Stored samples reach them from the WAL, and others from here.
+
+use crate::system::clock::wall_ms;
+use crate::system::threads::lock;
+use std::sync::{Arc, Mutex};
+use strobe_aggregator::rule::AggregationRule;
+use strobe_aggregator::windows::{InputSeries, RuleWindows};
+use strobe_formats::remote_write::{METRIC_NAME, WrittenSample};
+use strobe_store::{SampleBatch, SeriesHandle};
+use strobe_wire::schema::Labels;
+
+#[derive(Debug)]
+pub(crate) struct AggregationWindows {
+    pub(crate) rules: Vec<Arc<AggregationRule>>,
+    /// In the order of the rules.
+    pub(crate) windows: Vec<Mutex<RuleWindows>>,
+}
+
+/// A series that one rule takes.
+pub(crate) struct RuleInput {
+    rule: usize,
+    series: InputSeries,
+}
+
+impl AggregationWindows {
+    pub(super) fn new(rules: &[Arc<AggregationRule>]) -> Self {
+        let bytes = usize::try_from(hugepage_config::available::memory_bytes() / MEMORY_DIVISOR)
+            .unwrap_or(usize::MAX);
+        let windows = rules.iter().map(|rule| {
+            Mutex::new(RuleWindows::new(Arc::clone(rule), bytes / rules.len(), wall_ms()))
+        });
+        Self { rules: rules.to_vec(), windows: windows.collect() }
+    }
+
+    pub(crate) fn inputs(&self, labels: &Labels) -> Box<[RuleInput]> {
+        // A rule that matched the aggregates would feed itself.
+        let metric = labels.value(METRIC_NAME).unwrap_or_default();
+        if self.rules.iter().any(|rule| metric.contains(&rule.infix)) {
+            return Box::default();
+        }
+        let matching =
+            (0..self.rules.len()).filter(|at| self.rules[*at].matches(|name| labels.value(name)));
+        matching
+            .map(|rule| RuleInput { rule, series: lock(&self.windows[rule]).input(labels) })
+            .collect()
+    }
+
+    /// Returns whether every rule has taken the sample.
+    pub(crate) fn add(&self, inputs: &[RuleInput], sample: WrittenSample) -> bool {
+        inputs
+            .iter()
+            .filter(|it| lock(&self.windows[it.rule]).add(&it.series, sample).is_ok())
+            .count()
+            == inputs.len()
+    }
+
+    /// Takes out the samples of rules with `drop_input`. One that cannot be aggregated stays, and so is not lost.
+    pub(super) fn divert(&self, batch: SampleBatch) -> SampleBatch {
+        let dropping = || self.rules.iter().filter(|rule| rule.drops_input);
+        if dropping().next().is_none() {
+            return batch;
+        }
+        let is_wanted =
+            |series: &SeriesHandle| dropping().any(|rule| rule.matches(|name| series.label(name)));
+        batch.divert(is_wanted, |series| {
+            let inputs = self.inputs(&series.labels);
+            series.samples.retain(|&(at_ms, value)| {
+                inputs.is_empty() || !self.add(&inputs, WrittenSample { at_ms, value })
+            });
+        })
+    }
+}
+
+const MEMORY_DIVISOR: u64 = 8;

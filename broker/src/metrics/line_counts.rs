@@ -1,0 +1,21 @@
+//! Counts what the line protocols leave out. The counters are `Relaxed`.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use strobe_formats::line_metrics::DecodedLines;
+
+#[derive(Debug, Default)]
+pub(crate) struct LineCounts {
+    pub(crate) malformed: AtomicU64,
+    pub(crate) strings: AtomicU64,
+    pub(crate) dropped_datagrams: AtomicU64,
+}
+
+impl LineCounts {
+    /// Returns a text that names the malformed lines, if there are any.
+    pub(super) fn count(&self, lines: &DecodedLines) -> Option<String> {
+        self.malformed.fetch_add(lines.malformed_lines, Ordering::Relaxed);
+        self.strings.fetch_add(lines.string_fields, Ordering::Relaxed);
+        (lines.malformed_lines > 0)
+            .then(|| format!("{} dropped={}", lines.mistakes.join("; "), lines.malformed_lines))
+    }
+}

@@ -1,0 +1,42 @@
+//! What both line protocols produce.
+
+use crate::remote_write::builder::MessageBuilder;
+
+/// The samples of some lines, and what was left out.
+#[derive(Debug)]
+pub struct DecodedLines {
+    pub messages: MessageBuilder,
+    pub malformed_lines: u64,
+    /// Each names one of the first malformed lines.
+    pub mistakes: Vec<String>,
+    /// Influx fields that are strings, for which a series has no place.
+    pub string_fields: u64,
+}
+
+impl DecodedLines {
+    pub(super) fn new(bytes_max: usize) -> Self {
+        Self {
+            messages: MessageBuilder::new(bytes_max),
+            malformed_lines: 0,
+            mistakes: Vec::new(),
+            string_fields: 0,
+        }
+    }
+
+    pub(super) fn refuse(&mut self, line: &[u8], why: std::fmt::Arguments<'_>) {
+        self.malformed_lines += 1;
+        if self.mistakes.len() < MISTAKES_MAX {
+            let shown =
+                String::from_utf8_lossy(line.get(..SHOWN_BYTES_MAX).unwrap_or(line).trim_ascii());
+            self.mistakes
+                .push(format!("unable to parse '{}': {why}", shown.replace(char::is_control, "?")));
+        }
+    }
+}
+
+pub(super) fn without_byte_order_mark(text: &[u8]) -> &[u8] {
+    text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text)
+}
+
+const MISTAKES_MAX: usize = 10;
+const SHOWN_BYTES_MAX: usize = 120;

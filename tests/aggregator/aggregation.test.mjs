@@ -1,0 +1,62 @@
+// Two clusters forward their aggregates to a third Strobe, as the manual shows.
+
+import assert from "node:assert/strict";
+import { afterEach, test } from "node:test";
+import {
+  aggregatorFlag,
+  doctor,
+  eventually,
+  lines,
+  QUICK,
+  sequence,
+  startBroker,
+  startCluster,
+  stopAll,
+  until,
+  values,
+  writeLines,
+} from "./support.mjs";
+
+afterEach(stopAll);
+
+test("the global view has each site's aggregates, and nothing else", async () => {
+  const central = await startBroker();
+  const rule = { interval: "2s", delay: "5s", without: ["instance"] };
+  const aggregations = [
+    { ...rule, match: "web_requests", outputs: ["total"], drop_input: true },
+    { ...rule, match: '{__name__=~"web_queue.*"}', outputs: ["count_series", "min", "max", "avg"] },
+  ];
+  const write_relabel_configs = [{ source_labels: ["__name__"], regex: ".+:2s_.+", action: "keep" }];
+  const remote_write = [{ url: `${central.url}/api/v1/write`, queue_config: QUICK, write_relabel_configs }];
+  const sites = await Promise.all(
+    ["a", "b"].map((site) =>
+      startCluster([aggregatorFlag({ aggregations })], {
+        scraping: { global: { external_labels: { site } }, remote_write },
+      }),
+    ),
+  );
+
+  // Each counter rises by 5, restarts at 2 in the next window, and rises by 1.
+  const startMs = Math.ceil(Date.now() / 2000) * 2000 + 2000;
+  for (const [step, requests] of [100, 105, 2, 3].entries()) {
+    const row = (at) => `web,instance=${at} requests=${requests},queue=${at} ${startMs + 1000 * (step + 1)}`;
+    await Promise.all(sites.map((brokers, site) => writeLines(brokers[step % 2], sequence(20 + site * 11, row))));
+  }
+
+  const expected = Object.entries({ a: 20, b: 31 }).flatMap(([site, count]) => [
+    `web_requests:2s_without_instance_total{site=${site}} ${8 * count}`,
+    ...Object.entries({ count_series: count, min: 0, max: count - 1, avg: (count - 1) / 2 }).map(
+      ([kind, value]) => `web_queue:2s_without_instance_${kind}{site=${site}} ${value}`,
+    ),
+  ]);
+  await eventually(() => lines(central, '{site!=""}'), expected.sort());
+
+  const [[broker]] = sites;
+  assert.deepEqual(await values(broker, "count(web_queue)"), [20]);
+  assert.deepEqual(await values(broker, "web_requests"), []);
+
+  // What is too late to be aggregated is stored.
+  await writeLines(broker, [`web,instance=late requests=9 ${startMs}`]);
+  assert.deepEqual(await values(broker, "web_requests"), [9]);
+  await until("it is reported", async () => /aggregation has skipped/.test(await doctor(broker)));
+});
