@@ -31,7 +31,10 @@ impl AggregatorConfig {
     /// `file` is the path that relative paths start beside.
     pub fn parse(file: &str, bytes: &[u8]) -> Result<Self, FileProblem> {
         let root = yaml::parse(file, bytes)?;
-        root.check_keys("the aggregator's file", &["aggregations", "influxdb", "plugins"])?;
+        if root.items().is_ok_and(|it| !it.is_empty()) {
+            return Err(root.problem("a list of rules belongs under `aggregations:`"));
+        }
+        root.check_keys("the aggregator's file", &SECTIONS)?;
         let list = |key: &str, count_max: usize| match root.list(key)?.get(count_max) {
             Some(node) => Err(node.problem(format!("more than {count_max} {key}"))),
             None => root.list(key),
@@ -40,6 +43,18 @@ impl AggregatorConfig {
         let mut config = Self::default();
         config.influxdb =
             ReceiverConfig::read_all(file, root.list("influxdb")?, &mut config.warnings)?;
+        for (node, output) in root.list("influxdb")?.iter().zip(&config.influxdb) {
+            if output
+                .url
+                .split(['?', '&'])
+                .filter_map(|it| it.strip_prefix("precision="))
+                .any(|it| !matches!(it, "n" | "ns"))
+            {
+                return Err(
+                    node.problem("remove `precision` from the URL: times are sent in nanoseconds")
+                );
+            }
+        }
         for node in list("aggregations", RULES_MAX)? {
             config.aggregations.push(Arc::new(AggregationRule::read(node)?));
         }
@@ -92,5 +107,7 @@ impl PluginConfig {
     }
 }
 
+/// The keys by which the file is told from others.
+pub const SECTIONS: [&str; 3] = ["aggregations", "influxdb", "plugins"];
 const RULES_MAX: usize = 100;
 const PLUGINS_MAX: usize = 16;

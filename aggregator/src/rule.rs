@@ -49,6 +49,12 @@ impl AggregationRule {
         self.selectors.matches(&label) && label(PART_LABEL).is_none()
     }
 
+    /// Returns what messages call it.
+    #[must_use]
+    pub fn name(&self) -> String {
+        format!("{}{}", self.selectors.texts.join(" or "), self.infix.trim_end_matches('_'))
+    }
+
     pub(crate) fn group_of(&self, series: &Labels) -> Labels {
         let is_kept = |name: &String| {
             name == METRIC_NAME || self.listed_labels.contains(name) == self.keeps_listed
@@ -75,6 +81,9 @@ impl AggregationRule {
         let keeps_listed = !node.list("by")?.is_empty();
         if keeps_listed && !node.list("without")?.is_empty() {
             return Err(node.problem("use either `by` or `without`"));
+        }
+        if !keeps_listed && node.field("by").is_some() && node.list("without")?.is_empty() {
+            return Err(node.problem("`by` is empty; to remove all labels, write `by: [__name__]`"));
         }
         let grouping = if keeps_listed { "by" } else { "without" };
         let mut listed_labels = node.optional(grouping, YamlNode::texts)?.unwrap_or_default();
@@ -150,7 +159,15 @@ impl SeriesSelectors {
     }
 
     pub(crate) fn read(node: &YamlNode) -> Result<Self, FileProblem> {
-        let texts = node.string().map(|one| vec![one]).or_else(|_| node.texts())?;
+        let texts = node
+            .string()
+            .map(|one| vec![one])
+            .or_else(|_| node.texts())
+            .ok()
+            .filter(|it| !it.is_empty())
+            .ok_or_else(|| {
+                node.problem("expected a selector or a list of them; quote one that begins with {")
+            })?;
         let compile = |text: &String| {
             let parsed = strobe_promql::selector(text).map_err(|why| why.to_string())?;
             parsed

@@ -78,6 +78,36 @@ fn a_full_window_says_so_and_its_room_comes_back() {
 }
 
 #[test]
+fn a_sample_from_the_future_is_no_reset_and_a_retry_is_not_late() {
+    let mut windows = RuleWindows::new(rule(), 1 << 20, 1);
+    for (at_ms, value) in [(100, 100), (200, 101), (2500, 102), (100, 100), (200, 101)] {
+        add(&mut windows, 0, at_ms, value).unwrap();
+    }
+    assert_eq!(
+        [400, 1500].map(|at_ms| add(&mut windows, 0, at_ms, 103)),
+        [Err(WindowRefusal::Late); 2]
+    );
+    assert_eq!([1000, 1001].map(|at_ms| windows.is_partial_at(at_ms)), [true, false]);
+}
+
+#[test]
+fn an_output_keeps_its_name_when_its_login_changes() {
+    let name = |url: &str| {
+        AggregatorConfig::parse("a.yml", format!("influxdb: [{{url: '{url}'}}]").as_bytes())
+            .unwrap()
+            .influxdb[0]
+            .name
+            .clone()
+    };
+    for url in
+        ["http://h/write?db=x&u=a&p=b", "http://h/write?p=c@d&db=x", "https://a:b@h/write?db=x"]
+    {
+        assert_eq!(name(url), name("http://h/write?db=x"));
+    }
+    assert_ne!(name("http://h/write?db=y"), name("http://h/write?db=x"));
+}
+
+#[test]
 fn a_large_window_comes_in_pages() {
     let mut windows = RuleWindows::new(rule(), 1 << 30, 0);
     (0..30_000).for_each(|pod| add(&mut windows, pod, 1, 1).unwrap());
@@ -95,6 +125,10 @@ fn a_mistake_in_the_file_is_explained() {
         ["aggregations: [{match: m, interval: 1ms, outputs: [min]}]", "1s to 1d"],
         ["aggregations: [{match: m, interval: 1m, outputs: [p99]}]", "one of total,"],
         ["aggregations: [{match: m, interval: 1m, by: [a], without: [b]}]", "either"],
+        ["aggregations: [{match: m, interval: 1m, by: []}]", "by: [__name__]"],
+        ["aggregations: [{match: [], interval: 1m, outputs: [min]}]", "expected a selector"],
+        ["- match: m", "under `aggregations:`"],
+        ["influxdb: [{url: 'http://a/write?db=x&precision=s'}]", "nanoseconds"],
         ["plugins: [{name: a, type: input, command: [cat]}]", "processor or output"],
         ["influxdb: [{url: 'http://a'}, {url: 'http://a'}]", "same"],
         ["influxdb: [{url: 'http://a', headers: {Content-Type: x}}]", "reserved"],

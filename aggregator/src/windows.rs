@@ -2,7 +2,7 @@
 //!
 //! Series are combined only by the merger. So one that moves to another broker counts once, and its counter loses nothing.
 
-use crate::rule::AggregationRule;
+use crate::rule::{AggregateKind, AggregationRule};
 use foldhash::HashMap;
 use rkyv::{Archive, Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ pub struct InputSeries {
 /// Why a sample is in no aggregate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum WindowRefusal {
-    /// Its window is closed, or has a later sample of its series.
+    /// Its window is closed, or a later sample of its series has come.
     Late,
     Full,
 }
@@ -99,7 +99,7 @@ impl RuleWindows {
         }
     }
 
-    /// Adds a sample. NaN, which includes stale markers, and a repeat of the latest sample are ignored.
+    /// Adds a sample. NaN, which includes stale markers, and a repeat of a window's first or last sample are ignored.
     pub fn add(
         &mut self,
         series: &InputSeries,
@@ -107,16 +107,22 @@ impl RuleWindows {
     ) -> Result<(), WindowRefusal> {
         let WrittenSample { at_ms, value } = sample;
         let end_ms = at_ms + (-at_ms).rem_euclid(self.rule.interval_ms);
-        if value.is_nan() {
+        let known = self.by_end.get(&end_ms).and_then(|it| it.summaries.get(&series.hash));
+        if value.is_nan() || known.is_some_and(|it| at_ms == it.first_ms || at_ms == it.last_ms) {
             return Ok(());
         }
-        if end_ms <= self.closed_ms {
+
+        // After one timestamp from the future, that sample would otherwise look like a counter's reset.
+        let has_later = known.is_some_and(|it| it.last_ms > at_ms)
+            || self.by_end.range(end_ms + 1..).any(|it| it.1.summaries.contains_key(&series.hash));
+        if has_later || end_ms <= self.closed_ms {
             return Err(WindowRefusal::Late);
         }
 
         let window = self.by_end.entry(end_ms).or_default();
         if let Some(known) = window.summaries.get_mut(&series.hash) {
-            return known.add(sample);
+            known.add(sample);
+            return Ok(());
         }
         let cost = 1 + if window.groups.contains_key(&series.group_hash) { 0 } else { GROUP_COST };
         window.has_overflowed |= cost > self.room;
@@ -139,6 +145,13 @@ impl RuleWindows {
             },
         );
         Ok(())
+    }
+
+    /// Returns whether this time's window began before the start, and so will lack some of the rule's outputs.
+    #[must_use]
+    pub fn is_partial_at(&self, at_ms: i64) -> bool {
+        self.rule.outputs != [AggregateKind::Total]
+            && at_ms - 1 - (at_ms - 1).rem_euclid(self.rule.interval_ms) < self.started_ms
     }
 
     /// Closes what is due. All samples that arrived before `now_ms` must have been added.
@@ -191,10 +204,7 @@ impl RuleWindows {
 }
 
 impl SeriesSummary {
-    fn add(&mut self, WrittenSample { at_ms, value }: WrittenSample) -> Result<(), WindowRefusal> {
-        if at_ms <= self.last_ms {
-            return if at_ms == self.last_ms { Ok(()) } else { Err(WindowRefusal::Late) };
-        }
+    fn add(&mut self, WrittenSample { at_ms, value }: WrittenSample) {
         self.increase += counter_increase([self.last, value]);
         self.last_ms = at_ms;
         self.last = value;
@@ -202,7 +212,6 @@ impl SeriesSummary {
         self.sum += value;
         self.min = self.min.min(value);
         self.max = self.max.max(value);
-        Ok(())
     }
 }
 

@@ -86,6 +86,8 @@ pub use alerting::files::{read_routing, routing_request_body};
 #[doc(hidden)]
 pub use alerting::loki_files::{TenantFolders, loki_rule_paths};
 pub use broker::Broker;
+#[doc(hidden)]
+pub use forwarding::keys::{check_aggregator_config, is_aggregator_config};
 pub use http::requester::{Requester, RequesterRole};
 pub use metrics::live_feed::{FeedUpdate, Subscription};
 pub use public_paths::*;

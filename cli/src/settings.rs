@@ -125,20 +125,24 @@ impl LoadedSettings {
 
 /// `strobe config check`: checks `file`, or else the settings and the files that they name.
 pub(crate) fn check_files(file: Option<PathBuf>, config: Option<PathBuf>) -> Result<(), String> {
-    let prometheus = match file {
-        Some(path) if path.extension().is_none_or(|end| end != "toml") => Some(path),
+    let [prometheus, aggregator] = match file {
+        Some(path) if strobe_broker::is_aggregator_config(&path) => [None, Some(path)],
+        Some(path) if path.extension().is_none_or(|end| end != "toml") => [Some(path), None],
         toml => {
             let loaded = LoadedSettings::load(toml.or(config).as_deref(), &[])?;
             loaded.check()?;
             loaded.check_urls()?;
             loaded.check_pipelines()?;
-            Some(loaded.settings.text("broker.prometheus_config"))
-                .filter(|path| !path.is_empty())
-                .map(PathBuf::from)
+            ["broker.prometheus_config", "broker.aggregator_config"].map(|key| {
+                Some(loaded.settings.text(key)).filter(|path| !path.is_empty()).map(PathBuf::from)
+            })
         }
     };
-    let warnings = prometheus.as_deref().map(strobe_broker::check_prometheus_config).transpose()?;
-    warnings.iter().flatten().for_each(|warning| print(&format!("warning: {warning}")));
+    let warnings = [
+        prometheus.as_deref().map(strobe_broker::check_prometheus_config).transpose()?,
+        aggregator.as_deref().map(strobe_broker::check_aggregator_config).transpose()?,
+    ];
+    warnings.iter().flatten().flatten().for_each(|warning| print(&format!("warning: {warning}")));
     print("The configuration is valid.");
     Ok(())
 }

@@ -6,7 +6,10 @@ import {
   aggregatorFlag,
   doctor,
   eventually,
+  fileWith,
+  launch,
   lines,
+  programPath,
   QUICK,
   sequence,
   startBroker,
@@ -58,5 +61,40 @@ test("the global view has each site's aggregates, and nothing else", async () =>
   // What is too late to be aggregated is stored.
   await writeLines(broker, [`web,instance=late requests=9 ${startMs}`]);
   assert.deepEqual(await values(broker, "web_requests"), [9]);
-  await until("it is reported", async () => /aggregation has skipped/.test(await doctor(broker)));
+  await until("it is reported", async () => /web_requests:2s_without_instance has skipped/.test(await doctor(broker)));
+});
+
+test("the input of a window that began before the start is stored, and colliding rules are reported", async () => {
+  const colliding = [1, 2].map((a) => ({
+    match: `m_v{a="${a}"}`,
+    interval: "1s",
+    delay: "1s",
+    without: ["a"],
+    outputs: ["total"],
+  }));
+  const beforeMs = Date.now();
+  const strobe = await startBroker([
+    aggregatorFlag({
+      aggregations: [{ match: "early_v", interval: "1d", outputs: ["max"], drop_input: true }, ...colliding],
+    }),
+  ]);
+  await writeLines(strobe, [`early v=7 ${beforeMs}`]);
+  assert.deepEqual(await values(strobe, "early_v"), [7]);
+  await until("it is reported", async () => {
+    await writeLines(strobe, ["m,a=1 v=1", "m,a=2 v=2"]);
+    return /same series as an earlier rule/.test(await doctor(strobe));
+  });
+});
+
+test("config check reads the file by itself, and through the settings", async () => {
+  const path = fileWith({ aggregations: [{ match: "m", interval: "1m" }] });
+  for (const [args, env] of [
+    [[path], {}],
+    [[], { STROBE_AGGREGATOR_CONFIG: path }],
+  ]) {
+    assert.match(
+      (await launch(programPath("strobe"), ["config", "check", ...args], env).ended).output,
+      /`outputs` is missing/,
+    );
+  }
 });

@@ -132,3 +132,20 @@ test("a cluster federates each series once, and a drain waits for the outputs", 
   await eventually(async () => (await first.get("cluster")).members.length, 1);
   await eventually(() => sink.lines.filter((it) => it.startsWith("m_v")).length, 40);
 });
+
+test("federation warns of names that collide once they are escaped", async () => {
+  const strobe = await startBroker();
+  await writeLines(strobe, [
+    "m,case=labels,a.b=1,a_b=2 v=1",
+    "m,case=labels v=1",
+    "a.b,case=names v=1",
+    "a-b,case=names v=1",
+  ]);
+  for (const name of ["labels", "names"]) {
+    const page = await (await get(strobe, `/federate?match[]={case="${name}"}`)).text();
+    assert.match(
+      page,
+      /^# TYPE .*\n\w+{case="\w+",instance=""} 1 \d+\n# Warning: .*collide.*\nstrobe_federate_warnings 1\n$/,
+    );
+  }
+});

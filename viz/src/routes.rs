@@ -76,6 +76,7 @@ impl Router {
             "/-/ready" => self.readiness(context, "Strobe viz is ready.\n"),
             // InfluxDB's clients check this before they write.
             "/ping" => HttpResponse::new(204, Vec::new()).header("X-Influxdb-Version", "1.8.0"),
+            "/health" => json_response(&serde_json::json!({"name": "strobe", "status": "pass"})),
             // Loki's path and answer.
             "/ready" => self.readiness(context, "ready\n"),
             // Every TLS handshake shows both anyway, so they need no sign-in.

@@ -124,7 +124,8 @@ impl HttpReceiver {
                 .is_ok()
         };
         if batch.len() > 1
-            && (reply.status == 413 || is_disorder && !context.is_late && may_split())
+            && (reply.status == 413 || is_disorder && !context.is_late)
+            && may_split()
         {
             return batch.chunks(batch.len().div_ceil(2)).for_each(|half| self.send(half, context));
         }

@@ -2,17 +2,36 @@
 
 use crate::scraping::files::read;
 use crate::system::error::BrokerError;
-use std::path::PathBuf;
-use strobe_aggregator::config::AggregatorConfig;
+use std::path::{Path, PathBuf};
+use strobe_aggregator::config::{AggregatorConfig, SECTIONS};
 use strobe_wire::settings::{SettingKey, Settings, SettingsError, size_bytes};
 
 pub(crate) fn read_config(settings: &Settings) -> Result<AggregatorConfig, BrokerError> {
     let Some(path) = config_path(settings) else { return Ok(AggregatorConfig::default()) };
-    let config =
-        read(&path).and_then(|bytes| AggregatorConfig::parse(&path.to_string_lossy(), &bytes));
-    let config = config.map_err(|why| BrokerError::Agreed(why.to_string()))?;
+    let config = read_file(&path).map_err(BrokerError::Agreed)?;
     config.warnings.iter().for_each(|warning| log::warn!("{warning}"));
     Ok(config)
+}
+
+/// Returns whether a YAML file has a section of the aggregator's.
+#[must_use]
+pub fn is_aggregator_config(path: &Path) -> bool {
+    let root = read(path).and_then(|bytes| strobe_rules::yaml::parse("", &bytes));
+    root.is_ok_and(|root| SECTIONS.iter().any(|key| root.field(key).is_some()))
+}
+
+/// Returns the warnings about the aggregator's file.
+///
+/// # Errors
+/// A broker would not start with it.
+pub fn check_aggregator_config(path: &Path) -> Result<Vec<String>, String> {
+    Ok(read_file(path)?.warnings.iter().map(ToString::to_string).collect())
+}
+
+fn read_file(path: &Path) -> Result<AggregatorConfig, String> {
+    read(path)
+        .and_then(|bytes| AggregatorConfig::parse(&path.to_string_lossy(), &bytes))
+        .map_err(|why| why.to_string())
 }
 
 pub(super) fn config_path(settings: &Settings) -> Option<PathBuf> {

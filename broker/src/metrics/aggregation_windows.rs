@@ -4,7 +4,7 @@ use crate::system::clock::wall_ms;
 use crate::system::threads::lock;
 use std::sync::{Arc, Mutex};
 use strobe_aggregator::rule::AggregationRule;
-use strobe_aggregator::windows::{InputSeries, RuleWindows};
+use strobe_aggregator::windows::{InputSeries, RuleWindows, WindowRefusal};
 use strobe_formats::remote_write::{METRIC_NAME, WrittenSample};
 use strobe_store::{SampleBatch, SeriesHandle};
 use strobe_wire::schema::Labels;
@@ -20,6 +20,11 @@ pub(crate) struct AggregationWindows {
 pub(crate) struct RuleInput {
     rule: usize,
     series: InputSeries,
+}
+
+pub(crate) struct SkippedSample {
+    pub(crate) rule: usize,
+    pub(crate) why: WindowRefusal,
 }
 
 impl AggregationWindows {
@@ -45,13 +50,21 @@ impl AggregationWindows {
             .collect()
     }
 
-    /// Returns whether every rule has taken the sample.
-    pub(crate) fn add(&self, inputs: &[RuleInput], sample: WrittenSample) -> bool {
-        inputs
-            .iter()
-            .filter(|it| lock(&self.windows[it.rule]).add(&it.series, sample).is_ok())
-            .count()
-            == inputs.len()
+    /// Offers a sample to each rule, and fails if any has refused it.
+    pub(crate) fn add(
+        &self,
+        inputs: &[RuleInput],
+        sample: WrittenSample,
+    ) -> Result<(), SkippedSample> {
+        let mut outcome = Ok(());
+        for RuleInput { rule, series } in inputs {
+            outcome = outcome.and(
+                lock(&self.windows[*rule])
+                    .add(series, sample)
+                    .map_err(|why| SkippedSample { rule: *rule, why }),
+            );
+        }
+        outcome
     }
 
     /// Takes out the samples of rules with `drop_input`. One that cannot be aggregated stays, and so is not lost.
@@ -65,7 +78,9 @@ impl AggregationWindows {
         batch.divert(is_wanted, |series| {
             let inputs = self.inputs(&series.labels);
             series.samples.retain(|&(at_ms, value)| {
-                inputs.is_empty() || !self.add(&inputs, WrittenSample { at_ms, value })
+                inputs.is_empty()
+                    || self.add(&inputs, WrittenSample { at_ms, value }).is_err()
+                    || inputs.iter().any(|it| lock(&self.windows[it.rule]).is_partial_at(at_ms))
             });
         })
     }

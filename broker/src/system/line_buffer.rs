@@ -26,7 +26,8 @@ impl LineBuffer {
     }
 
     /// Ends the stream. A last line without its end may have a truncated number, so it is made malformed too.
-    pub(crate) fn finish(self, out: &mut Vec<u8>) {
+    pub(crate) fn finish(mut self, out: &mut Vec<u8>) {
+        self.partial.retain(|byte| *byte != b'\r');
         if !self.partial.trim_ascii().is_empty() {
             out.extend([b"(no final newline) ", self.partial.trim_ascii(), b"\n"].concat());
         }

@@ -49,15 +49,7 @@ impl ReceiverConfig {
             }
             let mut new = Self::read(file, node, warnings)?;
             if new.name.is_empty() {
-                // A login may change, and a path or a query may be secret.
-                let place = new.url.rsplit('@').next().unwrap_or_default();
-                let host = place
-                    .split_once("://")
-                    .map_or(place, |it| it.1)
-                    .split(['/', '?'])
-                    .next()
-                    .unwrap_or_default();
-                let name = format!("{host}-{:04x}", xxh3_64(place.as_bytes()) >> 48);
+                let name = default_name(&new.url);
                 let count = all.iter().filter(|it| it.name.starts_with(&name)).count();
                 new.name = if count == 0 { name } else { format!("{name}-{}", count + 1) };
             }
@@ -159,6 +151,14 @@ impl QueueConfig {
             age_ms_max: duration_ms(node, "sample_age_limit")?,
         })
     }
+}
+
+/// A login may change, so it is left out. A path or a query may be secret, so those are hashed.
+fn default_name(url: &str) -> String {
+    let mut parts = url.split_once("://").map_or(url, |it| it.1).split(['/', '?', '&']);
+    let host = parts.next().and_then(|it| it.rsplit('@').next()).unwrap_or_default();
+    let rest = Vec::from_iter(parts.filter(|it| !it.starts_with("u=") && !it.starts_with("p=")));
+    format!("{host}-{:04x}", xxh3_64(rest.join("/").as_bytes()) >> 48)
 }
 
 const RECEIVERS_MAX: usize = 64;

@@ -7,8 +7,9 @@ use crate::http::param::RouteParam;
 use crate::http::query_error::ApiError;
 use crate::http::response;
 use crate::metrics::query_service::QueryContext;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
+use std::hash::{BuildHasher, RandomState};
 use strobe_formats::native_histogram::PART_LABEL;
 use strobe_promql::{NAME, QueryError, Sample, number, selector};
 use strobe_rules::labels::LabelSet;
@@ -16,13 +17,21 @@ use strobe_store::{PageDepth, ScanBuffers, StoreError, TimeRange};
 use strobe_wire::message::ApiResponse;
 use strobe_wire::schema::{Labels, STALE};
 
+#[derive(Default)]
+struct LatestSamples {
+    /// By each series as text, with a hash of its own labels.
+    series: BTreeMap<String, (u64, Sample)>,
+    /// The metric of a series that is left out, because replacing special characters makes it ambiguous.
+    ambiguous: Option<String>,
+}
+
 pub(super) const PARAMS: &[RouteParam] = &[RouteParam::list("match[]", "A series selector.")];
 
 pub(super) fn latest(
     call: &ServiceCall<'_, ForwardingService>,
 ) -> Result<ApiResponse, ServiceError> {
     let text = call.services.queries.run_for(call, |query| {
-        select(call, query).map(|found| render(&found, &query.engine.store().warnings()))
+        select(call, query).map(|found| render(&found, query.engine.store().warnings()))
     });
     Ok(match text {
         Ok(text) => response::new(200, "text/plain; version=0.0.4; charset=utf-8", text),
@@ -30,28 +39,34 @@ pub(super) fn latest(
     })
 }
 
-/// Returns each series as text, with its last sample.
 fn select(
     call: &ServiceCall<'_, ForwardingService>,
     query: &QueryContext<'_>,
-) -> Result<BTreeMap<String, Sample>, QueryError> {
+) -> Result<LatestSamples, QueryError> {
     // With `honor_labels`, an empty `instance` keeps the scraper from adding its own.
     let mut external = call.services.external_labels();
     external.0.entry("instance".to_owned()).or_default();
 
     let range = TimeRange { start_ms: query.now_ms - LOOKBACK_MS, end_ms: query.now_ms };
-    let mut found = BTreeMap::new();
+    let mut found = LatestSamples::default();
+    let hasher = RandomState::new();
     let mut bytes = 0;
     let mut keep = |labels: &Labels, times: &[i64], values: &[f64]| {
         if let Some((&at_ms, &value)) = times.last().zip(values.last())
             && labels.value(PART_LABEL).is_none()
         {
             let sample = Sample { at_ms, value };
-            let known = found.entry(series_text(labels, &external)).or_insert_with_key(|text| {
-                bytes += text.len();
-                sample
+            let hash = hasher.hash_one(labels);
+            let known = series_text(labels, &external).map(|text| {
+                found.series.entry(text).or_insert_with_key(|text| {
+                    bytes += text.len();
+                    (hash, sample)
+                })
             });
-            *known = std::cmp::max_by_key(sample, *known, |it| it.at_ms);
+            match known.filter(|it| it.0 == hash) {
+                Some((_, known)) => *known = std::cmp::max_by_key(sample, *known, |it| it.at_ms),
+                None => found.ambiguous = labels.value(NAME).map(str::to_owned),
+            }
         }
         if bytes > query.limits.output_bytes_max {
             Err(StoreError::Visitor(TOO_LARGE.to_owned()))
@@ -78,10 +93,15 @@ fn select(
     Ok(found)
 }
 
-fn render(found: &BTreeMap<String, Sample>, warnings: &[String]) -> String {
+fn render(found: &LatestSamples, mut warnings: Vec<String>) -> String {
+    warnings.extend(found.ambiguous.iter().map(|it| {
+        format!(
+            "series such as {it:?} are left out, since their names or labels collide in this format"
+        )
+    }));
     let mut out = String::new();
     let mut last_metric = "";
-    for (series, sample) in found.iter().filter(|it| it.1.value.to_bits() != STALE) {
+    for (series, (_, sample)) in found.series.iter().filter(|it| it.1.1.value.to_bits() != STALE) {
         let metric = series.split('{').next().unwrap_or_default();
         if std::mem::replace(&mut last_metric, metric) != metric {
             _ = writeln!(out, "# TYPE {metric} untyped");
@@ -101,13 +121,16 @@ fn render(found: &BTreeMap<String, Sample>, warnings: &[String]) -> String {
     out
 }
 
-fn series_text(labels: &Labels, external: &LabelSet) -> String {
+fn series_text(labels: &Labels, external: &LabelSet) -> Option<String> {
     let own = labels.0.iter().filter(|it| it.0 != NAME).map(|it| (&it.0, &it.1));
     let added = external.0.iter().filter(|it| labels.value(it.0).is_none());
-    let pairs = Vec::from_iter(own.chain(added).map(|(name, value)| {
-        format!("{}={}", plain_name(name).replace(':', "_"), quoted_label(value))
-    }));
-    format!("{}{{{}}}", plain_name(labels.value(NAME).unwrap_or_default()), pairs.join(","))
+    let mut names = BTreeSet::from([NAME.to_owned()]);
+    let pair = |(name, value): (&String, &String)| {
+        let name = plain_name(name).replace(':', "_");
+        names.insert(name.clone()).then(|| format!("{name}={}", quoted_label(value)))
+    };
+    let pairs: Vec<String> = own.chain(added).map(pair).collect::<Option<_>>()?;
+    Some(format!("{}{{{}}}", plain_name(labels.value(NAME)?), pairs.join(",")))
 }
 
 /// Replaces what this format does not allow in a name, as Prometheus 3 does.

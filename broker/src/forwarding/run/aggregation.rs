@@ -6,12 +6,13 @@ use crate::metrics::aggregation_windows::RuleInput;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::error::BrokerError;
 use crate::system::threads::lock;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
+use std::hash::BuildHasher;
 use std::sync::Arc;
 use std::time::Duration;
 use strobe_aggregator::merger::RuleMerger;
 use strobe_aggregator::rule::AggregationRule;
-use strobe_aggregator::windows::{KEPT_MS, WindowPage};
+use strobe_aggregator::windows::{KEPT_MS, WindowPage, WindowRefusal};
 use strobe_formats::remote_write::WrittenSample;
 use strobe_store::{StoreError, WalFollower};
 use strobe_wire::ids::HostId;
@@ -29,6 +30,8 @@ struct WindowMerger {
     owners_ms: BTreeMap<u64, i64>,
     /// The brokers that have not answered in this turn, and are not waited for again.
     silent: BTreeMap<u64, String>,
+    /// Hashes of the series and times that were stored in this turn.
+    stored: HashSet<u64>,
 }
 
 #[derive(Default)]
@@ -57,6 +60,7 @@ pub(super) fn start(service: &Arc<ForwardingService>) -> Result<(), BrokerError>
         service: Arc::clone(service),
         owners_ms: BTreeMap::new(),
         silent: BTreeMap::new(),
+        stored: HashSet::new(),
     };
     let mut progress = Vec::from_iter(config.aggregations.iter().map(|_| RuleProgress::default()));
     parts.threads.repeat("strobe-merge", move || {
@@ -74,18 +78,32 @@ impl WindowFiller {
             let chunk = self.follower.read(end)?;
             self.inputs
                 .extend(chunk.new_series.iter().map(|labels| writes.aggregation.inputs(labels)));
-            let skipped = chunk.samples.iter().filter(|it| {
-                !writes.aggregation.add(
-                    &self.inputs[it.series],
-                    WrittenSample { at_ms: it.at_ms, value: it.value },
-                )
+            let mut skipped = chunk.samples.iter().filter_map(|it| {
+                writes
+                    .aggregation
+                    .add(
+                        &self.inputs[it.series],
+                        WrittenSample { at_ms: it.at_ms, value: it.value },
+                    )
+                    .err()
             });
-            if let count @ 1.. = skipped.count() as u64 + chunk.damaged_records {
+            if let Some(first) = skipped.next() {
+                let count = 1 + skipped.count() as u64;
                 lock(&status.aggregation).skipped_samples += count;
+                let why = match first.why {
+                    WindowRefusal::Late => "came after `delay` or out of order",
+                    WindowRefusal::Full => "do not fit in its memory",
+                };
                 note_trouble(
                     &self.service,
-                    "has skipped samples that came after `delay`, out of order, or beyond its memory",
+                    &format!(
+                        "{} has skipped samples that {why}",
+                        writes.aggregation.rules[first.rule].name()
+                    ),
                 );
+            }
+            if chunk.damaged_records > 0 {
+                note_trouble(&self.service, "has skipped a damaged WAL record");
             }
             if chunk.ends_file {
                 self.inputs.clear();
@@ -111,6 +129,7 @@ impl WindowMerger {
             is_merging = map.owner(HostId(0)).is_some_and(|it| it.broker == map.me);
         }
         self.silent.clear();
+        self.stored.clear();
 
         for (rule, progress) in service.config.aggregations.iter().zip(progress) {
             let closed_ms = now_ms - rule.delay_ms;
@@ -152,15 +171,21 @@ impl WindowMerger {
         if std::mem::replace(&mut progress.was_incomplete, lack.is_some())
             && let Some(why) = lack
         {
+            let text = format!("aggregation {} lacks the samples of {why}", rule.name());
+            lock(&self.service.status.aggregation).trouble.note(text, rule.interval_ms + KEPT_MS);
+        }
+        let results = progress.merger.merge(rule, end_ms, pages);
+        if !results
+            .iter()
+            .all(|it| self.stored.insert(self.stored.hasher().hash_one((&it.labels, end_ms))))
+        {
             let text = format!(
-                "aggregation {} lacks the samples of {why}",
-                rule.infix.trim_matches([':', '_'])
+                "aggregation {} produces the same series as an earlier rule, so its values are lost",
+                rule.name()
             );
             lock(&self.service.status.aggregation).trouble.note(text, rule.interval_ms + KEPT_MS);
         }
-        if let Err(why) =
-            self.service.writes.store_recorded(progress.merger.merge(rule, end_ms, pages))
-        {
+        if let Err(why) = self.service.writes.store_recorded(results) {
             note_trouble(&self.service, &format!("cannot store its results: {why}"));
         }
     }

@@ -31,7 +31,13 @@ pub(super) fn write(call: &ServiceCall<'_, MetricServices>) -> Result<ApiRespons
         Ok(stored) if stored.status == 204 => stored,
         // These words tell Telegraf not to send the batch again.
         Ok(partial) if partial.status == 400 => {
-            failure(400, &format!("partial write: {}", text(&partial)))
+            let why = text(&partial);
+            let advice = if why.contains("older than") {
+                "; check `precision`, whose default is ns"
+            } else {
+                ""
+            };
+            failure(400, &format!("partial write: {why}{advice}"))
         }
         Ok(failed) | Err(failed) => failure(failed.status, &text(&failed)),
     })
