@@ -58,11 +58,10 @@ impl AggregationWindows {
     ) -> Result<(), SkippedSample> {
         let mut outcome = Ok(());
         for RuleInput { rule, series } in inputs {
-            outcome = outcome.and(
-                lock(&self.windows[*rule])
-                    .add(series, sample)
-                    .map_err(|why| SkippedSample { rule: *rule, why }),
-            );
+            let added = lock(&self.windows[*rule]).add(series, sample);
+            if let Err(why) = added {
+                outcome = Err(SkippedSample { rule: *rule, why });
+            }
         }
         outcome
     }

@@ -16,6 +16,8 @@ use strobe_tests::{Folder, Process, reserve_address, run, wait};
 use strobe_wire::schema::Labels;
 
 const OLD_SAMPLES: u64 = 8 * 200 * 240;
+/// The tests count hourly files. With a longer retention, those would be merged in the hours after midnight.
+const UNMERGED: &str = "--set broker.retention=2d --set broker.minute_retention=2d";
 
 fn strobe(args: &str) -> String {
     let (_, out, error) = run("strobe", &Vec::from_iter(args.split_whitespace()));
@@ -34,7 +36,8 @@ fn start(flags: &str, fill: impl FnOnce(&str)) -> CopySite {
 }
 
 fn start_broker(http: &str, flags: &str, fill: impl FnOnce(&str)) -> Broker {
-    let program = format!("strobe up --no-agent --sign-in never --listen {http} {flags}");
+    let program =
+        format!("strobe up --no-agent --sign-in never --listen {http} {UNMERGED} {flags}");
     let mut broker = Broker::before_its_start(
         "archive",
         reserve_address(),
@@ -48,8 +51,12 @@ fn start_broker(http: &str, flags: &str, fill: impl FnOnce(&str)) -> Broker {
 /// Stores 8 hours of noise, about 3 MB of it raw.
 fn write_history(dir: &str) {
     let start_ms = now_ms() - 9 * 3_600_000;
-    let mut writer =
-        OpenedStore::open(StoreConfig::at(Path::new(dir).join("store")), start_ms).unwrap().writer;
+    let config = StoreConfig {
+        raw_retention_ms: 48 * 3_600_000,
+        minute_retention_ms: 48 * 3_600_000,
+        ..StoreConfig::at(Path::new(dir).join("store"))
+    };
+    let mut writer = OpenedStore::open(config, start_ms).unwrap().writer;
     let hasher = RandomState::new();
     for hour_ms in (0..8).map(|hour| start_ms + hour * 3_600_000) {
         let series = (0..200).map(|number| RemoteSeries {

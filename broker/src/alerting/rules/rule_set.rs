@@ -129,8 +129,7 @@ mod tests {
 
     #[test]
     fn a_stored_rule_that_cannot_be_evaluated_leaves_the_rest_of_its_file_in_force() {
-        let text =
-            "groups: [{name: g, rules: [{alert: A, expr: 'limitk(1, a)'}, {alert: B, expr: b}]}]";
+        let text = "groups: [{name: g, rules: [{alert: A, expr: 'start_timestamp(a)'}, {alert: B, expr: b}]}]";
         let source = || RuleFileSource {
             name: "old.yml".to_owned(),
             text: text.into(),
