@@ -6,7 +6,7 @@ use crate::protobuf::{put_bytes, put_double, put_int64};
 use std::collections::BTreeMap;
 use strobe_wire::logs::varint;
 
-/// Collects series in messages of about [`MESSAGE_BYTES`].
+/// Collects series in messages of about 1 MiB.
 #[derive(Debug)]
 pub struct MessageBuilder {
     full: Vec<Vec<u8>>,
