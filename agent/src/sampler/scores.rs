@@ -15,7 +15,7 @@ use super::row::TickTime;
 use crate::score::{AnomalyScorer, BriefScorer, to_bits};
 use std::collections::HashMap;
 use std::time::Duration;
-use strobe_wire::schema::{Column, ColumnKind};
+use strobe_wire::schema::{Column, ColumnKind, Labels};
 use strobe_wire::score::{ODD, is_hot};
 
 /// Whether columns are scored.
@@ -65,16 +65,32 @@ enum ScorerSlot {
     Brief(usize),
 }
 
-/// A part of a section as it was before its columns changed.
-pub(super) struct PreviousPart<'a> {
-    pub(super) columns: &'a [Column],
-    pub(super) scorers: &'a mut ColumnScorers,
+/// The scorers of a section as it was before its columns changed.
+#[derive(Default)]
+pub(super) struct PreviousScorers<'a> {
+    parts: Vec<&'a mut ColumnScorers>,
+    /// Each column's part and index. It may move to another part, so it is found by its name and labels.
+    places: HashMap<(&'a str, &'a Labels), (usize, usize)>,
 }
 
 /// Where a column stood before its section's columns changed.
 struct PreviousColumn<'a> {
     scorers: &'a mut ColumnScorers,
     index: usize,
+}
+
+impl<'a> PreviousScorers<'a> {
+    pub(super) fn add_part(&mut self, columns: &'a [Column], scorers: &'a mut ColumnScorers) {
+        for (index, column) in columns.iter().enumerate() {
+            self.places.insert((&column.name, &column.labels), (self.parts.len(), index));
+        }
+        self.parts.push(scorers);
+    }
+
+    fn find(&mut self, column: &Column) -> Option<PreviousColumn<'_>> {
+        let (part, index) = *self.places.get(&(column.name.as_str(), &column.labels))?;
+        Some(PreviousColumn { scorers: self.parts.get_mut(part)?, index })
+    }
 }
 
 impl ScoringPass {
@@ -91,16 +107,7 @@ impl ScoringPass {
 impl ColumnScorers {
     /// Makes scorers for `columns`. A column that was in one of the `previous` parts takes its scorer
     /// along.
-    pub(super) fn new(columns: &[Column], previous: &mut [PreviousPart<'_>]) -> Self {
-        // A column may have moved to another part, so it is found by its name and labels.
-        let mut known = HashMap::new();
-        for (part, PreviousPart { columns, .. }) in previous.iter().enumerate() {
-            let names = columns.iter().enumerate();
-            known.extend(
-                names.map(|(at, column)| ((column.name.as_str(), &column.labels), (part, at))),
-            );
-        }
-
+    pub(super) fn new(columns: &[Column], previous: &mut PreviousScorers<'_>) -> Self {
         let mut scores = Self {
             before: vec![0; columns.len()],
             before_valid: vec![0; columns.len().div_ceil(8)],
@@ -109,11 +116,7 @@ impl ColumnScorers {
         };
 
         for (index, column) in columns.iter().enumerate() {
-            let old = known.get(&(column.name.as_str(), &column.labels)).copied();
-            let old = old.and_then(|(part, index)| {
-                Some(PreviousColumn { scorers: previous.get_mut(part)?.scorers, index })
-            });
-            let slot = scores.assign_scorer(index, column, old);
+            let slot = scores.assign_scorer(index, column, previous.find(column));
             scores.assignments.push(ScorerAssignment { slot, kind: column.kind });
         }
         scores

@@ -4,7 +4,7 @@
 //! Where a part merely gets other columns, the broker ends the missing series by itself.
 
 use super::row::SectionRow;
-use super::scores::{ColumnScorers, PreviousPart, ScoringMode, ScoringPass};
+use super::scores::{ColumnScorers, PreviousScorers, ScoringMode, ScoringPass};
 use crate::collectors::common::COLUMNS_MAX;
 use crate::schemas::SchemaTableState;
 use std::collections::HashSet;
@@ -95,15 +95,12 @@ impl SampledSection {
 
         // Columns that stay take their scorers along, and with them their history.
         if self.scoring != ScoringMode::Off {
-            let scored = previous.iter_mut();
-            let mut scored: Vec<_> = scored
-                .filter_map(|part| {
-                    Some(PreviousPart {
-                        columns: &part.schema.columns,
-                        scorers: part.scores.as_mut()?,
-                    })
-                })
-                .collect();
+            let mut scored = PreviousScorers::default();
+            for part in &mut previous {
+                if let Some(scorers) = &mut part.scores {
+                    scored.add_part(&part.schema.columns, scorers);
+                }
+            }
             for part in &mut self.parts {
                 part.scores = Some(ColumnScorers::new(&part.schema.columns, &mut scored));
             }

@@ -1,7 +1,6 @@
 //! What a host of two hundred columns says of itself, when nothing is wrong and when something is.
 
 use super::*;
-use strobe_wire::schema::Labels;
 
 /// A host of counters, gauges and flat columns with noise from a seed, once a second.
 struct Host {
@@ -28,7 +27,7 @@ impl Host {
         };
         let columns: Vec<Column> = (0..200).map(column).collect();
         Self {
-            scores: ColumnScorers::new(&columns, &mut []),
+            scores: ColumnScorers::new(&columns, &mut PreviousScorers::default()),
             seed: 0x9e37_79b9_7f4a_7c15,
             values: vec![1_000_000; 200],
             valid: vec![255; 25],
@@ -161,8 +160,9 @@ fn columns_that_stay_keep_their_scorers() {
     let mut all = former;
     all.extend_from_slice(&host.columns);
     let mut old = std::mem::take(&mut host.scores);
-    host.scores =
-        ColumnScorers::new(&host.columns, &mut [PreviousPart { columns: &all, scorers: &mut old }]);
+    let mut previous = PreviousScorers::default();
+    previous.add_part(&all, &mut old);
+    host.scores = ColumnScorers::new(&host.columns, &mut previous);
     host.values.remove(0);
     host.values[0] += 100_000;
     host.now.boottime_ns += SECOND;
@@ -177,7 +177,7 @@ fn what_is_not_the_hosts_doing_is_not_scored() {
     for name in ["node_time_seconds", "node_scrape_collector_duration_seconds", "strobe_x"] {
         let kind = ColumnKind::Gauge { scale: 0 };
         let column = Column { name: name.to_owned(), labels: Labels::default(), kind };
-        let mut scores = ColumnScorers::new(&[column], &mut []);
+        let mut scores = ColumnScorers::new(&[column], &mut PreviousScorers::default());
         let mut pass = ScoringPass::new(TickTime { wall_ns: T0_NS, boottime_ns: 1 });
         scores.score_row(&[1], &[1], &mut pass);
         assert_eq!(pass.scored, 0, "{name}");
