@@ -19,6 +19,7 @@ mod peer_horizon;
 pub(crate) mod peer_parts;
 mod relocation;
 pub(crate) mod rollup_merge;
+mod rollup_rows;
 pub(crate) mod rollup_scan;
 mod scan;
 pub(crate) mod scan_buffers;

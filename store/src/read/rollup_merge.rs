@@ -13,6 +13,7 @@
 //! Plain rows are added up unless they are identical. If their samples overlap in time by more than one, the sum is
 //! marked, and queries that use it warn.
 
+use super::rollup_rows::RowsByTime;
 use crate::TimeRange;
 use crate::block::{Block, GROUP_COLUMNS};
 use crate::compact::bucket::{
@@ -30,8 +31,8 @@ pub(crate) struct RollupMerge {
     /// The requested step, which is also the step of plain rows.
     asked_ms: i64,
     /// Tagged rows, by step and time.
-    steps: BTreeMap<i64, BTreeMap<i64, RollupBucket>>,
-    plain: BTreeMap<i64, RollupBucket>,
+    steps: BTreeMap<i64, RowsByTime>,
+    plain: RowsByTime,
 }
 
 /// A row, with the step that it covers or 0.
@@ -43,7 +44,7 @@ struct TaggedRow {
 
 impl RollupMerge {
     pub(crate) fn new(asked_ms: i64) -> Self {
-        Self { asked_ms, steps: BTreeMap::new(), plain: BTreeMap::new() }
+        Self { asked_ms, steps: BTreeMap::new(), plain: RowsByTime::new(asked_ms) }
     }
 
     pub(crate) fn asked_ms(&self) -> i64 {
@@ -55,9 +56,9 @@ impl RollupMerge {
         let (rows, time_ms) = if step_ms == 0 {
             (&mut self.plain, step_end(time_ms, self.asked_ms))
         } else {
-            (self.steps.entry(step_ms).or_default(), time_ms)
+            (self.steps.entry(step_ms).or_insert_with(|| RowsByTime::new(step_ms)), time_ms)
         };
-        rows.entry(time_ms).or_insert(RollupBucket::EMPTY)
+        rows.get_or_insert(time_ms, RollupBucket::EMPTY)
     }
 
     /// Adds a block's rows of one series, which is the `column`th of `columns`.
@@ -95,32 +96,34 @@ impl RollupMerge {
             ),
         };
 
-        let mut cells = Vec::new();
+        let mut cells: [Vec<(i64, f64)>; ROLLUP_FIELDS + 1] = Default::default();
         let wanted = (0..ROLLUP_FIELDS).map(|field| column * stride + field).chain(steps);
         for adjacent in Vec::from_iter(wanted.enumerate())
             .chunk_by(|a, b| a.1 / GROUP_COLUMNS == b.1 / GROUP_COLUMNS)
         {
             let group = block.group(adjacent[0].1 / GROUP_COLUMNS)?;
             for &(field, column) in adjacent {
+                let cells = &mut cells[field];
+                cells.reserve(times.len());
                 block.column(&group, column, &times, &valid, &mut |time, raw| {
-                    cells.extend(bounds.contains(time).then_some((
-                        time,
-                        field,
-                        f64::from_bits(raw),
-                    )));
+                    if bounds.contains(time) {
+                        cells.push((time, f64::from_bits(raw)));
+                    }
                 })?;
             }
         }
 
-        // Finding a bucket costs more than decoding it, so each is looked up once. Its tag sorts last.
-        cells.sort_by_key(|cell| cell.0);
-        for cells in cells.chunk_by(|a, b| a.0 == b.0) {
-            let (fields, tags) =
-                cells.split_at(cells.partition_point(|cell| cell.1 < ROLLUP_FIELDS));
-            let Some(&(time, ..)) = fields.first() else { continue };
-            let tag = tags.last().map_or(0.0, |cell| cell.2);
+        // Each column ascends in time, but may have gaps. Reading them side by side finds each bucket once.
+        let [mut fields @ .., mut tags] = cells.each_ref().map(Vec::as_slice);
+        while let Some(time) = fields.iter().filter_map(|cells| Some(cells.first()?.0)).min() {
+            tags = &tags[tags.iter().take_while(|cell| cell.0 < time).count()..];
+            let tag = tags.first().filter(|cell| cell.0 == time).map_or(0.0, |cell| cell.1);
             let row = self.row(decode_step(tag), time);
-            for &(_, field, value) in fields {
+            for (field, cells) in fields.iter_mut().enumerate() {
+                let Some(&(_, value)) = cells.first().filter(|cell| cell.0 == time) else {
+                    continue;
+                };
+                *cells = &cells[1..];
                 if field == COUNT && value > 0.0 {
                     match first_in_step(sample_times, time, block.meta.step_ms.into(), value) {
                         Some(first_ms) => row.first_ms = row.first_ms.min(first_ms),
@@ -164,24 +167,28 @@ impl RollupMerge {
     fn all_rows(&self) -> impl Iterator<Item = TaggedRow> {
         let levels = self.steps.iter().map(|(step, rows)| (*step, rows)).chain([(0, &self.plain)]);
         levels.flat_map(|(step_ms, rows)| {
-            rows.iter().map(move |(&time_ms, &row)| TaggedRow { step_ms, time_ms, row })
+            rows.iter().map(move |(time_ms, &row)| TaggedRow { step_ms, time_ms, row })
         })
     }
 
     /// Adds one store's finer rows to its whole rows of the same time. They come from another section, so
     /// they are not duplicates.
     pub(crate) fn fold(&mut self) {
-        self.steps.get_mut(&1).into_iter().flatten().for_each(|(_, sample)| sample.count_once());
+        self.steps
+            .get_mut(&1)
+            .into_iter()
+            .flat_map(RowsByTime::values_mut)
+            .for_each(RollupBucket::count_once);
 
         // Steps ascend, so a sample that joins a whole minute moves on with it into a whole hour.
         let steps: Vec<i64> = self.steps.keys().copied().collect();
         for (at, fine) in steps.iter().enumerate() {
             let Some(mut rows) = self.steps.remove(fine) else { continue };
             let coarser = steps.get(at + 1..).unwrap_or(&[]);
-            rows.retain(|&time, row| {
+            rows.retain(|time, row| {
                 let whole = coarser.iter().find(|step| {
                     let rows = self.steps.get(step);
-                    rows.is_some_and(|rows| rows.contains_key(&step_end(time, **step)))
+                    rows.is_some_and(|rows| rows.contains(step_end(time, **step)))
                 });
                 if let Some(step) = whole {
                     self.row(*step, step_end(time, *step)).absorb(time, row);
@@ -196,9 +203,9 @@ impl RollupMerge {
     pub(crate) fn join(&mut self, other: Self) {
         // Tagged rows of the same step and time are duplicates, so one is chosen instead of adding them.
         for (step, rows) in other.steps {
-            let own = self.steps.entry(step).or_default();
-            for (time, row) in rows {
-                let known = own.entry(time).or_insert(row);
+            let own = self.steps.entry(step).or_insert_with(|| RowsByTime::new(step));
+            for (time, &row) in rows.iter() {
+                let known = own.get_or_insert(time, row);
                 if known.fields[COUNT] < row.fields[COUNT] {
                     *known = row;
                 }
@@ -212,8 +219,8 @@ impl RollupMerge {
             let coarser = steps.get(at + 1..).unwrap_or(&[]);
             let coarser: Vec<_> =
                 coarser.iter().filter_map(|step| Some((*step, self.steps.get(step)?))).collect();
-            rows.retain(|&time, _| {
-                !coarser.iter().any(|(step, rows)| rows.contains_key(&step_end(time, *step)))
+            rows.retain(|time, _| {
+                !coarser.iter().any(|(step, rows)| rows.contains(step_end(time, *step)))
             });
             self.steps.insert(*fine, rows);
         }
@@ -222,8 +229,9 @@ impl RollupMerge {
 
     /// Like [`Self::join`], for a store that repeats this one's samples. Of two plain rows the fuller wins.
     pub(crate) fn join_copy(&mut self, mut other: Self) {
-        for (time, row) in std::mem::take(&mut other.plain) {
-            let known = self.plain.entry(time).or_insert(row);
+        let plain = std::mem::replace(&mut other.plain, RowsByTime::new(other.asked_ms));
+        for (time, &row) in plain.iter() {
+            let known = self.plain.get_or_insert(time, row);
             if known.fields[COUNT] < row.fields[COUNT] {
                 *known = row;
             }
@@ -232,17 +240,11 @@ impl RollupMerge {
     }
 
     /// Returns everything as rows of the requested step.
-    pub(crate) fn requested_rows(&self) -> BTreeMap<i64, RollupBucket> {
-        // A map is built several times faster from sorted rows than by inserting them.
-        let rows = self.steps.values().flatten();
-        let mut rows =
-            Vec::from_iter(rows.map(|(time, row)| (step_end(*time, self.asked_ms), *time, row)));
-        rows.sort_by_key(|it| it.0);
-        let mut out = BTreeMap::from_iter(rows.chunk_by(|a, b| a.0 == b.0).map(|rows| {
-            let mut sum = RollupBucket::EMPTY;
-            rows.iter().for_each(|(_, time, row)| sum.absorb(*time, row));
-            (rows[0].0, sum)
-        }));
+    pub(super) fn requested_rows(&self) -> RowsByTime {
+        let mut out = RowsByTime::new(self.asked_ms);
+        for (time, row) in self.steps.values().flat_map(RowsByTime::iter) {
+            out.get_or_insert(step_end(time, self.asked_ms), RollupBucket::EMPTY).absorb(time, row);
+        }
         add_rows(&mut out, &self.plain, self.asked_ms);
         out
     }
@@ -253,7 +255,7 @@ impl RollupMerge {
         let plain = self.plain.iter().map(|row| (0, row));
         let steps = self.steps.iter().flat_map(|(step, rows)| rows.iter().map(|row| (*step, row)));
 
-        for (step, (&time, row)) in steps.chain(plain) {
+        for (step, (time, row)) in steps.chain(plain) {
             match out.get_mut(&time) {
                 // There is room for one row per time, and no tag describes the sum of two.
                 Some(known) => {
@@ -270,18 +272,14 @@ impl RollupMerge {
 }
 
 /// Adds up plain rows.
-fn add_rows(
-    rows: &mut BTreeMap<i64, RollupBucket>,
-    sent: &BTreeMap<i64, RollupBucket>,
-    step_ms: i64,
-) {
-    if rows.is_empty() {
+fn add_rows(rows: &mut RowsByTime, sent: &RowsByTime, step_ms: i64) {
+    if rows.iter().next().is_none() {
         return rows.clone_from(sent);
     }
 
-    let mut added = Vec::with_capacity(sent.len());
-    for (&time, bucket) in sent {
-        let Some(known) = rows.get(&time) else {
+    let mut added = Vec::new();
+    for (time, bucket) in sent.iter() {
+        let Some(known) = rows.get(time) else {
             added.push((time, *bucket));
             continue;
         };
@@ -302,7 +300,7 @@ fn add_rows(
 
         // It is not known which last sample is later. The store that has the next row too is taken to have it.
         let next = time.saturating_add(step_ms);
-        let goes_on = !rows.contains_key(&next) && sent.contains_key(&next);
+        let goes_on = !rows.contains(next) && sent.contains(next);
         for (field, value) in bucket.fields.iter().enumerate() {
             if field != LAST || goes_on {
                 both.merge(time, field, *value);
@@ -310,7 +308,9 @@ fn add_rows(
         }
         added.push((time, both));
     }
-    rows.extend(added);
+    for (time, row) in added {
+        *rows.get_or_insert(time, row) = row;
+    }
 }
 
 #[cfg(test)]
@@ -328,7 +328,7 @@ mod tests {
         let count_with = |other| {
             let mut rows = store([10, 20]);
             rows.join(store(other));
-            rows.requested_rows().values().map(|row| row.fields[COUNT]).collect::<Vec<_>>()
+            rows.requested_rows().iter().map(|(_, row)| row.fields[COUNT]).collect::<Vec<_>>()
         };
 
         assert_eq!(count_with([10, 20]), [2.0]);
@@ -342,9 +342,9 @@ mod tests {
         ) {
             let mut rows = RollupMerge::new(60_000);
             stores.iter().for_each(|times| rows.join(powers_of_two(times.iter().copied())));
-            let row = rows.requested_rows()[&60_000];
+            let row = *rows.requested_rows().get(60_000).unwrap();
             let all: std::collections::BTreeSet<u8> = stores.into_iter().flatten().collect();
-            let exact = powers_of_two(all.into_iter()).requested_rows()[&60_000];
+            let exact = *powers_of_two(all.into_iter()).requested_rows().get(60_000).unwrap();
             proptest::prop_assert!(row.may_repeat || row.has_same_samples(&exact));
         }
     }
@@ -354,7 +354,7 @@ mod tests {
         for first in [3, 4] {
             let mut rows = powers_of_two(first..7);
             rows.join(powers_of_two(1..4));
-            let row = rows.requested_rows()[&60_000];
+            let row = *rows.requested_rows().get(60_000).unwrap();
             assert_eq!((row.fields[COUNT], row.fields[SUM], row.may_repeat), (6.0, 126.0, false));
         }
     }

@@ -199,13 +199,13 @@ impl Store {
         let deletions = self.shared.deletions.list();
         self.scan_merged(part, range, step_ms, buffers, &mut |series, merged| {
             let rows = merged.requested_rows();
-            if uses_sums && rows.values().any(|row| row.may_repeat) {
+            if uses_sums && rows.iter().any(|(_, row)| row.may_repeat) {
                 self.note(MAY_REPEAT.to_owned());
             }
             let deleted = deletions.of_series(part, series);
-            let kept = rows.iter().filter(|(time, _)| !deleted.contains(**time, step_ms));
+            let kept = rows.iter().filter(|(time, _)| !deleted.contains(*time, step_ms));
             let rolled = RollupSeries::of(kept.map(|(time, row)| {
-                (row.last_sample_ms().filter(|_| wants_sample_times).unwrap_or(*time), *row)
+                (row.last_sample_ms().filter(|_| wants_sample_times).unwrap_or(time), *row)
             }));
             if rolled.times.is_empty() {
                 Ok(0)
