@@ -28,6 +28,10 @@ pub struct Broker {
     dispatch: fn(&Services, &ApiRequest, &Requester, &CallerHandle) -> HttpAnswer,
 }
 
+// The released type had these traits, and ureq's agent lacks them. After a panic, the next request fails or works.
+impl std::panic::UnwindSafe for Broker {}
+impl std::panic::RefUnwindSafe for Broker {}
+
 impl Broker {
     /// Starts a broker on the state directory `config.dir`.
     ///

@@ -10,6 +10,7 @@
 //!
 //! [`FolderWriter`] uploads snapshots and evicts segments, [`PageReader`] reads evicted segments, and [`Download`]
 //! restores. Nothing here decodes or decrypts a file.
+#![doc(hidden)]
 
 mod content;
 mod credentials;

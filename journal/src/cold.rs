@@ -54,6 +54,10 @@ pub struct StoredFile {
     source: Option<Arc<dyn ColdSource>>,
 }
 
+// Released types that hold one have these traits. The source is only read from.
+impl std::panic::UnwindSafe for StoredFile {}
+impl std::panic::RefUnwindSafe for StoredFile {}
+
 impl StoredFile {
     /// Opens a segment.
     ///

@@ -3,6 +3,7 @@
 use super::stream::StreamAddress;
 use crate::hosts::admission::{AdmissionOrder, AdmissionRequest};
 use crate::http::error::ServiceError;
+use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, SyncSender};
 
 #[derive(Debug)]
@@ -11,6 +12,8 @@ pub(crate) struct AdmissionQueues {
     pub(super) requests: SyncSender<(StreamAddress, AdmissionRequest)>,
     /// The same for hellos, which must not wait behind requests that need a quorum.
     pub(super) hellos: SyncSender<(StreamAddress, AdmissionRequest)>,
-    /// One for each request.
-    pub(super) answers: Receiver<(StreamAddress, Result<AdmissionOrder, ServiceError>)>,
+    /// One for each request. The lock keeps the session server `Sync`.
+    pub(super) answers: Mutex<Receiver<AdmissionAnswer>>,
 }
+
+type AdmissionAnswer = (StreamAddress, Result<AdmissionOrder, ServiceError>);

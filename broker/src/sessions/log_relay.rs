@@ -37,6 +37,10 @@ pub struct InlineLogWriter {
     writer: LogWriteLoop,
 }
 
+// The released type had these traits. Only a labeler lacks them, and this writer has none.
+impl std::panic::UnwindSafe for InlineLogWriter {}
+impl std::panic::RefUnwindSafe for InlineLogWriter {}
+
 impl LogRelay {
     pub(crate) fn new(ingest: LogIngest, waker: Option<Arc<Waker>>) -> Self {
         Self { ingest, replies: Arc::default(), waker }
@@ -45,7 +49,8 @@ impl LogRelay {
     /// Queues a batch for the writer. Returns false if the queue is full.
     #[must_use]
     pub fn try_submit(&self, batch: &ReceivedLogBatch) -> bool {
-        let ReceivedLogBatch { ticket, host, labels, compressed, clock_ahead_ns } = batch.clone();
+        let ReceivedLogBatch { ticket, host, labels, compressed } = batch.clone();
+        let clock_ahead_ns = ticket.clock_ahead_ns;
         let replies = Arc::clone(&self.replies);
         let waker = self.waker.clone();
         let reply = Box::new(move |reply| {

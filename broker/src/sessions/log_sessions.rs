@@ -50,8 +50,6 @@ pub struct ReceivedLogBatch {
     pub labels: Arc<[LogLabel]>,
     /// The batch as it arrived.
     pub compressed: Bytes,
-    /// How far the host's clock is ahead, as its samples show.
-    pub(crate) clock_ahead_ns: i64,
 }
 
 /// Identifies one batch of one stream.
@@ -59,6 +57,8 @@ pub struct ReceivedLogBatch {
 pub struct LogTicket {
     pub(super) address: StreamAddress,
     number: u64,
+    /// How far the host's clock was ahead, as its samples showed. [`ReceivedLogBatch`] is released with all its fields.
+    pub(super) clock_ahead_ns: i64,
 }
 
 #[derive(Debug)]
@@ -147,7 +147,11 @@ impl LogSessions {
             return Err(format!("more than {UNANSWERED_MAX} log batches are unanswered"));
         }
 
-        let ticket = LogTicket { address, number: session.answered + session.replies.len() as u64 };
+        let ticket = LogTicket {
+            address,
+            number: session.answered + session.replies.len() as u64,
+            clock_ahead_ns: clocks.ahead_ns(session.host),
+        };
         session.replies.push_back(None);
         let labels = Arc::clone(&session.labels);
         self.received_bytes += compressed.len();
@@ -156,7 +160,6 @@ impl LogSessions {
             host: session.host,
             labels,
             compressed,
-            clock_ahead_ns: clocks.ahead_ns(session.host),
         });
         Ok(())
     }

@@ -40,7 +40,9 @@ pub(crate) struct LogWriteLoop {
 
 /// Adds labels from a feature above this one to an agent's run.
 #[expect(clippy::type_complexity, reason = "this is its name")]
-pub(crate) struct RunLabeler(pub(crate) Box<dyn FnMut(&mut LogRun) -> Result<(), LogReply> + Send>);
+pub(crate) struct RunLabeler(
+    pub(crate) Box<dyn FnMut(&mut LogRun) -> Result<(), LogReply> + Send + Sync>,
+);
 
 impl LogWriteLoop {
     pub(crate) fn new(writer: LogWriter, ingest: LogIngest, settings: &LogSettings) -> Self {

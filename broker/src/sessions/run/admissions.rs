@@ -43,7 +43,7 @@ pub(crate) fn start(
     Ok(AdmissionQueues {
         requests: start("strobe-admit", WAITING_MAX)?,
         hellos: start("strobe-vet", HELLOS_MAX)?,
-        answers,
+        answers: answers.into(),
     })
 }
 

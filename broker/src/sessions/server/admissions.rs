@@ -6,6 +6,7 @@ use crate::http::error::ServiceError;
 use crate::sessions::admissions::AdmissionQueues;
 use crate::sessions::stream::StreamAddress;
 use crate::storage::registry::instance_of;
+use crate::system::threads::lock;
 use std::time::Instant;
 use strobe_wire::ids::HostId;
 use strobe_wire::message::{ControlMessage, Hello};
@@ -55,7 +56,7 @@ impl SessionServer {
     pub(super) fn poll_admissions(&mut self, now: Instant, now_ms: i64) {
         self.follow_grants(now);
         while let Some((address, answer)) =
-            self.admissions.as_ref().and_then(|it| it.answers.try_recv().ok())
+            self.admissions.as_ref().and_then(|it| lock(&it.answers).try_recv().ok())
         {
             if self.connections.stream(address).is_ok()
                 && let Err(why) = self.on_admission(address, answer, now, now_ms)
