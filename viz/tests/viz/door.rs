@@ -279,11 +279,10 @@ fn a_client_that_hangs_up_ends_its_query() {
     let mut stream = door.connect();
     stream.write_all(b"GET /api/v1/query/slow HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
     drop(stream);
-    // Behind it on the one worker, and asked again until it comes: it waits for the slow one.
+    // The one worker may take this request before the slow one, or refuse it meanwhile.
     let next = b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n";
-    let answer = (0..100).map(|_| door.ask(next)).find(|text| text.starts_with("HTTP/1.1 200"));
-    let answer = answer.expect("the worker is free");
-    assert!(answer.contains("strobe_viz_requests_abandoned_total 1\n"), "{answer}");
+    let is_counted = |_| door.ask(next).contains("strobe_viz_requests_abandoned_total 1\n");
+    assert!((0..1000).any(is_counted), "{}", door.ask(next));
 }
 
 #[test]

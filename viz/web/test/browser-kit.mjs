@@ -80,6 +80,15 @@ export async function hostPath(url, instance, query = "range=5m") {
   return `#/host/${host.id}?${query}`;
 }
 
+/** Replaces the text of the first query editor. */
+export async function fillEditor(page, text) {
+  // When text is inserted over highlighted text, Chromium copies its style inline, and reports that the CSP blocks it.
+  const editor = page.locator(".cm-content").first();
+  await editor.press("Control+a");
+  await editor.press("Backspace");
+  await editor.fill(text);
+}
+
 /** Chooses an entry of the time picker. */
 export async function pickTime(page, name) {
   await page.locator(".time-range .dropdown").click();

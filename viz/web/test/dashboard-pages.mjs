@@ -17,7 +17,7 @@ import {
   signIn,
   startGuardedStrobe,
 } from "./access-kit.mjs";
-import { checkAccessibility, launch, visitPage } from "./browser-kit.mjs";
+import { checkAccessibility, fillEditor, launch, visitPage } from "./browser-kit.mjs";
 import { panelNamed, panelOf, panelsDrawn, saveDashboard } from "./dashboard-kit.mjs";
 import { until } from "./strobe-kit.mjs";
 
@@ -209,7 +209,7 @@ test("a dashboard is created, and its panels are edited, dragged and moved by ke
 
     await press(page, "Add panel");
     await field(page, "Type").selectOption("stat");
-    await page.locator(".cm-content").fill('queue_length{queue="$queue"}');
+    await fillEditor(page, 'queue_length{queue="$queue"}');
     await field(page, "Unit").selectOption("percent");
     await fill(page, { Title: "First" });
     await press(page, "Add threshold");

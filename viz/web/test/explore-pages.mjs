@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { checkAccessibility, launch, visitPage } from "./browser-kit.mjs";
+import { checkAccessibility, fillEditor, launch, visitPage } from "./browser-kit.mjs";
 import { startStrobe, until } from "./strobe-kit.mjs";
 
 const TO_MS = Math.floor(Date.now() / 60_000) * 60_000 - 60_000;
@@ -72,7 +72,7 @@ function addWarning(page) {
 
 /** Types `text` in place of the editor's, and accepts the suggestion `choice`. */
 async function complete(page, text, choice) {
-  await page.locator(".cm-content").first().fill(text.slice(0, -1));
+  await fillEditor(page, text.slice(0, -1));
   await page.keyboard.type(text.at(-1));
   await page.getByRole("option", { name: choice }).first().click();
   return page.locator(".cm-content").first().textContent();
@@ -119,7 +119,7 @@ test("words, facets and surrounding lines narrow a search down", () =>
     await heading(page, "45 matching lines");
     await heading(page, "45 lines");
 
-    await page.locator(".cm-content").fill("ORDER=12");
+    await fillEditor(page, "ORDER=12");
     await page.keyboard.press("Enter");
     await heading(page, "1 line");
     assert.deepEqual(await page.locator("mark").allTextContents(), ["order=12"]);
@@ -198,7 +198,7 @@ test("LogQL is completed, and its errors are marked in place", () =>
       assert.equal(await complete(page, '{service_name="shop"} | logf', "logfmt"), '{service_name="shop"} | logfmt');
       assert.equal(await complete(page, "sum(count_o", "count_over_time"), "sum(count_over_time");
 
-      await page.locator(".cm-content").fill('{service_name="shop"} | jsno |= "a"');
+      await fillEditor(page, '{service_name="shop"} | jsno |= "a"');
       await page.getByText("unexpected jsno").waitFor();
       assert.equal(await page.locator(".cm-lintRange-error").textContent(), "jsno");
     },

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { launch, visitPage } from "./browser-kit.mjs";
+import { fillEditor, launch, visitPage } from "./browser-kit.mjs";
 import { panelNamed, panelOf, visitDashboard } from "./dashboard-kit.mjs";
 import { startStrobe } from "./strobe-kit.mjs";
 
@@ -106,7 +106,7 @@ test("the editor suggests the functions of PromQL 3, and no internal label", () 
   explore("", async (page) => {
     await page.route("**/api/v1/labels?*", (route) => route.fulfill({ json: { data: ["__bucket__", "bucket_name"] } }));
     const suggest = async (text, name) => {
-      await page.locator(".cm-content").fill(text.slice(0, -1));
+      await fillEditor(page, text.slice(0, -1));
       await page.keyboard.type(text.at(-1));
       await page.getByRole("option", { name }).first().waitFor();
     };

@@ -3,6 +3,7 @@
 use crate::support::Cluster;
 use std::path::Path;
 use strobe_tests::{Folder, Process, fake_procfs, run, wait};
+use strobe_wire::limits::SHARDS;
 use strobe_wire::shard::capacity;
 
 /// The broker that had it before went on answering for the old name, and the host counted twice.
@@ -18,12 +19,22 @@ fn a_renamed_host_has_one_name_at_all_brokers() {
     let find_home = || (0..3).find(|at| cluster.sessions(*at) == 1);
     wait("it is somewhere", 20, || find_home().is_some());
     let home = find_home().expect("it was there a moment ago");
-    let status = cluster.status(0);
-    let has_room = |to: &u64| status.shards(*to) < capacity(3) as u64;
-    let others = (1..=3).filter(|to| *to != home as u64 + 1 && has_room(to));
-    let to = others.min_by_key(|to| status.shards(*to)).expect("somebody has room").to_string();
-    let (ok, said, why) = run("strobe", &["cluster", "move", "old", &to, "--dir", &cluster.dir(0)]);
-    assert!(ok, "{said}{why}");
+    let home_id = home as u64 + 1;
+    let move_to = |what: &str, to: u64| {
+        let (ok, said, why) =
+            run("strobe", &["cluster", "move", what, &to.to_string(), "--dir", &cluster.dir(0)]);
+        ok.then_some(()).ok_or(said + &why)
+    };
+    // The other two may both be full, until one of them gives up a shard.
+    let to = (0..SHARDS).find_map(|shard| {
+        let status = cluster.status(0);
+        let to = (1..=3).find(|to| *to != home_id && status.shards(*to) < capacity(3) as u64);
+        if to.is_none() {
+            drop(move_to(&shard.to_string(), home_id));
+        }
+        to
+    });
+    assert_eq!(move_to("old", to.expect("somebody has room")), Ok(()));
     wait("it has moved", 20, || cluster.sessions(home) == 0);
     assert!(agent.terminate());
 

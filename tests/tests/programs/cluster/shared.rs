@@ -182,6 +182,9 @@ fn a_strobe_grows_onto_a_redis() {
     cluster.lose(0);
     wait("the others lead", 20, || cluster.status(1).leader.is_some_and(|id| id != 1));
     for at in 1..3 {
+        wait("the two are connected", 20, || {
+            old(&cluster, at).1.iter().all(|warning| warning.contains("broker 1 "))
+        });
         let (found, warnings) = old(&cluster, at);
         assert_eq!(found, all, "asked: {at}: {warnings:?}");
         assert!(warnings.iter().all(|w| w.contains("has not written to Redis")), "{warnings:?}");
