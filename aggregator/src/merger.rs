@@ -56,6 +56,10 @@ impl RuleMerger {
                 .filter(|it| it.is_finite())
                 .sum();
             let Some(group) = self.groups.get_mut(&members[0].group) else { continue };
+            // A float this large would round small increases away. `rate` takes the fall for a reset.
+            if group.total > EXACT_MAX && increase < group.total {
+                group.total = 0.0;
+            }
             group.total += increase;
             for kind in rule.outputs.iter().filter(|_| is_whole) {
                 out.extend(statistic(*kind, members).map(|value| {
@@ -130,3 +134,6 @@ fn statistic(kind: AggregateKind, members: &[SeriesSummary]) -> Option<f64> {
         AggregateKind::Avg => Some(all(|it| it.sum).sum::<f64>() / all(|it| it.count).sum::<f64>()),
     }
 }
+
+/// 2 to the 53rd.
+const EXACT_MAX: f64 = 9_007_199_254_740_992.0;

@@ -80,7 +80,8 @@ fn a_full_window_says_so_and_its_room_comes_back() {
 #[test]
 fn a_sample_from_the_future_is_no_reset_and_a_retry_is_not_late() {
     let mut windows = RuleWindows::new(rule(), 1 << 20, 1);
-    for (at_ms, value) in [(100, 100), (200, 101), (2500, 102), (100, 100), (200, 101)] {
+    for (at_ms, value) in [(100, 100), (200, 101), (2500, 102), (2600, 102), (100, 100), (200, 101)]
+    {
         add(&mut windows, 0, at_ms, value).unwrap();
     }
     assert_eq!(
@@ -88,6 +89,36 @@ fn a_sample_from_the_future_is_no_reset_and_a_retry_is_not_late() {
         [Err(WindowRefusal::Late); 2]
     );
     assert_eq!([1000, 1001].map(|at_ms| windows.is_partial_at(at_ms)), [true, false]);
+}
+
+#[test]
+fn one_wrong_timestamp_costs_only_its_sample() {
+    let mut windows = RuleWindows::new(rule(), 1 << 20, 0);
+    for (at_ms, value) in [(100, 1), (2500, 2), (300, 3), (1500, 4), (2400, 5)] {
+        add(&mut windows, 0, at_ms, value).unwrap();
+    }
+    assert_eq!(windows.take_withdrawn(), 1);
+    let mut merger = RuleMerger::default();
+    for (end_ms, total) in [(1000, "total 2"), (2000, "total 3"), (3000, "total 4")] {
+        assert!(
+            show(&merger.merge(&rule(), end_ms, vec![page(&mut windows, end_ms)])).ends_with(total)
+        );
+    }
+}
+
+#[test]
+fn a_total_goes_on_after_a_negative_or_a_huge_value() {
+    let mut windows = RuleWindows::new(rule(), 1 << 20, 0);
+    let series = windows.input(&Labels::of(&[("__name__", "m")]));
+    let mut merger = RuleMerger::default();
+    let mut totals = Vec::new();
+    for (value, second) in [0.0, 5.0, -1.0, 2.0, 1e30, 1.0, 3.0].into_iter().zip(1..) {
+        let at_ms = 1000 * second;
+        windows.add(&series, WrittenSample { at_ms, value }).unwrap();
+        let results = merger.merge(&rule(), at_ms, vec![page(&mut windows, at_ms)]);
+        totals.push(results[4].samples.last().unwrap().1);
+    }
+    assert_eq!(totals, [0.0, 5.0, 5.0, 7.0, 1e30, 1.0, 3.0]);
 }
 
 #[test]

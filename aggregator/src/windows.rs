@@ -21,6 +21,8 @@ pub struct RuleWindows {
     closed_ms: i64,
     /// How many more summaries and groups there may be.
     room: usize,
+    /// Samples that were accepted, and then found to have a wrong timestamp.
+    withdrawn: u64,
 }
 
 /// A series as a rule sees it.
@@ -83,6 +85,7 @@ impl RuleWindows {
             by_end: BTreeMap::new(),
             started_ms: now_ms,
             room: bytes_max / SUMMARY_BYTES,
+            withdrawn: 0,
         }
     }
 
@@ -115,7 +118,7 @@ impl RuleWindows {
         // After one timestamp from the future, that sample would otherwise look like a counter's reset.
         let has_later = known.is_some_and(|it| it.last_ms > at_ms)
             || self.by_end.range(end_ms + 1..).any(|it| it.1.summaries.contains_key(&series.hash));
-        if has_later || end_ms <= self.closed_ms {
+        if end_ms <= self.closed_ms || has_later && !self.withdraw_stray(series, at_ms) {
             return Err(WindowRefusal::Late);
         }
 
@@ -145,6 +148,25 @@ impl RuleWindows {
             },
         );
         Ok(())
+    }
+
+    /// Removes a series' only sample after `at_ms` if it is far in the future, where it would shut out all timely ones.
+    fn withdraw_stray(&mut self, series: &InputSeries, at_ms: i64) -> bool {
+        let timely_ms = self.closed_ms + 2 * self.rule.delay_ms;
+        let mut later = self.by_end.range_mut(at_ms..).filter_map(|(_, window)| {
+            let summary = window.summaries.get(&series.hash).filter(|it| it.last_ms > at_ms)?;
+            Some((summary.first_ms == summary.last_ms && summary.first_ms > timely_ms, window))
+        });
+        let (Some((true, window)), None) = (later.next(), later.next()) else { return false };
+        window.summaries.remove(&series.hash);
+        self.room += 1;
+        self.withdrawn += 1;
+        true
+    }
+
+    /// Returns how many accepted samples have been left out since the last call.
+    pub fn take_withdrawn(&mut self) -> u64 {
+        std::mem::take(&mut self.withdrawn)
     }
 
     /// Returns whether this time's window began before the start, and so will lack some of the rule's outputs.
@@ -215,8 +237,9 @@ impl SeriesSummary {
     }
 }
 
-/// A counter that has fallen has restarted from 0.
-pub(crate) fn counter_increase([before, after]: [f64; 2]) -> f64 {
+/// A counter that has fallen has restarted from 0. A negative value counts as 0, so that no total falls.
+pub(crate) fn counter_increase(values: [f64; 2]) -> f64 {
+    let [before, after] = values.map(|value| value.max(0.0));
     if after < before { after } else { after - before }
 }
 

@@ -7,7 +7,8 @@ def convert(line: str) -> str:
     # A tag may have escaped spaces, so the line is split from its end.
     series, field, time = line.rsplit(maxsplit=2)
     celsius = float(field.removeprefix("value="))
-    return f"{series.replace('_celsius', '_fahrenheit', 1)} value={celsius * 1.8 + 32} {time}"
+    name, comma, tags = series.partition(",")
+    return f"{name.removesuffix('_celsius')}_fahrenheit{comma}{tags} value={celsius * 1.8 + 32} {time}"
 
 
 for received in sys.stdin:

@@ -55,6 +55,10 @@ test("bad lines, label rights and series limits cost only their own samples", as
   assert.equal(partial.status, 400);
   assert.match(JSON.parse(partial.body).message, /^partial write: .*w=oops.*line 2.*bank/);
   assert.deepEqual(await lines(admin, '{team!=""}'), ["m_v{db=b,team=shop} 1"]);
+  assert.equal(
+    (await post(strobe, "/api/v2/write?bucket=b", "m,team=shop v=1", { authorization: `Token me:${key}` })).status,
+    204,
+  );
 
   const many = sequence(9, (at) => `n,team=shop,at=${at} v=1`).join("\n");
   assert.match((await post(strobe, `/write?u=x&p=${key}`, many)).body, /key_series_max/);

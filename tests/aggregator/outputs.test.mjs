@@ -70,6 +70,20 @@ test("a reload adds outputs, a sample that Prometheus rejects costs only itself,
   await until("both are reported", async () => (await doctor(strobe)).match(/out of bounds|leads back/g)?.length === 2);
 });
 
+test("a request that is too large is split, and only a line that fits in none is dropped", async (t) => {
+  const sink = Object.assign(await startLineSink(t), { bytesMax: 500 });
+  const write_relabel_configs = [{ source_labels: ["__name__"], regex: "m_v", action: "keep" }];
+  const strobe = await startBroker([
+    aggregatorFlag({ influxdb: [{ url: sink.url, queue_config: QUICK, write_relabel_configs }] }),
+  ]);
+  await writeLines(
+    strobe,
+    sequence(200, (at) => `m,at=${at === 70 ? "x".repeat(500) : at} v=1`),
+  );
+  await eventually(() => sink.lines.length, 199);
+  await until("the loss is reported", async () => /HTTP status 413/.test(await doctor(strobe)));
+});
+
 for (const isKept of [true, false]) {
   test(`samples that left the WAL in an outage are ${isKept ? "sent later" : "reported if the backlog is full"}`, async (t) => {
     const sink = await startLineSink(t, 401);
@@ -131,6 +145,17 @@ test("a cluster federates each series once, and a drain waits for the outputs", 
   sink.status = 204;
   await eventually(async () => (await first.get("cluster")).members.length, 1);
   await eventually(() => sink.lines.filter((it) => it.startsWith("m_v")).length, 40);
+});
+
+test("a drain is refused while a remote-write receiver is down", async (t) => {
+  const sink = await startLineSink(t, 503);
+  const [first] = await startCluster([], { scraping: { remote_write: [{ url: sink.url, queue_config: QUICK }] } });
+  await writeLines(
+    first,
+    sequence(40, (at) => `m,instance=${at} v=1`),
+  );
+  await until("it has failed", () => ownMetric(first, "output_failures_total"));
+  await assert.rejects(first.command("cluster", "drain", "2"), /out of order/);
 });
 
 test("federation warns of names that collide once they are escaped", async () => {

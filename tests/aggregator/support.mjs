@@ -53,10 +53,11 @@ export async function eventually(probe, expected) {
 
 /** Keeps the lines that it accepts, for as long as its `status` is 204. */
 export async function startLineSink(t, status = 204) {
-  const sink = { status, lines: [] };
+  const sink = { status, lines: [], bytesMax: Infinity };
   const server = createServer(async (request, response) => {
     const body = await text(request).catch(() => "");
     sink.headers = request.headers;
+    if (body.length > sink.bytesMax) return response.writeHead(413).end();
     if (sink.status === 204) sink.lines.push(...body.split("\n").filter(Boolean));
     response.writeHead(sink.status).end();
   });

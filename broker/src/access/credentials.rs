@@ -43,9 +43,11 @@ pub(crate) fn presented_key(authorization: &str) -> Option<Cow<'_, str>> {
     let (scheme, rest) = authorization.trim().split_once(' ')?;
 
     // The scheme's case does not matter (RFC 9110, 11.1).
-    // Clients of InfluxDB 2 say `Token`.
-    let secret = if scheme.eq_ignore_ascii_case("bearer") || scheme.eq_ignore_ascii_case("token") {
+    let secret = if scheme.eq_ignore_ascii_case("bearer") {
         Cow::Borrowed(rest.trim())
+    } else if scheme.eq_ignore_ascii_case("token") {
+        // Clients of InfluxDB 2 send a token, or for InfluxDB 1.8 `user:password`.
+        Cow::Borrowed(rest.rsplit(':').next()?.trim())
     } else if scheme.eq_ignore_ascii_case("basic") {
         // The user's name may be in any encoding, and `echo … | base64` leaves a line end behind the key.
         let pair = STANDARD_NO_PAD.decode(rest.trim().trim_end_matches('=')).ok()?;

@@ -137,7 +137,9 @@ impl HttpReceiver {
         status.failure = None;
         status.dropped_samples[reason as usize] += batch.len() as u64;
         if !is_known {
-            status.note_loss(&format!("had samples rejected: {}", reply.describe()));
+            let advice =
+                if is_disorder { "; see out_of_order_time_window in Prometheus" } else { "" };
+            status.note_loss(&format!("had samples rejected: {}{advice}", reply.describe()));
         }
     }
 
@@ -180,6 +182,7 @@ impl ReceiverReply {
         match self.status {
             // Such a page may quote the credentials.
             401 | 403 | 407 => format!("HTTP status {}; check the credentials", self.status),
+            301..=303 => format!("HTTP status {}; give the URL to which it redirects", self.status),
             status => format!("HTTP status {status}: {}", self.text),
         }
     }

@@ -67,12 +67,20 @@ impl AggregatorStatus {
     pub(crate) fn troubles(&self) -> Vec<String> {
         let mut all = Vec::from_iter(lock(&self.aggregation).trouble.current());
         for it in self.outputs() {
-            let is_behind = it.failure.is_some()
-                || wall_ms() - it.complete_ms > it.deadline_ms.saturating_add(LAG_MS_MAX);
-            all.extend(is_behind.then(|| it.describe_lag()));
+            all.extend(it.is_behind().then(|| it.describe_lag()));
             all.extend(it.trouble.current());
         }
         all
+    }
+
+    /// Fails while moving a series to another broker would let its new samples overtake a backlog.
+    pub(crate) fn check_order_is_safe(&self) -> Result<(), String> {
+        let outputs = self.outputs();
+        let behind =
+            outputs.iter().find(|it| it.name.starts_with(REMOTE_WRITE_PREFIX) && it.is_behind());
+        behind.map_or(Ok(()), |it| Err(format!(
+"{}; after a drain its receiver could reject the backlog as out of order: wait until it has caught \
+                 up, or remove the output", it.describe_lag())))
     }
 
     /// Fails unless every output has dealt with all that was committed by `at_ms`.
@@ -114,6 +122,11 @@ impl OutputStatus {
         self.trouble.note(format!("output {} {what}", self.name), LOSS_SHOWN_MS);
     }
 
+    fn is_behind(&self) -> bool {
+        self.failure.is_some()
+            || wall_ms() - self.complete_ms > self.deadline_ms.saturating_add(LAG_MS_MAX)
+    }
+
     fn describe_lag(&self) -> String {
         let why = self.failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
         format!("output {} is {} s behind{why}", self.name, self.lag_s())
@@ -140,6 +153,7 @@ impl RecentTrouble {
     }
 }
 
+pub(super) const REMOTE_WRITE_PREFIX: &str = "remote_write/";
 const LAG_MS_MAX: i64 = 60_000;
 const LOSS_SHOWN_MS: i64 = 15 * 60_000;
 const LOG_EVERY_MS: u64 = 60_000;

@@ -176,6 +176,8 @@ impl ClusterService {
             ));
         }
 
+        self.health.forwarding.check_order_is_safe().map_err(ServiceError::refused)?;
+
         // This only changes the member's stage. Its own drain loop sees that, and does the handover.
         self.plane.propose_to_cluster(MemberChange::drain(id))?;
         Ok(format!(

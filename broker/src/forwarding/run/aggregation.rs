@@ -114,6 +114,12 @@ impl WindowFiller {
         }
         lock(&status.aggregation).file = Some(end.file);
         writes.aggregation.windows.iter().for_each(|it| lock(it).close(now_ms));
+        let withdrawn: u64 =
+            writes.aggregation.windows.iter().map(|it| lock(it).take_withdrawn()).sum();
+        if withdrawn > 0 {
+            lock(&status.aggregation).skipped_samples += withdrawn;
+            note_trouble(&self.service, "has skipped samples with timestamps in the future");
+        }
         Ok(())
     }
 }

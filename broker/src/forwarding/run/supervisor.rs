@@ -4,7 +4,7 @@ use super::output::{OutputLoop, OutputTarget};
 use crate::forwarding::cursor::{self, CursorFile};
 use crate::forwarding::keys::backlog_bytes_max;
 use crate::forwarding::service::ForwardingService;
-use crate::forwarding::status::OutputStatus;
+use crate::forwarding::status::{OutputStatus, REMOTE_WRITE_PREFIX};
 use crate::system::clock::{monotonic, sleep_until, wall_ms};
 use crate::system::error::BrokerError;
 use crate::system::threads::{StopFlag, lock, spawn};
@@ -120,7 +120,7 @@ impl OutputSupervisor {
         let remote = scraping.config().into_iter().flat_map(|it| it.remote_write.clone());
         let remote = remote.map(|it| {
             (
-                format!("remote_write/{}", it.name),
+                format!("{REMOTE_WRITE_PREFIX}{}", it.name),
                 OutputTarget::Server(it, OutputFormat::RemoteWrite),
             )
         });

@@ -116,7 +116,9 @@ impl ScalingTask {
         if self.config.command.is_none() && self.config.webhook.is_none() {
             return;
         }
-        if let Err(why) = self.plane.propose(MemberChange::drain(broker)) {
+        let drain =
+            |()| self.plane.propose(MemberChange::drain(broker)).map_err(|why| why.to_string());
+        if let Err(why) = self.health.forwarding.check_order_is_safe().and_then(drain) {
             log::warn!("cannot drain broker {broker}: {why}");
             return;
         }
