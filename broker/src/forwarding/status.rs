@@ -78,9 +78,13 @@ impl AggregatorStatus {
         let outputs = self.outputs();
         let behind =
             outputs.iter().find(|it| it.name.starts_with(REMOTE_WRITE_PREFIX) && it.is_behind());
-        behind.map_or(Ok(()), |it| Err(format!(
-"{}; after a drain its receiver could reject the backlog as out of order: wait until it has caught \
-                 up, or remove the output", it.describe_lag())))
+        behind.map_or(Ok(()), |it| {
+            Err(format!(
+                "{}; after a drain its receiver could reject the backlog as out of order: \
+                 wait until it has caught up, or remove the output",
+                it.describe_lag()
+            ))
+        })
     }
 
     /// Fails unless every output has dealt with all that was committed by `at_ms`.
