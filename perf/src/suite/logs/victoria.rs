@@ -34,6 +34,8 @@ impl VictoriaLogs {
         command.args(["-defaultMsgValue=", "-insert.maxLineSizeBytes=1900KiB"]);
         // It would otherwise store the fields of a JSON line instead of the line.
         command.arg("-loki.disableMessageParsing");
+        // On a slow machine, its regular expressions take longer than the default of 30 s.
+        command.arg("-search.maxQueryDuration=2m");
         let mut program = ChildProgram::start(command, &log)?;
         program.port = port;
 
