@@ -40,10 +40,14 @@ const FLAGS = [
   `--disable-features=${DISABLED_FEATURES}`,
 ];
 
-/** `authority` is the file of a certificate authority that this browser is to trust. */
-export async function launch({ authority } = {}) {
+/**
+ * `authority` is the file of a certificate authority that this browser is to trust. `full` asks for the browser that
+ * users have, instead of its headless shell, which opens a context with half the CPU time.
+ */
+export async function launch({ authority, full = Boolean(authority) } = {}) {
   const executablePath = [
     process.env.CHROMIUM,
+    !full && "/usr/bin/chromium-headless-shell",
     "/usr/bin/chromium",
     "/usr/bin/chromium-browser",
     "/usr/bin/google-chrome",

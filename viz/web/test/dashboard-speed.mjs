@@ -23,7 +23,7 @@ if (!file) throw new Error("Usage: node test/dashboard-speed.mjs FILE [URL]");
 const strobe = givenUrl
   ? { url: givenUrl, ...clientOf(givenUrl) }
   : await startStrobe({ args: ["--default-rules", "false"] });
-const chromium = await launch();
+const chromium = await launch({ full: true });
 try {
   const instance = givenUrl ? null : await storeHistory();
   const { uid } = await strobe.postJson("dashboards/import?overwrite=true", { text: readFileSync(file, "utf8") });

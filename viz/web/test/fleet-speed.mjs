@@ -26,7 +26,7 @@ const VIEWS = {
 const [seconds = 16, ...wanted] = process.argv.slice(2);
 const strobe = await startStrobe({ args: ["--no-agent", "--default-rules", "false"] });
 const proxy = await startLargeFleetProxy(strobe.url, HOSTS);
-const kit = await launch();
+const kit = await launch({ full: true });
 try {
   for (const name of wanted.length > 0 ? wanted : Object.keys(VIEWS)) {
     const act = async (page) => {

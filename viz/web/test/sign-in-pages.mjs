@@ -26,7 +26,7 @@ const NARROW_AND_DARK = { viewport: { width: 360, height: 800 }, colorScheme: "d
 let kit;
 
 before(async () => {
-  kit = await launch();
+  kit = await launch({ full: true });
 });
 after(() => kit?.close());
 
