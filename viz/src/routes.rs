@@ -111,7 +111,11 @@ impl Router {
         }
 
         let own = self.backend.api(get_request("/-/ready"), &context.caller);
-        if own.status == 503 && own.body.starts_with(b"Strobe is not ready") {
+        if matches!(own.status, 502 | 504) {
+            return text(503, "the broker did not answer\n");
+        }
+        // Any other 503 is for a full queue, of a broker that is serving.
+        if own.status == 503 && own.body.starts_with(b"Strobe is ") {
             return text(503, &String::from_utf8_lossy(&own.body));
         }
 

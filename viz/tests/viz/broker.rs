@@ -12,7 +12,7 @@ use strobe_viz::backend::{BrokerBackend, CallerHandle};
 use strobe_viz::link_run::{BrokerLink, EnrolmentState, LinkSettings};
 use strobe_viz::remote::RemoteBroker;
 use strobe_viz::{VizConfig, VizServer};
-use strobe_wire::message::ApiRequest;
+use strobe_wire::message::{ApiRequest, ApiResponse};
 use strobe_wire::pki::{CertificateRole, TlsIdentity};
 use strobe_wire::settings::Settings;
 
@@ -74,6 +74,31 @@ fn a_dashboard_enrols_asks_over_quic_and_says_when_the_broker_is_gone() {
     drop(link);
     // The identity is kept: no token is needed again.
     drop(BrokerLink::start(LinkSettings { token: None, ..settings }).unwrap());
+}
+
+#[test]
+fn a_dashboard_is_not_ready_if_its_broker_stops_or_does_not_answer() {
+    let folder = TestDir::new("unanswered");
+    let (remote, link) = strobe_viz::remote::pair();
+    link.connected(true);
+    let viz = viz(&folder, BrokerBackend::Remote(remote));
+    let address = viz.addr();
+
+    for (status, body, expected) in
+        [(502, "", 503), (504, "", 503), (503, "Strobe is stopping.", 503), (503, "busy", 200)]
+    {
+        let client = std::thread::spawn(move || get(address, "/-/ready"));
+        while !client.is_finished() {
+            if let Some(call) = link.call() {
+                call.answer(ApiResponse { status, content_type: String::new(), body: body.into() });
+            }
+            std::thread::yield_now();
+        }
+        let response = client.join().unwrap();
+        assert!(response.starts_with(&format!("HTTP/1.1 {expected} ")), "{status}: {response}");
+    }
+    drop(link);
+    viz.stop();
 }
 
 /// It went on trying for ever, and nobody was told.
