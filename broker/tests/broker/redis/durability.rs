@@ -103,7 +103,8 @@ fn an_emptied_redis_has_the_log_again_before_the_disk_dies() {
     let server = Server::start(free_port(), &[]);
     let (url, port) = (server.url(), server.port);
     let broker = start_with(&dir, &url, &BOTH);
-    assert_eq!(write(&broker, "a", wall_ms() - 130_000), 204);
+    // The last sample is too new to be sealed, which would take the record out of the WAL.
+    assert_eq!(write(&broker, "a", wall_ms() - 60_000), 204);
     drop(server);
     let server = Server::start(port, &[]);
     until("the log", || logged(&server) == 1);
