@@ -131,7 +131,9 @@ impl BatchProducer {
             if !self.make_room(state) {
                 return;
             }
-            self.decode(state, key, input);
+            if !matches!(input, DecoderInput::EndOfLine) || !state.may_have_grown(key) {
+                self.decode(state, key, input);
+            }
         }
     }
 
@@ -330,8 +332,10 @@ impl BatchProducer {
             .filter(is_predecessor)
             .find(|&older| !may_continue(&state.table[older], generation))
         {
-            self.decode(state, older, DecoderInput::EndOfLine);
-            self.pending.remove(&older);
+            if !state.may_have_grown(older) {
+                self.decode(state, older, DecoderInput::EndOfLine);
+                self.pending.remove(&older);
+            }
             return false;
         }
 

@@ -189,6 +189,25 @@ impl TailState {
         }
     }
 
+    /// Takes a last look before an unfinished line is sent, since the next poll may be later than that.
+    pub(super) fn may_have_grown(&mut self, key: GenerationKey) -> bool {
+        let generation = &self.table[key];
+        let known_end = generation.end;
+        let was_verified = generation.run.is_verified;
+        if generation.run.presence != FilePresence::Present
+            || generation.compression() != Compression::None
+        {
+            return false;
+        }
+        if self.observe(key).unwrap_or(false) {
+            return self.table[key].end > known_end;
+        }
+
+        // The rest may be in a copy. The line waits for one search.
+        self.doubt(key);
+        was_verified
+    }
+
     /// Handles a failed call on a generation's file.
     pub(super) fn fail(&mut self, key: GenerationKey, error: &io::Error) {
         if is_absent(error) {

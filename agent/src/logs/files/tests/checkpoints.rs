@@ -46,6 +46,20 @@ fn a_host_that_redacts_waits_longer_for_the_rest_of_a_line() {
 }
 
 #[test]
+fn a_line_whose_rest_was_not_announced_is_not_split() {
+    let mut rig = Rig::new("*.log");
+    rig.append("a.log", "first\nla");
+    // inotify reports no write through a link in another directory.
+    std::fs::create_dir(rig.path("other")).unwrap();
+    std::fs::hard_link(rig.path("a.log"), rig.path("other/link")).unwrap();
+    rig.launch();
+    rig.run_for(700);
+    rig.append("other/link", "st\n");
+    rig.run_for(3000);
+    assert_eq!(rig.text(), "first\nlast\n");
+}
+
+#[test]
 fn a_last_line_without_newline_is_sent_once_after_a_wait() {
     let mut rig = Rig::new("*.log");
     rig.append("a.log", "first\nlast");

@@ -21,6 +21,12 @@ fn every_line_is_stored_once_whenever_the_rotator_acts() {
     (first..first + variable("STROBE_SEEDS", few_or_all(200, 5000))).for_each(run);
 }
 
+#[test]
+fn a_copy_that_was_listed_half_written_splits_no_line() {
+    crate::logs::files::file_system::BEFORE_CALL.set(before_system_call);
+    run(2251);
+}
+
 fn before_system_call() {
     ROTATOR.with_borrow_mut(|rotator| {
         if let Some(rotator) = rotator
