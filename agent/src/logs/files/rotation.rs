@@ -392,7 +392,8 @@ impl TailState {
         let generation = &self.table[key];
         let mut fingerprint = generation.fingerprint;
         if found == ContentMatch::Shorter || !content.is_compressed {
-            let end = content.written_end(0, member.stat.stamp.size)?;
+            // The listing may be from before the copy was complete.
+            let end = content.written_end(0, content.file.stat()?.stamp.size)?;
             let Some(taken) = Fingerprint::take(&mut content, end)? else { return Ok(false) };
             fingerprint = taken;
         }

@@ -25,6 +25,7 @@ fn every_line_is_stored_once_whenever_the_rotator_acts() {
 fn a_copy_that_was_listed_half_written_splits_no_line() {
     crate::logs::files::file_system::BEFORE_CALL.set(before_system_call);
     run(2251);
+    run(4480);
 }
 
 fn before_system_call() {
@@ -121,6 +122,8 @@ fn run(seed: u64) {
     }
     rig.run_for(70_000);
 
+    // The rotator writes nothing between a copy and its truncation.
+    assert!(!rig.gaps().concat().contains("after the file was copied"), "{:?}", rig.gaps());
     rig.stored.retain(|entry| !entry.is_gap);
     rig.stored
         .sort_by_key(|entry| entry.text.split(' ').nth(1).and_then(|it| it.parse::<usize>().ok()));
