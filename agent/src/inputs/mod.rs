@@ -42,6 +42,7 @@ mod options;
 pub mod outbox;
 #[cfg(feature = "inputs")]
 mod schedule;
+#[cfg(feature = "inputs")]
 pub(crate) mod series_budget;
 #[cfg(feature = "inputs")]
 pub(crate) mod series_table;

@@ -50,8 +50,8 @@ fn a_line_whose_rest_was_not_announced_is_not_split() {
     let mut rig = Rig::new("*.log");
     rig.append("a.log", "first\nla");
     // inotify reports no write through a link in another directory.
-    std::fs::create_dir(rig.path("other")).unwrap();
-    std::fs::hard_link(rig.path("a.log"), rig.path("other/link")).unwrap();
+    fs::create_dir(rig.path("other")).unwrap();
+    fs::hard_link(rig.path("a.log"), rig.path("other/link")).unwrap();
     rig.launch();
     rig.run_for(700);
     rig.append("other/link", "st\n");
