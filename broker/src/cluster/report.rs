@@ -98,6 +98,10 @@ impl ClusterReport {
         state: &AgreedState,
         dropped: u64,
     ) -> Self {
+        let owners = shards::owners(state);
+        let owner = |shard| owners.owner(shard).map_or(0, |broker| broker.0);
+        let owners: Vec<u64> = Shard::all().map(owner).collect();
+
         let listed = members::members(state);
 
         // A member that has left but still votes is listed: the quorum needs its machine to stay.
@@ -109,13 +113,9 @@ impl ClusterReport {
             id: member.id,
             stage: member.stage(),
             down: member.down,
-            shards: shards::owned_by(state, member.id),
+            shards: owners.iter().filter(|&&owner| owner == member.id).count(),
             address: member.address,
         };
-
-        let owners = shards::owners(state);
-        let owner = |shard| owners.owner(shard).map_or(0, |broker| broker.0);
-        let owners = Shard::all().map(owner).collect();
 
         let (cluster, me, members) =
             (identity.cluster, identity.broker, listed.map(describe).collect());
