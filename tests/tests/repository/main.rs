@@ -6,4 +6,5 @@ mod golden;
 mod ratchets;
 mod released_errors;
 mod released_names;
+mod test_script;
 mod tidy;

@@ -1,0 +1,50 @@
+//! `scripts/test` asks Cargo for the selected tests and no others. A mistake here costs a build of the whole workspace.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+use strobe_test_support::TestDir;
+
+#[test]
+fn a_crate_is_built_alone_however_it_is_named() {
+    for arguments in ["store/", "-p strobe-store", "-pstrobe-store", "--package=strobe-store"] {
+        let commands = cargo_commands(arguments);
+        assert!(commands.contains("--package strobe-store"), "{arguments}: {commands}");
+        assert!(!commands.contains("--workspace"), "{arguments}: {commands}");
+    }
+}
+
+#[test]
+fn the_value_of_an_option_is_not_taken_for_a_crate() {
+    for option in ["--config-file a/b.toml", "--partition count:1/2", "--target-dir wire/"] {
+        let commands = cargo_commands(&format!("store/ {option}"));
+        assert!(commands.contains(option), "{commands}");
+    }
+}
+
+/// nextest runs the union of its filtersets, so a second one would undo the selection.
+#[test]
+fn filtersets_are_merged_into_one() {
+    let commands = cargo_commands("store/ -E test(a) -Etest(b) --filterset=test(c)");
+    let run = commands.lines().next().unwrap();
+    assert!(run.contains("--filterset ((test(a))|(test(b))|(test(c))) and "), "{run}");
+    assert_eq!(run.matches("--filterset").count(), 1, "{run}");
+}
+
+/// Returns the commands that the script gives to Cargo, one a line, without running them.
+fn cargo_commands(arguments: &str) -> String {
+    let programs = TestDir::new("test-script");
+    let cargo = programs.join("cargo");
+    std::fs::write(&cargo, "#!/bin/sh\necho \"$*\"\n").expect("writable");
+    std::fs::set_permissions(&cargo, PermissionsExt::from_mode(0o755)).expect("our own file");
+
+    let path = format!("{}:{}", programs.display(), std::env::var("PATH").expect("PATH is set"));
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/test");
+    let output = Command::new(script)
+        .args(arguments.split(' '))
+        .env("PATH", path)
+        .output()
+        .expect("the script starts");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).expect("UTF-8")
+}
