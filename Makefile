@@ -34,6 +34,7 @@ SHIPPED_AGENT = scripts/agent-build && cd "$${CARGO_TARGET_DIR:-target}" && inst
 # Before a release: all tests with every seed, the builds that users make, the public API, and the agents' sizes.
 release-check: setup-test web
 	STROBE_ALL_SEEDS=1 NEXTEST_PROFILE=release-check scripts/test
+	scripts/test --doc
 	scripts/compat
 	scripts/agent-small
 	@rustup target list --installed | grep -q -- -linux-musl || \

@@ -31,12 +31,23 @@ fn filtersets_are_merged_into_one() {
     assert_eq!(run.matches("--filterset").count(), 1, "{run}");
 }
 
+/// The tests start the programs that stand beside them, which would otherwise be missing or stale.
+#[test]
+fn the_programs_are_built_like_their_tests() {
+    for (option, wanted) in [("-r", "--release"), ("--cargo-profile=tune", "--profile tune")] {
+        let commands = cargo_commands(&format!("--test programs {option}"));
+        let build = commands.lines().find(|line| line.starts_with("build ")).unwrap();
+        assert_eq!(build, format!("build --workspace --bins --test programs {wanted}"));
+    }
+}
+
 /// Returns the commands that the script gives to Cargo, one a line, without running them.
 fn cargo_commands(arguments: &str) -> String {
     let programs = TestDir::new("test-script");
     let cargo = programs.join("cargo");
     std::fs::write(&cargo, "#!/bin/sh\necho \"$*\"\n").expect("writable");
     std::fs::set_permissions(&cargo, PermissionsExt::from_mode(0o755)).expect("our own file");
+    std::os::unix::fs::symlink("/bin/true", programs.join("npm")).expect("writable");
 
     let path = format!("{}:{}", programs.display(), std::env::var("PATH").expect("PATH is set"));
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/test");
