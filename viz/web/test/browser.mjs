@@ -428,6 +428,24 @@ test("a page that missed rows gets another snapshot, which closes the hole", asy
   await visit(await hostPath(fleet.url, "web-01"), act, { prepare });
 });
 
+test("the host's charts are marked with the coarsest rollups of their snapshot", async () => {
+  const infos = ["minute", "hour"].map((unit) => `approximated from 1-${unit} rollups: older data has expired`);
+  const prepare = (page) =>
+    page.routeWebSocket(/\/live/, (socket) =>
+      socket.connectToServer().onMessage((text) => {
+        const message = JSON.parse(text);
+        if (message.type === "snapshot") message.answer.infos = infos;
+        socket.send(JSON.stringify(message));
+      }),
+    );
+  const act = async (page) => {
+    await chartsLoaded(page);
+    await pointsArrive(page, 2);
+    assert.equal(await page.locator("#chart-cpu .approximation").textContent(), "≈ 1 h");
+  };
+  await visit(await host(), act, { prepare });
+});
+
 test("the host page draws every chart, live", async () =>
   visit(await host(), async (page) => {
     await chartsLoaded(page);

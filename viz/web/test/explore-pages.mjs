@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { checkAccessibility, fillEditor, launch, visitPage } from "./browser-kit.mjs";
+import { panelOf, visitDashboard } from "./dashboard-kit.mjs";
 import { startStrobe, until } from "./strobe-kit.mjs";
 
 const TO_MS = Math.floor(Date.now() / 60_000) * 60_000 - 60_000;
@@ -240,6 +241,28 @@ test("Explore shows the API's numbers for a built query and for logs, and makes 
     },
     { tolerate: INVALID_QUERY },
   ));
+
+test("a result from rollups has a mark in Explore and in a panel, and no warning", async () => {
+  const info = "approximated from 1-minute rollups: raw samples before 2026-12-24T00:00:00Z have expired";
+  const prepare = (page) =>
+    page.route(/\/api\/v1\/query(_range)?$/, async (route) => {
+      const json = await (await route.fetch()).json();
+      await route.fulfill({ json: { ...json, infos: [info] } });
+    });
+  const act = async (page) => {
+    const mark = page.getByRole("button", { name: /^≈ 1 min\. Approximated from 1-minute rollups: raw samples/ });
+    assert.equal(await mark.textContent(), "≈ 1 min");
+    assert.equal(await page.locator("main [data-tone=warn], .panel-warning").count(), 0);
+
+    await mark.press("Enter");
+    await page.locator(".popover-box", { hasText: "2026-12-24T00:00:00Z have expired." }).waitFor();
+    await checkAccessibility(page, ".popover-box");
+  };
+
+  await visit(fixed("explore", { q: "shop_orders_total" }), act, { prepare });
+  const panels = [panelOf("timeseries", "Orders", "shop_orders_total")];
+  await visitDashboard(kit.browser, strobe, { panels }, act, { prepare });
+});
 
 test("the Series page counts series, and a click narrows its selector", async () => {
   const odd = 'a="b\\", <img src=x>}';

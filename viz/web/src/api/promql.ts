@@ -1,7 +1,7 @@
 // PromQL queries that return series over time.
 
 import { get, post } from "./client";
-import { NATIVE_HISTOGRAM_ERROR } from "./promql-results";
+import { approximationsOf, NATIVE_HISTOGRAM_ERROR } from "./promql-results";
 import type { Labels, MatrixResponse } from "./types/prometheus";
 
 export interface Series {
@@ -10,6 +10,12 @@ export interface Series {
   /** Seconds since 1970. */
   times: number[];
   values: number[];
+}
+
+export interface RangeResult {
+  series: Series[];
+  /** The broker's infos on the rollups that it read. */
+  approximations: string[];
 }
 
 /** All in seconds. */
@@ -23,16 +29,16 @@ export interface QueryRange {
 const GET_QUERY_LENGTH_MAX = 500;
 
 /** Evaluates `query` at each step. */
-export async function queryRange(query: string, range: QueryRange, signal: AbortSignal): Promise<Series[]> {
+export async function queryRange(query: string, range: QueryRange, signal: AbortSignal): Promise<RangeResult> {
   const params = { query, ...range };
-  if (query.length > GET_QUERY_LENGTH_MAX) return seriesOf(await post("/api/v1/query_range", params, signal));
-  return seriesOf(await get("/api/v1/query_range", params, signal));
+  if (query.length > GET_QUERY_LENGTH_MAX) return rangeResultOf(await post("/api/v1/query_range", params, signal));
+  return rangeResultOf(await get("/api/v1/query_range", params, signal));
 }
 
 /** The same for a LogQL metric query, whose response has the same form. */
-export async function logQueryRange(query: string, range: QueryRange, signal: AbortSignal): Promise<Series[]> {
+export async function logQueryRange(query: string, range: QueryRange, signal: AbortSignal): Promise<RangeResult> {
   // No types are generated for Loki's API.
-  return seriesOf(await post("/loki/api/v1/query_range" as never, { query, ...range } as never, signal));
+  return rangeResultOf(await post("/loki/api/v1/query_range" as never, { query, ...range } as never, signal));
 }
 
 /** Returns every stored sample of the selected series between 2 times. */
@@ -48,6 +54,10 @@ export async function querySamples(
 /** Selects the series of one host whose metric name matches a regular expression. */
 export function hostSelector(metricPattern: string, instance: string): string {
   return `{__name__=~${JSON.stringify(metricPattern)},instance=${JSON.stringify(instance)}}`;
+}
+
+function rangeResultOf(response: MatrixResponse): RangeResult {
+  return { series: seriesOf(response), approximations: approximationsOf(response) };
 }
 
 function seriesOf({ data }: MatrixResponse): Series[] {

@@ -61,13 +61,11 @@ async function loadWithFallback(chart: ChartQuery, signal: AbortSignal): Promise
 async function load({ query, preferred, window }: ChartQuery, signal: AbortSignal): Promise<ChartData> {
   const end = Math.ceil((window.to ?? now()) / 1000);
   const seconds = Math.max(10, end - window.from / 1000);
-
-  // Steps of whole minutes can be answered from rollups.
-  const unit = seconds / POINTS < 60 ? 1 : 60;
-  const step = Math.ceil(seconds / POINTS / unit) * unit;
+  const step = Math.ceil(seconds / POINTS);
   const count = Math.ceil(seconds / step) + 1;
-  const start = end - (end % unit) - (count - 1) * step;
+  const start = end - (count - 1) * step;
 
   const run = isLogqlChart(query) ? logQueryRange : queryRange;
-  return chartData(await run(query, { start, end, step }, signal), { start, step, count }, preferred);
+  const { series, approximations } = await run(query, { start, end, step }, signal);
+  return { ...chartData(series, { start, step, count }, preferred), approximations };
 }

@@ -13,6 +13,8 @@ export interface ChartData {
   omitted?: number;
   /** The 2 lines are the edges of one area. */
   isBand?: boolean;
+  /** The broker's infos on the rollups that it read. */
+  approximations?: string[];
 }
 
 export interface ChartLine {

@@ -13,6 +13,7 @@ import { safeUrl } from "../ui/safe-url";
 import { Tag } from "../ui/status";
 import { errorSentence, joinFacts, sentence } from "../ui/text";
 import { toast } from "../ui/toast";
+import { ApproximationMark } from "./approximation-mark";
 import type { PanelFrameProps } from "./panel-frame";
 
 interface PanelHeadProps extends PanelFrameProps {
@@ -38,6 +39,7 @@ export function PanelHead(props: PanelHeadProps): VNode {
       {data && <Problems data={data} name={name} />}
       {title && <h3 title={title}>{title}</h3>}
       {ownTime && <Tag tone="info">{ownTime}</Tag>}
+      <ApproximationMark approximations={data?.approximations} />
       <div class="panel-tools">
         {panel.description && (
           <Popover class="icon-button" button={<span class="info-icon">i</span>} label={`About ${name}`}>

@@ -12,6 +12,7 @@ import type { TimeMark } from "../dashboards/panel-type";
 import type { Unit } from "../ui/format";
 import { isLogqlChart } from "../ui/query-editor/tokens";
 import { useVisibility } from "../ui/use-visibility";
+import { ApproximationMark } from "./approximation-mark";
 import { type ChartWindow, useChartQuery } from "./chart-query";
 import type { ChartData, ChartMark } from "./data";
 import { ExportButtons } from "./export-buttons";
@@ -126,6 +127,7 @@ export function TimeSeriesChart(props: TimeSeriesProps): VNode {
         isWide={mode === "mirrored"}
         onToggle={toggle}
       />
+      {model && query !== undefined && <ApproximationMark approximations={model.data.approximations} />}
       {model && shortened && <p class="more">Showing only the last 10 minutes. The full range failed: {shortened}</p>}
       {model && props.exportName && <ExportButtons name={props.exportName} data={model.data} />}
       <ChartSummary id={summaryId} model={model} />

@@ -70,4 +70,6 @@ export interface PanelData {
   warnings: string[];
   /** What PromQL notes about the queries. The result is complete regardless. */
   remarks?: string[];
+  /** The broker's infos on the rollups that it read. */
+  approximations?: string[];
 }

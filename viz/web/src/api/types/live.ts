@@ -1,7 +1,7 @@
 // Messages of the WebSocket at /live.
 
 import type { ChartHistory, ChartTerm } from "../generated";
-import type { Labels } from "./prometheus";
+import type { Labels, ResultNotes } from "./prometheus";
 
 export type Subscription =
   | { fleet: true; history: SnapshotRequest }
@@ -44,4 +44,4 @@ export type LiveMessage =
   | { type: "fleet" | "fleet_delta"; now_ms: number; hosts: LiveHost[]; trouble?: string }
   | { type: "columns"; id: string; section: string; schema: string; columns: Column[] }
   | { type: "row"; id: string; section: string; schema: string; t: number; v: (number | null)[] }
-  | { type: "snapshot"; ask: number; answer: { status: string; error?: string; data?: ChartHistory } };
+  | { type: "snapshot"; ask: number; answer: ResultNotes & { status: string; error?: string; data?: ChartHistory } };

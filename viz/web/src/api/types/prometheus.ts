@@ -2,7 +2,13 @@
 
 export type Labels = Record<string, string>;
 
-export interface MatrixResponse {
+/** What a response says about its result. */
+export interface ResultNotes {
+  warnings?: string[];
+  infos?: string[];
+}
+
+export interface MatrixResponse extends ResultNotes {
   data?: { result?: { metric: Labels; values?: [seconds: number, value: string][]; histograms?: HistogramSample[] }[] };
 }
 

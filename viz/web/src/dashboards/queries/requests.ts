@@ -1,13 +1,13 @@
 // Sends the requests of dashboards, a few at a time, in the order in which they were made.
 
 import { get, post, type RequestFields } from "../../api/client";
+import type { ResultNotes } from "../../api/types/prometheus";
 
 export type Labels = Record<string, string>;
 
 /** The envelope of the Prometheus and Loki APIs. */
-export interface ApiResponse<T> {
+export interface ApiResponse<T> extends ResultNotes {
   data?: T | null;
-  warnings?: string[];
   samplesRead?: number;
 }
 

@@ -128,6 +128,8 @@ function addResult(
     const prefix = messagePrefix(query, plan);
     if (result.remarks.length > 0)
       data.remarks = [...new Set([...(data.remarks ?? []), ...result.remarks.map((remark) => prefix + remark)])];
+    if (result.approximations.length > 0)
+      data.approximations = [...(data.approximations ?? []), ...result.approximations];
     if (plan.showsHistograms) {
       const frames = result.histograms.map((series) => histogramFrame(query, series));
       data.frames = data.frames.concat(frames);

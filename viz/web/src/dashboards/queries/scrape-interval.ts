@@ -2,7 +2,7 @@
 // for a whole data source. Strobe holds agents' 1 s samples beside scrapes at any interval, so it asks the data.
 
 import { now } from "../../api/clock";
-import { isRemark } from "../../api/promql-results";
+import { coarsestRollup } from "../../api/promql-results";
 import type { MatrixResponse } from "../../api/types/prometheus";
 import type { TimeRange } from "../frame";
 import { fetchApi, toSeconds } from "./requests";
@@ -13,7 +13,7 @@ interface Measurement {
   expiresMs: number;
 }
 
-/** Prometheus' default, and the distance between minute rollups. A window that is too long only smooths a line. */
+/** Prometheus' default. A window that is too long only smooths a line. */
 const FALLBACK_MS = 60_000;
 /** A series that is younger than one window is measured over the next. */
 const WINDOWS_MS = [300_000, 60_000, 10_000];
@@ -52,9 +52,11 @@ export function measureInterval(selector: string, range: TimeRange): Promise<num
 
 async function probe(selector: string, range: TimeRange): Promise<number | null> {
   // The time from the last sample before a window to the last one in it, per sample. A window includes its start.
+  // On rollups the count is prorated, and a small fraction of a sample would inflate the interval.
   const gaps = WINDOWS_MS.map(
     (ms) =>
-      `(timestamp(${selector}) - timestamp(${selector} offset ${ms + 1}ms)) / count_over_time(${selector}[${ms}ms])`,
+      `(timestamp(${selector}) - timestamp(${selector} offset ${ms + 1}ms))` +
+      ` / clamp_min(count_over_time(${selector}[${ms}ms]), 1)`,
   );
   const query = `max(${gaps.join(" or ")})`;
   const endMs = Math.min(range.toMs, now());
@@ -65,15 +67,11 @@ async function probe(selector: string, range: TimeRange): Promise<number | null>
 
   // Panels share the result, so none of them may cancel the request.
   const { signal } = new AbortController();
-  const { data, warnings } = await fetchApi<MatrixResponse & { warnings?: string[] }>(
-    "/api/v1/query_range",
-    fields,
-    signal,
-  );
-  const seconds = Math.max(0, ...(data?.result?.[0]?.values ?? []).map(([, value]) => Number(value) || 0));
-  if (seconds === 0) return null;
+  const { data, infos = [] } = await fetchApi<MatrixResponse>("/api/v1/query_range", fields, signal);
 
-  // The shortest window gets a warning where only rollups are left. Those answer only windows of whole minutes.
-  const unitMs = warnings?.some((warning) => !isRemark(warning)) ? FALLBACK_MS : 1000;
-  return Math.max(1, Math.round((seconds * 1000) / unitMs)) * unitMs;
+  // An hour's row is longer than the windows, so they measure nothing. Any rate window has an answer there.
+  if (coarsestRollup(infos) === "hour") return null;
+
+  const seconds = Math.max(0, ...(data?.result?.[0]?.values ?? []).map(([, value]) => Number(value) || 0));
+  return seconds === 0 ? null : Math.max(1, Math.round(seconds)) * 1000;
 }

@@ -5,7 +5,7 @@
 // `FULL_FETCH_MS`, for imports and backfills that the overlap does not touch.
 
 import { now } from "../../api/clock";
-import { isRemark } from "../../api/promql-results";
+import { approximationsOf, isRemark } from "../../api/promql-results";
 import type { HistogramSample } from "../../api/types/prometheus";
 import type { HistogramBucket, TimeRange } from "../frame";
 import { type Language, withoutStrings } from "./data-sources";
@@ -24,6 +24,7 @@ export interface SeriesResult {
   histograms: Series<HistogramBucket[]>[];
   warnings: string[];
   remarks: string[];
+  approximations: string[];
   /** What this fetch cost. */
   requestCount: number;
   /** LogQL only. */
@@ -114,8 +115,11 @@ export async function fetchRange(
       tail.warnings.length === 0 && spliceSeries(previous.series, tail.series, { fromMs, toMs: overlapMs });
     const histograms = spliceSeries(previous.histograms, tail.histograms, { fromMs, toMs: overlapMs });
     const remarks = tail.remarks.length > 0 ? tail.remarks : previous.remarks;
+
+    // The tail is usually exact, while the points that are kept may not be.
+    const approximations = [...new Set([...previous.approximations, ...tail.approximations])];
     if (series && histograms && series.length + histograms.length <= seriesMax)
-      return { ...tail, series, histograms, remarks, covered: { ...old, fromMs, toMs, fetchedAtMs } };
+      return { ...tail, series, histograms, remarks, approximations, covered: { ...old, fromMs, toMs, fetchedAtMs } };
   }
 
   // A result with warnings is incomplete, so nothing is built on it.
@@ -135,6 +139,7 @@ export function concatResults(parts: SeriesResult[]): SeriesResult {
     series: series.slice(0, RANGE_SERIES_MAX),
     histograms: concatSeries(parts.flatMap((part) => part.histograms)),
     remarks: parts.flatMap((part) => part.remarks),
+    approximations: [...new Set(parts.flatMap((part) => part.approximations))],
     warnings,
     requestCount: total("requestCount"),
     bytesRead: total("bytesRead"),
@@ -218,6 +223,7 @@ async function fetchSeries(
     series: all.slice(0, seriesMax),
     histograms: histograms.slice(0, Math.max(0, seriesMax - all.length)),
     remarks: (response.warnings ?? []).filter(isRemark),
+    approximations: approximationsOf(response),
     warnings,
     requestCount: 1,
     bytesRead: response.data?.stats?.summary?.totalBytesProcessed ?? 0,

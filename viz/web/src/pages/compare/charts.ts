@@ -2,6 +2,7 @@
 
 import { postJson } from "../../api/client";
 import type { ChartHistory } from "../../api/generated";
+import { approximationsOf } from "../../api/promql-results";
 import { BUSY_MODES, DISKS_SHOWN, FILESYSTEMS_SHOWN, LINKS } from "../../api/quantities";
 import type { TimeWindow } from "../../app/time-window";
 import type { ChartData } from "../../charts/data";
@@ -118,9 +119,12 @@ export async function loadComparisons(
 ): Promise<ChartData[]> {
   const terms = COMPARISONS.flatMap((spec) => spec.terms.map(historyTerm));
   const request = { from_ms: Math.round(window.from), to_ms: Math.round(window.to), pixels: PIXELS, terms };
-  const load = async ({ id }: ComparedHost) =>
-    (await postJson("/api/strobe/v1/history", { ...request, host: id }, signal)).data;
-  return combine(hosts, await Promise.all(hosts.map(load)));
+  const load = ({ id }: ComparedHost) => postJson("/api/strobe/v1/history", { ...request, host: id }, signal);
+  const responses = await Promise.all(hosts.map(load));
+
+  const histories = responses.map(({ data }) => data);
+  const approximations = approximationsOf(...responses);
+  return combine(hosts, histories).map((chart) => ({ ...chart, approximations }));
 }
 
 /** Hosts may sample at different intervals, so their lines are put on the coarsest of their grids. */

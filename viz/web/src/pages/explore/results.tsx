@@ -5,6 +5,7 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import { currentQuery, setQuery } from "../../app/router";
 import { currentWindow, fixedAt, selectionKey, type TimeSelection } from "../../app/time-selection";
 import { selectTime, urlSelection } from "../../app/time-toolbar";
+import { ApproximationMark } from "../../charts/approximation-mark";
 import { StandalonePanel } from "../../charts/panels/standalone";
 import type { PanelData, TimeRange } from "../../dashboards/frame";
 import type { JsonObject, Panel, Target } from "../../dashboards/model";
@@ -105,6 +106,7 @@ function Result({ title, panel, range, runCount }: ResultProps): VNode {
     <section class="sheet explore-result" aria-label={title} aria-busy={isLoading}>
       <header>
         <h2>{title}</h2>
+        <ApproximationMark approximations={data?.approximations} />
         <p class="hint">{data ? !isEmpty && facts : "Running…"}</p>
         <Actions end>
           {data && data.frames.length > 0 && (

@@ -3,6 +3,7 @@
 import type { VNode } from "preact";
 import { useQuery } from "../../api/query";
 import { currentWindow, selectionKey, type TimeSelection } from "../../app/time-selection";
+import { ApproximationMark } from "../../charts/approximation-mark";
 import { Sparkline } from "../../charts/sparkline";
 import { format, percent } from "../../ui/format";
 import { type Consumer, type ConsumerKind, loadConsumers } from "./consumers";
@@ -18,6 +19,7 @@ interface TableSpec {
 interface ConsumerTableProps {
   spec: TableSpec;
   consumers: Consumer[] | undefined;
+  approximations: string[] | undefined;
   error: string | null;
 }
 
@@ -57,14 +59,20 @@ export function Busiest({ instance, selection }: { instance: string | undefined;
       <h2 id="group-busy">Busiest</h2>
       <div class="grid">
         {TABLES.map((spec) => (
-          <ConsumerTable key={spec.kind} spec={spec} consumers={data?.[spec.kind]} error={error} />
+          <ConsumerTable
+            key={spec.kind}
+            spec={spec}
+            consumers={data?.[spec.kind]}
+            approximations={data?.approximations}
+            error={error}
+          />
         ))}
       </div>
     </section>
   );
 }
 
-function ConsumerTable({ spec, consumers, error }: ConsumerTableProps): VNode {
+function ConsumerTable({ spec, consumers, approximations, error }: ConsumerTableProps): VNode {
   const id = `busy-${spec.kind}`;
   const rows = error ? [] : (consumers ?? []);
   const cpuMax = Math.max(0.01, ...rows.flatMap(({ cpuTrend }) => cpuTrend.map((value) => value ?? 0)));
@@ -72,7 +80,10 @@ function ConsumerTable({ spec, consumers, error }: ConsumerTableProps): VNode {
 
   return (
     <article class="panel">
-      <h3 id={id}>{spec.title}</h3>
+      <div class="card-title">
+        <h3 id={id}>{spec.title}</h3>
+        {rows.length > 0 && <ApproximationMark approximations={approximations} />}
+      </div>
       <p class="explain">{spec.description}</p>
       <table aria-labelledby={id} hidden={rows.length === 0}>
         <thead>

@@ -1,6 +1,7 @@
 // A chart with a title and a one-sentence description.
 
 import type { VNode } from "preact";
+import { ApproximationMark } from "../../charts/approximation-mark";
 import { TimeSeriesChart, type TimeSeriesProps } from "../../charts/time-series";
 
 export interface CardSpec extends Pick<TimeSeriesProps, "unit" | "mode" | "atLeast" | "legendRows" | "emptyText"> {
@@ -17,9 +18,13 @@ interface ChartCardProps extends Omit<TimeSeriesProps, "label"> {
 
 export function ChartCard({ spec, isBusy, ...chart }: ChartCardProps): VNode {
   const id = `chart-${spec.id}`;
+  const drawn = [chart.data, chart.lastWeek].filter((data) => data?.lines.length);
   return (
     <article class="card" id={id} aria-labelledby={`${id}-title`} data-busy={isBusy || undefined}>
-      <h3 id={`${id}-title`}>{spec.title}</h3>
+      <div class="card-title">
+        <h3 id={`${id}-title`}>{spec.title}</h3>
+        <ApproximationMark approximations={drawn.flatMap((data) => data?.approximations ?? [])} />
+      </div>
       <p class="explain">{spec.description}</p>
       <TimeSeriesChart
         {...spec}

@@ -23,6 +23,10 @@ export interface Consumer {
   isOthers: boolean;
 }
 
+export interface Consumers extends Record<ConsumerKind, Consumer[]> {
+  approximations: string[];
+}
+
 interface Usage {
   cpu: readonly Series[];
   memory: readonly Series[];
@@ -38,7 +42,7 @@ export async function loadConsumers(
   instance: string,
   { from, to }: TimeWindow,
   signal: AbortSignal,
-): Promise<Record<ConsumerKind, Consumer[]>> {
+): Promise<Consumers> {
   const seconds = (to - from) / 1000;
   const step = Math.max(1, Math.ceil(seconds / POINTS));
   const load = (query: string) => queryRange(query, { start: from / 1000, end: to / 1000, step }, signal);
@@ -51,8 +55,12 @@ export async function loadConsumers(
     load(rate("strobe_process_written_bytes_total|strobe_cgroup_io_written_bytes_total")),
   ]);
   const times = Array.from({ length: Math.floor(seconds / step) + 1 }, (_, i) => from / 1000 + i * step);
-  const usage = { cpu, memory, disk: [...read, ...written] };
-  return { process: topConsumers("process", times, usage), cgroup: topConsumers("cgroup", times, usage) };
+  const usage = { cpu: cpu.series, memory: memory.series, disk: [...read.series, ...written.series] };
+  return {
+    process: topConsumers("process", times, usage),
+    cgroup: topConsumers("cgroup", times, usage),
+    approximations: [cpu, memory, read, written].flatMap((result) => result.approximations),
+  };
 }
 
 /** The top consumers by CPU and then by memory, followed by the sum of the others. */

@@ -31,7 +31,8 @@ export async function loadFacts(host: ListedMachine, signal: AbortSignal): Promi
   const seconds = (state === "fresh" ? now() : (last_seen_ms ?? now())) / 1000;
   const cores = `count(count by (cpu) (${hostSelector("node_cpu_seconds_total", instance)}))`;
   const query = `${hostSelector(METRICS.join("|"), instance)} or ${cores}`;
-  return factsOf(await queryRange(query, { start: seconds, end: seconds, step: 1 }, signal));
+  const { series } = await queryRange(query, { start: seconds, end: seconds, step: 1 }, signal);
+  return factsOf(series);
 }
 
 export function factsOf(series: Series[]): HostFacts {

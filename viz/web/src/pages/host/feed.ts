@@ -7,6 +7,7 @@
 import { batch, type Signal, signal } from "@preact/signals";
 import type { ChartHistory, ListedMachine } from "../../api/generated";
 import { live } from "../../api/live";
+import { approximationsOf } from "../../api/promql-results";
 import type { LiveMessage } from "../../api/types/live";
 import { currentWindow, type TimeSelection } from "../../app/time-selection";
 import type { TimeWindow } from "../../app/time-window";
@@ -46,6 +47,8 @@ export class HostFeed {
   private tracker: Tracker | null = null;
   private stepMs = 1000;
   private intervalMs = 1000;
+  /** The infos of the snapshot. Live rows are exact. */
+  private approximations: string[] = [];
   private collectTimer = 0;
   private collectingSinceMs = 0;
   private retryTimer = 0;
@@ -87,6 +90,7 @@ export class HostFeed {
   private receive(message: LiveMessage): void {
     if (message.type === "snapshot") {
       const { data, error } = message.answer;
+      this.approximations = approximationsOf(message.answer);
       if (data) this.applySnapshot(data);
       else this.fail(error ?? "no reason was given");
     } else if (message.type === "columns") {
@@ -114,7 +118,7 @@ export class HostFeed {
       chart.grid = assemble(terms, series.splice(0, terms.length), history, finish);
       chart.isLastPointOpen = false;
       if (!this.selection.fixed) trimEnd(chart.grid);
-      chart.data.value = copyOf(chart.grid);
+      chart.data.value = copyOf(chart.grid, this.approximations);
     }
   }
 
@@ -144,7 +148,7 @@ export class HostFeed {
       if (!chart.grid) continue;
       this.appendPoint(chart, point, readings);
       trim(chart.grid, (start - 2 * this.stepMs) / 1000);
-      chart.data.value = copyOf(chart.grid);
+      chart.data.value = copyOf(chart.grid, this.approximations);
     }
   }
 
@@ -165,10 +169,11 @@ export class HostFeed {
 }
 
 /** The grid is changed in place, while a chart that is off screen holds on to the data it last drew. */
-function copyOf({ times, lines }: Grid): ChartData {
+function copyOf({ times, lines }: Grid, approximations: string[]): ChartData {
   return {
     times: [...times],
     lines: [...lines].map(([name, values]) => ({ name, values: [...values], isMuted: name === "Free" })),
+    approximations,
   };
 }
 

@@ -1,6 +1,7 @@
 // The host's charts a week earlier, moved to the present.
 
 import { postJson } from "../../api/client";
+import { approximationsOf } from "../../api/promql-results";
 import { useQuery } from "../../api/query";
 import { currentWindow, selectionKey, type TimeSelection } from "../../app/time-selection";
 import { rangeMs } from "../../app/time-window";
@@ -39,14 +40,16 @@ async function load(host: string, selection: TimeSelection, aheadMs: number, sig
   const { from, to } = currentWindow(selection);
   const time = { from_ms: Math.round(from - WEEK_MS), to_ms: Math.round(to + aheadMs - WEEK_MS) };
   const request = { host, ...time, pixels: PIXELS, terms: TERMS.map(historyTerm) };
-  const { data } = await postJson("/api/strobe/v1/history", request, signal);
+  const response = await postJson("/api/strobe/v1/history", request, signal);
+  const { data } = response;
+  const approximations = approximationsOf(response);
 
   const series = [...data.terms];
   const moved = { ...data, from: data.from + WEEK_MS };
   return new Map(
     GROUPS.flatMap(({ charts }) => charts).map(({ id, terms, finish }): [string, ChartData] => {
       const { times, lines } = assemble(terms, series.splice(0, terms.length), moved, finish);
-      return [id, { times, lines: [...lines].map(([name, values]) => ({ name, values })) }];
+      return [id, { times, lines: [...lines].map(([name, values]) => ({ name, values })), approximations }];
     }),
   );
 }
