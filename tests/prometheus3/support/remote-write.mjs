@@ -6,6 +6,8 @@ import { post } from "./client.mjs";
 /** Stands for the stale marker, since JavaScript need not keep the bits of a NaN. */
 export const STALE = Symbol("stale");
 const CONTENT_TYPES = { 1: "application/x-protobuf", 2: "application/x-protobuf;proto=io.prometheus.write.v2.Request" };
+/** Three tags, a length, a double and a varint. */
+const SAMPLE_BYTES_MAX = 3 + 1 + 8 + 10;
 
 /** Sends series, and asserts that all are accepted. */
 export async function write(server, series, version = 1) {
@@ -24,7 +26,7 @@ export function encode(series, version) {
   const reference = (symbol) => varint(symbols.push(symbol) - 1);
   const messages = series.map(({ labels, samples = [], histograms = [] }) => {
     const pairs = Object.entries(labels).sort();
-    const floats = samples.map(([atMs, value]) => bytes(2, double(1, value), integer(2, atMs)));
+    const floats = floatSamples(samples);
     const natives = histograms.map(([atMs, it]) => bytes(version === 1 ? 4 : 3, histogram(it), integer(15, atMs)));
     if (version === 1) return bytes(1, pairs.map(label), floats, natives);
     return bytes(5, bytes(1, pairs.flat().map(reference)), floats, natives);
@@ -35,6 +37,32 @@ export function encode(series, version) {
 /** Snappy without compression: the length, then one literal whose length takes 4 bytes. */
 export const snappy = (message) =>
   concat([varint(message.length), Buffer.of(0xfc), Buffer.from(Uint32Array.of(message.length - 1).buffer), message]);
+
+/** Writes all samples into one buffer, since the aged store has millions of them. */
+function floatSamples(samples) {
+  const buffer = Buffer.allocUnsafe(samples.length * SAMPLE_BYTES_MAX);
+  let end = 0;
+  for (const [atMs, value] of samples) {
+    // The sample's tag, its length, the value as field 1, and the time as field 2.
+    const start = end;
+    buffer[start] = 0x12;
+    buffer[start + 2] = 0x09;
+    if (value === STALE) float(STALE).copy(buffer, start + 3);
+    else buffer.writeDoubleLE(value, start + 3);
+    buffer[start + 11] = 0x10;
+    end = start + 12;
+
+    let rest = atMs;
+    while (rest >= 128) {
+      const higher = Math.floor(rest / 128);
+      buffer[end++] = 128 + (rest - higher * 128);
+      rest = higher;
+    }
+    buffer[end++] = rest;
+    buffer[start + 1] = end - start - 2;
+  }
+  return buffer.subarray(0, end);
+}
 
 function histogram({ count, sum, schema, zeroThreshold, zeroCount, negative, positive, bounds, isFloat, isGauge }) {
   return [

@@ -18,8 +18,8 @@ const FEATURES = {
 };
 /** Slower than the defaults, so that a loaded machine causes no elections. */
 const CLUSTER_TIMING = ["--set=broker.cluster_heartbeat=1s", "--set=broker.cluster_election=3s"];
-/** Rebalancing ends within 5 % of half of the 256 shards. */
-const FAIR_SHARDS_MAX = 135;
+/** Rebalancing ends when each broker is within 5 % of its share of the 256 shards. */
+const fairShardsMax = (brokerCount) => Math.ceil((256 / brokerCount) * 1.05);
 
 const root = mkdtempSync(join(tmpdir(), "strobe-prometheus3-"));
 const brokers = [];
@@ -68,19 +68,29 @@ export function startBroker(args = [], options = {}) {
   return broker;
 }
 
-/** Returns 2 brokers once each owns its share of the shards. */
-export async function startCluster(args = [], options = {}) {
-  const pair = await Promise.all([0, 1].map(() => startBroker([...CLUSTER_TIMING, ...args], options)));
-  const [first, second] = pair;
+/** Returns the brokers once each owns its share of the shards. */
+export async function startCluster(args = [], options = {}, size = 2) {
+  const cluster = await Promise.all(
+    Array.from({ length: size }, () => startBroker([...CLUSTER_TIMING, ...args], options)),
+  );
+  const [first, ...others] = cluster;
   await first.command("cluster", "init");
-  await second.command("cluster", "join", first.quic, "--token", (await first.command("cluster", "token")).trim());
-  for (const broker of pair) {
+  for (const other of others) {
+    await other.command("cluster", "join", first.quic, "--token", (await first.command("cluster", "token")).trim());
+  }
+  await untilBalanced(cluster);
+  return cluster;
+}
+
+/** Waits until every broker sees all members up, each with its share of the shards. */
+export async function untilBalanced(cluster) {
+  const hasShare = (member) => !member.down && member.shards > 0 && member.shards <= fairShardsMax(cluster.length);
+  for (const broker of cluster) {
     await until("the shards are balanced", async () => {
       const { members } = await broker.get("cluster").catch(() => ({}));
-      return members?.length === 2 && members.every((it) => !it.down && it.shards > 0 && it.shards <= FAIR_SHARDS_MAX);
+      return members?.length === cluster.length && members.every(hasShare);
     });
   }
-  return pair;
 }
 
 export function prometheusPath(name, version) {
@@ -90,8 +100,8 @@ export function prometheusPath(name, version) {
   return path;
 }
 
-/** `config` gets the listen address, and returns prometheus.yml as an object. */
-export async function startPrometheus({ version = 3, data = temporaryDir(), config = () => ({}) } = {}) {
+/** `config` gets the listen address, and returns prometheus.yml as an object. `span` must cover all samples. */
+export async function startPrometheus({ version = 3, data = temporaryDir(), config = () => ({}), span = "2d" } = {}) {
   const address = await freeAddress("tcp");
   const file = join(temporaryDir(), "prometheus.yml");
   writeFileSync(file, JSON.stringify(config(address)));
@@ -101,8 +111,8 @@ export async function startPrometheus({ version = 3, data = temporaryDir(), conf
     `--web.listen-address=${address}`,
     `--enable-feature=${FEATURES[version]}`,
     // Without compaction, blocks do not change while a test reads them.
-    "--storage.tsdb.min-block-duration=2d",
-    "--storage.tsdb.max-block-duration=2d",
+    `--storage.tsdb.min-block-duration=${span}`,
+    `--storage.tsdb.max-block-duration=${span}`,
     "--scrape.discovery-reload-interval=100ms",
     "--web.enable-admin-api",
     "--web.enable-remote-write-receiver",
@@ -112,5 +122,5 @@ export async function startPrometheus({ version = 3, data = temporaryDir(), conf
 
   // A test beside this one may have taken the port meanwhile.
   assert.match((await ended).output, /in use/);
-  return startPrometheus({ version, data, config });
+  return startPrometheus({ version, data, config, span });
 }
