@@ -46,12 +46,14 @@ export async function startAgedBrokers({ brokerCount, args, tiers }, history, ru
   return brokers;
 }
 
-/** Returns the times after which a broker has all raw samples, and all minutes. */
+/** Returns the times after which a broker has all raw samples, and at least minutes. */
 export function horizonOf(broker) {
   const path = join(broker.state, "store/segments/horizon");
   if (!existsSync(path)) return { rawFromMs: -Infinity, minutesFromMs: -Infinity };
   const [rawMs, minutesMs] = readFileSync(path, "utf8").split(" ").map(Number);
-  return { rawFromMs: rawMs - 1, minutesFromMs: minutesMs - 1 };
+
+  // Minutes may be dropped where spare raw samples stay.
+  return { rawFromMs: rawMs - 1, minutesFromMs: Math.min(minutesMs, rawMs) - 1 };
 }
 
 /** Sends a request. Like Prometheus, it retries while a broker of the cluster is not connected yet. */
