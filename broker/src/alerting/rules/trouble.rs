@@ -8,6 +8,8 @@ use strobe_rules::rule_state::RuleSettings;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum RuleTrouble {
     Failing,
+    /// Its queries are answered, but with a warning that data is missing.
+    Incomplete,
     Slow,
     Cycle,
 }
@@ -27,7 +29,8 @@ pub(crate) struct TroubleWatch {
 impl RuleTrouble {
     /// Returns whether an alert is one of these.
     pub(crate) fn has_raised(alert: &ReportedAlert) -> bool {
-        let names = [Self::Failing, Self::Slow, Self::Cycle].map(Self::alert_name);
+        let names =
+            [Self::Failing, Self::Incomplete, Self::Slow, Self::Cycle].map(Self::alert_name);
         alert.origin.is_none()
             && alert.ends_ms.is_none()
             && names.contains(&alert.labels.value(ALERT_NAME))
@@ -42,6 +45,9 @@ impl RuleTrouble {
 
         let summary = match self {
             Self::Failing => "A rule is failing, so its condition is not being monitored",
+            Self::Incomplete => {
+                "Rules are evaluated on incomplete data, so alerts may not fire or resolve"
+            }
             Self::Slow => "A rule group cannot keep up with its interval",
             Self::Cycle => "Recording rules form a dependency cycle",
         };
@@ -58,6 +64,7 @@ impl RuleTrouble {
     fn alert_name(self) -> &'static str {
         match self {
             Self::Failing => "StrobeRuleFailing",
+            Self::Incomplete => "StrobeRuleDataIncomplete",
             Self::Slow => "StrobeRuleGroupSlow",
             Self::Cycle => "StrobeRuleCycle",
         }
@@ -86,8 +93,11 @@ impl TroubleWatch {
             self.description = description;
         }
 
-        let lasting_ms =
-            if self.trouble == RuleTrouble::Slow { SLOW_FOR_MS } else { FAILING_FOR_MS };
+        let lasting_ms = match self.trouble {
+            RuleTrouble::Slow => SLOW_FOR_MS,
+            RuleTrouble::Incomplete if is_bad == Some(true) => INCOMPLETE_FOR_MS,
+            RuleTrouble::Failing | RuleTrouble::Incomplete | RuleTrouble::Cycle => FAILING_FOR_MS,
+        };
         if lasting_ms <= now_ms - self.same_since_ms {
             self.is_troubled = is_bad;
         }
@@ -95,6 +105,8 @@ impl TroubleWatch {
 }
 
 const FAILING_FOR_MS: u64 = 10_000;
+/// A broker that restarts leaves the data incomplete for a while.
+const INCOMPLETE_FOR_MS: u64 = 300_000;
 const SLOW_FOR_MS: u64 = 60_000;
 const DESCRIPTION_CHARS_MAX: usize = 2000;
 
@@ -111,5 +123,16 @@ mod tests {
             watch.is_troubled
         });
         assert_eq!(verdicts, [None, None, None, Some(true), Some(true), Some(false)]);
+    }
+
+    #[test]
+    fn incomplete_data_is_trouble_after_five_minutes_and_ends_soon() {
+        let mut watch = TroubleWatch::new(RuleTrouble::Incomplete);
+        let rounds = [(0, true), (299, true), (300, true), (315, false), (330, false)];
+        let verdicts = rounds.map(|(second, is_bad)| {
+            watch.observe(is_bad.then(String::new), second * 1000);
+            watch.is_troubled
+        });
+        assert_eq!(verdicts, [None, None, Some(true), Some(true), Some(false)]);
     }
 }

@@ -43,6 +43,7 @@ struct RunningGroup {
     /// Cancels the group's round when the group is dropped.
     caller: CallerHandle,
     failing: TroubleWatch,
+    incomplete: TroubleWatch,
     slow: TroubleWatch,
 }
 
@@ -207,6 +208,7 @@ impl RuleTenure {
         wanted.extend(
             (!cycles.is_empty()).then(|| RuleTrouble::Cycle.alert(&cycles.join("\n"), settings)),
         );
+        wanted.extend(self.incomplete_data_alert());
 
         for running in self.groups.values() {
             for watch in [&running.failing, &running.slow]
@@ -242,6 +244,20 @@ impl RuleTenure {
             .into_values()
             .for_each(|alert| self.ledger.apply(ReportedAlert { ends_ms: Some(now_ms), ..alert }));
     }
+
+    /// Returns one alert for all groups, since a broker that is down leaves all of them without its data.
+    fn incomplete_data_alert(&self) -> Option<ReportedAlert> {
+        let alert =
+            |description| RuleTrouble::Incomplete.alert(description, &self.rule_set.settings);
+        let watches = || self.groups.values().map(|running| &running.incomplete);
+        if let Some(watch) = watches().find(|watch| watch.is_troubled == Some(true)) {
+            return Some(alert(&watch.description));
+        }
+
+        // Until all groups have been watched for long enough, an alert from before stays as it is.
+        let is_undecided = watches().any(|watch| watch.is_troubled.is_none());
+        self.troubles.get(&alert("").labels).filter(|_| is_undecided).cloned()
+    }
 }
 
 impl Drop for RuleTenure {
@@ -252,13 +268,16 @@ impl Drop for RuleTenure {
 
 impl RunningGroup {
     fn new(state: RuleGroupState) -> Self {
-        let [failing, slow] = [RuleTrouble::Failing, RuleTrouble::Slow].map(TroubleWatch::new);
+        let [failing, incomplete, slow] =
+            [RuleTrouble::Failing, RuleTrouble::Incomplete, RuleTrouble::Slow]
+                .map(TroubleWatch::new);
         Self {
             status: GroupStatus::new(state),
             standing: Arc::default(),
             watches: Arc::default(),
             caller: CallerHandle::default(),
             failing,
+            incomplete,
             slow,
         }
     }
@@ -269,6 +288,15 @@ impl RunningGroup {
                 .map(|why| format!("The rule {} is failing: {why}", rule.definition().name))
         };
         self.failing.observe(status.state.rules().iter().find_map(failure), now_ms);
+
+        let lack = |rule: &RuleState| {
+            let why = rule.partial_reason().filter(|_| rule.last_error().is_none())?;
+            Some(format!(
+                "The rule {} cannot be evaluated fully, because {why}",
+                rule.definition().name
+            ))
+        };
+        self.incomplete.observe(status.state.rules().iter().find_map(lack), now_ms);
 
         // A quick group also misses rounds when the workers have too many others to do.
         let duration_ms = i64::try_from(status.duration.as_millis()).unwrap_or(i64::MAX);
