@@ -106,7 +106,7 @@ impl RollupWriter<'_> {
                     query.limits,
                     query.deadline,
                 );
-                is_complete &= query.engine.notes().is_empty();
+                is_complete &= query.engine.store().warnings().is_empty();
                 output
             })?;
             let QueryOutput::Vector(samples) = output else { continue };
