@@ -6,6 +6,7 @@ use crate::output::print;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
+use strobe_broker::api::moment;
 
 struct StatusSurvey<'a> {
     to: &'a BrokerTarget,
@@ -33,6 +34,7 @@ pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, String> {
         survey.problems.insert(format!("lost hosts: {lost}; see `strobe hosts`"));
     }
 
+    raw_samples(&cluster).inspect(|text| print(&format!("History  {text}")));
     survey.targets().inspect(|text| print(&format!("Targets  {text}")));
 
     // One part that fails must not hide the others.
@@ -51,6 +53,22 @@ pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, String> {
         print(&format!("Problem  {problem}"));
     }
     Ok(if survey.problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Says how far back queries are exact. Returns `None` until a broker has sealed samples.
+fn raw_samples(cluster: &Value) -> Option<String> {
+    let reaches = || items(&cluster["members"]).iter().map(|member| &member["raw_samples"]);
+    let expired = reaches().filter(|reach| reach["has_expired"] == true);
+
+    // A query reads raw samples only where every broker has them.
+    let (from_ms, before) = match expired.filter_map(|reach| reach["from_ms"].as_i64()).max() {
+        Some(from_ms) => (from_ms, "rollups before"),
+        None => {
+            (reaches().filter_map(|reach| reach["from_ms"].as_i64()).min()?, "none have expired")
+        }
+    };
+    let days = cluster["now_ms"].as_i64()?.saturating_sub(from_ms).max(0) as f64 / DAY_MS;
+    Some(format!("raw samples since {} ({days:.1} days); {before}", moment(from_ms)))
 }
 
 impl StatusSurvey<'_> {
@@ -104,6 +122,7 @@ impl StatusSurvey<'_> {
     }
 }
 
+const DAY_MS: f64 = 86_400_000.0;
 const LOG_PROBLEMS: [[&str; 2]; 3] = [
     [
         r#"count(strobe_log_input_sources{input="files"} == 0)"#,

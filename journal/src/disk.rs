@@ -239,6 +239,20 @@ pub fn free_bytes(path: &Path) -> io::Result<u64> {
     Ok(stat.blocks_available().saturating_mul(stat.fragment_size()))
 }
 
+/// Returns how many more bytes would have to be free for a quarter of the file system of `path` to be.
+///
+/// # Errors
+/// An I/O operation failed.
+#[doc(hidden)]
+pub fn quarter_shortfall_bytes(path: &Path) -> io::Result<u64> {
+    // As in `df`, blocks that are reserved count neither as used nor as free.
+    let stat = nix::sys::statvfs::statvfs(path)?;
+    let used_bytes =
+        stat.blocks().saturating_sub(stat.blocks_free()).saturating_mul(stat.fragment_size());
+    let free_bytes = free_bytes(path)?;
+    Ok((used_bytes.saturating_add(free_bytes) / 4).saturating_sub(free_bytes))
+}
+
 fn check_hook(call: DiskCall<'_>) -> io::Result<()> {
     match ask_hook(call) {
         CallOutcome::Pass | CallOutcome::Short(_) => Ok(()),

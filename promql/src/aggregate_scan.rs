@@ -7,16 +7,16 @@
 //! The fast path is taken only where it gives the same answer: there is one metric name, so that dropping
 //! it makes no two series equal, and the sources differ in `job` or `instance`.
 
-use crate::aggregate::{Aggregation, fold, group_labels};
+use crate::aggregate::{Aggregation, aggregate, fold, group_labels};
 use crate::call_arguments::range_argument;
 use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
+use crate::pieces::LeafPiece;
 use crate::range_functions::RangeOutput;
 use crate::reduce::{LeafReduction, StepReducer};
-use crate::rollup_plan::ReadPlan;
 use crate::syntax::{matchers, millis, without_parens};
-use crate::value::{NAME, SeriesLabels, StepGrid, StepSeries, Vector};
+use crate::value::{NAME, SeriesLabels, StepGrid, StepSeries, Vector, drop_names};
 use promql_parser::parser::{AggregateExpr, Expr, LabelModifier, VectorSelector};
 use std::collections::{HashMap, HashSet};
 use strobe_store::{MatchOp, SelectedPart};
@@ -34,6 +34,14 @@ struct SeriesClasses {
     class_of: Vec<usize>,
     /// The first series of each class.
     representatives: Vec<usize>,
+}
+
+/// What is done with the series of the operand.
+#[derive(Clone, Copy)]
+struct ScanAggregation<'a> {
+    aggregation: Aggregation,
+    modifier: Option<&'a LabelModifier>,
+    keeps_name: bool,
 }
 
 /// The operand of an aggregation, if it is a selector or a range function over one.
@@ -64,36 +72,61 @@ impl Evaluation<'_> {
         if self.overlay_for(selector, leaf.time_range()).is_some() {
             return Ok(None);
         }
-        let mut plan = ReadPlan::for_leaf(&leaf, self.store, self.options);
-        let parts = self.select(&matchers(selector)?, &mut plan)?;
-        plan.warn_if_cut(&leaf, self.store);
+        let operation =
+            ScanAggregation { aggregation, modifier: expr.modifier.as_ref(), keeps_name };
+        let aggregated = self.join_pieces(&matchers(selector)?, &leaf, |piece| {
+            // Only labels are saved here. The values of every series are held until the fold, so the same limit
+            // applies as on the general path.
+            self.check_piece_size(piece, &leaf)?;
 
-        // Series with equal labels have to be merged first, which only the general path does.
-        if !all_series_differ(&parts) {
-            return Ok(None);
-        }
-        let series: usize = parts.iter().map(SelectedPart::len).sum();
+            let parameter = parameter.get(piece.steps.clone()).unwrap_or_default();
+            let mut vector = match all_series_differ(&piece.parts) {
+                true => self.fold_piece(piece, operation, parameter)?,
+                false => self.aggregate_merged(piece, operation, parameter)?,
+            };
+            if let Some(part) = piece.parts.first().filter(|_| !vector.is_empty()) {
+                self.annotate_window(&leaf.reducer, part.label(0, NAME).unwrap_or_default());
+            }
 
-        // Only labels are saved here. The values of every series are held until the fold, so the same limit
-        // applies as on the general path.
-        self.meter.check_vector_size(series, steps.count)?;
+            // Groups were numbered in the order of the store's parts, which should not show in the answer.
+            vector.sort_by(|a, b| a.labels.cmp(&b.labels));
+            Ok(vector)
+        })?;
+        Ok(Some(aggregated))
+    }
 
-        let groups = find_groups(&parts, expr.modifier.as_ref(), keeps_name);
-        let found = self.scan_parts(&parts, &plan, |position, column| {
+    /// Takes the general path for one piece, because series with equal labels have to be merged first.
+    fn aggregate_merged(
+        &self,
+        piece: &LeafPiece,
+        operation: ScanAggregation<'_>,
+        parameter: &[f64],
+    ) -> Result<Vector, QueryError> {
+        let ScanAggregation { aggregation, modifier, keeps_name } = operation;
+        let series = self.scan_piece(piece)?;
+        let series = if keeps_name { series } else { drop_names(series) };
+        aggregate(aggregation, series, modifier, parameter, &self.meter)
+    }
+
+    fn fold_piece(
+        &self,
+        piece: &LeafPiece,
+        operation: ScanAggregation<'_>,
+        parameter: &[f64],
+    ) -> Result<Vector, QueryError> {
+        let ScanAggregation { aggregation, modifier, keeps_name } = operation;
+        let groups = find_groups(&piece.parts, modifier, keeps_name);
+        let found = self.scan_parts(&piece.parts, &piece.plan, |position, column| {
             let group = groups
                 .group_of
                 .get(position.part_index)
                 .and_then(|of| of.get(position.series_index))
                 .copied();
             let group = group.ok_or(QueryError::Internal("a series without a group"))?;
-            let Some(values) = plan.reduce(&leaf, column, &self.meter)? else { return Ok(None) };
+            let Some(values) = column.reduce(&piece.leaf, &self.meter)? else { return Ok(None) };
             self.meter.memory.charge(size_of_val(&values[..]))?;
             Ok(Some((group, values)))
         })?;
-
-        if let Some(part) = parts.first().filter(|_| !found.is_empty()) {
-            self.annotate_window(&leaf.reducer, part.label(0, NAME).unwrap_or_default());
-        }
 
         let mut members: Vec<Vec<&[f64]>> = vec![Vec::new(); groups.labels.len()];
         for (group, values) in &found {
@@ -114,10 +147,7 @@ impl Evaluation<'_> {
                 out.push(series);
             }
         }
-
-        // Groups were numbered in the order of the store's parts, which should not show in the answer.
-        out.sort_by(|a, b| a.labels.cmp(&b.labels));
-        Ok(Some(out))
+        Ok(out)
     }
 
     /// Returns `None` if the operand is not of a form that the fast path can take.

@@ -9,6 +9,7 @@ use crate::limits::QueryLimits;
 use crate::notes::QueryNotes;
 use crate::options::ReadOptions;
 use crate::peers::PeerSelector;
+use crate::read_plan::ReadBudget;
 use crate::reduce::LeafReduction;
 use crate::scope::LabelScope;
 use crate::syntax::{self, millis};
@@ -32,6 +33,7 @@ pub(crate) struct Evaluation<'a> {
     /// The query's own range, which `@ start()` and `@ end()` mean even inside a subquery.
     pub(crate) range: TimeRange,
     pub(crate) samples_scanned: AtomicU64,
+    pub(crate) budget: ReadBudget,
     pub(crate) notes: &'a QueryNotes,
     pub(crate) audience: QueryAudience,
     pub(crate) version: PromQlVersion,
@@ -113,6 +115,10 @@ impl Evaluation<'_> {
                 Err(before) => -millis(before.duration())?,
             }),
         })
+    }
+
+    pub(crate) fn samples_scanned(&self) -> u64 {
+        self.samples_scanned.load(Ordering::Relaxed)
     }
 
     /// Charges scanned samples against the limit of the whole query.

@@ -12,7 +12,7 @@ use crate::notes::QueryNotes;
 use crate::options::ReadOptions;
 use crate::parse::{parse, parse_for_step};
 use crate::peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores};
-use crate::rollup_plan::ReadPlan;
+use crate::read_plan::ReadBudget;
 use crate::scope::LabelScope;
 use crate::standing::{SharedWork, StandingQuery, StandingRound, answer_peer};
 use crate::syntax::{matchers, millis, without_parens};
@@ -284,12 +284,32 @@ impl QueryEngine {
             meter: WorkMeter::new(deadline, limits.values_max).with_memory(memory),
             range,
             samples_scanned: AtomicU64::new(0),
+            budget: ReadBudget::default(),
             notes: &self.notes,
             audience: self.audience,
             shortcut: None,
             version: self.version,
             histograms: HistogramUse::new(self.returns_histograms),
         })
+    }
+
+    /// Calls `attempt`, and again with coarser tiers for as long as it fails by reading too much.
+    fn evaluate<'a>(
+        &'a self,
+        range: TimeRange,
+        limits: &'a QueryLimits,
+        deadline: Deadline<'a>,
+        attempt: impl Fn(&mut Evaluation<'a>) -> Result<QueryOutput, QueryError>,
+    ) -> Result<QueryOutput, QueryError> {
+        let mut budget = ReadBudget::default();
+        loop {
+            let mut evaluation = Evaluation { budget, ..self.evaluation(range, limits, deadline)? };
+            budget = match attempt(&mut evaluation) {
+                Ok(output) => return Ok(output),
+                Err(error) => evaluation.budget.after(&error).ok_or(error)?,
+            };
+            self.notes.forget_approximations();
+        }
     }
 
     /// Evaluates a query at one moment.
@@ -304,7 +324,7 @@ impl QueryEngine {
         deadline: Deadline<'_>,
     ) -> Result<QueryOutput, QueryError> {
         let (expr, range) = (parse(text)?, TimeRange { start_ms: at_ms, end_ms: at_ms });
-        Self::instant_parsed(&expr, &self.evaluation(range, limits, deadline)?)
+        self.evaluate(range, limits, deadline, |evaluation| Self::instant_parsed(&expr, evaluation))
     }
 
     /// Evaluates a query that is asked repeatedly, with the result of [`Self::instant`] up to the order of
@@ -322,14 +342,14 @@ impl QueryEngine {
     ) -> Result<StandingAnswer, QueryError> {
         let round = StandingRound::new(&self.standing, query.interval_ms);
         let range = TimeRange { start_ms: at_ms, end_ms: at_ms };
-        let mut evaluation = self.evaluation(range, limits, deadline)?;
-
-        // Summaries give Prometheus' functions, not the charts' variants. They are shared by all queries, and
-        // so know nothing of a scope.
-        if self.audience == QueryAudience::PrometheusClient && !self.scope.is_limited() {
-            evaluation.shortcut = Some(&round);
-        }
-        let output = Self::instant_parsed(&query.expr, &evaluation);
+        let output = self.evaluate(range, limits, deadline, |evaluation| {
+            // Summaries give Prometheus' functions, not the charts' variants. They are shared by all queries, and
+            // so know nothing of a scope.
+            if self.audience == QueryAudience::PrometheusClient && !self.scope.is_limited() {
+                evaluation.shortcut = Some(&round);
+            }
+            Self::instant_parsed(&query.expr, evaluation)
+        });
 
         query.keep(round.finish(), output.is_ok());
         self.standing.expire(at_ms);
@@ -369,9 +389,9 @@ impl QueryEngine {
                 if let Some(series) = evaluation.read_overlay_raw(&matrix.vs, range)? {
                     return Ok(QueryOutput::Matrix(series));
                 }
-                let parts =
-                    evaluation.select(&matchers(&matrix.vs)?, &mut ReadPlan::samples(range))?;
-                return Ok(QueryOutput::Matrix(evaluation.scan_raw(&parts, range)?));
+                return Ok(QueryOutput::Matrix(
+                    evaluation.read_raw(&matchers(&matrix.vs)?, range)?,
+                ));
             }
             Expr::Subquery(subquery) => {
                 return Ok(QueryOutput::Matrix(evaluation.subquery(subquery, steps)?));
@@ -415,8 +435,17 @@ impl QueryEngine {
             )));
         }
 
-        let evaluation = self.evaluation(range, limits, deadline)?;
-        let vector = match evaluation.eval_result(&expr, steps)? {
+        self.evaluate(range, limits, deadline, |evaluation| {
+            Self::range_parsed(&expr, steps, evaluation)
+        })
+    }
+
+    fn range_parsed(
+        expr: &Expr,
+        steps: StepGrid,
+        evaluation: &Evaluation<'_>,
+    ) -> Result<QueryOutput, QueryError> {
+        let vector = match evaluation.eval_result(expr, steps)? {
             ExpressionValue::Scalar(values) => {
                 // The result is always a matrix, so a scalar becomes one series without labels.
                 vec![StepSeries { labels: SeriesLabels::default(), values }]

@@ -61,9 +61,12 @@ mod windows;
 
 // Reading the store.
 mod aggregate_scan;
+mod equal_series;
 mod overlay_scan;
+mod pieces;
+mod read_plan;
 mod reduce;
-mod rollup_plan;
+mod rollups;
 mod selector;
 mod shortage;
 
@@ -100,6 +103,7 @@ pub use value::{NAME, RawSeries, Sample, SeriesLabels, number};
 pub use {
     annotations::is_warning,
     native_histograms::{HistogramSeries, regroup_histograms},
+    notes::is_approximation,
     parse::prettify,
     version::PromQlVersion,
 };

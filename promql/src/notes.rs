@@ -1,5 +1,6 @@
 //! Remarks on a result that is complete but may surprise the user: Prometheus' "infos".
 
+use crate::read_plan::Tier;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,12 +14,39 @@ pub(crate) struct QueryNotes {
     returns_histograms: Arc<AtomicBool>,
 }
 
+/// Returns whether one of an engine's notes says that rollups have answered in place of raw samples.
+#[must_use]
+pub fn is_approximation(note: &str) -> bool {
+    note.starts_with(APPROXIMATED)
+}
+
 impl QueryNotes {
     pub(crate) fn add(&self, note: &str) {
         let mut notes = self.lock();
         if notes.len() < NOTES_MAX {
             notes.insert(note.to_owned());
         }
+    }
+
+    /// Says that a part of the result comes from rollups, and why.
+    pub(crate) fn add_approximation(&self, tier: Tier, reason: &str) {
+        let resolution = match tier {
+            Tier::Raw => return,
+            Tier::Minutes => "1-minute",
+            Tier::Hours => "1-hour",
+        };
+        self.add(&format!("{APPROXIMATED} {resolution} rollups: {reason}"));
+    }
+
+    /// Says that a part of the result comes from rollups, because raw samples begin only at `raw_from_ms`.
+    pub(crate) fn add_expiry(&self, tier: Tier, raw_from_ms: i64) {
+        let time = strobe_wire::utc::rfc3339(raw_from_ms);
+        self.add_approximation(tier, &format!("raw samples before {time} have expired"));
+    }
+
+    /// Takes back what an attempt has said of its tiers, before the next one chooses others.
+    pub(crate) fn forget_approximations(&self) {
+        self.lock().retain(|note| !is_approximation(note));
     }
 
     pub(crate) fn all(&self) -> Vec<String> {
@@ -46,4 +74,6 @@ impl QueryNotes {
     }
 }
 
+/// The web app recognises such notes by how they begin, up to the word "rollups".
+const APPROXIMATED: &str = "approximated from";
 const NOTES_MAX: usize = 20;

@@ -66,6 +66,7 @@ pub struct PeerSelection<'a> {
 pub enum PeerSelectionResult {
     /// Everything that the peers have, to be read together with the local store.
     All(PeerParts),
-    /// A peer has only rollups for that time. The selection must be repeated with this step, in ms.
+    /// A peer has only rollups for that time, and proposes this step, in ms. It does so only for a window that the step
+    /// divides, which the engine never names.
     Coarser(i64),
 }

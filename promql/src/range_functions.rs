@@ -6,97 +6,116 @@
 
 use crate::absent::absent;
 use crate::error::QueryError;
+use crate::rollups::RollupWindow;
 use crate::statistics::{
     CompensatedSum, differ, direct_mean, largest, mean, quantile, smallest, sum, variance,
 };
+use crate::summaries::MetricKind::{self, Counter, Gauge};
 use crate::summaries::SummaryUse::{self, Change, Extremes, Jumps, Moments, Tail, Total};
 use crate::summaries::{ChangeSummary, MomentsSummary, TailSummary};
-use crate::value::{ABSENT, Sample, Vector, count, is_absent, seconds};
+use crate::value::{Sample, Vector, count, seconds};
 use crate::version::PromQlVersion;
 use crate::windows::{SampleWindow, SeriesWindows};
-use RollupUse::{FoldsRows, NeedsEverySample, TakesRowLastsAsSamples};
+use RollupUse::{Close, Rough};
 use promql_parser::parser::Expr;
 use promql_parser::parser::value::ValueType;
 use std::num::NonZeroUsize;
 
 /// Every function over a range vector, in alphabetical order.
 pub(crate) const RANGE_FUNCTIONS: &[RangeFunction] = &[
-    entry("absent_over_time", FoldsRows(|_| 1.0), |windows| windows.map_values(|_| 1.0))
+    entry("absent_over_time", Close(|_| Some(1.0)), |windows| windows.map_values(|_| 1.0))
         .with_summary(Extremes(|_, _| Some(1.0)))
         .with_output(RangeOutput::Combined(absent)),
-    entry("avg_over_time", FoldsRows(mean_of_rows), |windows| match windows.timing.version {
+    entry("avg_over_time", Close(|rows| Some(rows.sum() / rows.count())), |windows| match windows
+        .timing
+        .version
+    {
         PromQlVersion::V2 => windows.map_values(mean),
         PromQlVersion::V3 => windows.map_values(direct_mean),
     })
     .with_summary(Total(|total, _| Some(total.sum.value() / count(total.count.get())))),
-    entry("changes", NeedsEverySample, |windows| windows.map_values(changes))
+    entry("changes", Rough(|rows| Some(rows.changes())), |windows| windows.map_values(changes))
         .with_summary(Jumps(|jumps, _| Some(count(jumps.changes)))),
-    entry("count_over_time", FoldsRows(|rows| rows.sample_count), |windows| {
+    entry("count_over_time", Close(|rows| Some(rows.count())), |windows| {
         windows.map_values(|values| count(values.len()))
     })
     .with_summary(Total(|total, _| Some(count(total.count.get())))),
-    entry("delta", TakesRowLastsAsSamples, |windows| windows.map(delta))
-        .with_summary(Change(|change, window| extrapolated(change, window, MetricKind::Gauge))),
-    entry("deriv", TakesRowLastsAsSamples, |windows| windows.map(deriv))
+    entry("delta", Close(|rows| change_of_rows(rows, Gauge)), |windows| windows.map(delta))
+        .with_summary(Change(|change, window| extrapolated(change, window, Gauge))),
+    entry("deriv", Close(|rows| slope(&rows.moments()?)), |windows| windows.map(deriv))
         .with_summary(Moments(|moments, _| slope(moments))),
-    entry("double_exponential_smoothing", NeedsEverySample, |windows| windows.map(holt_winters))
-        .with_parameter_check(check_smoothing_factor),
-    entry("first_over_time", NeedsEverySample, |windows| {
+    entry("double_exponential_smoothing", Rough(smoothing_of_rows), |windows| {
+        windows.map(holt_winters)
+    })
+    .with_parameter_check(check_smoothing_factor),
+    entry("first_over_time", Rough(|rows| Some(rows.first().value)), |windows| {
         windows.map(|it| it.values.first().copied())
     })
     .with_output(RangeOutput::KeepsName),
     // Prometheus 2's name for `double_exponential_smoothing`. The parser knows only the newer one.
-    entry("holt_winters", NeedsEverySample, |windows| windows.map(holt_winters))
+    entry("holt_winters", Rough(smoothing_of_rows), |windows| windows.map(holt_winters))
         .with_parameter_check(check_smoothing_factor)
         .with_signature(&[ValueType::Matrix, ValueType::Scalar, ValueType::Scalar]),
-    entry("idelta", NeedsEverySample, |windows| windows.map(idelta))
+    entry("idelta", Rough(|rows| rows.over_last_two(Gauge, idelta)), |windows| windows.map(idelta))
         .with_summary(Tail(|tail, window| of_last_two(tail, window, idelta))),
-    entry("increase", TakesRowLastsAsSamples, |windows| windows.map(increase))
-        .with_summary(Change(|change, window| extrapolated(change, window, MetricKind::Counter))),
-    entry("irate", NeedsEverySample, |windows| windows.map(irate))
+    entry("increase", Close(|rows| change_of_rows(rows, Counter)), |windows| windows.map(increase))
+        .with_summary(Change(|change, window| extrapolated(change, window, Counter))),
+    entry("irate", Rough(|rows| rows.over_last_two(Counter, irate)), |windows| windows.map(irate))
         .with_summary(Tail(|tail, window| of_last_two(tail, window, irate))),
-    entry("last_over_time", FoldsRows(last_of_rows), |windows| windows.map(last))
+    entry("last_over_time", Close(|rows| Some(rows.last().value)), |windows| windows.map(last))
         .with_summary(Tail(|tail, _| Some(tail.last.value)))
         .with_output(RangeOutput::KeepsName),
-    entry("mad_over_time", NeedsEverySample, |windows| windows.map_values(median_deviation)),
-    entry("max_over_time", FoldsRows(|rows| largest(rows.max)), |windows| {
+    entry("mad_over_time", Rough(|rows| rows.over_last_values(median_deviation)), |windows| {
+        windows.map(median_deviation)
+    }),
+    entry("max_over_time", Close(|rows| Some(rows.extremes().max)), |windows| {
         windows.map_values(largest)
     })
     .with_summary(Extremes(|extremes, _| Some(extremes.max))),
-    entry("min_over_time", FoldsRows(|rows| smallest(rows.min)), |windows| {
+    entry("min_over_time", Close(|rows| Some(rows.extremes().min)), |windows| {
         windows.map_values(smallest)
     })
     .with_summary(Extremes(|extremes, _| Some(extremes.min))),
-    entry("predict_linear", TakesRowLastsAsSamples, |windows| windows.map(predict_linear))
+    entry("predict_linear", Close(prediction_of_rows), |windows| windows.map(predict_linear))
         .with_summary(Moments(predict_from_moments)),
-    entry("present_over_time", FoldsRows(|_| 1.0), |windows| windows.map_values(|_| 1.0))
+    entry("present_over_time", Close(|_| Some(1.0)), |windows| windows.map_values(|_| 1.0))
         .with_summary(Extremes(|_, _| Some(1.0))),
-    entry("quantile_over_time", NeedsEverySample, |windows| windows.map(quantile_over_time)),
-    entry("rate", TakesRowLastsAsSamples, |windows| windows.map(rate))
+    entry(
+        "quantile_over_time",
+        Rough(|rows| rows.over_last_values(quantile_over_time)),
+        |windows| windows.map(quantile_over_time),
+    ),
+    entry("rate", Close(rate_of_rows), |windows| windows.map(rate))
         .with_summary(Change(rate_of_change))
-        .with_chart_variant(|windows| windows.map(covered_rate)),
-    entry("resets", NeedsEverySample, |windows| windows.map_values(resets))
+        .with_chart_variant(Close(covered_rate_of_rows), |windows| windows.map(covered_rate)),
+    entry("resets", Rough(|rows| Some(rows.resets())), |windows| windows.map_values(resets))
         .with_summary(Jumps(|jumps, _| Some(count(jumps.resets)))),
-    entry("stddev_over_time", NeedsEverySample, |windows| {
+    entry("stddev_over_time", Rough(|rows| rows.variance().map(f64::sqrt)), |windows| {
         windows.map_values(|values| variance(values).sqrt())
     })
     .with_summary(Moments(|moments, _| Some((moments.value_squares / moments.count).sqrt()))),
-    entry("stdvar_over_time", NeedsEverySample, |windows| windows.map_values(variance))
-        .with_summary(Moments(|moments, _| Some(moments.value_squares / moments.count))),
-    entry("sum_over_time", FoldsRows(|rows| sum(rows.sum)), |windows| windows.map_values(sum))
+    entry("stdvar_over_time", Rough(|rows| rows.variance()), |windows| {
+        windows.map_values(variance)
+    })
+    .with_summary(Moments(|moments, _| Some(moments.value_squares / moments.count))),
+    entry("sum_over_time", Close(|rows| Some(rows.sum())), |windows| windows.map_values(sum))
         .with_summary(Total(|total, _| Some(total.sum.value()))),
-    entry("ts_of_first_over_time", NeedsEverySample, |windows| {
+    entry("ts_of_first_over_time", Rough(|rows| Some(seconds(rows.first().at_ms))), |windows| {
         windows.map(|it| it.times.first().copied().map(seconds))
     }),
-    entry("ts_of_last_over_time", NeedsEverySample, |windows| {
+    entry("ts_of_last_over_time", Rough(|rows| Some(seconds(rows.last().at_ms))), |windows| {
         windows.map(|it| it.times.last().copied().map(seconds))
     }),
-    entry("ts_of_max_over_time", NeedsEverySample, |windows| {
-        windows.map(|it| last_time_of(it, largest(it.values)))
-    }),
-    entry("ts_of_min_over_time", NeedsEverySample, |windows| {
-        windows.map(|it| last_time_of(it, smallest(it.values)))
-    }),
+    entry(
+        "ts_of_max_over_time",
+        Rough(|rows| rows.time_of_extreme(|both| both.max).map(seconds)),
+        |windows| windows.map(|it| last_time_of(it, largest(it.values))),
+    ),
+    entry(
+        "ts_of_min_over_time",
+        Rough(|rows| rows.time_of_extreme(|both| both.min).map(seconds)),
+        |windows| windows.map(|it| last_time_of(it, smallest(it.values))),
+    ),
 ];
 
 /// All there is to know about one function over a range vector.
@@ -107,6 +126,7 @@ pub(crate) struct RangeFunction {
     /// Computes one series' value at every step.
     pub(crate) compute: fn(&SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
     compute_for_charts: fn(&SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
+    rollups_for_charts: RollupUse,
     /// `None` if a rule has to read all samples of the window in every round.
     pub(crate) summary: Option<SummaryUse>,
     pub(crate) output: RangeOutput,
@@ -115,26 +135,13 @@ pub(crate) struct RangeFunction {
     pub(crate) signature: Option<&'static [ValueType]>,
 }
 
-/// How a function is answered for a time of which only rollups are left.
+/// How a function is estimated from rollups.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RollupUse {
-    /// It is not: such windows have no value, and the answer carries a warning.
-    NeedsEverySample,
-    /// It is computed as usual over the last sample of each row, as if scraped at the rollup's step.
-    TakesRowLastsAsSamples,
-    /// This computes it from the rows in the window.
-    FoldsRows(fn(&RollupWindow<'_>) -> f64),
-}
-
-/// The rollup rows in one window. Each slice has one value for each row.
-pub(crate) struct RollupWindow<'a> {
-    pub(crate) min: &'a [f64],
-    pub(crate) max: &'a [f64],
-    pub(crate) sum: &'a [f64],
-    /// The last sample of each row, which may be a stale marker.
-    pub(crate) last: &'a [f64],
-    /// How many samples the rows stand for together; at least 1.
-    pub(crate) sample_count: f64,
+    /// Over whole rows, the result is that of the raw samples, or nearly.
+    Close(fn(&RollupWindow<'_>) -> Option<f64>),
+    /// Rows have lost something that the function looks at, so it never reads them by preference.
+    Rough(fn(&RollupWindow<'_>) -> Option<f64>),
 }
 
 /// What becomes of the series once their values are computed.
@@ -146,13 +153,6 @@ pub(crate) enum RangeOutput {
     KeepsName,
     /// This makes the result from all of them, given the range argument and the number of steps.
     Combined(fn(&Vector, &Expr, usize) -> Result<Vector, QueryError>),
-}
-
-/// Whether a fall of the value is a reset (counter) or a real change (gauge).
-#[derive(Clone, Copy)]
-pub(crate) enum MetricKind {
-    Counter,
-    Gauge,
 }
 
 /// The change between the first and the last sample, and what stretches it to the whole window.
@@ -177,6 +177,7 @@ const fn entry(
         rollups,
         compute,
         compute_for_charts: compute,
+        rollups_for_charts: rollups,
         summary: None,
         output: RangeOutput::DropsName,
         check_parameter: |_| Ok(()),
@@ -202,9 +203,10 @@ impl RangeFunction {
     /// Gives the dashboard's charts another computation than Prometheus has.
     const fn with_chart_variant(
         self,
+        rollups: RollupUse,
         compute: fn(&SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
     ) -> Self {
-        Self { compute_for_charts: compute, ..self }
+        Self { compute_for_charts: compute, rollups_for_charts: rollups, ..self }
     }
 
     /// Declares the arguments of a function that promql-parser does not know.
@@ -218,18 +220,18 @@ impl RangeFunction {
 
     /// Returns the function as the dashboard's charts compute it.
     pub(crate) fn for_charts(self) -> Self {
-        Self { compute: self.compute_for_charts, ..self }
+        Self { compute: self.compute_for_charts, rollups: self.rollups_for_charts, ..self }
     }
 
     pub(crate) fn keeps_name(&self) -> bool {
         matches!(self.output, RangeOutput::KeepsName)
     }
+}
 
-    pub(crate) fn rollups_can_answer(&self) -> bool {
-        match self.rollups {
-            NeedsEverySample => false,
-            TakesRowLastsAsSamples | FoldsRows(_) => true,
-        }
+impl RollupUse {
+    pub(crate) fn estimate(self, window: &RollupWindow<'_>) -> Option<f64> {
+        let (Close(estimate) | Rough(estimate)) = self;
+        estimate(window)
     }
 }
 
@@ -238,7 +240,7 @@ fn rate(window: &SampleWindow<'_>) -> Option<f64> {
 }
 
 fn rate_of_change(samples: &ChangeSummary, window: &SampleWindow<'_>) -> Option<f64> {
-    let Extrapolation { change, factor } = extrapolation(samples, window, MetricKind::Counter)?;
+    let Extrapolation { change, factor } = extrapolation(samples, window, Counter)?;
 
     // Go adds the whole seconds of a duration to their fraction, which rounds twice.
     let range_ms = window.end_ms - window.start_ms;
@@ -247,11 +249,11 @@ fn rate_of_change(samples: &ChangeSummary, window: &SampleWindow<'_>) -> Option<
 }
 
 fn increase(window: &SampleWindow<'_>) -> Option<f64> {
-    extrapolated(&change_in(window)?, window, MetricKind::Counter)
+    extrapolated(&change_in(window)?, window, Counter)
 }
 
 fn delta(window: &SampleWindow<'_>) -> Option<f64> {
-    extrapolated(&change_in(window)?, window, MetricKind::Gauge)
+    extrapolated(&change_in(window)?, window, Gauge)
 }
 
 /// Computes the rate over the time that the samples cover. Unlike `rate`, it does not treat a host that
@@ -294,7 +296,7 @@ pub(crate) fn extrapolation(
     let Sample { at_ms: first_ms, value: first } = samples.first;
     let Sample { at_ms: last_ms, value: last } = samples.last;
 
-    let is_counter = matches!(kind, MetricKind::Counter);
+    let is_counter = matches!(kind, Counter);
     let mut change = last - first;
     if is_counter {
         // The resets are either in the summary or among the window's samples, never in both.
@@ -447,19 +449,32 @@ fn last_time_of(window: &SampleWindow<'_>, value: f64) -> Option<f64> {
     window.times.get(index).copied().map(seconds)
 }
 
-fn median_deviation(values: &[f64]) -> f64 {
-    let mut values = values.to_vec();
+fn median_deviation(window: &SampleWindow<'_>) -> Option<f64> {
+    let mut values = window.values.to_vec();
     let median = quantile(0.5, &mut values);
     values.iter_mut().for_each(|value| *value = (*value - median).abs());
-    quantile(0.5, &mut values)
+    Some(quantile(0.5, &mut values))
 }
 
-fn last_of_rows(rows: &RollupWindow<'_>) -> f64 {
-    rows.last.iter().copied().rfind(|last| !is_absent(*last)).unwrap_or(ABSENT)
+fn rate_of_rows(rows: &RollupWindow<'_>) -> Option<f64> {
+    rate_of_change(&rows.change(Counter)?, &rows.frame)
 }
 
-fn mean_of_rows(rows: &RollupWindow<'_>) -> f64 {
-    sum(rows.sum) / rows.sample_count
+fn covered_rate_of_rows(rows: &RollupWindow<'_>) -> Option<f64> {
+    let ChangeSummary { first, last, lost_in_resets, .. } = rows.change(Counter)?;
+    Some((last.value - first.value + lost_in_resets) / seconds(last.at_ms - first.at_ms))
+}
+
+fn change_of_rows(rows: &RollupWindow<'_>, kind: MetricKind) -> Option<f64> {
+    extrapolated(&rows.change(kind)?, &rows.frame, kind)
+}
+
+fn prediction_of_rows(rows: &RollupWindow<'_>) -> Option<f64> {
+    predict_from_moments(&rows.moments()?, &rows.frame)
+}
+
+fn smoothing_of_rows(rows: &RollupWindow<'_>) -> Option<f64> {
+    rows.over_last_values(holt_winters)
 }
 
 fn changes(values: &[f64]) -> f64 {
@@ -479,7 +494,7 @@ fn pairs(values: &[f64]) -> impl Iterator<Item = (f64, f64)> {
 mod tests {
     use super::*;
     use crate::deadline::{Deadline, WorkMeter};
-    use crate::value::StepGrid;
+    use crate::value::{StepGrid, is_absent};
     use crate::windows::LeafTiming;
 
     fn named(name: &str) -> RangeFunction {

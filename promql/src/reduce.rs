@@ -6,8 +6,9 @@
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::range_functions::RangeFunction;
-use crate::value::{ABSENT, Sample, is_absent, seconds};
-use crate::windows::{LeafTiming, SeriesWindows, advance};
+use crate::value::{ABSENT, Sample, StepGrid, is_absent, seconds};
+use crate::windows::{LeafTiming, SampleWindow, SeriesWindows, advance};
+use std::ops::Range;
 use strobe_store::TimeRange;
 
 /// When and how a leaf of the expression, a selector or a subquery, looks at its samples.
@@ -42,10 +43,53 @@ pub(crate) struct CleanColumn {
 impl LeafReduction {
     /// Returns the time range of the samples that can affect the result.
     pub(crate) fn time_range(&self) -> TimeRange {
-        self.timing.span(match self.reducer {
+        self.timing.span(self.back_ms())
+    }
+
+    /// Returns how far each step looks back.
+    pub(crate) fn back_ms(&self) -> i64 {
+        match self.reducer {
             StepReducer::Newest | StepReducer::NewestTime => LOOKBACK_MS,
             StepReducer::Window { range_ms, .. } => range_ms,
-        })
+        }
+    }
+
+    /// Returns the same leaf with only some of its steps.
+    pub(crate) fn with_steps(&self, steps: Range<usize>) -> Self {
+        let all = self.timing.steps;
+        let grid = StepGrid { start_ms: all.at(steps.start), count: steps.len(), ..all };
+        let reducer = match self.reducer {
+            StepReducer::Newest => StepReducer::Newest,
+            StepReducer::NewestTime => StepReducer::NewestTime,
+            StepReducer::Window { function, range_ms, ref parameters } => {
+                let cut =
+                    |by_step: &Vec<f64>| by_step.get(steps.clone()).unwrap_or_default().to_vec();
+                StepReducer::Window {
+                    function,
+                    range_ms,
+                    parameters: parameters.iter().map(cut).collect(),
+                }
+            }
+        };
+        Self { timing: LeafTiming { steps: grid, ..self.timing }, reducer }
+    }
+
+    /// Returns the times and parameters of a step's window or lookback, for a caller that has no slices of samples.
+    pub(crate) fn empty_window(&self, step: usize) -> SampleWindow<'static> {
+        let parameter = |index: usize| match &self.reducer {
+            StepReducer::Window { parameters, .. } => parameters.get(index)?.get(step).copied(),
+            StepReducer::Newest | StepReducer::NewestTime => None,
+        };
+        let end_ms = self.timing.reference_ms(step);
+        SampleWindow {
+            times: &[],
+            values: &[],
+            start_ms: end_ms.saturating_sub(self.back_ms()),
+            end_ms,
+            step_at_ms: self.timing.steps.at(step),
+            parameters: [0, 1].map(|index| parameter(index).unwrap_or(0.0)),
+            version: self.timing.version,
+        }
     }
 
     /// Like [`Self::reduce`], for samples from the store, which may have stale markers among them.
@@ -130,7 +174,6 @@ pub(crate) const LOOKBACK_MS: i64 = 5 * 60 * 1000;
 mod tests {
     use super::*;
     use crate::deadline::Deadline;
-    use crate::value::StepGrid;
 
     fn leaf(reducer: StepReducer) -> LeafReduction {
         let steps = StepGrid { start_ms: 100_000, step_ms: 100_000, count: 5 };

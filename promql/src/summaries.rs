@@ -34,6 +34,13 @@ pub(crate) enum SummaryUse {
     Moments(fn(&MomentsSummary, &SampleWindow<'_>) -> Option<f64>),
 }
 
+/// Whether a fall of the value is a reset (counter) or a real change (gauge).
+#[derive(Clone, Copy)]
+pub(crate) enum MetricKind {
+    Counter,
+    Gauge,
+}
+
 /// How far a value has moved.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ChangeSummary {

@@ -40,6 +40,7 @@ mod expiry_limit;
 mod labels;
 mod names;
 mod open;
+mod spare_state;
 mod state;
 mod time_range;
 
@@ -58,6 +59,8 @@ mod deprecated;
 pub mod fuzz;
 
 pub use compact::limit_changes::RemovalEstimate;
+#[doc(hidden)]
+pub use compact::spare::RawHistory;
 pub use compact::worker::MaintenanceWorker;
 pub use config::StoreConfig;
 pub use counts::{SegmentSummary, StoreCounts};
@@ -72,6 +75,7 @@ pub use labels::remote_id;
 pub use names::{SampleBatch, SeriesHandle};
 pub use open::OpenedStore;
 pub use read::handle::Store;
+pub use read::levels::Resolution;
 #[doc(hidden)]
 pub use read::matching::CompiledMatcher;
 pub use read::matching::{LabelMatcher, MatchOp, compile_pattern};
@@ -79,7 +83,9 @@ pub use read::names::LabelQuestion;
 pub use read::page::{PageDepth, PageRequest};
 pub use read::page_format::{PageCursor, newest as newest_page};
 pub use read::peer_parts::{PageSummary, PeerParts};
-pub use read::rollup_scan::{Resolution, RollupSeries};
+#[doc(hidden)]
+pub use read::rollup_scan::RollupRow;
+pub use read::rollup_scan::RollupSeries;
 pub use read::scan_buffers::{ScanBuffers, ScanLimits};
 pub use read::selected_part::SelectedPart;
 #[doc(hidden)]

@@ -13,6 +13,7 @@ use crate::read::snapshot::{OpenSnapshots, StoreSnapshot};
 use crate::redis::RedisArchive;
 use crate::segment::schema_catalog::SchemaCatalog;
 use crate::segment::{Segment, SegmentFooter};
+use crate::spare_state::SpareState;
 use crate::wal::CopiedRange;
 use crate::write::head::SeriesSource;
 use crate::write::name_sizes::MemoryShares;
@@ -72,6 +73,7 @@ pub(crate) struct StoreState {
     /// How many WAL files are left from before encryption. Relaxed: it guards no other data.
     pub(crate) plain_wal_files: AtomicUsize,
     pub(crate) expiry: ExpiryLimit,
+    pub(crate) spare: SpareState,
     /// The highest segment number so far. Relaxed: the writer and its worker use it in turns.
     pub(crate) last_number: AtomicU64,
     /// The anomaly score series of each schema, by schema id. Most schemas have none.
@@ -131,6 +133,7 @@ impl StoreState {
             backlog_dir: OnceLock::new(),
             plain_wal_files: AtomicUsize::new(0),
             expiry: ExpiryLimit::default(),
+            spare: SpareState::default(),
             last_number: AtomicU64::new(0),
             scores: Mutex::default(),
             seals: AtomicU64::new(0),

@@ -162,6 +162,11 @@ mod metrics {
     }
 
     #[test]
+    fn aged_store() {
+        run("npm --prefix tests/prometheus3 run test:aged");
+    }
+
+    #[test]
     fn aggregator() {
         run("node --test --test-concurrency=1 tests/aggregator/*.test.mjs");
     }

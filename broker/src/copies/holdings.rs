@@ -69,6 +69,13 @@ impl CopyService {
         free_bytes.min(self.settings.bytes_max.saturating_sub(self.holdings.bytes()))
     }
 
+    /// Returns how much has to go until a quarter of the disk and half of the limit on copies are free.
+    pub(super) fn shortfall_bytes(&self) -> u64 {
+        let on_disk =
+            strobe_journal::disk::quarter_shortfall_bytes(&self.parts.config.dir).unwrap_or(0);
+        on_disk.max(self.holdings.bytes().saturating_sub(self.settings.bytes_max / 2))
+    }
+
     /// Like [`Self::room_bytes`], with the space that this origin's copy has already.
     pub(super) fn room_for(&self, origin: u64) -> u64 {
         let view = self.view();

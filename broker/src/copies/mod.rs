@@ -24,6 +24,6 @@ pub(crate) mod status;
 mod view;
 
 pub(crate) use link::COPY_PATH;
-pub(crate) use routes::{ROOM_PATH, routes};
+pub(crate) use routes::{ROOM_PATH, SHORTFALL_PATH, routes};
 pub(crate) use run::{begin_run, start};
 pub(crate) use service::{CopyService, note_new_cluster};

@@ -2,7 +2,7 @@
 
 use super::link::CopyLink;
 use super::placement;
-use super::routes::ROOM_PATH;
+use super::routes::{ROOM_PATH, SHORTFALL_PATH};
 use super::service::{CopyService, NEW_CLUSTER_FILE, new_id, wal_ends};
 use super::view::CopyView;
 use crate::system::clock::{elapsed_ms, monotonic};
@@ -22,6 +22,7 @@ pub(super) struct PartnerKeeper<'a> {
     /// Brokers that are not tried again before a time, and why.
     avoided: BTreeMap<u64, (Instant, String)>,
     contacted_at: Instant,
+    asked_shortfall_at: Option<Instant>,
 }
 
 impl<'a> PartnerKeeper<'a> {
@@ -32,6 +33,7 @@ impl<'a> PartnerKeeper<'a> {
             failing_since: None,
             avoided: BTreeMap::new(),
             contacted_at: monotonic(),
+            asked_shortfall_at: None,
         }
     }
 
@@ -109,6 +111,7 @@ impl<'a> PartnerKeeper<'a> {
         if !view.is_up(copy.holder) {
             return Err(format!("broker {}, which holds its copy, is down", copy.holder));
         }
+        self.make_room_at(copy.holder);
         let is_due = elapsed_ms(self.contacted_at) >= CONTACT_EVERY_MS;
         if is_due {
             self.contacted_at = monotonic();
@@ -147,6 +150,18 @@ impl<'a> PartnerKeeper<'a> {
                 .unwrap_or_else(|why| log::debug!("a spare copy stays for now: {why}"));
         }
         Ok(())
+    }
+
+    /// Has the store give up spare raw samples, if their copy crowds the holder's disk.
+    fn make_room_at(&mut self, holder: u64) {
+        if self.asked_shortfall_at.is_some_and(|at| elapsed_ms(at) < ASK_SHORTFALL_EVERY_MS) {
+            return;
+        }
+        self.asked_shortfall_at = Some(monotonic());
+
+        // An older version does not have the route.
+        let shortfall = self.ask_bytes(holder, SHORTFALL_PATH, Vec::new()).unwrap_or(0);
+        self.service.parts.store.note_copy_shortfall(shortfall);
     }
 
     fn connect(&mut self, me: u64, copy: DataCopy) -> Result<(), String> {
@@ -247,16 +262,21 @@ impl<'a> PartnerKeeper<'a> {
     }
 
     fn check_room(&self, me: u64, holder: u64) -> Result<(), String> {
-        let asked_at = monotonic();
-        let peers = &self.service.parts.peers;
-        let reply = peers.ask_while(holder, ROOM_PATH, me.to_le_bytes().into(), || {
-            elapsed_ms(asked_at) < 1000
-        })?;
-        let room_bytes: u64 = serde_json::from_slice(&reply).map_err(|why| why.to_string())?;
+        let room_bytes = self.ask_bytes(holder, ROOM_PATH, me.to_le_bytes().into())?;
         match room_bytes > self.service.own_bytes() {
             true => Ok(()),
             false => Err(format!("broker {holder} has room for only {} MiB", room_bytes >> 20)),
         }
+    }
+
+    fn ask_bytes(&self, holder: u64, path: &'static str, body: Vec<u8>) -> Result<u64, String> {
+        let asked_at = monotonic();
+        let reply = self
+            .service
+            .parts
+            .peers
+            .ask_while(holder, path, body, || elapsed_ms(asked_at) < 1000)?;
+        serde_json::from_slice(&reply).map_err(|why| why.to_string())
     }
 
     fn switch_to(&mut self, holder: u64) -> Result<(), String> {
@@ -284,6 +304,8 @@ impl<'a> PartnerKeeper<'a> {
 }
 
 const CONTACT_EVERY_MS: u64 = 2_000;
+/// Long enough for the holder to remove its copies of the files that went after the last answer.
+const ASK_SHORTFALL_EVERY_MS: u64 = 30_000;
 const PROVEN_AFTER_MS: u64 = 15_000;
 /// How long a holder may fail before another is chosen. It is enough for a restart.
 const PATIENCE_MS: u64 = 60_000;

@@ -22,6 +22,9 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<CopyService>>> {
         route(Post, ROOM_PATH, Peer, Refused, room)
             .summary("Returns how large a broker's copy on this one may be.")
             .body(BYTES),
+        route(Post, SHORTFALL_PATH, Peer, Refused, shortfall)
+            .summary("Returns how many bytes of spare raw samples a broker should remove for the sake of its copy here.")
+            .body(BYTES),
         route(Post, COPY_PAGE_PATH, Peer, Refused, answer)
             .summary("Returns samples from the copy of a broker that is down.")
             .body(BYTES),
@@ -49,9 +52,15 @@ fn room(call: &ServiceCall<'_, CopyService>) -> Result<Json<u64>, ServiceError> 
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "the signature of a handler")]
+fn shortfall(call: &ServiceCall<'_, CopyService>) -> Result<Json<u64>, ServiceError> {
+    Ok(Json(call.services.shortfall_bytes()))
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "the signature of a handler")]
 fn answer(call: &ServiceCall<'_, CopyService>) -> Result<ApiResponse, ServiceError> {
     Ok(call.services.answer_from_copy(call.request, call.caller))
 }
 
 pub(crate) const ROOM_PATH: &str = "/peer/v1/copies/room";
+pub(crate) const SHORTFALL_PATH: &str = "/peer/v1/copies/shortfall";
 const BYTES: &str = "application/octet-stream";

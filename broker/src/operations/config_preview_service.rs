@@ -4,7 +4,7 @@ use super::config_diff::{AffectedHost, Changes, changes, diff};
 use super::config_service::ConfigDraft;
 use crate::hosts::host_service::HostService;
 use crate::metrics::query_service::QueryService;
-use crate::operations::settings_applier::merge_settings;
+use crate::operations::settings_applier::{is_minimum_with, merge_settings};
 use crate::settings::config::BrokerConfig;
 use crate::settings::live::retune;
 use crate::system::clock::wall_ms;
@@ -65,7 +65,11 @@ impl ConfigPreviewService {
 
         // A lower retention deletes samples, which no rollback brings back.
         if let Ok(merged) = merge_settings(&self.config, 0, &after) {
-            let removed = self.store.would_remove(wall_ms(), |config| retune(config, &merged.hot));
+            let removed = self.store.would_remove_with_spare(
+                wall_ms(),
+                is_minimum_with(&self.config, &after),
+                |config| retune(config, &merged.hot),
+            );
             out += &format!(
                 "  {} files ({:.1} MiB) in this broker's store would be removed by the age or size limit\n",
                 removed.segments,

@@ -5,6 +5,7 @@
 
 use super::keys::clock_jump_ms_max;
 use super::trusted_clock::{ClockJump, ClockObservation, TrustedClock};
+use crate::cluster::run::PlaneHandle;
 use crate::http::error::ServiceError;
 use crate::http::time::moment;
 use crate::logs::live_settings::LiveLogSettings;
@@ -31,6 +32,7 @@ pub(crate) struct ExpiryGuard {
     store: Store,
     logs: LogStore,
     peers: PeerClient,
+    plane: Arc<PlaneHandle>,
     settings: LiveSettings,
     log_settings: Arc<LiveLogSettings>,
     jump_ms_max: u64,
@@ -71,6 +73,7 @@ impl ExpiryGuard {
             store: parts.store.clone(),
             logs: parts.logs.clone(),
             peers: parts.peers.clone(),
+            plane: Arc::clone(&parts.plane),
             settings: parts.settings.clone(),
             log_settings,
             jump_ms_max: clock_jump_ms_max(&parts.config.settings)
@@ -93,6 +96,7 @@ impl ExpiryGuard {
         state.clock.advance(ClockObservation { wall_ms: wall_ms(), elapsed_ms }, self.jump_ms_max);
         self.store.expiry_limit().set_trusted_ms(state.clock.trusted_ms);
         self.logs.expiry_limit().set_trusted_ms(state.clock.trusted_ms);
+        self.store.set_standalone(!self.plane.is_clustered());
 
         if state.unknown_retention.is_some() {
             match self.check_retention_known(state) {

@@ -3,7 +3,7 @@
 use super::expiry_guard::ExpiryGuard;
 use super::finding_series::CounterWatch;
 use super::scaling::ScalingProposal;
-use super::vitals::{BrokerVitals, VitalsReport};
+use super::vitals::{BrokerVitals, RawSampleReach, VitalsReport};
 use crate::copies::CopyService;
 use crate::forwarding::status::AggregatorStatus;
 use crate::hosts::check_service::CheckService;
@@ -27,7 +27,7 @@ use std::sync::{Arc, Mutex};
 use strobe_log_store::LogStore;
 use strobe_promql::SeriesOverlay;
 use strobe_store::redis::MirrorCounts;
-use strobe_store::{Store, StoreCounts};
+use strobe_store::{RawHistory, Store, StoreCounts};
 
 /// Gathers what the broker's parts count.
 #[derive(Debug)]
@@ -140,6 +140,10 @@ impl HealthService {
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
             expiry_delay: self.expiry.delay(),
             copy: Some(copy),
+            raw_samples: self
+                .store
+                .raw_history()
+                .map(|RawHistory { from_ms, has_expired }| RawSampleReach { from_ms, has_expired }),
             forwarding_troubles: self.forwarding.troubles(),
             archive_trouble: self
                 .bucket

@@ -9,7 +9,7 @@ use crate::logs::settings::LogSettings;
 use crate::settings::config::{BrokerConfig, HotSettings};
 use crate::settings::desired::{Canary, ConfigTrial, DesiredConfig, VersionValues};
 use crate::settings::durability::DurabilityClasses;
-use crate::settings::live::{LiveSettings, durability_classes, retune};
+use crate::settings::live::{LiveSettings, durability_classes, is_retention_minimum, retune};
 use crate::settings::running::RunningConfig;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
@@ -65,6 +65,11 @@ pub fn merge_settings(
     Ok(MergedSettings { hot, locked_keys })
 }
 
+/// Returns whether the raw retention would be only a minimum with a version's values.
+pub(super) fn is_minimum_with(config: &BrokerConfig, values: &[(String, String)]) -> bool {
+    is_retention_minimum(&config.settings.overlay_fleet(0, values, &config.locked).settings)
+}
+
 impl SettingsApplier {
     /// Creates an applier that changes the limits of `store` and updates `live`.
     #[must_use]
@@ -108,8 +113,9 @@ impl SettingsApplier {
                     log::info!(
                         "fleet configuration version {version} changes this broker's limits"
                     );
-                    self.store.retune(|config| retune(config, &hot));
                 }
+                let is_minimum = is_minimum_with(&self.config, &values);
+                self.store.retune_with_spare(is_minimum, |config| retune(config, &hot));
 
                 let pipelines = desired.document_for_broker(self.me).map(FleetConfig::pipelines);
                 if self.config.locks_pipelines() && pipelines.is_some_and(|text| !text.is_empty()) {

@@ -72,6 +72,8 @@ pub(crate) struct VitalsReport {
     pub(crate) expiry_delay: Option<ExpiryDelay>,
     /// `None` from an older version.
     pub(crate) copy: Option<CopyStatus>,
+    /// `None` until it has sealed samples, and from an older version.
+    pub(crate) raw_samples: Option<RawSampleReach>,
     /// What is wrong with its outputs and aggregations.
     pub(crate) forwarding_troubles: Vec<String>,
     /// What is wrong with its archive.
@@ -86,6 +88,14 @@ pub(crate) struct VitalsReport {
     pub(crate) is_certificate_overdue: bool,
     /// The first hundred of its connected hosts whose certificates should have been renewed long ago.
     pub(crate) overdue_hosts: Vec<String>,
+}
+
+/// How far back a broker's raw samples reach.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, schemars::JsonSchema)]
+pub(crate) struct RawSampleReach {
+    pub(crate) from_ms: i64,
+    /// Whether it once had older ones, which are now in rollups only.
+    pub(crate) has_expired: bool,
 }
 
 /// How far Redis has caught up with a broker's store.

@@ -12,7 +12,8 @@ use strobe_promql::{
     Deadline, PeerSelection, PeerSelectionResult, PeerSelector, QueryError, QueryLimits,
 };
 use strobe_store::{
-    LabelMatcher, MatchOp, PageDepth, PageRequest, PeerParts, Store, TimeRange, newest_page,
+    LabelMatcher, MatchOp, PageDepth, PageRequest, PeerParts, ScanLimits, Store, TimeRange,
+    newest_page,
 };
 use strobe_wire::message::ApiResponse;
 
@@ -118,7 +119,20 @@ impl PeerQuery {
         let PeerSelection { matchers, range, depth, limits, labels } = selection;
         let matchers = matchers.to_vec();
         let (version, shares) = (newest_page(), store.redis_store_id().is_some());
-        let wanted = PageRequest { matchers, range, depth, limits, next: None, version, shares };
+
+        // A member that reached the limit would count as failed. The size of a page bounds its work, and the limit
+        // is checked here as the pages arrive.
+        let page_limits =
+            ScanLimits { samples_max: limits.samples_max.max(PAGE_SAMPLES_MIN), ..limits };
+        let wanted = PageRequest {
+            matchers,
+            range,
+            depth,
+            limits: page_limits,
+            next: None,
+            version,
+            shares,
+        };
         let mut question = PageQuestion { wanted, labels: labels.cloned(), standing: None };
         let encode = |question: &PageQuestion| serde_json::to_vec(question).unwrap_or_default();
         let first_request = encode(&question);
@@ -127,6 +141,9 @@ impl PeerQuery {
         let addresses = self.brokers_for(PATH);
         let (mut unfinished, mut coarser_ms) = (BTreeSet::new(), None);
         let mut on_page = |from: u64, body: &[u8]| {
+            if parts.check_room(&limits).is_err() {
+                return Ok(None);
+            }
             let page = parts.take(body)?;
             let address = addresses.get(&from).map_or("", String::as_str);
             for note in page.notes {
@@ -151,6 +168,7 @@ impl PeerQuery {
             failed.push(id);
         };
         self.ask_members(PATH, &first_request, deadline, &mut on_failure, &mut on_page)?;
+        parts.check_room(&limits)?;
         self.warn_of_members(store);
 
         Ok(SelectionAttempt {
@@ -246,4 +264,6 @@ fn standing_request(question: String) -> Vec<u8> {
 
 const NOT_JOINED: &str = "this broker was restored with --alone and has not joined its cluster: the data of the other brokers is missing";
 const CATCHING_UP: &str = "this broker has not caught up with its cluster yet: data stored only on other brokers may be missing";
+/// More than one series has in 90 days at 1 s, which is the least that a page holds.
+const PAGE_SAMPLES_MIN: u64 = 10_000_000;
 const CHECK_DEADLINE_EVERY: Duration = Duration::from_millis(50);

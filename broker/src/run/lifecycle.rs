@@ -29,6 +29,7 @@ use crate::sessions::run::requests::{self, RequestPools};
 use crate::sessions::{LogRelay, SessionParts, SessionServer, StreamAddress, TURNS_MAX};
 use crate::settings::config::query_memory_total;
 use crate::settings::config::{BrokerConfig, trusted_dashboards};
+use crate::settings::live::is_retention_minimum;
 use crate::settings::live::{LiveSettings, store_config};
 use crate::storage::bucket::BucketService;
 use crate::storage::redis_service as redis;
@@ -278,6 +279,7 @@ fn recover(config: &BrokerConfig, now_ms: i64) -> Result<RecoveredState, BrokerE
     let LoadedRegistry { registry, windows } = HostRegistry::load(&config.dir)?;
     let OpenedStore { store, writer: mut store_writer, mut recovery } =
         OpenedStore::open(store_config(config), now_ms)?;
+    store.retune_with_spare(is_retention_minimum(&config.settings), |_| {});
     redis::restore_log(config, &mut store_writer, &mut recovery, now_ms)?;
     for damage in &recovery.damage {
         log::warn!("skipped damaged data: {damage}");

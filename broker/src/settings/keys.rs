@@ -119,7 +119,8 @@ pub(crate) const GENERAL_KEYS: &[SettingKey] = &[
         flag: "retention",
         env: "STROBE_RETENTION",
         default: "7d",
-        help: "Retention of raw samples (1h or more).",
+        help: "Retention of raw samples (1h or more). If it is not set, they stay for up to broker.minute_retention \
+             while there is room, except with Redis or an archive.",
     },
     SettingKey {
         name: "broker.minute_retention",
@@ -133,7 +134,7 @@ pub(crate) const GENERAL_KEYS: &[SettingKey] = &[
         flag: "hour-retention",
         env: "STROBE_HOUR_RETENTION",
         default: "730d",
-        help: "Retention of 1-hour rollups.",
+        help: "Retention of 1-hour rollups. They stay at least as long as finer data.",
     },
     SettingKey {
         name: "broker.size_max",

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use strobe_promql::QueryLimits;
 use strobe_store::StoreConfig;
 use strobe_wire::fleet_config::{DURABILITY, DurabilityRule};
-use strobe_wire::settings::Settings;
+use strobe_wire::settings::{SettingSource, Settings};
 
 /// The settings in force at this broker. Clones share them.
 #[derive(Clone, Debug)]
@@ -138,6 +138,13 @@ pub fn retune(config: &mut StoreConfig, hot: &HotSettings) {
     config.bytes_max = hot.bytes_max;
     config.free_bytes_min = hot.free_bytes_min;
     config.head_bytes_max = hot.head_bytes_max;
+}
+
+/// Returns whether raw samples may outlast `broker.retention`: nobody has set it, and no paid space would hold them.
+pub(crate) fn is_retention_minimum(settings: &Settings) -> bool {
+    *settings.source("broker.retention") == SettingSource::Default
+        && settings.text("broker.archive").is_empty()
+        && settings.text("broker.store") == "local"
 }
 
 /// Returns the configuration with which the store is opened.

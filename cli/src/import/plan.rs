@@ -11,6 +11,9 @@ use strobe_broker::api::moment;
 #[derive(Deserialize)]
 pub(super) struct BrokerRetention {
     raw_ms: i64,
+    /// An older broker does not send it.
+    #[serde(default)]
+    raw_with_room_ms: i64,
     minutes_ms: i64,
     hours_ms: i64,
     bytes_max: u64,
@@ -50,6 +53,10 @@ impl BrokerRetention {
         let mut rows = Vec::new();
         for (fate, from_ms) in [
             ("kept as they are", raw_from_ms),
+            (
+                "kept while there is room, then rolled up",
+                oldest_ms.max(now_ms - self.raw_with_room_ms),
+            ),
             ("rolled up to 1 minute", oldest_ms.max(now_ms - self.minutes_ms)),
             ("rolled up to 1 hour", oldest_ms),
             ("dropped", start_ms),

@@ -7,13 +7,14 @@ use crate::call_arguments::range_argument;
 use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
-use crate::range_functions::{MetricKind, RangeFunction, extrapolation};
-use crate::reduce::{LOOKBACK_MS, LeafReduction, StepReducer};
-use crate::rollup_plan::{ReadPlan, ScannedColumn};
-use crate::summaries::ChangeSummary;
+use crate::pieces::LeafPiece;
+use crate::range_functions::{RangeFunction, extrapolation};
+use crate::read_plan::ScannedColumn;
+use crate::reduce::{LeafReduction, StepReducer};
+use crate::selector::HistogramParts;
+use crate::summaries::{ChangeSummary, MetricKind};
 use crate::syntax::{matchers, millis, without_parens};
 use crate::value::{RawSeries, Sample, SeriesLabels, StepGrid, seconds};
-use crate::version::PromQlVersion;
 use crate::windows::SampleWindow;
 use promql_parser::parser::token::{T_AVG, T_DIV, T_MUL, T_SUM};
 use promql_parser::parser::value::ValueType;
@@ -23,19 +24,12 @@ use std::num::NonZeroUsize;
 use strobe_formats::native_histogram::{
     HistogramPart, NativeHistogram, PART_LABEL, TimedHistogram,
 };
+use strobe_store::Store;
 
 /// One series over all steps.
 pub(super) struct HistogramSteps {
     pub(super) labels: SeriesLabels,
     pub(super) by_step: Vec<Option<NativeHistogram>>,
-}
-
-/// A selector, and the function over it.
-struct HistogramLeaf<'a> {
-    selector: &'a VectorSelector,
-    /// `None` for an instant selector.
-    function: Option<&'static str>,
-    range_ms: i64,
 }
 
 impl Evaluation<'_> {
@@ -47,21 +41,17 @@ impl Evaluation<'_> {
     ) -> Result<(), QueryError> {
         let what = match without_parens(expr) {
             Expr::VectorSelector(selector) => {
-                return self.histogram_leaf(
-                    &HistogramLeaf { selector, function: None, range_ms: LOOKBACK_MS },
-                    steps,
-                    visit,
-                );
+                return self.histogram_leaf(selector, StepReducer::Newest, steps, visit);
             }
             Expr::Call(call) if FUNCTIONS.contains(&call.func.name) => {
                 match range_argument(call)? {
                     Expr::MatrixSelector(matrix) => {
-                        let leaf = HistogramLeaf {
-                            selector: &matrix.vs,
-                            function: Some(call.func.name),
-                            range_ms: millis(matrix.range)?,
-                        };
-                        return self.histogram_leaf(&leaf, steps, visit);
+                        let function = RangeFunction::named(call.func.name)
+                            .expect("`FUNCTIONS` are range functions");
+                        let range_ms = millis(matrix.range)?;
+                        let reducer =
+                            StepReducer::Window { function, range_ms, parameters: Vec::new() };
+                        return self.histogram_leaf(&matrix.vs, reducer, steps, visit);
                     }
                     _ => "a subquery".to_owned(),
                 }
@@ -122,91 +112,106 @@ impl Evaluation<'_> {
         Ok(series.collect())
     }
 
+    /// A series is visited once for each piece in which it has values, each time with all steps.
     fn histogram_leaf(
         &self,
-        leaf: &HistogramLeaf<'_>,
+        selector: &VectorSelector,
+        reducer: StepReducer,
         steps: StepGrid,
         visit: &mut dyn FnMut(HistogramSteps) -> Result<(), QueryError>,
     ) -> Result<(), QueryError> {
-        let HistogramLeaf { selector, range_ms, .. } = *leaf;
-        let function = RangeFunction::named(leaf.function.unwrap_or("last_over_time"))
-            .expect("`FUNCTIONS` are range functions");
         let timing = self.timing(steps, selector.at.as_ref(), selector.offset.as_ref())?;
-        let reduction = LeafReduction {
-            timing,
-            reducer: StepReducer::Window { function, range_ms, parameters: Vec::new() },
-        };
-        let mut plan = ReadPlan::for_leaf(&reduction, self.store, self.options);
-        plan.wants_sample_times = true;
-        let parts = self.read_parts(selector, &mut plan)?;
-        plan.warn_if_cut(&reduction, self.store);
+        let leaf = LeafReduction { timing, reducer };
+        let drops_name =
+            matches!(leaf.reducer, StepReducer::Window { function, .. } if !function.keeps_name());
 
-        // As with numbers, the row at the start of a window always counts.
-        let version = if plan.rollup_step_ms.is_some() { PromQlVersion::V2 } else { self.version };
-        for mut series in regroup_histograms(parts) {
-            self.drop_inconsistent(&mut series, &plan);
+        let memory = &self.meter.memory;
+        let mut kept = memory.held();
+        self.each_piece(&matchers(selector)?, &leaf, HistogramParts::Expected, &mut |piece| {
+            let mut visit_piece = |HistogramSteps { labels, mut by_step }| {
+                if by_step.iter().all(Option::is_none) {
+                    return Ok(());
+                }
+                by_step.splice(..0, std::iter::repeat_n(None, piece.steps.start));
+                by_step.resize(steps.count, None);
+                let labels = if drops_name { labels.without_name() } else { labels };
+
+                let held = memory.held();
+                visit(HistogramSteps { labels, by_step })?;
+                kept += memory.held().saturating_sub(held);
+                Ok(())
+            };
+            match piece.plan.tier.step_ms() {
+                Some(step_ms) => self.histograms_of_rows(&piece, step_ms, &mut visit_piece)?,
+                None => self.histograms_of_samples(&piece, &mut visit_piece)?,
+            }
+
+            // The samples of the piece are freed, and only what the visitor has charged stays.
+            memory.settle(kept, 0)
+        })
+    }
+
+    fn histograms_of_samples(
+        &self,
+        piece: &LeafPiece,
+        visit: &mut dyn FnMut(HistogramSteps) -> Result<(), QueryError>,
+    ) -> Result<(), QueryError> {
+        let function = match piece.leaf.reducer {
+            StepReducer::Window { function, .. } => Some(function.name),
+            StepReducer::Newest | StepReducer::NewestTime => None,
+        };
+
+        for mut series in regroup_histograms(self.read_parts(piece)?) {
+            self.drop_inconsistent(&mut series);
             let HistogramSeries { labels, mut rows, .. } = series;
-            rows.retain(|row| leaf.function.is_none() || !row.histogram.is_stale());
+            rows.retain(|row| function.is_none() || !row.histogram.is_stale());
             let resets = Vec::from_iter(
                 rows.array_windows().map(|[a, b]| b.histogram.is_reset_from(&a.histogram)),
             );
 
-            let mut by_step = Vec::with_capacity(steps.count);
-            let mut bytes = 0;
-            for step in 0..steps.count {
-                let end_ms = timing.reference_ms(step);
-                let start_ms = end_ms.saturating_sub(range_ms);
-                let window = SampleWindow {
-                    times: &[],
-                    values: &[],
-                    start_ms,
-                    end_ms,
-                    step_at_ms: end_ms,
-                    parameters: [0.0; 2],
-                    version,
-                };
-                let first = rows.partition_point(|row| row.at_ms < version.first_ms(start_ms));
-                let end = rows.partition_point(|row| row.at_ms <= end_ms);
-                let has_value = first < end && start_ms >= plan.range.start_ms;
-                let value = if has_value {
-                    over_window(function.name, &rows[first..end], &resets[first..end - 1], &window)?
-                } else {
-                    None
-                };
-
-                bytes += value.as_ref().map_or(0, NativeHistogram::bytes);
-                if bytes > self.meter.memory.remaining() {
-                    return Err(self.meter.memory.exceeded());
+            let by_step = self.histogram_steps(piece, |step| {
+                let window = piece.leaf.empty_window(step);
+                let first_ms = self.version.first_ms(window.start_ms);
+                let first = rows.partition_point(|row| row.at_ms < first_ms);
+                let end = rows.partition_point(|row| row.at_ms <= window.end_ms);
+                if first >= end {
+                    return Ok(None);
                 }
-                self.meter.spend(end - first + value.as_ref().map_or(0, NativeHistogram::bytes))?;
-                by_step.push(value);
-            }
-            if by_step.iter().any(Option::is_some) {
-                visit(HistogramSteps {
-                    labels: if function.keeps_name() { labels } else { labels.without_name() },
-                    by_step,
-                })?;
-            }
+                self.meter.spend(end - first)?;
+                let function = function.unwrap_or("last_over_time");
+                over_window(function, &rows[first..end], &resets[first..end - 1], &window)
+            })?;
+            visit(HistogramSteps { labels, by_step })?;
         }
         Ok(())
     }
 
-    fn read_parts(
+    /// Computes one series at each step of a piece, within the query's memory.
+    pub(super) fn histogram_steps(
         &self,
-        selector: &VectorSelector,
-        plan: &mut ReadPlan,
-    ) -> Result<Vec<RawSeries>, QueryError> {
-        let parts = self.select_with_histograms(&matchers(selector)?, plan)?;
-        self.scan_parts(&parts, plan, |position, column| {
-            let (times, values) = match column {
-                ScannedColumn::Samples(times, values) => (times, values),
-                ScannedColumn::RollupRows(rows) => (&rows.times[..], &rows.last[..]),
-            };
-            let labels = position.labels();
-            if HistogramPart::parse(labels.value(PART_LABEL)).is_none() && !times.is_empty() {
-                return Err(QueryError::Execution(format!(
-                    "a selector matches both native histograms and {labels}; add {PART_LABEL}=\"\" for only the numbers, or narrow it")));
+        piece: &LeafPiece,
+        at_step: impl Fn(usize) -> Result<Option<NativeHistogram>, QueryError>,
+    ) -> Result<Vec<Option<NativeHistogram>>, QueryError> {
+        let mut by_step = Vec::with_capacity(piece.steps.len());
+        let mut held_bytes = 0;
+        for step in 0..piece.steps.len() {
+            let value = at_step(step)?;
+            let bytes = value.as_ref().map_or(0, NativeHistogram::bytes);
+            held_bytes += bytes;
+            if held_bytes > self.meter.memory.remaining() {
+                return Err(self.meter.memory.exceeded());
             }
+            self.meter.spend(bytes)?;
+            by_step.push(value);
+        }
+        Ok(by_step)
+    }
+
+    fn read_parts(&self, piece: &LeafPiece) -> Result<Vec<RawSeries>, QueryError> {
+        self.scan_parts(&piece.parts, &piece.plan, |position, column| {
+            let ScannedColumn::Samples(times, values) = column else { return Ok(None) };
+            let labels = position.labels();
+            check_part(&labels)?;
             self.meter.spend(times.len())?;
             self.meter.memory.charge(labels.bytes() + size_of_val(times) + size_of_val(values))?;
             Ok(Some(RawSeries { labels, times: times.to_vec(), values: values.to_vec() }))
@@ -214,29 +219,35 @@ impl Evaluation<'_> {
     }
 
     /// Leaves out the rows whose buckets do not add up to their count, which would look like resets.
-    fn drop_inconsistent(&self, series: &mut HistogramSeries, plan: &ReadPlan) {
+    fn drop_inconsistent(&self, series: &mut HistogramSeries) {
         let HistogramSeries { labels, rows, partial_times } = series;
-        if let Some(step_ms) = plan.rollup_step_ms {
-            // A bucket that has ended within a step has its last sample before that of the count.
-            let step_end = |at_ms: i64| at_ms + (-at_ms).rem_euclid(step_ms);
-            rows.iter_mut().for_each(|row| row.at_ms = step_end(row.at_ms));
-            partial_times.retain(|at_ms| {
-                rows.binary_search_by_key(&step_end(*at_ms), |row| row.at_ms).is_err()
-            });
-        }
         partial_times.extend(
             rows.extract_if(.., |row| row.histogram.balance().is_ne()).map(|row| row.at_ms),
         );
 
         // The newest row may just be on its way into the store.
-        let is_arriving = plan.rollup_step_ms.is_none()
-            && matches!((&partial_times[..], rows.last()), ([only], Some(last)) if *only > last.at_ms);
+        let is_arriving =
+            matches!((&partial_times[..], rows.last()), ([only], Some(last)) if *only > last.at_ms);
         if !partial_times.is_empty() && !is_arriving {
-            self.store.note(format!(
-                "some samples of the native histogram {} are left out, as their buckets do not add up: a series limit was reached, two senders write it, or a rollup lacks their times",
-                labels.value(crate::value::NAME)));
+            warn_of_imbalance(self.store, labels);
         }
     }
+}
+
+/// Checks that a series with samples is a part of a histogram.
+pub(super) fn check_part(labels: &SeriesLabels) -> Result<(), QueryError> {
+    if HistogramPart::parse(labels.value(PART_LABEL)).is_some() {
+        return Ok(());
+    }
+    Err(QueryError::Execution(format!(
+        "a selector matches both native histograms and {labels}; add {PART_LABEL}=\"\" for only the numbers, or narrow it"
+    )))
+}
+
+pub(super) fn warn_of_imbalance(store: &Store, labels: &SeriesLabels) {
+    store.note(format!(
+        "some samples of the native histogram {} are left out, as their buckets do not add up: a series limit was reached, two senders write it, or a rollup lacks their times",
+        labels.value(crate::value::NAME)));
 }
 
 /// `resets` says for each row but the last whether a reset follows it.
@@ -282,7 +293,7 @@ fn unsupported(what: &str) -> QueryError {
     QueryError::Execution(format!("{what} is not supported on a native histogram: {ADVICE}"))
 }
 
-fn add(sum: &mut NativeHistogram, other: &NativeHistogram) -> Result<(), QueryError> {
+pub(super) fn add(sum: &mut NativeHistogram, other: &NativeHistogram) -> Result<(), QueryError> {
     sum.add(other).map_err(|why| QueryError::Execution(why.to_string()))
 }
 

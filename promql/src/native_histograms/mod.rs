@@ -6,6 +6,7 @@
 
 mod estimates;
 mod eval;
+mod rollups;
 mod rows;
 
 pub(crate) use estimates::{fraction, quantile, variance};

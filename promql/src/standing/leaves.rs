@@ -9,6 +9,7 @@ use super::round::{MappingKey, StandingRound};
 use super::series_list::ListedVector;
 use crate::context::Evaluation;
 use crate::error::QueryError;
+use crate::read_plan::Tier;
 use crate::reduce::{LOOKBACK_MS, LeafReduction, StepReducer};
 use crate::syntax;
 use crate::value::{ABSENT, NAME};
@@ -16,7 +17,7 @@ use crate::version::PromQlVersion;
 use promql_parser::parser::VectorSelector;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use strobe_store::{LabelMatcher, MatchOp, Resolution};
+use strobe_store::{LabelMatcher, MatchOp};
 
 impl StandingRound<'_> {
     /// Computes a leaf of a single step. The series keep their metric name.
@@ -28,9 +29,10 @@ impl StandingRound<'_> {
     ) -> Result<Option<ListedVector>, QueryError> {
         let (store, range) = (evaluation.store, leaf.time_range());
         // Trackers follow only the raw samples of the store.
+        let choice = evaluation.budget.choice_for(leaf, evaluation.options);
         let is_raw = !evaluation.options.prefers_minutes
             && evaluation.overlay_for(selector, range).is_none()
-            && matches!(store.resolution(range.start_ms, 1), Resolution::Raw);
+            && choice.tier_at(range.start_ms, store.levels_from(range, None)) == Tier::Raw;
         let moment = moment_of(leaf);
         let key = self.key_of(syntax::matchers(selector)?, leaf);
         let Some(key) = key.filter(|key| is_raw && key.is_in_bounds(moment)) else {

@@ -2,6 +2,7 @@
 
 #![cfg(test)]
 
+mod estimates;
 #[expect(dead_code, reason = "the store's own tests use the rest")]
 #[path = "../../../store/src/test_fixtures.rs"]
 mod fixtures;

@@ -114,22 +114,13 @@ fn windows_behind_the_raw_samples_are_exact() {
     ] {
         world.check_windows(end_ms, minutes);
     }
-    // Within a minute the window ends at the last whole one.
     let window = world.window(START + HOUR, 10 * MINUTE);
-    world.check("sum_over_time(node_1[10m])", START + HOUR + 31_000, window.iter().sum());
+    world.check("count_over_time(node_1[10m])", START + HOUR + 31_000, 60.0);
     // 0.1 a second, with a reset every 700,000 steps of a hundredth of it.
     world.check("rate(node_0[10m])", START + HOUR, 0.1);
     world.check("increase(node_0[30m])", START + 2 * HOUR, 180.0);
     world.check("node_1", START + HOUR, *window.last().unwrap());
     world.check("avg(avg_over_time(node_1[10m]))", START + HOUR, window.iter().sum::<f64>() / 60.0);
-    // What cannot be had is not there, and says so; where samples are, it is.
-    for text in ["stddev_over_time(node_1[10m])", "avg_over_time(node_1[90s])", "irate(node_0[5m])"]
-    {
-        let (value, warnings) = world.ask(text, START + HOUR);
-        assert_eq!(value, None, "{text}");
-        assert!(warnings[0].contains("rollups"), "{text}: {warnings:?}");
-        assert!(world.ask(text, START + 7 * HOUR - 10_000).0.is_some(), "{text}");
-    }
     // A restart knows what was removed.
     let before = world.ask("sum_over_time(node_1[120m])", START + 3 * HOUR);
     let World { store, writer, .. } = world;
@@ -213,8 +204,7 @@ fn hours_answer_where_minutes_are_gone() {
     world.check_windows(START + 5 * HOUR, 60);
     world.check_windows(START + 20 * HOUR, 600);
     world.check_windows(START + 3 * DAY + 2 * HOUR, 72 * 60);
-    let (value, warnings) = world.ask("avg_over_time(node_1[10m])", START + 5 * HOUR);
-    assert!(value.is_none(), "{value:?} {warnings:?}");
+    world.check("count_over_time(node_1[10m])", START + 5 * HOUR, 60.0);
     assert_eq!(dump(&world.store)[1].1.first().map(|s| s.0), Some(START));
 }
 
@@ -233,11 +223,8 @@ fn raw_samples_answer_where_their_minutes_have_expired_first() {
     world.check_windows(START + 4 * DAY + HOUR, 96 * 60);
     world.check_windows(START + 30 * HOUR + 20 * MINUTE + 1, 15);
 
-    // These windows begin before the raw samples, and hours cannot answer them.
-    let (windows, warnings) =
-        world.ask("count_over_time(avg_over_time(node_1[10m])[4d:1h])", START + 4 * DAY);
-    assert!(windows >= Some(71.0), "{windows:?}");
-    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    // The first of these windows begin before the raw samples.
+    world.check("count_over_time(avg_over_time(node_1[10m])[95h:1h])", START + 4 * DAY, 96.0);
 }
 
 /// A sample of a year ago had every hour since rolled up, one after another and each into a file of its
@@ -306,14 +293,16 @@ fn preferring_minutes_reads_less_and_finds_the_same_values() {
     let mut world = World::new(place.config());
     world.run_to(START + 6 * HOUR + 10 * MINUTE);
     let range = TimeRange { start_ms: START, end_ms: START + 6 * HOUR + 5 * MINUTE };
-    let ask = |prefers_minutes, samples_max| {
+    let ask = |prefers_minutes| {
         let mut options = ReadOptions::default();
         options.prefers_minutes = prefers_minutes;
         let engine = QueryEngine::new(world.store.clone()).with_options(options);
-        let limits = QueryLimits { samples_max, ..QueryLimits::usual() };
-        engine.range("node_1", range, MINUTE, &limits, Deadline::never())
+        let output =
+            engine.range("node_1", range, MINUTE, &QueryLimits::usual(), Deadline::never());
+        (output.unwrap(), engine.samples_read())
     };
 
-    assert!(ask(false, 1_000).is_err());
-    assert_eq!(ask(true, 1_000).unwrap(), ask(false, 10_000).unwrap());
+    let ((from_raw, raw_count), (from_minutes, minute_count)) = (ask(false), ask(true));
+    assert_eq!(from_minutes, from_raw);
+    assert!(minute_count * 3 < raw_count, "{minute_count} and {raw_count}");
 }

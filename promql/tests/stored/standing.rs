@@ -88,9 +88,10 @@ fn a_window_that_is_too_large_for_one_round_is_read_in_several() {
     let limits = QueryLimits { samples_max: 50_000, ..QueryLimits::usual() };
     (0..6).for_each(|_| world.run_for(6000));
 
-    let first =
-        world.engine.for_query().standing(&rule.query, world.now_ms, &limits, Deadline::never());
-    assert!(matches!(first, Err(QueryError::Limit { .. })), "{first:?}");
+    // Minutes answer until all of it has been read.
+    let engine = world.engine.for_query();
+    engine.standing(&rule.query, world.now_ms, &limits, Deadline::never()).unwrap();
+    assert!(engine.notes()[0].starts_with("approximated from 1-minute rollups"));
     world.run_for(15);
     assert_eq!(compare(&world, &rule, world.now_ms, &limits), 4);
     assert!(world.engine.standing_bytes() < 32 << 10);

@@ -137,7 +137,7 @@ fn more_than_three_firings_a_day_are_warned_of_counting_only_days_with_data() {
 }
 
 #[test]
-fn rollups_stand_in_for_samples_that_are_gone_or_a_note_says_that_they_cannot() {
+fn rollups_stand_in_for_samples_that_are_gone() {
     let mut store = store_with_spikes("rollups", 2 * HOUR_MS);
     store.settle(START_MS + 3 * DAY_MS);
     assert!(0 < store.engine.store().counts().segments_expired);
@@ -146,9 +146,9 @@ fn rollups_stand_in_for_samples_that_are_gone_or_a_note_says_that_they_cannot() 
     let mean = "alert: Mean, expr: 'avg_over_time(load[5m]) > 90'";
     let file = file_of(&[HIGH, mean, "alert: Moves, expr: 'changes(load[5m]) > 0'"]);
     let report = rehearse(&request(&file, &store, 2 * DAY_MS)).unwrap();
-    assert_eq!(report.rules.iter().map(|rule| rule.firing_count).collect::<Vec<_>>(), [8, 8, 0]);
+    assert_eq!(report.rules.iter().map(|rule| rule.firing_count).collect::<Vec<_>>(), [8, 8, 16]);
     assert!(
-        report.notes.iter().any(|note| note.contains("cannot answer changes")),
+        report.notes.iter().any(|note| note.contains("1-minute rollups")),
         "{:?}",
         report.notes
     );

@@ -53,6 +53,11 @@ impl RollupBucket {
         self.is_timed.then_some(self.last_ms)
     }
 
+    /// Returns a time after which a row that ends at `end_ms` has no sample, unless only that end is known.
+    pub(crate) fn latest_ms(&self, end_ms: i64) -> Option<i64> {
+        (self.is_timed || self.last_ms < end_ms).then_some(self.last_ms)
+    }
+
     /// Returns whether two rows end with the same sample and agree in every field.
     pub(crate) fn has_same_samples(&self, other: &Self) -> bool {
         self.is_timed

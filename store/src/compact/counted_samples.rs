@@ -5,16 +5,19 @@
 //! repeat is left out.
 
 use super::level::{HOURS, MINUTES};
+use super::rollup_input::OpenedBlock;
+use crate::block::GROUP_COLUMNS;
 use crate::segment::Segment;
 use crate::segment::sample_times::SampleTimes;
 use crate::segment::stored_block::{BlockSearch, retain_current};
 use crate::state::StoreState;
 use crate::write::head::SeriesSource;
+use crate::write::section::is_remote_schema;
 use crate::{StoreError, TimeRange};
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
-use strobe_wire::schema::{Column, Schema};
+use strobe_wire::schema::{Column, STALE, Schema};
 
 /// The times of counted samples, by series.
 #[derive(Debug, Default)]
@@ -61,13 +64,55 @@ impl CountedSamples {
             retain_current(&mut blocks, |time| level.window_start(time));
 
             for block in blocks {
-                let Some(times) = block.sample_times() else { continue };
                 let Some(schema) = shared.schema_of(source, block.entry.schema) else { continue };
+                let Some(times) = block.sample_times() else {
+                    if level == HOURS && block.segment.origin == 0 && is_remote_schema(&schema) {
+                        counted.add_raw(
+                            segments,
+                            BlockSearch { schema: Some(block.entry.schema), ..search },
+                            &schema,
+                        )?;
+                    }
+                    continue;
+                };
                 let is_own_minutes = level == MINUTES && block.segment.origin == 0;
                 counted.add(is_own_minutes.then_some(block.entry.schema), &schema, &times);
             }
         }
         Ok(counted)
+    }
+
+    /// Adds the times of the raw samples that are rolled up, for hours that were too irregular to list them.
+    fn add_raw(
+        &mut self,
+        segments: &[Arc<Segment>],
+        hours: BlockSearch,
+        schema: &Schema,
+    ) -> Result<(), StoreError> {
+        let through = MINUTES.through(segments);
+        let mut blocks = BlockSearch { step_ms: 0, origin: Some(0), ..hours }.run(segments)?;
+        blocks.retain(|block| !block.segment.is_newer_than(through));
+
+        let mut columns = vec![Vec::new(); schema.columns.len()];
+        for opened in blocks.iter().filter_map(|block| OpenedBlock::new(block, schema)) {
+            for (index, columns) in columns.chunks_mut(GROUP_COLUMNS).enumerate() {
+                let mut group = [const { Vec::new() }; GROUP_COLUMNS];
+                opened.read_group(index, hours.bounds, &mut group);
+                for (times, samples) in columns.iter_mut().zip(group) {
+                    times.extend(
+                        samples
+                            .iter()
+                            .filter(|sample| sample.value != STALE)
+                            .map(|sample| sample.time_ms),
+                    );
+                }
+            }
+        }
+
+        let mut times = SampleTimes::default();
+        columns.into_iter().for_each(|column| times.push(column));
+        self.add(None, schema, &times);
+        Ok(())
     }
 
     pub(super) fn add(&mut self, section: Option<u64>, schema: &Schema, times: &SampleTimes) {

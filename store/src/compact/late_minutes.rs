@@ -18,7 +18,7 @@ impl LateMinutes {
     /// `blocks` are all of a section's own minutes, the newest first. Hours have the segments up to `through`.
     pub(crate) fn among(blocks: Vec<StoredBlock>, through: u64) -> Self {
         let (mut added, mut replaced): (Vec<_>, Vec<_>) =
-            blocks.into_iter().partition(|block| through < block.segment.number);
+            blocks.into_iter().partition(|block| block.segment.is_newer_than(through));
         retain_current(&mut added, |time| MINUTES.window_start(time));
         retain_current(&mut replaced, |time| MINUTES.window_start(time));
 

@@ -36,7 +36,7 @@ impl RollupLevel {
     ) -> impl Iterator<Item = &Arc<Segment>> + Clone {
         let through = self.through(segments);
         let own = segments.iter().filter(move |s| s.origin == 0 && s.step_ms == self.input_step_ms);
-        own.filter(move |segment| through < segment.number)
+        own.filter(move |segment| segment.is_newer_than(through))
     }
 }
 

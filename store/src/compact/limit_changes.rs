@@ -1,5 +1,6 @@
 //! Changes the limits of an open store, and previews what a change would remove.
 
+use super::spare::RetentionLimits;
 use crate::expiry_limit::ExpiryLimit;
 use crate::{Store, StoreConfig};
 use std::sync::{Arc, PoisonError};
@@ -36,9 +37,26 @@ impl Store {
         now_ms: i64,
         change: impl FnOnce(&mut StoreConfig),
     ) -> RemovalEstimate {
-        let before = self.shared.config();
-        let mut after = (*before).clone();
-        change(&mut after);
+        let keeps_spare = RetentionLimits::of(&self.shared).keeps_spare;
+        self.would_remove_with_spare(now_ms, keeps_spare, change)
+    }
+
+    /// Like [`Self::would_remove`], for a change as by [`Self::retune_with_spare`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn would_remove_with_spare(
+        &self,
+        now_ms: i64,
+        is_minimum: bool,
+        change: impl FnOnce(&mut StoreConfig),
+    ) -> RemovalEstimate {
+        let before = RetentionLimits::of(&self.shared);
+        let mut config = (*before.config).clone();
+        change(&mut config);
+        let after = RetentionLimits {
+            config: Arc::new(config),
+            keeps_spare: is_minimum && !self.has_redis(),
+        };
 
         // What the present limits are about to remove anyway is not the change's doing.
         let (now, then) = (self.removal_under(&before, now_ms), self.removal_under(&after, now_ms));
@@ -48,15 +66,29 @@ impl Store {
         }
     }
 
-    fn removal_under(&self, config: &StoreConfig, now_ms: i64) -> RemovalEstimate {
-        let segments = self.shared.segments();
+    /// Returns the size of the raw files that stay only while there is room.
+    pub(crate) fn spare_bytes(&self) -> u64 {
+        // This has no clock. The newest sample is no later than the present, unless its sender's clock is wrong.
+        let now_ms = self.shared.expiry.clamp_ms(self.newest_sealed_ms().unwrap_or(i64::MIN));
+        let (limits, segments) = (RetentionLimits::of(&self.shared), self.shared.segments());
+        segments
+            .iter()
+            .filter(|segment| limits.is_spare(segment, now_ms))
+            .map(|segment| segment.bytes)
+            .sum()
+    }
+
+    fn removal_under(&self, limits: &RetentionLimits, now_ms: i64) -> RemovalEstimate {
+        let mut segments = self.shared.segments().to_vec();
         let mut bytes: u64 = segments.iter().map(|segment| segment.bytes).sum();
         let mut removal = RemovalEstimate::default();
 
-        // Segments are sorted by time, which is the order in which retention removes them.
-        for segment in segments.iter() {
-            let oldest_ms = now_ms.saturating_sub(config.retention_ms(segment.step_ms));
-            if segment.last_ms < oldest_ms || config.bytes_max < bytes {
+        // Retention removes spare files first, and then goes by time, in which order the segments are.
+        segments.sort_by_key(|segment| !limits.is_spare(segment, now_ms));
+        for segment in segments {
+            let oldest_ms = now_ms.saturating_sub(limits.kept_ms(segment.step_ms));
+            let share = if limits.is_spare(&segment, now_ms) { 2 } else { 1 };
+            if segment.last_ms < oldest_ms || bytes > limits.config.bytes_max / share {
                 bytes = bytes.saturating_sub(segment.bytes);
                 removal.segments += 1;
                 removal.bytes += segment.bytes;

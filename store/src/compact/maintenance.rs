@@ -1,11 +1,12 @@
 //! Decides which step of maintenance is next, and does the parts of it that concern the WAL.
 //!
 //! Each tick applies retention if it is due, and then does the first of these that applies: continue a
-//! seal, start a seal, continue a rollup, start a rollup, encrypt an old segment, merge or delete.
+//! seal, start a seal, continue a rollup, start a rollup, restore minutes, encrypt an old segment, merge or delete.
 //! The steps themselves are in [`super::task`]. With a [`super::worker`], a tick ends when it has handed one out.
 
 use super::expired_sources;
 use super::level::{HOURS, MINUTES, RollupLevel};
+use super::restore;
 use super::retention::RetentionPass;
 use super::rewrite::RewriteProgress;
 use super::rollup::{RollupJob, skip_empty_windows};
@@ -111,6 +112,7 @@ fn abandon_jobs(writer: &mut StoreWriter, now_ms: i64) {
     (maintenance.rewrite, maintenance.sealing_revision) = (None, None);
     maintenance.sealed_ms = maintenance.finished_cut_ms.min(now_ms - SEAL_MS);
     maintenance.retry_ms = now_ms + RETRY_MS;
+    maintenance.early_late_jobs = [0; 2];
 
     // Each attempt leaves a file of its own, and these would use up a nearly full disk.
     if let Err(error) = remove_unfinished(&writer.shared.config().dir.join(SEGMENTS_DIR)) {
@@ -184,6 +186,7 @@ fn note_outcome(
         StepOutcome::RollupPostponed(why) => {
             log::warn!("rollups are postponed: {why}");
             maintenance.rollup_retry_ms = now_ms + REWRITE_RETRY_MS;
+            maintenance.early_late_jobs = [0; 2];
             (maintenance.rewrite, maintenance.conversion) = (None, None);
             remove_unfinished(&writer.shared.config().dir.join(SEGMENTS_DIR))?;
         }
@@ -195,7 +198,9 @@ fn note_outcome(
         StepOutcome::Rewritten(Ok(RewriteProgress::Continues(job))) => {
             maintenance.rewrite = Some(job);
         }
-        StepOutcome::Rewritten(Ok(RewriteProgress::Finished)) => maintenance.rewrites += 1,
+        StepOutcome::Rewritten(Ok(RewriteProgress::Finished)) | StepOutcome::Restored => {
+            maintenance.rewrites += 1
+        }
         StepOutcome::Rewritten(Ok(RewriteProgress::Idle)) => {
             maintenance.rewrite_due_ms = now_ms + REWRITE_LOOK_MS;
         }
@@ -289,6 +294,12 @@ fn next_task(writer: &mut StoreWriter, now_ms: i64) -> Result<Option<Maintenance
     }
     if let Some(task) = start_late_rollup_for_redis(writer, now_ms)? {
         return Ok(Some(task));
+    }
+
+    if now_ms >= writer.maintenance.rollup_retry_ms
+        && let Some(windows) = restore::due_windows(&writer.shared, now_ms)
+    {
+        return start_restoring(writer, windows).map(Some);
     }
 
     Ok(next_copying_task(writer, now_ms))
@@ -390,7 +401,38 @@ pub(crate) fn complete(writer: &mut StoreWriter, now_ms: i64) -> Result<(), Stor
 
     finish_rollup(writer, now_ms)?;
     complete_level(writer, MINUTES, now_ms)?;
-    complete_level(writer, HOURS, now_ms)
+    complete_level(writer, HOURS, now_ms)?;
+    complete_restoring(writer, now_ms)
+}
+
+/// Makes all minutes that are missing beside raw samples. After a handover nobody could, and the horizon of all the
+/// adopter's minutes would rise to where these begin.
+fn complete_restoring(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreError> {
+    if writer.maintenance.rollup.is_some()
+        && restore::next_windows(&writer.shared, now_ms).is_some()
+    {
+        finish_rollup(writer, now_ms)?;
+    }
+    while let Some(windows) = restore::next_windows(&writer.shared, now_ms) {
+        let task = start_restoring(writer, windows)?;
+        run_rollup_here(writer, task, now_ms)?;
+    }
+    Ok(())
+}
+
+/// Runs a rollup to its end. It fails rather than being postponed.
+fn run_rollup_here(
+    writer: &mut StoreWriter,
+    task: MaintenanceTask,
+    now_ms: i64,
+) -> Result<(), StoreError> {
+    writer.maintenance.rollup_retry_ms = i64::MIN;
+    run_step_here(writer, task, now_ms)?;
+    finish_rollup(writer, now_ms)?;
+    if writer.maintenance.rollup_retry_ms != i64::MIN {
+        return Err(StoreError::Visitor(cold::UNREADABLE.to_owned()));
+    }
+    Ok(())
 }
 
 /// Rolls up all input of one level. A window that continues on another broker is rolled up as far as it goes here.
@@ -415,13 +457,8 @@ fn complete_level(
             return Ok(());
         }
 
-        writer.maintenance.rollup_retry_ms = i64::MIN;
         let task = begin_rollup(writer, level, TimeRange::new(start_ms, end_ms))?;
-        run_step_here(writer, task, now_ms)?;
-        finish_rollup(writer, now_ms)?;
-        if writer.maintenance.rollup_retry_ms != i64::MIN {
-            return Err(StoreError::Visitor(cold::UNREADABLE.to_owned()));
-        }
+        run_rollup_here(writer, task, now_ms)?;
     }
 }
 
@@ -446,7 +483,11 @@ pub(crate) fn complete_first_window(
     now_ms: i64,
 ) -> Result<(), StoreError> {
     await_worker(writer, now_ms)?;
-    if writer.maintenance.next_minutes_ms.is_none() { complete(writer, now_ms) } else { Ok(()) }
+    if writer.maintenance.next_minutes_ms.is_none() {
+        complete(writer, now_ms)
+    } else {
+        complete_restoring(writer, now_ms)
+    }
 }
 
 /// Call this after adopting segments. It gives each level a next window if it has none.
@@ -527,6 +568,25 @@ fn start_late_rollup_for_redis(
         }
     }
     Ok(None)
+}
+
+/// Starts to make the minutes of `windows` again, or what has to come before that.
+fn start_restoring(
+    writer: &mut StoreWriter,
+    windows: TimeRange,
+) -> Result<MaintenanceTask, StoreError> {
+    // Restored minutes will replace those of late samples, so the hours have to get those samples first.
+    let segments = writer.shared.segments();
+    let late = HOURS.unseen_inputs(&segments).filter(|segment| segment.first_ms <= windows.end_ms);
+    let newest = late.map(|segment| segment.number).max().unwrap_or(0);
+    let [_, started] = &mut writer.maintenance.early_late_jobs;
+    if let Some(start_ms) = writer.maintenance.next_hours_ms.filter(|_| *started < newest) {
+        *started = newest;
+        return begin_rollup(writer, HOURS, TimeRange::new(start_ms, start_ms));
+    }
+
+    let path = writer.shared.next_segment_path("min")?;
+    RollupJob::restoring(path, windows, &writer.shared).map(MaintenanceTask::Rollup)
 }
 
 fn begin_rollup(

@@ -4,6 +4,7 @@
 //! not count as late, and a broker that was handed that number has all of its samples.
 
 use super::level::{HOURS, MINUTES, RollupLevel};
+use super::spare::RetentionLimits;
 use crate::segment::Segment;
 use crate::state::StoreState;
 use std::collections::BTreeMap;
@@ -24,8 +25,8 @@ fn among_inputs_of(
     now_ms: i64,
 ) -> Option<Vec<Arc<Segment>>> {
     // A file expires as a whole, which would stretch a short retention too far.
-    let config = shared.config();
-    let kept_ms = config.retention_ms(level.input_step_ms);
+    let limits = RetentionLimits::of(shared);
+    let kept_ms = limits.kept_ms(level.input_step_ms);
     if kept_ms < RETENTION_MS_MIN {
         return None;
     }
@@ -45,7 +46,7 @@ fn among_inputs_of(
         }
     }
 
-    let bytes_max = (config.bytes_max / SIZE_CAP_SHARE).min(BYTES_MAX);
+    let bytes_max = (limits.config.bytes_max / SIZE_CAP_SHARE).min(BYTES_MAX);
     days.into_values().find_map(|day| first_run(&day, bytes_max))
 }
 

@@ -3,6 +3,8 @@
 use super::expired_cuts;
 use super::horizon::RetentionHorizon;
 use super::level::{HOURS, MINUTES, RollupLevel, step_end};
+use super::restore;
+use super::spare::{RetentionLimits, are_minutes_wasteful};
 use crate::StoreError;
 use crate::directory::SEGMENTS_DIR;
 use crate::error::io_error;
@@ -12,6 +14,7 @@ use crate::write::head::SourceState;
 use crate::write::name_memory;
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use strobe_journal::disk;
 
 /// One check of the store's limits, with what it has to know of the writer.
@@ -25,9 +28,23 @@ pub(super) struct RetentionPass {
     pub(super) is_rest_due: bool,
 }
 
+/// One round of removals.
+struct RetentionSweep<'a> {
+    pass: &'a RetentionPass,
+    shared: &'a StoreState,
+    limits: RetentionLimits,
+    /// The time from which ages are counted.
+    now_ms: i64,
+    /// Whether raw files that have no minutes can still get them.
+    can_restore: bool,
+    /// What counts against the size cap.
+    bytes: u64,
+    removed: usize,
+}
+
 impl RetentionPass {
-    /// Removes segments by age, then the oldest by size, and forgets sections without samples. Returns
-    /// whether any segment was removed.
+    /// Removes segments by age and by size, and forgets sections without samples. Returns whether any segment was
+    /// removed.
     pub(super) fn apply(&self, shared: &StoreState) -> Result<bool, StoreError> {
         // An earlier removal may have had no room to save the horizon.
         match self.save_removal(shared, shared.horizon(), None) {
@@ -53,55 +70,25 @@ impl RetentionPass {
 
     /// Returns whether any segment was removed.
     fn remove_segments(&self, shared: &StoreState) -> Result<bool, StoreError> {
-        let (config, segments) = (shared.config(), shared.segments());
-        let mut bytes: u64 = segments.iter().map(|segment| segment.bytes).sum();
+        let limits = RetentionLimits::of(shared);
+        let mut bytes: u64 = shared.segments().iter().map(|segment| segment.bytes).sum();
 
         // A WAL that cannot be released counts for at most half the cap, so it cannot displace all history.
-        bytes = bytes.saturating_add(self.wal_bytes.min(config.bytes_max / 2));
+        bytes = bytes.saturating_add(self.wal_bytes.min(limits.config.bytes_max / 2));
         bytes = bytes.saturating_add(shared.schemas.file_bytes());
 
-        let through = |level: RollupLevel| {
-            let rollups = segments.iter().filter(|segment| segment.step_ms == level.step_ms);
-            rollups.map(|segment| segment.through).max().unwrap_or(0)
-        };
-        let (in_minutes, in_hours) = (through(MINUTES), through(HOURS));
-
-        // Segments are sorted by time, so the size cap takes the oldest, of whichever level.
         let now_ms = shared.expiry.clamp_ms(self.now_ms);
-        let mut removed = 0;
-        for segment in segments.iter() {
-            let kept_ms = config.retention_ms(segment.step_ms);
-            let expired = segment.last_ms < now_ms.saturating_sub(kept_ms);
-            let over = config.bytes_max < bytes;
-            let (next, through) =
-                if segment.step_ms == 0 { (MINUTES, in_minutes) } else { (HOURS, in_hours) };
-
-            // Age removes only what is rolled up. A segment of late rows is newer than the rollup of their
-            // time, and waits for the next. Adopted segments came with their rollups.
-            let is_rolled_up = segment.step_ms == HOURS.step_ms
-                || segment.origin != 0
-                || segment.last_ms <= shared.rolled_ms(next) && segment.number <= through;
-            if !(over || expired && is_rolled_up) {
-                continue;
-            }
-
-            // An expired rollup waits while another job may still have to build on it.
-            if !over && is_needed_for_rollups(segment, &shared.segments()) {
-                continue;
-            }
-
-            self.remove(shared, segment, removed < KEPT_OPEN_MAX)?;
-            bytes = bytes.saturating_sub(segment.bytes);
-            removed += 1;
-            shared.update_counts(|counts| {
-                if expired {
-                    counts.segments_expired += 1;
-                } else {
-                    counts.segments_capped += 1;
-                }
-            });
+        let can_restore = restore::next_windows(shared, self.now_ms).is_some();
+        let mut sweep =
+            RetentionSweep { pass: self, shared, limits, now_ms, can_restore, bytes, removed: 0 };
+        if !can_restore {
+            shared.spare.awaits_minutes.store(false, Ordering::Relaxed);
         }
-        Ok(0 < removed)
+
+        sweep.remove_spare()?;
+        sweep.remove_by_age_and_size()?;
+        sweep.remove_wasteful_minutes()?;
+        Ok(sweep.removed > 0)
     }
 
     /// Removes a segment, and saves what has to outlast it.
@@ -139,6 +126,137 @@ impl RetentionPass {
     ) -> Result<(), StoreError> {
         shared.raise_horizon(horizon)?;
         expired_cuts::update(&shared.config().dir.join(SEGMENTS_DIR), cut, self.wal_oldest)
+    }
+}
+
+impl RetentionSweep<'_> {
+    /// Removes the oldest spare files until there is room.
+    fn remove_spare(&mut self) -> Result<(), StoreError> {
+        let shared = self.shared;
+        let copy_shortfall = shared.spare.copy_shortfall_bytes.swap(0, Ordering::Relaxed);
+        let segments = shared.segments();
+        let is_rolled_up = rolled_up_test(shared, &segments);
+        let is_spare = |segment: &&Arc<Segment>| {
+            self.limits.is_spare(segment, self.now_ms) && is_rolled_up(segment)
+        };
+        let mut spare = Vec::from_iter(segments.iter().filter(is_spare));
+
+        // A removal raises the horizon to the file's end. A file of late samples begins early, but must not go early.
+        spare.sort_by_key(|segment| segment.last_ms);
+        let Some(newest) = spare.last() else { return Ok(()) };
+
+        // Nothing is gained by replacing raw files with minutes that were dropped for being no smaller.
+        let replace_minutes =
+            self.limits.may_lack_minutes(shared) && newest.last_ms < shared.horizon().minutes_ms;
+        let mut excess = match replace_minutes {
+            true => 0,
+            false => self.limits.excess_bytes(self.bytes).max(copy_shortfall),
+        };
+
+        for segment in spare {
+            // No query reads a file that ends before the horizon.
+            let is_unread = segment.last_ms < shared.horizon().raw_ms;
+            let is_wanted = excess > 0 && !self.awaits_minutes(segment);
+            if !(is_unread || is_wanted || self.is_over_cap()) {
+                break;
+            }
+            self.remove(segment, true)?;
+            excess = excess.saturating_sub(segment.bytes);
+        }
+        Ok(())
+    }
+
+    fn remove_by_age_and_size(&mut self) -> Result<(), StoreError> {
+        let segments = self.shared.segments();
+        let is_rolled_up = rolled_up_test(self.shared, &segments);
+
+        // Segments are sorted by time, so the size cap takes the oldest, of whichever level.
+        for segment in segments.iter() {
+            let kept_ms = self.limits.kept_ms(segment.step_ms);
+            let is_expired = segment.last_ms < self.now_ms.saturating_sub(kept_ms);
+
+            // Age removes only what is rolled up. An expired rollup waits while another job may have to build on it.
+            let is_due = is_expired
+                && is_rolled_up(segment)
+                && !is_needed_for_rollups(segment, &self.shared.segments())
+                && !self.awaits_minutes(segment);
+            if is_due || self.is_over_cap() {
+                self.remove(segment, is_expired)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the minutes that are in hours, if the raw samples that they summarise are hardly larger.
+    fn remove_wasteful_minutes(&mut self) -> Result<(), StoreError> {
+        let shared = self.shared;
+        if !self.limits.may_lack_minutes(shared)
+            || shared.spare.awaits_minutes.load(Ordering::Relaxed)
+        {
+            return Ok(());
+        }
+
+        let segments = shared.segments();
+        let is_rolled_up = rolled_up_test(shared, &segments);
+        let minutes = segments.iter().filter(|segment| segment.step_ms == MINUTES.step_ms);
+        let minutes = Vec::from_iter(minutes.filter(|segment| is_rolled_up(segment)));
+        if minutes.is_empty() || !are_minutes_wasteful(&minutes, &segments, shared.horizon()) {
+            return Ok(());
+        }
+        for segment in minutes {
+            if !is_needed_for_rollups(segment, &shared.segments()) {
+                self.remove(segment, true)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a raw file has to stay until minutes are made again, and asks for those if so. Even a file
+    /// that has its own has to: its removal would raise the horizon over the earlier ones.
+    fn awaits_minutes(&self, segment: &Segment) -> bool {
+        let minutes_from_ms = self.now_ms.saturating_sub(self.limits.config.minute_retention_ms);
+        let is_needed = segment.last_ms >= minutes_from_ms.max(self.shared.horizon().raw_ms);
+        let awaits = self.can_restore && segment.step_ms == 0 && is_needed;
+        self.shared.spare.awaits_minutes.fetch_or(awaits, Ordering::Relaxed);
+        awaits
+    }
+
+    fn is_over_cap(&self) -> bool {
+        self.bytes > self.limits.config.bytes_max
+    }
+
+    /// A file that `is_expired` was not promised for any longer. Any other goes for the size cap.
+    fn remove(&mut self, segment: &Segment, is_expired: bool) -> Result<(), StoreError> {
+        self.pass.remove(self.shared, segment, self.removed < KEPT_OPEN_MAX)?;
+        self.bytes = self.bytes.saturating_sub(segment.bytes);
+        self.removed += 1;
+        self.shared.update_counts(|counts| match is_expired {
+            true => counts.segments_expired += 1,
+            false => counts.segments_capped += 1,
+        });
+        Ok(())
+    }
+}
+
+/// Returns a test of whether the next level has all samples of a segment.
+fn rolled_up_test<'a>(
+    shared: &'a StoreState,
+    segments: &[Arc<Segment>],
+) -> impl Fn(&Segment) -> bool + use<'a> {
+    let through = |level: RollupLevel| {
+        let rollups = segments.iter().filter(|segment| segment.step_ms == level.step_ms);
+        rollups.map(|segment| segment.through).max().unwrap_or(0)
+    };
+    let (in_minutes, in_hours) = (through(MINUTES), through(HOURS));
+
+    // A segment of late rows is newer than the rollup of their time, and waits for the next. Adopted segments came
+    // with their rollups.
+    move |segment| {
+        let (next, through) =
+            if segment.step_ms == 0 { (MINUTES, in_minutes) } else { (HOURS, in_hours) };
+        segment.step_ms == HOURS.step_ms
+            || segment.origin != 0
+            || segment.last_ms <= shared.rolled_ms(next) && !segment.is_newer_than(through)
     }
 }
 

@@ -12,7 +12,7 @@ use crate::directory::SEGMENTS_DIR;
 use crate::error::io_error;
 use crate::read::handle::SegmentSlice;
 use crate::segment::stored_block::{BlockSearch, StoredBlock, retain_current};
-use crate::segment::{OpenSegment, Segment, SegmentWriter, evicted};
+use crate::segment::{OpenSegment, RESTORED_CUT_MS, Segment, SegmentWriter, evicted};
 use crate::state::StoreState;
 use crate::{StoreError, TimeRange};
 use std::collections::{BTreeSet, VecDeque};
@@ -241,7 +241,10 @@ impl RewriteJob {
         replaced::announce(out.path(), &inputs)?;
         let segment = match newest.cut {
             Some(cut) => out.finish(cut.cut_ms, cut.wal_through)?,
-            None => out.finish(i64::MIN, inputs.iter().map(|it| it.through).max().unwrap_or(0))?,
+            None => {
+                let cut_ms = if newest.is_restored { RESTORED_CUT_MS } else { i64::MIN };
+                out.finish(cut_ms, inputs.iter().map(|it| it.through).max().unwrap_or(0))?
+            }
         };
         segment.note_purged(deletions.revision);
 

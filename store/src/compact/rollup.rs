@@ -36,7 +36,7 @@ use super::rollup_input::{OpenedBlock, RollupInput, RollupOutput};
 use crate::block::encode::{BlockContent, LEVEL_SEALED, encode};
 use crate::block::{Block, BlockData, BlockMeta};
 use crate::segment::stored_block::{BlockSearch, StoredBlock, retain_current};
-use crate::segment::{FooterEntry, OpenSegment, Segment, SegmentWriter};
+use crate::segment::{FooterEntry, OpenSegment, RESTORED_CUT_MS, Segment, SegmentWriter};
 use crate::state::StoreState;
 use crate::write::head::SeriesSource;
 use crate::write::section::is_remote_schema;
@@ -53,7 +53,9 @@ pub(crate) struct RollupJob {
     pub(crate) level: RollupLevel,
     /// The window that is due, which excludes its start. It has no length if only late rows are rolled up.
     pub(crate) due: TimeRange,
-    horizon: RetentionHorizon,
+    /// Whether it makes minutes again for all windows of `due`: see [`super::restore`].
+    pub(crate) is_restoring: bool,
+    pub(super) horizon: RetentionHorizon,
     /// Input segments with a higher number are in no rollup yet.
     after: u64,
     /// The newest input segment of this job.
@@ -91,8 +93,8 @@ impl RollupJob {
 
         // Rows are late if a new input segment has them in a window before this job's.
         let mut late = BTreeSet::new();
-        for segment in
-            of_step(level.input_step_ms).filter(|s| after < s.number && s.first_ms <= start_ms)
+        for segment in of_step(level.input_step_ms)
+            .filter(|s| s.is_newer_than(after) && s.first_ms <= start_ms)
         {
             let loaded = segment.loaded()?;
             for entry in loaded.entries().iter().filter(|entry| entry.first_ms <= start_ms) {
@@ -112,7 +114,55 @@ impl RollupJob {
         let out = SegmentWriter::new(path, level.step_ms)?;
         let horizon = shared.horizon();
         let counted = CountedSamples::default();
-        Ok(Self { level, due, horizon, after, through, segments, remaining, counted, out })
+        let is_restoring = false;
+        Ok(Self {
+            level,
+            due,
+            is_restoring,
+            horizon,
+            after,
+            through,
+            segments,
+            remaining,
+            counted,
+            out,
+        })
+    }
+
+    /// Returns a job that makes the minutes of several windows again.
+    pub(super) fn restoring(
+        path: PathBuf,
+        windows: TimeRange,
+        shared: &StoreState,
+    ) -> Result<Self, StoreError> {
+        // Late samples are left to the next ordinary job, which brings them into the hours too.
+        let mut segments = shared.segments().to_vec();
+        let through = MINUTES.through(&segments);
+        segments.retain(|segment| segment.step_ms != 0 || !segment.is_newer_than(through));
+
+        let mut remaining = Vec::new();
+        for source in shared.sources() {
+            let starts =
+                std::iter::successors(Some(windows.start_ms), |ms| Some(ms + MINUTES.window_ms));
+            for start_ms in starts.take_while(|start_ms| *start_ms < windows.end_ms) {
+                let window = TimeRange::new(start_ms, start_ms + MINUTES.window_ms);
+                queue_windows(&source, window, &BTreeSet::new(), &mut remaining);
+            }
+        }
+        remaining.reverse();
+
+        Ok(Self {
+            level: MINUTES,
+            due: windows,
+            is_restoring: true,
+            horizon: shared.horizon(),
+            after: through,
+            through,
+            segments: Arc::new(segments),
+            remaining,
+            counted: CountedSamples::default(),
+            out: SegmentWriter::new(path, MINUTES.step_ms)?,
+        })
     }
 
     /// The segments that it reads.
@@ -173,7 +223,8 @@ impl RollupJob {
             self.out.discard();
             return Ok(None);
         }
-        self.out.finish(i64::MIN, self.through).map(Some)
+        let cut_ms = if self.is_restoring { RESTORED_CUT_MS } else { i64::MIN };
+        self.out.finish(cut_ms, self.through).map(Some)
     }
 
     fn roll(
@@ -186,7 +237,8 @@ impl RollupJob {
         let start_ms = work.start_ms;
         let is_other_window = self.counted.window != Some((work.source.id, start_ms));
         if level == MINUTES && is_remote_schema(schema) && is_other_window {
-            let minutes_ms = self.horizon.minutes_ms;
+            // Restored minutes are meant to have the samples that the hours count.
+            let minutes_ms = if self.is_restoring { i64::MIN } else { self.horizon.minutes_ms };
             self.counted =
                 CountedSamples::load(shared, &self.segments, &work.source, start_ms, minutes_ms)?;
         }
@@ -216,6 +268,7 @@ impl RollupJob {
             replaced: replaced.iter().filter_map(|block| OpenedBlock::new(block, schema)).collect(),
             counted: &self.counted,
             recomputed: is_whole.then_some(work.schema),
+            is_coverage_forgotten: self.is_restoring,
         };
         Ok(input.roll(&versions))
     }

@@ -27,6 +27,8 @@ pub(super) struct RollupInput<'a> {
     pub(super) counted: &'a CountedSamples,
     /// The section's id, if its existing rollup is not extended but replaced.
     pub(super) recomputed: Option<u64>,
+    /// Whether the window is too old for `coverage` to say that a step is not whole.
+    pub(super) is_coverage_forgotten: bool,
 }
 
 /// The content of a rollup block.
@@ -93,6 +95,9 @@ impl RollupInput<'_> {
         };
         newest.into_iter().for_each(&mut declare);
         finer.clone().for_each(&mut declare);
+        if self.is_coverage_forgotten {
+            rows.untag_finer_steps();
+        }
 
         base.into_iter().for_each(|block| self.merge_rows(block, RowEffect::Add, &mut rows));
         let mut raw_times = SampleTimes::default();
@@ -223,7 +228,7 @@ impl<'a> OpenedBlock<'a> {
     }
 
     /// Appends the samples of a column group, as far as they can be read.
-    fn read_group(
+    pub(super) fn read_group(
         &self,
         index: usize,
         bounds: TimeRange,

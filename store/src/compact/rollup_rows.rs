@@ -73,6 +73,13 @@ impl RollupRows {
         };
     }
 
+    /// Has each step that is not known to be whole summed up into one untagged row.
+    pub(crate) fn untag_finer_steps(&mut self) {
+        let finer =
+            self.treatments.iter_mut().filter(|treatment| **treatment == StepTreatment::Finer);
+        finer.for_each(|treatment| *treatment = StepTreatment::Plain);
+    }
+
     /// Returns the bucket for a sample, or for an input row that covers `step_ms`.
     pub(crate) fn row(&mut self, column: usize, time_ms: i64, step_ms: i64) -> &mut RollupBucket {
         let step = self.step_index(time_ms);
@@ -100,10 +107,7 @@ impl RollupRows {
     pub(crate) fn finish(mut self) -> RowTable {
         // If the finer rows do not fit into a block, they are summed up into untagged rows.
         if ROWS_MAX < self.finer.len() + self.treatments.len() {
-            self.treatments
-                .iter_mut()
-                .filter(|treatment| **treatment == StepTreatment::Finer)
-                .for_each(|k| *k = StepTreatment::Plain);
+            self.untag_finer_steps();
         }
 
         // A step's treatment may have changed after finer rows were kept for it.

@@ -22,7 +22,7 @@ pub(crate) struct Maintenance {
     pub(super) rollup_retry_ms: i64,
     /// When to look for a merge or a deletion next.
     pub(super) rewrite_due_ms: i64,
-    /// How many of those are done.
+    /// How many of those are done, and how many restorations of minutes.
     pub(super) rewrites: u64,
     /// The revision of the deletions for which the running seal was started.
     pub(super) sealing_revision: Option<u64>,

@@ -4,7 +4,9 @@
 
 use super::conversion::ConversionJob;
 use super::coverage_file;
+use super::horizon::RetentionHorizon;
 use super::level::{HOURS, RollupLevel};
+use super::restore;
 use super::retention::{RetentionPass, horizon_without};
 use super::rewrite::{self, RewriteJob, RewriteProgress};
 use super::rollup::RollupJob;
@@ -51,6 +53,8 @@ pub(super) enum StepOutcome {
         level: RollupLevel,
         next_ms: i64,
     },
+    /// Some more minutes were made again.
+    Restored,
     /// The job to go on with. A failure here must not hold up sealing, so it is no failure of the step.
     Converted(Result<Option<ConversionJob>, StoreError>),
     Rewritten(Result<RewriteProgress, StoreError>),
@@ -98,6 +102,10 @@ fn step_rollup(mut job: RollupJob, shared: &StoreState) -> Result<StepOutcome, S
         Ok(is_done) => is_done?,
     };
 
+    if job.is_restoring {
+        return finish_restoring(job, shared);
+    }
+
     let (level, next_ms) = (job.level, job.due.end_ms);
     let inputs = job.inputs();
     if let Some(segment) = job.finish()? {
@@ -118,6 +126,21 @@ fn step_rollup(mut job: RollupJob, shared: &StoreState) -> Result<StepOutcome, S
         }
     }
     Ok(StepOutcome::RolledUp { level, next_ms })
+}
+
+fn finish_restoring(job: RollupJob, shared: &StoreState) -> Result<StepOutcome, StoreError> {
+    let began_with = job.horizon;
+    let minutes_ms = restore::horizon_after(shared, job.due.start_ms);
+    if let Some(segment) = job.finish()? {
+        shared.add_segment(segment);
+    }
+
+    // If retention has removed later minutes meanwhile, these no longer join the others.
+    let horizon = shared.horizon();
+    if horizon.minutes_ms == began_with.minutes_ms {
+        shared.raise_horizon(RetentionHorizon { minutes_ms, ..horizon })?;
+    }
+    Ok(StepOutcome::Restored)
 }
 
 fn step_conversion(

@@ -144,7 +144,9 @@ impl Store {
         let through = reaches_back.then(|| [MINUTES, HOURS].map(|level| level.through(&segments)));
         let is_late = |segment: &Segment| match through.filter(|_| segment.origin == 0) {
             Some([raw, _]) if segment.step_ms == 0 => raw < segment.number,
-            Some([_, minutes]) if segment.step_ms == MINUTES.step_ms => minutes < segment.number,
+            Some([_, minutes]) if segment.step_ms == MINUTES.step_ms => {
+                segment.is_newer_than(minutes)
+            }
             _ => false,
         };
 

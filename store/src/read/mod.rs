@@ -10,6 +10,7 @@ pub(crate) mod followed_part;
 mod foreign_scan;
 pub(crate) mod handle;
 mod late_scan;
+pub(crate) mod levels;
 mod literal_set;
 pub(crate) mod matching;
 pub(crate) mod names;

@@ -3,10 +3,11 @@
 //! A page has about [`PAGE_BYTES`] at most, and its [`PageCursor`] says where the next one starts. No state
 //! is kept between requests. [`super::page_format`] describes the bytes.
 
+use super::levels::Resolution;
 use super::names::LabelQuestion;
 use super::page_format::{PageCursor, PeerPage, newest, put_text};
 use super::peer_horizon;
-use super::rollup_scan::{Resolution, RollupSeries};
+use super::rollup_scan::RollupSeries;
 use super::scan_buffers::ScanBuffers;
 use super::selected_part::SelectedPart;
 use crate::block::codec::put_varint;
@@ -118,9 +119,9 @@ impl Store {
             }
         }
 
-        // Only the requester knows whether hours can answer its window.
+        // The requester reads hours for the time before.
         if request.depth == PageDepth::Rolled(MINUTES.step_ms.into()) {
-            let from_ms = self.minutes_from_ms(request.range);
+            let from_ms = self.levels_from(request.range, None).minutes_ms;
             if request.range.start_ms < from_ms {
                 page.notes.push(peer_horizon::minutes_note(from_ms));
             }

@@ -27,8 +27,7 @@ pub(super) fn parse(note: &str) -> Option<RetentionHorizon> {
         return Some(RetentionHorizon { raw_ms, minutes_ms: i64::MIN });
     }
 
-    // Raw samples do not outlast their minutes, or the peer would not have sent this.
-    time_before(MINUTES_ENDING).map(|ms| RetentionHorizon { raw_ms: ms, minutes_ms: ms })
+    time_before(MINUTES_ENDING).map(|minutes_ms| RetentionHorizon { raw_ms: i64::MIN, minutes_ms })
 }
 
 const BEGINNING: &str = "samples before ";

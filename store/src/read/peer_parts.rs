@@ -6,14 +6,17 @@
 
 use super::page_format::{PageCursor, PeerPage};
 use super::peer_horizon;
-use crate::TimeRange;
 use crate::block::{Block, BlockData};
+use crate::compact::bucket::ROLLUP_FIELDS;
 use crate::compact::horizon::RetentionHorizon;
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::write::section::{HeadSection, YoungBlock};
 use crate::write::spill::BlockBytes;
+use crate::{ScanLimits, StoreError, TimeRange};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use strobe_wire::limits::MESSAGE_BYTES_MAX;
 
 /// What other brokers sent for one selection.
 #[derive(Debug)]
@@ -22,6 +25,8 @@ pub struct PeerParts {
     range: TimeRange,
     sources: Mutex<BTreeMap<u128, Arc<SeriesSource>>>,
     bytes: Mutex<usize>,
+    /// The values in all blocks. Relaxed: it publishes nothing but itself.
+    values: AtomicU64,
     /// The stores whose brokers have answered completely. Their blocks are not fetched from Redis.
     answered: Mutex<BTreeSet<u64>>,
     /// From when the levels are complete at all peers, as far as that matters for this selection.
@@ -44,9 +49,9 @@ impl PeerParts {
     #[must_use]
     pub fn new(range: TimeRange, rolled: bool) -> Self {
         let origin = if rolled { SourceOrigin::PeerRollups } else { SourceOrigin::PeerSamples };
-        let (sources, bytes) = Default::default();
+        let (sources, bytes, values) = Default::default();
         let horizon = Mutex::new(RetentionHorizon::NONE);
-        Self { origin, range, sources, bytes, answered: Mutex::default(), horizon }
+        Self { origin, range, sources, bytes, values, answered: Mutex::default(), horizon }
     }
 
     /// Decodes a page and adds its series.
@@ -74,7 +79,7 @@ impl PeerParts {
                     // A page of names has no times, yet the selection has to find these series.
                     section.widen(self.range.start_ms, self.range.end_ms);
                 } else {
-                    add_block(section, bytes)?;
+                    self.values.fetch_add(add_block(section, bytes)?, Ordering::Relaxed);
                 }
             }
         }
@@ -100,6 +105,24 @@ impl PeerParts {
         *self.bytes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Checks whether there is room for another page.
+    ///
+    /// # Errors
+    /// What has arrived is more than a query may scan, or nearly as much as a selection may hold.
+    #[doc(hidden)]
+    pub fn check_room(&self, limits: &ScanLimits) -> Result<(), StoreError> {
+        // A row has a tag beside its fields, and counts as one sample.
+        let is_rolled = self.origin == SourceOrigin::PeerRollups;
+        let values_per_sample = if is_rolled { ROLLUP_FIELDS as u64 + 1 } else { 1 };
+        if self.values.load(Ordering::Relaxed) / values_per_sample > limits.samples_max {
+            return Err(StoreError::SamplesMax { max: limits.samples_max });
+        }
+        if self.bytes() > BYTES_MAX - MESSAGE_BYTES_MAX {
+            return Err(StoreError::ScanBytesMax { max: BYTES_MAX });
+        }
+        Ok(())
+    }
+
     pub(crate) fn answered(&self) -> BTreeSet<u64> {
         self.answered.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -113,10 +136,11 @@ impl PeerParts {
     }
 }
 
-fn add_block(section: &mut HeadSection, bytes: Arc<Vec<u8>>) -> Result<(), String> {
+/// Returns how many values the block has.
+fn add_block(section: &mut HeadSection, bytes: Arc<Vec<u8>>) -> Result<u64, String> {
     // The block is decoded in full now, so that damage rejects the page instead of showing mid-scan.
     let block = Block::open(BlockData::Memory(&bytes))?;
-    block.check()?;
+    let values = block.check()?;
 
     // As a young block, a peer's data is read by the same code as the local head.
     let (first_ms, last_ms) = (block.first_ms, block.last_ms);
@@ -131,7 +155,7 @@ fn add_block(section: &mut HeadSection, bytes: Arc<Vec<u8>>) -> Result<(), Strin
         is_sealed: true,
         body,
     });
-    Ok(())
+    Ok(values)
 }
 
 /// The bound on the compressed pages of one selection.

@@ -131,12 +131,11 @@ impl RollupMerge {
                     }
                 }
 
-                // The times leave out stale markers.
+                // The times leave out stale markers, so one is taken to follow the last sample at once.
                 let listed = || latest_in_step(sample_times, time, block.meta.step_ms.into());
-                let sample_ms = || {
-                    decode_plain_tag(time, tag)
-                        .or_else(|| listed().filter(|_| value.to_bits() != STALE))
-                };
+                let delay_ms = i64::from(value.to_bits() == STALE);
+                let sample_ms =
+                    || decode_plain_tag(time, tag).or_else(|| Some(time.min(listed()? + delay_ms)));
                 match (field == LAST).then(sample_ms).flatten() {
                     Some(sample_ms) => row.merge_last(sample_ms, value),
                     None => row.merge(time, field, value),
@@ -242,8 +241,13 @@ impl RollupMerge {
     /// Returns everything as rows of the requested step.
     pub(super) fn requested_rows(&self) -> RowsByTime {
         let mut out = RowsByTime::new(self.asked_ms);
-        for (time, row) in self.steps.values().flat_map(RowsByTime::iter) {
-            out.get_or_insert(step_end(time, self.asked_ms), RollupBucket::EMPTY).absorb(time, row);
+        for (step_ms, rows) in &self.steps {
+            for (time, &(mut row)) in rows.iter() {
+                // A finer row tells in which part of the requested step the samples begin.
+                row.first_ms = row.first_ms.max(time - step_ms + 1);
+                let end_ms = step_end(time, self.asked_ms);
+                out.get_or_insert(end_ms, RollupBucket::EMPTY).absorb(time, &row);
+            }
         }
         add_rows(&mut out, &self.plain, self.asked_ms);
         out

@@ -1,21 +1,19 @@
 //! Reads rollup rows, for queries that reach back further than the raw samples.
 //!
 //! The whole range is returned at one level, so that a window never mixes levels. What is not rolled up yet
-//! is rolled up while it is read: minutes into hours, raw samples into either. Rows of several stores are
-//! merged by [`super::rollup_merge`].
+//! is rolled up while it is read: minutes into hours, raw samples into either. So is the last row, if the range
+//! ends inside it. Rows of several stores are merged by [`super::rollup_merge`].
 
 use super::finder::SeriesLocation;
 use super::handle::SegmentSlice;
 use super::late_scan::LateScan;
-use super::peer_parts::PeerParts;
 use super::rollup_merge::RollupMerge;
 use super::scan_buffers::ScanBuffers;
 use super::selected_part::SelectedPart;
 use crate::block::{Block, BlockData};
 use crate::compact::bucket::{RollupBucket, encode_plain_tag, encode_step};
-use crate::compact::horizon::RetentionHorizon;
 use crate::compact::level::{HOURS, MINUTES, MergedWindows, RollupLevel, step_end};
-use crate::redis::{ArchiveListing, OtherReaders};
+use crate::redis::ArchiveListing;
 use crate::segment::evicted::prefetch;
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::{Store, StoreError, TimeRange};
@@ -42,30 +40,23 @@ pub struct RollupSeries {
     pub steps: Vec<f64>,
 }
 
-/// The level that answers a query's windows.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Resolution {
-    /// Raw samples reach back far enough, or nothing reaches further back than they.
-    Raw,
-    /// Rollups of this step.
-    Rolled {
-        /// Their step, ms.
-        step_ms: i64,
-    },
-    /// Rollups reach further back, but their steps do not divide the window: raw samples, which are
-    /// whole from this time on.
-    RawFrom {
-        /// The start of complete raw samples.
-        from_ms: i64,
-    },
-}
-
-/// From when the levels of the stores that a query reads are complete.
-#[derive(Clone, Copy)]
-struct QueryHorizons {
-    all: RetentionHorizon,
-    /// Without this directory.
-    others: RetentionHorizon,
+/// What a rollup has of one series for one step.
+#[derive(Clone, Copy, PartialEq, Debug)]
+#[doc(hidden)]
+pub struct RollupRow {
+    /// The end of the step, which includes it.
+    pub end_ms: i64,
+    /// No sample is earlier. `None` if only the start of the step is known.
+    pub first_ms: Option<i64>,
+    /// No sample is later. `None` if only the end of the step is known.
+    pub last_ms: Option<i64>,
+    /// NaN if the step has only a stale marker, as is `max`.
+    pub min: f64,
+    pub max: f64,
+    pub sum: f64,
+    pub count: f64,
+    /// It may be a stale marker.
+    pub last: f64,
 }
 
 /// The stored rows of one series that are wanted from one rollup level.
@@ -78,110 +69,6 @@ struct LevelScan<'a> {
 }
 
 impl Store {
-    /// Returns the finest level that is complete from `start_ms` on and can answer windows of `range_ms`.
-    /// If none is complete, it returns the usable one that reaches furthest back.
-    #[must_use]
-    pub fn resolution(&self, start_ms: i64, range_ms: i64) -> Resolution {
-        self.resolution_for(TimeRange::new(start_ms, i64::MAX), range_ms)
-    }
-
-    /// Like [`Self::resolution`], for a query whose end is known.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn resolution_for(&self, range: TimeRange, window_ms: i64) -> Resolution {
-        let horizons = self.horizons(&self.expected_readers(), RetentionHorizon::NONE, range);
-        self.resolution_within(horizons, range.start_ms, window_ms)
-    }
-
-    /// Like [`Self::resolution_for`], once the peers have answered. It also considers what they have said of
-    /// their levels, and the stores in Redis that none of them has answered for. It warns if the level that
-    /// it returns is incomplete.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn resolution_with(
-        &self,
-        peers: &PeerParts,
-        range: TimeRange,
-        window_ms: i64,
-    ) -> Resolution {
-        let readers = self.other_readers(Arc::new(peers.answered()));
-        let horizons = self.horizons(&readers, peers.horizon(), range);
-        let resolution = self.resolution_within(horizons, range.start_ms, window_ms);
-
-        let minutes_ms = horizons.all.minutes_ms;
-        if resolution == (Resolution::Rolled { step_ms: MINUTES.step_ms.into() })
-            && range.start_ms < minutes_ms
-        {
-            self.note(format!(
-                "samples before {} s are kept as hourly rollups, which cannot answer windows of {} s: \
-                 they are missing",
-                minutes_ms / 1000,
-                window_ms / 1000
-            ));
-        }
-        resolution
-    }
-
-    /// Warns if a store lacks some of the minutes that a query has chosen to read.
-    #[doc(hidden)]
-    pub fn warn_of_expired_minutes(&self, peers: &PeerParts, range: TimeRange) {
-        let readers = self.other_readers(Arc::new(peers.answered()));
-        let minutes_ms = self.horizons(&readers, peers.horizon(), range).others.minutes_ms;
-        if range.start_ms < minutes_ms {
-            self.note(format!(
-                "another broker has no 1-minute rollups before {} s: its samples are missing",
-                minutes_ms / 1000
-            ));
-        }
-    }
-
-    /// Returns from when this broker can send minutes to another.
-    pub(super) fn minutes_from_ms(&self, range: TimeRange) -> i64 {
-        self.horizons(&self.expected_readers(), RetentionHorizon::NONE, range).all.minutes_ms
-    }
-
-    fn horizons(
-        &self,
-        readers: &OtherReaders,
-        peers: RetentionHorizon,
-        range: TimeRange,
-    ) -> QueryHorizons {
-        let others = self.foreign_horizon(readers, range).latest(peers);
-        QueryHorizons { all: self.held_horizon(readers).latest(others), others }
-    }
-
-    fn resolution_within(
-        &self,
-        horizons: QueryHorizons,
-        start_ms: i64,
-        range_ms: i64,
-    ) -> Resolution {
-        let QueryHorizons { all: horizon, others } = horizons;
-        if horizon.raw_ms <= start_ms {
-            return Resolution::Raw;
-        }
-
-        // Rows cannot be split, so a level answers only windows that are a multiple of its step.
-        let minute = i64::from(MINUTES.step_ms);
-        let hour = i64::from(HOURS.step_ms);
-        let divides = |step: i64| step <= range_ms && range_ms % step == 0;
-        let rolled = |level| self.rolled_ms(level) != i64::MIN || others.raw_ms != i64::MIN;
-        // Minutes are of no use if they expire before the raw samples.
-        let minutes = rolled(MINUTES)
-            && divides(minute)
-            && horizon.minutes_ms <= horizon.raw_ms.saturating_add(hour);
-        let hours = rolled(HOURS) && divides(hour) && horizon.minutes_ms != i64::MIN;
-
-        // Incomplete minutes are still the best choice if hours cannot answer.
-        if minutes && (horizon.minutes_ms <= start_ms || !hours) {
-            return Resolution::Rolled { step_ms: minute };
-        }
-        if hours {
-            return Resolution::Rolled { step_ms: hour };
-        }
-        Resolution::RawFrom { from_ms: horizon.raw_ms }
-    }
-
     /// Calls `visit` with each series of `part` that has rows in `range`: its number and rows.
     ///
     /// # Errors
@@ -194,24 +81,42 @@ impl Store {
         buffers: &mut ScanBuffers,
         visit: &mut dyn FnMut(usize, &RollupSeries) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
+        self.scan_rows(part, range, step_ms, buffers, &mut |series, rows| {
+            visit(series, &RollupSeries::of(rows.iter().copied()))
+        })
+    }
+
+    /// Like [`Self::scan_rolled`], with what is known of the times of the samples.
+    ///
+    /// # Errors
+    /// As [`Self::scan_rolled`].
+    #[doc(hidden)]
+    #[expect(clippy::type_complexity, reason = "a visitor: read once, here")]
+    pub fn scan_rows(
+        &self,
+        part: &SelectedPart,
+        range: TimeRange,
+        step_ms: i64,
+        buffers: &mut ScanBuffers,
+        visit: &mut dyn FnMut(usize, &[RollupRow]) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
         let uses_sums = !buffers.ignores_sums;
-        let wants_sample_times = buffers.wants_sample_times;
         let deletions = self.shared.deletions.list();
+        let mut rows = Vec::new();
+
         self.scan_merged(part, range, step_ms, buffers, &mut |series, merged| {
-            let rows = merged.requested_rows();
-            if uses_sums && rows.iter().any(|(_, row)| row.may_repeat) {
+            let buckets = merged.requested_rows();
+            if uses_sums && buckets.iter().any(|(_, bucket)| bucket.may_repeat) {
                 self.note(MAY_REPEAT.to_owned());
             }
+
             let deleted = deletions.of_series(part, series);
-            let kept = rows.iter().filter(|(time, _)| !deleted.contains(*time, step_ms));
-            let rolled = RollupSeries::of(kept.map(|(time, row)| {
-                (row.last_sample_ms().filter(|_| wants_sample_times).unwrap_or(time), *row)
-            }));
-            if rolled.times.is_empty() {
-                Ok(0)
-            } else {
-                visit(series, &rolled).map(|()| rolled.times.len())
-            }
+            let kept = buckets
+                .iter()
+                .filter(|(end_ms, bucket)| bucket.is_some() && !deleted.contains(*end_ms, step_ms));
+            rows.clear();
+            rows.extend(kept.map(|(end_ms, bucket)| RollupRow::of(bucket, end_ms, step_ms)));
+            if rows.is_empty() { Ok(0) } else { visit(series, &rows).map(|()| rows.len()) }
         })
     }
 
@@ -225,11 +130,12 @@ impl Store {
         visit: &mut dyn FnMut(usize, &RollupSeries) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         self.scan_merged(part, range, step_ms, buffers, &mut |series, merged| {
-            let parts = merged.tagged_rows();
-            let mut rolled = RollupSeries::of(parts.iter().map(|(time, (_, row))| (*time, *row)));
+            let mut parts = merged.tagged_rows();
+            parts.retain(|_, (_, row)| row.is_some());
+            let rows = parts.iter().map(|(time, (_, row))| RollupRow::of(row, *time, step_ms));
+            let mut rolled = RollupSeries::of(rows);
 
-            // Empty buckets were dropped above, so their tags are dropped too to keep the columns aligned.
-            for (time, (step, row)) in parts.iter().filter(|(_, (_, row))| row.is_some()) {
+            for (time, (step, row)) in &parts {
                 let tag =
                     if *step == 0 { encode_plain_tag(*time, row) } else { encode_step(*step) };
                 rolled.steps.push(tag);
@@ -284,8 +190,16 @@ impl Store {
                 continue;
             }
 
-            // This level answers as far as it is rolled up, and the next finer one continues from there.
+            // Minutes may be gone where raw samples are kept.
+            let horizon = self.horizon();
+            if level == MINUTES && coarse && (horizon.raw_ms..horizon.minutes_ms).contains(&from_ms)
+            {
+                continue;
+            }
+
+            // This level answers for its whole steps that are rolled up, and the next finer one continues from there.
             let to_ms = local.end_ms.min(self.complete_until_ms(level));
+            let to_ms = to_ms.saturating_sub(to_ms.rem_euclid(level.step_ms.into()));
             if to_ms < from_ms {
                 continue;
             }
@@ -435,6 +349,8 @@ impl Store {
         step_ms: i64,
         merged: &mut RollupMerge,
     ) {
+        // An unfinished row has the time at which its step will end.
+        let range = TimeRange { end_ms: range.end_ms.saturating_add(step_ms - 1), ..range };
         for source in
             part.peer_sources().filter(|source| source.origin == SourceOrigin::PeerRollups)
         {
@@ -458,17 +374,26 @@ impl Store {
     }
 }
 
+impl RollupRow {
+    fn of(bucket: &RollupBucket, end_ms: i64, step_ms: i64) -> Self {
+        let [min, max, sum, count, last] = bucket.fields;
+        let start_ms = end_ms.saturating_sub(step_ms - 1);
+        let first_ms = Some(bucket.first_ms).filter(|ms| start_ms < *ms && *ms <= end_ms);
+        let last_ms = bucket.latest_ms(end_ms).filter(|ms| (start_ms..=end_ms).contains(ms));
+        Self { end_ms, first_ms, last_ms, min, max, sum, count, last }
+    }
+}
+
 impl RollupSeries {
-    fn of(rows: impl Iterator<Item = (i64, RollupBucket)>) -> Self {
+    fn of(rows: impl Iterator<Item = RollupRow>) -> Self {
         let mut rolled = Self::default();
-        for (time, bucket) in rows.filter(|(_, bucket)| bucket.is_some()) {
-            rolled.times.push(time);
-            let [min, max, sum, count, last] = bucket.fields;
-            rolled.min.push(min);
-            rolled.max.push(max);
-            rolled.sum.push(sum);
-            rolled.count.push(count);
-            rolled.last.push(last);
+        for row in rows {
+            rolled.times.push(row.end_ms);
+            rolled.min.push(row.min);
+            rolled.max.push(row.max);
+            rolled.sum.push(row.sum);
+            rolled.count.push(row.count);
+            rolled.last.push(row.last);
         }
         rolled
     }

@@ -76,13 +76,24 @@ impl Store {
         // Over a short range many series are read at once, so that a block is opened once for all its
         // groups. Over a long one that would hold too many samples.
         let is_short = range.end_ms.saturating_sub(range.start_ms) <= SHORT_MS;
-        let at_once = if is_short { SHORT_BATCH_SERIES } else { GROUP_COLUMNS };
+        let seconds = usize::try_from(range.end_ms.saturating_sub(range.start_ms) / 1000);
+        let fitting =
+            |samples: usize| (LONG_BATCH_SAMPLES / samples.max(1)).clamp(1, GROUP_COLUMNS);
+        let mut at_once =
+            if is_short { SHORT_BATCH_SERIES } else { fitting(seconds.unwrap_or(usize::MAX)) };
 
-        for locations in part.locations.chunk_by(|a, b| is_short || a.shares_group_with(b)) {
-            for locations in locations.chunks(at_once) {
+        for mut rest in part.locations.chunk_by(|a, b| is_short || a.shares_group_with(b)) {
+            while let Some(locations) = rest.split_off(..at_once.min(rest.len()))
+                && !locations.is_empty()
+            {
                 buffers.gathered.resize_with(at_once, Vec::new);
                 buffers.gathered.iter_mut().for_each(Vec::clear);
                 self.gather(part, locations, range, buffers)?;
+
+                // The series of a source are sampled about equally often, so these tell how many fit next.
+                if !is_short {
+                    at_once = fitting(buffers.gathered.iter().map(Vec::len).max().unwrap_or(0));
+                }
 
                 for series in 0..locations.len() {
                     if let Some(deleted) =
@@ -436,6 +447,8 @@ fn push_remote(staged: &[Sample<u64>], bounds: TimeRange, pairs: &mut Vec<Sample
 
 /// Reading one column of packed rows by itself costs about as much as this many in whole rows.
 const COLUMNS_PER_SINGLE_READ: usize = 8;
-/// Up to this range [`SHORT_BATCH_SERIES`] series are read at once; beyond it, one column group.
+/// Up to this range [`SHORT_BATCH_SERIES`] series are read at once; beyond it, at most one column group.
 const SHORT_MS: i64 = 7_200_000;
 pub(super) const SHORT_BATCH_SERIES: usize = 128;
+/// About how many samples a long scan holds at once: a column group for a day at 1 s.
+const LONG_BATCH_SAMPLES: usize = GROUP_COLUMNS * 86_400;

@@ -23,7 +23,6 @@ pub struct ScanBuffers {
     bytes_max: usize,
     pub(crate) admission: CacheAdmission,
     pub(crate) ignores_sums: bool,
-    pub(crate) wants_sample_times: bool,
     pub(crate) times: Vec<i64>,
     pub(crate) values: Vec<f64>,
     /// One buffer for each of the series that are read together.
@@ -40,7 +39,6 @@ impl ScanBuffers {
             bytes_max: usize::MAX,
             admission: CacheAdmission::AtOnce,
             ignores_sums: false,
-            wants_sample_times: false,
             times: Vec::new(),
             values: Vec::new(),
             gathered: Vec::new(),
@@ -61,12 +59,6 @@ impl ScanBuffers {
     #[doc(hidden)]
     pub fn set_ignores_sums(&mut self, ignores_sums: bool) {
         self.ignores_sums = ignores_sums;
-    }
-
-    /// Says whether a rollup row is to have the time of its last sample, where that is known.
-    #[doc(hidden)]
-    pub fn set_wants_sample_times(&mut self, wants_sample_times: bool) {
-        self.wants_sample_times = wants_sample_times;
     }
 
     /// Returns the allocated bytes, which are kept for the next scan.

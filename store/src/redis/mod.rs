@@ -132,4 +132,4 @@ pub(crate) use keys::BlockAddress;
 pub(crate) use listing::ArchiveListing;
 pub(crate) use query_stats::QueryStats;
 pub(crate) use stores::LineageKey;
-pub(crate) use visibility::{ForeignRollups, OtherReaders};
+pub(crate) use visibility::ForeignRollups;

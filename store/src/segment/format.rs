@@ -15,7 +15,8 @@ use strobe_wire::schema::Labels;
 pub(crate) struct SegmentFooter {
     /// 0: raw samples.
     pub(crate) step_ms: u32,
-    /// Every row before this time from the WAL files up to `wal_through` is sealed. `i64::MIN` in a rollup.
+    /// Every row before this time from the WAL files up to `wal_through` is sealed. In a rollup it is `i64::MIN`, or
+    /// [`RESTORED_CUT_MS`].
     pub(crate) cut_ms: i64,
     /// In a rollup this is instead the number of the newest segment that it was made from.
     pub(crate) wal_through: u64,
@@ -26,6 +27,9 @@ pub(crate) struct SegmentFooter {
     /// Sorted by source, schema and time.
     pub(crate) entries: Vec<FooterEntry>,
 }
+
+/// Marks minutes that were made again, in a field that earlier versions do not read in a rollup.
+pub(crate) const RESTORED_CUT_MS: i64 = i64::MIN + 1;
 
 /// Where a block is.
 #[derive(

@@ -140,7 +140,11 @@ impl Store {
 
         // As in retention, the WAL counts for at most half of the size cap.
         let log_bytes = counts.wal_bytes.min(config.bytes_max / 2);
-        free.min(config.bytes_max.saturating_sub(counts.segment_bytes.saturating_add(log_bytes)))
+        let under_cap =
+            config.bytes_max.saturating_sub(counts.segment_bytes.saturating_add(log_bytes));
+
+        // Spare files go as the others arrive.
+        free.min(under_cap).saturating_add(self.spare_bytes())
     }
 
     /// Returns a segment file that a handover would leave behind, because it could not be opened at the start.

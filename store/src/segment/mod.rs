@@ -26,6 +26,6 @@ pub(crate) mod schema_codec;
 pub(crate) mod stored_block;
 mod writer;
 
-pub(crate) use format::{FooterEntry, SegmentFooter, serialize};
+pub(crate) use format::{FooterEntry, RESTORED_CUT_MS, SegmentFooter, serialize};
 pub(crate) use reader::{OpenSegment, Segment, SegmentWithFooter};
 pub(crate) use writer::SegmentWriter;

@@ -1,5 +1,6 @@
 //! A finished segment. Its file and index are loaded on first use, and can be unloaded again.
 
+use super::format::RESTORED_CUT_MS;
 use super::format::{
     CHUNK_HEADER_BYTES, DAMAGE_MAX, FooterEntry, SCHEMA, SegmentFooter, TIMES, read_chunk,
     read_chunk_of_kind, read_footer,
@@ -30,6 +31,8 @@ pub(crate) struct Segment {
     pub(crate) number: u64,
     /// For a rollup, the number of the newest segment that it was made from.
     pub(crate) through: u64,
+    /// Whether these are minutes that were made again, of samples that the hours have already.
+    pub(crate) is_restored: bool,
     /// For raw samples, which rows of the WAL were sealed with it.
     pub(crate) cut: Option<SealCut>,
     /// The disk that it was sealed on if it was adopted ([`super::handover`]), else 0.
@@ -78,6 +81,7 @@ impl Segment {
         let (awaits_encryption, loaded) = (AtomicBool::new(false), Mutex::new(None));
         Self {
             blocks: footer.entries.len(),
+            is_restored: step_ms != 0 && footer.cut_ms == RESTORED_CUT_MS,
             generation: generation(&path).unwrap_or(0),
             cache_id: NEXT_CACHE_ID.fetch_add(1, Ordering::Relaxed),
             purged_revision: AtomicU64::new(0),
@@ -94,6 +98,11 @@ impl Segment {
             awaits_encryption,
             loaded,
         }
+    }
+
+    /// Returns whether it may have samples that the next level lacks, if that is made of the segments up to `through`.
+    pub(crate) fn is_newer_than(&self, through: u64) -> bool {
+        through < self.number && !self.is_restored
     }
 
     /// Reads a file's footer, or rebuilds a damaged one from the chunks.

@@ -8,6 +8,7 @@ mod repeats;
 mod resting;
 mod rewrites;
 mod snapshots;
+mod spare;
 mod totals;
 
 pub(crate) use super::test_fixtures::*;

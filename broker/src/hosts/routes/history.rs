@@ -96,6 +96,9 @@ pub(super) struct HistoryResponse {
     data: ChartHistory,
     #[schemars(default, skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
+    /// Says so if rollups have answered in place of raw samples.
+    #[schemars(default, skip_serializing_if = "Vec::is_empty")]
+    infos: Vec<String>,
 }
 
 #[derive(JsonSchema)]
@@ -187,6 +190,9 @@ fn evaluate(
 
     body.raw("]}");
     body.warnings(&query.engine.store().warnings());
+    body.infos(&Vec::from_iter(
+        query.engine.notes().into_iter().filter(|note| strobe_promql::is_approximation(note)),
+    ));
     response::within_limit(body, query.limits)
 }
 

@@ -13,6 +13,8 @@ use strobe_wire::message::ApiResponse;
 #[derive(Serialize, JsonSchema)]
 pub(super) struct SampleRetention {
     raw_ms: i64,
+    /// How long raw samples stay while there is room. It equals `raw_ms` if that is a limit.
+    raw_with_room_ms: i64,
     minutes_ms: i64,
     hours_ms: i64,
     bytes_max: u64,
@@ -21,9 +23,11 @@ pub(super) struct SampleRetention {
 }
 
 pub(super) fn show(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
-    let config = call.services.queries.local_store().active_config();
+    let store = call.services.queries.local_store();
+    let config = store.active_config();
     Ok(response::serialized(&SampleRetention {
         raw_ms: config.raw_retention_ms,
+        raw_with_room_ms: store.raw_age_max_ms(),
         minutes_ms: config.minute_retention_ms,
         hours_ms: config.hour_retention_ms,
         bytes_max: config.bytes_max,

@@ -8,7 +8,7 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::operations::OperationServices;
 use crate::operations::findings::{self, ClusterFinding, ListedFinding};
-use crate::operations::vitals::BrokerVitals;
+use crate::operations::vitals::{BrokerVitals, RawSampleReach};
 use crate::system::clock::wall_ms;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -43,6 +43,8 @@ struct MemberOverview {
     vitals: Option<BrokerVitals>,
     /// `null` if the member did not answer, or runs an older version.
     copy: Option<CopyStatus>,
+    /// `null` also until the member has sealed samples.
+    raw_samples: Option<RawSampleReach>,
     hosts: HostSummary,
 }
 
@@ -61,6 +63,8 @@ struct SingleMember {
     address: String,
     me: bool,
     vitals: BrokerVitals,
+    /// `null` until it has sealed samples.
+    raw_samples: Option<RawSampleReach>,
     hosts: HostSummary,
 }
 
@@ -103,6 +107,7 @@ fn describe_cluster(
     let ClusterStatus { progress, members } = report.status();
     let members = members.into_iter().map(|status| MemberOverview {
         copy: answers.get(&status.id).and_then(|answer| answer.copy.clone()),
+        raw_samples: answers.get(&status.id).and_then(|answer| answer.raw_samples),
         vitals: answers.get(&status.id).map(|answer| answer.vitals.clone()),
         hosts: summarise_hosts(by_owner.get(&status.id).map_or(&[], Vec::as_slice)),
         status,
@@ -136,6 +141,7 @@ fn describe_single_broker(
             address,
             me: true,
             vitals,
+            raw_samples: report.raw_samples,
             hosts: summarise_hosts(hosts),
         }],
         findings: findings.iter().map(ClusterFinding::describe).collect(),

@@ -15,17 +15,24 @@ use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::message::frame_prefix;
 use strobe_wire::schema::{Labels, Schema};
 
+/// What `broker.retention` means: it is a minimum only if it is not set, and there is no archive.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RawRetention {
+    Limit,
+    Minimum,
+}
+
 pub(super) fn pod_fleet(pods: u32) -> PodFleet {
     PodFleet::new(Scenario { series: pods * SERIES_PER_POD, labels: 12, churn_percent: 0 })
 }
 
-/// Stores the pods, and a host that is sampled every second, with the default retention.
+/// Stores the pods, and a host that is sampled every second, with the retention of a broker that has an archive.
 pub(super) fn write_history(
     fleet: &mut PodFleet,
     dir: &Path,
     time_ms: Range<u64>,
 ) -> io::Result<()> {
-    let mut writer = open(StoreConfig::at(dir.join("store")), time_ms.start)?;
+    let mut writer = open(StoreConfig::at(dir.join("store")), RawRetention::Limit, time_ms.start)?;
     let model = Arc::new(HostModel::new(SectionLayout::Host, HOST_SERIES));
     let ids = Vec::from_iter(model.schemas.iter().map(Schema::id));
     for schema in &model.schemas {
@@ -66,7 +73,10 @@ pub(super) fn compare_sizes(
         minute_retention_ms: 3_600_000,
         ..alike
     };
-    let mut writers = [open(alike, start_ms)?, open(default, start_ms)?];
+    let mut writers = [
+        open(alike, RawRetention::Limit, start_ms)?,
+        open(default, RawRetention::Minimum, start_ms)?,
+    ];
 
     let mut victoria = PeerProcess::start(PeerKind::VictoriaMetrics, scratch)?;
     let mut fleet = pod_fleet(pods);
@@ -92,8 +102,12 @@ pub(super) fn compare_sizes(
     note_raw_sizes(&scratch.join(names[0]), note)
 }
 
-fn open(config: StoreConfig, now_ms: u64) -> io::Result<StoreWriter> {
-    Ok(OpenedStore::open(config, now_ms.cast_signed()).map_err(Error::other)?.writer)
+fn open(config: StoreConfig, retention: RawRetention, now_ms: u64) -> io::Result<StoreWriter> {
+    let OpenedStore { store, writer, .. } =
+        OpenedStore::open(config, now_ms.cast_signed()).map_err(Error::other)?;
+    store.set_standalone(true);
+    store.retune_with_spare(retention == RawRetention::Minimum, |_| {});
+    Ok(writer)
 }
 
 fn windows(time_ms: Range<u64>) -> impl Iterator<Item = u64> {

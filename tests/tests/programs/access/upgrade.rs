@@ -149,6 +149,52 @@ fn a_released_broker_keeps_its_logs_read_positions_and_dashboards() {
 }
 
 #[test]
+fn the_rollups_of_a_released_broker_give_the_corrected_answers() {
+    let folder = unpack("95470830");
+    let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap().trim().to_owned();
+    let [config, answers, corrected, objects, saved_s] =
+        ["strobe.toml", "answers", "corrected", "objects", "saved"].map(read);
+
+    let offset = format!("{:+}", saved_s.parse::<i64>().unwrap() + 60 - now_ms() / 1000);
+    let library = faketime_library();
+    let env = [
+        ("LD_PRELOAD", library.as_str()),
+        ("FAKETIME", &offset),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+        ("STROBE_SIGN_IN", "auto"),
+    ];
+    let setup = StrobeSetup { config: &config, env: &env, ..StrobeSetup::default() };
+    let strobe = TestStrobe::start_in(folder, &setup);
+    let (dir, procfs) = (strobe.dir() + "/agent", format!("{FIXTURES}/proc/6.18"));
+    let file = format!("{}/strobe.toml", strobe.folder.text());
+    let args = ["--dir", &dir, "--procfs", &procfs, "--config", &file, "--broker", &strobe.quic];
+    let _agent = Process::start_with("strobe-agent", &env, &args);
+
+    assert_has_all(&strobe.http, &answers);
+    let (path, released) = objects.split_once(' ').expect("a path and its answer");
+    assert_contains(&strobe.http.json(path), &serde_json::from_str(released).unwrap(), path);
+    assert!(strobe.command(&["token", "list"]).unwrap().contains("team=shop"));
+    assert!(strobe.command(&["series", "deletions"]).unwrap().contains("aged_deleted"));
+
+    assert_eq!(corrected.lines().count(), 14);
+    for line in corrected.lines() {
+        let mut fields = line.splitn(3, ' ');
+        let [wanted, tolerance] = [(); 2].map(|()| fields.next().unwrap().parse::<f64>().unwrap());
+        let answer = strobe.http.json(&query_path(fields.next().unwrap()));
+        let found: f64 =
+            answer["data"]["result"][0]["value"][1].as_str().expect(line).parse().unwrap();
+        assert!((found - wanted).abs() <= tolerance * wanted, "{line}: {found}");
+        assert!(answer["warnings"].is_null(), "{line}: {answer}");
+    }
+
+    let (_, status, _) = run("strobe", &["status", "--dir", &strobe.dir()]);
+    assert!(
+        status.contains("raw samples since 2026-12-23T00:00:00Z (7.5 days); rollups before"),
+        "{status}"
+    );
+}
+
+#[test]
 fn a_wrong_clock_at_the_first_start_after_an_upgrade_expires_nothing() {
     let folder = Folder::new("upgrade-clock");
     let mut server = Server::start(&folder, &[]);
@@ -215,7 +261,7 @@ fn assert_contains(found: &Value, released: &Value, place: &str) {
 
 /// Checks the answers that the released version gave, and that its one host sends again.
 fn assert_has_all(client: &HttpClient, answers: &str) {
-    assert_eq!(answers.lines().count(), 4);
+    assert!(answers.lines().count() >= 4);
     for line in answers.lines() {
         let (wanted, expression) = line.split_once(' ').expect("a value and an expression");
         assert_eq!(

@@ -23,7 +23,7 @@ pub(crate) enum Function {
     Min,
     Max,
     Last,
-    /// Needs every sample, so rollups cannot answer it.
+    /// Needs every sample, so rollups only give a lower bound.
     Changes,
     /// `count(metric)`: an instant selector.
     Series,
@@ -36,6 +36,7 @@ pub(crate) struct Values(BTreeMap<(i64, String), f64>);
 pub(crate) struct Answer {
     pub(crate) values: Values,
     pub(crate) warnings: Vec<String>,
+    pub(crate) is_approximate: bool,
 }
 
 impl Query {
@@ -106,7 +107,12 @@ impl Query {
             }
         }
         let warnings = json["warnings"].as_array().into_iter().flatten();
-        Some(Answer { values, warnings: warnings.map(ToString::to_string).collect() })
+        let is_approximate = json["infos"].to_string().contains("approximated from");
+        Some(Answer {
+            values,
+            warnings: warnings.map(ToString::to_string).collect(),
+            is_approximate,
+        })
     }
 
     pub(crate) fn evaluate(&self, model: &SampleMap) -> Values {

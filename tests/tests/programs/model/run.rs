@@ -270,10 +270,11 @@ fn read_until(is_over: &AtomicBool, view: &Mutex<ReaderView>, seed: u64) -> usiz
         let Some(answer) = query.ask(address) else { continue };
 
         // A write that overlaps the query may be in the answer or not. Among rollups, an instant selector
-        // finds the last value of a whole step.
+        // finds an estimate, and `changes` a lower bound.
         let after = view.lock().unwrap().clone();
         let overlaps_write = before.write_edges % 2 == 1 || before.write_edges != after.write_edges;
-        let is_coarse = query.function == Function::Series && query.end_ms < after.raw_from_ms;
+        let is_coarse =
+            answer.is_approximate && matches!(query.function, Function::Series | Function::Changes);
         if answer.warnings.is_empty() && !overlaps_write && !is_coarse {
             compare(&query, &answer, &before.model, address);
             compared += 1;

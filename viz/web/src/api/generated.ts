@@ -1615,6 +1615,10 @@ export interface MemberOverview {
   leader: boolean;
   me: boolean;
   /**
+   * `null` also until the member has sealed samples.
+   */
+  raw_samples: RawSampleReach | null;
+  /**
    * How many shards it owns.
    */
   shards: number;
@@ -1693,6 +1697,16 @@ export interface HostSummary {
   late: number;
   lost: number;
   names: string[];
+}
+/**
+ * How far back a broker's raw samples reach.
+ */
+export interface RawSampleReach {
+  from_ms: number;
+  /**
+   * Whether it once had older ones, which are now in rollups only.
+   */
+  has_expired: boolean;
 }
 /**
  * A snapshot of one broker's health and load.
@@ -1832,6 +1846,10 @@ export interface SingleMember {
   hosts: HostSummary;
   id: null;
   me: boolean;
+  /**
+   * `null` until it has sealed samples.
+   */
+  raw_samples: RawSampleReach | null;
   vitals: BrokerVitals;
 }
 export interface DashboardList {
@@ -1973,6 +1991,10 @@ export interface LabelFilter {
  */
 export interface HistoryResponse {
   data: ChartHistory;
+  /**
+   * Says so if rollups have answered in place of raw samples.
+   */
+  infos?: string[];
   status: string;
   warnings?: string[];
 }
@@ -2736,6 +2758,10 @@ export interface SampleRetention {
   hours_ms: number;
   minutes_ms: number;
   raw_ms: number;
+  /**
+   * How long raw samples stay while there is room. It equals `raw_ms` if that is a limit.
+   */
+  raw_with_room_ms: number;
 }
 export interface ScrapeTargetList {
   /**

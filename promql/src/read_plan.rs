@@ -1,0 +1,244 @@
+//! Decides for each step of a selector whether it reads raw samples, minutes or hours.
+//!
+//! A step reads the finest tier that is complete from the start of its window on, so a window never mixes tiers. Steps
+//! of one tier are read together: see [`crate::pieces`]. If a query is too large for its limits, it is evaluated again
+//! with a coarser tier for its long selectors: see [`ReadBudget`].
+
+use crate::deadline::WorkMeter;
+use crate::error::QueryError;
+use crate::options::ReadOptions;
+use crate::range_functions::RollupUse;
+use crate::reduce::{LeafReduction, StepReducer, unless_all_absent};
+use crate::rollups::{RollupWindow, RowTimeline};
+use crate::summaries::SummaryUse;
+use crate::value::{ABSENT, seconds};
+use std::sync::atomic::{AtomicBool, Ordering};
+use strobe_store::{PageDepth, RollupRow, StoreError, TimeRange, WholeFrom};
+
+/// A resolution at which samples are stored, the finest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub(crate) enum Tier {
+    #[default]
+    Raw,
+    Minutes,
+    Hours,
+}
+
+/// What a scan yields for one series.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ScannedColumn<'a> {
+    /// Times and values.
+    Samples(&'a [i64], &'a [f64]),
+    /// Rows, and their step in ms.
+    RollupRows(&'a [RollupRow], i64),
+}
+
+/// Which time one scan reads, and at which resolution.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReadPlan {
+    pub(crate) range: TimeRange,
+    pub(crate) tier: Tier,
+    /// Whether a sample that is counted twice would change the result.
+    pub(crate) uses_sums: bool,
+    /// It fails beyond so many samples, even if the query's own limit is higher.
+    pub(crate) samples_max: u64,
+}
+
+/// How coarsely one attempt at a query reads in order to stay within its limits, and whether the next could do more.
+///
+/// The flags are relaxed, since only the evaluating thread uses them.
+#[derive(Debug, Default)]
+pub(crate) struct ReadBudget {
+    /// The finest tier for selectors that are long enough to gain by it.
+    finest: Tier,
+    could_use_minutes: AtomicBool,
+    could_use_hours: AtomicBool,
+}
+
+/// What decides the tiers of one selector's steps.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TierChoice {
+    /// The finest tier that the budget allows it.
+    finest: Tier,
+    /// The coarsest tier that has enough rows in its range to be worth drawing.
+    coarsest: Tier,
+    /// Whether the caller wants minutes wherever there are any.
+    prefers_minutes: bool,
+}
+
+impl Tier {
+    /// Returns the length of a rollup's rows.
+    pub(crate) fn step_ms(self) -> Option<i64> {
+        match self {
+            Self::Raw => None,
+            Self::Minutes => Some(MINUTE_MS),
+            Self::Hours => Some(HOUR_MS),
+        }
+    }
+}
+
+impl ReadPlan {
+    /// Plans to read whatever raw samples there are in `range`.
+    pub(crate) fn samples(range: TimeRange) -> Self {
+        Self { range, tier: Tier::Raw, uses_sums: false, samples_max: u64::MAX }
+    }
+
+    /// Plans to read all steps of `leaf` from one tier. `raw_from_ms` is from when every store has raw samples.
+    pub(crate) fn new(leaf: &LeafReduction, tier: Tier, raw_from_ms: i64) -> Self {
+        let mut plan = Self { tier, ..Self::samples(leaf.time_range()) };
+        if let StepReducer::Window { function, .. } = leaf.reducer {
+            plan.uses_sums = matches!(function.summary, Some(SummaryUse::Total(_)));
+        }
+        let Some(step_ms) = tier.step_ms() else { return plan };
+
+        // A row's samples are estimated with the help of its neighbours, so one more row is read at each end.
+        let TimeRange { start_ms, end_ms } = plan.range;
+        let row_start = |ms: i64| ms.saturating_sub(ms.saturating_sub(1).rem_euclid(step_ms));
+        plan.range.start_ms = row_start(start_ms).saturating_sub(step_ms);
+
+        // The last row of a long window is cut at the window's end, where raw samples allow that. A rule then sees the
+        // newest sample and none after it. A short window would be left empty by a broker that lacks them.
+        let is_cut =
+            leaf.back_ms() >= LONG_WINDOW_ROWS * step_ms && row_start(end_ms) >= raw_from_ms;
+        if !is_cut {
+            plan.range.end_ms = row_start(end_ms).saturating_add(2 * step_ms - 1);
+        }
+        plan
+    }
+
+    /// Returns what the peers are asked to send.
+    pub(crate) fn page_depth(&self) -> PageDepth {
+        // No rollup divides a window of 1 ms, so a peer proposes none, and says from when it has raw samples.
+        self.tier.step_ms().map_or(PageDepth::Samples(Some(1)), PageDepth::Rolled)
+    }
+}
+
+impl ScannedColumn<'_> {
+    /// Returns one value for each step, or `None` if no step has one.
+    ///
+    /// # Errors
+    /// The query timed out or was abandoned.
+    pub(crate) fn reduce(
+        self,
+        leaf: &LeafReduction,
+        meter: &WorkMeter<'_>,
+    ) -> Result<Option<Vec<f64>>, QueryError> {
+        match self {
+            Self::Samples(times, values) => leaf.reduce_stored(times, values, meter),
+            Self::RollupRows(rows, step_ms) => {
+                reduce_rows(&RowTimeline::new(rows, step_ms), leaf, meter).map(unless_all_absent)
+            }
+        }
+    }
+}
+
+impl ReadBudget {
+    /// Returns how a selector chooses its tiers, and notes whether a later attempt could read less of it.
+    pub(crate) fn choice_for(&self, leaf: &LeafReduction, options: &ReadOptions) -> TierChoice {
+        let TimeRange { start_ms, end_ms } = leaf.time_range();
+        let coarsest = match end_ms.saturating_sub(start_ms) {
+            HOURS_SPAN_MS_MIN.. => Tier::Hours,
+            MINUTES_SPAN_MS_MIN.. => Tier::Minutes,
+            _ => Tier::Raw,
+        };
+        self.could_use_minutes.fetch_or(coarsest >= Tier::Minutes, Ordering::Relaxed);
+        self.could_use_hours.fetch_or(coarsest == Tier::Hours, Ordering::Relaxed);
+
+        let prefers_minutes = options.prefers_minutes && lies_on_minutes(leaf);
+        TierChoice { finest: self.finest.min(coarsest), coarsest, prefers_minutes }
+    }
+
+    /// Returns the budget for another attempt, if this one has failed by reading too much and a coarser one may not.
+    pub(crate) fn after(&self, error: &QueryError) -> Option<Self> {
+        let has_read_too_much = matches!(
+            error,
+            QueryError::Limit { name: "broker.query_samples" | "broker.query_memory", .. }
+                | QueryError::Store(StoreError::ScanBytesMax { .. })
+        );
+        let finest = match self.finest {
+            Tier::Raw if self.could_use_minutes.load(Ordering::Relaxed) => Tier::Minutes,
+            Tier::Minutes if self.could_use_hours.load(Ordering::Relaxed) => Tier::Hours,
+            _ => return None,
+        };
+        has_read_too_much.then(|| Self { finest, ..Self::default() })
+    }
+}
+
+impl TierChoice {
+    /// Returns the tier for a window that starts at `start_ms`.
+    pub(crate) fn tier_at(self, start_ms: i64, whole_from: WholeFrom) -> Tier {
+        let has_raw = whole_from.raw_ms <= start_ms;
+        let has_minutes = whole_from.minutes_ms <= start_ms;
+        match self.finest {
+            Tier::Hours => Tier::Hours,
+            Tier::Raw if has_raw && !self.prefers_minutes => Tier::Raw,
+            _ if has_minutes => Tier::Minutes,
+            Tier::Minutes if self.coarsest == Tier::Hours => Tier::Hours,
+            _ if has_raw => Tier::Raw,
+            _ => Tier::Hours,
+        }
+    }
+
+    /// Returns whether the budget is what keeps a window from a finer tier.
+    pub(crate) fn is_coarsened_at(self, start_ms: i64, whole_from: WholeFrom) -> bool {
+        let unlimited = Self { finest: Tier::Raw, ..self };
+        self.tier_at(start_ms, whole_from) != unlimited.tier_at(start_ms, whole_from)
+    }
+
+    /// Returns whether a later attempt would read a coarser tier than this one.
+    pub(crate) fn can_coarsen(self) -> bool {
+        self.finest < self.coarsest
+    }
+}
+
+fn reduce_rows(
+    timeline: &RowTimeline,
+    leaf: &LeafReduction,
+    meter: &WorkMeter<'_>,
+) -> Result<Vec<f64>, QueryError> {
+    let mut values = Vec::with_capacity(leaf.timing.steps.count);
+    meter.spend(timeline.rows.len() + leaf.timing.steps.count)?;
+
+    for step in 0..leaf.timing.steps.count {
+        let newest = || timeline.newest(&leaf.empty_window(step));
+        let value = match &leaf.reducer {
+            StepReducer::Newest => newest().map(|slice| slice.row.held_value(slice.last)),
+            StepReducer::NewestTime => newest().map(|slice| {
+                seconds(slice.row.time_of(slice.last).min(leaf.timing.reference_ms(step)))
+            }),
+            StepReducer::Window { function, .. } => {
+                match RollupWindow::new(timeline, leaf.empty_window(step)) {
+                    Some(window) => {
+                        meter.spend(window.row_count())?;
+                        function.rollups.estimate(&window)
+                    }
+                    None => None,
+                }
+            }
+        };
+        values.push(value.unwrap_or(ABSENT));
+    }
+    Ok(values)
+}
+
+/// Returns whether all steps and windows of a leaf lie on whole minutes, where rows answer nearly as samples do.
+fn lies_on_minutes(leaf: &LeafReduction) -> bool {
+    let window_ms = match leaf.reducer {
+        StepReducer::Newest => 0,
+        StepReducer::NewestTime => return false,
+        StepReducer::Window { function, range_ms, .. } => match function.rollups {
+            RollupUse::Close(_) => range_ms,
+            RollupUse::Rough(_) => return false,
+        },
+    };
+    let times = [leaf.timing.reference_ms(0), leaf.timing.steps.step_ms, window_ms];
+    times.iter().all(|ms| ms % MINUTE_MS == 0)
+}
+
+const MINUTE_MS: i64 = 60_000;
+const HOUR_MS: i64 = 60 * MINUTE_MS;
+/// The newest hour has no minutes yet, and the newest day no hours. A shorter range would gain nothing.
+const MINUTES_SPAN_MS_MIN: i64 = 2 * HOUR_MS;
+const HOURS_SPAN_MS_MIN: i64 = 48 * HOUR_MS;
+/// A window of so many rows is little changed by a part of one.
+const LONG_WINDOW_ROWS: i64 = 10;
