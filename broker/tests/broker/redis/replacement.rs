@@ -161,7 +161,7 @@ fn rollups_take_over_as_raw_samples_expire_in_redis() {
         replacement.settle(now_ms + 8 * DAY_MS);
         assert_eq!(replacement.ask("sum_over_time(x[30d])", now_ms + DAY_MS), Answer::of(298));
         let Answer { values, warnings } = replacement.ask("changes(x[30d])", now_ms + DAY_MS);
-        assert_eq!((values.len(), warnings.len()), (0, 1), "{warnings:?}");
+        assert_eq!((values.len(), warnings.len()), (1, 0), "it is estimated: {warnings:?}");
     }
 }
 
