@@ -132,9 +132,9 @@ pub(crate) fn mounts(
     let others =
         CATALOG.iter().map(|collector| collector.name).filter(|name| *name != "filesystem");
     sampler_config.choice.disable = others.map(str::to_owned).collect();
-    let mut sampler = Sampler::with_mount_filter(
+    let mut sampler = Sampler::with_filters(
         &sampler_config,
-        config.mount_filter(),
+        config.name_filters(),
         clock,
         None,
         Arc::new(SchemaTableState::new()),

@@ -3,7 +3,7 @@
 mod keys;
 mod values;
 
-use crate::collectors::common::MountFilter;
+use crate::collectors::common::NameFilters;
 #[cfg(feature = "inputs")]
 use crate::inputs::InputsConfig;
 #[cfg(feature = "inputs")]
@@ -161,7 +161,7 @@ impl AgentConfig {
 
         // `Self::sampler` reads these from the settings.
         #[cfg(feature = "inputs")]
-        MountFilter::of(settings)?;
+        NameFilters::of(settings)?;
         #[cfg(feature = "logs")]
         LogsConfig::new(settings)?;
 
@@ -236,6 +236,18 @@ impl AgentConfig {
         keys.map(|key| (key, self.settings.origin(key)))
     }
 
+    /// Returns this configuration with the `container` collector, unless that is disabled or the installation is
+    /// older than the collector. There, cAdvisor may report the same series, and sums would double.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_installation_defaults(&self) -> Self {
+        let mut config = self.clone();
+        if crate::state::collects_containers(&self.dir) {
+            config.choice.enable.push("container".to_owned());
+        }
+        config
+    }
+
     /// Returns the spool's configuration, unless the spool is off.
     #[must_use]
     pub fn spool(&self) -> Option<SpoolConfig> {
@@ -246,26 +258,26 @@ impl AgentConfig {
         })
     }
 
-    /// Returns a sampler for this configuration. Unlike [`Sampler::new`], it applies `agent.filesystem.*`.
+    /// Returns a sampler for this configuration. Unlike [`Sampler::new`], it applies the filters of mounts and devices.
     #[doc(hidden)]
     #[must_use]
     pub fn sampler(&self, clock: fn() -> u64, table: Arc<SchemaTableState>) -> Sampler {
-        Sampler::with_mount_filter(
+        Sampler::with_filters(
             &self.sampler_config(),
-            self.mount_filter(),
+            self.name_filters(),
             clock,
             Some(crate::clock::thread_cpu_ns),
             table,
         )
     }
 
-    pub(crate) fn mount_filter(&self) -> MountFilter {
+    pub(crate) fn name_filters(&self) -> NameFilters {
         // `Self::new` has refused invalid expressions.
         #[cfg(feature = "inputs")]
-        if let Ok(filter) = MountFilter::of(&self.settings) {
+        if let Ok(filter) = NameFilters::of(&self.settings) {
             return filter;
         }
-        MountFilter::default()
+        NameFilters::default()
     }
 
     /// Returns the sampler's part of the configuration.

@@ -46,6 +46,7 @@ pub mod run;
 #[cfg(feature = "inputs")]
 pub mod announce;
 pub mod clock;
+mod container_names;
 pub mod costs;
 pub mod doctor;
 pub mod exporter;

@@ -67,11 +67,20 @@ fn run_command(args: &[String]) -> Result<CommandOutput, Box<dyn std::error::Err
     // Neither of these two opens the state directory, so both work beside a running agent.
     if config.once {
         program::log_to_stderr("strobe-agent", log::LevelFilter::Warn);
+        let config = config.with_installation_defaults();
         let mut sampler = config.sampler(monotonic_ns, Arc::new(SchemaTableState::new()));
         let now = TickTime { wall_ns: wall_ns(), boottime_ns: boottime_ns() };
-        return good(sample(&mut sampler, now, ONCE_WAIT));
+        let mut text = sample(&mut sampler, now, ONCE_WAIT);
+
+        // What a tick had no room for is logged and counted by the next.
+        if sampler.refused().next().is_some() {
+            sampler.emit_all_rows();
+            text = sample(&mut sampler, now, ONCE_WAIT);
+        }
+        return good(text);
     }
     if config.costs {
+        let config = config.with_installation_defaults();
         let mut sampler = config.sampler(monotonic_ns, Arc::new(SchemaTableState::new()));
         let now = TickTime { wall_ns: wall_ns(), boottime_ns: boottime_ns() };
         return good(costs::table(&mut sampler, &config.choice, now));

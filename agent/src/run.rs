@@ -162,13 +162,14 @@ fn set_up(
     }
 
     let ring = map_ring(config.ring_slots)?;
-    let table = Arc::new(SchemaTableState::of(ring.writer.marks()));
+    let table = Arc::new(SchemaTableState::of_sealed_rows(ring.writer.marks()));
 
     // From here on `config` includes the fleet's last proven version.
     let RestoredConfig { remote_config, config } =
         RemoteConfig::restore(config.clone(), state.configuration());
     let config = &config;
-    let sampler = config.sampler(clock::monotonic_ns, Arc::clone(&table));
+    let sampler =
+        config.with_installation_defaults().sampler(clock::monotonic_ns, Arc::clone(&table));
     let hello = hello(config, &state, &sampler);
     let cloned_from = state.cloned_from;
     let sealer = FrameSealer::new(state.host, state.boot, ring.writer);
@@ -264,7 +265,10 @@ fn map_ring(slots: usize) -> Result<FrameRing, AgentError> {
     let mut region = MemoryRegion::map(bytes, want)
         .map_err(|e| AgentError::Memory { slots, why: e.to_string() })?;
     region.prefault();
-    Ok(FrameRing::new(slots, region)?)
+
+    // Another size than the default is the operator's choice.
+    let may_grow = cfg!(not(feature = "small")) && slots == RING_SLOTS_DEFAULT;
+    Ok(FrameRing::growing(slots, if may_grow { RING_SLOTS_GROWN } else { slots }, region)?)
 }
 
 fn hello(config: &AgentConfig, state: &StateDirectory, sampler: &Sampler) -> Hello {
@@ -281,5 +285,8 @@ fn hello(config: &AgentConfig, state: &StateDirectory, sampler: &Sampler) -> Hel
     }
 }
 
+const RING_SLOTS_DEFAULT: usize = 256;
+/// A tick of a host with 4,000 containers has about 1,000 frames.
+const RING_SLOTS_GROWN: usize = 2048;
 /// Huge pages gain 5 to 27 % from here on (`strobe-hugepages plan` measures it).
 const HUGE_FROM_BYTES: usize = 32 << 20;

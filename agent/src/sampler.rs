@@ -10,9 +10,9 @@
 //! [`Sampler::tick`] allocates nothing while the sets of cores, disks, links and mounts stay as
 //! they are (a test with a counting allocator holds this). A source that cannot be read gives
 //! columns without values and `node_scrape_collector_success` 0, never a zero. A set that changes
-//! gives its section, and no other, a new schema. A section of more than
-//! [`strobe_wire::limits::SECTION_COLUMNS_MAX`] columns is cut into `name`, `name.1`, …, [`PARTS_MAX`] at most; columns
-//! beyond that are left out and counted in `strobe_sampler_columns_refused`.
+//! changes its section, and no other. A section of more than [`strobe_wire::limits::SECTION_COLUMNS_MAX`]
+//! columns is cut into `name`, `name.1`, …, as `layout` decides. Columns beyond those of [`PARTS_MAX`] full
+//! parts are left out and counted in `strobe_sampler_columns_refused`.
 
 mod blocking;
 mod config;
@@ -20,6 +20,7 @@ mod every_tick;
 mod file_list;
 mod governor;
 mod interval_collector;
+mod layout;
 mod row;
 mod scores;
 mod section;
@@ -27,7 +28,7 @@ mod slow;
 mod status;
 mod worker;
 
-use crate::collectors::common::{MountFilter, column};
+use crate::collectors::common::{NameFilters, column};
 use crate::family_notes::FamilyNotes;
 use crate::kernel::open_file::ReadBuffer;
 use crate::schemas::SchemaTableState;
@@ -76,17 +77,17 @@ impl Sampler {
     /// is measured.
     #[must_use]
     pub fn new(config: &SamplerConfig, clock: fn() -> u64, table: Arc<SchemaTableState>) -> Self {
-        Self::with_mount_filter(config, MountFilter::default(), clock, None, table)
+        Self::with_filters(config, NameFilters::default(), clock, None, table)
     }
 
-    pub(crate) fn with_mount_filter(
+    pub(crate) fn with_filters(
         config: &SamplerConfig,
-        mount_filter: MountFilter,
+        filters: NameFilters,
         clock: fn() -> u64,
         cpu_clock: Option<fn() -> u64>,
         table: Arc<SchemaTableState>,
     ) -> Self {
-        let (roots, choice) = (config.roots(mount_filter), &config.choice);
+        let (roots, choice) = (config.roots(filters), &config.choice);
         Self {
             clock,
             buffer: ReadBuffer::new(),
@@ -182,7 +183,9 @@ impl Sampler {
             // Warning again only when the number has doubled keeps the log short.
             self.refused_warning_above = refused.saturating_mul(2);
             for (name, columns) in self.refused() {
-                log::warn!("{name}: series budget exceeded; dropping {columns} series");
+                log::warn!(
+                    "{name}: series budget exceeded; dropping {columns} series (docs/reference/collectors.md)"
+                );
             }
         }
 
@@ -196,7 +199,7 @@ impl Sampler {
 
         if self.edge.changed {
             let rate = column("strobe_agent_anomaly_rate", &[], ColumnKind::Gauge { scale: 4 });
-            self.edge.rebuild(vec![vec![rate]], &self.table);
+            self.edge.rebuild(&[vec![rate]], &self.table);
             self.rebuilds += 1;
         }
 

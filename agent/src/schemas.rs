@@ -5,11 +5,15 @@
 //! it, up to `NEEDED_COLUMNS_MAX` columns of about 160 bytes each. Because sets of columns come back,
 //! further ones are kept up to `OUTGROWN_COLUMNS_MAX` columns and `SCHEMAS_MAX` schemas. The oldest is
 //! evicted first.
+//!
+//! A container's columns take 1 KB each, so the agent keeps their schemas packed, in a fortieth of that.
 
 use crate::ring::RingMarks;
+use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use strobe_wire::ids::SchemaId;
+use strobe_wire::message::packed_schema::{pack, unpack};
 use strobe_wire::schema::Schema;
 
 #[doc(hidden)]
@@ -21,12 +25,16 @@ pub struct SchemaTableState {
     schemas: Mutex<VecDeque<SchemaEntry>>,
     /// The progress of the ring that the rows go to.
     marks: Option<RingMarks>,
+    /// Whether rows are only sealed. They may then lack their columns, and have stale markers among their values.
+    pub(crate) has_sealed_rows: bool,
 }
 
 #[derive(Debug)]
 struct SchemaEntry {
     id: SchemaId,
+    /// Without columns if it is packed.
     schema: Arc<Schema>,
+    packed: Option<Bytes>,
     /// Set once the schema is replaced: only tickets below this may hold rows of it.
     until: Option<u64>,
 }
@@ -44,6 +52,21 @@ impl SchemaTableState {
         Self { marks: Some(ring), ..Self::default() }
     }
 
+    /// Like [`Self::of`], for rows that are only sealed. See [`Self::publish_large`].
+    pub(crate) fn of_sealed_rows(ring: RingMarks) -> Self {
+        Self { has_sealed_rows: true, ..Self::of(ring) }
+    }
+
+    /// Like [`Self::publish`], for a schema with many labels. Returns its id, and the schema that its rows
+    /// should carry: one without columns if they are only sealed.
+    pub(crate) fn publish_large(&self, schema: Schema) -> (SchemaId, Arc<Schema>) {
+        let (id, packed) = (schema.id(), self.has_sealed_rows.then(|| pack(&schema)));
+        let columns = if self.has_sealed_rows { Vec::new() } else { schema.columns };
+        let schema = Arc::new(Schema { section: schema.section, columns });
+        self.insert(id, &schema, packed);
+        (id, schema)
+    }
+
     /// Makes `schema` the current one of its section. Returns its id.
     pub fn publish(&self, schema: &Arc<Schema>) -> SchemaId {
         let id = schema.id();
@@ -53,6 +76,10 @@ impl SchemaTableState {
 
     /// Like [`Self::publish`], for a schema whose id is already computed.
     pub fn put(&self, id: SchemaId, schema: &Arc<Schema>) {
+        self.insert(id, schema, None);
+    }
+
+    fn insert(&self, id: SchemaId, schema: &Arc<Schema>, packed: Option<Bytes>) {
         let claimed = self.marks.as_ref().map_or(0, |ring| ring.claimed() + QUEUED_MAX);
 
         // Without a ring, no replaced schema is ever needed.
@@ -66,7 +93,7 @@ impl SchemaTableState {
                 entry.until = Some(claimed);
             }
         }
-        schemas.push_back(SchemaEntry { id, schema: Arc::clone(schema), until: None });
+        schemas.push_back(SchemaEntry { id, schema: Arc::clone(schema), packed, until: None });
 
         while let Some(at) = next_to_evict(&schemas, released) {
             schemas.remove(at);
@@ -76,13 +103,31 @@ impl SchemaTableState {
     /// Looks up a schema by its id.
     #[must_use]
     pub fn schema(&self, id: SchemaId) -> Option<Arc<Schema>> {
+        let (schema, packed) = self.find(id)?;
+        packed.map_or(Some(schema), |message| unpack(&message).map(Arc::new))
+    }
+
+    /// Returns a schema as a packed message.
+    pub(crate) fn message(&self, id: SchemaId) -> Option<Bytes> {
+        let (schema, packed) = self.find(id)?;
+        Some(packed.unwrap_or_else(|| pack(&schema)))
+    }
+
+    fn find(&self, id: SchemaId) -> Option<(Arc<Schema>, Option<Bytes>)> {
         let schemas = self.lock();
-        schemas.iter().find(|entry| entry.id == id).map(|entry| Arc::clone(&entry.schema))
+        let entry = schemas.iter().find(|entry| entry.id == id)?;
+        Some((Arc::clone(&entry.schema), entry.packed.clone()))
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<SchemaEntry>> {
         // Nothing under the lock leaves the list half-changed.
         self.schemas.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl SchemaEntry {
+    fn size_in_columns(&self) -> usize {
+        self.schema.columns.len() + self.packed.as_ref().map_or(0, Bytes::len) / COLUMN_BYTES
     }
 }
 
@@ -93,7 +138,7 @@ fn next_to_evict(schemas: &VecDeque<SchemaEntry>, released: u64) -> Option<usize
             entry.until.is_some_and(|until| (released < until) == needed)
         };
         let columns = schemas.iter().filter(move |entry| is(entry));
-        let columns: usize = columns.map(|entry| entry.schema.columns.len()).sum();
+        let columns: usize = columns.map(SchemaEntry::size_in_columns).sum();
         (columns, schemas.iter().position(is))
     };
 
@@ -109,6 +154,8 @@ fn next_to_evict(schemas: &VecDeque<SchemaEntry>, released: u64) -> Option<usize
     }
 }
 
+/// What an ordinary column takes in memory.
+const COLUMN_BYTES: usize = 160;
 /// The limit on replaced schemas.
 const SCHEMAS_MAX: usize = 512;
 /// The limit including those in use, of which a large machine has about a hundred.

@@ -27,17 +27,29 @@ pub struct FrameSealer {
     lost: u64,
     /// Wall time minus boot time at the last tick.
     offset_ns: Option<i64>,
+    /// The last number before this tick.
+    tick_start: Seq,
 }
 
 impl FrameSealer {
     /// Creates a sealer whose first frame gets the number 1.
     #[must_use]
     pub fn new(host: HostId, boot: BootId, writer: RingWriter) -> Self {
-        Self { host, boot, writer, seq: Seq(0), loss: None, lost: 0, offset_ns: None }
+        Self {
+            host,
+            boot,
+            writer,
+            seq: Seq(0),
+            loss: None,
+            lost: 0,
+            offset_ns: None,
+            tick_start: Seq(0),
+        }
     }
 
     /// Begins a tick by reporting any open loss and any step of the wall clock.
     pub fn begin(&mut self, now: TickTime) {
+        self.tick_start = self.seq;
         self.report_loss(now);
 
         // Boot time never steps, so a jump in the difference means that the wall clock was set.
@@ -55,6 +67,7 @@ impl FrameSealer {
         self.report_loss(now);
         let header = self.next_header(now, FrameKind::Row, row.id);
         let content = RowPayload { values: row.values, valid: row.valid, scores: row.scores };
+        self.writer.grow_to(self.seq.0.saturating_sub(self.tick_start.0) * RING_TICKS);
 
         // No frame may overtake a loss that is not reported yet.
         let sealed = match self.loss.is_none().then(|| self.writer.claim()).flatten() {
@@ -174,6 +187,8 @@ impl FrameSealer {
     }
 }
 
+/// A ring that may grow holds this many of the largest tick, because acknowledgements take up to two ticks.
+const RING_TICKS: u64 = 3;
 /// NTP slews at most 0.5 ms a second; half a second at once is somebody setting the clock.
 const STEP_NS: i64 = 500_000_000;
 

@@ -1,5 +1,5 @@
-//! The files that an agent keeps across restarts: `host.toml`, `identity.pem`, `brokers`, `configuration`
-//! and `agent.lock`.
+//! The files that an agent keeps across restarts: `host.toml`, `identity.pem`, `brokers`, `configuration`,
+//! `collects-containers` and `agent.lock`.
 //!
 //! ```text
 //! host.toml   id = "32 hex"               this host's random identity
@@ -89,6 +89,9 @@ impl StateDirectory {
                 kept.reconcile(dir, machine)?
             }
             Err(error) if error.kind() == ErrorKind::NotFound => {
+                if collects_containers(dir) {
+                    write_private(dir, CONTAINERS_FILE, b"")?;
+                }
                 let new = HostFile::new(HostId(random()?), machine, None);
                 new.save(dir)?;
                 new
@@ -160,6 +163,14 @@ impl StateDirectory {
     pub fn keep_configuration(&self, pushed: &PushedVersion) -> Result<(), StateError> {
         Ok(write_private(&self.dir, CONFIGURATION_FILE, pushed.text().as_bytes())?)
     }
+}
+
+/// Returns whether the `container` collector is on by default: where `dir` was created by a version that has it,
+/// or is still to be created.
+pub(crate) fn collects_containers(dir: &Path) -> bool {
+    // A directory that may not be read belongs to an installation.
+    let is_missing = |name| dir.join(name).try_exists().is_ok_and(|exists| !exists);
+    dir.join(CONTAINERS_FILE).exists() || is_missing(HOST_FILE) && is_missing("identity.pem")
 }
 
 /// Reads the last proven version of the fleet's configuration from `dir`, without locking it.
@@ -329,6 +340,7 @@ const BROKERS_FILE: &str = "brokers";
 const CONFIGURATION_FILE: &str = "configuration";
 /// Members of a cluster, and the one that is configured.
 const BROKERS_MAX: usize = 129;
+const CONTAINERS_FILE: &str = "collects-containers";
 const LOCK_FILE: &str = "agent.lock";
 /// The digits kept of a fact's digest. A host has few facts, so they are enough.
 const FACT_DIGITS: usize = 16;

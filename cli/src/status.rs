@@ -37,6 +37,8 @@ pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, String> {
     raw_samples(&cluster).inspect(|text| print(&format!("History  {text}")));
     survey.targets().inspect(|text| print(&format!("Targets  {text}")));
 
+    survey.check_containers();
+
     // One part that fails must not hide the others.
     for (title, part) in [("Logs", survey.logs()), ("Alerts", survey.alerts())] {
         print(&format!("{title:8} {}", part.as_deref().unwrap_or("unknown")));
@@ -102,6 +104,19 @@ impl StatusSurvey<'_> {
         Some(format!("{up} up, {down} down, {unknown} unknown"))
     }
 
+    /// A broker that cannot answer is reported by the other parts.
+    fn check_containers(&mut self) {
+        for [query, what, advice] in CONTAINER_PROBLEMS {
+            let answer = self.get("/api/v1/query", &format!("query={}", percent_encode(query)));
+            let answer = answer.unwrap_or_default();
+            let hosts = items(&answer["data"]["result"]);
+            if let Some(first) = hosts.first() {
+                let (count, first) = (hosts.len(), cell(&first["metric"]["instance"]));
+                self.problems.insert(format!("{what}: {count}, such as {first}; {advice}"));
+            }
+        }
+    }
+
     fn alerts(&mut self) -> Result<String, String> {
         let alerts = self.get("/api/strobe/v1/alerts", "")?;
         let advice =
@@ -123,6 +138,21 @@ impl StatusSurvey<'_> {
 }
 
 const DAY_MS: f64 = 86_400_000.0;
+/// A scraped cAdvisor has another `instance` than the host's agent, but a container's `id` is the same. Those of
+/// other groups repeat from host to host, and have no `name` in cAdvisor.
+const CONTAINER_PROBLEMS: [[&str; 3]; 2] = [
+    [
+        r#"group by (instance) (container_memory_usage_bytes and on (instance, job) strobe_containers
+            and on (id) (container_memory_usage_bytes{name!=""} unless on (instance, job) strobe_containers))"#,
+        "hosts whose containers also come from cAdvisor, which doubles sums",
+        "stop scraping it, or run their agents with --no-collector.container",
+    ],
+    [
+        "strobe_containers_unnamed > 0",
+        "hosts whose agent may not read the names of containers",
+        "give it CAP_DAC_READ_SEARCH (docs/metrics/containers.md)",
+    ],
+];
 const LOG_PROBLEMS: [[&str; 2]; 3] = [
     [
         r#"count(strobe_log_input_sources{input="files"} == 0)"#,

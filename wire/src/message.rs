@@ -3,7 +3,7 @@
 //! ```text
 //! length of what follows, u32 LE | tag u8 | body
 //!                                  1: frame, raw ([`crate::frame`]); 2: control, rkyv [`ControlMessage`];
-//!                                  3: a row, as an item of `frame::delta`
+//!                                  3: a row, as an item of `frame::delta`; 4: a schema, packed
 //! ```
 //!
 //! The conversations, each on one bidirectional stream:
@@ -24,11 +24,14 @@
 //! |---|---|
 //! | `Configure`, `Configured`, `Ask`, `Answer` | [`ALPN_AGENT_SECOND`] |
 //! | `Clock` | `strobe-agent/3` |
-//! | tag 3 | [`ALPN_AGENT`] |
+//! | tag 3 | `strobe-agent/4` |
+//! | tag 4, and deltas of more sections | [`ALPN_AGENT`] |
 //! | `Origin`, `Headers` | [`ALPN_VIZ`] |
 
 mod frame_writer;
 mod http;
+#[doc(hidden)]
+pub mod packed_schema;
 
 pub use http::{ClientCertificate, HttpAnswer, RequestOrigin, ResponseHeader};
 
@@ -47,8 +50,10 @@ pub use crate::deprecated::names::in_message::*;
 pub use frame_writer::FrameWriter;
 
 /// ALPN of an agent's connection (client certificate required).
-pub const ALPN_AGENT: &[u8] = b"strobe-agent/4";
-/// The third version of the agent's protocol, which lacks delta frames.
+pub const ALPN_AGENT: &[u8] = b"strobe-agent/5";
+/// The fourth version of the agent's protocol, which lacks packed schemas and remembers fewer frames.
+pub(crate) const ALPN_AGENT_FOURTH: &[u8] = b"strobe-agent/4";
+/// The third version of the agent's protocol, which also lacks delta frames.
 pub(crate) const ALPN_AGENT_THIRD: &[u8] = b"strobe-agent/3";
 /// The second version of the agent's protocol, which also lacks `Clock`.
 pub const ALPN_AGENT_SECOND: &[u8] = b"strobe-agent/2";
@@ -511,7 +516,7 @@ impl MessageReader {
         Self {
             buffer: BytesMut::new(),
             message_bytes_max,
-            deltas: DeltaDecoder::new(DeltaLimits::STREAM),
+            deltas: DeltaDecoder::new(DeltaLimits::WIDE_STREAM),
             decoded: BytesMut::new(),
         }
     }
@@ -567,6 +572,11 @@ impl MessageReader {
             TAG_FRAME => Ok(Some(UndecodedMessage::Frame(body))),
             TAG_CONTROL => Ok(Some(UndecodedMessage::Control(body))),
             TAG_DELTA => self.expand(&body).map(|frame| Some(UndecodedMessage::Frame(frame))),
+            TAG_PACKED_SCHEMA => {
+                let schema = packed_schema::unpack_body(&body, self.message_bytes_max);
+                let message = encode(&ControlMessage::Schema(schema.ok_or(MessageError::Body)?));
+                Ok(Some(UndecodedMessage::Control(message.slice(PREFIX_BYTES..))))
+            }
             other => Err(MessageError::Tag(other)),
         }
     }
@@ -601,6 +611,7 @@ pub const ANSWER_BYTES_MAX: usize = 64 << 10;
 const TAG_FRAME: u8 = 1;
 const TAG_CONTROL: u8 = 2;
 const TAG_DELTA: u8 = 3;
+const TAG_PACKED_SCHEMA: u8 = 4;
 
 #[cfg(test)]
 mod tests {

@@ -2,9 +2,11 @@
 //! disk's line without its name.
 
 use super::common::{
-    COUNTER, Collector, ColumnValues, CounterRepair, FileFormat, GAUGE, ListedFile,
+    COUNTER, Collector, ColumnValues, CounterRepair, FileFormat, FileRoots, GAUGE, ListedFile,
     TABLE_LINE_BYTES_MAX, bounded_label, column,
 };
+#[cfg(feature = "inputs")]
+use super::common::{DeviceFilter, DevicePattern};
 use crate::kernel::open_file::{FileShape, OpenFile};
 use crate::kernel::per_device_files::{DeviceLineStart, PerDeviceFiles};
 use crate::kernel::text::{lines, number, words};
@@ -18,7 +20,11 @@ pub(super) const COLLECTOR: Collector = Collector::listed("diskstats", &[FILE])
 
 const FILE: ListedFile = ListedFile {
     tick_section: "disk",
-    open: Some(|roots| open(&roots.procfs, &roots.sysfs, LIST_READS)),
+    open: Some(open_configured),
+    #[cfg(feature = "inputs")]
+    filter: Some(|roots| {
+        DeviceFilter::new(&roots.filters.diskstats, roots.sysfs.join("class/block"))
+    }),
     doctor_note: "; /sys/class/block/*/stat if only a few disks are needed",
     #[cfg(not(feature = "small"))]
     add_labels: |roots, columns| add_udev_labels(&roots.rootfs, columns),
@@ -34,6 +40,15 @@ pub(crate) const FORMAT: FileFormat =
 pub(crate) fn open(procfs: &Path, sysfs: &Path, list_reads: u32) -> OpenFile {
     let list = OpenFile::new(procfs.join(FILE.path), FILE.shape);
     list.with_device_files(PerDeviceFiles::new(sysfs.join("class/block"), list_reads, wanted_line))
+}
+
+fn open_configured(roots: &FileRoots) -> OpenFile {
+    // The files of single disks are chosen by the default filter.
+    #[cfg(feature = "inputs")]
+    if !matches!(roots.filters.diskstats, DevicePattern::Unset) {
+        return OpenFile::new(roots.procfs.join(FILE.path), FILE.shape);
+    }
+    open(&roots.procfs, &roots.sysfs, LIST_READS)
 }
 
 /// Returns the start of a line and its disk's name, unless the disk is ignored.
@@ -52,7 +67,10 @@ fn parse(bytes: &[u8], out: &mut ColumnValues) {
         else {
             continue;
         };
-        if number(major).is_none() || number(minor).is_none() || is_ignored(name) {
+        if number(major).is_none()
+            || number(minor).is_none()
+            || !out.admits(name, !is_ignored(name))
+        {
             continue;
         }
 

@@ -103,7 +103,7 @@ impl MountTable {
             file_in_use: 0,
             next_list_ns: 0,
             rootfs: roots.rootfs.clone(),
-            filter: roots.mount_filter.clone(),
+            filter: roots.filters.mounts.clone(),
             last: Vec::new(),
             list: Vec::new(),
             index_by_key: HashMap::new(),

@@ -24,7 +24,10 @@ pub(crate) fn answer(which: u8, bytes: &[u8]) {
         }
         4 => systemd::fuzz(bytes),
         5 => mountstats::fuzz(bytes),
-        _ => cgroup::fuzz(which / 7, bytes),
+        _ => {
+            cgroup::fuzz(which / 7, bytes);
+            container::fuzz(bytes);
+        }
     }
 }
 

@@ -27,6 +27,7 @@ mod cgroup;
 mod cgroups;
 mod clocksource;
 mod conntrack;
+pub(crate) mod container;
 mod cpu;
 mod cpu_isolated;
 mod cpu_vulnerabilities;
@@ -163,6 +164,7 @@ pub const CATALOG: &[Collector] = &[
     zoneinfo::COLLECTOR,
     cpu_vulnerabilities::COLLECTOR,
     ksmd::COLLECTOR,
+    container::COLLECTOR,
 ];
 
 /// Returns the catalog sorted by [`Collector::read_order`].

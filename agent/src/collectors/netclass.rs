@@ -1,11 +1,11 @@
 //! The `netclass` collector, which reads the attributes of every link in /sys/class/net. Links beyond the
-//! budget of columns are left out whole and counted. It also marks the links that make up the host's traffic.
+//! budget of columns are left out whole and counted, those of guests first. It also marks the links that make up the host's traffic.
 
 use super::common::{
-    Collector, DiscoveredFiles, FileRoots, GAUGE, ValueFileSpec, ValueFormat, column, counter_file,
-    gauge_file, value_file,
+    Collector, DISCOVERED_COLUMNS_MAX, DiscoveredFiles, FileRoots, GAUGE, ValueFileSpec,
+    ValueFormat, column, counter_file, gauge_file, value_file,
 };
-use crate::kernel::device_stack::counted_links;
+use crate::kernel::device_stack::{counted_links, link_rank};
 use crate::kernel::sysfs::list_names;
 
 pub(super) const COLLECTOR: Collector = Collector::discovered("netclass", discover)
@@ -16,7 +16,7 @@ pub(super) const COLLECTOR: Collector = Collector::discovered("netclass", discov
 
 fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
     let base = roots.sysfs.join("class/net");
-    let names = list_names(&base);
+    let mut names = list_names(&base);
 
     // These come first, so that they have room however many links there are.
     if cfg!(not(feature = "small")) {
@@ -25,13 +25,24 @@ fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
         }
     }
 
+    #[cfg(feature = "inputs")]
+    names.retain(|name| roots.filters.netclass.admits(name).unwrap_or(true));
+    if DISCOVERED_COLUMNS_MAX < names.len() * (LINK_COLUMNS + 1) {
+        let mut ranks = [Vec::new(), Vec::new(), Vec::new()];
+        for name in names {
+            if let Some(rank) = ranks.get_mut(link_rank(&base.join(&name)) as usize) {
+                rank.push(name);
+            }
+        }
+        names = ranks.concat();
+    }
+
     for device in names {
         let dir = base.join(&device);
 
         // Thousands of links come and go with containers, so those without room are not even looked at.
-        // The two further columns are `up` and `info`.
         if found.is_full() {
-            found.refused += u64::try_from(ATTRIBUTES.len() + SETTINGS.len()).unwrap_or(0) + 2;
+            found.refused += LINK_COLUMNS as u64;
             continue;
         }
 
@@ -54,6 +65,8 @@ fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
     }
 }
 
+/// The two further columns are `up` and `info`.
+const LINK_COLUMNS: usize = ATTRIBUTES.len() + SETTINGS.len() + 2;
 /// `speed` is in Mbit/s, -1 where the driver does not know.
 const ATTRIBUTES: &[ValueFileSpec] = &[
     gauge_file("carrier", "node_network_carrier"),

@@ -34,6 +34,46 @@ pub(super) const HOST_KEYS: &[SettingKey] = &[
         default: "default",
         help: "Regular expression of file system types to exclude; default selects node_exporter's.",
     },
+    #[cfg(feature = "inputs")]
+    SettingKey {
+        name: "agent.netdev.device_include",
+        flag: "collector.netdev.device-include",
+        env: "STROBE_NETDEV_DEVICE_INCLUDE",
+        default: "",
+        help: "Regular expression of the only network interfaces whose traffic is reported.",
+    },
+    #[cfg(feature = "inputs")]
+    SettingKey {
+        name: "agent.netdev.device_exclude",
+        flag: "collector.netdev.device-exclude",
+        env: "STROBE_NETDEV_DEVICE_EXCLUDE",
+        default: "",
+        help: "Regular expression of network interfaces whose traffic is not reported.",
+    },
+    #[cfg(feature = "inputs")]
+    SettingKey {
+        name: "agent.netclass.ignored_devices",
+        flag: "collector.netclass.ignored-devices",
+        env: "STROBE_NETCLASS_IGNORED_DEVICES",
+        default: "",
+        help: "Regular expression of network interfaces whose state is not reported.",
+    },
+    #[cfg(feature = "inputs")]
+    SettingKey {
+        name: "agent.diskstats.device_include",
+        flag: "collector.diskstats.device-include",
+        env: "STROBE_DISKSTATS_DEVICE_INCLUDE",
+        default: "",
+        help: "Regular expression of the only block devices to report.",
+    },
+    #[cfg(feature = "inputs")]
+    SettingKey {
+        name: "agent.diskstats.device_exclude",
+        flag: "collector.diskstats.device-exclude",
+        env: "STROBE_DISKSTATS_DEVICE_EXCLUDE",
+        default: "default",
+        help: "Regular expression of block devices to exclude; default selects node_exporter's, which excludes partitions and loop devices.",
+    },
     SettingKey {
         name: "agent.dir",
         flag: "dir",
@@ -182,7 +222,7 @@ pub(super) const HOST_KEYS: &[SettingKey] = &[
         flag: "ring-slots",
         env: "STROBE_RING_SLOTS",
         default: defaults::RING_SLOTS,
-        help: "Number of 4 KiB slots for frames that the broker has not yet stored; a power of 2 from 16 to 65536.",
+        help: "Number of 4 KiB slots for frames that the broker has not yet stored; a power of 2 from 16 to 65536. A ring of 256 grows to 2048 on a host that needs it.",
     },
     SettingKey {
         name: "agent.spool.size",

@@ -35,6 +35,16 @@ pub(super) fn look(config: &AgentConfig) -> Vec<DoctorFinding> {
     found
 }
 
+/// Reports containers whose names may not be read.
+#[cfg(not(feature = "small"))]
+pub(super) fn container_names(config: &AgentConfig) -> Option<DoctorFinding> {
+    use crate::collectors::container::{COLLECTOR, DENIED_ADVICE, denied_names};
+    let roots = config.sampler_config().roots(config.name_filters());
+    let file = config.choice.is_enabled(&COLLECTOR).then(|| denied_names(&roots))??;
+    let found = "denied: containers have their short IDs as names, and no image".to_owned();
+    Some(DoctorFinding::new("files", file.display().to_string(), found).less(DENIED_ADVICE))
+}
+
 fn readable_bytes(path: &std::path::Path) -> Result<usize, ErrorKind> {
     let mut bytes = Vec::new();
     let opened = File::open(path).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes));

@@ -43,12 +43,16 @@ pub fn examine(
     clock: fn() -> u64,
     reached: Option<&Result<String, String>>,
 ) -> DoctorReport {
+    let config = &config.with_installation_defaults();
+
     // Measuring runs the collectors, which also shows those that are idle or over their budget.
     let mut sampler = config.sampler(clock, Arc::new(SchemaTableState::new()));
     let costs = costs::measure(&mut sampler, &config.choice, now);
 
     let mut findings = host::visibility(config);
     findings.extend(files::look(config));
+    #[cfg(not(feature = "small"))]
+    findings.extend(files::container_names(config));
     findings.extend(idle(&costs));
     findings.extend(sampler.refused().map(|(name, columns)| {
         let found =

@@ -26,6 +26,27 @@ pub(crate) fn counted_links<'n>(base: &Path, names: &'n [String]) -> Vec<&'n Str
     cards.iter().copied().filter(|name| !is_below_card(name)).collect()
 }
 
+/// What a link is, in the order in which people miss it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum LinkRank {
+    Card,
+    /// A bond, a bridge, a VLAN, a tunnel or the loopback.
+    Own,
+    /// The host's end of a container's or a virtual machine's link.
+    Guest,
+}
+
+/// `dir` is in /sys/class/net.
+pub(crate) fn link_rank(dir: &Path) -> LinkRank {
+    if is_network_card(dir) {
+        LinkRank::Card
+    } else if dir.join("tun_flags").exists() || leads_out(dir) {
+        LinkRank::Guest
+    } else {
+        LinkRank::Own
+    }
+}
+
 /// Whether a directory of /sys/class/block is that of a whole disk with no other block device below it.
 pub(crate) fn is_counted_disk(dir: &Path) -> bool {
     // A multipath NVMe namespace has no `slaves`. Its paths are disks of their own, such as `nvme0c1n1`.

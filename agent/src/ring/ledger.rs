@@ -67,7 +67,7 @@ impl SlotLedger {
         let mut ticket = self.tail.load(Relaxed);
         loop {
             if self.is_full(ticket, *head_seen) {
-                *head_seen = self.head.load(REUSE);
+                *head_seen = self.head_for_reuse();
                 if self.is_full(ticket, *head_seen) {
                     return None;
                 }
@@ -79,6 +79,11 @@ impl SlotLedger {
                 Err(fresh) => ticket = fresh,
             }
         }
+    }
+
+    /// Returns the head. The bytes of the tickets behind it may be written again.
+    pub(super) fn head_for_reuse(&self) -> u64 {
+        self.head.load(REUSE)
     }
 
     /// Ends the caller's ownership of `ticket`; `length` 0 abandons it.

@@ -116,6 +116,15 @@ impl FrameRing {
     /// # Errors
     /// See [`RingError`].
     pub fn new(slots: usize, region: MemoryRegion) -> Result<Self, RingError> {
+        Self::growing(slots, slots, region)
+    }
+
+    /// Like [`Self::new`], for a ring that may grow to `slots_max`, a power of two.
+    pub(crate) fn growing(
+        slots: usize,
+        slots_max: usize,
+        region: MemoryRegion,
+    ) -> Result<Self, RingError> {
         if !slots.is_power_of_two() || SLOTS_MAX < slots {
             return Err(RingError::Slots(slots));
         }
@@ -124,7 +133,9 @@ impl FrameRing {
             return Err(RingError::Region { slots, bytes });
         }
 
-        let memory = Arc::new(RingMemory::new(region, slots));
+        let memory = RingMemory::new(region, slots);
+        let memory =
+            Arc::new(if slots < slots_max { memory.with_reserve(slots_max) } else { memory });
         Ok(Self {
             writer: RingWriter { memory: Arc::clone(&memory), head_seen: 0, last_length: 0 },
             reader: RingReader { memory, cursor: ReadCursor::default() },
@@ -140,6 +151,7 @@ impl RingWriter {
             self.memory.refused.fetch_add(1, Relaxed);
             return None;
         };
+        self.memory.place(ticket, &mut self.head_seen);
 
         // The slot's lines leave the reader's cache all at once, not one by one as they are written
         // (one producer: 112 → 98 ns a row of 1 KiB).
@@ -162,6 +174,14 @@ impl RingWriter {
     #[must_use]
     pub fn occupied(&self) -> u64 {
         self.memory.ledger.occupied()
+    }
+
+    /// Grows the ring, as far as it may, until it has `slots`.
+    pub(crate) fn grow_to(&self, slots: u64) {
+        if self.memory.slots.load(Relaxed) < slots {
+            let slots = slots.next_power_of_two().min(self.memory.ledger.slots());
+            self.memory.slots.fetch_max(slots, Relaxed);
+        }
     }
 
     /// Returns a view of this ring's progress.
@@ -276,7 +296,7 @@ impl RingReader {
     /// Returns the number of slots.
     #[must_use]
     pub fn slots(&self) -> u64 {
-        self.memory.ledger.slots()
+        self.memory.slots.load(Relaxed)
     }
 
     /// Returns how many slots were claimed since the start. A change means that somebody has written.

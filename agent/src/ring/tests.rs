@@ -336,3 +336,40 @@ fn two_writers_a_reader_and_a_holder_agree() {
     let wanted: Vec<u64> = (0..FRAMES).filter(|number| number % 7 != 3).collect();
     assert_eq!(seen, [wanted.clone(), wanted]);
 }
+
+/// Frames of every level are in the ring at once, and none may share a page with another.
+#[test]
+fn a_growing_ring_keeps_every_frame_and_uses_its_reserve_only_when_it_must() {
+    let region = MemoryRegion::map(4 * FRAME_BYTES_MAX, WantedPages::Plain);
+    let FrameRing { mut writer, mut reader } = FrameRing::growing(4, 32, region.unwrap()).unwrap();
+    let (mut written, mut read) = (0_u64, 0_u64);
+    let mut pages_of = |rounds: &[(u64, u64)]| {
+        let mut pages = std::collections::BTreeSet::new();
+        for &(writes, reads) in rounds {
+            for _ in 0..writes {
+                let mut claim = writer.claim().unwrap();
+                claim[..8].copy_from_slice(&written.to_le_bytes());
+                pages.insert(claim.as_ptr());
+                claim.publish(8);
+                written += 1;
+            }
+            for _ in 0..reads {
+                let slot = reader.next().unwrap();
+                assert_eq!(*slot, read.to_le_bytes());
+                let ticket = slot.ticket();
+                reader.release(ticket);
+                read += 1;
+            }
+        }
+        pages.len()
+    };
+
+    assert_eq!(pages_of(&[(3, 3); 50]), 4);
+    assert!(32 <= pages_of(&[(32, 5), (5, 30), (7, 1), (13, 20), (31, 32)].repeat(9)));
+    assert_eq!(pages_of(&[(4, 4); 50]), 4);
+
+    for (wanted, slots) in [(3, 4), (9, 16), (5, 16), (1000, 32)] {
+        writer.grow_to(wanted);
+        assert_eq!(reader.slots(), slots);
+    }
+}

@@ -171,7 +171,9 @@ impl Reloader {
             false => Some(self.restart_recorder(config)?),
         };
 
-        let sampler = config.sampler(clock::monotonic_ns, Arc::clone(&self.table));
+        let sampler = config
+            .with_installation_defaults()
+            .sampler(clock::monotonic_ns, Arc::clone(&self.table));
         let schedule = self.schedule(config);
         self.reload_slot.put(ReloadedSampler { sampler, schedule, shipper });
         // Under the old schedule the sampler's next tick may be minutes away.

@@ -39,15 +39,17 @@ impl BlockingCollector {
         roots: &FileRoots,
         clock: fn() -> u64,
     ) -> Self {
-        let Collector { name, absence, .. } = *inner.collector;
+        let Collector { name, absence, is_numbered, .. } = *inner.collector;
+        let mut section = SampledSection::new(name, scoring);
+        section.is_numbered = is_numbered;
         Self {
-            section: SampledSection::new(name, scoring),
+            section,
             // On a host without its devices it is never read, and this status stays.
             status: CollectorStatus::new(name, absence.is_fine(roots)),
             refused: 0,
             repeats_rows: false,
-            // Devices seldom appear, but whoever writes a text file expects to see it soon.
-            absent_ns: if name == "textfile" {
+            // Devices seldom appear, but whoever writes a text file or starts a container expects to see it soon.
+            absent_ns: if name == "textfile" || is_numbered {
                 inner.interval_ns.min(ABSENT_NS)
             } else {
                 ABSENT_NS
@@ -100,16 +102,25 @@ impl BlockingCollector {
     }
 
     fn request(&mut self, now_ns: u64) {
-        // A class without a device has an empty directory, and needs no thread.
-        let has_any =
-            || std::fs::read_dir(&self.directory).is_ok_and(|mut names| names.next().is_some());
-        if !self.worker.is_started() && !has_any() {
+        if !self.worker.is_started() && !self.has_any(now_ns) {
             self.next_ns = now_ns.saturating_add(self.absent_ns);
             return;
         }
 
         self.next_ns = now_ns.saturating_add(self.interval_ns);
         self.worker.request(now_ns);
+    }
+
+    /// Returns whether there is anything that needs a thread.
+    #[cfg_attr(feature = "small", expect(unused_variables, reason = "no source is numbered there"))]
+    fn has_any(&self, now_ns: u64) -> bool {
+        #[cfg(not(feature = "small"))]
+        if self.section.is_numbered {
+            return self.worker.has_any_numbered(now_ns);
+        }
+
+        // A class without a device has an empty directory.
+        std::fs::read_dir(&self.directory).is_ok_and(|mut names| names.next().is_some())
     }
 
     fn emit_reading(
@@ -127,10 +138,21 @@ impl BlockingCollector {
         let changed = std::mem::take(&mut job.changed);
         let collector = &job.collector;
 
-        if changed {
-            self.section.rebuild(vec![collector.columns(roots)], table);
+        match &collector.found.numbered {
+            #[cfg(not(feature = "small"))]
+            Some(source) => {
+                if changed {
+                    self.section.rebuild_numbered(&**source, table);
+                }
+                self.section.emit(|member, index| source.value(member, index), pass, sink);
+            }
+            _ => {
+                if changed {
+                    self.section.rebuild(&[collector.columns(roots)], table);
+                }
+                self.section.emit(|_, index| collector.found.value(index), pass, sink);
+            }
         }
-        self.section.emit(|_, index| collector.found.value(index), pass, sink);
 
         self.status = collector.status();
         self.refused = collector.found.refused();

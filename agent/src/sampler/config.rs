@@ -2,7 +2,7 @@
 
 use super::scores::ScoringMode;
 use crate::collectors::CATALOG;
-use crate::collectors::common::{Collector, CollectorSource, FileRoots, MountFilter};
+use crate::collectors::common::{Collector, CollectorSource, FileRoots, NameFilters};
 use crate::family_notes::FamilyNotes;
 use std::path::PathBuf;
 use strobe_wire::settings::nearest;
@@ -38,7 +38,7 @@ pub struct CollectorChoice {
 }
 
 impl SamplerConfig {
-    pub(super) fn roots(&self, mount_filter: MountFilter) -> FileRoots {
+    pub(crate) fn roots(&self, filters: NameFilters) -> FileRoots {
         FileRoots {
             procfs: self.procfs.clone(),
             sysfs: self.sysfs.clone(),
@@ -46,7 +46,7 @@ impl SamplerConfig {
             textfiles: self.choice.textfiles.clone(),
             notes: FamilyNotes::default(),
             filesystem_interval_ms: self.filesystem_interval_ms,
-            mount_filter,
+            filters,
         }
     }
 }
@@ -60,7 +60,7 @@ impl CollectorChoice {
         set.map_or(collector.interval_ms, |(_, interval_ms)| *interval_ms)
     }
 
-    pub(super) fn is_enabled(&self, collector: &Collector) -> bool {
+    pub(crate) fn is_enabled(&self, collector: &Collector) -> bool {
         let named = |list: &[String]| list.iter().any(|name| name == collector.name);
         (collector.on || named(&self.enable)) && !named(&self.disable)
     }

@@ -170,7 +170,7 @@ impl TickCollectors {
                     Vec::new()
                 });
             }
-            section.rebuild(members, table);
+            section.rebuild(&members, table);
             rebuilds += 1;
         }
         rebuilds
@@ -181,8 +181,7 @@ impl TickCollectors {
         for section in self.sections.iter_mut().filter(|section| section.due) {
             section.emit_ended(sink);
             for part in &mut section.parts {
-                part.gather(|source, column| self.sources.get(source)?.values.value(column));
-                part.score(pass);
+                part.sample(|source, column| self.sources.get(source)?.values.value(column), pass);
                 sink(part.row());
             }
         }
@@ -268,6 +267,11 @@ impl TickCollectors {
             _ => VanishPolicy::RemoveColumns,
         };
         let values = ColumnValues::new(vanish);
+        #[cfg(feature = "inputs")]
+        let values = match origin {
+            ValueOrigin::File(listed) => values.filtered(listed.filter.map(|it| it(&self.roots))),
+            ValueOrigin::Polled(_) | ValueOrigin::SamplerTotals => values,
+        };
         self.sources.push(TickSource { origin, values, section_index, status_index });
     }
 
@@ -327,7 +331,7 @@ impl TickCollectors {
             self.files.get_mut(index)
             && let Some(source) = self.sources.get(sources.start)
             && let ValueOrigin::File(listed) = source.origin
-            && links.is_due(source.values.entries().len(), now_ns)
+            && links.is_due(source.values.entries().len() + source.values.excluded, now_ns)
         {
             links.compare_with_text(now_ns, clock, |out| {
                 if let Some(bytes) = file.read(buffer) {

@@ -37,6 +37,8 @@ pub(super) enum ReadingThread {
     Sampler,
     /// One of its own.
     Own,
+    /// The same, for a collector whose work grows with the host's workload.
+    OwnWithManySeries,
 }
 
 impl CostGovernor {
@@ -44,6 +46,7 @@ impl CostGovernor {
         let budget_ns = match thread {
             ReadingThread::Sampler => READ_NS,
             ReadingThread::Own => (interval_ns / SHARE).max(READ_NS),
+            ReadingThread::OwnWithManySeries => (interval_ns / MANY_SERIES_SHARE).max(READ_NS),
         };
         Self {
             budget_ns,
@@ -105,6 +108,8 @@ impl CostGovernor {
 const READ_NS: u64 = 1_000_000;
 /// 0.5 % of a core.
 const SHARE: u64 = 200;
+/// 5 % of a core, which reads some 2,000 containers every 5 s.
+const MANY_SERIES_SHARE: u64 = 20;
 /// A single slow reading, as when a disk wakes up, changes nothing.
 const COSTLY_READINGS: u32 = 2;
 const CHEAP_READINGS: u32 = 3;

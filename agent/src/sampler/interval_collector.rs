@@ -53,8 +53,11 @@ impl IntervalCollector {
             CollectorSource::Discovered { watched, .. } => watched,
             CollectorSource::ListedFiles(_) | CollectorSource::Polled(_) => None,
         };
-        let thread =
-            if collector.may_hang.is_some() { ReadingThread::Own } else { ReadingThread::Sampler };
+        let thread = match collector.may_hang {
+            Some(_) if collector.is_numbered => ReadingThread::OwnWithManySeries,
+            Some(_) => ReadingThread::Own,
+            None => ReadingThread::Sampler,
+        };
 
         Self {
             collector,
@@ -141,6 +144,15 @@ impl IntervalCollector {
         !has_facts && !self.is_due(now_ns)
     }
 
+    /// Returns whether its numbered source has anything to read.
+    #[cfg(not(feature = "small"))]
+    pub(super) fn has_any_numbered(&mut self, roots: &FileRoots, now_ns: u64) -> bool {
+        if let CollectorSource::Discovered { discover, .. } = self.collector.source {
+            discover(roots, &mut self.found);
+        }
+        self.found.numbered.as_mut().is_some_and(|source| source.has_any(now_ns))
+    }
+
     /// Makes a reading due now.
     pub(super) fn stop_waiting(&mut self) {
         self.next_read_ns = 0;
@@ -175,6 +187,10 @@ impl IntervalCollector {
         }
         for file in self.collector.listed_files() {
             self.found.add_table(roots.procfs.join(file.path), file.shape, file.format, "");
+            #[cfg(feature = "inputs")]
+            if let Some(filter) = file.filter {
+                self.found.filter_table(filter(roots));
+            }
         }
         self.is_absence_fine = self.collector.absence.is_fine(roots);
 

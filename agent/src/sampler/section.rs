@@ -1,18 +1,21 @@
 //! A section: the columns that change together, cut into parts that fit a frame.
 //!
 //! A part that had values and no longer has any gets one last row without values, which ends its series.
-//! Where a part merely gets other columns, the broker ends the missing series by itself.
+//! Where a part gets other columns, the broker ends the missing series by itself. A column that leaves a hole
+//! (see `layout`) gets a stale marker as its last value.
 
+use super::layout::{ColumnId, LayoutChange, WantedColumn, WantedColumns};
 use super::row::SectionRow;
 use super::scores::{ColumnScorers, PreviousScorers, ScoringMode, ScoringPass};
 use crate::collectors::common::COLUMNS_MAX;
+#[cfg(not(feature = "small"))]
+use crate::collectors::common::NumberedSource;
 use crate::schemas::SchemaTableState;
-use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
 use strobe_wire::ids::SchemaId;
 use strobe_wire::limits::SECTION_COLUMNS_MAX;
-use strobe_wire::schema::{Column, Schema};
+use strobe_wire::schema::{Column, STALE, Schema};
 
 #[derive(Debug)]
 pub(super) struct SampledSection {
@@ -26,89 +29,171 @@ pub(super) struct SampledSection {
     pub(super) scoring: ScoringMode,
     /// Parts that the last rebuild dropped, and that are still owed their last row.
     ended: Vec<SectionPart>,
+    /// Whether its source is numbered, and so has many labels. Its schemas are then kept packed.
+    pub(super) is_numbered: bool,
 }
 
 #[derive(Debug)]
 pub(super) struct SectionPart {
-    pub(super) schema: Arc<Schema>,
-    pub(super) id: SchemaId,
+    /// What follows the section's name in its own; 0 for nothing.
+    number: usize,
+    schema: Arc<Schema>,
+    id: SchemaId,
+    column_ids: Vec<ColumnId>,
     /// Where the values are, in the order of the columns.
-    pub(super) runs: Vec<ColumnRun>,
-    pub(super) values: Vec<u64>,
-    pub(super) valid: Vec<u8>,
+    runs: Vec<ColumnRun>,
+    values: Vec<u64>,
+    valid: Vec<u8>,
+    /// Columns that have become holes, and are still owed their stale marker.
+    ending: Vec<usize>,
     /// `None` if the section is not scored.
     scores: Option<ColumnScorers>,
 }
 
 /// Columns of a source that follow each other in the row too.
 #[derive(Debug)]
-pub(super) struct ColumnRun {
-    pub(super) source: usize,
-    pub(super) columns: Range<usize>,
+struct ColumnRun {
+    /// `None` for holes.
+    source: Option<usize>,
+    columns: Range<usize>,
 }
 
-/// Where one column's value is found.
-struct ColumnOrigin {
-    source: usize,
-    column: usize,
-}
+/// Returns a wanted column's name, labels and kind.
+type DescribeColumn<'a> = &'a dyn Fn(WantedColumn) -> Column;
 
 impl SampledSection {
     pub(super) fn new(name: &'static str, scoring: ScoringMode) -> Self {
         let (parts, ended) = (Vec::new(), Vec::new());
-        Self { name, parts, changed: true, due: true, refused: 0, scoring, ended }
+        Self {
+            name,
+            parts,
+            changed: true,
+            due: true,
+            refused: 0,
+            scoring,
+            ended,
+            is_numbered: false,
+        }
     }
 
-    /// Publishes new schemas for the columns of all members. Values are later asked for by the index of
-    /// the member and of the column in it.
-    pub(super) fn rebuild(&mut self, members: Vec<Vec<Column>>, table: &SchemaTableState) {
-        let (mut columns, mut origins, mut known) = (Vec::new(), Vec::new(), HashSet::new());
+    /// Makes the columns of all members its own. Values are later asked for by the index of the member and
+    /// of the column in it.
+    pub(super) fn rebuild(&mut self, members: &[Vec<Column>], table: &SchemaTableState) {
+        let mut wanted = WantedColumns::default();
         self.refused = 0;
 
-        for (member, described) in members.into_iter().enumerate() {
-            for (index, column) in described.into_iter().enumerate() {
+        for (source, described) in members.iter().enumerate() {
+            for (column, description) in described.iter().enumerate() {
                 // Two keys may differ only in bytes that a name or label cannot show, and the broker
                 // refuses a schema that has one series twice.
-                let unique = known.insert((column.name.clone(), column.labels.clone()));
-                if unique && origins.len() < COLUMNS_MAX {
-                    origins.push(ColumnOrigin { source: member, column: index });
-                    columns.push(column);
-                } else {
-                    self.refused += 1;
-                }
+                let id = ColumnId::of(description);
+                let is_added =
+                    wanted.len() < COLUMNS_MAX && wanted.add(WantedColumn { id, source, column });
+                self.refused += u64::from(!is_added);
             }
         }
 
-        self.replace_parts(columns, &origins, table);
+        self.arrange(&wanted, &|wanted| members[wanted.source][wanted.column].clone(), table);
     }
 
-    /// Cuts `columns` into new parts; `origins` has an element for each.
-    fn replace_parts(
+    /// Makes the series of `source` its columns.
+    #[cfg(not(feature = "small"))]
+    pub(super) fn rebuild_numbered(
         &mut self,
-        columns: Vec<Column>,
-        origins: &[ColumnOrigin],
+        source: &dyn NumberedSource,
         table: &SchemaTableState,
     ) {
-        let mut previous =
-            std::mem::replace(&mut self.parts, parts(self.name, columns, origins, table));
-        self.changed = false;
+        let mut wanted = WantedColumns::default();
+        self.refused = 0;
+        source.for_each_series(&mut |series, source, column| {
+            let id = ColumnId::numbered(series);
+            let is_added = wanted.len() < NUMBERED_COLUMNS_MAX
+                && wanted.add(WantedColumn { id, source, column });
+            self.refused += u64::from(!is_added);
+        });
 
-        // Columns that stay take their scorers along, and with them their history.
-        if self.scoring != ScoringMode::Off {
-            let mut scored = PreviousScorers::default();
-            for part in &mut previous {
-                if let Some(scorers) = &mut part.scores {
-                    scored.add_part(&part.schema.columns, scorers);
-                }
-            }
-            for part in &mut self.parts {
-                part.scores = Some(ColumnScorers::new(&part.schema.columns, &mut scored));
-            }
+        let describe = |wanted: WantedColumn| {
+            source.column(wanted.source, wanted.column).expect("the source has just listed it")
+        };
+        self.arrange(&wanted, &describe, table);
+    }
+
+    /// Makes `wanted` its columns. Only those that go into a new part are described.
+    fn arrange(
+        &mut self,
+        wanted: &WantedColumns,
+        describe: DescribeColumn<'_>,
+        table: &SchemaTableState,
+    ) {
+        let ids: Vec<&[ColumnId]> = self.parts.iter().map(|part| &part.column_ids[..]).collect();
+        let LayoutChange { stays, unplaced } = wanted.plan(&ids, table.has_sealed_rows);
+        let mut dropped = Vec::new();
+        for (part, stays) in std::mem::take(&mut self.parts).into_iter().zip(stays) {
+            if stays { &mut self.parts } else { &mut dropped }.push(part);
         }
 
-        // Parts are named by their position, so only those beyond the new count have ended.
-        let rest = previous.into_iter().skip(self.parts.len());
-        self.ended.extend(rest.filter(SectionPart::has_any));
+        // Columns that move take their scorers along, and with them their history.
+        let mut scored = PreviousScorers::default();
+        for part in &mut dropped {
+            if let Some(scorers) = &mut part.scores {
+                scored.add_part(&part.schema.columns, scorers);
+            }
+        }
+        for columns in unplaced.chunks(SECTION_COLUMNS_MAX) {
+            let mut part = self.new_part(columns, describe, table);
+            if self.scoring != ScoringMode::Off {
+                part.scores = Some(ColumnScorers::new(&part.schema.columns, &mut scored));
+            }
+            self.parts.push(part);
+        }
+
+        self.parts.iter_mut().for_each(|part| part.locate_values(wanted));
+        self.changed = false;
+
+        // A new part ends the one whose name it has taken.
+        for part in dropped {
+            if part.has_any() && !self.has_part(part.number) {
+                self.ended.push(part);
+            }
+        }
+    }
+
+    /// Publishes the schema of a part, under the first name that is free.
+    fn new_part(
+        &self,
+        columns: &[WantedColumn],
+        describe: DescribeColumn<'_>,
+        table: &SchemaTableState,
+    ) -> SectionPart {
+        // The first part has the plain name, so a section that grows keeps it.
+        let number = (0..=self.parts.len()).find(|number| !self.has_part(*number)).unwrap_or(0);
+        let section = match number {
+            0 => self.name.to_owned(),
+            number => format!("{}.{number}", self.name),
+        };
+
+        let schema = Schema { section, columns: columns.iter().copied().map(describe).collect() };
+        let (id, schema) = if cfg!(not(feature = "small")) && self.is_numbered {
+            table.publish_large(schema)
+        } else {
+            let schema = Arc::new(schema);
+            (table.publish(&schema), schema)
+        };
+        SectionPart {
+            number,
+            schema,
+            id,
+            column_ids: columns.iter().map(|column| column.id).collect(),
+            runs: Vec::new(),
+            values: vec![0; columns.len()],
+            valid: vec![0; columns.len().div_ceil(8)],
+            ending: Vec::new(),
+            scores: None,
+        }
+    }
+
+    fn has_part(&self, number: usize) -> bool {
+        self.parts.iter().any(|part| part.number == number)
     }
 
     /// Hands out the last rows of the parts that were dropped.
@@ -141,10 +226,7 @@ impl SampledSection {
         self.emit_ended(sink);
         for part in &mut self.parts {
             let had_any = part.has_any();
-            let has_any = part.gather(&value);
-            if has_any {
-                part.score(pass);
-            }
+            let has_any = part.sample(&value, pass);
 
             // One row without values ends the series; after it the part stays silent.
             if has_any || had_any {
@@ -155,14 +237,57 @@ impl SampledSection {
 }
 
 impl SectionPart {
+    /// Makes the row of the current values, with their scores. Returns whether there was any.
+    pub(super) fn sample(
+        &mut self,
+        value: impl Fn(usize, usize) -> Option<u64>,
+        pass: &mut ScoringPass,
+    ) -> bool {
+        let has_any = self.gather(value);
+        if let Some(scores) = &mut self.scores {
+            scores.score_row(&self.values, &self.valid, pass);
+        }
+
+        // A row without any value ends all its series anyway.
+        while let Some(at) = self.ending.pop() {
+            if has_any {
+                self.values[at] = STALE;
+                self.valid[at / 8] |= 1 << (at % 8);
+            }
+        }
+        has_any
+    }
+
+    /// Finds out where the values of its columns are now, and which columns have gone.
+    fn locate_values(&mut self, wanted: &WantedColumns) {
+        self.runs.clear();
+        self.ending.clear();
+        for (at, id) in self.column_ids.iter().enumerate() {
+            let found = wanted.find(*id);
+            let had_value = self.valid[at / 8] >> (at % 8) & 1 == 1 && self.values[at] != STALE;
+            if found.is_none() && had_value {
+                self.ending.push(at);
+            }
+
+            let source = found.map(|found| found.source);
+            let column = found.map_or(at, |found| found.column);
+            match self.runs.last_mut() {
+                Some(run) if run.source == source && run.columns.end == column => {
+                    run.columns.end += 1;
+                }
+                _ => self.runs.push(ColumnRun { source, columns: column..column + 1 }),
+            }
+        }
+    }
+
     /// Copies the current values into the row. Returns whether there was any.
-    pub(super) fn gather(&mut self, value: impl Fn(usize, usize) -> Option<u64>) -> bool {
+    fn gather(&mut self, value: impl Fn(usize, usize) -> Option<u64>) -> bool {
         self.valid.fill(0);
         let (mut any, mut at) = (false, 0);
 
         for run in &self.runs {
             for column in run.columns.clone() {
-                let found = value(run.source, column);
+                let found = run.source.and_then(|source| value(source, column));
                 any |= found.is_some();
                 if let Some(value) = self.values.get_mut(at) {
                     *value = found.unwrap_or(0);
@@ -181,13 +306,6 @@ impl SectionPart {
         self.valid.iter().any(|bits| *bits != 0)
     }
 
-    /// Scores what was gathered.
-    pub(super) fn score(&mut self, pass: &mut ScoringPass) {
-        if let Some(scores) = &mut self.scores {
-            scores.score_row(&self.values, &self.valid, pass);
-        }
-    }
-
     pub(super) fn row(&self) -> SectionRow<'_> {
         let Self { schema, id, values, valid, scores, .. } = self;
         let scores = scores.as_ref().map_or(&[][..], |scores| &scores.bits);
@@ -195,45 +313,9 @@ impl SectionPart {
     }
 }
 
-/// Cuts `columns` into parts that fit a frame, and publishes their schemas.
-fn parts(
-    name: &str,
-    columns: Vec<Column>,
-    origins: &[ColumnOrigin],
-    table: &SchemaTableState,
-) -> Vec<SectionPart> {
-    let mut parts = Vec::new();
-    let mut rest = columns.into_iter().peekable();
-    let mut origins_by_part = origins.chunks(SECTION_COLUMNS_MAX);
-    while rest.peek().is_some() {
-        // The first part has the plain name, so a section that grows keeps it.
-        let section = match parts.len() {
-            0 => name.to_owned(),
-            number => format!("{name}.{number}"),
-        };
+/// 4,000 containers with a disk and an interface each.
+#[cfg(not(feature = "small"))]
+const NUMBERED_COLUMNS_MAX: usize = 4 * COLUMNS_MAX;
 
-        let columns: Vec<_> = rest.by_ref().take(SECTION_COLUMNS_MAX).collect();
-        let count = columns.len();
-        let schema = Arc::new(Schema { section, columns });
-        parts.push(SectionPart {
-            id: table.publish(&schema),
-            schema,
-            runs: runs(origins_by_part.next().unwrap_or(&[])),
-            values: vec![0; count],
-            valid: vec![0; count.div_ceil(8)],
-            scores: None,
-        });
-    }
-    parts
-}
-
-/// Merges neighbouring columns of one source into runs.
-fn runs(origins: &[ColumnOrigin]) -> Vec<ColumnRun> {
-    let follows =
-        |a: &ColumnOrigin, b: &ColumnOrigin| a.source == b.source && a.column + 1 == b.column;
-    let run = |chunk: &[ColumnOrigin]| {
-        let &ColumnOrigin { source, column: first } = chunk.first()?;
-        Some(ColumnRun { source, columns: first..first + chunk.len() })
-    };
-    origins.chunk_by(follows).filter_map(run).collect()
-}
+#[cfg(test)]
+mod tests;

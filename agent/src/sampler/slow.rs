@@ -147,7 +147,7 @@ impl SlowCollectors {
 
             if group.section.changed {
                 let columns = group.members.iter().map(|member| member.columns(&self.roots));
-                group.section.rebuild(columns.collect(), &self.table);
+                group.section.rebuild(&columns.collect::<Vec<_>>(), &self.table);
                 self.rebuilds += 1;
             }
 
@@ -258,7 +258,7 @@ impl SlowCollectors {
         let all = || every_tick.iter().copied().chain(statuses(&self.groups, &self.blocking));
         if self.status_section.changed {
             let columns = all().map(CollectorStatus::columns).chain([vec![build_info_column()]]);
-            self.status_section.rebuild(columns.collect(), &self.table);
+            self.status_section.rebuild(&columns.collect::<Vec<_>>(), &self.table);
             self.rebuilds += 1;
         }
 

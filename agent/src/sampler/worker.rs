@@ -88,6 +88,12 @@ impl CollectorWorker {
         self.started
     }
 
+    /// Asks the collector's numbered source whether it has anything to read. The thread must not be started.
+    #[cfg(not(feature = "small"))]
+    pub(super) fn has_any_numbered(&self, now_ns: u64) -> bool {
+        lock(&self.shared.job).collector.has_any_numbered(&self.roots, now_ns)
+    }
+
     /// Asks for a reading, unless one is in flight.
     pub(super) fn request(&mut self, now_ns: u64) {
         if self.requested_ns.is_some() {

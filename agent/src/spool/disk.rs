@@ -4,15 +4,18 @@ use super::config::SpoolConfig;
 use super::counters::SpoolCounters;
 use super::item::{SpoolLocation, SpoolMark, SpooledItem, schema_of};
 use super::lost::{LossQueue, LostFrames};
-use super::record::{BOUNDS, FRAME, MARK, SCHEMA, SpoolRecord, decrypted, encrypted};
+use super::record::{
+    BOUNDS, FRAME, MARK, RecordReader, RecordWriter, SCHEMA, SpoolRecord, decrypted, encrypted,
+};
 use super::repair;
+use super::thinning::{self, THINNED};
 use bytes::Bytes;
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::fs;
 use std::path::PathBuf;
 use strobe_journal::{Journal, JournalPosition, RecoveredJournal, VisitFlow, free_bytes};
 use strobe_wire::at_rest::OVERHEAD_BYTES;
-use strobe_wire::frame::{FrameHeader, FrameKind};
+use strobe_wire::frame::FrameHeader;
 use strobe_wire::ids::{HostId, SchemaId};
 
 /// An open journal and how far it was read.
@@ -27,6 +30,10 @@ pub(super) struct SpoolFiles {
     /// The last value of `acknowledged` that was written to the journal.
     marked: JournalPosition,
     read: JournalPosition,
+    /// What the file of `read` has had so far.
+    reader: RecordReader,
+    /// Where the schemas that were passed in that file begin.
+    schema_offsets: BTreeMap<SchemaId, u64>,
     /// Records read from the disk and not handed out yet.
     ahead: VecDeque<(JournalPosition, ReadAheadRecord)>,
     /// Whether reading has reached the end of the journal.
@@ -35,11 +42,14 @@ pub(super) struct SpoolFiles {
     outstanding: usize,
     /// Schemas that the active file has.
     schemas: HashSet<SchemaId>,
+    /// What they take in it.
+    schema_bytes: u64,
+    writer: RecordWriter,
     /// The schemas appended since the last commit.
     uncommitted_schemas: Vec<SchemaId>,
     /// Schemas that were looked for and are not there.
     missing: HashSet<SchemaId>,
-    /// The thinning level of closed files, an index into [`EVERY_NS`]. A file without an entry counts as 0.
+    /// The thinning level of closed files, as [`thinning::thin`] takes it. A file without an entry counts as 0.
     thinning: BTreeMap<u64, usize>,
 }
 
@@ -58,7 +68,7 @@ impl SpoolFiles {
             let (mut frames, mut mark) = (0_u64, JournalPosition::default());
             let opened = Journal::recover_within(&config.dir, BOUNDS, &mut |_, record| {
                 match SpoolRecord::parse(&decrypted(&config.dir, record)) {
-                    SpoolRecord::Frame(..) => frames += 1,
+                    SpoolRecord::Frame(..) | SpoolRecord::Delta(_) => frames += 1,
                     SpoolRecord::Mark(found) => mark = mark.max(found),
                     SpoolRecord::Schema(..) | SpoolRecord::Other => {}
                 }
@@ -98,11 +108,15 @@ impl SpoolFiles {
             file_bytes_max: (bytes_max / FILES).clamp(FILE_BYTES_MIN, FILE_BYTES_MAX),
             acknowledged,
             marked: acknowledged,
-            read: acknowledged,
+            read: start_of(acknowledged.file),
+            reader: RecordReader::new(),
+            schema_offsets: BTreeMap::new(),
             ahead: VecDeque::new(),
             is_at_end: false,
             outstanding: 0,
             schemas: HashSet::new(),
+            schema_bytes: 0,
+            writer: RecordWriter::new(),
             uncommitted_schemas: Vec::new(),
             missing: HashSet::new(),
             thinning: BTreeMap::new(),
@@ -162,7 +176,7 @@ impl SpoolFiles {
         }
     }
 
-    /// Searches the whole journal for a schema. A failed search is not repeated.
+    /// Searches the journal for a schema. A failed search is not repeated.
     pub(super) fn schema(&mut self, id: SchemaId) -> Option<Bytes> {
         if MISSING_MAX <= self.missing.len() || self.missing.contains(&id) {
             return None;
@@ -170,8 +184,10 @@ impl SpoolFiles {
 
         let mut found = None;
 
-        // The search starts at the very beginning, because a copy may lie before the acknowledged position.
-        let read = self.journal.read(JournalPosition::default(), &mut |_, record| {
+        // A copy may lie before the acknowledged position, so a blind search starts at the very beginning.
+        let known = self.schema_offsets.get(&id);
+        let start = known.map(|&offset| JournalPosition { file: self.read.file, offset });
+        let read = self.journal.read(start.unwrap_or_default(), &mut |_, record| {
             if let SpoolRecord::Schema(known, message) =
                 SpoolRecord::parse(&decrypted(&self.dir, record))
                 && known == id
@@ -211,7 +227,16 @@ impl SpoolFiles {
 
     pub(super) fn rewind(&mut self) {
         self.ahead.clear();
-        (self.read, self.is_at_end, self.outstanding) = (self.acknowledged, false, 0);
+        (self.is_at_end, self.outstanding) = (false, 0);
+
+        // A delta needs the rows before it, acknowledged or not.
+        self.read_from_start(self.acknowledged.file);
+    }
+
+    fn read_from_start(&mut self, file: u64) {
+        self.read = start_of(file);
+        self.reader = RecordReader::new();
+        self.schema_offsets.clear();
     }
 
     /// Appends a frame to the next commit, preceded by its schema if the active file lacks that.
@@ -227,10 +252,15 @@ impl SpoolFiles {
             && self.append_schema(id, message)
         {
             self.schemas.insert(id);
+            self.schema_bytes += message.len() as u64;
             self.uncommitted_schemas.push(id);
         }
 
-        self.append_record(&[&[FRAME], frame])
+        if self.bytes() < self.bytes_max / WHOLE_FRAMES_SHARE {
+            return self.append_record(&[&[FRAME], frame]);
+        }
+        let record = self.writer.record(frame);
+        self.append_record(&[&record]).inspect_err(|_| self.writer = RecordWriter::new())
     }
 
     fn append_record(&mut self, parts: &[&[u8]]) -> Result<(), String> {
@@ -257,15 +287,22 @@ impl SpoolFiles {
         if let Err(why) = self.journal.commit() {
             self.journal.discard();
 
-            // The discarded schemas have to be written again with the next attempt.
+            // The discarded schemas have to be written again with the next attempt, and no delta may refer
+            // to a discarded row.
             self.schemas.retain(|id| !fresh.contains(id));
+            self.writer = RecordWriter::new();
             return Err(why.to_string());
         }
 
-        // Files are removed one by one, so each new file needs its own copies of the schemas.
-        if self.file_bytes_max <= self.journal.active_bytes() {
+        // Files are removed one by one, so each new file needs its own copies of the schemas. Where those
+        // are large, files are too, so that most of the room goes to rows.
+        let roomy_bytes = (self.schema_bytes * FILE_TO_SCHEMAS).min(self.bytes_max / FILES_MIN);
+        if self.file_bytes_max.max(roomy_bytes) <= self.journal.active_bytes() {
             match self.journal.rotate() {
-                Ok(_) => self.schemas.clear(),
+                Ok(_) => {
+                    self.schemas.clear();
+                    (self.schema_bytes, self.writer) = (0, RecordWriter::new());
+                }
                 // The data is safe. The file keeps growing until another can be created.
                 Err(why) => log::debug!("cannot create a new spool file: {why}"),
             }
@@ -331,53 +368,9 @@ impl SpoolFiles {
         Ok(())
     }
 
-    /// Rewrites a file with fewer rows, and puts loss frames in place of those removed.
     fn thin(&mut self, number: u64, level: usize, counters: &SpoolCounters) -> Result<(), String> {
-        let every_ns = EVERY_NS.get(level).copied().unwrap_or(0);
-        let mut kept: HashMap<SchemaId, i64> = HashMap::new();
-        let (mut hole, mut count) = (LossQueue::default(), 0);
-        let mut host = None;
-        let rewritten = self.journal.rewrite(number, &mut |record, out| {
-            if let Some(record) = record
-                && let SpoolRecord::Frame(header, frame) =
-                    SpoolRecord::parse(&decrypted(&self.dir, record))
-            {
-                host = Some(header.host);
-
-                // Each section is thinned separately. The distance is absolute, as the wall clock may
-                // have stepped back.
-                let before = kept.get(&header.schema).map_or(i64::MAX, |before| {
-                    header.wall_ns.saturating_sub(*before).saturating_abs()
-                });
-                if header.kind == FrameKind::Row && before < every_ns {
-                    count += 1;
-                    return hole.add(LostFrames::of(&header, THINNED));
-                }
-
-                // Losses from an earlier thinning merge with their new neighbours.
-                if let Some(lost) = LostFrames::from_loss_frame(&header, frame, THINNED) {
-                    return hole.add(lost);
-                }
-                if header.kind == FrameKind::Row {
-                    kept.insert(header.schema, header.wall_ns);
-                }
-            }
-
-            // Losses are written before the next surviving record, which keeps the sequence in order.
-            while let Some(lost) = hole.at(0) {
-                // A loss holds only ids and numbers, so it may stay plain rather than leave a gap.
-                let parts: [&[u8]; 2] = [&[FRAME], &lost.seal(host.unwrap_or_default())];
-                out.put(&[&encrypted(&self.dir, &parts).unwrap_or_else(|_| parts.concat())]);
-                hole.pop();
-            }
-            if let Some(record) = record {
-                out.put(&[record]);
-            }
-        });
-
-        rewritten.map_err(|why| why.to_string())?;
+        counters.lost(thinning::thin(&mut self.journal, &self.dir, number, level)?);
         self.thinning.insert(number, level);
-        counters.lost(count);
         Ok(())
     }
 
@@ -387,14 +380,15 @@ impl SpoolFiles {
         lost: &mut LossQueue,
         counters: &SpoolCounters,
     ) -> Result<(), String> {
-        // Only frames that are not acknowledged count as lost.
-        let start = JournalPosition { file: number, offset: 0 }.max(self.acknowledged);
-        let read = self.journal.read(start, &mut |position, record| {
+        let mut reader = RecordReader::new();
+        let read = self.journal.read(start_of(number), &mut |position, record| {
             if position.file != number {
                 return VisitFlow::Stop;
             }
-            if let SpoolRecord::Frame(header, frame) =
-                SpoolRecord::parse(&decrypted(&self.dir, record))
+
+            // Only frames that are not acknowledged count as lost.
+            if let SpoolRecord::Frame(header, frame) = reader.parse(&decrypted(&self.dir, record))
+                && self.acknowledged < position
             {
                 // The frames behind a thinning loss were counted when they were thinned.
                 let thinned = LostFrames::from_loss_frame(&header, frame, THINNED);
@@ -414,7 +408,7 @@ impl SpoolFiles {
         self.thinning.remove(&number);
 
         // The read position may have been inside the removed file.
-        self.acknowledged = self.acknowledged.max(JournalPosition { file: number + 1, offset: 0 });
+        self.acknowledged = self.acknowledged.max(start_of(number + 1));
         self.rewind();
         Ok(())
     }
@@ -428,38 +422,55 @@ impl SpoolFiles {
 
     fn read_ahead(&mut self) {
         let (mut bytes, mut enough) = (0, VisitFlow::More);
-        let ahead = &mut self.ahead;
-        let read = self.journal.read(self.read, &mut |position, record| {
-            match SpoolRecord::parse(&decrypted(&self.dir, record)) {
-                SpoolRecord::Frame(header, frame) => {
-                    // The journal only lends its read buffer, so the record has to be copied.
-                    let frame = Bytes::copy_from_slice(frame);
-                    ahead.push_back((position, ReadAheadRecord::Frame(header, frame)));
+        let start = self.read;
+        let read = self.journal.read(start, &mut |position, record| {
+            let mut before = std::mem::replace(&mut self.read, position);
+            if before.file != position.file {
+                before = start_of(position.file);
+                self.reader = RecordReader::new();
+                self.schema_offsets.clear();
+            }
+
+            // The journal only lends its read buffer, so a record has to be copied.
+            let is_wanted = self.acknowledged < position;
+            let mut copy = |content: &[u8]| {
+                bytes += content.len();
+                Bytes::copy_from_slice(content)
+            };
+            match self.reader.parse(&decrypted(&self.dir, record)) {
+                SpoolRecord::Frame(header, frame) if is_wanted => {
+                    self.ahead.push_back((position, ReadAheadRecord::Frame(header, copy(frame))));
                 }
                 SpoolRecord::Schema(id, message) => {
-                    let message = Bytes::copy_from_slice(message);
-                    ahead.push_back((position, ReadAheadRecord::Schema(id, message)));
+                    self.schema_offsets.insert(id, before.offset);
+                    if is_wanted {
+                        self.ahead
+                            .push_back((position, ReadAheadRecord::Schema(id, copy(message))));
+                    }
                 }
-                SpoolRecord::Mark(_) | SpoolRecord::Other => {}
+                _ => {}
             }
-            bytes += record.len();
             enough = if bytes < AHEAD_BYTES { VisitFlow::More } else { VisitFlow::Stop };
             enough
         });
 
         match read {
             // If the visitor did not stop the read, the end of the journal did.
-            Ok(at) => (self.read, self.is_at_end) = (at, enough == VisitFlow::More),
+            Ok(_) => self.is_at_end = enough == VisitFlow::More,
             Err(why) => {
                 log::warn!("cannot read the rest of a spool file: {why}");
-                let last = self.ahead.back().map_or(self.read, |(position, _)| *position);
                 // Continue after the last record that was read, or skip the file if there was no progress.
-                let next = JournalPosition { file: self.read.file.max(1) + 1, offset: 0 };
-                self.read = if self.read < last { last } else { next };
+                if self.read == start {
+                    self.read_from_start(start.file.max(1) + 1);
+                }
                 self.is_at_end = self.journal.active() < self.read.file;
             }
         }
     }
+}
+
+fn start_of(file: u64) -> JournalPosition {
+    JournalPosition { file, offset: 0 }
 }
 
 /// How much is read from the disk at once.
@@ -468,9 +479,11 @@ const AHEAD_BYTES: usize = 32 << 10;
 const FILES: u64 = 32;
 const FILE_BYTES_MIN: u64 = 64 << 10;
 const FILE_BYTES_MAX: u64 = 4 << 20;
-/// The least time between two rows of a section at each thinning level, allowing for early ticks.
-const EVERY_NS: [i64; 3] = [0, 9_500_000_000, 57_000_000_000];
-const THINNED: &str = "thinned";
+/// A file grows to this many times the size of its schemas, as long as the spool has room for `FILES_MIN`.
+const FILE_TO_SCHEMAS: u64 = 24;
+const FILES_MIN: u64 = 4;
+/// Rows are stored whole until one part in this many of the room is used.
+const WHOLE_FRAMES_SHARE: u64 = 16;
 const FULL: &str = "spool_full";
 /// With this many schemas missing, a spool is too damaged to be worth further searches.
 const MISSING_MAX: usize = 64;

@@ -7,10 +7,13 @@
 //!  release(mark) on each acknowledgement; rewind() on a new connection
 //!
 //!  DIR/spool/…log   records: 1 frame │ 2 schema id, its message │ 3 mark: all before is acknowledged
+//!                            4 a row, as its difference from the one before in this file
 //! ```
 //!
 //! Frames are in order, boot after boot, and all are older than those in the ring. Each file has two copies
-//! of the schemas of its rows, so that one damaged record costs no others. An empty spool has no directory.
+//! of the schemas of its rows. Rows are stored whole at first, so that one damaged record costs no others.
+//! Once a sixteenth of the room is used they are differences, a tenth of the size, and a damaged one costs up
+//! to 60 rows of its section. An empty spool has no directory.
 //! The network's thread writes the spool, and only while nothing is being replayed.
 //!
 //! **It always starts.** Damaged records are logged and skipped, and unreadable files are moved aside. If
@@ -30,6 +33,7 @@ mod item;
 mod lost;
 mod record;
 mod repair;
+mod thinning;
 
 pub use config::SpoolConfig;
 pub use counters::{SpoolCounters, SpoolSection, SpoolStats};
@@ -47,8 +51,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use strobe_wire::frame::{self, FrameHeader};
 use strobe_wire::ids::{BootId, HostId, SchemaId};
-use strobe_wire::message::{ControlMessage, encode};
-use strobe_wire::schema::Schema;
 
 #[doc(hidden)]
 pub use crate::deprecated::names::in_spool::*;
@@ -193,9 +195,8 @@ impl Spool {
         // Copy the schema now: the table may evict it once the frame has left the ring.
         if let Some(id) = schema_of(&header)
             && !self.schemas.contains_key(&id)
-            && let Some(schema) = table.schema(id)
+            && let Some(message) = table.message(id)
         {
-            let message = encode(&ControlMessage::Schema(Schema::clone(&schema)));
             if SCHEMAS_MAX <= self.schemas.len() {
                 let memory = &self.memory;
                 let is_used = |id| memory.iter().any(|held| schema_of(&held.header) == Some(id));

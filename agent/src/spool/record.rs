@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::path::Path;
 use strobe_journal::{JournalPosition, ScanBounds};
 use strobe_wire::at_rest;
+use strobe_wire::frame::delta::{DeltaDecoder, DeltaEncoder, DeltaLimits};
 use strobe_wire::frame::{self, FrameHeader};
 use strobe_wire::ids::SchemaId;
 
@@ -16,14 +17,56 @@ pub(super) enum SpoolRecord<'a> {
     Schema(SchemaId, &'a [u8]),
     /// Everything before this place is acknowledged.
     Mark(JournalPosition),
-    /// A record that this version cannot parse.
+    /// A row that only a [`RecordReader`] can restore.
+    Delta(&'a [u8]),
+    /// A record that this version cannot parse, or a row whose predecessor is damaged.
     Other,
+}
+
+/// Parses the records of one file, from its start and in order.
+#[derive(Debug)]
+pub(super) struct RecordReader(DeltaDecoder);
+
+/// Makes the records of one file's frames, in order.
+#[derive(Debug)]
+pub(super) struct RecordWriter(DeltaEncoder);
+
+impl RecordReader {
+    pub(super) fn new() -> Self {
+        Self(DeltaDecoder::new(DeltaLimits::FILE))
+    }
+
+    /// Like [`SpoolRecord::parse`], but a delta comes as its frame.
+    pub(super) fn parse<'a>(&'a mut self, bytes: &'a [u8]) -> SpoolRecord<'a> {
+        match SpoolRecord::parse(bytes) {
+            SpoolRecord::Delta(item) => {
+                self.0.decode(item).and_then(SpoolRecord::of_frame).unwrap_or(SpoolRecord::Other)
+            }
+            other => other,
+        }
+    }
+}
+
+impl RecordWriter {
+    pub(super) fn new() -> Self {
+        Self(DeltaEncoder::new(DeltaLimits::FILE))
+    }
+
+    /// Returns a frame's record, which is a delta where that is possible.
+    pub(super) fn record(&mut self, frame: &[u8]) -> Vec<u8> {
+        let mut record = vec![DELTA];
+        match self.0.encode(frame, &mut record) {
+            Some(()) => record,
+            None => [&[FRAME], frame].concat(),
+        }
+    }
 }
 
 impl<'a> SpoolRecord<'a> {
     pub(super) fn parse(bytes: &'a [u8]) -> Self {
         let known = match bytes.split_first() {
-            Some((&FRAME, frame)) => frame::open(frame).ok().map(|f| Self::Frame(f.header, frame)),
+            Some((&FRAME, frame)) => Self::of_frame(frame),
+            Some((&DELTA, item)) => Some(Self::Delta(item)),
             Some((&SCHEMA, rest)) => rest
                 .split_first_chunk()
                 .map(|(id, message)| Self::Schema(SchemaId(u64::from_le_bytes(*id)), message)),
@@ -31,6 +74,10 @@ impl<'a> SpoolRecord<'a> {
             _ => None,
         };
         known.unwrap_or(Self::Other)
+    }
+
+    fn of_frame(frame: &'a [u8]) -> Option<Self> {
+        Some(Self::Frame(frame::open(frame).ok()?.header, frame))
     }
 }
 
@@ -58,7 +105,8 @@ fn mark(bytes: &[u8]) -> Option<JournalPosition> {
 pub(super) const FRAME: u8 = 1;
 pub(super) const SCHEMA: u8 = 2;
 pub(super) const MARK: u8 = 3;
-/// A schema of 400 columns usually takes 50 KB. One that exceeds a record is not stored, so its rows can be
+const DELTA: u8 = 4;
+/// A schema of 400 columns usually takes 3 to 12 KB. One that exceeds a record is not stored, so its rows can be
 /// sent only while the agent still knows it. The read buffer of 64 KiB exists only during a read.
 pub(super) const BOUNDS: ScanBounds =
     ScanBounds { record_bytes_max: 256 << 10, read_bytes: 64 << 10 };

@@ -1,5 +1,6 @@
 //! The spool against disks of every kind.
 
+mod dense;
 mod dice;
 
 use super::*;
@@ -17,7 +18,7 @@ use strobe_test_support::few_or_all;
 use strobe_wire::frame::{FrameKind, FramePayload, RowPayload};
 use strobe_wire::ids::Seq;
 use strobe_wire::limits::FRAME_BYTES_MAX;
-use strobe_wire::schema::{Column, ColumnKind, Labels};
+use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 /// A directory of its own, in memory where that is possible, removed at the end.
 struct Folder(TestDir);

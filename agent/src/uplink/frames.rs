@@ -8,8 +8,6 @@ use crate::spool;
 use std::time::Instant;
 use strobe_wire::frame::{self, FrameKind};
 use strobe_wire::link::QuicLink;
-use strobe_wire::message::{ControlMessage, encode};
-use strobe_wire::schema::Schema;
 
 impl Uplink {
     /// Sends what is in the ring, as far as QUIC takes it.
@@ -94,13 +92,13 @@ impl Uplink {
 
             let has_schema = matches!(header.kind, FrameKind::Row | FrameKind::Burst);
             if has_schema && !self.schemas_sent.contains(&header.schema) {
-                let Some(schema) = table.schema(header.schema) else {
+                let Some(message) = table.message(header.schema) else {
                     // Send a loss frame instead, because the broker never acknowledges frames after a gap.
                     self.status.unsendable += 1;
                     self.frames.put(&spool::no_schema(&header), &mut chunk);
                     continue;
                 };
-                chunk.extend_from_slice(&encode(&ControlMessage::Schema(Schema::clone(&schema))));
+                chunk.extend_from_slice(&self.frames.schema_message(message));
                 mark_schema_sent(&mut self.schemas_sent, header.schema);
             }
 

@@ -16,7 +16,6 @@ use strobe_wire::ids::{BootId, SchemaId};
 use strobe_wire::link::{ConnId, QuicLink, ReceiveProgress, StreamId};
 use strobe_wire::message::FrameWriter;
 use strobe_wire::message::{ControlMessage, IncomingMessage, MessageReader, encode};
-use strobe_wire::schema::Schema;
 
 /// The state of the replay stream.
 #[derive(Debug, Default)]
@@ -179,7 +178,7 @@ impl SpoolReplay {
                 SpooledItem::Schema(id, message) => {
                     // Every file has two copies of its schemas, and the broker needs only one.
                     if mark_schema_sent(&mut self.schemas, id) {
-                        self.chunks.push_back(message);
+                        self.chunks.push_back(self.frames.schema_message(message));
                     }
                     continue;
                 }
@@ -190,12 +189,8 @@ impl SpoolReplay {
                 && !self.schemas.contains(&id)
             {
                 // The row is in memory, or the schema's record before it on disk is damaged.
-                let known = spool.schema(id).or_else(|| {
-                    let schema = table.schema(id)?;
-                    Some(encode(&ControlMessage::Schema(Schema::clone(&schema))))
-                });
-                match known {
-                    Some(message) => self.chunks.push_back(message),
+                match spool.schema(id).or_else(|| table.message(id)) {
+                    Some(message) => self.chunks.push_back(self.frames.schema_message(message)),
                     None => {
                         self.sent.push_back(ReplayedFrame { mark, bytes: None });
                         continue;
@@ -204,10 +199,13 @@ impl SpoolReplay {
                 mark_schema_sent(&mut self.schemas, id);
             }
 
-            self.sent.push_back(ReplayedFrame { mark, bytes: Some(bytes.len()) });
-            self.sent_bytes += bytes.len();
             let mut message = Vec::new();
             self.frames.put(&bytes, &mut message);
+
+            // The broker holds a frame whole until it is stored, however short its delta was.
+            let charged_bytes = message.len().max(bytes.len() / EXPANSION_MAX);
+            self.sent.push_back(ReplayedFrame { mark, bytes: Some(charged_bytes) });
+            self.sent_bytes += charged_bytes;
             self.chunks.push_back(message.into());
         }
     }
@@ -225,5 +223,6 @@ fn drop_first_frame(spool: &mut Spool) {
 
 /// What 10 Mbit/s carry during a round trip and a broker's commit, together 100 ms.
 const IN_FLIGHT_BYTES_MAX: usize = 128 << 10;
+const EXPANSION_MAX: usize = 8;
 const PAUSE: Duration = Duration::from_secs(10);
 const TRIES: u32 = 3;

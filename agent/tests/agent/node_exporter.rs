@@ -97,12 +97,13 @@ const MOVING: &[&str] = &[
     "node_nf_conntrack_entries",
 ];
 /// Our default collectors whose names node_exporter lacks: most are parts of its own, split off for their cost.
-const OUR_PARTS: [&str; 7] = [
+const OUR_PARTS: [&str; 8] = [
     "clocksource",
     "cpu_isolated",
     "device_mapper",
     "netstat6",
     "tcp_listen",
+    "container",
     "textfile",
     "thermal_throttle",
 ];

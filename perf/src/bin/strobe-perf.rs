@@ -13,6 +13,7 @@ use strobe_perf::rows::SectionLayout;
 use strobe_perf::suite::access::AccessScenario;
 use strobe_perf::suite::alerts::AlertScenario;
 use strobe_perf::suite::busy::{self, BusyOptions};
+use strobe_perf::suite::dense::{self, DenseOptions, cgroups::CgroupOptions};
 use strobe_perf::suite::encryption::{self, EncryptionOptions};
 use strobe_perf::suite::load::{self, SealTiming};
 use strobe_perf::suite::logs::{self, LogOptions};
@@ -106,6 +107,10 @@ enum PerfCommand {
     RemoteWrite(RemoteWriteOptions),
     /// The size of application metrics beside VictoriaMetrics, and queries from a cold bucket.
     History(HistoryOptions),
+    /// An agent on a host with 1,000 containers that come and go, and through an outage.
+    Dense(DenseOptions),
+    /// What an agent takes to read 1,000 real control groups; needs root.
+    Containers(CgroupOptions),
     /// Scraping beside Prometheus, with the same prometheus.yml.
     Scrape(ScrapeOptions),
     /// The cost of a second copy in a cluster, and the time until it answers.
@@ -342,6 +347,12 @@ fn run_command(bench: &BenchPaths, command: &PerfCommand) -> Result<(), String> 
         PerfCommand::Copies(options) => cluster::copies::measure(bench, options)?,
         PerfCommand::Scrape(options) => {
             scrape::measure(bench, options).map_err(|why| why.to_string())?
+        }
+        PerfCommand::Dense(options) => {
+            dense::measure(bench, options).map_err(|why| why.to_string())?
+        }
+        PerfCommand::Containers(options) => {
+            dense::cgroups::measure(bench, options).map_err(|why| why.to_string())?
         }
         PerfCommand::History(options) => {
             history::measure(bench, options).map_err(|why| why.to_string())?

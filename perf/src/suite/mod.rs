@@ -5,6 +5,8 @@ pub mod alerts;
 pub mod busy;
 pub mod bytes;
 pub mod cluster;
+#[doc(hidden)]
+pub mod dense;
 pub mod encryption;
 pub mod live;
 pub mod load;

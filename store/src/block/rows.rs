@@ -81,7 +81,11 @@ impl RowTable {
         assert!(scores.places.len() == self.columns);
         self.times.push(time);
         let bits = |place: &usize| row.scores().get(*place).copied().unwrap_or(0);
-        self.values.extend(scores.places.iter().map(|place| thousandths(bits(place))));
+        let score = |place: &usize| match row.value(*place) {
+            Some(STALE) => STALE,
+            _ => thousandths(bits(place)),
+        };
+        self.values.extend(scores.places.iter().map(score));
 
         // A score is valid where the value that it scores is.
         for places in scores.places.chunks(8) {

@@ -8,6 +8,7 @@ mod archive;
 mod burst;
 mod cluster;
 mod config;
+mod containers;
 mod copies;
 mod disks;
 mod doctor;

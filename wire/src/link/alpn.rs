@@ -3,8 +3,8 @@
 //! A client offers every version that it speaks, and the broker picks the newest that both know.
 
 use crate::message::{
-    ALPN_AGENT, ALPN_AGENT_FIRST, ALPN_AGENT_SECOND, ALPN_AGENT_THIRD, ALPN_ENROL, ALPN_PEER,
-    ALPN_VIZ, ALPN_VIZ_FIRST, is_previous,
+    ALPN_AGENT, ALPN_AGENT_FIRST, ALPN_AGENT_FOURTH, ALPN_AGENT_SECOND, ALPN_AGENT_THIRD,
+    ALPN_ENROL, ALPN_PEER, ALPN_VIZ, ALPN_VIZ_FIRST, FrameWriter, is_previous,
 };
 use crate::pki::CertificateRole;
 
@@ -41,7 +41,13 @@ impl Alpn {
     fn versions(self) -> &'static [&'static [u8]] {
         match self {
             Self::Agent if is_previous() => &[ALPN_AGENT_FIRST],
-            Self::Agent => &[ALPN_AGENT, ALPN_AGENT_THIRD, ALPN_AGENT_SECOND, ALPN_AGENT_FIRST],
+            Self::Agent => &[
+                ALPN_AGENT,
+                ALPN_AGENT_FOURTH,
+                ALPN_AGENT_THIRD,
+                ALPN_AGENT_SECOND,
+                ALPN_AGENT_FIRST,
+            ],
             Self::Viz if is_previous() => &[ALPN_VIZ_FIRST],
             Self::Viz => &[ALPN_VIZ, ALPN_VIZ_FIRST],
             Self::Peer => &[ALPN_PEER],
@@ -74,13 +80,18 @@ pub(super) fn knows_fleet_config(quic: &quinn_proto::Connection) -> bool {
 
 /// Whether both ends know of the host's clocks.
 pub(super) fn knows_clocks(quic: &quinn_proto::Connection) -> bool {
-    negotiated_protocol(quic)
-        .is_some_and(|protocol| protocol == ALPN_AGENT || protocol == ALPN_AGENT_THIRD)
+    negotiated_protocol(quic).is_some_and(|protocol| {
+        [ALPN_AGENT, ALPN_AGENT_FOURTH, ALPN_AGENT_THIRD].contains(&&*protocol)
+    })
 }
 
-/// Whether both ends know of delta frames.
-pub(super) fn knows_deltas(quic: &quinn_proto::Connection) -> bool {
-    negotiated_protocol(quic).is_some_and(|protocol| protocol == ALPN_AGENT)
+/// Returns a writer that uses the shortest forms which both ends know.
+pub(super) fn frame_writer(quic: &quinn_proto::Connection) -> FrameWriter {
+    match negotiated_protocol(quic).as_deref() {
+        Some(ALPN_AGENT) => FrameWriter::with_packed_schemas(),
+        Some(ALPN_AGENT_FOURTH) => FrameWriter::with_deltas(),
+        _ => FrameWriter::default(),
+    }
 }
 
 /// Whether both ends know of the origin of requests.

@@ -56,11 +56,7 @@ impl QuicLink {
     /// Returns the writer for a new stream of frames. It sends deltas if the peer reads them.
     #[doc(hidden)]
     pub fn frame_writer(&mut self, conn: ConnId) -> FrameWriter {
-        if self.slot(conn).is_some_and(|slot| alpn::knows_deltas(&slot.quic)) {
-            FrameWriter::with_deltas()
-        } else {
-            FrameWriter::default()
-        }
+        self.slot(conn).map(|slot| alpn::frame_writer(&slot.quic)).unwrap_or_default()
     }
 
     /// Returns whether both ends of a viz's connection know the `Origin` message. Ask after

@@ -8,8 +8,9 @@
 //! ```
 //!
 //! Only leaf groups are reported, so nothing is counted twice. What an inner group uses itself is in
-//! `other`, as is the usage of groups that have ended. A new group is found when its parent is visited,
-//! because a directory's link count changes with its subdirectories. Where the root has no total (version
+//! `other`, as is the usage of groups that have ended. A virtual machine counts as a leaf: the groups below
+//! it hold threads, and none of its memory. A new group is found when its parent is visited, because a
+//! directory's link count changes with its subdirectories, or when a sibling is missed. Where the root has no total (version
 //! 2 has no file there for memory and processors, version 1 counts no disks), the sum of the top-level
 //! groups stands in.
 //!
@@ -20,9 +21,9 @@ mod files;
 mod reader;
 
 use super::common::{
-    Collector, ColumnValues, CounterRepair, DiscoveredFiles, FileRoots, GAUGE, RANK_MEASURES,
-    RankCandidate, RankRule, RemainderCounter, SECOND_MS, StatefulSource, TopKSelector, column,
-    growth, per_second, smooth_score,
+    Collector, ColumnValues, CounterRepair, DiscoveredFiles, FileRoots, GAUGE, Guest,
+    RANK_MEASURES, RankCandidate, RankRule, RemainderCounter, SECOND_MS, StatefulSource,
+    TopKSelector, column, growth, per_second, smooth_score,
 };
 #[cfg(any(fuzzing, feature = "fuzz"))]
 pub(super) use files::fuzz;
@@ -76,6 +77,7 @@ struct CgroupNode {
     depth: usize,
     parent: usize,
     children: usize,
+    role: CgroupRole,
     /// The link count of its directory in each hierarchy when that was last listed.
     links: [Option<u64>; BASES.len()],
     usage: CgroupFields,
@@ -83,6 +85,13 @@ struct CgroupNode {
     visited_ns: Option<u64>,
     /// Unique: a later group with the same path gets another key.
     key: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum CgroupRole {
+    Plain,
+    Machine,
+    InMachine,
 }
 
 fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
@@ -240,9 +249,17 @@ impl CgroupTree {
 
         // The path is taken out of the node while the tree is changed, and put back below.
         let (path, depth, before) = (std::mem::take(&mut node.path), node.depth, node.links);
-        let mut exists = false;
+        let (parent, mut exists) = (node.parent, false);
         for (base, before) in before.into_iter().enumerate() {
-            let Some(links) = self.reader.links(base, &path) else { continue };
+            let Some(links) = self.reader.links(base, &path) else {
+                // A sibling may have come in its place, which leaves the parent's link count as it was.
+                if before.is_some() && index != 0 {
+                    self.set_links(index, base, None);
+                    self.set_links(parent, base, None);
+                    self.unvisited.push(parent);
+                }
+                continue;
+            };
             exists = true;
 
             // An unchanged link count saves the listing. Some file systems do not count links, and always
@@ -250,26 +267,27 @@ impl CgroupTree {
             if before == Some(links) && 1 < links {
                 continue;
             }
-            if let Some(node) = self.node_mut(index)
-                && let Some(place) = node.links.get_mut(base)
-            {
-                *place = Some(links);
-            }
+            self.set_links(index, base, Some(links));
             if depth < DEPTH_MAX {
                 self.list(base, index, &path);
             }
         }
 
         // A group is gone when no hierarchy has it. The root always stays.
-        if !exists && index != 0 {
-            self.remove(index, &path);
-            return;
-        }
-
+        let gone_path = (!exists && index != 0).then(|| path.clone());
         if let Some(node) = self.node_mut(index) {
             node.path = path;
         }
-        self.measure(index, now_ns);
+        match gone_path {
+            Some(path) => self.remove(index, &path),
+            None => self.measure(index, now_ns),
+        }
+    }
+
+    fn set_links(&mut self, index: usize, base: usize, links: Option<u64>) {
+        if let Some(place) = self.node_mut(index).and_then(|node| node.links.get_mut(base)) {
+            *place = links;
+        }
     }
 
     /// Adds the children of a group that are not known yet.
@@ -295,7 +313,15 @@ impl CgroupTree {
 
     fn add(&mut self, path: &[u8], depth: usize, parent: usize) -> usize {
         self.last_key += 1;
+        let role = match self.node(parent).map(|parent| parent.role) {
+            Some(CgroupRole::Machine | CgroupRole::InMachine) => CgroupRole::InMachine,
+            _ => match str::from_utf8(path).ok().and_then(Guest::of) {
+                Some(Guest::Machine(_)) => CgroupRole::Machine,
+                _ => CgroupRole::Plain,
+            },
+        };
         let node = CgroupNode {
+            role,
             path: path.into(),
             depth,
             parent,
@@ -327,7 +353,6 @@ impl CgroupTree {
 
     /// Forgets a group and all below it.
     fn remove(&mut self, gone: usize, path: &[u8]) {
-        self.index_by_path.remove(path);
         for index in 0..self.nodes.len() {
             // The slash tells a descendant from a sibling whose name merely begins the same.
             let rest = |node: &CgroupNode| node.path.strip_prefix(path)?.first().copied();
@@ -410,8 +435,11 @@ impl CgroupTree {
         let reported = &self.reported;
 
         // Only leaves are candidates, because a parent's numbers include its children's.
-        let candidates =
-            self.nodes.iter().flatten().filter(|node| node.children == 0 && node.depth != 0);
+        let candidates = self.nodes.iter().flatten().filter(|node| match node.role {
+            CgroupRole::Plain => node.children == 0 && node.depth != 0,
+            CgroupRole::Machine => true,
+            CgroupRole::InMachine => false,
+        });
         let candidates = candidates.map(|node| RankCandidate {
             key: node.key,
             scores: node.scores,

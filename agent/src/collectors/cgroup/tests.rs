@@ -398,3 +398,50 @@ fn io_is_counted_once_however_many_devices_it_passes() {
         assert_eq!(values[&format!("_io_written_bytes_total{{/{group}}}")], wanted, "{group}");
     }
 }
+
+/// The parent's link count is the same afterwards, so it was not listed again.
+#[test]
+fn a_group_that_replaces_another_is_found_and_counted() {
+    let tree = Tree::new("cgroup-replaced");
+    tree.write("cgroup.controllers", "cpu memory\n");
+    for group in ["pods/a", "pods/b"] {
+        tree.write(&format!("{group}/memory.current"), "9000000\n");
+    }
+    let mut groups = CgroupTree::new(&tree.0);
+    let mut out = ColumnValues::new(VanishPolicy::RemoveColumns);
+    let mut now_ns = 0;
+    let mut settle = || {
+        let mut next = |_| {
+            now_ns += 10 * SECOND;
+            read(&mut groups, &mut out, now_ns)
+        };
+        (0..4).map(&mut next).last().unwrap()
+    };
+    assert_eq!(settle()["s{}"], 3);
+
+    std::fs::remove_dir_all(tree.0.join("fs/cgroup/pods/a")).unwrap();
+    tree.write("pods/c/memory.current", "8000000\n");
+    let found = settle();
+    assert_eq!((found["s{}"], found["_memory_bytes{/pods/c}"]), (3, 8_000_000));
+
+    std::fs::remove_dir_all(tree.0.join("fs/cgroup/pods/b")).unwrap();
+    assert_eq!(settle()["s{}"], 2);
+}
+
+/// Its memory is charged to its own group, whose children are libvirt's for its threads.
+#[test]
+fn a_virtual_machine_is_named_with_its_memory() {
+    let tree = Tree::new("cgroup-machine");
+    let machine = r"machine.slice/machine-qemu\x2d1\x2ddb.scope";
+    tree.write("cgroup.controllers", "cpu memory\n");
+    for group in ["machine.slice", machine] {
+        tree.write(&format!("{group}/memory.current"), "17179869184\n");
+    }
+    tree.cpu(&format!("{machine}/libvirt/vcpu0"), 900_000_000);
+
+    let mut out = ColumnValues::new(VanishPolicy::RemoveColumns);
+    let found = read(&mut CgroupTree::new(&tree.0), &mut out, 100 * SECOND);
+    assert_eq!(found[&format!("_memory_bytes{{/{machine}}}")], 16 << 30);
+    assert_eq!(found["_memory_bytes{other}"], 0);
+    assert!(!found.keys().any(|series| series.contains("vcpu0")));
+}

@@ -13,6 +13,8 @@
 //!
 //! Entries beyond [`COLUMNS_MAX`] columns are refused and counted.
 
+#[cfg(feature = "inputs")]
+use super::device_filter::DeviceFilter;
 use crate::kernel::field_positions::FieldPositions;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -27,6 +29,11 @@ pub(crate) struct ColumnValues {
     pub(crate) wanted_bytes: usize,
     /// A parser's memory of the most rows that its file has had (`softnet`).
     pub(crate) rows_max: usize,
+    /// Answers [`Self::admits`].
+    #[cfg(feature = "inputs")]
+    pub(crate) filter: Option<Box<DeviceFilter>>,
+    /// How many devices this reading has left out that would be reported by default.
+    pub(crate) excluded: usize,
     entries: Vec<ColumnEntry>,
     index: EntryIndex,
     values: Vec<u64>,
@@ -116,6 +123,9 @@ impl ColumnValues {
             field_positions: FieldPositions::default(),
             wanted_bytes: 0,
             rows_max: 0,
+            #[cfg(feature = "inputs")]
+            filter: None,
+            excluded: 0,
             entries: Vec::new(),
             index: EntryIndex::default(),
             values: Vec::new(),
@@ -129,6 +139,11 @@ impl ColumnValues {
         }
     }
 
+    #[cfg(feature = "inputs")]
+    pub(crate) fn filtered(self, filter: Option<DeviceFilter>) -> Self {
+        Self { filter: filter.map(Box::new), ..self }
+    }
+
     /// Replaces all values by what `put_all` puts, which runs a second time, in learning mode, if the set of
     /// entries has changed. Returns whether it has.
     pub(crate) fn fill(&mut self, mut put_all: impl FnMut(&mut Self)) -> bool {
@@ -139,9 +154,36 @@ impl ColumnValues {
         if changed {
             self.begin_learning();
             put_all(self);
+            #[cfg(feature = "inputs")]
+            if 0 < self.refused && self.filter.is_some() {
+                self.learn_physical_first(&mut put_all);
+            }
             self.end_learning();
         }
         changed
+    }
+
+    /// Returns whether a parser should put the device `name`.
+    #[cfg_attr(not(feature = "inputs"), expect(unused_variables, reason = "there is no filter"))]
+    pub(crate) fn admits(&mut self, name: &[u8], by_default: bool) -> bool {
+        #[cfg(feature = "inputs")]
+        if let Some(filter) = &mut self.filter {
+            let is_admitted = filter.admits(name, by_default);
+            self.excluded += usize::from(by_default && !is_admitted);
+            return is_admitted;
+        }
+        by_default
+    }
+
+    /// Learns the entries again, so that it is the virtual devices which have no room.
+    #[cfg(feature = "inputs")]
+    fn learn_physical_first(&mut self, put_all: &mut dyn FnMut(&mut Self)) {
+        self.begin_learning();
+        for is_first_pass in [true, false] {
+            self.filter.iter_mut().for_each(|filter| filter.wants_physical_only = is_first_pass);
+            self.begin();
+            put_all(self);
+        }
     }
 
     /// Does [`Self::fill`] for a source that has a single entry.
@@ -154,6 +196,7 @@ impl ColumnValues {
         self.valid.fill(false);
         self.cursor = 0;
         self.seen = 0;
+        self.excluded = 0;
         self.has_unknown = false;
         self.refused = 0;
     }
@@ -253,7 +296,7 @@ impl ColumnValues {
 
     /// Whether the last reading found anything at all.
     pub(crate) fn has_any(&self) -> bool {
-        0 < self.seen
+        0 < self.seen + self.excluded
     }
 
     /// Counts something in the file that had to be left out.
@@ -363,7 +406,7 @@ impl PreviousEntries {
 
 /// The most columns of one source: enough for the cores of the largest machine, and for large text files.
 pub(crate) const COLUMNS_MAX: usize = PARTS_MAX * SECTION_COLUMNS_MAX;
-/// The most parts into which a section is cut.
+/// The most full parts that a section's columns may fill.
 pub const PARTS_MAX: usize = if cfg!(feature = "small") { 16 } else { 128 };
 /// How many entries after the cursor are compared before the index is asked.
 const NEAR_ENTRIES: usize = 8;

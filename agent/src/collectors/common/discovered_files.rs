@@ -5,6 +5,7 @@
 //!                     info metrics  always 1, with the texts of files as labels
 //!                     tables        files of many values
 //!                     one stateful source
+//!                     or, alone, one numbered source
 //! ```
 //!
 //! Columns stand in this order. Discovery may allocate; a reading is one `pread` a file and allocates nothing
@@ -12,7 +13,7 @@
 
 use super::column::column;
 use super::file_format::{FileFormat, TableFile};
-use super::stateful::{StatefulCollector, StatefulSource};
+use super::stateful::{NumberedSource, StatefulCollector, StatefulSource};
 use super::value_file::{
     AttributeReader, InfoMetric, ReadingChanges, ValueFile, ValueFileSpec, ValueFormat,
 };
@@ -29,6 +30,8 @@ pub(crate) struct DiscoveredFiles {
     stateful: Option<StatefulCollector>,
     /// The source from the previous discovery, which is used again if this one asks for a source.
     previous_stateful: Option<StatefulCollector>,
+    /// Stays over all discoveries. Its columns and values are asked for directly.
+    pub(crate) numbered: Option<Box<dyn NumberedSource>>,
     /// Makes the collector fail even though its other files have values.
     pub(crate) lacks_needed_file: bool,
     /// How many columns were left out because the collector's budget was used up.
@@ -136,6 +139,14 @@ impl DiscoveredFiles {
         }
     }
 
+    /// Gives the table that was added last a filter of its devices.
+    #[cfg(feature = "inputs")]
+    pub(crate) fn filter_table(&mut self, filter: super::DeviceFilter) {
+        if let Some(table) = self.tables.last_mut() {
+            table.values.filter = Some(Box::new(filter));
+        }
+    }
+
     /// Adds the collector's one stateful source. `start` is called only if the previous discovery left
     /// none. `columns` names the columns of an entry by its shape and key.
     pub(crate) fn add_stateful(
@@ -149,20 +160,26 @@ impl DiscoveredFiles {
             .or_else(|| Some(StatefulCollector::new(start(), columns)));
     }
 
-    /// Forgets everything but the stateful source, whose counters have to continue.
+    /// Adds the collector's only source, unless it has that already.
+    pub(crate) fn add_numbered(&mut self, start: impl FnOnce() -> Option<Box<dyn NumberedSource>>) {
+        self.numbered = self.numbered.take().or_else(start);
+    }
+
+    /// Forgets everything but the sources whose counters have to continue.
     pub(crate) fn into_next_discovery(self) -> Self {
-        Self { previous_stateful: self.stateful, ..Self::default() }
+        Self { previous_stateful: self.stateful, numbered: self.numbered, ..Self::default() }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         let none = self.value_files.is_empty() && self.infos.is_empty() && self.tables.is_empty();
-        none && self.stateful.is_none()
+        none && self.stateful.is_none() && self.numbered.is_none()
     }
 
     /// Whether any column has a value.
     pub(crate) fn has_any(&self) -> bool {
         self.value_files.iter().any(|file| file.value.is_some())
             || !self.infos.is_empty()
+            || self.numbered.is_some()
             || self.tables.iter().any(|table| table.values.has_any())
             || self.stateful.as_ref().is_some_and(|stateful| stateful.values.has_any())
     }
@@ -206,7 +223,8 @@ impl DiscoveredFiles {
     pub(crate) fn refused(&self) -> u64 {
         let tables = self.tables.iter().map(|table| &table.values);
         let all_values = tables.chain(self.stateful.as_ref().map(|stateful| &stateful.values));
-        self.refused + all_values.map(|values| values.refused()).sum::<u64>()
+        let numbered = self.numbered.as_ref().map_or(0, |source| source.refused());
+        self.refused + numbered + all_values.map(|values| values.refused()).sum::<u64>()
     }
 
     /// Reads every file once.
@@ -221,6 +239,7 @@ impl DiscoveredFiles {
             changes.relabelled |= table.read(buffer);
         }
         changes.relabelled |= self.stateful.as_mut().is_some_and(|stateful| stateful.read(now_ns));
+        changes.relabelled |= self.numbered.as_mut().is_some_and(|source| source.read(now_ns));
 
         // The first reading after a discovery includes everything.
         let all = self.readings.is_multiple_of(SELDOM_READINGS);
@@ -242,7 +261,8 @@ impl DiscoveredFiles {
 }
 
 /// The most value files and info metrics of one collector.
-const DISCOVERED_COLUMNS_MAX: usize = if cfg!(feature = "small") { 1600 } else { 12_800 };
+pub(crate) const DISCOVERED_COLUMNS_MAX: usize =
+    if cfg!(feature = "small") { 1600 } else { 12_800 };
 /// The most tables of one collector.
 const TABLES_MAX: usize = if cfg!(feature = "small") { 64 } else { 1024 };
 /// One in this many readings includes the files that seldom change.

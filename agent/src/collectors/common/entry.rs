@@ -23,6 +23,7 @@ pub struct Collector {
     pub(crate) absence: AbsencePolicy,
     pub(crate) may_hang: Option<fn(&FileRoots) -> Option<PathBuf>>,
     pub(crate) is_scored: bool,
+    pub(crate) is_numbered: bool,
     pub(crate) read_order: u8,
     pub(crate) root_only: &'static [RootOnlyFile],
     // Only the docs' table shows these two, so they take no room in a program.
@@ -95,6 +96,7 @@ impl Collector {
             absence: AbsencePolicy::Fails,
             may_hang: None,
             is_scored: true,
+            is_numbered: false,
             read_order: u8::MAX,
             root_only: &[],
             #[cfg(test)]
@@ -167,6 +169,12 @@ impl Collector {
     /// Gives its columns no anomaly scores. In a set that follows what is busy, every column would be new.
     pub(crate) const fn unscored(self) -> Self {
         Self { is_scored: false, ..self }
+    }
+
+    /// Says that it may hang and has a numbered source. Its thread starts once that has something to read, and
+    /// may use a larger share of a core.
+    pub(crate) const fn numbered(self) -> Self {
+        Self { is_numbered: true, ..self }
     }
 
     /// Pins its place in the rows of every tick, where schema ids depend on it, and in `doctor`'s report.

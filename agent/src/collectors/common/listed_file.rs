@@ -1,5 +1,7 @@
 //! A file of /proc whose path is fixed, so that a collector's entry can list it.
 
+#[cfg(feature = "inputs")]
+use super::device_filter::DeviceFilter;
 use super::file_format::FileFormat;
 use super::roots::FileRoots;
 use crate::kernel::open_file::{FileShape, OpenFile};
@@ -23,6 +25,9 @@ pub(crate) struct ListedFile {
     pub(crate) has_link_stats: bool,
     /// What `doctor` appends to its description of how the file is read.
     pub(crate) doctor_note: &'static str,
+    /// Makes the filter that its parser asks about each device.
+    #[cfg(feature = "inputs")]
+    pub(crate) filter: Option<fn(&FileRoots) -> DeviceFilter>,
     /// Adds labels to its columns that do not come from the file itself.
     pub(crate) add_labels: fn(&FileRoots, &mut [Column]),
 }
@@ -39,6 +44,8 @@ impl ListedFile {
             #[cfg(not(feature = "small"))]
             has_link_stats: false,
             doctor_note: "",
+            #[cfg(feature = "inputs")]
+            filter: None,
             add_labels: |_, _| {},
         }
     }

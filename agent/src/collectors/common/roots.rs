@@ -1,6 +1,6 @@
 //! What collectors need to know of the configuration.
 
-use super::mount_filter::MountFilter;
+use super::name_filters::NameFilters;
 use crate::family_notes::FamilyNotes;
 use std::path::PathBuf;
 
@@ -15,5 +15,5 @@ pub(crate) struct FileRoots {
     /// Receives the `# HELP` and `# TYPE` lines of those files.
     pub(crate) notes: FamilyNotes,
     pub(crate) filesystem_interval_ms: u64,
-    pub(crate) mount_filter: MountFilter,
+    pub(crate) filters: NameFilters,
 }

@@ -1,6 +1,6 @@
 //! Sources that are more than a parser of one file: they make system calls, hold sockets, or keep counters.
 //!
-//! Neither trait requires `Debug`, because a vtable would link every implementation's into the binary. The
+//! No trait here requires `Debug`, because a vtable would link every implementation's into the binary. The
 //! other bounds are the auto traits of the public sampler, which owns the sources.
 
 use super::column_values::{ColumnValues, VanishPolicy};
@@ -18,6 +18,27 @@ pub(crate) trait StatefulSource: Send + Sync + UnwindSafe + RefUnwindSafe {
 
     /// Puts the last reading. Called after [`Self::read`], and a second time if the set of entries has changed.
     fn put(&mut self, out: &mut ColumnValues);
+}
+
+/// A source with so many labels that its columns must not be named all at once. It numbers its series instead,
+/// and finds each by the index of a member and an index within that.
+#[cfg_attr(feature = "small", expect(dead_code, reason = "the small build has no such source"))]
+pub(crate) trait NumberedSource: Send + Sync + UnwindSafe + RefUnwindSafe {
+    /// Returns whether there is anything to read, before the first reading. Must not block.
+    fn has_any(&mut self, now_ns: u64) -> bool;
+
+    /// Takes a reading and keeps it. Returns whether its series, or their places, have changed.
+    fn read(&mut self, now_ns: u64) -> bool;
+
+    /// Visits the number of each series, which is below 2^56 and never reused, with its member and index.
+    fn for_each_series(&self, visit: &mut dyn FnMut(u64, usize, usize));
+
+    fn column(&self, member: usize, index: usize) -> Option<Column>;
+
+    fn value(&self, member: usize, index: usize) -> Option<u64>;
+
+    /// How much the last reading had no room for.
+    fn refused(&self) -> u64;
 }
 
 /// A [`StatefulSource`] with the values of its last reading.
@@ -94,6 +115,12 @@ impl PollOutcome {
 impl fmt::Debug for StatefulCollector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("StatefulCollector").field("values", &self.values).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for dyn NumberedSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("NumberedSource")
     }
 }
 

@@ -115,7 +115,9 @@ impl LinkStats {
     pub(crate) fn put(&self, out: &mut ColumnValues) {
         for row in &self.rows {
             let name = self.names.binary_search_by_key(&row.index, |name| name.index);
-            if let Some(name) = name.ok().and_then(|at| self.names.get(at)) {
+            if let Some(name) = name.ok().and_then(|at| self.names.get(at))
+                && out.admits(&name.text, true)
+            {
                 out.put(0, &name.text, &row.values.map(Some), CounterRepair::None);
             }
         }

@@ -20,6 +20,10 @@ const FILE: ListedFile = ListedFile {
     tick_section: "net",
     #[cfg(not(feature = "small"))]
     has_link_stats: true,
+    #[cfg(feature = "inputs")]
+    filter: Some(|roots| {
+        super::common::DeviceFilter::new(&roots.filters.netdev, roots.sysfs.join("class/net"))
+    }),
     doctor_note: "; RTM_GETSTATS for 64 interfaces or more, if cheaper",
     ..ListedFile::new("net/dev", FileShape::Records(TABLE_LINE_BYTES_MAX), FORMAT)
 };
@@ -32,6 +36,9 @@ fn parse(bytes: &[u8], out: &mut ColumnValues) {
         // An alias has a colon in its name (`eth0:1:`), so the last colon counts. The headings have none.
         let Some(colon) = line.iter().rposition(|byte| *byte == b':') else { continue };
         let Some((name, rest)) = line.split_at_checked(colon) else { continue };
+        if !out.admits(name.trim_ascii(), true) {
+            continue;
+        }
         let mut words = words(rest.get(1..).unwrap_or(&[]));
         let values: [Option<u64>; METRICS.len()] = std::array::from_fn(|_| next_number(&mut words));
         if values.iter().any(Option::is_some) {

@@ -2,9 +2,10 @@
 
 use super::checkpoint::CheckpointContent;
 use super::generation::Generation;
-use super::labels::{parse_docker_name, stream_labels};
+use super::labels::stream_labels;
 use super::mounts::LogMountTable;
 use super::names::LogFileName;
+use crate::container_names::parse_docker_name;
 use crate::logs::config::path_glob::PathGlob;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;

@@ -3,6 +3,9 @@
 #![deny(clippy::indexing_slicing)]
 
 use super::names::LogFileName;
+use crate::container_names::{
+    ContainerName, is_container_id, parse_container_link, parse_pod_directory, short_id,
+};
 use std::path::Path;
 use strobe_wire::limits::LABEL_VALUE_BYTES_MAX;
 use strobe_wire::logs::LogLabel;
@@ -40,50 +43,22 @@ pub(super) fn is_docker_log(filename: &Path) -> bool {
     docker_id(&name).is_some()
 }
 
-/// Finds the container's name in Docker's `config.v2.json`. No other `Name` there begins with a slash.
-pub(super) fn parse_docker_name(json: &[u8]) -> Option<String> {
-    const KEY: &[u8] = br#""Name":"/"#;
-    let rest = json.get(memchr::memmem::find(json, KEY)? + KEY.len()..)?;
-    let name = str::from_utf8(rest.get(..memchr::memchr(b'"', rest)?)?).ok()?;
-    (1..=256).contains(&name.len()).then(|| name.to_owned())
-}
-
-struct ContainerName<'a> {
-    namespace: &'a str,
-    pod: &'a str,
-    container: &'a str,
-}
-
 fn container_name<'a>(names: &[&'a str]) -> Option<ContainerName<'a>> {
     if let Some(id) = docker_id(names.last()?) {
-        return Some(ContainerName { namespace: "", pod: "", container: id.get(..12)? });
+        return Some(ContainerName { namespace: "", pod: "", container: short_id(id) });
     }
 
-    // Kubernetes allows no underscore in these names.
     match *names {
-        [.., "pods", directory, container, _] => match *directory.split('_').collect::<Vec<_>>() {
-            [namespace, pod, _uid] => Some(ContainerName { namespace, pod, container }),
-            _ => None,
-        },
-        [.., "containers", file] => {
-            let (rest, id) = file.strip_suffix(".log")?.rsplit_once('-')?;
-            match *rest.split('_').collect::<Vec<_>>() {
-                [pod, namespace, container] if is_container_id(id) => {
-                    Some(ContainerName { namespace, pod, container })
-                }
-                _ => None,
-            }
+        [.., "pods", directory, container, _] => {
+            Some(ContainerName { container, ..parse_pod_directory(directory)?.0 })
         }
+        [.., "containers", file] => Some(parse_container_link(file)?.0),
         _ => None,
     }
 }
 
 fn docker_id(file_name: &str) -> Option<&str> {
     file_name.split_once("-json.log").map(|(id, _)| id).filter(|id| is_container_id(id))
-}
-
-fn is_container_id(text: &str) -> bool {
-    text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// `/var/log/nginx/access.log` is `nginx`, `/var/log/auth.log` is `auth`, and `/srv/shop/logs/error.log` is `shop`.

@@ -10,12 +10,13 @@ use super::checkpoint::{CheckpointWriter, SaveDurability};
 use super::generation::{
     FileLoss, FilePresence, FileReader, Generation, GenerationKey, ReadPosition, UNKNOWN_END,
 };
-use super::labels::{is_docker_log, parse_docker_name, stream_labels};
+use super::labels::{is_docker_log, stream_labels};
 use super::names::Compression;
 use super::outbox::FileOutbox;
 use super::problems::ProblemKind;
 use super::read_queue::TurnOutcome;
 use super::state::TailState;
+use crate::container_names::parse_docker_name;
 use crate::logs::gap::LogGap;
 use std::collections::BTreeSet;
 use std::io;

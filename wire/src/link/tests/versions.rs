@@ -1,7 +1,8 @@
 //! Which version of a protocol old and new programs agree on.
 
 use super::*;
-use crate::message::{ALPN_AGENT_FIRST, is_previous};
+use crate::message::{ALPN_AGENT_FIRST, is_previous, packed_schema};
+use crate::schema::Schema;
 use std::process::Command;
 
 /// A rolling upgrade: a program of before is an agent all the same, and is told nothing that it does not know.
@@ -20,6 +21,22 @@ fn both_ends_know_whether_both_are_new() {
         assert_eq!(pair.client.knows_fleet_config(conn), !old);
         assert_eq!(pair.client.knows_clocks(conn), !old);
         assert!(!pair.client.knows_origin(conn));
+    }
+}
+
+#[test]
+fn schemas_are_packed_only_for_a_peer_that_reads_them() {
+    let packed = packed_schema::pack(&Schema { section: "net".to_owned(), columns: Vec::new() });
+    for version in [&b"strobe-agent/5"[..], b"strobe-agent/4", b"strobe-agent/3"] {
+        let ca = authority();
+        let mut pair = Pair::new(&server(&ca), &agent(&ca));
+        pair.client.tls.offer_only(Alpn::Agent, version);
+        let conn = pair.connect(&DialMode::With(Alpn::Agent));
+        pair.connected_at_server();
+
+        let sent = pair.client.frame_writer(conn).schema_message(packed.clone());
+        assert_eq!(sent == packed, version.ends_with(b"5"));
+        assert!(pair.client.knows_clocks(conn));
     }
 }
 

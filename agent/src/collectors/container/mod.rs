@@ -1,0 +1,328 @@
+//! The `container` collector, which reports every container, pod and virtual machine under cAdvisor's names.
+//!
+//! ```text
+//! finder ─ groups that have come or gone ─▶ names ─▶ a guest each ─ reader, files ─▶ samples
+//!        └ starts ─▶ restarts
+//! ```
+//!
+//! Its members, by which the sampler asks for values: the host's totals, the restarts, and then each guest.
+
+mod files;
+mod finder;
+mod guest;
+mod json;
+mod metrics;
+mod names;
+mod reader;
+mod restarts;
+
+use super::common::{
+    Collector, DiscoveredFiles, FileRoots, GAUGE, Guest, NumberedSource, SECOND_MS, column,
+};
+use crate::kernel::sysfs::read_text;
+use finder::{FoundGuest, GuestFinder};
+use guest::{ReadingPass, SELDOM_READINGS, WatchedGuest};
+use names::{CONTAINERD_STATES, CONTAINERD_TASKS, NameLookup, NameSource};
+use reader::{ContainerReader, SECOND_NS};
+use restarts::RestartCounts;
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use strobe_wire::schema::Column;
+
+pub(crate) const COLLECTOR: Collector = Collector::discovered("container", discover)
+    .every(5 * SECOND_MS)
+    .off_by_default()
+    .may_hang(|roots| cfg!(not(feature = "small")).then(|| roots.sysfs.clone()))
+    .numbered()
+    .unscored()
+    .large_build_only()
+    .help("each container and virtual machine, as cAdvisor reports it; on in a new installation");
+
+/// The guests of this host.
+#[derive(Debug)]
+struct Containers {
+    roots: FileRoots,
+    finder: GuestFinder,
+    reader: ContainerReader,
+    /// Sandboxes first, then by age: the first guest in a network namespace reports its counters.
+    guests: Vec<WatchedGuest>,
+    restarts: RestartCounts,
+    totals: [Option<u64>; TOTALS.len()],
+    last_serial: u64,
+    readings: u64,
+    refused: u64,
+    has_warned: bool,
+    text: Vec<u8>,
+}
+
+fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
+    found.add_numbered(|| Some(Box::new(Containers::new(roots)?)));
+}
+
+/// Returns a file with containers' names that the agent may not read, if there is one.
+#[cfg(not(feature = "small"))]
+pub(crate) fn denied_names(roots: &FileRoots) -> Option<PathBuf> {
+    let mut containers = Containers::new(roots)?;
+    containers.follow_groups(0);
+    containers.denied_file().map(Path::to_owned)
+}
+
+impl NumberedSource for Containers {
+    fn has_any(&mut self, now_ns: u64) -> bool {
+        self.finder.refresh(now_ns);
+        !self.finder.started.is_empty()
+            || self.finder.listed.as_ref().is_some_and(|it| !it.is_empty())
+    }
+
+    fn read(&mut self, now_ns: u64) -> bool {
+        let serials_before = self.serials();
+        self.follow_groups(now_ns);
+        self.readings += 1;
+
+        self.text.resize(TEXT_BYTES, 0);
+        let mut pass = ReadingPass {
+            networks: self.reader.network_of(1).into_iter().collect(),
+            reader: &mut self.reader,
+            text: &mut self.text,
+            wall_s: u64::try_from(crate::clock::wall_ns()).unwrap_or(0) / SECOND_NS,
+            refused: self.finder.refused,
+        };
+
+        let mut has_changed = false;
+        for guest in &mut self.guests {
+            if guest.has_stale_subjects() {
+                self.last_serial += 1;
+                guest.renumber(self.last_serial);
+            }
+
+            // The kubelet makes a container's link only after starting it. Waiting for that once saves a set of
+            // series under the short id.
+            let is_awaited =
+                guest.readings == 0 && 1 < self.readings && !guest.names.source.is_found();
+            if is_awaited && guest.found.path.contains("kubepods") {
+                guest.readings = 1;
+                continue;
+            }
+            has_changed |= guest.read(&mut pass);
+        }
+        self.refused = pass.refused;
+
+        let had_totals = self.totals.map(|total| total.is_some());
+        self.update_totals();
+        has_changed
+            || had_totals != self.totals.map(|it| it.is_some())
+            || serials_before != self.serials()
+    }
+
+    fn for_each_series(&self, visit: &mut dyn FnMut(u64, usize, usize)) {
+        // Serials begin at 1, so the totals have the numbers of serial 0.
+        for (index, _) in self.totals.iter().enumerate().filter(|(_, total)| total.is_some()) {
+            visit(index as u64, TOTALS_MEMBER, index);
+        }
+        for (index, restarted) in self.restarts.restarted.iter().enumerate() {
+            visit(restarted.serial << u16::BITS, RESTARTS_MEMBER, index);
+        }
+        for (member, guest) in (FIRST_GUEST_MEMBER..).zip(&self.guests) {
+            guest.series().enumerate().for_each(|(index, series)| visit(series, member, index));
+        }
+    }
+
+    fn column(&self, member: usize, index: usize) -> Option<Column> {
+        match member {
+            TOTALS_MEMBER => Some(column(TOTALS.get(index)?, &[], GAUGE)),
+            RESTARTS_MEMBER => Some(self.restarts.restarted.get(index)?.column()),
+            _ => self.guests.get(member - FIRST_GUEST_MEMBER)?.column(index),
+        }
+    }
+
+    fn value(&self, member: usize, index: usize) -> Option<u64> {
+        match member {
+            TOTALS_MEMBER => *self.totals.get(index)?,
+            RESTARTS_MEMBER => Some(self.restarts.restarted.get(index)?.restarts),
+            _ => Some(self.guests.get(member - FIRST_GUEST_MEMBER)?.samples.get(index)?.value),
+        }
+    }
+
+    fn refused(&self) -> u64 {
+        self.refused
+    }
+}
+
+impl Containers {
+    fn new(roots: &FileRoots) -> Option<Self> {
+        let reader = ContainerReader::new(roots)?;
+        let tasks = roots.rootfs.join(CONTAINERD_STATES[0]).join(CONTAINERD_TASKS);
+        Some(Self {
+            roots: roots.clone(),
+            finder: GuestFinder::new(reader.main.clone(), tasks),
+            reader,
+            guests: Vec::new(),
+            restarts: RestartCounts::default(),
+            totals: [None; _],
+            last_serial: 0,
+            readings: 0,
+            refused: 0,
+            has_warned: false,
+            text: Vec::new(),
+        })
+    }
+
+    /// Adds and removes guests, and looks up the names that are due.
+    fn follow_groups(&mut self, now_ns: u64) {
+        self.finder.refresh(now_ns);
+        let rootfs = self.roots.rootfs.clone();
+        let mut lookup = NameLookup::new(&rootfs);
+        let is_thorough = self.readings.is_multiple_of(SELDOM_READINGS);
+
+        for guest in &mut self.guests {
+            let is_due = match guest.names.source {
+                NameSource::Fixed => false,
+                NameSource::Renamable => is_thorough,
+                NameSource::Missing | NameSource::Denied(_) => is_thorough || guest.readings < 3,
+            };
+            let Some(found) = is_due.then(|| lookup.find(&guest.found.path, &guest.found.guest))
+            else {
+                continue;
+            };
+
+            // The files of a container that is being removed go before its group does.
+            if found.source.is_found() || !guest.names.source.is_found() {
+                if found.names != guest.names.names {
+                    self.last_serial += 1;
+                    guest.renumber(self.last_serial);
+                }
+                guest.names = found;
+            }
+        }
+
+        let mut started = std::mem::take(&mut self.finder.started);
+        if let Some(listed) = self.finder.listed.take() {
+            let new = self.replace_guests(listed, &mut lookup);
+            if !self.finder.sees_starts() && 0 < self.readings {
+                started = new;
+            }
+        }
+        for FoundGuest { path, guest, .. } in started {
+            self.last_serial += 1;
+            self.restarts.note_start(
+                &path,
+                &lookup.find(&path, &guest).names,
+                now_ns,
+                self.last_serial,
+            );
+        }
+
+        for guest in self.guests.iter().filter(|guest| is_thorough || guest.readings < 3) {
+            self.restarts.note_running(&guest.found.path, &guest.names.names, now_ns);
+        }
+        if is_thorough {
+            self.restarts.forget_old(now_ns);
+        }
+    }
+
+    /// Makes the listed groups its guests. Returns those that are new.
+    fn replace_guests(
+        &mut self,
+        listed: Vec<FoundGuest>,
+        lookup: &mut NameLookup<'_>,
+    ) -> Vec<FoundGuest> {
+        let mut unknown: HashMap<&str, u64> =
+            listed.iter().map(|it| (&*it.path, it.inode)).collect();
+        let mut new = Vec::new();
+        self.guests.retain_mut(|guest| {
+            let inode = unknown.remove(&*guest.found.path);
+            if let Some(inode) = inode.filter(|inode| *inode != guest.found.inode) {
+                guest.restart(inode);
+                new.push(guest.found.clone());
+            }
+            inode.is_some()
+        });
+
+        for found in listed.iter().filter(|found| unknown.contains_key(&*found.path)) {
+            self.last_serial += 1;
+            let names = lookup.find(&found.path, &found.guest);
+            let place = if names.names.is_sandbox() { 0 } else { self.guests.len() };
+            self.guests.insert(place, WatchedGuest::new(found.clone(), names, self.last_serial));
+            new.push(found.clone());
+        }
+        new
+    }
+
+    fn update_totals(&mut self) {
+        let is_container = |guest: &&WatchedGuest| !matches!(guest.found.guest, Guest::Pod(_));
+        let count = self.guests.iter().filter(is_container).count() as u64;
+        let is_denied = |guest: &&WatchedGuest| matches!(guest.names.source, NameSource::Denied(_));
+        let denied = self.guests.iter().filter(is_denied).count() as u64;
+
+        let [_, _, cores, memory] = self.totals;
+        self.totals = match count {
+            0 => [None; _],
+            _ if cores.is_some() && !self.readings.is_multiple_of(SELDOM_READINGS) => {
+                [Some(count), Some(denied), cores, memory]
+            }
+            _ => [Some(count), Some(denied), online_cores(&self.roots), memory_bytes(&self.roots)],
+        };
+
+        if let Some(file) = self.denied_file().filter(|_| !self.has_warned) {
+            log::warn!("cannot name containers: {} is denied; {DENIED_ADVICE}", file.display());
+            self.has_warned = true;
+        }
+    }
+
+    fn denied_file(&self) -> Option<&Path> {
+        self.guests.iter().find_map(|guest| match &guest.names.source {
+            NameSource::Denied(file) => Some(&**file),
+            _ => None,
+        })
+    }
+
+    fn serials(&self) -> Vec<u64> {
+        let restarted = self.restarts.restarted.iter().map(|restarted| restarted.serial);
+        self.guests.iter().map(|guest| guest.serial).chain(restarted).collect()
+    }
+}
+
+/// Counts the processors in a list such as `0-3,8`.
+fn online_cores(roots: &FileRoots) -> Option<u64> {
+    let count = |range: &str| {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        Some(u64::from(last.parse::<u32>().ok()?.checked_sub(first.parse().ok()?)?) + 1)
+    };
+    read_text(&roots.sysfs.join("devices/system/cpu/online"))?.split(',').map(count).sum()
+}
+
+fn memory_bytes(roots: &FileRoots) -> Option<u64> {
+    let meminfo = read_text(&roots.procfs.join("meminfo"))?;
+    let kib: u64 = meminfo.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse().ok()?;
+    kib.checked_mul(1024)
+}
+
+/// For the fuzz target: each file that this collector parses.
+#[cfg(any(fuzzing, feature = "fuzz"))]
+pub(super) fn fuzz(bytes: &[u8]) {
+    let mut put = |_: &[u8], metric: usize, _| assert!(metric < metrics::METRICS.len());
+    for file in files::VERSION_1.iter().chain(files::VERSION_2) {
+        file.parse(bytes, &mut [None; _], &mut put);
+    }
+    files::parse_interfaces(bytes, &mut put);
+    names::parse_docker(bytes);
+    names::parse_cri_o(bytes);
+    names::parse_containerd(bytes, "");
+    assert!(names::parse_podman(bytes).count() <= bytes.len());
+    Guest::of(&String::from_utf8_lossy(bytes));
+}
+
+/// What to do about [`denied_names`].
+pub(crate) const DENIED_ADVICE: &str =
+    "give the agent CAP_DAC_READ_SEARCH (docs/metrics/containers.md)";
+/// The series of the host as a whole, which it has while it has a container.
+const TOTALS: [&str; 4] =
+    ["strobe_containers", "strobe_containers_unnamed", "machine_cpu_cores", "machine_memory_bytes"];
+const TOTALS_MEMBER: usize = 0;
+const RESTARTS_MEMBER: usize = 1;
+const FIRST_GUEST_MEMBER: usize = 2;
+/// Version 1 has 130 bytes for each disk of the host.
+const TEXT_BYTES: usize = 128 << 10;
+
+#[cfg(test)]
+mod tests;

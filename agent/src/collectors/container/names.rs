@@ -1,0 +1,378 @@
+//! Looks up a container's name, image and pod in its runtime's files. Nothing else of those is kept.
+//!
+//! | runtime | file |
+//! |---|---|
+//! | Docker | `DATA-ROOT/containers/ID/config.v2.json` |
+//! | Podman | `GRAPHROOT/DRIVER-containers/containers.json` |
+//! | containerd, CRI-O | the annotations in the bundle's `config.json` |
+//! | Kubernetes, if those are denied or gone | the names in /var/log/containers and /var/log/pods |
+//! | libvirt | the names in /run/libvirt/qemu |
+
+use super::json::JsonValue;
+use crate::collectors::common::{Guest, Runtime};
+use crate::container_names::{
+    ContainerName, parse_container_link, parse_docker_name, parse_pod_directory, short_id,
+};
+use crate::kernel::sysfs::list_names;
+use nix::fcntl::OFlag;
+use std::collections::HashMap;
+use std::fs::OpenOptions;
+use std::io::{ErrorKind, Read};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+/// The labels that cAdvisor gives a container, besides its `id`. What is not known is empty.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(super) struct GuestNames {
+    pub(super) name: String,
+    pub(super) image: String,
+    pub(super) namespace: String,
+    pub(super) pod: String,
+    pub(super) container: String,
+}
+
+/// The result of a lookup.
+#[derive(Debug)]
+pub(super) struct FoundNames {
+    pub(super) names: GuestNames,
+    pub(super) source: NameSource,
+}
+
+/// Where names came from.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum NameSource {
+    /// From what never changes.
+    Fixed,
+    /// From a runtime that can rename a container.
+    Renamable,
+    /// The runtime's file was not found, so they may be incomplete.
+    Missing,
+    /// The same, because this file may not be read.
+    Denied(PathBuf),
+}
+
+/// Serves the lookups of one reading, and reads each shared file once for all of them.
+#[derive(Debug)]
+pub(super) struct NameLookup<'a> {
+    rootfs: &'a Path,
+    /// Names by container id or pod uid, for each file or directory that lists many.
+    lists: HashMap<PathBuf, NameList>,
+    /// The directories of Docker and of Podman, once the configuration has been asked.
+    docker_root: Option<PathBuf>,
+    podman_root: Option<PathBuf>,
+    /// The first file of the current lookup that could not be opened for lack of permission.
+    denied: Option<PathBuf>,
+}
+
+#[derive(Debug, Default)]
+struct NameList {
+    names: HashMap<String, GuestNames>,
+    denied: Option<PathBuf>,
+}
+
+impl NameSource {
+    pub(super) fn is_found(&self) -> bool {
+        matches!(self, Self::Fixed | Self::Renamable)
+    }
+}
+
+impl GuestNames {
+    /// Whether it is the container that holds a pod's network namespace.
+    pub(super) fn is_sandbox(&self) -> bool {
+        !self.name.is_empty() && !self.pod.is_empty() && matches!(&*self.container, "" | "POD")
+    }
+
+    fn named(name: &str) -> Self {
+        Self { name: name.to_owned(), ..Self::default() }
+    }
+
+    fn in_kubernetes(name: &str, place: ContainerName<'_>) -> Self {
+        Self {
+            namespace: place.namespace.to_owned(),
+            pod: place.pod.to_owned(),
+            container: place.container.to_owned(),
+            ..Self::named(name)
+        }
+    }
+
+    /// Takes the place in Kubernetes from the labels or annotations that the kubelet sets.
+    fn with_kubelet_labels(self, labels: JsonValue<'_>) -> Self {
+        let label = |key| labels.text_of(key).unwrap_or_default();
+        Self {
+            namespace: label("io.kubernetes.pod.namespace"),
+            pod: label("io.kubernetes.pod.name"),
+            container: label("io.kubernetes.container.name"),
+            ..self
+        }
+    }
+}
+
+impl<'a> NameLookup<'a> {
+    pub(super) fn new(rootfs: &'a Path) -> Self {
+        Self { rootfs, lists: HashMap::new(), docker_root: None, podman_root: None, denied: None }
+    }
+
+    /// `path` is that of the guest's control group.
+    pub(super) fn find(&mut self, path: &str, guest: &Guest) -> FoundNames {
+        self.denied = None;
+        let fixed = |names| FoundNames { names, source: NameSource::Fixed };
+        let fallback = match guest {
+            Guest::System(name) | Guest::Task(name) => return fixed(GuestNames::named(name)),
+            Guest::Machine(name) => return fixed(GuestNames::named(&self.libvirt_name(name))),
+            Guest::Pod(uid) => match self.pod(uid) {
+                Some(names) => return fixed(names),
+                None => GuestNames::default(),
+            },
+            Guest::Container(runtime, id) => match self.in_runtime(*runtime, path, id) {
+                Some(found) => return found,
+                None => self.in_kubelet_logs(path, id),
+            },
+        };
+        let source = self.denied.take().map_or(NameSource::Missing, NameSource::Denied);
+        FoundNames { names: fallback, source }
+    }
+
+    fn in_runtime(&mut self, runtime: Runtime, path: &str, id: &str) -> Option<FoundNames> {
+        let (names, source) = match runtime {
+            Runtime::Docker => (self.docker(path, id)?, NameSource::Renamable),
+            Runtime::Podman => (self.podman(path, id)?, NameSource::Renamable),
+            Runtime::Containerd => (self.containerd(id)?, NameSource::Fixed),
+            Runtime::CriO => (self.cri_o(id)?, NameSource::Fixed),
+            Runtime::Unknown => {
+                let found = self.in_runtime(Runtime::Containerd, path, id);
+                return found.or_else(|| self.in_runtime(Runtime::Docker, path, id));
+            }
+        };
+        Some(FoundNames { names, source })
+    }
+
+    fn docker(&mut self, path: &str, id: &str) -> Option<GuestNames> {
+        let root = self.in_home(path, ".local/share/docker").unwrap_or_else(|| self.docker_root());
+        let file = self.read(&root.join("containers").join(id).join("config.v2.json"))?;
+        parse_docker(&file)
+    }
+
+    fn podman(&mut self, path: &str, id: &str) -> Option<GuestNames> {
+        let own = self.in_home(path, ".local/share/containers/storage");
+        let roots = [own, Some(self.podman_root()), Some(self.rootfs.join(CONTAINERS_RUN))];
+        for root in roots.iter().flatten() {
+            let names = self.listed(root, id, |this| {
+                let paths = STORAGE_DRIVERS.iter().flat_map(|driver| {
+                    PODMAN_LISTS.map(|list| root.join(format!("{driver}-containers/{list}")))
+                });
+                let files: Vec<_> = paths.filter_map(|path| this.read(&path)).collect();
+                files.iter().flat_map(|file| parse_podman(file)).collect()
+            });
+            if names.is_some() {
+                return names;
+            }
+        }
+        None
+    }
+
+    fn containerd(&mut self, id: &str) -> Option<GuestNames> {
+        for state in CONTAINERD_STATES {
+            // The list of namespaces may be denied where a bundle's path is not.
+            let tasks = self.rootfs.join(state).join(CONTAINERD_TASKS);
+            let others = std::iter::once_with(|| list_names(&tasks)).flatten();
+            for namespace in ["k8s.io".to_owned(), "default".to_owned()].into_iter().chain(others) {
+                // Docker's bundles say nothing of the name.
+                if namespace != "moby"
+                    && let Some(file) =
+                        self.read(&tasks.join(namespace).join(id).join("config.json"))
+                {
+                    return Some(parse_containerd(&file, id));
+                }
+            }
+        }
+        None
+    }
+
+    fn cri_o(&mut self, id: &str) -> Option<GuestNames> {
+        let bundle =
+            |driver| format!("{CONTAINERS_RUN}/{driver}-containers/{id}/userdata/config.json");
+        let file =
+            STORAGE_DRIVERS.iter().find_map(|it| self.read(&self.rootfs.join(bundle(it))))?;
+        parse_cri_o(&file)
+    }
+
+    /// Names a container without its runtime. The kubelet's links to its logs need no permission to be listed.
+    fn in_kubelet_logs(&mut self, path: &str, id: &str) -> GuestNames {
+        let unnamed = GuestNames::named(short_id(id));
+        if !path.contains("kubepods") {
+            return unnamed;
+        }
+
+        let directory = self.rootfs.join("var/log/containers");
+        let linked = self.listed(&directory, id, |_| {
+            let links = list_names(&directory);
+            let found = links.iter().filter_map(|link| parse_container_link(link));
+            found.map(|(place, id)| (id.to_owned(), GuestNames::in_kubernetes(id, place))).collect()
+        });
+
+        // A sandbox has no log, but its pod has a directory.
+        let in_pod = || match Guest::of(path.rsplit_once('/')?.0)? {
+            Guest::Pod(uid) => Some(GuestNames { name: unnamed.name.clone(), ..self.pod(&uid)? }),
+            _ => None,
+        };
+        linked.or_else(in_pod).unwrap_or(unnamed)
+    }
+
+    fn pod(&mut self, uid: &str) -> Option<GuestNames> {
+        let directory = self.rootfs.join("var/log/pods");
+        self.listed(&directory, uid, |_| {
+            let pods = list_names(&directory);
+            let found = pods.iter().filter_map(|pod| parse_pod_directory(pod));
+            found
+                .map(|(place, uid)| (uid.to_owned(), GuestNames::in_kubernetes("", place)))
+                .collect()
+        })
+    }
+
+    /// libvirt drops some characters from the name in the path, such as `_`. Its files have them all.
+    fn libvirt_name(&self, in_path: &str) -> String {
+        let letters = |name: &str| name.replace(|it: char| !it.is_ascii_alphanumeric(), "");
+        let files = list_names(&self.rootfs.join("run/libvirt/qemu"));
+        let domains = files.iter().filter_map(|file| file.strip_suffix(".xml"));
+        match *domains.filter(|domain| letters(domain) == letters(in_path)).collect::<Vec<_>>() {
+            [domain] => domain.to_owned(),
+            _ => in_path.to_owned(),
+        }
+    }
+
+    /// Finds `key` in the list at `path`, which `load` reads at its first use.
+    fn listed(
+        &mut self,
+        path: &Path,
+        key: &str,
+        load: impl FnOnce(&mut Self) -> HashMap<String, GuestNames>,
+    ) -> Option<GuestNames> {
+        if !self.lists.contains_key(path) {
+            let earlier = self.denied.take();
+            let names = load(self);
+            let denied = std::mem::replace(&mut self.denied, earlier);
+            self.lists.insert(path.to_owned(), NameList { names, denied });
+        }
+        let list = self.lists.get(path)?;
+        self.denied = self.denied.take().or_else(|| list.denied.clone());
+        list.names.get(key).cloned()
+    }
+
+    fn docker_root(&mut self) -> PathBuf {
+        let root = self.docker_root.take().unwrap_or_else(|| {
+            let config = read_file(&self.rootfs.join("etc/docker/daemon.json")).unwrap_or_default();
+            self.on_host(
+                &JsonValue(&config).text_of("data-root").unwrap_or_else(|| DOCKER_ROOT.to_owned()),
+            )
+        });
+        self.docker_root.insert(root).clone()
+    }
+
+    fn podman_root(&mut self) -> PathBuf {
+        let root = self.podman_root.take().unwrap_or_else(|| {
+            let config =
+                read_file(&self.rootfs.join("etc/containers/storage.conf")).unwrap_or_default();
+            let config = String::from_utf8_lossy(&config);
+            let mut settings = config.lines().filter_map(|line| line.split_once('='));
+            let set = settings.find(|(key, _)| key.trim() == "graphroot");
+            self.on_host(
+                set.and_then(|(_, value)| value.split(['"', '\'']).nth(1)).unwrap_or(PODMAN_ROOT),
+            )
+        });
+        self.podman_root.insert(root).clone()
+    }
+
+    /// Returns a directory in the home of the user below whose service manager `path` is, if there is one.
+    fn in_home(&self, path: &str, directory: &str) -> Option<PathBuf> {
+        let uid = path
+            .split('/')
+            .find_map(|name| name.strip_prefix("user@")?.strip_suffix(".service"))?;
+        let users = read_file(&self.rootfs.join("etc/passwd")).ok()?;
+        let users = String::from_utf8_lossy(&users);
+        let user = users.lines().find(|line| line.split(':').nth(2) == Some(uid))?;
+        Some(self.on_host(user.split(':').nth(5)?).join(directory))
+    }
+
+    fn on_host(&self, path: &str) -> PathBuf {
+        self.rootfs.join(path.trim_start_matches('/'))
+    }
+
+    fn read(&mut self, path: &Path) -> Option<Vec<u8>> {
+        let read = read_file(path);
+        if read.as_ref().is_err_and(|why| why.kind() == ErrorKind::PermissionDenied) {
+            self.denied.get_or_insert_with(|| path.to_owned());
+        }
+        read.ok()
+    }
+}
+
+/// The files of a rootless runtime belong to a user, and may be anything.
+fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
+    if !path.metadata()?.is_file() {
+        return Err(ErrorKind::InvalidInput.into());
+    }
+    let file = OpenOptions::new().read(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(path)?;
+    let mut bytes = Vec::new();
+    file.take(FILE_BYTES_MAX).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+pub(super) fn parse_docker(file: &[u8]) -> Option<GuestNames> {
+    let config = JsonValue(file).member("Config")?;
+    let image = config.text_of("Image").unwrap_or_default();
+    let names = GuestNames { name: parse_docker_name(file)?, image, ..GuestNames::default() };
+    Some(names.with_kubelet_labels(config.member("Labels").unwrap_or(JsonValue(b""))))
+}
+
+pub(super) fn parse_podman(file: &[u8]) -> impl Iterator<Item = (String, GuestNames)> {
+    JsonValue(file).items().filter_map(|entry| {
+        // The metadata is JSON within a string, and keeps the first name after a rename.
+        let metadata = entry.text_of("metadata").unwrap_or_default();
+        let image = JsonValue(metadata.as_bytes()).text_of("image-name").unwrap_or_default();
+        let name = entry.member("names")?.items().next()?.text()?;
+        Some((entry.text_of("id")?, GuestNames { name, image, ..GuestNames::default() }))
+    })
+}
+
+/// As in cAdvisor, a container of Kubernetes has its whole id as its name.
+pub(super) fn parse_containerd(file: &[u8], id: &str) -> GuestNames {
+    let annotations = JsonValue(file).member("annotations").unwrap_or(JsonValue(b""));
+    let cri = |key| annotations.text_of(&format!("io.kubernetes.cri.{key}"));
+    GuestNames {
+        name: annotations.text_of("nerdctl/name").unwrap_or_else(|| id.to_owned()),
+        image: cri("image-name").or_else(|| cri("podsandbox.image-name")).unwrap_or_default(),
+        namespace: cri("sandbox-namespace").unwrap_or_default(),
+        pod: cri("sandbox-name").unwrap_or_default(),
+        container: cri("container-name").unwrap_or_default(),
+    }
+}
+
+pub(super) fn parse_cri_o(file: &[u8]) -> Option<GuestNames> {
+    let annotations = JsonValue(file).member("annotations")?;
+    let cri_o = |key| annotations.text_of(&format!("io.kubernetes.cri-o.{key}"));
+    let names = match &*cri_o("ContainerType")? {
+        "sandbox" => GuestNames::named(&cri_o("ContainerName")?),
+        _ => GuestNames {
+            image: cri_o("ImageName").unwrap_or_default(),
+            ..GuestNames::named(&cri_o("Name")?)
+        },
+    };
+    Some(names.with_kubelet_labels(annotations))
+}
+
+const DOCKER_ROOT: &str = "/var/lib/docker";
+const PODMAN_ROOT: &str = "/var/lib/containers/storage";
+const CONTAINERS_RUN: &str = "run/containers/storage";
+const STORAGE_DRIVERS: [&str; 4] = ["overlay", "vfs", "btrfs", "zfs"];
+/// The second has the containers that are removed when they end.
+const PODMAN_LISTS: [&str; 2] = ["containers.json", "volatile-containers.json"];
+/// containerd's own, and those of k3s, k0s and MicroK8s.
+pub(super) const CONTAINERD_STATES: [&str; 4] = [
+    "run/containerd",
+    "run/k3s/containerd",
+    "run/k0s/containerd",
+    "var/snap/microk8s/common/run/containerd",
+];
+pub(super) const CONTAINERD_TASKS: &str = "io.containerd.runtime.v2.task";
+/// Podman's list has 700 bytes for each container.
+const FILE_BYTES_MAX: u64 = 8 << 20;

@@ -1,0 +1,89 @@
+//! Counts restarts. A container that fails at once is never read, so cAdvisor's metrics cannot show those.
+//!
+//! A restart is another start of the same container, or in Kubernetes of one with the same name in the same pod.
+//! A container gets a series with its first restart, and loses it an hour after it was last there.
+
+use super::finder::GUESTS_MAX;
+use super::names::GuestNames;
+use super::reader::SECOND_NS;
+use crate::collectors::common::{COUNTER, column};
+use std::collections::HashMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use strobe_wire::schema::Column;
+
+/// The containers that have run lately.
+#[derive(Debug, Default)]
+pub(super) struct RestartCounts {
+    /// By a hash of what stays the same over a restart.
+    last_seen_ns: HashMap<u64, u64>,
+    pub(super) restarted: Vec<RestartedContainer>,
+}
+
+/// A container that has started more than once.
+#[derive(Debug)]
+pub(super) struct RestartedContainer {
+    key: u64,
+    /// Only those that stay the same.
+    names: GuestNames,
+    pub(super) serial: u64,
+    pub(super) restarts: u64,
+}
+
+impl RestartCounts {
+    /// Notes that a container is there. Returns whether it was known.
+    pub(super) fn note_running(&mut self, path: &str, names: &GuestNames, now_ns: u64) -> bool {
+        let key = key_of(path, names);
+        let has_room =
+            self.last_seen_ns.len() < REMEMBERED_MAX || self.last_seen_ns.contains_key(&key);
+        has_room && self.last_seen_ns.insert(key, now_ns).is_some()
+    }
+
+    /// Notes a start. `serial` is for a new series.
+    pub(super) fn note_start(&mut self, path: &str, names: &GuestNames, now_ns: u64, serial: u64) {
+        // A pod's own group, and a sandbox, which is named like a container whose name is not known yet.
+        let is_container = !names.name.is_empty() && !names.is_sandbox();
+        if !is_container || !self.note_running(path, names, now_ns) {
+            return;
+        }
+
+        let (key, names) = (key_of(path, names), lasting_names(names));
+        if let Some(known) = self.restarted.iter_mut().find(|known| known.names == names) {
+            (known.key, known.restarts) = (key, known.restarts + 1);
+        } else if self.restarted.len() < GUESTS_MAX {
+            self.restarted.push(RestartedContainer { key, names, serial, restarts: 1 });
+        }
+    }
+
+    pub(super) fn forget_old(&mut self, now_ns: u64) {
+        self.last_seen_ns.retain(|_, seen_ns| now_ns.saturating_sub(*seen_ns) < REMEMBER_NS);
+        self.restarted.retain(|known| self.last_seen_ns.contains_key(&known.key));
+    }
+}
+
+impl RestartedContainer {
+    pub(super) fn column(&self) -> Column {
+        let GuestNames { name, namespace, pod, container, .. } = &self.names;
+        let labels =
+            [("name", &**name), ("namespace", namespace), ("pod", pod), ("container", container)];
+        column("strobe_container_restarts_total", &labels, COUNTER)
+    }
+}
+
+fn lasting_names(names: &GuestNames) -> GuestNames {
+    let name = if names.pod.is_empty() { names.name.clone() } else { String::new() };
+    GuestNames { name, image: String::new(), ..names.clone() }
+}
+
+/// A new container with the name of a removed one, such as a periodic job, has another path and is no restart.
+fn key_of(path: &str, names: &GuestNames) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    match path.rsplit_once(['/', ':']) {
+        Some((pod, _)) if !names.pod.is_empty() => (pod, &names.container).hash(&mut hasher),
+        _ => path.hash(&mut hasher),
+    }
+    hasher.finish()
+}
+
+const REMEMBER_NS: u64 = 3600 * SECOND_NS;
+/// Enough for three new containers a second.
+const REMEMBERED_MAX: usize = 4 * GUESTS_MAX;
