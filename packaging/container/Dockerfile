@@ -8,6 +8,8 @@
 #   docker run --detach --pid host --network host --read-only --cap-drop ALL --security-opt no-new-privileges \
 #     --volume /:/host:ro,rslave --volume strobe-agent:/var/lib/strobe-agent \
 #     strobe-agent --broker broker.example:7801 --token …
+#
+# It names the host's containers from files that root owns. For rootless containers, add --cap-add DAC_READ_SEARCH.
 
 FROM docker.io/library/node:22-bookworm-slim AS web
 WORKDIR /src/viz/web

@@ -83,6 +83,32 @@ test("optional values reach the pods", () => {
   }
 });
 
+test("agents collect containers exactly if cAdvisor is not scraped", () => {
+  assert.deepEqual(agentWith({ cadvisor: true }), { args: ["--no-collector.container"], add: undefined });
+  assert.deepEqual(agentWith({ cadvisor: false }), { args: ["--collector.container"], add: ["DAC_READ_SEARCH"] });
+});
+
+test("settings of other collectors leave the chart's choice in place", () => {
+  const extraArgs = ["--no-collector.xfs", "--interval.container=10s"];
+  const extraEnv = [{ name: "STROBE_COLLECTORS_ENABLE", value: "process,cgroup" }];
+  assert.deepEqual(agentWith({ cadvisor: false, extraArgs, extraEnv }).args, ["--collector.container", ...extraArgs]);
+});
+
+test("the user's own choice of the container collector replaces the chart's", () => {
+  const variable = (name) => ({ extraEnv: [{ name, value: "process, container" }] });
+  for (const [isOn, values] of [
+    [true, { extraArgs: ["--collector.container"] }],
+    [true, { extraArgs: ["--no-collector.container=false"] }],
+    [true, variable("STROBE_COLLECTORS_ENABLE")],
+    [false, { extraArgs: ["--no-collector.xfs,container"] }],
+    [false, { extraArgs: ["--collector.container=false"] }],
+    [false, variable("STROBE_COLLECTORS_DISABLE")],
+  ]) {
+    const expected = { args: values.extraArgs, add: isOn ? ["DAC_READ_SEARCH"] : undefined };
+    assert.deepEqual(agentWith({ cadvisor: isOn, ...values }), expected);
+  }
+});
+
 test("brokers that discover nothing get no permissions", () => {
   helm("upgrade", { logs: { enabled: false }, scrape: { kubelet: false, cadvisor: false, pods: false } });
   assert.deepEqual(permissions(), []);
@@ -96,6 +122,13 @@ test("scaling down needs an override", () => {
 
 function extraJob(discovery) {
   return { scrape: { extraConfigs: [{ job_name: "extra", kubernetes_sd_configs: [discovery] }] } };
+}
+
+/** Returns the agent's flags and added capabilities. Logs are off, because they need the same capability. */
+function agentWith({ cadvisor, ...agent }) {
+  helm("upgrade", { logs: { enabled: false }, scrape: { cadvisor }, agent });
+  const [{ args, securityContext }] = installed("daemonset", "strobe-agent").spec.template.spec.containers;
+  return { args, add: securityContext.capabilities.add };
 }
 
 function permissions() {

@@ -53,6 +53,7 @@ agent:
   stateDirectory: ""
   # Further flags of strobe-agent, such as --interval=5s.
   extraArgs: []
+  # With scrape.cadvisor=false, an agent needs up to 64 MB for 1,000 containers.
   resources:
     requests: { cpu: 20m, memory: 32Mi }
     limits: { memory: 256Mi }
@@ -75,6 +76,7 @@ logs:
 scrape:
   interval: 30s
   kubelet: true
+  # With false, the agents' container collector reports containers instead, under the same metric names.
   cadvisor: true
   # Set this if the cluster's CA did not sign the kubelets' serving certificates.
   kubeletInsecureSkipVerify: false

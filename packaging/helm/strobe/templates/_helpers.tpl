@@ -45,3 +45,21 @@ priorityClassName: {{ quote . }}
 imagePullSecrets: {{ toJson . }}
 {{- end }}
 {{- end }}
+
+{{/* "on" or "off" if agent.extraArgs or agent.extraEnv switch the container collector, and otherwise empty. */}}
+{{- define "strobe.containerCollectorOverride" -}}
+{{- $state := "" }}
+{{- $byVariable := dict "STROBE_COLLECTORS_ENABLE" "on" "STROBE_COLLECTORS_DISABLE" "off" }}
+{{- range .Values.agent.extraEnv }}
+  {{- if and (hasKey $byVariable .name) (has "container" (.value | default "" | nospace | splitList ",")) }}
+    {{- $state = get $byVariable .name }}
+  {{- end }}
+{{- end }}
+{{- range .Values.agent.extraArgs }}
+  {{- if regexMatch "^-*(no-)?collector\\.([^=]*,)?container([,=]|$)" . }}
+    {{- /* --collector.container=false means --no-collector.container, and the other way round. */}}
+    {{- $state = eq (regexMatch "^-*no-" .) (regexMatch "=(false|0|)$" .) | ternary "on" "off" }}
+  {{- end }}
+{{- end }}
+{{- $state }}
+{{- end }}

@@ -1,4 +1,6 @@
 {{- $agent := .Values.agent }}
+{{- $override := include "strobe.containerCollectorOverride" . }}
+{{- $collectsContainers := eq ($override | default (ternary "off" "on" .Values.scrape.cadvisor)) "on" }}
 {{- if $agent.enabled }}
 apiVersion: apps/v1
 kind: DaemonSet
@@ -35,9 +37,15 @@ spec:
         - name: agent
           {{- include "strobe.image" (list . "agent") | nindent 10 }}
           command: [strobe-agent]
-          {{- with $agent.extraArgs }}
-          args: {{- toYaml . | nindent 12 }}
-          {{- end }}
+          args:
+            {{- if not $override }}
+            # Always stated, because the agent's default depends on the age of its state directory. A flag adds to
+            # the user's list of collectors, whereas a variable would replace it.
+            - {{ ternary "--collector.container" "--no-collector.container" $collectsContainers }}
+            {{- end }}
+            {{- with $agent.extraArgs }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           # Variables instead of flags, so that `strobe-agent doctor` sees them under `kubectl exec`.
           env:
             - name: STROBE_INSTANCE
@@ -60,12 +68,13 @@ spec:
             allowPrivilegeEscalation: false
             capabilities:
               drop: [ALL]
-              {{- if .Values.logs.enabled }}
+              {{- if or .Values.logs.enabled $collectsContainers }}
               add: [DAC_READ_SEARCH]
               {{- end }}
           volumeMounts:
             - { name: state, mountPath: /var/lib/strobe-agent }
             - { name: token, mountPath: /etc/strobe/secret, readOnly: true }
+            # The mount is recursive, so it includes the cgroups and the container runtimes' files in /run.
             - { name: host, mountPath: /host, readOnly: true, mountPropagation: HostToContainer }
             {{- if .Values.logs.enabled }}
             - { name: logs, mountPath: /var/log/pods, readOnly: true }
