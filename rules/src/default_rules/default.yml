@@ -209,6 +209,65 @@ groups:
           description: 'Fix its time synchronisation. If all hosts have this alert, fix the clock of the broker.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ClockOff'
 
+  - name: strobe-containers
+    # In a pod, `name` changes with each restart, so the rules remove it there.
+    interval: 1m
+    keep_unknown_for: auto
+    rules:
+      - alert: ContainerOomKills
+        # The threshold is that of OomKills, which fires first where the kernel's log is collected. A pod's cgroup
+        # includes the kills of its containers and outlives them, so a pod has one alert. cAdvisor also reports
+        # cgroups with neither a name nor a pod, which `vector` matches.
+        expr: |-
+          max by (instance, namespace, pod, name) (label_replace(
+            container_oom_events_total and on (instance, id) time() - container_start_time_seconds < 1800
+              or container_oom_events_total - container_oom_events_total offset 30m,
+            "name", "", "pod", ".+"
+          )) >= 5
+          unless on (name, pod) vector(1)
+          unless on (instance) ALERTS{alertname="OomKills"}
+        for: 3m
+        keep_firing_for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.pod }}Pod {{ $labels.namespace }}/{{ . }}{{ else }}Container {{ $labels.name }}{{ end }} on {{ $labels.instance }} is repeatedly OOM-killed'
+          description: 'Raise its memory limit, or find the leak.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ContainerOomKills'
+
+      - alert: ContainerRestarting
+        # The series appears with the first restart, and begins anew with the agent. Kubernetes waits up to 5 minutes
+        # between restarts. `for` outlasts the 10 minutes, so a container that soon recovers stays quiet.
+        expr: |-
+          (
+            strobe_container_restarts_total - (strobe_container_restarts_total offset 1h <= strobe_container_restarts_total)
+            or strobe_container_restarts_total
+          ) >= 5
+          unless strobe_container_restarts_total == strobe_container_restarts_total offset 10m
+        for: 15m
+        keep_firing_for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Container {{ with $labels.pod }}{{ $labels.namespace }}/{{ . }}/{{ $labels.container }}{{ else }}{{ $labels.name }}{{ end }} on {{ $labels.instance }} keeps restarting'
+          description: 'Check its exit code and its last log lines.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ContainerRestarting'
+
+      - alert: ContainerThrottled
+        # The kernel counts only the periods in which a container runs, up to 10 a second by default. The 2 keeps
+        # the short bursts of an idle one from counting. A pod's own cgroup has no name.
+        expr: |-
+          max by (instance, namespace, pod, container, name) (label_replace(
+            (rate(container_cpu_cfs_throttled_periods_total{name!=""}[3m]) > 2)
+              / rate(container_cpu_cfs_periods_total{name!=""}[3m]),
+            "name", "", "pod", ".+"
+          )) > 0.5
+        for: 1h
+        keep_firing_for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Container {{ with $labels.pod }}{{ $labels.namespace }}/{{ . }}/{{ $labels.container }}{{ else }}{{ $labels.name }}{{ end }} on {{ $labels.instance }} is heavily throttled'
+          description: 'It reaches its CPU limit in {{ $value | humanizePercentage }} of the periods. Raise the limit, or reduce its load.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ContainerThrottled'
+
   - name: strobe-kernel-logs
     # The journal and syslog call the kernel `kernel`. Its files are kern.log on Debian, and messages on Red Hat.
     interval: 30s

@@ -1,0 +1,85 @@
+# The container rules, on the agent's series and on cAdvisor's. Run it with `strobe rules test`.
+rule_files: [../default.yml]
+evaluation_interval: 1m
+
+tests:
+  - name: repeated OOM kills raise one alert for a container or pod
+    interval: 1m
+    input_series:
+      # A pod, whose cgroup includes the kills of its container.
+      - {series: 'container_oom_events_total{instance="a",id="/pod",namespace="shop",pod="cart"}', values: 0x40 1+1x20}
+      - {series: 'container_oom_events_total{instance="a",id="/pod/1",namespace="shop",pod="cart",container="app",name="1"}', values: 0x40 1+1x20}
+      # A new container that had 5 kills before its first sample, from the agent and from cAdvisor.
+      - {series: 'container_oom_events_total{instance="a",job="node",id="/new",name="new"}', values: _x40 5x20}
+      - {series: 'container_oom_events_total{instance="a",job="cadvisor",id="/new",name="new"}', values: _x40 5x20}
+      - {series: 'container_start_time_seconds{instance="a",job="node",id="/new",name="new"}', values: _x40 2400x20}
+      # These stay quiet: old kills that are only now reported, a few kills, and cAdvisor's root cgroup.
+      - {series: 'container_oom_events_total{instance="a",id="/old",name="old"}', values: _x40 90x20}
+      - {series: 'container_start_time_seconds{instance="a",id="/old",name="old"}', values: _x40 0x20}
+      - {series: 'container_oom_events_total{instance="a",id="/few",name="few"}', values: 20x40 24x20}
+      - {series: 'container_oom_events_total{instance="a",id="/"}', values: 0+1x60}
+    promql_expr_test:
+      - expr: count by (namespace, pod, name) (ALERTS{alertname="ContainerOomKills", alertstate="firing"})
+        eval_time: 55m
+        exp_samples:
+          - {labels: '{namespace="shop",pod="cart"}', value: 1}
+          - {labels: '{name="new"}', value: 1}
+
+  - name: kills that OomKills reports are not reported again
+    interval: 1m
+    input_series:
+      - {series: 'container_oom_events_total{instance="logged",id="/db",name="db"}', values: 0x40 1+1x20}
+      - {series: 'container_oom_events_total{instance="unlogged",id="/db",name="db"}', values: 0x40 1+1x20}
+      - {series: 'ALERTS{alertname="OomKills",alertstate="firing",instance="logged"}', values: _x46 1x14}
+    alert_rule_test:
+      - alertname: ContainerOomKills
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: unlogged, name: db}
+            exp_annotations:
+              summary: Container db on unlogged is repeatedly OOM-killed
+              description: Raise its memory limit, or find the leak.
+              runbook_url: /#/alerts/runbook?name=ContainerOomKills
+
+  - name: only a container that keeps restarting raises an alert
+    interval: 5m
+    input_series:
+      # Kubernetes' longest back-off, and a counter that begins anew with the agent.
+      - {series: 'strobe_container_restarts_total{instance="a",namespace="shop",pod="cart",container="app"}', values: _x12 5+1x12}
+      - {series: 'strobe_container_restarts_total{instance="a",name="reset"}', values: 900x11 5+5x12}
+      # These stay quiet: one that waited for its database, and one with many restarts long ago.
+      - {series: 'strobe_container_restarts_total{instance="a",name="recovered"}', values: _x12 8x12}
+      - {series: 'strobe_container_restarts_total{instance="a",name="seldom"}', values: 50x13 51 52 53x9}
+    promql_expr_test:
+      - expr: count by (container, name) (ALERTS{alertname="ContainerRestarting", alertstate="firing"})
+        eval_time: 85m
+        exp_samples:
+          - {labels: '{container="app"}', value: 1}
+          - {labels: '{name="reset"}', value: 1}
+
+  - name: only long and heavy throttling raises an alert
+    interval: 1m
+    input_series:
+      # A container that is replaced halfway, and its pod.
+      - {series: 'container_cpu_cfs_periods_total{instance="a",id="/pod/1",namespace="shop",pod="cart",container="app",name="1"}', values: 0+600x30 stale}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",id="/pod/1",namespace="shop",pod="cart",container="app",name="1"}', values: 0+540x30 stale}
+      - {series: 'container_cpu_cfs_periods_total{instance="a",id="/pod/2",namespace="shop",pod="cart",container="app",name="2"}', values: _x30 0+600x40}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",id="/pod/2",namespace="shop",pod="cart",container="app",name="2"}', values: _x30 0+540x40}
+      - {series: 'container_cpu_cfs_periods_total{instance="a",id="/pod",namespace="shop",pod="cart"}', values: 0+600x70}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",id="/pod",namespace="shop",pod="cart"}', values: 0+540x70}
+      # These stay quiet: an idle one with short bursts, light throttling, and a build of 40 minutes.
+      - {series: 'container_cpu_cfs_periods_total{instance="a",name="idle"}', values: 0+20x70}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",name="idle"}', values: 0+18x70}
+      - {series: 'container_cpu_cfs_periods_total{instance="a",name="light"}', values: 0+600x70}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",name="light"}', values: 0+180x70}
+      - {series: 'container_cpu_cfs_periods_total{instance="a",name="build"}', values: 0+600x70}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",name="build"}', values: 0+600x40 24000x30}
+    alert_rule_test:
+      - alertname: ContainerThrottled
+        eval_time: 68m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, namespace: shop, pod: cart, container: app}
+            exp_annotations:
+              summary: Container shop/cart/app on a is heavily throttled
+              description: It reaches its CPU limit in 90% of the periods. Raise the limit, or reduce its load.
+              runbook_url: /#/alerts/runbook?name=ContainerThrottled
