@@ -1,6 +1,6 @@
 // Works out what a chart is about, from the labels of its series and the matchers of its queries.
 
-import { type ChartSubject, SUBJECT_LABELS } from "../app/log-links";
+import { type ChartSubject, CONTAINER_NAME, hasContainerMetric, SUBJECT_LABELS } from "../app/log-links";
 import type { SentQuery } from "../dashboards/frame";
 import { matchersOf, selectorsOf } from "../dashboards/queries/selectors";
 import { codeTokens } from "../ui/query-editor/tokens";
@@ -12,10 +12,12 @@ const VALUES_MAX = 20;
 export function subjectOf(shown: Record<string, string>[], queries: readonly SentQuery[] = []): ChartSubject {
   const matchers = queries.flatMap(({ expr, language }) => selectorsOf(expr, language)).flatMap(matchersOf);
   const labels: ChartSubject["labels"] = {};
+  const isAboutContainers = queries.some(({ expr }) => hasContainerMetric(expr));
   for (const name of SUBJECT_LABELS) {
-    const drawn = shown.flatMap((one) => one[name] ?? []);
+    const source = name === CONTAINER_NAME && isAboutContainers ? "name" : name;
+    const drawn = shown.flatMap((one) => one[source] ?? []);
     const selected = matchers
-      .filter(({ label, operator }) => label === name && operator.startsWith("="))
+      .filter(({ label, operator }) => label === source && operator.startsWith("="))
       .flatMap(({ operator, value }) => (operator === "=" ? value : literalsOf(value)));
     const values = [...new Set(drawn.length > 0 ? drawn : selected)].filter(Boolean);
     if (values.length > 0 && values.length <= VALUES_MAX) labels[name] = values;

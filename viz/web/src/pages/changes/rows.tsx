@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact";
 import type { ChangeReport, LogPatternChange, LogStreamChange, SeriesChange } from "../../api/generated";
 import { link } from "../../app/links";
-import { type ChartSubject, logsLink } from "../../app/log-links";
+import { type ChartSubject, hasContainerMetric, logsLink, subjectOfLabels } from "../../app/log-links";
 import { LinkButton } from "../../ui/button";
 import { compact, counted, format } from "../../ui/format";
 import { levelTone, PatternText } from "../../ui/logs/pattern-text";
@@ -44,7 +44,7 @@ export function SeriesRow(props: RowProps<SeriesChange>) {
       instance={instance}
       formatLevel={formatLevel}
       exploreQuery={{ q: query, language: "promql" }}
-      subject={{ labels: Object.fromEntries(Object.entries(labels).map(([name, value]) => [name, [value]])) }}
+      subject={subjectOfLabels(labels, hasContainerMetric(metric))}
     >
       {Object.entries(others).map(([name, value]) => (
         <span key={name}>{`${name}=${value}`}</span>

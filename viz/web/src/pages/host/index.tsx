@@ -1,4 +1,4 @@
-// The host page: alerts, charts, the busiest processes and bursts, live or over a fixed window.
+// The host page: alerts, charts, the busiest processes, containers and bursts, live or over a fixed window.
 //
 //   #/host/ID?range=5m&burst=MS      see app/time-selection.ts; `burst` opens the burst of that time
 //   #/host/ID?lastWeek=1             adds the lines of a week earlier
@@ -30,6 +30,7 @@ import { BurstList, BurstPanel } from "./bursts";
 import { Busiest } from "./busiest";
 import { ChartSection } from "./chart-section";
 import { GROUPS } from "./chart-specs";
+import { Containers } from "./containers";
 import { HostFeed } from "./feed";
 import { HostHeader } from "./header";
 import { describeLastWeek, useLastWeek } from "./last-week";
@@ -130,6 +131,7 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
             <Fragment key={group.title}>
               <ChartSection group={group} feed={feed} lastWeek={lastWeek.charts} {...chartProps} />
               {index === 0 && <Busiest instance={info?.instance} selection={selection} />}
+              {index === 0 && info && <Containers instance={info.instance} selection={selection} />}
             </Fragment>
           ))}
         </div>

@@ -5,7 +5,14 @@ import type { VNode } from "preact";
 import { useLayoutEffect } from "preact/hooks";
 import { get } from "../../api/client";
 import { useQuery } from "../../api/query";
-import { isLoopback, logSelectors, SUBJECT_LABELS, targetsOf, withoutPort } from "../../app/log-links";
+import {
+  containerQueries,
+  isLoopback,
+  logSelectors,
+  SUBJECT_LABELS,
+  targetsOf,
+  withoutPort,
+} from "../../app/log-links";
 import { currentQuery, setQuery } from "../../app/router";
 import type { TimeWindow } from "../../app/time-window";
 import { duration } from "../../ui/format";
@@ -60,8 +67,12 @@ async function findLines(first: LogSearch, encodedLabels: string, abort: AbortSi
 
   const parameters = new URLSearchParams(encodedLabels);
   const labels = Object.fromEntries(SUBJECT_LABELS.map((name) => [name, parameters.getAll(name)]));
-  const machines = logSelectors({ instance: await machinesOf(targetsOf(labels, ["instance"]), abort) }).slice(0, 1);
-  const related = [...new Set([first.query, selectorOf(first.query), ...machines, ...logSelectors(labels)])];
+  const instance = await machinesOf(targetsOf(labels, ["instance"]), abort);
+  const machines = logSelectors({ instance }).slice(0, 1);
+  const containers = containerQueries(labels, instance);
+  const related = [
+    ...new Set([first.query, ...containers, selectorOf(first.query), ...machines, ...logSelectors(labels)]),
+  ];
 
   // The right host's lines from a little earlier say more than the rest of the fleet's.
   const windows = [first.window, { from: Math.max(0, first.window.from - MARGIN_MS), to: first.window.to + MARGIN_MS }];

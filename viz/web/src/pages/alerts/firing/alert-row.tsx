@@ -5,6 +5,7 @@ import { post } from "../../../api/client";
 import { now } from "../../../api/clock";
 import type { AlertPageGroup, FiringAlert } from "../../../api/generated";
 import { alertsLink } from "../../../app/links";
+import { logsLink, subjectOfLabels } from "../../../app/log-links";
 import { Actions, Button } from "../../../ui/button";
 import { openDialog } from "../../../ui/dialog";
 import { duration, moment } from "../../../ui/format";
@@ -22,6 +23,8 @@ import { AcknowledgeDialog } from "./acknowledge-dialog";
 import { AlertLines, isAboutLogs } from "./alert-lines";
 
 const SHOWN_IN_ROW = ["summary", "description", "action", "runbook_url"];
+/** The cause of an alert comes before its start, by the rule's window and its `for`. */
+const LOGS_BEFORE_MS = 3_600_000;
 
 interface AlertRowProps {
   alert: FiringAlert;
@@ -159,8 +162,18 @@ function AlertDetails({ alert }: { alert: FiringAlert }) {
         )}
         <a href={alertsLink("history", { q: `{${matchersOf(alert.labels).join(",")}}` })}>View history</a>
         <a href={alertsLink("", { alert: alert.fingerprint })}>Link to this alert</a>
+        <ContainerLogsLink alert={alert} />
         <HostLink instance={alert.host} />
       </p>
     </div>
   );
+}
+
+/** Renders nothing unless the alert is about a pod or a container. */
+function ContainerLogsLink({ alert: { labels, starts_ms } }: { alert: FiringAlert }) {
+  const isContainer = "name" in labels && ("image" in labels || /container/i.test(labels["alertname"] ?? ""));
+  if (!isContainer && !("pod" in labels)) return null;
+
+  const window = { from: starts_ms - LOGS_BEFORE_MS, to: Math.round(now()) };
+  return <a href={logsLink(subjectOfLabels(labels, isContainer), window)}>View logs</a>;
 }

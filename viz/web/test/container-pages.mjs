@@ -1,0 +1,139 @@
+// A host's table of containers, and the links from containers to their logs, against a real Strobe.
+// With STROBE_SCREENS=FOLDER, it saves screenshots.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { checkAccessibility, hostPath, launch, visitPage } from "./browser-kit.mjs";
+import { startStrobe, until } from "./strobe-kit.mjs";
+
+const HOST = "dense-1";
+const MIB = 2 ** 20;
+const to = Math.floor(Date.now() / 1000) * 1000 - 60_000;
+const POD = { namespace: "shop", pod: "cart-7d9f" };
+
+let strobe;
+let kit;
+
+/** `valueAt` takes the seconds since the first sample. */
+function series(name, labels, valueAt) {
+  const samples = [0, 60, 120].map((seconds) => [to - 121_000 + seconds * 1000, valueAt(seconds)]);
+  return { labels: { __name__: name, instance: HOST, job: "written", ...labels }, samples };
+}
+
+function container(labels, { cores, memory = MIB, limit = 0, traffic }) {
+  const network = (direction) =>
+    series(`container_network_${direction}_bytes_total`, { ...labels, interface: "eth0" }, (s) => s * traffic);
+  return [
+    series("container_last_seen", labels, () => to / 1000),
+    series("container_cpu_usage_seconds_total", { ...labels, cpu: "total" }, (s) => 1000 + s * cores),
+    series("container_memory_working_set_bytes", labels, () => memory),
+    series("container_spec_memory_limit_bytes", labels, () => limit),
+    ...(traffic ? ["receive", "transmit"].map(network) : []),
+  ];
+}
+
+async function pushLine(stream, line, fields = {}) {
+  const streams = [{ stream: { instance: HOST, ...stream }, values: [[`${to - 5000}000000`, line, fields]] }];
+  const request = { method: "POST", headers: { "content-type": "application/json" } };
+  const response = await fetch(`${strobe.url}/loki/api/v1/push`, { ...request, body: JSON.stringify({ streams }) });
+  assert.equal(response.status, 204);
+}
+
+before(async () => {
+  strobe = await startStrobe({ args: ["--default-rules", "false"], env: { STROBE_INSTANCE: HOST } });
+  await until("the host reports", async () => (await strobe.get("hosts")).some(({ instance }) => instance === HOST));
+
+  const db = { name: "db", image: "postgres:17" };
+  const dbUsage = { cores: 2, memory: 512 * MIB, limit: 1024 * MIB };
+  await strobe.writeAll([
+    ...container(db, dbUsage),
+    ...container({ ...db, job: "cadvisor" }, dbUsage),
+    ...container({ name: "proxy", image: "nginx" }, { cores: 0.5, memory: 900 * MIB }),
+    ...container(POD, { cores: 1 }),
+    ...container({ ...POD, name: "5a", image: "pause" }, { cores: 0, traffic: 1024 }),
+    ...container({ ...POD, name: "6b", container: "app", image: "cart:2" }, { cores: 1 }),
+    series("strobe_container_restarts_total", { ...POD, container: "app" }, () => 2),
+    series("strobe_container_restarts_total", { name: "crasher" }, () => 9),
+  ]);
+  for (let i = 0; i < 996; i += 83) {
+    const workers = Array.from({ length: 83 }, (_, j) => ({ name: `worker-${i + j}`, image: "worker:1" }));
+    await strobe.writeAll(workers.flatMap((labels) => container(labels, { cores: 0.01 })));
+  }
+
+  await pushLine({ service_name: "db", container: "db" }, "from a file");
+  await pushLine({ service_name: "db", container: "db", instance: "other" }, "from another host");
+  await pushLine({ service_name: "docker", input: "journal" }, "from the journal", { container_name: "proxy" });
+  await pushLine({ service_name: "docker", input: "journal" }, "from another container", { container_name: "x" });
+  await pushLine({ service_name: "app", ...POD, container: "app" }, "from a pod");
+  kit = await launch();
+});
+
+after(async () => {
+  await kit?.close();
+  await strobe?.stop();
+});
+
+const visit = (path, act, options) => visitPage(kit.browser, path, act, { at: strobe.url, ...options });
+const hostAt = (ms) => hostPath(strobe.url, HOST, `from=${ms - 300_000}&to=${ms}`);
+const rowsOf = (page) => page.locator(".containers tbody tr");
+const cellsOf = (page, index) => rowsOf(page).nth(index).locator("th, td").allTextContents();
+
+async function expectOnlyLine(page, line) {
+  await page.locator(".log-volume h2", { hasText: /^1 matching line/ }).waitFor();
+  await page.getByText(line, { exact: true }).waitFor();
+}
+
+test("the busiest of 1,000 containers come first, and can be sorted and filtered", async () =>
+  visit(await hostAt(to), async (page) => {
+    await page.getByText("The top 15 of 1,000 containers.").waitFor();
+    assert.equal(await rowsOf(page).count(), 15);
+    assert.deepEqual(await cellsOf(page, 0), ["db", "postgres:17", "200 %", "512 MiB of 1 GiB", "–", "–", "Logs"]);
+    const [title, , , , network, restarts] = await cellsOf(page, 1);
+    assert.deepEqual([title, network, restarts], ["shop/cart-7d9f/app", "2 KiB/s", "2"]);
+
+    const sortBy = (name) => page.locator(".containers").getByRole("button", { name }).click();
+    await sortBy("Memory");
+    assert.equal((await cellsOf(page, 0))[0], "proxy");
+    await sortBy("Restarts");
+    assert.deepEqual((await cellsOf(page, 0)).slice(0, 2), ["crasher", "Not running"]);
+
+    await page.getByLabel("Filter containers").fill("WORKER 995");
+    await page.getByText("1 container.").waitFor();
+    await page.getByLabel("Filter containers").fill("pause");
+    await page.getByText("No container matches the filter.").waitFor();
+  }));
+
+test("a container leads to its own lines in a file, in the journal and in a pod", async () => {
+  const lines = { db: "from a file", proxy: "from the journal", "shop/cart-7d9f/app": "from a pod" };
+  for (const [title, line] of Object.entries(lines)) {
+    await visit(await hostAt(to), async (page) => {
+      await page.getByRole("link", { name: `Logs of ${title}` }).click();
+      await expectOnlyLine(page, line);
+    });
+  }
+});
+
+test("an alert about a container leads to its lines", async () => {
+  await strobe.fire([{ labels: { alertname: "ContainerRestarting", instance: HOST, name: "db" } }]);
+  await visit("#/alerts", async (page) => {
+    await page.locator(".alert .entry-title button").click();
+    await page.getByRole("link", { name: "View logs" }).click();
+    await expectOnlyLine(page, "from a file");
+  });
+});
+
+test("there is no table without containers", async () =>
+  visit(await hostAt(to - 3_600_000), async (page) => {
+    await page.getByText("This host reports no processes").waitFor();
+    assert.equal(await page.locator(".containers").count(), 0);
+  }));
+
+test("the table is accessible and fits, wide and narrow", async () => {
+  for (const width of [1280, 360]) {
+    const check = async (page) => {
+      await checkAccessibility(page, ".containers tbody tr");
+      const path = `${process.env.STROBE_SCREENS}/containers-${width}.png`;
+      if (process.env.STROBE_SCREENS) await page.locator(".containers").screenshot({ path });
+    };
+    await visit(await hostAt(to), check, { axe: true, viewport: { width, height: 900 } });
+  }
+});
