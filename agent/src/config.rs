@@ -162,6 +162,8 @@ impl AgentConfig {
         // `Self::sampler` reads these from the settings.
         #[cfg(feature = "inputs")]
         NameFilters::of(settings)?;
+        #[cfg(not(feature = "small"))]
+        container_default(settings)?;
         #[cfg(feature = "logs")]
         LogsConfig::new(settings)?;
 
@@ -241,8 +243,14 @@ impl AgentConfig {
     #[doc(hidden)]
     #[must_use]
     pub fn with_installation_defaults(&self) -> Self {
+        #[cfg_attr(feature = "small", expect(unused_mut, reason = "it has no such collector"))]
         let mut config = self.clone();
-        if crate::state::collects_containers(&self.dir) {
+        #[cfg(not(feature = "small"))]
+        if container_default(&self.settings)
+            .ok()
+            .flatten()
+            .unwrap_or_else(|| crate::state::collects_containers(&self.dir))
+        {
             config.choice.enable.push("container".to_owned());
         }
         config
@@ -334,6 +342,15 @@ fn parse_collector_choice(settings: &Settings) -> Result<CollectorChoice, Settin
     let scores = settings.parse("agent.scores", boolean)?;
     let scoring = if scores { ScoringMode::On } else { ScoringMode::Off };
     Ok(CollectorChoice { enable, disable, intervals, textfiles, scoring })
+}
+
+/// Returns `None` if the age of the installation decides.
+#[cfg(not(feature = "small"))]
+fn container_default(settings: &Settings) -> Result<Option<bool>, SettingsError> {
+    settings.parse("agent.containers", |text| {
+        let choice = (text != "auto").then(|| boolean(text)).transpose();
+        choice.map_err(|_| "expected true, false or auto".to_owned())
+    })
 }
 
 /// How often one collector is read.

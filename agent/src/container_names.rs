@@ -32,8 +32,17 @@ pub(crate) fn parse_container_link(file: &str) -> Option<(ContainerName<'_>, &st
 
 /// Finds the container's name in Docker's `config.v2.json`. No other `Name` there begins with a slash.
 pub(crate) fn parse_docker_name(json: &[u8]) -> Option<String> {
-    const KEY: &[u8] = br#""Name":"/"#;
-    let rest = json.get(memchr::memmem::find(json, KEY)? + KEY.len()..)?;
+    name_after(json, br#""Name":"/"#)
+}
+
+/// Finds a container's name in Podman's `containers.json`, where it directly follows the id.
+#[cfg(feature = "logs")]
+pub(crate) fn parse_podman_name(json: &[u8], id: &str) -> Option<String> {
+    name_after(json, format!(r#""id":"{id}","names":[""#).as_bytes())
+}
+
+fn name_after(json: &[u8], key: &[u8]) -> Option<String> {
+    let rest = json.get(memchr::memmem::find(json, key)? + key.len()..)?;
     let name = str::from_utf8(rest.get(..memchr::memchr(b'"', rest)?)?).ok()?;
     (1..=256).contains(&name.len()).then(|| name.to_owned())
 }
@@ -46,3 +55,8 @@ pub(crate) fn is_container_id(text: &str) -> bool {
 pub(crate) fn short_id(id: &str) -> &str {
     id.get(..12).unwrap_or(id)
 }
+
+/// The files in which Podman lists its containers. The second has those that are removed when they end.
+pub(crate) const PODMAN_LISTS: [&str; 2] = ["containers.json", "volatile-containers.json"];
+/// A list has 700 bytes for each container.
+pub(crate) const PODMAN_LIST_BYTES_MAX: usize = 8 << 20;

@@ -89,7 +89,7 @@ impl StateDirectory {
                 kept.reconcile(dir, machine)?
             }
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                if collects_containers(dir) {
+                if cfg!(not(feature = "small")) && collects_containers(dir) {
                     write_private(dir, CONTAINERS_FILE, b"")?;
                 }
                 let new = HostFile::new(HostId(random()?), machine, None);

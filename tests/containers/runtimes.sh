@@ -45,14 +45,14 @@ podman save -q -o image.tar localhost/box:1
 "$programs/strobe-broker" --dir broker --broker-listen 127.0.0.1:7401 >broker.log 2>&1 &
 eventually strobe token create >token 2>/dev/null
 "$programs/strobe-agent" --dir agent --broker 127.0.0.1:7401 --token "$(cat token)" --instance box \
-  --interval.container 1s 2>agent.log &
+  --interval.container 1s --logs '/var/lib/containers/storage/*/*/userdata/ctr.log' 2>agent.log &
 printf 'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n' >containerd.toml
 containerd -c containerd.toml >containerd.log 2>&1 &
 
 ip netns add own
 ip link add outer type veth peer name eth0 netns own
 start --name busy --network ns:/run/netns/own --cpus 0.02 --memory 64m localhost/box:1 sh -c 'while :; do :; done'
-start --name shared --network ns:/run/netns/own localhost/box:1 sleep 600
+start --name shared --network ns:/run/netns/own --log-driver k8s-file localhost/box:1 sh -c 'echo hello; exec sleep 600'
 start --name greedy --network host --memory 16m --memory-swap 16m localhost/box:1 \
   sh -c 'dd if=/dev/zero of=/dev/null bs=64M count=1; exec sleep 600'
 eventually has 'rate(container_cpu_usage_seconds_total{name="busy", image="localhost/box:1"}[10s]) > 0.005 < 0.04'
@@ -62,6 +62,7 @@ eventually has 'container_memory_working_set_bytes{name="busy"} > 0 < (container
 eventually has 'container_oom_events_total{name="greedy"} == 1 and container_processes == 1'
 eventually has 'time() - container_start_time_seconds{name="shared"} >= 0 < 120'
 eventually has 'count(container_network_receive_bytes_total{name=~"busy|shared|greedy"}) == 1'
+eventually says hello strobe logs '{container="shared"}'
 
 start --name failing --network none --restart on-failure:3 localhost/box:1 sh -c 'exit 1'
 eventually has 'strobe_container_restarts_total{name="failing"} == 3'
@@ -83,6 +84,7 @@ mkdir older
 cp agent/host.toml older/
 says 'name="shared"' "$programs/strobe-agent" --once --dir older && exit 1
 says 'name="shared"' "$programs/strobe-agent" --once --dir older --collector.container
+says 'name="shared"' "$programs/strobe-agent" --once --dir older --containers true
 
 says cAdvisor strobe status && exit 1
 mkdir texts

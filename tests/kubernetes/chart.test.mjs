@@ -84,14 +84,14 @@ test("optional values reach the pods", () => {
 });
 
 test("agents collect containers exactly if cAdvisor is not scraped", () => {
-  assert.deepEqual(agentWith({ cadvisor: true }), { args: ["--no-collector.container"], add: undefined });
-  assert.deepEqual(agentWith({ cadvisor: false }), { args: ["--collector.container"], add: ["DAC_READ_SEARCH"] });
+  assert.deepEqual(agentWith({ cadvisor: true }), { byDefault: "false", add: undefined });
+  assert.deepEqual(agentWith({ cadvisor: false }), { byDefault: "true", add: ["DAC_READ_SEARCH"] });
 });
 
 test("settings of other collectors leave the chart's choice in place", () => {
   const extraArgs = ["--no-collector.xfs", "--interval.container=10s"];
   const extraEnv = [{ name: "STROBE_COLLECTORS_ENABLE", value: "process,cgroup" }];
-  assert.deepEqual(agentWith({ cadvisor: false, extraArgs, extraEnv }).args, ["--collector.container", ...extraArgs]);
+  assert.deepEqual(agentWith({ cadvisor: false, extraArgs, extraEnv }).add, ["DAC_READ_SEARCH"]);
 });
 
 test("the user's own choice of the container collector replaces the chart's", () => {
@@ -104,7 +104,7 @@ test("the user's own choice of the container collector replaces the chart's", ()
     [false, { extraArgs: ["--collector.container=false"] }],
     [false, variable("STROBE_COLLECTORS_DISABLE")],
   ]) {
-    const expected = { args: values.extraArgs, add: isOn ? ["DAC_READ_SEARCH"] : undefined };
+    const expected = { byDefault: String(!isOn), add: isOn ? ["DAC_READ_SEARCH"] : undefined };
     assert.deepEqual(agentWith({ cadvisor: isOn, ...values }), expected);
   }
 });
@@ -124,11 +124,12 @@ function extraJob(discovery) {
   return { scrape: { extraConfigs: [{ job_name: "extra", kubernetes_sd_configs: [discovery] }] } };
 }
 
-/** Returns the agent's flags and added capabilities. Logs are off, because they need the same capability. */
+/** Returns the collector's default and the agent's added capabilities. Logs are off, because they need the same capability. */
 function agentWith({ cadvisor, ...agent }) {
   helm("upgrade", { logs: { enabled: false }, scrape: { cadvisor }, agent });
-  const [{ args, securityContext }] = installed("daemonset", "strobe-agent").spec.template.spec.containers;
-  return { args, add: securityContext.capabilities.add };
+  const [{ env, securityContext }] = installed("daemonset", "strobe-agent").spec.template.spec.containers;
+  const byDefault = env.find(({ name }) => name === "STROBE_CONTAINERS").value;
+  return { byDefault, add: securityContext.capabilities.add };
 }
 
 function permissions() {

@@ -174,6 +174,14 @@ pub(super) const HOST_KEYS: &[SettingKey] = &[
         default: defaults::SCORES,
         help: "Compute an anomaly score for each series, and report the host's anomaly rate.",
     },
+    #[cfg(not(feature = "small"))]
+    SettingKey {
+        name: "agent.containers",
+        flag: "containers",
+        env: "STROBE_CONTAINERS",
+        default: "auto",
+        help: "Whether the container collector is on where no list of collectors names it: true, false, or auto, which is true in a new installation.",
+    },
     SettingKey {
         name: "agent.recorder.on",
         flag: "recorder",

@@ -62,7 +62,7 @@ pub(crate) struct RestingSection {
 /// Whether a section is receiving rows: see [`super::stale_markers`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) enum SectionPhase {
-    /// No ordinary row has arrived since the broker started.
+    /// No ordinary row has arrived since the broker started, or the last was late.
     #[default]
     Unknown,
     /// Its rows are arriving.

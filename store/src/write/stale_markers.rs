@@ -64,6 +64,8 @@ impl StaleMarking<'_> {
             is_newer && is_former(*other, section)
         });
         if is_late {
+            // The marker that it may have got comes at a later time than its real end.
+            self.state.section(id, schema).phase = SectionPhase::Unknown;
             return;
         }
 
@@ -73,12 +75,25 @@ impl StaleMarking<'_> {
         self.state.section(id, schema).phase = SectionPhase::Current;
     }
 
-    /// Ends the sections of this name, and their anomaly scores.
-    pub(crate) fn end_section(&mut self, name: &str, time_ms: i64) {
+    /// Ends the sections of this name, and their anomaly scores, for a row without values of the schema `id`.
+    pub(crate) fn end_section(&mut self, id: u64, name: &str, time_ms: i64) {
         let is_of = |section: &str| section.strip_prefix("score.").unwrap_or(section) == name;
-        self.end(time_ms, |_, section| {
+        self.end(time_ms - 1, |_, section| {
             section.span.end_ms <= time_ms && is_of(section.schema.section())
         });
+
+        // A row that was spooled ends its section at its own time, although the section has later markers or rows.
+        let Self { source, seals, spill, .. } = *self;
+        if let Some(section) = self.state.sections.get_mut(&id)
+            && section.phase != SectionPhase::Ended
+            && time_ms < section.span.end_ms
+        {
+            if section.phase == SectionPhase::Unknown {
+                section.phase = SectionPhase::Ended;
+            }
+            add_marker(section, time_ms - 1, seals);
+            encode_young_if_due(source, id, section, spill, seals);
+        }
     }
 
     /// Adds one marker to each of the agent's sections that `is_meant` selects and that has not ended.
@@ -99,12 +114,7 @@ impl StaleMarking<'_> {
             }
 
             // A host's clock may be ahead of the broker's.
-            let time_ms = time_ms.max(section.span.end_ms + 1);
-            let columns = section.schema.width();
-
-            section.boundary.note(seals, section.rows.len());
-            section.rows.push(time_ms, &vec![STALE; columns], &complete_bitmap(columns));
-            section.widen(time_ms, time_ms);
+            add_marker(section, time_ms.max(section.span.end_ms + 1), seals);
             encode_young_if_due(source, id, section, spill, seals);
         }
     }
@@ -125,6 +135,13 @@ impl StaleMarking<'_> {
             }
         }
     }
+}
+
+fn add_marker(section: &mut HeadSection, time_ms: i64, seals: u64) {
+    let columns = section.schema.width();
+    section.boundary.note(seals, section.rows.len());
+    section.rows.push(time_ms, &vec![STALE; columns], &complete_bitmap(columns));
+    section.widen(time_ms, time_ms);
 }
 
 /// Returns whether the record ends with an `up` that is 0 (the host is silent) or stale (it is gone).
@@ -272,7 +289,26 @@ mod tests {
 
         write_other(&mut writer, 1, 7, None);
         write_other(&mut writer, 1, 8, None);
-        assert_eq!(samples(&store, "node_1").split_off(4), [(7_000, STALE)], "none is left");
+        assert_eq!(samples(&store, "node_1").split_off(4), [(6_999, STALE)], "none is left");
+    }
+
+    /// After an outage the newest rows come first. A device that had gone meanwhile stayed until they began.
+    #[test]
+    fn a_spooled_row_without_values_ends_its_section_in_the_past() {
+        let place = Place::new("spooled-end");
+        let (store, mut writer, _) = place.open();
+        write(&mut writer, HOST, 0..3);
+        write_other(&mut writer, 1, 60, Some(7));
+
+        write(&mut writer, HOST, 3..4);
+        for second in [5_u64, 6] {
+            let life = (HOST, BootId(1), second);
+            let time_ms = T0 + 1000 * second.cast_signed();
+            writer.frame(&row_of(&schema(2), life, time_ms, (&[0, 0], &[0]))).unwrap();
+            writer.commit(T0).unwrap();
+        }
+        assert_eq!(samples(&store, "node_0").split_off(1), [(4_999, STALE), (59_999, STALE)]);
+        assert_eq!(samples(&store, "node_1").last(), Some(&(60_000, 7)));
     }
 
     /// A process that died had its last values until others were chosen.

@@ -28,3 +28,11 @@ fn podman_and_containerd_are_named_and_measured() {
     let printed = [output.stdout, output.stderr].concat();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
 }
+
+#[test]
+fn the_default_alerts_fire_for_containers() {
+    let cases =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../rules/src/default_rules/tests/containers.yml");
+    let (is_ok, printed, error) = run("strobe", &["rules", "test", cases]);
+    assert!(is_ok, "{printed}{error}");
+}

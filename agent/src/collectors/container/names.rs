@@ -11,7 +11,8 @@
 use super::json::JsonValue;
 use crate::collectors::common::{Guest, Runtime};
 use crate::container_names::{
-    ContainerName, parse_container_link, parse_docker_name, parse_pod_directory, short_id,
+    ContainerName, PODMAN_LIST_BYTES_MAX, PODMAN_LISTS, parse_container_link, parse_docker_name,
+    parse_pod_directory, short_id,
 };
 use crate::kernel::sysfs::list_names;
 use nix::fcntl::OFlag;
@@ -364,8 +365,6 @@ const DOCKER_ROOT: &str = "/var/lib/docker";
 const PODMAN_ROOT: &str = "/var/lib/containers/storage";
 const CONTAINERS_RUN: &str = "run/containers/storage";
 const STORAGE_DRIVERS: [&str; 4] = ["overlay", "vfs", "btrfs", "zfs"];
-/// The second has the containers that are removed when they end.
-const PODMAN_LISTS: [&str; 2] = ["containers.json", "volatile-containers.json"];
 /// containerd's own, and those of k3s, k0s and MicroK8s.
 pub(super) const CONTAINERD_STATES: [&str; 4] = [
     "run/containerd",
@@ -374,5 +373,5 @@ pub(super) const CONTAINERD_STATES: [&str; 4] = [
     "var/snap/microk8s/common/run/containerd",
 ];
 pub(super) const CONTAINERD_TASKS: &str = "io.containerd.runtime.v2.task";
-/// Podman's list has 700 bytes for each container.
-const FILE_BYTES_MAX: u64 = 8 << 20;
+/// Podman's list is the largest.
+const FILE_BYTES_MAX: u64 = PODMAN_LIST_BYTES_MAX as u64;

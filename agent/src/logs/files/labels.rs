@@ -29,6 +29,9 @@ pub(super) fn stream_labels(
         labels.push(LogLabel::new("pod", pod));
     } else {
         labels.push(LogLabel::new("service_name", service_name(&names)));
+        if let Some(id) = podman_id(filename) {
+            labels.push(LogLabel::new("container", docker_name.unwrap_or_else(|| short_id(id))));
+        }
     }
 
     let is_configured = |label: &LogLabel| configured.iter().any(|other| other.name == label.name);
@@ -41,6 +44,13 @@ pub(super) fn stream_labels(
 pub(super) fn is_docker_log(filename: &Path) -> bool {
     let name = filename.file_name().unwrap_or_default().to_string_lossy();
     docker_id(&name).is_some()
+}
+
+/// Returns the container of a log of Podman's `k8s-file` driver: `ID/userdata/ctr.log`.
+pub(super) fn podman_id(filename: &Path) -> Option<&str> {
+    let container =
+        filename.ancestors().nth(2).filter(|_| filename.ends_with("userdata/ctr.log"))?;
+    container.file_name()?.to_str().filter(|id| is_container_id(id))
 }
 
 fn container_name<'a>(names: &[&'a str]) -> Option<ContainerName<'a>> {

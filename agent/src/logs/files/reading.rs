@@ -10,16 +10,19 @@ use super::checkpoint::{CheckpointWriter, SaveDurability};
 use super::generation::{
     FileLoss, FilePresence, FileReader, Generation, GenerationKey, ReadPosition, UNKNOWN_END,
 };
-use super::labels::{is_docker_log, stream_labels};
+use super::labels::{is_docker_log, podman_id, stream_labels};
 use super::names::Compression;
 use super::outbox::FileOutbox;
 use super::problems::ProblemKind;
 use super::read_queue::TurnOutcome;
 use super::state::TailState;
-use crate::container_names::parse_docker_name;
+use crate::container_names::{
+    PODMAN_LIST_BYTES_MAX, PODMAN_LISTS, parse_docker_name, parse_podman_name,
+};
 use crate::logs::gap::LogGap;
 use std::collections::BTreeSet;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use strobe_log_pipeline::{DecodedEntry, DecoderState, FileDecoder, PipelineConfig};
 use strobe_wire::logs::LogSourceId;
@@ -257,13 +260,12 @@ impl BatchProducer {
                 }
             }
 
-            let docker_name =
-                is_docker_log(&state.table[key].filename).then(|| read_docker_name(state, key));
+            let docker_name = read_container_name(state, key);
             let unique = getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?;
             self.last_id_ns = state.now.wall_ns.max(self.last_id_ns + 1);
             let generation = state.table.edit(key);
             generation.id = Some(LogSourceId::new(self.last_id_ns, unique));
-            generation.docker_name = docker_name.flatten().map(Box::from);
+            generation.docker_name = docker_name.map(Box::from);
         }
         self.unsynced.insert(key);
         Ok(())
@@ -509,10 +511,23 @@ fn generation_is_plain(state: &TailState, key: GenerationKey) -> bool {
     state.table[key].compression() == Compression::None || state.handles.is_deleted(key)
 }
 
-fn read_docker_name(state: &mut TailState, key: GenerationKey) -> Option<String> {
-    let path = state.table[key].family.with_file_name("config.v2.json");
-    let inode = state.fs.stat(&path).ok()?.inode;
-    parse_docker_name(&state.fs.open(&path, inode).ok()?.read(0, DOCKER_CONFIG_BYTES_MAX).ok()?)
+fn read_container_name(state: &mut TailState, key: GenerationKey) -> Option<String> {
+    let (filename, family) = (&state.table[key].filename, &state.table[key].family);
+    let mut read = |path: &Path, bytes_max: usize| {
+        let inode = state.fs.stat(path).ok()?.inode;
+        state.fs.open(path, inode).ok()?.read(0, bytes_max).ok()
+    };
+
+    if is_docker_log(filename) {
+        return parse_docker_name(&read(
+            &family.with_file_name("config.v2.json"),
+            DOCKER_CONFIG_BYTES_MAX,
+        )?);
+    }
+    let (id, containers) = (podman_id(filename)?, family.ancestors().nth(3)?);
+    PODMAN_LISTS.iter().find_map(|list| {
+        parse_podman_name(&read(&containers.join(list), PODMAN_LIST_BYTES_MAX)?, id)
+    })
 }
 
 pub(super) const BINARY_ADVICE: &str =

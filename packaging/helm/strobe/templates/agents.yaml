@@ -37,15 +37,9 @@ spec:
         - name: agent
           {{- include "strobe.image" (list . "agent") | nindent 10 }}
           command: [strobe-agent]
-          args:
-            {{- if not $override }}
-            # Always stated, because the agent's default depends on the age of its state directory. A flag adds to
-            # the user's list of collectors, whereas a variable would replace it.
-            - {{ ternary "--collector.container" "--no-collector.container" $collectsContainers }}
-            {{- end }}
-            {{- with $agent.extraArgs }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+          {{- with $agent.extraArgs }}
+          args: {{- toYaml . | nindent 12 }}
+          {{- end }}
           # Variables instead of flags, so that `strobe-agent doctor` sees them under `kubectl exec`.
           env:
             - name: STROBE_INSTANCE
@@ -56,6 +50,7 @@ spec:
             - { name: STROBE_ROOTFS, value: /host }
             - { name: STROBE_PROCFS, value: /host/proc }
             - { name: STROBE_SYSFS, value: /host/sys }
+            - { name: STROBE_CONTAINERS, value: {{ not .Values.scrape.cadvisor | quote }} }
             {{- if .Values.logs.enabled }}
             - { name: STROBE_LOGS, value: "/var/log/pods/*/*/*.log" }
             {{- end }}
