@@ -173,8 +173,7 @@ impl TierChoice {
             Tier::Hours => Tier::Hours,
             Tier::Raw if has_raw && !self.prefers_minutes => Tier::Raw,
             _ if has_minutes => Tier::Minutes,
-            Tier::Minutes if self.coarsest == Tier::Hours => Tier::Hours,
-            _ if has_raw => Tier::Raw,
+            Tier::Raw if has_raw => Tier::Raw,
             _ => Tier::Hours,
         }
     }
@@ -237,8 +236,8 @@ fn lies_on_minutes(leaf: &LeafReduction) -> bool {
 
 const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
-/// The newest hour has no minutes yet, and the newest day no hours. A shorter range would gain nothing.
+/// A shorter range has too few rows. Where there are no minutes, hours stand in for them all the same.
 const MINUTES_SPAN_MS_MIN: i64 = 2 * HOUR_MS;
-const HOURS_SPAN_MS_MIN: i64 = 48 * HOUR_MS;
+const HOURS_SPAN_MS_MIN: i64 = 12 * HOUR_MS;
 /// A window of so many rows is little changed by a part of one.
 const LONG_WINDOW_ROWS: i64 = 10;

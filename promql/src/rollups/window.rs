@@ -110,9 +110,15 @@ impl<'a> RollupWindow<'a> {
             return Some(ChangeSummary { count, first, last, lost_in_resets });
         }
 
-        // Borrowed samples lie outside the window, so their change is scaled to its length.
+        // Borrowed samples lie outside the window, so their change is scaled to its length. A longer window has so
+        // few samples only where the series begins or ends, and nothing changes beyond that.
         let SampleWindow { start_ms, end_ms, .. } = self.frame;
-        let scale = float(end_ms - start_ms) / float(last.at_ms - first.at_ms);
+        let interval_ms = last.at_ms - first.at_ms;
+        let covered_ms = match end_ms - start_ms {
+            length_ms if length_ms <= SHORT_WINDOW_INTERVALS * interval_ms => length_ms,
+            _ => (last.at_ms.min(end_ms) - first.at_ms.max(start_ms)).max(0),
+        };
+        let scale = float(covered_ms) / float(interval_ms);
         let change = (last.value - first.value + lost_in_resets) * scale;
         Some(ChangeSummary {
             count,
@@ -250,3 +256,6 @@ impl<'a> RollupWindow<'a> {
         Sample { at_ms: row.time_of(first), value }
     }
 }
+
+/// A window of more intervals than this has two samples wherever the series runs, even if those are uneven.
+const SHORT_WINDOW_INTERVALS: i64 = 3;

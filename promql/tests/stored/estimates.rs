@@ -286,6 +286,19 @@ fn series_that_have_ended_do_not_linger_in_sums() {
     assert!(extra <= 10, "{extra} of {}", raw.points.len());
 }
 
+/// A window with a pod's first or last sample alone had the pod's rate over its whole length.
+#[test]
+fn a_series_that_begins_or_ends_adds_no_more_than_it_has_counted() {
+    let twins = Twins::new("edges");
+    for window in ["5m", "1h", "1d"] {
+        let query = format!("sum(increase(pod_total[{window}]))");
+        let [raw, aged] = twins.ask(&query, START + DAY, END, 2 * MINUTE + 7_000);
+        let most = raw.points.values().copied().fold(0.0, f64::max);
+        let found = aged.points.values().copied().fold(0.0, f64::max);
+        assert!(found <= 1.3 * most, "{query}: {found} against {most}");
+    }
+}
+
 #[test]
 fn an_info_names_the_resolution_of_each_tier_that_was_read() {
     let twins = Twins::new("infos");
@@ -317,6 +330,11 @@ fn a_query_over_its_limit_reads_the_finest_tier_that_fits() {
         assert!(exact.points.iter().all(|(point, wanted)| (points[point] - wanted).abs() < 1e-6));
     }
     assert!(matches!(with_limit(100), Err(QueryError::Limit { .. })));
+
+    // Less than two days did not get as far as hours.
+    let limits = QueryLimits { samples_max: 1_000, ..QueryLimits::usual() };
+    let day = TimeRange { start_ms: IN_HOURS, end_ms: IN_HOURS + DAY };
+    ask(&twins.raw, PromQlVersion::V3, "avg_over_time(filling[1h])", day, HOUR, &limits).unwrap();
 }
 
 /// Only the rollups of the first source were shown, so the history of a reinstalled host ended or began there.

@@ -83,11 +83,16 @@ impl Store {
         let mut bytes: u64 = segments.iter().map(|segment| segment.bytes).sum();
         let mut removal = RemovalEstimate::default();
 
+        // Raw files that stand in for minutes stay as those would.
+        let newest_spare = segments.iter().rfind(|segment| limits.is_spare(segment, now_ms));
+        let replace_minutes = limits.may_lack_minutes(&self.shared)
+            && newest_spare.is_some_and(|newest| newest.last_ms < self.shared.horizon().minutes_ms);
+
         // Retention removes spare files first, and then goes by time, in which order the segments are.
         segments.sort_by_key(|segment| !limits.is_spare(segment, now_ms));
         for segment in segments {
             let oldest_ms = now_ms.saturating_sub(limits.kept_ms(segment.step_ms));
-            let share = if limits.is_spare(&segment, now_ms) { 2 } else { 1 };
+            let share = if limits.is_spare(&segment, now_ms) && !replace_minutes { 2 } else { 1 };
             if segment.last_ms < oldest_ms || bytes > limits.config.bytes_max / share {
                 bytes = bytes.saturating_sub(segment.bytes);
                 removal.segments += 1;

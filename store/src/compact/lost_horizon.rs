@@ -17,9 +17,10 @@ pub(super) fn infer(segments: &[Arc<Segment>], known: RetentionHorizon) -> Reten
     let minutes_ms = floor(known.minutes_ms, HOURS);
     let mut raw_ms = floor(known.raw_ms, MINUTES);
 
-    // Where the minutes are gone too, only the absence of raw segments shows that those were removed.
+    // Where the minutes are gone too, only the absence of raw segments shows that those were removed. A store
+    // that knows where its minutes begin would know that too: it may have dropped them and made them again.
     let has_raw_before = segments.iter().any(|it| it.step_ms == 0 && it.first_ms < minutes_ms);
-    if known.raw_ms == i64::MIN && !has_raw_before {
+    if known.raw_ms == i64::MIN && known.minutes_ms == i64::MIN && !has_raw_before {
         raw_ms = raw_ms.max(minutes_ms);
     }
     RetentionHorizon { raw_ms, minutes_ms }

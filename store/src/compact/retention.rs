@@ -214,11 +214,16 @@ impl RetentionSweep<'_> {
     /// Returns whether a raw file has to stay until minutes are made again, and asks for those if so. Even a file
     /// that has its own has to: its removal would raise the horizon over the earlier ones.
     fn awaits_minutes(&self, segment: &Segment) -> bool {
-        let minutes_from_ms = self.now_ms.saturating_sub(self.limits.config.minute_retention_ms);
-        let is_needed = segment.last_ms >= minutes_from_ms.max(self.shared.horizon().raw_ms);
-        let awaits = self.can_restore && segment.step_ms == 0 && is_needed;
+        let awaits =
+            self.can_restore && segment.step_ms == 0 && self.is_within_minute_retention(segment);
         self.shared.spare.awaits_minutes.fetch_or(awaits, Ordering::Relaxed);
         awaits
+    }
+
+    /// Returns whether queries read a raw file, and would read its minutes once it has gone.
+    fn is_within_minute_retention(&self, segment: &Segment) -> bool {
+        let minutes_from_ms = self.now_ms.saturating_sub(self.limits.config.minute_retention_ms);
+        segment.last_ms >= minutes_from_ms.max(self.shared.horizon().raw_ms)
     }
 
     fn is_over_cap(&self) -> bool {
@@ -227,7 +232,17 @@ impl RetentionSweep<'_> {
 
     /// A file that `is_expired` was not promised for any longer. Any other goes for the size cap.
     fn remove(&mut self, segment: &Segment, is_expired: bool) -> Result<(), StoreError> {
+        let lacks_minutes = segment.step_ms == 0
+            && segment.last_ms < self.shared.horizon().minutes_ms
+            && self.is_within_minute_retention(segment);
         self.pass.remove(self.shared, segment, self.removed < KEPT_OPEN_MAX)?;
+        if lacks_minutes {
+            let file = segment.path.display();
+            log::warn!("there is no room for the minutes of {file}, so only its hours are kept");
+
+            // The room that this has made may do for the minutes of the others.
+            self.can_restore = restore::next_windows(self.shared, self.pass.now_ms).is_some();
+        }
         self.bytes = self.bytes.saturating_sub(segment.bytes);
         self.removed += 1;
         self.shared.update_counts(|counts| match is_expired {

@@ -163,6 +163,42 @@ fn minutes_that_save_no_space_are_dropped_and_made_again_before_raw_samples_go()
     );
 }
 
+/// The start of the minutes was taken for that of the raw samples, and older backfill was then read from hours.
+#[test]
+fn a_restart_after_minutes_were_made_again_finds_no_raw_sample_missing() {
+    let place = Place::new("spare-restart");
+    let mut clocked = open(&place, MIDNIGHT);
+    run(&mut clocked, 4, SLOW_MS);
+    clocked.store.set_standalone(false);
+    idle(&mut clocked);
+    assert_eq!(horizon_days(&clocked.store), [0, 0]);
+
+    let now_ms = clocked.now_ms;
+    drop(clocked);
+    assert!(!open(&place, now_ms).store.raw_history().unwrap().has_expired);
+}
+
+/// All spare files went at once, although the first made room for the minutes of the others.
+#[test]
+fn a_tight_disk_loses_no_more_minutes_than_it_must() {
+    let place = Place::new("spare-tight");
+    let mut clocked = open(&place, MIDNIGHT);
+    run(&mut clocked, 7, SLOW_MS);
+
+    let store = clocked.store.clone();
+    let free_min = store.active_config().free_bytes_min;
+    disk::watch(move |call| match call {
+        DiskCall::Free(_) if store.raw_history().is_some_and(|raw| !raw.has_expired) => {
+            CallOutcome::Short(2 * free_min)
+        }
+        _ => CallOutcome::Pass,
+    });
+    clocked.store.retune_with_spare(false, |_| {});
+    idle(&mut clocked);
+    disk::watch(|_| CallOutcome::Pass);
+    assert_eq!(horizon_days(&clocked.store), [5, 1]);
+}
+
 #[test]
 fn minutes_are_made_again_when_faster_series_need_the_room() {
     let fill = |clocked: &mut ClockedStore| {
