@@ -249,7 +249,7 @@ impl AgentConfig {
         if container_default(&self.settings)
             .ok()
             .flatten()
-            .unwrap_or_else(|| crate::state::collects_containers(&self.dir))
+            .unwrap_or_else(|| crate::installation::collects_containers(&self.dir))
         {
             config.choice.enable.push("container".to_owned());
         }

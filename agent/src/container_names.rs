@@ -8,23 +8,25 @@ pub(crate) struct ContainerName<'a> {
     pub(crate) namespace: &'a str,
     pub(crate) pod: &'a str,
     pub(crate) container: &'a str,
+    /// The container's id, or the pod's uid.
+    pub(crate) id: &'a str,
 }
 
-/// Parses the name of a directory in /var/log/pods. Returns the pod, and its uid.
-pub(crate) fn parse_pod_directory(directory: &str) -> Option<(ContainerName<'_>, &str)> {
+/// Parses the name of a directory in /var/log/pods.
+pub(crate) fn parse_pod_directory(directory: &str) -> Option<ContainerName<'_>> {
     // Kubernetes allows no underscore in these names.
     match *directory.split('_').collect::<Vec<_>>() {
-        [namespace, pod, uid] => Some((ContainerName { namespace, pod, container: "" }, uid)),
+        [namespace, pod, id] => Some(ContainerName { namespace, pod, container: "", id }),
         _ => None,
     }
 }
 
-/// Parses the name of a link in /var/log/containers. Returns the container, and its id.
-pub(crate) fn parse_container_link(file: &str) -> Option<(ContainerName<'_>, &str)> {
+/// Parses the name of a link in /var/log/containers.
+pub(crate) fn parse_container_link(file: &str) -> Option<ContainerName<'_>> {
     let (rest, id) = file.strip_suffix(".log")?.rsplit_once('-')?;
     match *rest.split('_').collect::<Vec<_>>() {
         [pod, namespace, container] if is_container_id(id) => {
-            Some((ContainerName { namespace, pod, container }, id))
+            Some(ContainerName { namespace, pod, container, id })
         }
         _ => None,
     }

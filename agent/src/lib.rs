@@ -52,6 +52,7 @@ pub mod doctor;
 pub mod exporter;
 pub mod exposition;
 mod family_notes;
+mod installation;
 mod shared_sort;
 
 mod deprecated;

@@ -14,6 +14,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use strobe_wire::ids::SchemaId;
 use strobe_wire::message::packed_schema::{pack, unpack};
+use strobe_wire::message::{ControlMessage, encode};
 use strobe_wire::schema::Schema;
 
 #[doc(hidden)]
@@ -29,7 +30,7 @@ pub struct SchemaTableState {
     pub(crate) has_sealed_rows: bool,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct SchemaEntry {
     id: SchemaId,
     /// Without columns if it is packed.
@@ -57,14 +58,14 @@ impl SchemaTableState {
         Self { has_sealed_rows: true, ..Self::of(ring) }
     }
 
-    /// Like [`Self::publish`], for a schema with many labels. Returns its id, and the schema that its rows
-    /// should carry: one without columns if they are only sealed.
-    pub(crate) fn publish_large(&self, schema: Schema) -> (SchemaId, Arc<Schema>) {
-        let (id, packed) = (schema.id(), self.has_sealed_rows.then(|| pack(&schema)));
-        let columns = if self.has_sealed_rows { Vec::new() } else { schema.columns };
-        let schema = Arc::new(Schema { section: schema.section, columns });
-        self.insert(id, &schema, packed);
-        (id, schema)
+    /// Like [`Self::publish`], for a schema with many labels. If rows are only sealed, it takes the columns away.
+    pub(crate) fn publish_large(&self, schema: &mut Arc<Schema>) -> SchemaId {
+        let (id, packed) = (schema.id(), self.has_sealed_rows.then(|| pack(schema)));
+        if packed.is_some() {
+            *schema = Arc::new(Schema { section: schema.section.clone(), columns: Vec::new() });
+        }
+        self.insert(id, schema, packed);
+        id
     }
 
     /// Makes `schema` the current one of its section. Returns its id.
@@ -103,20 +104,21 @@ impl SchemaTableState {
     /// Looks up a schema by its id.
     #[must_use]
     pub fn schema(&self, id: SchemaId) -> Option<Arc<Schema>> {
-        let (schema, packed) = self.find(id)?;
+        let SchemaEntry { schema, packed, .. } = self.find(id)?;
         packed.map_or(Some(schema), |message| unpack(&message).map(Arc::new))
     }
 
-    /// Returns a schema as a packed message.
+    /// Returns a schema as a message. Other programs than the agent may send it to any broker, so they get a plain one.
     pub(crate) fn message(&self, id: SchemaId) -> Option<Bytes> {
-        let (schema, packed) = self.find(id)?;
-        Some(packed.unwrap_or_else(|| pack(&schema)))
+        let SchemaEntry { schema, packed, .. } = self.find(id)?;
+        Some(packed.unwrap_or_else(|| match self.has_sealed_rows {
+            true => pack(&schema),
+            false => encode(&ControlMessage::Schema(Schema::clone(&schema))),
+        }))
     }
 
-    fn find(&self, id: SchemaId) -> Option<(Arc<Schema>, Option<Bytes>)> {
-        let schemas = self.lock();
-        let entry = schemas.iter().find(|entry| entry.id == id)?;
-        Some((Arc::clone(&entry.schema), entry.packed.clone()))
+    fn find(&self, id: SchemaId) -> Option<SchemaEntry> {
+        self.lock().iter().find(|entry| entry.id == id).cloned()
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<SchemaEntry>> {

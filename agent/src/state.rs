@@ -17,6 +17,7 @@
 //! A running agent holds `agent.lock`. A second agent on the same directory is refused, because two
 //! sessions with one id would be forked.
 
+use crate::installation::{CONTAINERS_FILE, HOST_FILE, collects_containers};
 use crate::machine::{HardwareFact, MachineIdentity};
 use crate::remote_config::PushedVersion;
 use nix::fcntl::{Flock, FlockArg};
@@ -163,14 +164,6 @@ impl StateDirectory {
     pub fn keep_configuration(&self, pushed: &PushedVersion) -> Result<(), StateError> {
         Ok(write_private(&self.dir, CONFIGURATION_FILE, pushed.text().as_bytes())?)
     }
-}
-
-/// Returns whether the `container` collector is on by default: where `dir` was created by a version that has it,
-/// or is still to be created.
-pub(crate) fn collects_containers(dir: &Path) -> bool {
-    // A directory that may not be read belongs to an installation.
-    let is_missing = |name| dir.join(name).try_exists().is_ok_and(|exists| !exists);
-    dir.join(CONTAINERS_FILE).exists() || is_missing(HOST_FILE) && is_missing("identity.pem")
 }
 
 /// Reads the last proven version of the fleet's configuration from `dir`, without locking it.
@@ -335,12 +328,10 @@ fn random() -> Result<u128, StateError> {
     Ok(u128::from_le_bytes(bytes))
 }
 
-const HOST_FILE: &str = "host.toml";
 const BROKERS_FILE: &str = "brokers";
 const CONFIGURATION_FILE: &str = "configuration";
 /// Members of a cluster, and the one that is configured.
 const BROKERS_MAX: usize = 129;
-const CONTAINERS_FILE: &str = "collects-containers";
 const LOCK_FILE: &str = "agent.lock";
 /// The digits kept of a fact's digest. A host has few facts, so they are enough.
 const FACT_DIGITS: usize = 16;

@@ -175,12 +175,11 @@ impl SampledSection {
             number => format!("{}.{number}", self.name),
         };
 
-        let schema = Schema { section, columns: columns.iter().copied().map(describe).collect() };
-        let (id, schema) = if cfg!(not(feature = "small")) && self.is_numbered {
-            table.publish_large(schema)
-        } else {
-            let schema = Arc::new(schema);
-            (table.publish(&schema), schema)
+        let described = columns.iter().copied().map(describe).collect();
+        let mut schema = Arc::new(Schema { section, columns: described });
+        let id = match cfg!(not(feature = "small")) && self.is_numbered {
+            true => table.publish_large(&mut schema),
+            false => table.publish(&schema),
         };
         SectionPart {
             number,

@@ -67,7 +67,8 @@ impl World {
     fn new(config: &SpoolConfig) -> Self {
         // A probe of io_uring for each would take most of the time.
         watch(|_| CallOutcome::Pass);
-        let table = SchemaTableState::new();
+        let mut table = SchemaTableState::new();
+        table.has_sealed_rows = true;
         let schemas = ["a", "b"].map(|section| table.publish(&schema(section)));
         let (boot, config) = (BootId(1), config.clone());
         let spool = Spool::open_for_boot(config.clone(), HOST, boot, Arc::default());

@@ -10,6 +10,7 @@ mod cluster;
 mod config;
 mod containers;
 mod copies;
+mod devices;
 mod disks;
 mod doctor;
 mod drains;

@@ -4,11 +4,12 @@ use super::files::{Controller, FilePace, parse_interfaces};
 use super::finder::FoundGuest;
 use super::metrics::{
     CPU_QUOTA, CPU_USAGE, INACTIVE_FILE, LAST_SEEN, LIMIT_HITS, MEMORY_LIMIT, MEMORY_PEAK,
-    MEMORY_USAGE, METRICS, PERIODS, PROCESSES, RESERVATION, START_TIME, SWAP, SWAP_LIMIT,
-    ScalarValues, THREADS, THROTTLED_PERIODS, THROTTLED_TIME, WORKING_SET, own_label,
+    MEMORY_USAGE, METRICS, PERIODS, PROCESSES, READ_BYTES, RECEIVED_BYTES, RESERVATION, SEND_DROPS,
+    START_TIME, SWAP, SWAP_LIMIT, ScalarValues, THREADS, THROTTLED_PERIODS, THROTTLED_TIME,
+    WORKING_SET, WRITES,
 };
 use super::names::FoundNames;
-use super::reader::{ContainerReader, GroupMembers, read_group_file};
+use super::reader::{ContainerReader, GroupMembers, OtherPath, read_group_file};
 use crate::collectors::common::{Guest, column};
 use std::collections::HashSet;
 use std::os::fd::OwnedFd;
@@ -33,7 +34,7 @@ pub(super) struct WatchedGuest {
     threads: Option<u64>,
     /// The network namespace of its first member.
     network: Option<u64>,
-    other_paths: Vec<(Controller, String)>,
+    other_paths: Vec<OtherPath>,
 }
 
 /// One value, and which series of its guest it belongs to.
@@ -138,7 +139,12 @@ impl WatchedGuest {
             ("container", &names.container),
         ];
         let subject = self.subjects.get(usize::from(sample.subject)).map_or("", |name| name);
-        labels.extend(own_label(sample.metric.into(), subject));
+        labels.extend(match usize::from(sample.metric) {
+            CPU_USAGE => Some(("cpu", "total")),
+            READ_BYTES..=WRITES => Some(("device", subject)),
+            RECEIVED_BYTES..=SEND_DROPS => Some(("interface", subject)),
+            _ => None,
+        });
         Some(column(&format!("container_{}", metric.name), &labels, metric.kind))
     }
 
@@ -170,8 +176,8 @@ impl WatchedGuest {
 
             // The files of a controller follow each other.
             if open.as_ref().is_none_or(|(controller, _)| *controller != file.controller) {
-                let other = self.other_paths.iter().find(|(it, _)| *it == file.controller);
-                let path = other.map_or(&self.found.path, |(_, path)| path);
+                let other = self.other_paths.iter().find(|it| it.controller == file.controller);
+                let path = other.map_or(&self.found.path, |it| &it.path);
                 open = Some((file.controller, pass.reader.open_group(file.controller, path)));
             }
             let Some((_, Some(group))) = &open else { continue };

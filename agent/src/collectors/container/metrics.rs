@@ -71,13 +71,3 @@ metrics! {
 
 /// The values of the metrics that a container has once. The others come for each disk or interface.
 pub(super) type ScalarValues = [Option<u64>; READ_BYTES];
-
-/// Returns the label that a metric has besides the container's. `subject` is its disk or interface.
-pub(super) fn own_label(metric: usize, subject: &str) -> Option<(&'static str, &str)> {
-    match metric {
-        CPU_USAGE => Some(("cpu", "total")),
-        READ_BYTES..=WRITES => Some(("device", subject)),
-        RECEIVED_BYTES..=SEND_DROPS => Some(("interface", subject)),
-        _ => None,
-    }
-}

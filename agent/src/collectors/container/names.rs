@@ -208,7 +208,7 @@ impl<'a> NameLookup<'a> {
         let linked = self.listed(&directory, id, |_| {
             let links = list_names(&directory);
             let found = links.iter().filter_map(|link| parse_container_link(link));
-            found.map(|(place, id)| (id.to_owned(), GuestNames::in_kubernetes(id, place))).collect()
+            found.map(|it| (it.id.to_owned(), GuestNames::in_kubernetes(it.id, it))).collect()
         });
 
         // A sandbox has no log, but its pod has a directory.
@@ -224,9 +224,7 @@ impl<'a> NameLookup<'a> {
         self.listed(&directory, uid, |_| {
             let pods = list_names(&directory);
             let found = pods.iter().filter_map(|pod| parse_pod_directory(pod));
-            found
-                .map(|(place, uid)| (uid.to_owned(), GuestNames::in_kubernetes("", place)))
-                .collect()
+            found.map(|it| (it.id.to_owned(), GuestNames::in_kubernetes("", it))).collect()
         })
     }
 

@@ -37,6 +37,13 @@ pub(super) struct GroupMembers {
     pub(super) first: Option<u64>,
 }
 
+/// Where a group is in one hierarchy, if that is not where it is in the main one.
+#[derive(Debug)]
+pub(super) struct OtherPath {
+    pub(super) controller: Controller,
+    pub(super) path: String,
+}
+
 impl ContainerReader {
     /// Returns `None` on a host without control groups.
     pub(super) fn new(roots: &FileRoots) -> Option<Self> {
@@ -98,7 +105,7 @@ impl ContainerReader {
     }
 
     /// Returns where version 1 has put a process in the hierarchies that lack the group's own path, as LXC does.
-    pub(super) fn other_paths(&mut self, path: &str, pid: u64) -> Vec<(Controller, String)> {
+    pub(super) fn other_paths(&mut self, path: &str, pid: u64) -> Vec<OtherPath> {
         let is_lacking = |(it, _): &&(Controller, &str)| self.open_group(*it, path).is_none();
         let lacking: Vec<_> = VERSION_1_MOUNTS.iter().filter(is_lacking).collect();
         let (file, name) =
@@ -112,7 +119,10 @@ impl ContainerReader {
                 is_meant.then(|| own.get(..own.find(name)? + name.len()).map(str::to_owned))?
             })
         };
-        lacking.into_iter().filter_map(|(it, mount)| Some((*it, find(mount)?))).collect()
+        lacking
+            .into_iter()
+            .filter_map(|(it, mount)| Some(OtherPath { controller: *it, path: find(mount)? }))
+            .collect()
     }
 
     /// Identifies a process's network namespace. The link in `ns` would need the right to trace the process, but

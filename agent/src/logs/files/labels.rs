@@ -21,7 +21,7 @@ pub(super) fn stream_labels(
     let names: Vec<&str> = text.split('/').collect();
 
     let mut labels = vec![LogLabel::new("filename", text)];
-    if let Some(ContainerName { namespace, pod, container }) = container_name(&names) {
+    if let Some(ContainerName { namespace, pod, container, .. }) = container_name(&names) {
         let container = docker_name.unwrap_or(container);
         labels.push(LogLabel::new("service_name", container));
         labels.push(LogLabel::new("container", container));
@@ -55,14 +55,14 @@ pub(super) fn podman_id(filename: &Path) -> Option<&str> {
 
 fn container_name<'a>(names: &[&'a str]) -> Option<ContainerName<'a>> {
     if let Some(id) = docker_id(names.last()?) {
-        return Some(ContainerName { namespace: "", pod: "", container: short_id(id) });
+        return Some(ContainerName { namespace: "", pod: "", container: short_id(id), id });
     }
 
     match *names {
         [.., "pods", directory, container, _] => {
-            Some(ContainerName { container, ..parse_pod_directory(directory)?.0 })
+            Some(ContainerName { container, ..parse_pod_directory(directory)? })
         }
-        [.., "containers", file] => Some(parse_container_link(file)?.0),
+        [.., "containers", file] => parse_container_link(file),
         _ => None,
     }
 }

@@ -105,3 +105,20 @@ fn a_damaged_delta_costs_at_most_a_minute_of_its_section() {
     let lost = frames.len() - rows(&mut world.spool, &frames).len();
     assert!((1..=60).contains(&lost), "{lost}");
 }
+
+/// The golden file has packed schemas, whole rows and deltas. It is never made again.
+#[test]
+fn a_spool_with_deltas_is_what_it_was() {
+    let folder = Folder::new("dense-golden");
+    let mut world = world(&folder, 64 << 10);
+    for _ in 0..3 {
+        world.put(20);
+    }
+    let written = fs::read(world.config.dir.join("0000000000000001.log")).unwrap();
+    let golden =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/golden/v2/spool/0000000000000001.log");
+    assert!(written == fs::read(golden).unwrap());
+
+    world.next_boot();
+    assert_eq!(seqs(&take(&mut world.spool, usize::MAX)), all(1, 1..=60));
+}
