@@ -92,7 +92,9 @@ pub fn measure(
         now.wall_ns = now.wall_ns.saturating_add_unsigned(STEP_NS);
     }
 
-    let spent: BTreeMap<_, _> = sampler.costs_ns().collect();
+    // Collecting into a map would link the code of one more sort.
+    let mut spent = BTreeMap::new();
+    spent.extend(sampler.costs_ns());
     let cost = |collector: &Collector| {
         let (name, interval_ms) = (collector.name, choice.interval_ms(collector));
         let reading_us = spent.get(name).map(|spent| {

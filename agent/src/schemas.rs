@@ -6,7 +6,7 @@
 //! further ones are kept up to `OUTGROWN_COLUMNS_MAX` columns and `SCHEMAS_MAX` schemas. The oldest is
 //! evicted first.
 //!
-//! A container's columns take 1 KB each, so the agent keeps their schemas packed, in a fortieth of that.
+//! The agent keeps the schemas of large sections packed. A container's columns would take 1 KB each.
 
 use crate::ring::RingMarks;
 use bytes::Bytes;
@@ -58,7 +58,7 @@ impl SchemaTableState {
         Self { has_sealed_rows: true, ..Self::of(ring) }
     }
 
-    /// Like [`Self::publish`], for a schema with many labels. If rows are only sealed, it takes the columns away.
+    /// Like [`Self::publish`], for a part of a large section. If rows are only sealed, it takes the columns away.
     pub(crate) fn publish_large(&self, schema: &mut Arc<Schema>) -> SchemaId {
         let (id, packed) = (schema.id(), self.has_sealed_rows.then(|| pack(schema)));
         if packed.is_some() {
@@ -111,7 +111,9 @@ impl SchemaTableState {
     /// Returns a schema as a message. Other programs than the agent may send it to any broker, so they get a plain one.
     pub(crate) fn message(&self, id: SchemaId) -> Option<Bytes> {
         let SchemaEntry { schema, packed, .. } = self.find(id)?;
-        Some(packed.unwrap_or_else(|| match self.has_sealed_rows {
+
+        // The small build has few columns, and saves the code.
+        Some(packed.unwrap_or_else(|| match self.has_sealed_rows && cfg!(not(feature = "small")) {
             true => pack(&schema),
             false => encode(&ControlMessage::Schema(Schema::clone(&schema))),
         }))

@@ -23,9 +23,12 @@ pub struct HugetlbPool {
 #[must_use]
 pub fn pools() -> Vec<HugetlbPool> {
     let Ok(entries) = fs::read_dir("/sys/kernel/mm/hugepages") else { return Vec::new() };
-    let mut pools: Vec<HugetlbPool> =
-        entries.flatten().filter_map(|entry| read_pool(&entry.path())).collect();
-    pools.sort_by_key(|pool| pool.page_bytes);
+
+    // Inserting in order saves the small agent the code of a sort.
+    let mut pools: Vec<HugetlbPool> = Vec::new();
+    for pool in entries.flatten().filter_map(|entry| read_pool(&entry.path())) {
+        pools.insert(pools.partition_point(|other| other.page_bytes <= pool.page_bytes), pool);
+    }
     pools
 }
 

@@ -23,7 +23,9 @@ pub fn addresses(place: &str) -> io::Result<Vec<SocketAddr>> {
     }
 
     // `::1` goes last, because Strobe's own programs listen on 127.0.0.1 by default.
-    found.sort_by_key(|address| address.is_ipv6() && address.ip().is_loopback());
+    let last = found.extract_if(.., |address| address.is_ipv6() && address.ip().is_loopback());
+    let mut last: Vec<_> = last.collect();
+    found.append(&mut last);
     Ok(found)
 }
 

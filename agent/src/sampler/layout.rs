@@ -60,7 +60,7 @@ impl ColumnId {
         Self(series << u8::BITS)
     }
 
-    fn series(self) -> u64 {
+    pub(super) fn series(self) -> u64 {
         self.0 >> u8::BITS
     }
 }

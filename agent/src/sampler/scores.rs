@@ -11,11 +11,13 @@
 //! The columns named in [`strobe_wire::score::HOT`] are scored with all evidence (504 B each,
 //! [`HOT_MAX`] a section), the others in brief (64 B each), and [`UNSCORED`] are not scored.
 
+use super::layout::ColumnId;
 use super::row::TickTime;
 use crate::score::{AnomalyScorer, BriefScorer, to_bits};
 use std::collections::HashMap;
 use std::time::Duration;
-use strobe_wire::schema::{Column, ColumnKind, Labels};
+use strobe_wire::limits::SECTION_COLUMNS_MAX;
+use strobe_wire::schema::{Column, ColumnKind};
 use strobe_wire::score::{ODD, is_hot};
 
 /// Whether columns are scored.
@@ -69,8 +71,8 @@ enum ScorerSlot {
 #[derive(Default)]
 pub(super) struct PreviousScorers<'a> {
     parts: Vec<&'a mut ColumnScorers>,
-    /// Each column's part and index. It may move to another part, so it is found by its name and labels.
-    places: HashMap<(&'a str, &'a Labels), (usize, usize)>,
+    /// By series, because a column may move to another part: its part × [`SECTION_COLUMNS_MAX`] + its index.
+    places: HashMap<u64, usize>,
 }
 
 /// Where a column stood before its section's columns changed.
@@ -80,16 +82,17 @@ struct PreviousColumn<'a> {
 }
 
 impl<'a> PreviousScorers<'a> {
-    pub(super) fn add_part(&mut self, columns: &'a [Column], scorers: &'a mut ColumnScorers) {
-        for (index, column) in columns.iter().enumerate() {
-            self.places.insert((&column.name, &column.labels), (self.parts.len(), index));
+    pub(super) fn add_part(&mut self, columns: &[ColumnId], scorers: &'a mut ColumnScorers) {
+        for (place, id) in (self.parts.len() * SECTION_COLUMNS_MAX..).zip(columns) {
+            self.places.insert(id.series(), place);
         }
         self.parts.push(scorers);
     }
 
     fn find(&mut self, column: &Column) -> Option<PreviousColumn<'_>> {
-        let (part, index) = *self.places.get(&(column.name.as_str(), &column.labels))?;
-        Some(PreviousColumn { scorers: self.parts.get_mut(part)?, index })
+        let place = *self.places.get(&ColumnId::of(column).series())?;
+        let scorers = self.parts.get_mut(place / SECTION_COLUMNS_MAX)?;
+        Some(PreviousColumn { scorers, index: place % SECTION_COLUMNS_MAX })
     }
 }
 

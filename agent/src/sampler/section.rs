@@ -7,9 +7,9 @@
 use super::layout::{ColumnId, LayoutChange, WantedColumn, WantedColumns};
 use super::row::SectionRow;
 use super::scores::{ColumnScorers, PreviousScorers, ScoringMode, ScoringPass};
-use crate::collectors::common::COLUMNS_MAX;
 #[cfg(not(feature = "small"))]
 use crate::collectors::common::NumberedSource;
+use crate::collectors::common::{COLUMNS_MAX, KERNEL_SECTION};
 use crate::schemas::SchemaTableState;
 use std::ops::Range;
 use std::sync::Arc;
@@ -136,14 +136,22 @@ impl SampledSection {
         let mut scored = PreviousScorers::default();
         for part in &mut dropped {
             if let Some(scorers) = &mut part.scores {
-                scored.add_part(&part.schema.columns, scorers);
+                scored.add_part(&part.column_ids, scorers);
             }
         }
+
+        // The recorder looks for a column in the kernel's section, so that needs its columns.
+        let is_large =
+            self.is_numbered || LARGE_COLUMNS < wanted.len() && self.name != KERNEL_SECTION;
         for columns in unplaced.chunks(SECTION_COLUMNS_MAX) {
-            let mut part = self.new_part(columns, describe, table);
+            let mut part = self.new_part(columns, describe);
             if self.scoring != ScoringMode::Off {
                 part.scores = Some(ColumnScorers::new(&part.schema.columns, &mut scored));
             }
+            part.id = match cfg!(not(feature = "small")) && is_large {
+                true => table.publish_large(&mut part.schema),
+                false => table.publish(&part.schema),
+            };
             self.parts.push(part);
         }
 
@@ -161,13 +169,8 @@ impl SampledSection {
         }
     }
 
-    /// Publishes the schema of a part, under the first name that is free.
-    fn new_part(
-        &self,
-        columns: &[WantedColumn],
-        describe: DescribeColumn<'_>,
-        table: &SchemaTableState,
-    ) -> SectionPart {
+    /// Makes a part with the first name that is free. Its schema is not published yet.
+    fn new_part(&self, columns: &[WantedColumn], describe: DescribeColumn<'_>) -> SectionPart {
         // The first part has the plain name, so a section that grows keeps it.
         let number = (0..=self.parts.len()).find(|number| !self.has_part(*number)).unwrap_or(0);
         let section = match number {
@@ -176,15 +179,10 @@ impl SampledSection {
         };
 
         let described = columns.iter().copied().map(describe).collect();
-        let mut schema = Arc::new(Schema { section, columns: described });
-        let id = match cfg!(not(feature = "small")) && self.is_numbered {
-            true => table.publish_large(&mut schema),
-            false => table.publish(&schema),
-        };
         SectionPart {
             number,
-            schema,
-            id,
+            schema: Arc::new(Schema { section, columns: described }),
+            id: SchemaId(0),
             column_ids: columns.iter().map(|column| column.id).collect(),
             runs: Vec::new(),
             values: vec![0; columns.len()],
@@ -199,7 +197,7 @@ impl SampledSection {
     }
 
     /// Hands out the last rows of the parts that were dropped.
-    pub(super) fn emit_ended(&mut self, sink: &mut impl FnMut(SectionRow<'_>)) {
+    pub(super) fn emit_ended(&mut self, sink: &mut dyn FnMut(SectionRow<'_>)) {
         for mut part in self.ended.drain(..) {
             part.gather(|_, _| None);
             part.scores = None;
@@ -315,6 +313,8 @@ impl SectionPart {
     }
 }
 
+/// The schemas of a section with more columns are kept packed. Unpacked, they would take 240 bytes a column.
+const LARGE_COLUMNS: usize = 4 * SECTION_COLUMNS_MAX;
 /// 4,000 containers with a disk and an interface each.
 #[cfg(not(feature = "small"))]
 const NUMBERED_COLUMNS_MAX: usize = 4 * COLUMNS_MAX;

@@ -10,7 +10,7 @@ use super::record::{
 use super::repair;
 use super::thinning::{self, THINNED};
 use bytes::Bytes;
-use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::fs;
 use std::path::PathBuf;
 use strobe_journal::{Journal, JournalPosition, RecoveredJournal, VisitFlow, free_bytes};
@@ -33,7 +33,7 @@ pub(super) struct SpoolFiles {
     /// What the file of `read` has had so far.
     reader: RecordReader,
     /// Where the schemas that were passed in that file begin.
-    schema_offsets: BTreeMap<SchemaId, u64>,
+    schema_offsets: HashMap<SchemaId, u64>,
     /// Records read from the disk and not handed out yet.
     ahead: VecDeque<(JournalPosition, ReadAheadRecord)>,
     /// Whether reading has reached the end of the journal.
@@ -110,7 +110,7 @@ impl SpoolFiles {
             marked: acknowledged,
             read: start_of(acknowledged.file),
             reader: RecordReader::new(),
-            schema_offsets: BTreeMap::new(),
+            schema_offsets: HashMap::new(),
             ahead: VecDeque::new(),
             is_at_end: false,
             outstanding: 0,

@@ -18,7 +18,7 @@ pub(super) fn thin(
 ) -> Result<u64, String> {
     let every_ns = EVERY_NS.get(level).copied().unwrap_or(0);
     let (mut reader, mut writer) = (RecordReader::new(), RecordWriter::new());
-    let mut kept: HashMap<SchemaId, i64> = HashMap::new();
+    let mut kept: HashMap<SchemaId, u64> = HashMap::new();
     let (mut hole, mut removed, mut host) = (LossQueue::default(), 0, None);
 
     let rewritten = journal.rewrite(number, &mut |stored, out| {
@@ -30,7 +30,7 @@ pub(super) fn thin(
                 // Each section is thinned separately. The distance is absolute, as the wall clock may
                 // have stepped back.
                 let before = kept.get(&header.schema).map_or(i64::MAX, |before| {
-                    header.wall_ns.saturating_sub(*before).saturating_abs()
+                    header.wall_ns.saturating_sub(before.cast_signed()).saturating_abs()
                 });
                 if header.kind == FrameKind::Row && before < every_ns {
                     removed += 1;
@@ -42,7 +42,7 @@ pub(super) fn thin(
                     return hole.add(lost);
                 }
                 if header.kind == FrameKind::Row {
-                    kept.insert(header.schema, header.wall_ns);
+                    kept.insert(header.schema, header.wall_ns.cast_unsigned());
                 }
 
                 // A delta must now refer to the row that was kept before it.

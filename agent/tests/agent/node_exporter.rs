@@ -97,13 +97,12 @@ const MOVING: &[&str] = &[
     "node_nf_conntrack_entries",
 ];
 /// Our default collectors whose names node_exporter lacks: most are parts of its own, split off for their cost.
-const OUR_PARTS: [&str; 8] = [
+const OUR_PARTS: [&str; 7] = [
     "clocksource",
     "cpu_isolated",
     "device_mapper",
     "netstat6",
     "tcp_listen",
-    "container",
     "textfile",
     "thermal_throttle",
 ];
@@ -405,7 +404,7 @@ fn is_shifted_there(name: &str) -> bool {
 
 fn ours(args: &[String]) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_strobe-agent"));
-    let out = command.arg("--once").args(args).output().unwrap();
+    let out = command.args(["--once", "--containers=false"]).args(args).output().unwrap();
     assert!(out.status.success(), "{}", String::from_utf8_lossy(&out.stderr));
     String::from_utf8(out.stdout).unwrap()
 }

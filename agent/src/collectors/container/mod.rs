@@ -26,7 +26,7 @@ use names::{CONTAINERD_STATES, CONTAINERD_TASKS, NameLookup, NameSource};
 use reader::{ContainerReader, SECOND_NS};
 use restarts::RestartCounts;
 use std::collections::HashMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use strobe_wire::schema::Column;
 
 pub(crate) const COLLECTOR: Collector = Collector::discovered("container", discover)
@@ -61,7 +61,7 @@ fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
 
 /// Returns a file with containers' names that the agent may not read, if there is one.
 #[cfg(not(feature = "small"))]
-pub(crate) fn denied_names(roots: &FileRoots) -> Option<PathBuf> {
+pub(crate) fn denied_names(roots: &FileRoots) -> Option<std::path::PathBuf> {
     let mut containers = Containers::new(roots)?;
     containers.follow_groups(0);
     containers.denied_file().map(Path::to_owned)

@@ -1,6 +1,7 @@
 //! What a host of two hundred columns says of itself, when nothing is wrong and when something is.
 
 use super::*;
+use strobe_wire::schema::Labels;
 
 /// A host of counters, gauges and flat columns with noise from a seed, once a second.
 struct Host {
@@ -161,7 +162,7 @@ fn columns_that_stay_keep_their_scorers() {
     all.extend_from_slice(&host.columns);
     let mut old = std::mem::take(&mut host.scores);
     let mut previous = PreviousScorers::default();
-    previous.add_part(&all, &mut old);
+    previous.add_part(&all.iter().map(ColumnId::of).collect::<Vec<_>>(), &mut old);
     host.scores = ColumnScorers::new(&host.columns, &mut previous);
     host.values.remove(0);
     host.values[0] += 100_000;

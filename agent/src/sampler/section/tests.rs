@@ -45,14 +45,15 @@ impl Host {
         let mut cost = Cost::default();
         let mut pass = ScoringPass::new(TickTime { wall_ns: 0, boottime_ns: 0 });
         self.section.emit(|_, at| Some(series(at)), &mut pass, &mut |row| {
+            let schema = self.table.schema(row.id).unwrap();
             if self.known.insert(row.id) {
-                cost.schema_bytes += pack(row.schema).len();
+                cost.schema_bytes += pack(&schema).len();
                 cost.named_columns += row.values.len();
             }
             let is_valid = |at: &usize| row.valid[at / 8] >> (at % 8) & 1 == 1;
             let valid = || (0..row.values.len()).filter(is_valid);
             let number = |at: usize| {
-                let Column { name, labels, .. } = &row.schema.columns[at];
+                let Column { name, labels, .. } = &schema.columns[at];
                 let device = u64::from_str_radix(&labels.value("device").unwrap()[4..], 16);
                 let metric: u64 = name.split('_').nth(2).unwrap().parse().unwrap();
                 device.unwrap() * METRICS as u64 + metric
