@@ -74,6 +74,14 @@ pub(super) const HOST_KEYS: &[SettingKey] = &[
         default: "default",
         help: "Regular expression of block devices to exclude; default selects node_exporter's, which excludes partitions and loop devices.",
     },
+    #[cfg(feature = "inputs")]
+    SettingKey {
+        name: "agent.diskstats.ignored_devices",
+        flag: "collector.diskstats.ignored-devices",
+        env: "STROBE_DISKSTATS_IGNORED_DEVICES",
+        default: "",
+        help: "node_exporter's older name for agent.diskstats.device_exclude, which takes precedence.",
+    },
     SettingKey {
         name: "agent.dir",
         flag: "dir",

@@ -158,12 +158,9 @@ impl SampledSection {
         self.parts.iter_mut().for_each(|part| part.locate_values(wanted));
         self.changed = false;
 
-        // A new part ends the one whose name it has taken, but not if it comes late, from the spool.
+        // A new part ends the one whose name it has taken.
         for part in dropped {
-            let has_lost = || part.column_ids.iter().any(|id| wanted.find(*id).is_none());
-            if part.has_any()
-                && (!self.has_part(part.number) || table.has_sealed_rows && has_lost())
-            {
+            if part.has_any() && !self.has_part(part.number) {
                 self.ended.push(part);
             }
         }

@@ -306,7 +306,7 @@ fn rows_of_sets_that_are_long_gone_come_with_their_schemas() {
 /// More columns than are kept for rows that wait: what cannot be told is owned up to, and what is behind it goes on.
 #[test]
 fn a_row_whose_schema_is_gone_is_told_as_a_loss() {
-    let (_, unsendable, told) = after_churn("no-schema", 600, 7);
+    let (_, unsendable, told) = after_churn("no-schema", 100, 26);
     assert!(0 < unsendable && 0 < told, "{unsendable} rows without a schema, {told} told");
 }
 

@@ -43,7 +43,8 @@ fn series(name: &str, instance: &str, samples: Vec<(i64, f64)>) -> RemoteSeries 
 fn counter(interval_ms: usize, life_ms: i64) -> Vec<(i64, f64)> {
     let mut value = 0.0;
     let sample = |time_ms: i64| {
-        let restarts = (time_ms - START - 2_345_678).rem_euclid(life_ms) < interval_ms as i64;
+        let restarts =
+            (time_ms - START - 2_345_678).rem_euclid(life_ms) < i64::try_from(interval_ms).unwrap();
         value = if restarts { 0.0 } else { value } + (90.0 + 20.0 * noise(time_ms)).round();
         (time_ms, value)
     };
@@ -103,7 +104,7 @@ impl Twins {
         writer.host(HOST, "node", "h7", &Labels::default()).unwrap();
 
         let mut seqs = 1..;
-        for start_ms in (START..END).step_by(HOUR as usize) {
+        for start_ms in (START..END).step_by(usize::try_from(HOUR).unwrap()) {
             let hour = start_ms..start_ms + HOUR;
             let is_up = |time_ms: &i64| {
                 !(3 * HOUR + 1_300_000..6 * HOUR + 500_000).contains(&(time_ms % DAY))

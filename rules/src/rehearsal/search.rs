@@ -65,13 +65,7 @@ pub fn rehearse(request: &RehearsalRequest<'_>) -> Result<RehearsalReport, Rehea
         }
     });
     let mut rules: Vec<RehearsedRule> = rules.collect();
-
-    // The answer has to fit a response, however many rules are noisy.
-    let share =
-        FIRINGS_LISTED_MAX / rules.iter().filter(|rule| 0 < rule.firing_count).count().max(1);
-    for RehearsedRule { firings, .. } in &mut rules {
-        firings.drain(..firings.len().saturating_sub(share));
-    }
+    limit_firings(&mut rules);
 
     let (covered, step) = (rounded(asked.end_ms - scope.range.start_ms), format_ms(scope.step_ms));
     let notes = [
@@ -84,13 +78,8 @@ pub fn rehearse(request: &RehearsalRequest<'_>) -> Result<RehearsalReport, Rehea
             .then(|| format!("{} alerts exceeded the routing limits and are not included in any message.", outcome.alerts_refused)),
     ];
     let approximations = request.engine.notes().into_iter().filter(|note| is_approximation(note));
-    let warnings = request
-        .engine
-        .store()
-        .warnings()
-        .into_iter()
-        .chain(approximations)
-        .chain(outcome.log_warnings);
+    let warnings = request.engine.store().warnings().into_iter();
+    let warnings = warnings.chain(approximations).chain(outcome.log_warnings);
     Ok(RehearsalReport {
         asked_from_ms: asked.start_ms,
         from_ms: scope.range.start_ms,
@@ -108,6 +97,15 @@ pub fn rehearse(request: &RehearsalRequest<'_>) -> Result<RehearsalReport, Rehea
         messages: outcome.messages.newest.into(),
         notes: notes.into_iter().flatten().chain(warnings).collect(),
     })
+}
+
+/// The answer has to fit a response, however many rules are noisy.
+fn limit_firings(rules: &mut [RehearsedRule]) {
+    let share =
+        FIRINGS_LISTED_MAX / rules.iter().filter(|rule| 0 < rule.firing_count).count().max(1);
+    for RehearsedRule { firings, .. } in rules {
+        firings.drain(..firings.len().saturating_sub(share));
+    }
 }
 
 /// Replays as much of the scope as the budget allows, and cuts its range down to that.

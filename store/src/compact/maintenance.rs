@@ -199,7 +199,7 @@ fn note_outcome(
             maintenance.rewrite = Some(job);
         }
         StepOutcome::Rewritten(Ok(RewriteProgress::Finished)) | StepOutcome::Restored => {
-            maintenance.rewrites += 1
+            maintenance.rewrites += 1;
         }
         StepOutcome::Rewritten(Ok(RewriteProgress::Idle)) => {
             maintenance.rewrite_due_ms = now_ms + REWRITE_LOOK_MS;

@@ -151,7 +151,7 @@ impl StoreState {
 
         // Markers for a former schema come first, and the seal boundary is noted before the row is added.
         let mut append = |id, schema: &Arc<Schema>, push: &dyn Fn(&mut RowTable)| {
-            marking.follow_schema(id, schema, time_ms);
+            marking.follow_schema(id, schema, frame.header.boot, time_ms);
             let section = marking.state.section(id, schema);
             section.boundary.note(seals, section.rows.len());
             ARRIVING_ROW.with_borrow_mut(|row| {

@@ -62,11 +62,13 @@ pub(crate) struct RestingSection {
 /// Whether a section is receiving rows: see [`super::stale_markers`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) enum SectionPhase {
-    /// No ordinary row has arrived since the broker started, or the last was late.
+    /// No ordinary row has arrived since the broker started.
     #[default]
     Unknown,
     /// Its rows are arriving.
     Current,
+    /// Its rows are arriving from a spool, after later ones of another schema or boot.
+    Late,
     /// A stale marker follows its last row.
     Ended,
 }

@@ -11,6 +11,9 @@
 //! A section's marker is a row of [`STALE`], one millisecond before the row that reveals the end. Series
 //! that continue have their next sample in that row. Markers are not logged: they are made when that row is
 //! applied, so a replay makes them again.
+//!
+//! After an outage the newest rows come first, and the spooled ones late. Those end only each other. A boot's
+//! sections end when the next boot began, however much later that is heard of.
 
 use super::head::SourceState;
 use super::packed_rows::complete_bitmap;
@@ -22,6 +25,7 @@ use crate::segment::schema_catalog::SchemaCatalog;
 use crate::wal;
 use std::sync::Arc;
 use strobe_wire::ids::BootId;
+use strobe_wire::limits::TIME_BEHIND_MAX_MS;
 use strobe_wire::schema::{STALE, Schema};
 
 /// A locked source, with everything needed to add markers to it.
@@ -42,15 +46,25 @@ impl StaleMarking<'_> {
             let former = std::mem::replace(&mut self.state.boot, boot);
             // The first row since the broker's start does not show that the agent has restarted.
             if former != BootId::default() {
-                self.end(time_ms - 1, |_, _| true);
+                let began_ms = Some(began_ms(boot)).filter(|ms| (1..time_ms).contains(ms));
+                self.end(began_ms.unwrap_or(time_ms) - 1, |_, _| true);
             }
         }
     }
 
     /// Makes this schema the current one of its section name, and ends the others. Call it before adding
     /// the row.
-    pub(crate) fn follow_schema(&mut self, id: u64, schema: &Arc<Schema>, time_ms: i64) {
-        if self.state.section(id, schema).phase == SectionPhase::Current {
+    pub(crate) fn follow_schema(
+        &mut self,
+        id: u64,
+        schema: &Arc<Schema>,
+        boot: BootId,
+        time_ms: i64,
+    ) {
+        let is_of_earlier_boot = boot < self.state.boot;
+        let own = self.state.section(id, schema);
+        let is_current = own.phase == SectionPhase::Current;
+        if is_current && own.span.end_ms <= time_ms {
             return;
         }
 
@@ -59,20 +73,53 @@ impl StaleMarking<'_> {
         };
 
         // A row that was spooled before the schema changed must not end its successor.
-        let is_late = self.state.sections.iter().any(|(other, section)| {
-            let is_newer = section.phase == SectionPhase::Current && time_ms <= section.span.end_ms;
-            is_newer && is_former(*other, section)
-        });
-        if is_late {
-            // The marker that it may have got comes at a later time than its real end.
-            self.state.section(id, schema).phase = SectionPhase::Unknown;
-            return;
+        let has_successor = || {
+            self.state.sections.iter().any(|(other, section)| {
+                let is_newer =
+                    section.phase == SectionPhase::Current && time_ms <= section.span.end_ms;
+                is_newer && is_former(*other, section)
+            })
+        };
+        if is_current
+            || is_of_earlier_boot && is_before(self.state.boot, time_ms)
+            || has_successor()
+        {
+            return self.follow_late_row(id, schema, time_ms);
         }
 
         if !is_occasional(&schema.section) {
             self.end(time_ms - 1, is_former);
         }
         self.state.section(id, schema).phase = SectionPhase::Current;
+    }
+
+    /// Ends the section that the late rows of this name had before, and notes that they have this one now.
+    fn follow_late_row(&mut self, id: u64, schema: &Arc<Schema>, time_ms: i64) {
+        let Self { source, seals, spill, .. } = *self;
+        if is_occasional(&schema.section)
+            || self.state.section(id, schema).phase == SectionPhase::Late
+        {
+            return;
+        }
+        for (&other, section) in &mut self.state.sections {
+            if section.phase == SectionPhase::Late && section.schema.section() == schema.section {
+                section.phase = SectionPhase::Ended;
+                add_marker(section, time_ms - 1, seals);
+                encode_young_if_due(source, other, section, spill, seals);
+            }
+        }
+
+        let current_boot = self.state.boot;
+        let section = self.state.section(id, schema);
+        if section.phase != SectionPhase::Current {
+            section.phase = SectionPhase::Late;
+
+            // A section that was not known when its boot ended has no marker for that yet.
+            let boot_end_ms = began_ms(current_boot) - 1;
+            if is_before(current_boot, time_ms) && section.span.end_ms.max(time_ms) < boot_end_ms {
+                add_marker(section, boot_end_ms, seals);
+            }
+        }
     }
 
     /// Ends the sections of this name, and their anomaly scores, for a row without values of the schema `id`.
@@ -88,7 +135,7 @@ impl StaleMarking<'_> {
             && section.phase != SectionPhase::Ended
             && time_ms < section.span.end_ms
         {
-            if section.phase == SectionPhase::Unknown {
+            if section.phase != SectionPhase::Current {
                 section.phase = SectionPhase::Ended;
             }
             add_marker(section, time_ms - 1, seals);
@@ -135,6 +182,17 @@ impl StaleMarking<'_> {
             }
         }
     }
+}
+
+/// Returns the time in a boot's id, by its host's clock.
+fn began_ms(boot: BootId) -> i64 {
+    i64::try_from(boot.0 >> BOOT_RANDOM_BITS).unwrap_or(0)
+}
+
+/// Returns whether a row can be from before this boot. If not, the host's clock was set back between two boots, and
+/// the one with the lower id is the later.
+fn is_before(boot: BootId, time_ms: i64) -> bool {
+    (0..TIME_BEHIND_MAX_MS).contains(&(began_ms(boot) - time_ms))
 }
 
 fn add_marker(section: &mut HeadSection, time_ms: i64, seals: u64) {
@@ -188,6 +246,8 @@ fn first_word(section: &str) -> &str {
     section.split('.').next().unwrap_or(section)
 }
 
+/// See [`BootId::begun`].
+const BOOT_RANDOM_BITS: u32 = 80;
 /// How far back a query looks for a series' last sample.
 const LOOKBACK_MS: u64 = 300_000;
 
@@ -309,6 +369,41 @@ mod tests {
         }
         assert_eq!(samples(&store, "node_0").split_off(1), [(4_999, STALE), (59_999, STALE)]);
         assert_eq!(samples(&store, "node_1").last(), Some(&(60_000, 7)));
+    }
+
+    /// What had come and gone during an outage stayed for five minutes, or until the outage ended.
+    #[test]
+    fn spooled_rows_end_each_other_and_end_with_their_boot() {
+        let place = Place::new("spooled-boots");
+        let (store, mut writer, _) = place.open();
+        let mut seq = 0;
+        let mut put = |metric: &str, boot_s: i64, seconds: std::ops::Range<i64>| {
+            let mut one = schema(1);
+            one.columns[0].name = metric.to_owned();
+            writer.schema(&one).unwrap();
+            let boot = BootId::begun((T0 + boot_s * 1000).cast_unsigned(), 0);
+            for second in seconds {
+                seq += 1;
+                writer
+                    .frame(&row_of(&one, (HOST, boot, seq), T0 + second * 1000, (&[7], &[1])))
+                    .unwrap();
+            }
+            writer.commit(T0).unwrap();
+        };
+
+        // The outage is from 3 s to 60 s, and the agent starts again at 30 s.
+        put("before", 0, 0..3);
+        put("live", 30, 60..63);
+        put("first", 0, 10..13);
+        put("second", 0, 20..23);
+        put("third", 30, 31..34);
+        put("live", 30, 40..41);
+        for (metric, end_ms) in
+            [("before", 29_999), ("first", 19_999), ("second", 29_999), ("third", 39_999)]
+        {
+            assert_eq!(samples(&store, metric).first(), Some(&(end_ms, STALE)), "{metric}");
+        }
+        assert_eq!(samples(&store, "live").len(), 1, "it has no marker");
     }
 
     /// A process that died had its last values until others were chosen.

@@ -1,5 +1,7 @@
 //! Which interfaces and disks an agent reports, where it is told so and where there are too many.
 
+#![expect(clippy::unwrap_used, reason = "a failed step should stop the test where it happens")]
+
 use std::fs;
 use strobe_tests::{Folder, run};
 
@@ -51,6 +53,7 @@ fn the_flags_of_node_exporter_select_devices() {
         ("--collector.netclass.ignored-devices=^(cali|lo)", state, "eth0"),
         ("", reads, "sda sdb"),
         ("--collector.diskstats.device-exclude=^sdb$", reads, "sda sda1 loop0"),
+        ("--collector.diskstats.ignored-devices=^sd", reads, "loop0"),
         ("--collector.diskstats.device-include=^sda", reads, "sda sda1"),
     ] {
         let (is_ok, text, error) = once(&host, flags);

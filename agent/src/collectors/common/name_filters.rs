@@ -31,11 +31,16 @@ impl NameFilters {
                 "agent.netdev.device_exclude",
             )?,
             netclass: DevicePattern::excluding(settings, "agent.netclass.ignored_devices")?,
-            diskstats: DevicePattern::of(
+            diskstats: match DevicePattern::of(
                 settings,
                 "agent.diskstats.device_include",
                 "agent.diskstats.device_exclude",
-            )?,
+            )? {
+                DevicePattern::Unset => {
+                    DevicePattern::excluding(settings, "agent.diskstats.ignored_devices")?
+                }
+                set => set,
+            },
         })
     }
 }

@@ -20,6 +20,7 @@ use super::common::{
     Collector, DiscoveredFiles, FileRoots, GAUGE, Guest, NumberedSource, SECOND_MS, column,
 };
 use crate::kernel::sysfs::read_text;
+use crate::shared_sort::SharedSort;
 use finder::{FoundGuest, GuestFinder};
 use guest::{ReadingPass, SELDOM_READINGS, WatchedGuest};
 use names::{CONTAINERD_STATES, CONTAINERD_TASKS, NameLookup, NameSource};
@@ -196,8 +197,10 @@ impl Containers {
         }
 
         let mut started = std::mem::take(&mut self.finder.started);
-        if let Some(listed) = self.finder.listed.take() {
-            let new = self.replace_guests(listed, &mut lookup);
+        if let Some(mut listed) = self.finder.listed.take() {
+            // The kernel numbers groups in the order of their creation.
+            listed.shared_sort_by_key(|found| found.inode);
+            let new = self.replace_guests(&listed, &mut lookup);
             if !self.finder.sees_starts() && 0 < self.readings {
                 started = new;
             }
@@ -223,7 +226,7 @@ impl Containers {
     /// Makes the listed groups its guests. Returns those that are new.
     fn replace_guests(
         &mut self,
-        listed: Vec<FoundGuest>,
+        listed: &[FoundGuest],
         lookup: &mut NameLookup<'_>,
     ) -> Vec<FoundGuest> {
         let mut unknown: HashMap<&str, u64> =

@@ -337,9 +337,15 @@ pub(super) fn parse_podman(file: &[u8]) -> impl Iterator<Item = (String, GuestNa
 pub(super) fn parse_containerd(file: &[u8], id: &str) -> GuestNames {
     let annotations = JsonValue(file).member("annotations").unwrap_or(JsonValue(b""));
     let cri = |key| annotations.text_of(&format!("io.kubernetes.cri.{key}"));
+
+    // Before containerd 2.0 a sandbox does not name its image. Without one, `image!=""` would drop the pod's network.
+    let pause = cri("container-type").filter(|kind| kind == "sandbox").map(|_| "pause".to_owned());
     GuestNames {
         name: annotations.text_of("nerdctl/name").unwrap_or_else(|| id.to_owned()),
-        image: cri("image-name").or_else(|| cri("podsandbox.image-name")).unwrap_or_default(),
+        image: cri("image-name")
+            .or_else(|| cri("podsandbox.image-name"))
+            .or(pause)
+            .unwrap_or_default(),
         namespace: cri("sandbox-namespace").unwrap_or_default(),
         pod: cri("sandbox-name").unwrap_or_default(),
         container: cri("container-name").unwrap_or_default(),

@@ -1,5 +1,4 @@
 //! Hosts made of files, and the series that come of them.
-#![expect(clippy::indexing_slicing, reason = "a test may panic")]
 
 use super::*;
 use std::collections::{BTreeMap, HashSet};
@@ -305,7 +304,7 @@ fn a_pod_has_its_network_once_and_the_host_s_is_left_out() {
             &format!(r#"{{"process":{{"env":["A=b"]}},"annotations":{{{annotations}{own}}}}}"#),
         );
     };
-    bundle(5, "");
+    bundle(5, r#","io.kubernetes.cri.container-type":"sandbox""#);
     for number in [1, 9] {
         bundle(
             number,
@@ -323,7 +322,7 @@ fn a_pod_has_its_network_once_and_the_host_s_is_left_out() {
     let series = host.read();
     assert_eq!(
         labels_of(&series, "network_receive_bytes_total"),
-        [format!("eth0,{},shop,cart-0", id(5))]
+        [format!("pause,eth0,{},shop,cart-0", id(5))]
     );
     let seen = labels_of(&series, "last_seen");
     assert_eq!(seen.len(), 5);

@@ -54,7 +54,10 @@ impl Host {
             let valid = || (0..row.values.len()).filter(is_valid);
             let number = |at: usize| {
                 let Column { name, labels, .. } = &schema.columns[at];
-                let device = u64::from_str_radix(&labels.value("device").unwrap()[4..], 16);
+                let device = u64::from_str_radix(
+                    labels.value("device").unwrap().trim_start_matches("cali"),
+                    16,
+                );
                 let metric: u64 = name.split('_').nth(2).unwrap().parse().unwrap();
                 device.unwrap() * METRICS as u64 + metric
             };
