@@ -12,7 +12,8 @@ pub(super) fn mark_schema_sent(sent: &mut HashSet<SchemaId>, id: SchemaId) -> bo
     sent.insert(id)
 }
 
-const SCHEMAS_SENT_MAX: usize = 1024;
+/// More than the largest host has in use, and less than half of a broker's, since the spool has a stream of its own.
+const SCHEMAS_SENT_MAX: usize = 2000;
 
 #[cfg(test)]
 mod tests {

@@ -145,7 +145,7 @@ impl StoreState {
 
         // A row without any value is how an agent says that the section has ceased to exist.
         if row.valid().iter().all(|bits| *bits == 0) {
-            marking.end_section(id, &schema.section, time_ms);
+            marking.end_section(id, schema, time_ms);
             return 0;
         }
 

@@ -5,7 +5,7 @@
 
 use super::remote_staging::RemoteStaging;
 use super::revision::Revision;
-use super::section::{HeadSection, RestingSection};
+use super::section::{HeadSection, RestingSection, SectionPhase};
 use crate::TimeRange;
 use crate::compact::coverage::FrameCoverage;
 use crate::names::{LabelFilter, SectionSchema};
@@ -132,9 +132,16 @@ impl SourceState {
         }
     }
 
-    /// Puts to rest the sections that have no unsealed rows and no samples since `since_ms`.
+    /// Puts to rest the sections that have no unsealed rows and no samples since `since_ms`. Those that have ended
+    /// do not wait that long if they take much memory, as on a host whose containers come and go.
     pub(crate) fn rest_idle_sections(&mut self, since_ms: i64, schemas: &SchemaCatalog) {
-        self.rest_sections(|section| section.span.end_ms < since_ms, schemas);
+        let has_ended = |section: &HeadSection| section.phase == SectionPhase::Ended;
+        let ended = self.sections.values().filter(|section| has_ended(section));
+        let is_crowded = ENDED_BYTES_MAX < ended.map(|section| section.schema_bytes).sum();
+        let is_idle = |section: &HeadSection| {
+            section.span.end_ms < since_ms || is_crowded && has_ended(section)
+        };
+        self.rest_sections(is_idle, schemas);
     }
 
     /// Puts to rest those of the selected sections that have no unsealed rows.
@@ -196,3 +203,6 @@ impl SeriesSource {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+/// More than an hour of a host's lists of processes.
+const ENDED_BYTES_MAX: usize = 64 << 20;

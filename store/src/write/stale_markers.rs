@@ -110,28 +110,45 @@ impl StaleMarking<'_> {
         }
 
         let current_boot = self.state.boot;
+        let namesakes =
+            self.state.sections.values().filter(|it| it.schema.section() == schema.section);
+        let successor_ms = namesakes.map(|it| it.span.start_ms).filter(|ms| time_ms < *ms).min();
         let section = self.state.section(id, schema);
         if section.phase != SectionPhase::Current {
             section.phase = SectionPhase::Late;
+            let last_ms = section.span.end_ms.max(time_ms);
+
+            // It may be the last of the spool. The rows that follow it have come already, and could not end it.
+            if let Some(successor_ms) = successor_ms.filter(|ms| last_ms < ms - 1) {
+                add_marker(section, successor_ms - 1, seals);
+            }
 
             // A section that was not known when its boot ended has no marker for that yet.
             let boot_end_ms = began_ms(current_boot) - 1;
-            if is_before(current_boot, time_ms) && section.span.end_ms.max(time_ms) < boot_end_ms {
+            if is_before(current_boot, time_ms) && last_ms < boot_end_ms {
                 add_marker(section, boot_end_ms, seals);
             }
         }
     }
 
     /// Ends the sections of this name, and their anomaly scores, for a row without values of the schema `id`.
-    pub(crate) fn end_section(&mut self, id: u64, name: &str, time_ms: i64) {
-        let is_of = |section: &str| section.strip_prefix("score.").unwrap_or(section) == name;
+    pub(crate) fn end_section(&mut self, id: u64, schema: &Arc<Schema>, time_ms: i64) {
+        let is_of =
+            |section: &str| section.strip_prefix("score.").unwrap_or(section) == schema.section;
+        let is_known =
+            self.state.sections.contains_key(&id) || self.state.resting.contains_key(&id);
         self.end(time_ms - 1, |_, section| {
             section.span.end_ms <= time_ms && is_of(section.schema.section())
         });
 
         // A row that was spooled ends its section at its own time, although the section has later markers or rows.
+        // One that comes before the spool may be the first that is heard of its section.
         let Self { source, seals, spill, .. } = *self;
-        if let Some(section) = self.state.sections.get_mut(&id)
+        if !is_known {
+            let section = self.state.section(id, schema);
+            section.phase = SectionPhase::Ended;
+            add_marker(section, time_ms - 1, seals);
+        } else if let Some(section) = self.state.sections.get_mut(&id)
             && section.phase != SectionPhase::Ended
             && time_ms < section.span.end_ms
         {
@@ -397,13 +414,29 @@ mod tests {
         put("first", 0, 10..13);
         put("second", 0, 20..23);
         put("third", 30, 31..34);
-        put("live", 30, 40..41);
-        for (metric, end_ms) in
-            [("before", 29_999), ("first", 19_999), ("second", 29_999), ("third", 39_999)]
-        {
+        put("fourth", 30, 40..43);
+        for (metric, end_ms) in [
+            ("before", 29_999),
+            ("first", 19_999),
+            ("second", 29_999),
+            ("third", 39_999),
+            ("fourth", 59_999),
+        ] {
             assert_eq!(samples(&store, metric).first(), Some(&(end_ms, STALE)), "{metric}");
         }
-        assert_eq!(samples(&store, "live").len(), 1, "it has no marker");
+        assert_eq!(samples(&store, "live"), [], "it has no marker");
+    }
+
+    #[test]
+    fn a_section_can_end_before_its_spooled_rows_come() {
+        let place = Place::new("end-first");
+        let (store, mut writer, _) = place.open();
+        writer.schema(&schema(2)).unwrap();
+        writer
+            .frame(&row_of(&schema(2), (HOST, BootId(1), 9), T0 + 9_000, (&[0, 0], &[0])))
+            .unwrap();
+        write(&mut writer, HOST, 0..3);
+        assert_eq!(samples(&store, "node_0"), [(8_999, STALE)]);
     }
 
     /// A process that died had its last values until others were chosen.

@@ -194,7 +194,7 @@ impl DenseRun {
         let passed = run::now() - began;
         Ok(PhaseCost {
             bytes_per_s: (self.relay.sent_bytes() - bytes_before) as f64 / passed.as_secs_f64(),
-            agent_core_percent: Duration::from_nanos(agent_ns()? - ns_before)
+            agent_core_percent: Duration::from_nanos(agent_ns()?.saturating_sub(ns_before))
                 .div_duration_f64(passed)
                 * 100.0,
             agent_kib_max,
