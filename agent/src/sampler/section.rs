@@ -257,12 +257,16 @@ impl SectionPart {
 
     /// Finds out where the values of its columns are now, and which columns have gone.
     fn locate_values(&mut self, wanted: &WantedColumns) {
-        self.runs.clear();
-        self.ending.clear();
+        let before = std::mem::take(&mut self.runs);
+        let mut was_live =
+            before.iter().flat_map(|run| run.columns.clone().map(|_| run.source.is_some()));
+        self.ending.retain(|at| wanted.find(self.column_ids[*at]).is_none());
+
         for (at, id) in self.column_ids.iter().enumerate() {
             let found = wanted.find(*id);
-            let had_value = self.valid[at / 8] >> (at % 8) & 1 == 1 && self.values[at] != STALE;
-            if found.is_none() && had_value {
+
+            // Even without a value in the last row: a device's files go before it is missed.
+            if was_live.next() == Some(true) && found.is_none() {
                 self.ending.push(at);
             }
 

@@ -101,12 +101,14 @@ impl StaleMarking<'_> {
         {
             return;
         }
-        for (&other, section) in &mut self.state.sections {
-            if section.phase == SectionPhase::Late && section.schema.section() == schema.section {
+        if let Some(other) = self.predecessor(id, schema, time_ms)
+            && let Some(section) = self.state.sections.get_mut(&other)
+        {
+            if section.phase == SectionPhase::Late {
                 section.phase = SectionPhase::Ended;
-                add_marker(section, time_ms - 1, seals);
-                encode_young_if_due(source, other, section, spill, seals);
             }
+            add_marker(section, time_ms - 1, seals);
+            encode_young_if_due(source, other, section, spill, seals);
         }
 
         let current_boot = self.state.boot;
@@ -129,6 +131,24 @@ impl StaleMarking<'_> {
                 add_marker(section, boot_end_ms, seals);
             }
         }
+    }
+
+    /// Returns the section that a late row replaces: that of the late row before, or else the one that was current
+    /// when the outage began, whose marker is at the outage's end.
+    fn predecessor(&self, id: u64, schema: &Schema, time_ms: i64) -> Option<u64> {
+        let own = self.state.sections.get(&id)?;
+        let is_first_row = own.phase != SectionPhase::Current || time_ms < own.span.start_ms;
+        let others = || {
+            let all = self.state.sections.iter();
+            all.filter(|(other, it)| **other != id && it.schema.section() == schema.section)
+        };
+
+        let late = others().find(|(_, it)| it.phase == SectionPhase::Late);
+        let found = late.or_else(|| {
+            let begun = others().filter(|(_, it)| is_first_row && it.span.start_ms < time_ms);
+            begun.max_by_key(|(_, it)| it.span.start_ms).filter(|(_, it)| time_ms <= it.span.end_ms)
+        });
+        found.map(|(other, _)| *other)
     }
 
     /// Ends the sections of this name, and their anomaly scores, for a row without values of the schema `id`.
@@ -416,7 +436,7 @@ mod tests {
         put("third", 30, 31..34);
         put("fourth", 30, 40..43);
         for (metric, end_ms) in [
-            ("before", 29_999),
+            ("before", 9_999),
             ("first", 19_999),
             ("second", 29_999),
             ("third", 39_999),

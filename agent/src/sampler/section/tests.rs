@@ -15,6 +15,8 @@ struct Host {
     known: HashSet<SchemaId>,
     /// The series that have not ended, by the name of their part.
     live: BTreeMap<String, BTreeSet<u64>>,
+    /// A device that has its columns, but no values.
+    unreadable: Option<usize>,
 }
 
 /// What one change has cost.
@@ -29,7 +31,7 @@ impl Host {
         let mut table = SchemaTableState::new();
         table.has_sealed_rows = has_sealed_rows;
         let section = SampledSection::new("net", ScoringMode::On);
-        Self { section, table, known: HashSet::new(), live: BTreeMap::new() }
+        Self { section, table, known: HashSet::new(), live: BTreeMap::new(), unreadable: None }
     }
 
     /// Each column's value is the number of its series.
@@ -44,7 +46,8 @@ impl Host {
 
         let mut cost = Cost::default();
         let mut pass = ScoringPass::new(TickTime { wall_ns: 0, boottime_ns: 0 });
-        self.section.emit(|_, at| Some(series(at)), &mut pass, &mut |row| {
+        let value = |_, at| (self.unreadable != Some(devices[at / METRICS])).then(|| series(at));
+        self.section.emit(value, &mut pass, &mut |row| {
             let schema = self.table.schema(row.id).unwrap();
             if self.known.insert(row.id) {
                 cost.schema_bytes += pack(&schema).len();
@@ -103,6 +106,16 @@ fn a_replaced_interface_costs_little() {
         named_columns += cost.named_columns;
     }
     assert!(named_columns < changes * METRICS * 5, "{named_columns}");
+}
+
+#[test]
+fn a_device_that_is_unreadable_before_it_goes_is_ended() {
+    let (mut host, mut devices) = (Host::new(true), (0..100).collect::<Vec<_>>());
+    host.tick(&devices);
+    host.unreadable = Some(7);
+    host.tick(&devices);
+    devices.remove(7);
+    host.tick(&devices);
 }
 
 #[test]
