@@ -104,7 +104,8 @@ fn two_senders_of_one_series_are_reported_but_a_new_key_is_not() {
 /// 200 old samples went to one broker and every second one to another. After a restart their sum was 300.
 #[test]
 fn a_sample_that_is_sent_to_two_brokers_counts_once_or_is_warned_of() {
-    let (mut all, clients) = cluster("series-owners", &[]);
+    // Only rollups can count a sample twice, and by default raw samples would stay.
+    let (mut all, clients) = cluster("series-owners", &["--set", "broker.retention=7d"]);
     let start_ms = now_ms() - 20 * 86_400_000;
     let times: Vec<i64> = (0..200).map(|at| start_ms + at * 1000).collect();
     let half: Vec<i64> = times.iter().copied().step_by(2).collect();
