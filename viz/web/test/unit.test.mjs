@@ -8,6 +8,7 @@ const terms = await load("pages/host/terms");
 const charts = await load("pages/host/chart-specs");
 const bursts = await load("pages/host/burst-charts");
 const consumers = await load("pages/host/consumers");
+const ranking = await load("ui/ranked/ranking");
 const attention = await load("pages/fleet/attention");
 const fleetSort = await load("pages/fleet/sort");
 const machines = await load("pages/fleet/machines");
@@ -408,44 +409,20 @@ test("of machines those that are down come first and those out of use last", () 
   assert.equal(machines.isListed(one("x", "enrolled")), true);
 });
 
-test("the busiest come first, whoever was named in a part of the window counts with that part, and others are last", () => {
-  const one = (labels, values, times = [10, 20, 30, 40]) => ({ metric: "", labels, times, values });
-  const found = consumers.topConsumers("process", [10, 20, 30, 40], {
-    cpu: [
-      one({ comm: "other" }, [9, 9, 9, 9]),
-      one({ comm: "a", pid: "1" }, [0.5, 0.5, 0.5, 0.5]),
-      one({ comm: "b", pid: "2" }, [1.2, 1.2], [30, 40]),
-      one({ cgroup: "/x" }, [9, 9, 9, 9]),
-    ],
-    memory: [one({ comm: "a", pid: "1" }, [5, 6]), one({ comm: "c", pid: "3" }, [7])],
-    disk: [one({ comm: "b", pid: "2" }, [100]), one({ comm: "b", pid: "2" }, [1, 11])],
-  });
-  assert.deepEqual(
-    found.map((user) => [user.name, user.cpu, user.memory, user.disk, user.isOthers]),
-    [
-      ["b (2)", 0.6, null, 111, false],
-      ["a (1)", 0.5, 6, null, false],
-      ["c (3)", null, 7, null, false],
-      ["All others", 9, null, null, true],
-    ],
-  );
-  assert.deepEqual(found[0].cpuTrend, [null, null, 1.2, 1.2]);
-  const young = consumers.topConsumers("process", [10, 20, 30, 40], {
-    cpu: [one({ comm: "a", pid: "1" }, [0.5], [40])],
-    memory: [],
-    disk: [],
-  });
-  assert.equal(young[0].cpu, 0.5, "what is not known of the time before is no idleness");
-  assert.deepEqual(consumers.topConsumers("cgroup", [10], { cpu: [], memory: [], disk: [] }), []);
-  const [group] = consumers.topConsumers("cgroup", [10], {
-    cpu: [one({ cgroup: "/system.slice/a.slice/b.service" }, [1], [10])],
-    memory: [],
-    disk: [],
-  });
-  assert.deepEqual(
-    [group.name, group.parent, group.detail],
-    ["b.service", "a.slice", "/system.slice/a.slice/b.service"],
-  );
+test("a sum of processes has what is known of each, and no peak", () => {
+  const one = (cpu, cpuTrend, memory) => ({ cpu, cpuTrend, memory, memoryPeak: memory, disk: null });
+  const sum = consumers.sumConsumers([one(0.5, [null, 1, null], 5), one(null, [], 7), one(1, [2, 2, null], null)]);
+  assert.deepEqual([sum.cpu, sum.cpuTrend, sum.memory, sum.memoryPeak, sum.disk], [1.5, [2, 3, null], 12, null, null]);
+});
+
+test("a ranked table sorts either way, with unknown values last and equal ones by name", () => {
+  const rows = Object.entries({ a10: 1, b: null, a9: 1, c: 2 });
+  const columns = [{ key: "value", sortValue: ([, value]) => value }, { key: "trend" }];
+  const nameOf = ([name]) => name;
+  const sorted = (sort) => ranking.sortRows(rows, ranking.parseOrder(sort, columns), nameOf).map(nameOf);
+  assert.deepEqual(sorted("value"), ["c", "a9", "a10", "b"]);
+  assert.deepEqual(sorted("-value"), ["a9", "a10", "c", "b"]);
+  assert.equal(ranking.parseOrder("trend", columns), null);
 });
 
 test("brokers that do not answer are named, and a broker by itself is none of them", () => {

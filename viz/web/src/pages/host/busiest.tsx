@@ -1,132 +1,188 @@
-// The tables of the busiest processes and control groups.
+// The tables of a host's processes and control groups.
 
 import type { VNode } from "preact";
-import { useQuery } from "../../api/query";
-import { currentWindow, selectionKey, type TimeSelection } from "../../app/time-selection";
+import type { QueryResult } from "../../api/query";
+import type { ChartSubject } from "../../app/log-links";
 import { ApproximationMark } from "../../charts/approximation-mark";
 import { Sparkline } from "../../charts/sparkline";
 import { format, percent } from "../../ui/format";
-import { type Consumer, type ConsumerKind, loadConsumers } from "./consumers";
+import { highest } from "../../ui/ranked/ranking";
+import { type RankedColumn, RankedTable } from "../../ui/ranked/table";
+import { CONSUMER_SERIES, type Consumer, type ConsumerKind, type Consumers, sumConsumers } from "./consumers";
+import { type UsageChart, UsageDetails } from "./usage-details";
 
-interface TableSpec {
+interface ConsumerCardProps {
   kind: ConsumerKind;
-  title: string;
-  column: string;
-  description: string;
-  emptyText: string;
+  instance: string;
+  query: QueryResult<Consumers | null>;
 }
 
-interface ConsumerTableProps {
-  spec: TableSpec;
-  consumers: Consumer[] | undefined;
-  approximations: string[] | undefined;
-  error: string | null;
-}
-
-const REFRESH_MS = 10_000;
-const TABLES: readonly TableSpec[] = [
-  {
-    kind: "process",
-    title: "Busiest processes",
-    column: "Process",
-    description: "Average CPU over the window as a share of one core, resident memory, and disk throughput.",
-    emptyText: "This host reports no processes. To enable it, add “process” to agent.collectors.enable.",
-  },
-  {
-    kind: "cgroup",
-    title: "Busiest control groups",
+const WORDS = {
+  process: { title: "Processes", column: "Process", plural: "processes", subject: "Processes of one name are summed." },
+  cgroup: {
+    title: "Control groups",
     column: "Control group",
-    description: "The same figures for each leaf control group: a service, a container or a session.",
-    emptyText:
-      "This host reports no control groups. To enable it, add “cgroup” to agent.collectors.enable. The kernel must support them.",
+    plural: "control groups",
+    subject: "Each is a service, a container or a session.",
   },
-];
+};
+const FIGURES = "CPU, as a share of one core, and disk are averages over the time range; memory is at its end.";
+const SHOWN_COUNT = 10;
+/** So many of the largest are listed even if they are idle. */
+const LARGEST_COUNT = 3;
 
-export function Busiest({ instance, selection }: { instance: string | undefined; selection: TimeSelection }): VNode {
-  const { data, error } = useQuery(
-    (signal) => loadConsumers(instance!, currentWindow(selection), signal),
-    [instance, selectionKey(selection)],
-    {
-      everyMs: selection.fixed ? undefined : REFRESH_MS,
-      retryMs: REFRESH_MS,
-      isEnabled: instance !== undefined,
-      keepsData: true,
-    },
-  );
-
-  return (
-    <section class="busy" aria-labelledby="group-busy">
-      <h2 id="group-busy">Busiest</h2>
-      <div class="grid">
-        {TABLES.map((spec) => (
-          <ConsumerTable
-            key={spec.kind}
-            spec={spec}
-            consumers={data?.[spec.kind]}
-            approximations={data?.approximations}
-            error={error}
-          />
-        ))}
+export function ConsumerCard({ kind, instance, query: { data, error } }: ConsumerCardProps): VNode {
+  const { title, plural, subject } = WORDS[kind];
+  const id = `busy-${kind}`;
+  if (!data || error) {
+    const off = `This host reports no ${plural} in this time range. To enable them, add “${kind}” to agent.collectors.enable.`;
+    return (
+      <div class="collapsed-card">
+        <h3 id={id}>{title}</h3>
+        <p role="status">{error ? `Cannot load this table: ${error}` : data === null ? off : "Loading…"}</p>
       </div>
-    </section>
+    );
+  }
+
+  const sumOthers = (hidden: Consumer[]) => {
+    const rest = hidden.concat(data.others ?? []);
+    return rest.length > 0 ? sumConsumers(rest) : null;
+  };
+  const details = (consumer: Consumer) => (
+    <UsageDetails
+      charts={chartsOf(kind, instance, consumer)}
+      coverage={data.coverage}
+      subject={logSubject(kind, instance, consumer)}
+    >
+      {kind === "cgroup" && <span class="hint">{consumer.name}</span>}
+    </UsageDetails>
   );
-}
-
-function ConsumerTable({ spec, consumers, approximations, error }: ConsumerTableProps): VNode {
-  const id = `busy-${spec.kind}`;
-  const rows = error ? [] : (consumers ?? []);
-  const cpuMax = Math.max(0.01, ...rows.flatMap(({ cpuTrend }) => cpuTrend.map((value) => value ?? 0)));
-  const note = error ? `Cannot load this table: ${error}` : consumers ? spec.emptyText : "Loading…";
-
   return (
-    <article class="panel">
+    <RankedTable
+      name={kind}
+      labelledBy={id}
+      plural={plural}
+      columns={columnsOf(kind, data.named)}
+      defaultSort="cpu"
+      rows={data.named}
+      keyOf={({ name }) => name}
+      searchText={({ name, pids }) => `${name} ${pids.join(" ")}`}
+      shownCount={SHOWN_COUNT}
+      pinned={highest(data.named, LARGEST_COUNT, ({ memoryPeak }) => memoryPeak)}
+      sumOthers={sumOthers}
+      details={details}
+    >
       <div class="card-title">
-        <h3 id={id}>{spec.title}</h3>
-        {rows.length > 0 && <ApproximationMark approximations={approximations} />}
+        <h3 id={id}>{title}</h3>
+        <ApproximationMark approximations={data.approximations} />
       </div>
-      <p class="explain">{spec.description}</p>
-      <table aria-labelledby={id} hidden={rows.length === 0}>
-        <thead>
-          <tr>
-            <th scope="col">{spec.column}</th>
-            <th scope="col" class="line">
-              <span class="sr">CPU over time</span>
-            </th>
-            <th scope="col">CPU</th>
-            <th scope="col">Memory</th>
-            <th scope="col" class="disk">
-              Disk
-            </th>
-          </tr>
-        </thead>
-        <tbody>
-          {rows.map((consumer) => (
-            <ConsumerRow key={consumer.detail} consumer={consumer} cpuMax={cpuMax} />
-          ))}
-        </tbody>
-      </table>
-      <p class="note" role="status" hidden={rows.length > 0}>
-        {rows.length === 0 && note}
-      </p>
-    </article>
+      <p class="explain">{`${subject} ${FIGURES}`}</p>
+    </RankedTable>
   );
 }
 
-function ConsumerRow({ consumer, cpuMax }: { consumer: Consumer; cpuMax: number }): VNode {
+/** A control group's name without its parents, or the name of processes with their id or number. */
+export function consumerTitle(kind: ConsumerKind, { name, pids }: Consumer): string {
+  if (kind === "cgroup") return name.split("/").at(-1) || name;
+  return `${name} (${pids.length === 1 ? pids[0] : `${pids.length} processes`})`;
+}
+
+/** Such as `200 MiB of 256 MiB`. The limit is left out where there is no room. */
+export function withLimit(text: string, limit: string | false): VNode {
   return (
-    <tr data-others={consumer.isOthers || undefined}>
-      <th scope="row" title={consumer.detail}>
-        <span class="who">
-          {consumer.parent && <span class="parent">{consumer.parent}/</span>}
-          {consumer.name}
-        </span>
-      </th>
-      <td class="line">
-        <Sparkline values={consumer.cpuTrend} max={cpuMax} />
-      </td>
-      <td>{percent(consumer.cpu)}</td>
-      <td>{format(consumer.memory, "bytes")}</td>
-      <td class="disk">{format(consumer.disk, "bytes/s")}</td>
-    </tr>
+    <>
+      {text}
+      {limit && <span class="limit"> of {limit}</span>}
+    </>
   );
+}
+
+function columnsOf(kind: ConsumerKind, consumers: Consumer[]): RankedColumn<Consumer>[] {
+  const cpuMax = consumers.reduce((most, { cpuTrend }) => Math.max(most, ...cpuTrend.map((cpu) => cpu ?? 0)), 0.01);
+  const title = (consumer: Consumer) => {
+    const parent = kind === "cgroup" && consumer.name.split("/").at(-2);
+    return (
+      <span title={consumer.name}>
+        {parent && <span class="parent">{parent}/</span>}
+        {consumerTitle(kind, consumer)}
+      </span>
+    );
+  };
+  const throttled: RankedColumn<Consumer> = {
+    key: "throttled",
+    title: "Throttled",
+    hiddenOn: "phone",
+    sortValue: (row) => row.throttled,
+    cell: (row) => percent(row.throttled),
+  };
+
+  return [
+    {
+      key: "name",
+      title: WORDS[kind].column,
+      isAscending: true,
+      sortValue: (row) => consumerTitle(kind, row),
+      cell: title,
+    },
+    {
+      key: "trend",
+      title: "CPU over time",
+      kind: "trend",
+      hiddenOn: "tablet",
+      cell: (row) => <Sparkline values={row.cpuTrend} max={cpuMax} />,
+    },
+    { key: "cpu", title: "CPU", sortValue: (row) => row.cpu, cell: (row) => percent(row.cpu) },
+    ...(kind === "cgroup" ? [throttled] : []),
+    {
+      key: "memory",
+      title: "Memory",
+      sortValue: (row) => row.memory,
+      cell: (row) => withLimit(format(row.memory, "bytes"), !!row.memoryLimit && format(row.memoryLimit, "bytes")),
+    },
+    {
+      key: "peak",
+      title: "Peak",
+      hiddenOn: "phone",
+      sortValue: (row) => row.memoryPeak,
+      cell: (row) => format(row.memoryPeak, "bytes"),
+    },
+    {
+      key: "disk",
+      title: "Disk",
+      hiddenOn: "phone",
+      sortValue: (row) => row.disk,
+      cell: (row) => format(row.disk, "bytes/s"),
+    },
+  ];
+}
+
+function chartsOf(kind: ConsumerKind, instance: string, { name }: Consumer): UsageChart[] {
+  const { label, cpu, memory, read, written } = CONSUMER_SERIES[kind];
+  const own = `{instance=${JSON.stringify(instance)},${label}=${JSON.stringify(name)}}`;
+  const rate = (metric: string, range: string) => `rate(${metric}${own}${range})`;
+  return [
+    { title: "CPU", unit: "percent", lines: (range) => ({ Used: `sum by (pid) (${rate(cpu, range)})` }) },
+    {
+      title: "Memory",
+      unit: "bytes",
+      lines: (range) => ({
+        Used: `max by (pid) (max_over_time(${memory}${own}${range}))`,
+        Limit: `max(strobe_${kind}_memory_limit_bytes${own})`,
+      }),
+    },
+    {
+      title: "Disk",
+      unit: "bytes/s",
+      lines: (range) => ({ Read: `sum(${rate(read, range)})`, Written: `sum(${rate(written, range)})` }),
+    },
+  ];
+}
+
+/** The journal and syslog name a stream after its service or program. Without one, the search widens to the host. */
+function logSubject(kind: ConsumerKind, instance: string, consumer: Consumer): ChartSubject {
+  const service = kind === "cgroup" ? consumerTitle(kind, consumer).replace(/\.service$/, "") : consumer.name;
+  return {
+    labels: { instance: [instance] },
+    logQuery: `{instance=${JSON.stringify(instance)}, service_name=${JSON.stringify(service)}}`,
+  };
 }

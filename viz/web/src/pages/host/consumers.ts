@@ -1,119 +1,153 @@
-// Finds the processes and control groups that used the most CPU in a window.
+// Loads what the processes or the control groups of a host used in a window. Processes of one name are summed.
 //
 // The agent reports a few dozen by name and sums the rest as "other", so together they add up to the host's total.
 // One that was reported by name for only part of the window counts with that part.
 
-import { hostSelector, queryRange, type Series } from "../../api/promql";
+import { queryFigures, queryFiguresAt, valuesAtSteps, valuesBy } from "../../api/figures";
+import type { Series } from "../../api/promql";
 import type { TimeWindow } from "../../app/time-window";
+import { type Coverage, loadCoverage, stepRange, stepsOf, wholeRange } from "./coverage";
 
 export type ConsumerKind = "process" | "cgroup";
 
 export interface Consumer {
+  /** The name of the processes, or the path of the control group. */
   name: string;
-  /** The parent control group, shown where there is room. */
-  parent: string;
-  /** The full name, for a tooltip. */
-  detail: string;
+  pids: string[];
   /** The mean over the window, in cores. */
   cpu: number | null;
   cpuTrend: (number | null)[];
+  /** The share of its CPU quota's periods in which it was throttled. */
+  throttled: number | null;
+  /** At the end of the window. */
   memory: number | null;
+  memoryPeak: number | null;
+  memoryLimit: number | null;
+  /** The mean of bytes read and written a second. */
   disk: number | null;
-  /** The sum of all that are not reported by name. */
-  isOthers: boolean;
 }
 
-export interface Consumers extends Record<ConsumerKind, Consumer[]> {
+export interface Consumers {
+  named: Consumer[];
+  /** What the agent does not report by name. */
+  others: Consumer | undefined;
+  coverage: Coverage;
   approximations: string[];
 }
 
-interface Usage {
-  cpu: readonly Series[];
-  memory: readonly Series[];
-  disk: readonly Series[];
-}
+/** The label that names a consumer, and its metrics. */
+export const CONSUMER_SERIES = {
+  process: {
+    label: "comm",
+    cpu: "strobe_process_cpu_seconds_total",
+    memory: "strobe_process_resident_bytes",
+    read: "strobe_process_read_bytes_total",
+    written: "strobe_process_written_bytes_total",
+  },
+  cgroup: {
+    label: "cgroup",
+    cpu: "strobe_cgroup_cpu_seconds_total",
+    memory: "strobe_cgroup_memory_bytes",
+    read: "strobe_cgroup_io_read_bytes_total",
+    written: "strobe_cgroup_io_written_bytes_total",
+  },
+};
 
-const SHOWN_MAX = 10;
-const POINTS = 44;
-/** A rate needs 2 samples, and the agent may report these only every 15 s. */
-const RATE_SECONDS_MIN = 60;
+const OTHERS = "other";
+const TREND_POINTS = 44;
+const PEAK_POINTS = 200;
 
+/** Returns null if the host reported none of this kind in the window. */
 export async function loadConsumers(
+  kind: ConsumerKind,
   instance: string,
-  { from, to }: TimeWindow,
+  window: TimeWindow,
   signal: AbortSignal,
-): Promise<Consumers> {
-  const seconds = (to - from) / 1000;
-  const step = Math.max(1, Math.ceil(seconds / POINTS));
-  const load = (query: string) => queryRange(query, { start: from / 1000, end: to / 1000, step }, signal);
-  const rate = (metric: string) => `rate(${hostSelector(metric, instance)}[${Math.max(RATE_SECONDS_MIN, 2 * step)}s])`;
+): Promise<Consumers | null> {
+  const { label, cpu } = CONSUMER_SERIES[kind];
+  const host = `{instance=${JSON.stringify(instance)}}`;
+  const coverage = await loadCoverage(cpu + host, window, signal);
+  if (!coverage) return null;
 
-  const [cpu, memory, read, written] = await Promise.all([
-    load(rate("strobe_(process|cgroup)_cpu_seconds_total")),
-    load(hostSelector("strobe_process_resident_bytes|strobe_cgroup_memory_bytes", instance)),
-    load(rate("strobe_process_read_bytes_total|strobe_cgroup_io_read_bytes_total")),
-    load(rate("strobe_process_written_bytes_total|strobe_cgroup_io_written_bytes_total")),
+  const steps = stepsOf(coverage, TREND_POINTS);
+  const [{ series, approximations }, trends] = await Promise.all([
+    queryFiguresAt(figureQueries(kind, host, coverage), coverage.to, signal),
+    queryFigures({ cpu: `sum by (${label}) (rate(${cpu}${host}${stepRange(coverage, steps)}))` }, steps, signal),
   ]);
-  const times = Array.from({ length: Math.floor(seconds / step) + 1 }, (_, i) => from / 1000 + i * step);
-  const usage = { cpu: cpu.series, memory: memory.series, disk: [...read.series, ...written.series] };
+
+  const nameOf = (labels: Series["labels"]) => labels[label] ?? "";
+  const cpus = valuesBy(series.cpu, nameOf);
+  const throttled = valuesBy(series.throttled, nameOf);
+  const memories = valuesBy(series.memory, nameOf);
+  const peaks = valuesBy([...series.memory, ...series.peakOfOne, ...series.peakOfSum], nameOf);
+  const limits = valuesBy(series.memoryLimit, nameOf);
+  const disks = valuesBy([...series.read, ...series.written], nameOf, (a, b) => a + b);
+  const cpuTrends = new Map(trends.series.cpu.map((one) => [nameOf(one.labels), valuesAtSteps(one, steps)]));
+
+  const all = [...pidsByName(series.members, nameOf)].map(([name, pids]) => ({
+    name,
+    pids,
+    cpu: cpus.get(name) ?? null,
+    cpuTrend: cpuTrends.get(name) ?? [],
+    throttled: throttled.get(name) ?? null,
+    memory: memories.get(name) ?? null,
+    memoryPeak: peaks.get(name) ?? null,
+    memoryLimit: limits.get(name) ?? null,
+    disk: disks.get(name) ?? null,
+  }));
+  const others = all.find(({ name }) => name === OTHERS);
+  return { named: all.filter((one) => one !== others), others, coverage, approximations };
+}
+
+/** Adds consumers up. Their peaks were at different times, and their limits are their own, so the sum has neither. */
+export function sumConsumers(consumers: readonly Consumer[]): Consumer {
+  const sum = (read: (consumer: Consumer) => number | null | undefined) => {
+    const known = consumers.flatMap((consumer) => read(consumer) ?? []);
+    return known.length > 0 ? known.reduce((a, b) => a + b) : null;
+  };
+  const pointCount = consumers.reduce((most, { cpuTrend }) => Math.max(most, cpuTrend.length), 0);
   return {
-    process: topConsumers("process", times, usage),
-    cgroup: topConsumers("cgroup", times, usage),
-    approximations: [cpu, memory, read, written].flatMap((result) => result.approximations),
+    name: OTHERS,
+    pids: [],
+    cpu: sum(({ cpu }) => cpu),
+    cpuTrend: Array.from({ length: pointCount }, (_, at) => sum(({ cpuTrend }) => cpuTrend[at])),
+    throttled: null,
+    memory: sum(({ memory }) => memory),
+    memoryPeak: null,
+    memoryLimit: null,
+    disk: sum(({ disk }) => disk),
   };
 }
 
-/** The top consumers by CPU and then by memory, followed by the sum of the others. */
-export function topConsumers(kind: ConsumerKind, times: readonly number[], usage: Usage): Consumer[] {
-  const consumers = new Map<string, Consumer>();
-  const forEachOf = (series: readonly Series[], apply: (consumer: Consumer, one: Series) => void) => {
-    for (const one of series) {
-      const name = one.labels[kind === "cgroup" ? "cgroup" : "comm"];
-      if (name === undefined) continue;
-      const key = JSON.stringify([name, one.labels["pid"]]);
-      if (!consumers.has(key)) consumers.set(key, newConsumer(name, one.labels["pid"], times));
-      apply(consumers.get(key)!, one);
-    }
+function figureQueries(kind: ConsumerKind, host: string, coverage: Coverage) {
+  const { label, cpu, memory, read, written } = CONSUMER_SERIES[kind];
+  const range = wholeRange(coverage);
+  const rate = (metric: string) => `sum by (${label}) (rate(${metric}${host}${range}))`;
+  const memorySum = `sum by (${label}) (${memory}${host})`;
+  const peakStepMs = Math.max(coverage.intervalMs, stepsOf(coverage, PEAK_POINTS).step * 1000);
+
+  return {
+    members: `group by (${label}, pid) (last_over_time(${cpu}${host}${range}))`,
+    cpu: rate(cpu),
+    memory: memorySum,
+    read: rate(read),
+    written: rate(written),
+
+    // The peak of a sum is known only at steps, and one process may have been higher between them.
+    peakOfSum: `max_over_time(${memorySum}[${coverage.to - coverage.from}ms:${peakStepMs}ms])`,
+    peakOfOne: `max by (${label}) (max_over_time(${memory}${host}${range}))`,
+
+    // Only control groups have these, so they are empty for processes.
+    memoryLimit: `max by (${label}) (strobe_${kind}_memory_limit_bytes${host})`,
+    throttled: `${rate(`strobe_${kind}_cpu_throttled_periods_total`)} / ${rate(`strobe_${kind}_cpu_periods_total`)}`,
   };
+}
 
-  forEachOf(usage.cpu, (consumer, series) => {
-    consumer.cpuTrend = valuesAt(times, series);
-  });
-  forEachOf(usage.memory, (consumer, { values }) => {
-    consumer.memory = values.at(-1) ?? null;
-  });
-  forEachOf(usage.disk, (consumer, { values }) => {
-    consumer.disk = (consumer.disk ?? 0) + (values.at(-1) ?? 0);
-  });
-
-  // The mean is over the time that has any samples: a host that was added a moment ago was not idle before.
-  const all = [...consumers.values()];
-  const coveredCount = times.filter((_, i) => all.some(({ cpuTrend }) => cpuTrend[i] !== null)).length;
-  for (const consumer of all) {
-    const known = consumer.cpuTrend.filter((value) => value !== null);
-    if (known.length > 0) consumer.cpu = known.reduce((a, b) => a + b) / coveredCount;
+function pidsByName(members: Series[], nameOf: (labels: Series["labels"]) => string): Map<string, string[]> {
+  const pids = new Map<string, string[]>();
+  for (const { labels } of members) {
+    if (!pids.has(nameOf(labels))) pids.set(nameOf(labels), []);
+    if (labels["pid"]) pids.get(nameOf(labels))!.push(labels["pid"]);
   }
-
-  const named = all.filter(({ isOthers }) => !isOthers).sort(byUsage);
-  const others = all.filter(({ isOthers }) => isOthers);
-  if (named.length === 0 && others.every(({ cpu }) => cpu === null)) return [];
-  return [...named.slice(0, SHOWN_MAX), ...others];
-}
-
-function newConsumer(name: string, pid: string | undefined, times: readonly number[]): Consumer {
-  const blank = { parent: "", cpu: null, cpuTrend: times.map(() => null), memory: null, disk: null, isOthers: false };
-  if (pid !== undefined) return { ...blank, name: `${name} (${pid})`, detail: `${name}, process ${pid}` };
-  if (name === "other") return { ...blank, name: "All others", detail: "", isOthers: true };
-
-  const path = name.split("/").filter(Boolean);
-  return { ...blank, name: path.at(-1) ?? name, parent: path.at(-2) ?? "", detail: name };
-}
-
-function byUsage(a: Consumer, b: Consumer): number {
-  return (b.cpu ?? 0) - (a.cpu ?? 0) || (b.memory ?? 0) - (a.memory ?? 0) || a.name.localeCompare(b.name, "en");
-}
-
-function valuesAt(times: readonly number[], series: Series): (number | null)[] {
-  const byMs = new Map(series.times.map((time, i) => [Math.round(time * 1000), series.values[i]!]));
-  return times.map((time) => byMs.get(Math.round(time * 1000)) ?? null);
+  return pids;
 }

@@ -27,14 +27,16 @@ import { Switch } from "../../ui/button";
 import { DialogOutlet } from "../../ui/dialog";
 import { HostAlerts, useHostAlerts } from "./alerts";
 import { BurstList, BurstPanel } from "./bursts";
-import { Busiest } from "./busiest";
+import { ConsumerCard } from "./busiest";
 import { ChartSection } from "./chart-section";
 import { GROUPS } from "./chart-specs";
+import { loadConsumers } from "./consumers";
 import { Containers } from "./containers";
 import { HostFeed } from "./feed";
 import { HostHeader } from "./header";
 import { describeLastWeek, useLastWeek } from "./last-week";
 import { HostLogs } from "./logs";
+import { useUsage } from "./use-usage";
 
 const INFO_REFRESH_MS = 5000;
 /** The part of a lost host's window that comes after its last sample, so that the end of the lines is visible. */
@@ -105,6 +107,8 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
   const { from, to } = currentWindow(selection);
   const events = useStrobeMarks({ fromMs: from, toMs: to }, info && [info.instance], info ? EVENT_KINDS : []);
   const lastWeek = useLastWeek(id, selection, week !== null);
+  const processes = useUsage(info?.instance, selection, (...args) => loadConsumers("process", ...args));
+  const cgroups = useUsage(info?.instance, selection, (...args) => loadConsumers("cgroup", ...args));
   const cursorMs = useSignal<number | null>(null);
   const chartProps = {
     marks: alerts.data?.marks,
@@ -130,7 +134,15 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
           {GROUPS.map((group, index) => (
             <Fragment key={group.title}>
               <ChartSection group={group} feed={feed} lastWeek={lastWeek.charts} {...chartProps} />
-              {index === 0 && <Busiest instance={info?.instance} selection={selection} />}
+              {index === 0 && info && (
+                <section aria-labelledby="group-processes">
+                  <h2 id="group-processes">Processes</h2>
+                  <div class="column">
+                    <ConsumerCard kind="process" instance={info.instance} query={processes} />
+                    <ConsumerCard kind="cgroup" instance={info.instance} query={cgroups} />
+                  </div>
+                </section>
+              )}
               {index === 0 && info && <Containers instance={info.instance} selection={selection} />}
             </Fragment>
           ))}

@@ -1,0 +1,4 @@
+// Finding out what is wrong and what caused it, in one browser against one Strobe. Numbers are compared with PromQL.
+// Build the program first. With STROBE_SCREENS=FOLDER, the layout checks also save pictures.
+
+import "./diagnosis/processes.mjs";
