@@ -85,7 +85,10 @@ pub(crate) fn tick(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreErr
 fn follow_clock_back(maintenance: &mut Maintenance, now_ms: i64) {
     let at_most = |due_ms: i64, wait_ms: i64| due_ms.min(now_ms.saturating_add(wait_ms));
 
-    maintenance.sealed_ms = maintenance.sealed_ms.min(now_ms);
+    // A seal is due at once. Rows that are older than the next cut would otherwise wait for up to ten minutes more.
+    if now_ms < maintenance.sealed_ms {
+        maintenance.sealed_ms = i64::MIN;
+    }
     maintenance.retry_ms = at_most(maintenance.retry_ms, RETRY_MS);
     maintenance.retention_due_ms = at_most(maintenance.retention_due_ms, RETENTION_EVERY_MS);
     maintenance.rewrite_due_ms = at_most(maintenance.rewrite_due_ms, REWRITE_RETRY_MS);

@@ -225,6 +225,19 @@ fn sealing_and_the_size_cap_go_on_when_the_clock_is_set_back() {
     assert!(0 < counts.segments_capped, "{counts:?}");
 }
 
+/// The time of the correction counted as that of a seal, so older rows stayed in the head until the next one.
+#[test]
+fn rows_are_sealed_at_once_after_the_clock_is_set_back() {
+    let place = Place::new("clock-back-seal");
+    let (store, mut writer, _) = place.open();
+    settle(&mut writer, T0 + 86_400_000);
+
+    write(&mut writer, HOST, 0..60);
+    settle(&mut writer, T0 + 720_000);
+
+    assert_eq!(store.counts().blocks_sealed, 1);
+}
+
 #[test]
 fn hosts_that_are_gone_do_not_slow_a_seal_down() {
     let place = Place::new("gone-hosts");
