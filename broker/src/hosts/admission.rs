@@ -51,6 +51,7 @@ pub(crate) struct AdmissionRound<'a> {
     hosts: &'a HostService,
     confirmed: OnceCell<Result<Arc<GrantTable>, String>>,
     caught_up: OnceCell<()>,
+    refreshed: OnceCell<()>,
     /// The names that were given out in this round.
     named: BTreeSet<String>,
 
@@ -64,6 +65,7 @@ impl<'a> AdmissionRound<'a> {
             hosts,
             confirmed: OnceCell::new(),
             caught_up: OnceCell::new(),
+            refreshed: OnceCell::new(),
             named: BTreeSet::new(),
             fleet: OnceCell::new(),
         }
@@ -156,7 +158,10 @@ impl<'a> AdmissionRound<'a> {
     fn vet(&mut self, mut hello: Hello) -> Result<Hello, ServiceError> {
         let id = HostId(hello.host);
         let GrantService { registry, plane, .. } = self.service;
-        if !registry.grants().hosts.contains_key(&id) {
+        if registry.grants().hosts.contains_key(&id) {
+            // The host may have been renamed just before its broker failed, which the last refresh has not seen.
+            self.refreshed.get_or_init(|| drop(self.service.refresh()));
+        } else {
             self.caught_up.get_or_init(|| {
                 plane.try_to_catch_up(CATCH_UP_MAX);
                 drop(self.service.refresh());
