@@ -131,6 +131,28 @@ fn a_damaged_wal_record_warns_but_a_torn_tail_does_not() {
     }
 }
 
+/// A power failure kept the later records of an unfinished commit and not its first, which was reported as a loss.
+#[test]
+fn a_hole_in_an_unfinished_commit_is_no_damage() {
+    for committed in [0, 1] {
+        let dir = TestDir::in_memory("log-wal-hole");
+        let mut test = TestStore::open(&dir);
+        state::lock(&test.store.shared.wal).create_store().unwrap();
+        (0..committed).for_each(|_| _ = test.add(&run("api", 0..1)));
+        let extents = fs::read(dir.join(EXTENTS_FILE)).unwrap();
+        let hole_at = usize::try_from(test.store.wal_end().offset).unwrap() + 30;
+
+        test.add(&run("web", 0..1));
+        test.add(&run("web", 1..2));
+        drop(test);
+        fs::write(dir.join(EXTENTS_FILE), extents).unwrap();
+        flip(&files_named(&dir, "log")[0], hole_at);
+
+        assert_eq!(check(&dir).unwrap().damage, [""; 0]);
+        assert_eq!(recent_warnings(&TestStore::open(&dir)), [""; 0]);
+    }
+}
+
 fn listing_warnings(test: &TestStore, at_ns: i64) -> Vec<String> {
     let snapshot = test.store.snapshot();
     snapshot.streams(&[], at_ns..at_ns + 1).unwrap();

@@ -24,6 +24,8 @@ use strobe_wire::logs::varint;
 #[derive(Debug, Default)]
 pub(crate) struct WalExtents {
     by_number: BTreeMap<u64, WalExtent>,
+    /// Whether they were read from an intact file.
+    is_known: bool,
     file: Option<File>,
 }
 
@@ -37,9 +39,22 @@ impl WalExtents {
     /// Reads the extents of the files after `sealed_through`.
     pub(crate) fn load(dir: &StoreDirectory, sealed_through: u64) -> Self {
         let saved = fs::read(dir.root.join(EXTENTS_FILE)).ok().and_then(|bytes| decode(&bytes));
+        let is_known = saved.is_some();
         let mut by_number = saved.unwrap_or_default();
         by_number.retain(|&number, _| number > sealed_through);
-        Self { by_number, file: None }
+        Self { by_number, is_known, file: None }
+    }
+
+    /// Records that a new store has committed nothing, so that a crash in its first commit is not taken for damage.
+    pub(crate) fn begin(&mut self, dir: &StoreDirectory) {
+        self.save(dir);
+        self.file.iter().for_each(|file| drop(file.sync_data()));
+    }
+
+    /// Returns how many bytes of a file were committed, or `None` if the extents do not tell.
+    pub(crate) fn committed_bytes(&self, number: u64) -> Option<u64> {
+        let is_newest = self.is_known && self.numbers().all(|listed| listed < number);
+        self.by_number.get(&number).map(|extent| extent.bytes).or_else(|| is_newest.then_some(0))
     }
 
     /// Returns the files' numbers, in ascending order.

@@ -67,6 +67,7 @@ impl Wal {
             return Err(JournalError::Locked { path: self.dir.root.clone() }.into());
         }
         Manifest::default().save(&self.dir)?;
+        self.extents.begin(&self.dir);
         self.dir.write_version()?;
         Ok(self.journal.insert(journal))
     }
@@ -178,8 +179,10 @@ impl ValidBytes {
         let path = dir.wal_file(number);
         let valid_bytes = FILE_HEADER_BYTES + self.0;
 
-        // A crash tears only the end of a file, so no valid record follows there.
-        match damage.iter().find(|place| place.path == path && place.offset < valid_bytes) {
+        // The pages of an unfinished commit reach the disk in any order, so a valid record may follow a hole in it.
+        // Without the extents, only damage that no valid record follows can pass for that.
+        let suspect_bytes = extents.committed_bytes(number).unwrap_or(u64::MAX).min(valid_bytes);
+        match damage.iter().find(|place| place.path == path && place.offset < suspect_bytes) {
             Some(place) => Err(damaged(&path, format!("at byte {}: {}", place.offset, place.why))),
             None => extents.check(dir, number, valid_bytes),
         }
