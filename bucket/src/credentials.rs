@@ -1,8 +1,9 @@
 //! Finds S3 keys, and renews them.
 //!
-//! The first source that is set up is used: a named file, the environment, web identity, AWS's shared file, and the
-//! instance metadata service if that is enabled.
+//! The first source that is set up is used: a named file, the environment, web identity, AWS's shared file, the
+//! instance metadata service if that is enabled, and the endpoint that ECS or EKS gives a container.
 
+use crate::container_endpoint::ContainerEndpoint;
 use crate::error::{BucketError, io_error};
 use jiff::Timestamp;
 use rusty_s3::Credentials;
@@ -66,11 +67,23 @@ impl CredentialCache {
         Ok(held.insert(self.load(now_s).or_else(|why| valid.ok_or(why))?).keys.clone())
     }
 
-    /// Loads the keys again after a refusal. Returns whether they have changed.
-    pub(crate) fn renew(&self, now: Timestamp) -> bool {
-        let Ok(new) = self.load(now.as_second()) else { return false };
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        held.replace(new.clone()).is_none_or(|old| old.keys != new.keys)
+    /// Loads the keys again after a refusal with this error code. Returns whether another attempt may succeed.
+    pub(crate) fn renew(&self, code: &str, now: Timestamp) -> bool {
+        let now_s = now.as_second();
+        let old = self.held.lock().unwrap_or_else(PoisonError::into_inner).clone();
+
+        // Temporary keys are different at each request for them, but have the same rights. They are still replaced now
+        // and then, because a revoked session is merely denied too.
+        let lacks_rights = old.as_ref().is_some_and(|old| old.expires_s.is_some())
+            && !BAD_KEY_CODES.contains(&code);
+        if lacks_rights && old.as_ref().is_some_and(|old| (now_s - old.loaded_s).abs() < RELOAD_S) {
+            return false;
+        }
+
+        let Ok(new) = self.load(now_s) else { return false };
+        let has_changed = old.is_none_or(|old| old.keys != new.keys);
+        *self.held.lock().unwrap_or_else(PoisonError::into_inner) = Some(new);
+        has_changed && !lacks_rights
     }
 
     fn load(&self, loaded_s: i64) -> Result<HeldKeys, BucketError> {
@@ -98,11 +111,14 @@ impl CredentialCache {
         {
             return self.read_file(&path).map(lasting);
         }
-        if !self.sources.may_use_metadata {
-            return Err(BucketError::Refused(NO_KEYS.to_owned()));
-        }
-        let json: serde_json::Value =
-            serde_json::from_str(&self.ask_metadata()?).unwrap_or_default();
+
+        let answer = if self.sources.may_use_metadata {
+            self.ask_metadata()?
+        } else {
+            let endpoint = ContainerEndpoint::of(&self.sources.environment)?;
+            self.ask_container(&endpoint.ok_or_else(|| BucketError::Refused(NO_KEYS.to_owned()))?)?
+        };
+        let json: serde_json::Value = serde_json::from_str(&answer).unwrap_or_default();
         temporary_keys(&|name| json.get(name)?.as_str(), loaded_s)
     }
 
@@ -142,6 +158,17 @@ impl CredentialCache {
             "STS",
             agent.post(url).config().timeout_global(Some(TIMEOUT)).build().send_form(form),
         )
+    }
+
+    fn ask_container(&self, endpoint: &ContainerEndpoint) -> Result<String, BucketError> {
+        // A proxy would see the token and the keys, and could not reach an address of this machine anyway.
+        let agent = (self.sources.connect)(None).map_err(BucketError::Refused)?;
+        let mut request = agent.get(endpoint.url.as_str());
+        if let Some(token) = &endpoint.authorization {
+            request = request.header("authorization", token);
+        }
+        let request = request.config().timeout_global(Some(TIMEOUT)).max_redirects(0).build();
+        read_answer("the container's endpoint", request.call())
     }
 
     /// Speaks IMDSv2.
@@ -246,12 +273,34 @@ fn read_answer(
         .take_while(char::is_ascii_alphanumeric)
         .take(80)
         .collect();
-    match response.status().as_u16() {
+    let status = response.status().as_u16();
+    let why = format!("no credentials from {who}: {status} {code}");
+    match status {
         200 => Ok(text),
-        status => Err(BucketError::Refused(format!("no credentials from {who}: {status} {code}"))),
+        408 | 429 | 500.. => Err(BucketError::Unavailable(why)),
+        _ if PASSING_CODES.contains(&code.as_str()) => Err(BucketError::Unavailable(why)),
+        _ => Err(BucketError::Refused(why)),
     }
 }
 
+/// The refusals of S3 that say that the keys themselves are no good.
+const BAD_KEY_CODES: [&str; 6] = [
+    "ExpiredToken",
+    "InvalidAccessKeyId",
+    "InvalidToken",
+    "InvalidTokenId",
+    "SignatureDoesNotMatch",
+    "TokenRefreshRequired",
+];
+/// The errors that STS sends with status 400 although they may pass. The last two say that it could not check the
+/// token with its issuer.
+const PASSING_CODES: [&str; 5] = [
+    "Throttling",
+    "ThrottlingException",
+    "RequestLimitExceeded",
+    "IDPCommunicationError",
+    "InvalidIdentityToken",
+];
 /// How long keys without an expiry are used before their source is read again.
 const RELOAD_S: i64 = 60;
 const TIMEOUT: Duration = Duration::from_secs(5);

@@ -12,6 +12,7 @@
 //! restores. Nothing here decodes or decrypts a file.
 #![doc(hidden)]
 
+mod container_endpoint;
 mod content;
 mod credentials;
 mod directory;

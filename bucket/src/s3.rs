@@ -146,7 +146,7 @@ impl S3Client {
             )),
             why => why,
         })?;
-        let listed = ListObjectsV2::parse_response(&text).map_err(|_| {
+        let listed = ListObjectsV2::parse_response(&in_aws_namespace(&text)).map_err(|_| {
             BucketError::Unavailable(format!("{} returned no valid S3 listing", self.server))
         })?;
         let name =
@@ -219,15 +219,14 @@ impl S3Client {
         }
 
         let region = response.headers().get("x-amz-bucket-region").and_then(|it| it.to_str().ok());
-        match (
-            self.explain(key, response.status().as_u16(), &String::from_utf8_lossy(&body)),
-            region,
-        ) {
+        let text = String::from_utf8_lossy(&body);
+        let code = xml_text(&text, "Code").unwrap_or_default();
+        match (self.explain(key, response.status().as_u16(), &text), region) {
             (BucketError::Refused(why), Some(region)) if region != self.bucket.region() => {
                 Err(BucketError::Refused(format!("{why}; the bucket's region is {region}")))
             }
             (BucketError::Refused(why), _)
-                if was_skewed || self.credentials.renew(self.server_time()) =>
+                if was_skewed || self.credentials.renew(code, self.server_time()) =>
             {
                 Err(BucketError::Unavailable(why))
             }
@@ -264,6 +263,18 @@ impl S3Client {
     }
 }
 
+/// Replaces a listing's XML namespace by AWS's, the only one that the parser accepts. Google Cloud Storage has another,
+/// and some servers none.
+fn in_aws_namespace(listing: &str) -> String {
+    let content =
+        listing.split_once("<ListBucketResult").and_then(|(_, rest)| rest.split_once('>'));
+    match content {
+        Some((_, content)) => format!("<ListBucketResult xmlns=\"{AWS_NAMESPACE}\">{content}"),
+        None => listing.to_owned(),
+    }
+}
+
+const AWS_NAMESPACE: &str = "http://s3.amazonaws.com/doc/2006-03-01/";
 /// A whole piece at 250 kbit/s.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(270);
 const RANGE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -85,6 +85,95 @@ fn a_web_identity_is_traded_for_keys_once() {
     assert_eq!(has_token, [false, true, true]);
 }
 
+/// Gives out other keys at each request, after the errors in `failures`.
+fn with_web_identity(
+    mock: &MockS3,
+    dir: &TestDir,
+    mut failures: Vec<Reply>,
+    fault: impl Fn(&str) -> Option<Reply> + Send + 'static,
+) -> ArchiveTarget {
+    fs::write(dir.join("token"), "jwt").unwrap();
+    let mut issued = 0;
+    mock.set_fault(move |request| {
+        if !request.contains("WebIdentityToken") {
+            return fault(request);
+        }
+        issued += 1;
+        let keys = format!(
+            "<AccessKeyId>KEY{issued}</AccessKeyId><SecretAccessKey>B</SecretAccessKey>\
+             <Expiration>2999-01-01T00:00:00Z</Expiration>"
+        );
+        failures.pop().or(Some(Reply(200, keys.into())))
+    });
+    mock.target_with(&format!("AWS_WEB_IDENTITY_TOKEN_FILE={}/token", dir.display()), false)
+}
+
+/// Renewed keys made the denial look like an outage, which stopped all uploads.
+#[test]
+fn a_denial_stays_one_although_each_renewal_gives_other_keys() {
+    let (mock, dir) = (MockS3::start(), TestDir::new("denied"));
+    let target = with_web_identity(&mock, &dir, Vec::new(), |_| Some(error(403, "AccessDenied")));
+    assert!(matches!(target.put("a".into(), "body".into()), Err(BucketError::Refused(_))));
+    assert_eq!(mock.state().requests.len(), 2);
+}
+
+#[test]
+fn temporary_keys_that_have_expired_early_are_replaced() {
+    let (mock, dir) = (MockS3::start(), TestDir::new("expired"));
+    let expire_first =
+        |request: &str| request.contains("KEY1/").then(|| error(400, "ExpiredToken"));
+    assert_eq!(put(&with_web_identity(&mock, &dir, Vec::new(), expire_first)), Ok(()));
+}
+
+#[test]
+fn passing_errors_of_sts_are_retried_and_others_are_not() {
+    let (mock, dir) = (MockS3::start(), TestDir::new("sts"));
+    let passing =
+        vec![error(400, "IDPCommunicationError"), error(400, "Throttling"), error(503, "")];
+    assert_eq!(put(&with_web_identity(&mock, &dir, passing, |_| None)), Ok(()));
+
+    let denied = with_web_identity(&mock, &dir, vec![error(403, "AccessDenied")], |_| None);
+    assert_eq!(put(&denied), Err("no credentials from STS: 403 AccessDenied".to_owned()));
+}
+
+#[test]
+fn a_container_gets_keys_from_its_endpoint_unless_others_are_set() {
+    let (mock, dir) = (MockS3::start(), TestDir::new("container"));
+    fs::write(dir.join("token"), "from-file\n").unwrap();
+    mock.set_fault(|request| {
+        let keys = r#"{"AccessKeyId":"OF-POD","SecretAccessKey":"s","Token":"t"}"#;
+        let status = if request.contains("authorization: from-file") { 200 } else { 401 };
+        request.starts_with("GET /v1/credentials").then(|| Reply(status, keys.into()))
+    });
+    let container = format!(
+        "AWS_CONTAINER_CREDENTIALS_FULL_URI={}/v1/credentials AWS_CONTAINER_AUTHORIZATION_TOKEN=unused \
+         AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE={}/token",
+        mock.url,
+        dir.display()
+    );
+
+    for (more, key) in [("", "OF-POD/"), (" AWS_ACCESS_KEY_ID=OWN AWS_SECRET_ACCESS_KEY=s", "OWN/")]
+    {
+        put(&mock.target_with(&(container.clone() + more), false)).unwrap();
+        assert!(mock.state().requests.last().unwrap().contains(key));
+    }
+}
+
+#[test]
+fn listings_are_read_in_any_namespace() {
+    let mock = MockS3::start();
+    for namespace in [" xmlns='http://doc.s3.amazonaws.com/2006-03-01'", ""] {
+        let listing = format!(
+            "<?xml version='1.0' encoding='UTF-8'?><ListBucketResult{namespace}><Name>b</Name><Prefix>p/</Prefix>\
+             <KeyCount>2</KeyCount><IsTruncated>false</IsTruncated><Contents><Key>p/a</Key><Generation>17</Generation>\
+             <MetaGeneration>1</MetaGeneration><Size>4</Size></Contents>\
+             <CommonPrefixes><Prefix>p/folder/</Prefix></CommonPrefixes></ListBucketResult>"
+        );
+        mock.set_fault(move |_| Some(Reply(200, listing.clone().into())));
+        assert_eq!(mock.target().list("").unwrap(), [("a".into(), 4), ("folder".into(), 0)].into());
+    }
+}
+
 #[test]
 fn instance_metadata_is_asked_only_if_enabled() {
     let mock = MockS3::start();
