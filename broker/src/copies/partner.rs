@@ -21,6 +21,8 @@ pub(super) struct PartnerKeeper<'a> {
     failing_since: Option<Instant>,
     /// Brokers that are not tried again before a time, and why.
     avoided: BTreeMap<u64, (Instant, String)>,
+    /// Former partners that have failed while they were up, and from when each is preferred to one that works again.
+    distrusted: BTreeMap<u64, Instant>,
     contacted_at: Instant,
     asked_shortfall_at: Option<Instant>,
 }
@@ -32,6 +34,7 @@ impl<'a> PartnerKeeper<'a> {
             runs,
             failing_since: None,
             avoided: BTreeMap::new(),
+            distrusted: BTreeMap::new(),
             contacted_at: monotonic(),
             asked_shortfall_at: None,
         }
@@ -236,8 +239,12 @@ impl<'a> PartnerKeeper<'a> {
         let is_failing = self.failing_ms() > patience_ms && self.service.open_link().is_none();
         self.avoided.retain(|_, (until, _)| monotonic() < *until);
 
-        let ranked = placement::rank(&view.table.brokers, own).into_iter();
-        for holder in ranked.filter(|id| view.stage(*id) == MemberStage::Voter) {
+        self.distrusted.retain(|_, until| monotonic() < *until);
+
+        // A broker that has failed before is no reason to leave a partner that works, but is better than none.
+        let mut ranked = placement::rank(&view.table.brokers, own);
+        ranked.sort_by_key(|id| self.distrusted.contains_key(id) && Some(*id) != current);
+        for holder in ranked.into_iter().filter(|id| view.stage(*id) == MemberStage::Voter) {
             if Some(holder) == current && !is_failing {
                 return None;
             }
@@ -251,10 +258,7 @@ impl<'a> PartnerKeeper<'a> {
             }
 
             if let Some(failed) = current.filter(|_| is_failing && is_current_up) {
-                self.avoided.insert(
-                    failed,
-                    (monotonic() + RETURN_AFTER, format!("copying to broker {failed} has failed")),
-                );
+                self.distrusted.insert(failed, monotonic() + RETURN_AFTER);
             }
             return Some(holder);
         }
