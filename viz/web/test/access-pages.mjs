@@ -17,6 +17,7 @@ import {
   startGuardedStrobe,
 } from "./access-kit.mjs";
 import { checkAccessibility, launch, visitPage } from "./browser-kit.mjs";
+import { panelOf, saveDashboard } from "./dashboard-kit.mjs";
 import { clientOf, startWebhook, until } from "./strobe-kit.mjs";
 
 const HOST = "web-1";
@@ -341,3 +342,32 @@ for (const [width, colorScheme] of [
     await visit(null, "#/access", walk, { colorScheme, viewport: { width, height: 800 }, reducedMotion: "reduce" });
   });
 }
+
+// The reload at the end of a session dropped the dashboard's draft.
+test("a dashboard's unsaved edits come back after the session has ended, but not for another user", async () => {
+  for (const name of ["editor", "next-editor"]) await strobe.addUser(name, "operator");
+  const path = await saveDashboard(strobe, { panels: [panelOf("timeseries", "Load", "node_load1")] });
+  const act = async (page) => {
+    const returnAs = async (name) => {
+      await strobe.postForm("users/set", { name: "editor", disabled: "true" });
+      await sees(page, "Your session has ended");
+      await strobe.postForm("users/set", { name: "editor", disabled: "false" });
+      await signIn(page, name);
+    };
+    await signIn(page, "editor");
+    await press(page, "Edit");
+    await press(page, "Add row");
+    await press(page, "Add panel");
+    await fill(page, { Title: "Half done" });
+
+    await returnAs("editor");
+    assert.equal(await field(page, "Title").inputValue(), "Half done");
+    await press(page, "Apply");
+    await sees(page, "New row");
+
+    await returnAs("next-editor");
+    await page.getByRole("button", { name: "Edit", exact: true }).waitFor();
+    assert.ok(!(await page.content()).includes("Half done"));
+  };
+  await visitPage(kit.browser, path, act, { at: strobe.url, ...REFUSALS });
+});

@@ -14,6 +14,7 @@ import { showLocation, visit } from "./router";
 import { ROUTES } from "./routes";
 import { leaveSignOutNote } from "./sign-out-note";
 import { startTheme } from "./theme";
+import { storeUnsavedWork } from "./unsaved-work";
 
 /** A busy broker may be slow to say who is signed in. Live pages wait no longer than this. */
 const FIRST_CHECK_MS_MAX = 1500;
@@ -51,6 +52,7 @@ function superviseConnection(): void {
 
 function onAccountChange(before: RequesterDescription): void {
   if (!visit.value) return;
+  if (before.identity !== null) storeUnsavedWork(before.identity);
   live.stop();
   visit.value = null;
 

@@ -4,6 +4,7 @@ import type { VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { parseHash } from "../../../app/links";
 import { link, visit } from "../../../app/router";
+import { offerUnsavedWork } from "../../../app/unsaved-work";
 import type { PanelEnvironment } from "../../../charts/panel-frame";
 import type { Dashboard, Panel } from "../../../dashboards/model";
 import { Actions, Button } from "../../../ui/button";
@@ -36,6 +37,14 @@ export interface EditorProps {
   reload(): Promise<void>;
 }
 
+/** What is kept of the editor when a session ends. */
+export interface UnsavedDashboard {
+  baseVersion: number;
+  draft: Dashboard;
+  /** The panel whose editor was open. */
+  panel: Panel | null;
+}
+
 const UNDO_STEPS_MAX = 100;
 const NEW_PANEL = { title: "New panel", datasource: DATA_SOURCES.promql, targets: [{ refId: "A", expr: "" }] };
 const NEW_ROW = { type: "row", title: "New row", collapsed: false };
@@ -47,7 +56,12 @@ export function Editor(props: EditorProps): VNode {
   const [showsSettings, setShowsSettings] = useState(false);
   const isChanged = draft !== props.original;
   const existing = allPanels(draft.panels).find(({ id }) => id === panel?.id);
-  useLeaveWarning(isChanged || (panel !== null && panel !== firstPanel));
+  const isUnsaved = isChanged || (panel !== null && panel !== firstPanel);
+  useLeaveWarning(isUnsaved);
+  useLayoutEffect(() => {
+    const work: UnsavedDashboard = { baseVersion: base.version, draft, panel };
+    return isUnsaved ? offerUnsavedWork(`dashboard ${base.uid}`, work) : undefined;
+  }, [isUnsaved, draft, panel]);
 
   const setPanels = (panels: Panel[]) => change({ ...draft, panels });
   const applyPanel = (changed: Panel) => {
@@ -147,7 +161,9 @@ function useLeaveWarning(isChanged: boolean): void {
     // This event comes before `hashchange`, so the router finds the URL already put back.
     const listening = new AbortController();
     addEventListener("popstate", onNavigation, listening);
-    addEventListener("beforeunload", (event) => event.preventDefault(), listening);
+
+    // The end of a session takes the page away and reloads, after it has stored the changes.
+    addEventListener("beforeunload", (event) => visit.peek() && event.preventDefault(), listening);
     return () => listening.abort();
   }, [isChanged]);
 }

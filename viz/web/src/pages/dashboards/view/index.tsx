@@ -4,15 +4,16 @@ import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { useQuery } from "../../../api/query";
 import { type PageProps, setQuery, useTitle } from "../../../app/router";
+import { takeUnsavedWork } from "../../../app/unsaved-work";
 import { preloadPanelModule } from "../../../charts/panel-module";
-import type { Dashboard, Panel } from "../../../dashboards/model";
+import type { Panel } from "../../../dashboards/model";
 import { upgradeDashboard } from "../../../dashboards/upgrade";
 import { DialogOutlet } from "../../../ui/dialog";
 import { Page } from "../../../ui/page";
 import { EmptyState, Loading, Notice } from "../../../ui/status";
 import { sentence } from "../../../ui/text";
 import { loadDashboard, type SavedDashboard } from "../api";
-import type { EditorProps } from "../edit/editor";
+import type { EditorProps, UnsavedDashboard } from "../edit/editor";
 import { replacePanel } from "../edit/operations";
 import { usePanelEnvironment } from "./environment";
 import { Grid, type GridMemory, SinglePanel } from "./grid";
@@ -65,8 +66,14 @@ interface LoadedDashboardProps {
 function LoadedDashboard({ saved, query, isOld, reload }: LoadedDashboardProps): VNode {
   const upgraded = useMemo(() => upgradeDashboard(saved.dashboard), [saved.version, saved.updated_ms]);
   const canEdit = saved.can_edit && !saved.is_provisioned && !isOld;
-  const [draft, setDraft] = useState<Dashboard | null>(canEdit && query.has("edit") ? upgraded : null);
-  const [start, setStart] = useState({ base: saved, original: upgraded, firstPanel: null as Panel | null });
+  const [unsaved] = useState(() => (canEdit ? takeUnsavedWork<UnsavedDashboard>(`dashboard ${saved.uid}`) : null));
+  const [draft, setDraft] = useState(unsaved?.draft ?? (canEdit && query.has("edit") ? upgraded : null));
+  const [start, setStart] = useState({
+    // With the version that the draft began as, saving it still notices what others have saved meanwhile.
+    base: { ...saved, version: unsaved?.baseVersion ?? saved.version },
+    original: upgraded,
+    firstPanel: unsaved?.panel ?? null,
+  });
   const memory = useMemo((): GridMemory => ({ toggled: new Map(), scrollY: 0 }), []);
   const dashboard = draft ?? upgraded;
 
