@@ -2,3 +2,5 @@
 // Build the program first. With STROBE_SCREENS=FOLDER, the layout checks also save pictures.
 
 import "./diagnosis/processes.mjs";
+import "./diagnosis/peaks.mjs";
+import "./diagnosis/scraped-hosts.mjs";

@@ -221,9 +221,15 @@ test("a machine without an agent is added, retired and returned to service", asy
   const act = async (page) => {
     await press(page, "Add host");
     await field(page, "Without an agent").check();
-    const refusals = { printer: "already exists", switch: "neither an IP address nor a name" };
-    for (const [Name, reason] of Object.entries(refusals)) {
-      await fill(page.getByRole("dialog"), { Name, Address: "999.1.1.1" });
+    // The broker's refusals name the flags of `strobe hosts add`, which the form does not have.
+    const refusals = [
+      [{ Name: "printer" }, "already exists"],
+      [{ Name: "a b" }, /enter its address/],
+      [{ Name: "switch", Address: "999.1.1.1" }, 'The address "999.1.1.1" is neither an IP address nor a name'],
+      [{ Address: "127.0.0.1", Checks: "ping" }, /^Checks: .*ping/],
+    ];
+    for (const [values, reason] of refusals) {
+      await fill(page.getByRole("dialog"), values);
       await press(page, "Add machine");
       await sees(page, reason);
     }
@@ -275,7 +281,10 @@ test("without sign-in, the dialogs show commands and a file that do the same", a
   };
 
   const act = async (page) => {
+    // Both had port 7801, whichever the broker listens on.
+    await sees(page, `strobe-agent --broker ${open.quic} --token TOKEN`);
     await press(page, "Add host");
+    await sees(page, `--broker-listen 0.0.0.0:${open.quic.split(":")[1]}`);
     await field(page, "Without an agent").check();
     await fill(page.getByRole("dialog"), { Name: "printer", Group: "office" });
     await runShown(page);

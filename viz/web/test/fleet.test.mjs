@@ -22,7 +22,7 @@ const [
     "pages/host/facts",
     "pages/compare/charts",
     "ui/copyable",
-    "pages/fleet/add-host",
+    "pages/fleet/broker-address",
   ].map(load),
 );
 

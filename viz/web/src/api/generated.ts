@@ -1603,8 +1603,15 @@ export interface ListedFinding {
   runbook: string;
   why: string;
 }
+/**
+ * When a broker's data was last saved elsewhere.
+ */
 export interface MemberOverview {
   address: string;
+  /**
+   * The time of its last `strobe backup`; `null` likewise.
+   */
+  backup_ms: number | null;
   /**
    * `null` if the member did not answer, or runs an older version.
    */
@@ -1622,6 +1629,10 @@ export interface MemberOverview {
    * How many shards it owns.
    */
   shards: number;
+  /**
+   * The time of its newest snapshot in the archive; `null` if it has none, or did not answer.
+   */
+  snapshot_ms: number | null;
   stage: "learner" | "voter" | "draining" | "left";
   /**
    * `null` if the member did not answer.
@@ -1841,8 +1852,15 @@ export interface SingleBrokerOverview {
   members: SingleMember[];
   now_ms: number;
 }
+/**
+ * When a broker's data was last saved elsewhere.
+ */
 export interface SingleMember {
   address: string;
+  /**
+   * The time of its last `strobe backup`; `null` likewise.
+   */
+  backup_ms: number | null;
   hosts: HostSummary;
   id: null;
   me: boolean;
@@ -1850,6 +1868,10 @@ export interface SingleMember {
    * `null` until it has sealed samples.
    */
   raw_samples: RawSampleReach | null;
+  /**
+   * The time of its newest snapshot in the archive; `null` if it has none, or did not answer.
+   */
+  snapshot_ms: number | null;
   vitals: BrokerVitals;
 }
 export interface DashboardList {

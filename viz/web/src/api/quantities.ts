@@ -53,3 +53,8 @@ export function filterTest({ label, not, pattern }: LabelFilter): (labels: Recor
   const whole = new RegExp(`^(?:${pattern})$`);
   return (labels) => whole.test(labels[label] ?? "") !== not;
 }
+
+/** Returns a filter as a PromQL matcher. */
+export function filterMatcher({ label, not, pattern }: LabelFilter): string {
+  return `${label}${not ? "!~" : "=~"}${JSON.stringify(pattern)}`;
+}

@@ -7,6 +7,8 @@ export interface HashLocation {
   query: URLSearchParams;
 }
 
+const NAMED_HOST_PREFIX = "instance:";
+
 export function link(path: string, query: RequestFields | URLSearchParams = {}): string {
   const search = String(query instanceof URLSearchParams ? query : encode(query));
   return `#${path}${search && `?${search}`}`;
@@ -23,8 +25,18 @@ export function newRuleLink(query: string, language: "promql" | "logql"): string
   return alertsLink("edit-rule", { expr, language: language === "logql" ? language : null });
 }
 
-export function hostLink(id: string, query: RequestFields = {}): string {
+export function hostLink(id: string, query: RequestFields | URLSearchParams = {}): string {
   return link(`/host/${encodeURIComponent(id)}`, query);
+}
+
+/** Stands for the id of a host of which only the name is known. A host without an agent has no other. */
+export function namedHostId(instance: string): string {
+  return NAMED_HOST_PREFIX + instance;
+}
+
+/** The name in an id from `namedHostId`, or null if it is an agent's id. */
+export function instanceOfId(id: string): string | null {
+  return id.startsWith(NAMED_HOST_PREFIX) ? id.slice(NAMED_HOST_PREFIX.length) : null;
 }
 
 /** A chart has this many colours. */

@@ -2,6 +2,7 @@
 
 import type { Series } from "../api/promql";
 import type { Labels } from "../api/types/prometheus";
+import type { ValueBand } from "../dashboards/frame";
 import type { Tone } from "../ui/tone";
 import { shortNames } from "./series-names";
 
@@ -24,6 +25,9 @@ export interface ChartLine {
   /** Drawn in grey, such as free memory on top of a stack. */
   isMuted?: boolean;
 }
+
+/** By the name of the line. */
+export type LineBands = ReadonlyMap<string, ValueBand>;
 
 /** A period to highlight, such as one in which an alert fired. */
 export interface ChartMark {

@@ -4,7 +4,7 @@ import type { ReadonlySignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import { moment, span } from "../ui/format";
-import { formatValue, type LineModel, magnitude } from "./line-scene";
+import { bandOf, formatValue, type LineModel, magnitude } from "./line-scene";
 import type { StyledLine } from "./lines";
 import { nearestIndex } from "./traces/trace";
 
@@ -27,7 +27,7 @@ export function Legend({ model, cursorMs, rows, isWide, onToggle }: LegendProps)
 }
 
 export function ChartSummary({ id, model }: { id: string; model: LineModel | null }): VNode {
-  const text = useMemo(() => (model ? summarize(model) : "No data."), [model?.selection, model?.from, model?.to]);
+  const text = useMemo(() => (model ? summarize(model) : "No data."), [model]);
   return (
     <p class="sr" id={id}>
       {text}
@@ -76,8 +76,9 @@ function LegendEntries({ model, index, onToggle }: EntriesProps): VNode {
 function summarize(model: LineModel): string {
   const parts = model.selection.lines.map(({ name, values }) => {
     const known = values.filter((value) => value !== null).map((value) => magnitude(value, model));
-    const min = known.reduce((a, b) => Math.min(a, b));
-    const max = known.reduce((a, b) => Math.max(a, b));
+    const band = bandOf(name, model);
+    const min = known.concat(band?.lows ?? []).reduce((a, b) => Math.min(a, b));
+    const max = known.concat(band?.highs ?? []).reduce((a, b) => Math.max(a, b));
     const [last, low, high] = [known.at(-1)!, min, max].map((value) => formatValue(value, model));
     return `${name} now ${last}, between ${low} and ${high}`;
   });

@@ -1,8 +1,9 @@
 // The scene of the host and alert pages' charts, whose style follows from their mode and unit.
 
 import type { TimeWindow } from "../app/time-window";
+import type { ValueBand } from "../dashboards/frame";
 import { compact, format, moment, tick, type Unit } from "../ui/format";
-import { type ChartData, chartRange } from "./data";
+import { type ChartData, chartRange, type LineBands } from "./data";
 import type { LineSelection, StyledLine } from "./lines";
 import { canvasColor } from "./plot/canvas";
 import { createScale, type Extent } from "./plot/scale";
@@ -17,6 +18,7 @@ export interface LineModel extends TimeWindow {
   atLeast: number | undefined;
   data: ChartData;
   lastWeek: ChartData | undefined;
+  bands: LineBands | undefined;
   selection: LineSelection;
   /** The names of the lines that the user has turned off. */
   hidden: ReadonlySet<string>;
@@ -44,6 +46,7 @@ export function lineScene(model: LineModel): Scene {
         axis,
         format: (value) => formatValue(value, model),
         stack: selection.mode === "stacked" ? { group: "", isPercent: false } : undefined,
+        band: bandOf(line.name, model),
         fillBelowTo: data.isBand ? selection.lines[1]?.name : undefined,
       };
     });
@@ -54,6 +57,11 @@ export function lineScene(model: LineModel): Scene {
     return values ? [lastWeekTrace(trace, { times: earlierTimes, values })] : [];
   });
   return traceScene([...traces, ...earlier], { from, to }, { mode: "multi" });
+}
+
+/** In a stack, only the lowest line is drawn at its own values. */
+export function bandOf(name: string, { bands, selection }: LineModel): ValueBand | undefined {
+  return selection.mode === "stacked" && name !== selection.lines[0]?.name ? undefined : bands?.get(name);
 }
 
 export function formatValue(value: number | null, model: LineModel): string {

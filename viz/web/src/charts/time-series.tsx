@@ -14,7 +14,7 @@ import { isLogqlChart } from "../ui/query-editor/tokens";
 import { useVisibility } from "../ui/use-visibility";
 import { ApproximationMark } from "./approximation-mark";
 import { type ChartWindow, useChartQuery } from "./chart-query";
-import type { ChartData, ChartMark } from "./data";
+import type { ChartData, ChartMark, LineBands } from "./data";
 import { ExportButtons } from "./export-buttons";
 import { ChartSummary, Legend } from "./legend";
 import { type LineModel, lineScene } from "./line-scene";
@@ -40,6 +40,8 @@ export interface TimeSeriesProps
   data?: ChartData | undefined;
   /** The same lines a week earlier, with their times moved to the present. */
   lastWeek?: ChartData | undefined;
+  /** The extremes between the points of `data`. */
+  bands?: LineBands | undefined;
   /** Why there is no `data`. */
   error?: string | null;
   /** Shown if there is no series at all. */
@@ -65,7 +67,7 @@ export interface TimeSeriesProps
 const NO_SAMPLES = "No samples in this time range.";
 
 export function TimeSeriesChart(props: TimeSeriesProps): VNode {
-  const { query, window, preferred = [], thresholds = [], mode = "lines", unit, atLeast, lastWeek } = props;
+  const { query, window, preferred = [], thresholds = [], mode = "lines", unit, atLeast, lastWeek, bands } = props;
   const generatedId = useId();
   const summaryId = `${props.id ?? generatedId}-summary`;
   const root = useRef<HTMLElement>(null);
@@ -90,9 +92,9 @@ export function TimeSeriesChart(props: TimeSeriesProps): VNode {
   const model = useMemo(
     (): LineModel | null =>
       data && selection?.lines.length
-        ? { unit, atLeast, data, lastWeek, selection, hidden, thresholds, from, to }
+        ? { unit, atLeast, data, lastWeek, bands, selection, hidden, thresholds, from, to }
         : null,
-    [unit, atLeast, selection, lastWeek, hidden, String(thresholds), from, to],
+    [unit, atLeast, selection, lastWeek, bands, hidden, String(thresholds), from, to],
   );
   const scene = useMemo(() => model && lineScene(model), [model]);
   const marks = [...(props.marks ?? []), ...(props.events ?? []).map(chartMark)];

@@ -11,6 +11,14 @@ export interface Field {
   values: FieldValue[];
   labels?: Record<string, string>;
   config: FieldConfig;
+  band?: ValueBand;
+}
+
+/** The extremes of a series in the step up to each of `times`, which are in Unix milliseconds. */
+export interface ValueBand {
+  times: number[];
+  lows: number[];
+  highs: number[];
 }
 
 /** A series has a time field and a value field. All fields of a frame have the same length. */

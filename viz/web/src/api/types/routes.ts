@@ -7,6 +7,7 @@ export interface OtherRoutes {
   "GET /api/v1/query_range": RangeQuery;
   "POST /api/v1/query_range": RangeQuery;
   "GET /api/v1/label/__name__/values": { params: NoParams; body: never; response: LabelValues };
+  "GET /api/v1/label/instance/values": { params: SeriesSearch; body: never; response: LabelValues };
   "GET /api/v1/status/tsdb": { params: { limit: string; "match[]"?: string }; body: never; response: TsdbStatus };
   "GET /-/certificate": { params: NoParams; body: never; response: CertificateInfo };
   "GET /-/refusal": { params: { attempt: number }; body: never; response: SocketRefusal };
@@ -29,6 +30,12 @@ interface RangeQuery {
   params: { query: string; start: number; end: number; step: number };
   body: never;
   response: MatrixResponse;
+}
+
+/** `start` is in seconds. */
+interface SeriesSearch {
+  "match[]": string[];
+  start: number;
 }
 
 type NoParams = Record<never, never>;

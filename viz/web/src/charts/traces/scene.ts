@@ -5,6 +5,7 @@ import { instant, moment } from "../../ui/format";
 import { drawThresholds } from "../plot/overlays";
 import { type Extent, emptyExtent, type Scale } from "../plot/scale";
 import { type Area, type Point, positionOfTime, type Readout, type Scene, timeAt } from "../plot/scene";
+import { bandLayer, formatWithBand } from "./band";
 import { drawLayer } from "./draw";
 import { type Layer, layersOf } from "./stack";
 import { nearestIndex, type Trace, type TraceAxis } from "./trace";
@@ -33,15 +34,18 @@ const STYLED_SAMPLES_MAX = 30_000;
 export function traceScene(traces: readonly Trace[], time: TimeWindow, tooltip: TooltipOptions): Scene {
   const sampleCount = traces.reduce((sum, { times }) => sum + times.length, 0);
   const layers = layersOf(sampleCount > STYLED_SAMPLES_MAX ? traces.map(plainTrace) : traces);
+  const bands = traces.flatMap((trace) => (trace.band ? bandLayer(trace, trace.band) : []));
+  const lowerEdges = bands.map((band) => ({ ...band, values: band.base! }));
   const extents = new Map<TraceAxis, Extent>(traces.map(({ axis }) => [axis, emptyExtent()]));
-  for (const layer of layers) widen(extents.get(layer.trace.axis)!, layer, time);
+  for (const layer of [...layers, ...bands, ...lowerEdges]) widen(extents.get(layer.trace.axis)!, layer, time);
   const scales = new Map([...extents].map(([axis, extent]) => [axis, axis.createScale(extent)]));
 
   return {
     time,
     yAxes: [...scales].map(([axis, { ticks }], i) => ({ ...axis, ticks, hasGrid: axis.hasGrid ?? i === 0 })),
     draw: (context, area) => {
-      for (const layer of layers) drawLayer(context, layer, { area, time, scale: scales.get(layer.trace.axis)! });
+      for (const layer of [...bands, ...layers])
+        drawLayer(context, layer, { area, time, scale: scales.get(layer.trace.axis)! });
       for (const [axis, scale] of scales) drawThresholds(context, area, scale, axis.thresholds?.(scale) ?? []);
     },
     inspect: (point, area) => {
@@ -107,7 +111,7 @@ function readoutOf(hits: Hit[], time: TimeWindow, { mode, sort, hidesZeros }: To
     title: time.to - time.from < 120_000 && nearest.timeMs % 1000 ? instant(nearest.timeMs) : moment(nearest.timeMs),
     rows: (mode === "none" ? [] : listed).map((hit) => ({
       name: hit.trace.name,
-      text: hit.trace.format(hit.value),
+      text: formatWithBand(hit.trace, hit.value, hit.timeMs),
       color: hit.trace.color,
       isNearest: hit === nearest,
     })),

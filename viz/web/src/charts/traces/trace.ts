@@ -1,6 +1,7 @@
 // A trace is one series of a time series chart, with its style. The host page's charts and the dashboards' panels
 // both describe their data as traces.
 
+import type { ValueBand } from "../../dashboards/frame";
 import type { Threshold } from "../plot/overlays";
 import type { Extent, Scale } from "../plot/scale";
 import type { Axis, ChartLink } from "../plot/scene";
@@ -24,6 +25,7 @@ export interface Trace extends Samples {
   isFlipped?: boolean;
   /** The name of the trace down to which the fill reaches. */
   fillBelowTo?: string | undefined;
+  band?: ValueBand | undefined;
   /** Colours the trace by value: stops of a gradient, in ascending order. */
   colorStops?: ((scale: Scale) => { value: number; color: string }[]) | undefined;
   isHiddenFromTooltip?: boolean;
@@ -64,6 +66,7 @@ export function lastWeekTrace(trace: Trace, samples: Samples): Trace {
     style: { lineWidth: 1, dash: [2, 3], interpolation: trace.style.interpolation ?? "linear" },
     stack: trace.stack && { ...trace.stack, group: `${trace.stack.group}\nlast week` },
     fillBelowTo: undefined,
+    band: undefined,
     links: undefined,
     isLastWeek: true,
   };

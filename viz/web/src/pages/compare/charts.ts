@@ -1,13 +1,12 @@
 // The charts that compare hosts, with one line per host. Their figures are those of the fleet table.
 
-import { postJson } from "../../api/client";
 import type { ChartHistory } from "../../api/generated";
-import { approximationsOf } from "../../api/promql-results";
 import { BUSY_MODES, DISKS_SHOWN, FILESYSTEMS_SHOWN, LINKS } from "../../api/quantities";
 import type { TimeWindow } from "../../app/time-window";
 import type { ChartData } from "../../charts/data";
 import type { CardSpec } from "../host/chart-card";
-import { assemble, historyTerm, type Moment, type Term } from "../host/terms";
+import { loadHistory } from "../host/history";
+import { assemble, type Moment, type Term } from "../host/terms";
 
 export interface ComparedHost {
   id: string;
@@ -117,19 +116,18 @@ export async function loadComparisons(
   window: TimeWindow,
   signal: AbortSignal,
 ): Promise<ChartData[]> {
-  const terms = COMPARISONS.flatMap((spec) => spec.terms.map(historyTerm));
-  const request = { from_ms: Math.round(window.from), to_ms: Math.round(window.to), pixels: PIXELS, terms };
-  const load = ({ id }: ComparedHost) => postJson("/api/strobe/v1/history", { ...request, host: id }, signal);
-  const responses = await Promise.all(hosts.map(load));
+  const terms = COMPARISONS.flatMap((spec) => spec.terms);
+  const load = ({ id }: ComparedHost) => loadHistory({ hostId: id, window, pixels: PIXELS, terms }, signal);
+  const loaded = await Promise.all(hosts.map(load));
 
-  const histories = responses.map(({ data }) => data);
-  const approximations = approximationsOf(...responses);
+  const histories = loaded.map(({ history }) => history);
+  const approximations = [...new Set(loaded.flatMap((one) => one.approximations))];
   return combine(hosts, histories).map((chart) => ({ ...chart, approximations }));
 }
 
 /** Hosts may sample at different intervals, so their lines are put on the coarsest of their grids. */
 export function combine(hosts: ComparedHost[], histories: ChartHistory[]): ChartData[] {
-  const grid = histories.reduce((a, b) => (b.step > a.step ? b : a));
+  const grid = histories.reduce((a, b) => (b.count > 0 && (b.step > a.step || a.count === 0) ? b : a));
   const timesMs = Array.from({ length: grid.count }, (_, i) => grid.from + i * grid.step);
 
   let firstTerm = 0;

@@ -26,6 +26,7 @@ import { TextField } from "../../ui/field";
 import { Form, FormError, useSubmission } from "../../ui/form";
 import { EmptyState, Notice } from "../../ui/status";
 import { ChartCard } from "../host/chart-card";
+import { listScrapedHosts } from "../host/scraped";
 import { COMPARISONS, type ComparedHost, loadComparisons } from "./charts";
 
 const REFRESH_MS_MIN = 2000;
@@ -39,7 +40,7 @@ export default function ComparePage({ query }: PageProps): VNode {
   const ids = [...new Set(query.getAll("host"))];
   const show = (host: string[]) => replaceQuery(encode({ host, ...timeFields(selection) }), "push");
 
-  const { data: all, error } = useQuery((abort) => get("/api/strobe/v1/hosts", {}, abort), [], { retryMs: RETRY_MS });
+  const { data: all, error } = useQuery(loadHosts, [], { retryMs: RETRY_MS });
   const hosts = useMemo(() => findHosts(ids, all ?? []), [ids.join(), all]);
   const shownIds = hosts.map(({ id }) => id);
   const remove = (id: string) => show(shownIds.filter((other) => other !== id));
@@ -75,6 +76,11 @@ export default function ComparePage({ query }: PageProps): VNode {
       )}
     </div>
   );
+}
+
+async function loadHosts(abort: AbortSignal): Promise<ListedMachine[]> {
+  const hosts = await get("/api/strobe/v1/hosts", {}, abort);
+  return [...hosts, ...(await listScrapedHosts(hosts, undefined, abort))];
 }
 
 function findHosts(ids: string[], all: ListedMachine[]): ComparedHost[] {

@@ -11,11 +11,12 @@ import type { PanelData, TimeRange } from "../../dashboards/frame";
 import type { JsonObject, Panel, Target } from "../../dashboards/model";
 import { useEmptyReason, usePanelData } from "../../dashboards/queries";
 import { EMPTY_SCOPE } from "../../dashboards/variables/scope";
-import { Actions, Button } from "../../ui/button";
+import { Actions, Button, Switch } from "../../ui/button";
 import { RadioGroup } from "../../ui/field";
 import { counted, format } from "../../ui/format";
 import { Notice } from "../../ui/status";
 import { joinFacts, sentence } from "../../ui/text";
+import { isExpression, usePeaks } from "./peaks";
 import { type ExploreQuery, queryName, returnsLines } from "./queries";
 
 interface ResultsProps {
@@ -88,7 +89,14 @@ function Result({ title, panel, range, runCount }: ResultProps): VNode {
     showsHistograms: panel.type === "timeseries",
   };
   const loaded = usePanelData(request);
-  const { data, isLoading, tookMs, stats } = loaded;
+  const { isLoading, tookMs, stats } = loaded;
+  const findsPeaks = currentQuery().has("peaks");
+  const { data, error: peaksError } = usePeaks(loaded.data, {
+    rangeKey: JSON.stringify([selectionKey(urlSelection()), runCount]),
+    isLive: urlSelection().fixed === null,
+    includesExpressions: findsPeaks,
+    isEnabled: !isLoading,
+  });
   const reason = useEmptyReason(loaded);
   const views = useMemo(() => viewsOf(panel, data), [panel, data]);
   const isEmpty = data !== undefined && data.frames.length === 0 && data.errors.length > 0;
@@ -109,6 +117,9 @@ function Result({ title, panel, range, runCount }: ResultProps): VNode {
         <ApproximationMark approximations={data?.approximations} />
         <p class="hint">{data ? !isEmpty && facts : "Running…"}</p>
         <Actions end>
+          {data?.queries?.some(isExpression) && (
+            <Switch label="Find peaks" isOn={findsPeaks} onToggle={() => setQuery({ peaks: findsPeaks ? null : 1 })} />
+          )}
           {data && data.frames.length > 0 && (
             <Button variant="plain" onClick={exportCsv}>
               Download CSV
@@ -128,6 +139,7 @@ function Result({ title, panel, range, runCount }: ResultProps): VNode {
             {sentence(warning)}
           </Notice>
         ))}
+        {peaksError && <Notice tone="warn">Cannot find the peaks between points. {sentence(peaksError)}</Notice>}
         {data?.remarks?.map((remark) => (
           <Notice key={remark} tone="info">
             {sentence(remark)}

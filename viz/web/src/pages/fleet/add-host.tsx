@@ -5,9 +5,9 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { account } from "../../api/account";
-import { get, postForText } from "../../api/client";
+import { postForText } from "../../api/client";
 import type { ListedMachine } from "../../api/generated";
-import { refreshQueries, useQuery } from "../../api/query";
+import { refreshQueries } from "../../api/query";
 import { Actions, Button } from "../../ui/button";
 import { Copyable, shellCommand } from "../../ui/copyable";
 import { InfoDialog, openDialog } from "../../ui/dialog";
@@ -15,6 +15,7 @@ import { FieldRow, RadioGroup, TextField, useFields } from "../../ui/field";
 import { Form, FormError, useSubmission } from "../../ui/form";
 import { Hint, Notice } from "../../ui/status";
 import { canOfferHostChanges } from "../host/retire";
+import { useBrokerAddress } from "./broker-address";
 
 const TOKEN_LIFETIME_MS = 3_600_000;
 const KINDS = { agent: "With an agent", machine: "Without an agent" };
@@ -36,10 +37,9 @@ function AddHostDialog({ hosts }: { hosts: ListedMachine[] }): VNode {
 }
 
 function AgentSteps(): VNode {
-  const { data } = useQuery((signal) => get("/api/strobe/v1/cluster", {}, signal), []);
-  const listening = data?.members.find((member) => member.me)?.address ?? "";
+  const address = useBrokerAddress();
   const [typed, setTyped] = useState<string | null>(null);
-  const broker = typed ?? brokerAddress(listening, location.hostname);
+  const broker = typed ?? address?.reachable ?? "HOST:PORT";
 
   const [token, setToken] = useState("");
   const submission = useSubmission(async () =>
@@ -55,10 +55,10 @@ function AgentSteps(): VNode {
         value={broker}
         onValue={setTyped}
       />
-      {/^(127\.|\[::1\])/.test(listening) && (
+      {address?.isLoopback && (
         <Notice tone="warn">
           The broker listens only on loopback. For hosts on other machines, restart it with{" "}
-          <code class="add-host-flag">--broker-listen 0.0.0.0:7801</code>.
+          <code class="add-host-flag">--broker-listen 0.0.0.0:{address.port}</code>.
         </Notice>
       )}
       <p>1. Create a token. It is valid for one host and one hour.</p>
@@ -89,12 +89,6 @@ function AgentSteps(): VNode {
   );
 }
 
-/** A broker that listens on every interface is probably reachable under the name of this page. */
-export function brokerAddress(listening: string, pageHost: string): string {
-  const [, host = "", port = "7801"] = /^(.*):(\d+)$/.exec(listening) ?? [];
-  return `${["", "0.0.0.0", "[::]"].includes(host) ? pageHost : host}:${port}`;
-}
-
 function MachineForm({ hosts }: { hosts: ListedMachine[] }): VNode {
   const { values, set, bind } = useFields(NO_MACHINE);
   const [outcome, setOutcome] = useState("");
@@ -111,7 +105,7 @@ function MachineForm({ hosts }: { hosts: ListedMachine[] }): VNode {
 
     // The route also updates, which would change a machine's checks unnoticed.
     if (hosts.some(({ instance }) => instance === host)) throw new Error(`A host named ${host} already exists.`);
-    setOutcome(await postForText("/api/strobe/v1/hosts/add", { host, ...options }));
+    setOutcome(await postForText("/api/strobe/v1/hosts/add", { host, ...options }).catch(rethrowForForm));
     set(NO_MACHINE);
     refreshQueries();
   });
@@ -145,4 +139,13 @@ function MachineForm({ hosts }: { hosts: ListedMachine[] }): VNode {
       )}
     </Form>
   );
+}
+
+/** The broker words its refusals for `strobe hosts add`, whose flags are this form's fields. */
+function rethrowForForm(error: Error): never {
+  const message = error.message
+    .replace("pass --address too", "enter its address")
+    .replace(/^--address /, "the address ")
+    .replace(/^--check /, "Checks: ");
+  throw new Error(message);
 }

@@ -4,7 +4,6 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useMemo, useRef, useState } from "preact/hooks";
-import { account } from "../../api/account";
 import { get } from "../../api/client";
 import type { ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
@@ -15,8 +14,10 @@ import { BrokerWarnings, useBrokerWarnings } from "./brokers";
 import { CompareButton, FleetControls, useIsNarrow } from "./controls";
 import { HeatMap } from "./heat-map";
 import { Machines, selectMachines } from "./machines";
+import { NoHosts } from "./no-hosts";
+import { useScrapedHosts } from "./scraped";
 import { labelNames } from "./selection";
-import { FleetStore, type Inventory } from "./store";
+import { FleetStore } from "./store";
 import { FleetTable, type FleetTableHandle } from "./table";
 import { Totals } from "./totals";
 import { useGroups, useLiveFleet } from "./updates";
@@ -37,13 +38,15 @@ export default function FleetPage({ query }: PageProps): VNode {
   const { data: hosts } = useQuery((signal) => get("/api/strobe/v1/hosts", {}, signal), [], {
     everyMs: HOSTS_REFRESH_MS,
   });
+  const scraped = useScrapedHosts(store, hosts);
+  const allHosts = useMemo(() => hosts?.concat(scraped.data?.listed ?? []), [hosts, scraped.data]);
   const warnings = useBrokerWarnings();
   const isComplete = warnings.length === 0;
-  const inventory = useMemo(() => ({ hosts: hosts ? byId(hosts) : null, isComplete }), [hosts, isComplete]);
+  const inventory = useMemo(() => ({ hosts: allHosts ? byId(allHosts) : null, isComplete }), [allHosts, isComplete]);
   const groups = useGroups(store, inventory, view);
   const machines = useMemo(() => selectMachines(hosts ?? [], view.filter), [hosts, view.filter]);
 
-  const labels = useMemo(() => labelNames(hosts ?? []), [hosts]);
+  const labels = useMemo(() => labelNames(allHosts ?? []), [allHosts]);
   const isNarrow = useIsNarrow();
   const columns = useMemo(
     () => view.columns ?? labels.slice(0, isNarrow ? 0 : DEFAULT_LABEL_COLUMNS),
@@ -64,9 +67,14 @@ export default function FleetPage({ query }: PageProps): VNode {
       </div>
       <FleetControls {...{ view, labels, columns }} onChange={show} onEnterTable={() => table.current?.focusRow(0)} />
       {store.trouble.value && <p class="note page-note" role="alert">{`No live data: ${store.trouble.value}.`}</p>}
+      {scraped.error && !store.trouble.value && (
+        <p class="note">{`Cannot load the hosts that have only a node_exporter: ${scraped.error}`}</p>
+      )}
       <BrokerWarnings warnings={warnings} />
       {groups.length === 0 ? (
-        !isExplained && <p class="note page-note">{emptyText(store, inventory, view.filter)}</p>
+        !isExplained && (
+          <NoHosts store={store} inventory={inventory} filter={view.filter} isLoading={scraped.isLoading} />
+        )
       ) : view.heat ? (
         <HeatMap groups={groups} groupBy={view.groupBy} figure={view.heat} nowMs={store.nowMs} />
       ) : (
@@ -88,11 +96,4 @@ function byId(hosts: ListedMachine[]): Map<string, ListedMachine> {
   const map = new Map<string, ListedMachine>();
   for (const host of hosts) if (host.id) map.set(host.id, host);
   return map;
-}
-
-function emptyText(store: FleetStore, inventory: Inventory, filter: string): string {
-  if (filter && store.active(inventory).length > 0) return `No host matches “${filter}”.`;
-  if (store.nowMs.value === 0) return "Waiting for hosts…";
-  if (account().only) return "No host has the labels that your account is limited to.";
-  return `No host has reported yet. Run “strobe token create” on the broker's machine. Then start an agent on each host with “strobe-agent --broker ${location.hostname}:7801 --token TOKEN”. The host appears here within seconds.`;
 }

@@ -61,6 +61,7 @@ export class FleetStore {
   private readonly trendVersion = signal(0);
   /** The entries in the order of their names. Null after a host has come, gone or been renamed. */
   private byName: HostEntry[] | null = null;
+  private scrapedIds: ReadonlySet<string> = new Set();
   private orderedAtMs = 0;
   private trendAtMs = 0;
 
@@ -92,6 +93,21 @@ export class FleetStore {
     });
   }
 
+  /** Sets the hosts that have no agent, of which the live stream knows nothing. */
+  replaceScraped(hosts: LiveHost[]): void {
+    const before = this.scrapedIds;
+    this.scrapedIds = new Set(hosts.map(({ id }) => id));
+    const gone = [...before].filter((id) => !this.scrapedIds.has(id));
+
+    batch(() => {
+      for (const id of gone) this.entries.delete(id);
+      for (const host of hosts) this.update(host);
+      if (gone.length === 0 && before.size === this.scrapedIds.size) return;
+      this.byName = null;
+      this.orderVersion.value += 1;
+    });
+  }
+
   /** The hosts by name, without retired and removed ones. The live stream may still report those for a while. */
   active({ hosts, isComplete }: Inventory): HostEntry[] {
     this.byName ??= this.sortByName();
@@ -114,7 +130,7 @@ export class FleetStore {
 
   private keepOnly(hosts: LiveHost[]): void {
     const ids = new Set(hosts.map(({ id }) => id));
-    for (const id of this.entries.keys()) if (!ids.has(id)) this.entries.delete(id);
+    for (const id of this.entries.keys()) if (!ids.has(id) && !this.scrapedIds.has(id)) this.entries.delete(id);
     this.byName = null;
   }
 

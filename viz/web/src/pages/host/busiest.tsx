@@ -14,6 +14,7 @@ import { type UsageChart, UsageDetails } from "./usage-details";
 interface ConsumerCardProps {
   kind: ConsumerKind;
   instance: string;
+  hasAgent: boolean;
   query: QueryResult<Consumers | null>;
 }
 
@@ -31,11 +32,12 @@ const SHOWN_COUNT = 10;
 /** So many of the largest are listed even if they are idle. */
 const LARGEST_COUNT = 3;
 
-export function ConsumerCard({ kind, instance, query: { data, error } }: ConsumerCardProps): VNode {
+export function ConsumerCard({ kind, instance, hasAgent, query: { data, error } }: ConsumerCardProps): VNode {
   const { title, plural, subject } = WORDS[kind];
   const id = `busy-${kind}`;
   if (!data || error) {
-    const off = `This host reports no ${plural} in this time range. To enable them, add “${kind}” to agent.collectors.enable.`;
+    const advice = hasAgent ? `To enable them, add “${kind}” to agent.collectors.enable.` : "They need an agent.";
+    const off = `This host reports no ${plural} in this time range. ${advice}`;
     return (
       <div class="collapsed-card">
         <h3 id={id}>{title}</h3>

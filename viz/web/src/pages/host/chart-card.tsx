@@ -3,6 +3,7 @@
 import type { VNode } from "preact";
 import { ApproximationMark } from "../../charts/approximation-mark";
 import { TimeSeriesChart, type TimeSeriesProps } from "../../charts/time-series";
+import { format } from "../../ui/format";
 
 export interface CardSpec extends Pick<TimeSeriesProps, "unit" | "mode" | "atLeast" | "legendRows" | "emptyText"> {
   id: string;
@@ -19,10 +20,12 @@ interface ChartCardProps extends Omit<TimeSeriesProps, "label"> {
 export function ChartCard({ spec, isBusy, ...chart }: ChartCardProps): VNode {
   const id = `chart-${spec.id}`;
   const drawn = [chart.data, chart.lastWeek].filter((data) => data?.lines.length);
+  const peak = peakOf(spec, chart);
   return (
     <article class="card" id={id} aria-labelledby={`${id}-title`} data-busy={isBusy || undefined}>
       <div class="card-title">
         <h3 id={`${id}-title`}>{spec.title}</h3>
+        {peak !== null && <span class="peak">{`peak ${format(peak, spec.unit ?? "number")}`}</span>}
         <ApproximationMark approximations={drawn.flatMap((data) => data?.approximations ?? [])} />
       </div>
       <p class="explain">{spec.description}</p>
@@ -36,4 +39,11 @@ export function ChartCard({ spec, isBusy, ...chart }: ChartCardProps): VNode {
       />
     </article>
   );
+}
+
+/** The highest value of the bands that a chart draws, or null if it has none. */
+export function peakOf({ mode }: CardSpec, { data, bands }: Pick<TimeSeriesProps, "data" | "bands">): number | null {
+  const banded = mode === "stacked" ? data?.lines.slice(0, 1) : data?.lines;
+  const highs = banded?.flatMap(({ name }) => bands?.get(name)?.highs ?? []) ?? [];
+  return highs.length > 0 ? highs.reduce((a, b) => Math.max(a, b)) : null;
 }

@@ -6,6 +6,7 @@ import type { TimeSeriesProps } from "../../charts/time-series";
 import { ChartCard } from "./chart-card";
 import type { ChartGroup } from "./chart-specs";
 import type { HostFeed } from "./feed";
+import type { HostPeaks } from "./peaks";
 
 interface ChartSectionProps
   extends Pick<TimeSeriesProps, "marks" | "events" | "subject" | "onZoom" | "onReset" | "onCursor"> {
@@ -13,9 +14,10 @@ interface ChartSectionProps
   feed: HostFeed;
   /** By the id of the chart. */
   lastWeek: Map<string, ChartData> | undefined;
+  peaks: HostPeaks | undefined;
 }
 
-export function ChartSection({ group, feed, lastWeek, ...chart }: ChartSectionProps): VNode {
+export function ChartSection({ group, feed, lastWeek, peaks, ...chart }: ChartSectionProps): VNode {
   const id = `group-${group.title.toLowerCase()}`;
   return (
     <section aria-labelledby={id}>
@@ -27,6 +29,7 @@ export function ChartSection({ group, feed, lastWeek, ...chart }: ChartSectionPr
             spec={spec}
             data={feed.dataOf(spec).value}
             lastWeek={lastWeek?.get(spec.id)}
+            bands={peaks?.get(spec.id)}
             error={feed.error.value}
             isBusy={feed.isLoading.value}
             window={feed.window.value}

@@ -2,17 +2,20 @@
 //
 // A snapshot of the window comes first, and rows are appended as they arrive. Both go through the same terms, so a
 // line means the same on either side of the join. A page that was too slow for the rows gets another snapshot, which
-// replaces all its data.
+// replaces all its data. A host without an agent has no live stream, so its snapshots are polled.
 
 import { batch, type Signal, signal } from "@preact/signals";
 import type { ChartHistory, ListedMachine } from "../../api/generated";
 import { live } from "../../api/live";
+import { startPolling } from "../../api/polling";
 import { approximationsOf } from "../../api/promql-results";
 import type { LiveMessage } from "../../api/types/live";
+import { instanceOfId } from "../../app/links";
 import { currentWindow, type TimeSelection } from "../../app/time-selection";
 import type { TimeWindow } from "../../app/time-window";
 import type { ChartData } from "../../charts/data";
 import { type ChartSpec, GROUPS, METRICS, TERMS } from "./chart-specs";
+import { loadHistory } from "./history";
 import { type Point, type Reading, Tracker } from "./rates";
 import { append, assemble, evaluate, type Grid, historyTerm, trim, trimEnd } from "./terms";
 
@@ -25,6 +28,7 @@ interface ChartState {
 }
 
 const RETRY_MS = 5000;
+const POLL_MS_MIN = 10_000;
 /** The sections of one sample arrive as separate rows, which are collected for this long. */
 const COLLECT_MS = 60;
 /** Rows whose times are further apart become separate points. */
@@ -37,6 +41,8 @@ export class HostFeed {
   readonly window: Signal<TimeWindow>;
   readonly isLoading = signal(true);
   readonly error = signal<string | null>(null);
+  /** The step of the charts if a point is the mean of several samples. Otherwise null, as while they load. */
+  readonly averagedStepMs = signal<number | null>(null);
   /** Distinguishes the host's own series from those that its agent scrapes. */
   info: ListedMachine | undefined;
   private readonly charts: ChartState[] = GROUPS.flatMap(({ charts }) =>
@@ -72,6 +78,11 @@ export class HostFeed {
     const window = currentWindow(selection);
     this.window.value = window;
     this.isLoading.value = true;
+    this.averagedStepMs.value = null;
+    if (instanceOfId(this.hostId) !== null) {
+      this.unwatch = this.poll();
+      return;
+    }
 
     const time = selection.fixed ? { from_ms: window.from, to_ms: window.to } : { range_ms: window.to - window.from };
     const history = { ...time, pixels, terms: TERMS.map(historyTerm) };
@@ -85,6 +96,27 @@ export class HostFeed {
     clearTimeout(this.collectTimer);
     this.collectTimer = 0;
     this.tracker = null;
+  }
+
+  /** Returns the function that ends it. */
+  private poll(): () => void {
+    const { hostId, selection, pixels } = this;
+    const { from, to } = this.window.peek();
+    const polling = startPolling({
+      everyMs: selection.fixed ? undefined : Math.max(POLL_MS_MIN, (to - from) / pixels),
+      load: async (signal) => {
+        const window = currentWindow(selection);
+        return { window, ...(await loadHistory({ hostId, window, pixels, terms: TERMS }, signal)) };
+      },
+      onData: ({ window, history, approximations }) =>
+        batch(() => {
+          this.window.value = window;
+          this.approximations = approximations;
+          this.applySnapshot(history);
+        }),
+      onError: (reason) => batch(() => this.fail(reason)),
+    });
+    return polling.stop;
   }
 
   private receive(message: LiveMessage): void {
@@ -111,6 +143,7 @@ export class HostFeed {
     this.tracker = new Tracker(this.stepMs, this.intervalMs);
     this.isLoading.value = false;
     this.error.value = null;
+    this.averagedStepMs.value = this.stepMs > this.intervalMs ? this.stepMs : null;
 
     const series = [...history.terms];
     for (const chart of this.charts) {

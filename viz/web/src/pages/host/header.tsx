@@ -5,7 +5,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import { now } from "../../api/clock";
 import type { ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
-import { hostLink, link } from "../../app/links";
+import { hostLink, instanceOfId, link } from "../../app/links";
 import { type TimeSelection, timeFields } from "../../app/time-selection";
 import { ago, duration, format, moment } from "../../ui/format";
 import { StateBadge } from "../../ui/host-state";
@@ -56,7 +56,7 @@ export function HostHeader({ id, info, tab, selection }: HostHeaderProps): VNode
           {info && <StateBadge state={info.state} />}
           {info && <Tabs label="Host" tabs={tabs} current={tabLink(tab)} />}
         </div>
-        {info && canOfferHostChanges() && <RetireButton machine={info} />}
+        {info && !isScraped(info) && canOfferHostChanges() && <RetireButton machine={info} />}
         {info && <Labels info={info} />}
         {info && <Facts info={info} />}
       </div>
@@ -92,6 +92,7 @@ function Facts({ info }: { info: ListedMachine }): VNode {
     Address: abridged(addresses),
     MAC: abridged(data?.macAddresses ?? []),
     Agent: joinFacts(version, interval_ms && `every ${interval_ms / 1000} s`),
+    Scraped: isScraped(info) && `job ${info.job}, no agent`,
   };
   return (
     <dl class="host-facts">
@@ -127,6 +128,10 @@ function Labels({ info: { labels = {}, group, tags = [] } }: { info: ListedMachi
       {omitted.length > 0 && <li class="hint" title={omitted.join(", ")}>{`and ${omitted.length} more`}</li>}
     </ul>
   );
+}
+
+export function isScraped({ id }: ListedMachine): boolean {
+  return instanceOfId(id ?? "") !== null;
 }
 
 function abridged(values: string[]): string {

@@ -3,6 +3,7 @@
 //   #/host/ID?range=5m&burst=MS      see app/time-selection.ts; `burst` opens the burst of that time
 //   #/host/ID?lastWeek=1             adds the lines of a week earlier
 //   #/host/ID?tab=logs               its logs; see pages/logs/console.tsx
+//   #/host/instance:NAME             the host of that name, which may have a node_exporter in place of an agent
 
 import { useSignal } from "@preact/signals";
 import { Fragment, type VNode } from "preact";
@@ -10,7 +11,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { get } from "../../api/client";
 import type { ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
-import { hostLink } from "../../app/links";
+import { hostLink, instanceOfId } from "../../app/links";
 import { forgetTime, type PageProps, setQuery, useTitle } from "../../app/router";
 import {
   currentWindow,
@@ -33,9 +34,11 @@ import { GROUPS } from "./chart-specs";
 import { loadConsumers } from "./consumers";
 import { Containers } from "./containers";
 import { HostFeed } from "./feed";
-import { HostHeader } from "./header";
+import { HostHeader, isScraped } from "./header";
 import { describeLastWeek, useLastWeek } from "./last-week";
 import { HostLogs } from "./logs";
+import { usePeaks } from "./peaks";
+import { findScrapedHost } from "./scraped";
 import { useUsage } from "./use-usage";
 
 const INFO_REFRESH_MS = 5000;
@@ -59,9 +62,15 @@ export default function HostPage({ params, query }: PageProps): VNode {
   const id = params["id"]!;
   const tab = query.get("tab") === "logs" ? "logs" : "metrics";
   const { data, error } = useQuery((signal) => loadHost(id, signal), [], { everyMs: INFO_REFRESH_MS });
-  const info = data ?? undefined;
+  const info = data?.id === id ? data : undefined;
   const problem = data === null ? NOT_FOUND : data ? null : error;
   useTitle(info?.instance ?? "Host");
+
+  // A name may turn out to be an agent's, whose page has live data.
+  useLayoutEffect(() => {
+    if (data?.id && data.id !== id) location.replace(hostLink(data.id, query));
+  }, [data?.id]);
+  const canChart = info !== undefined || instanceOfId(id) === null;
 
   return (
     <div class="page host-page">
@@ -72,7 +81,7 @@ export default function HostPage({ params, query }: PageProps): VNode {
         </p>
       )}
       {tab === "logs" && info && <HostLogs instance={info.instance} />}
-      {tab === "metrics" && <Metrics id={id} info={info} query={query} isHidden={problem !== null} />}
+      {tab === "metrics" && canChart && <Metrics id={id} info={info} query={query} isHidden={problem !== null} />}
       <DialogOutlet />
     </div>
   );
@@ -107,6 +116,7 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
   const { from, to } = currentWindow(selection);
   const events = useStrobeMarks({ fromMs: from, toMs: to }, info && [info.instance], info ? EVENT_KINDS : []);
   const lastWeek = useLastWeek(id, selection, week !== null);
+  const peaks = usePeaks(info, selection, feed);
   const processes = useUsage(info?.instance, selection, (...args) => loadConsumers("process", ...args));
   const cgroups = useUsage(info?.instance, selection, (...args) => loadConsumers("cgroup", ...args));
   const cursorMs = useSignal<number | null>(null);
@@ -133,13 +143,18 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
         <div class="groups" ref={charts}>
           {GROUPS.map((group, index) => (
             <Fragment key={group.title}>
-              <ChartSection group={group} feed={feed} lastWeek={lastWeek.charts} {...chartProps} />
+              <ChartSection group={group} feed={feed} lastWeek={lastWeek.charts} peaks={peaks} {...chartProps} />
               {index === 0 && info && (
                 <section aria-labelledby="group-processes">
                   <h2 id="group-processes">Processes</h2>
                   <div class="column">
-                    <ConsumerCard kind="process" instance={info.instance} query={processes} />
-                    <ConsumerCard kind="cgroup" instance={info.instance} query={cgroups} />
+                    <ConsumerCard
+                      kind="process"
+                      instance={info.instance}
+                      hasAgent={!isScraped(info)}
+                      query={processes}
+                    />
+                    <ConsumerCard kind="cgroup" instance={info.instance} hasAgent={!isScraped(info)} query={cgroups} />
                   </div>
                 </section>
               )}
@@ -155,5 +170,11 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
 
 async function loadHost(id: string, signal: AbortSignal): Promise<ListedMachine | null> {
   const hosts = await get("/api/strobe/v1/hosts", {}, signal);
-  return hosts.find((host) => host.id === id) ?? null;
+  const instance = instanceOfId(id);
+  if (instance === null) return hosts.find((host) => host.id === id) ?? null;
+
+  // After a reinstallation, several agents have had the name.
+  const agents = hosts.filter((host) => host.id && host.instance === instance);
+  const [newest] = agents.sort((a, b) => (b.last_seen_ms ?? 0) - (a.last_seen_ms ?? 0));
+  return newest ?? findScrapedHost(instance, signal);
 }

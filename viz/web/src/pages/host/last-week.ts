@@ -1,13 +1,12 @@
 // The host's charts a week earlier, moved to the present.
 
-import { postJson } from "../../api/client";
-import { approximationsOf } from "../../api/promql-results";
 import { useQuery } from "../../api/query";
 import { currentWindow, selectionKey, type TimeSelection } from "../../app/time-selection";
 import { rangeMs } from "../../app/time-window";
 import type { ChartData } from "../../charts/data";
 import { GROUPS, TERMS } from "./chart-specs";
-import { assemble, historyTerm } from "./terms";
+import { loadHistory } from "./history";
+import { assemble } from "./terms";
 
 export interface LastWeek {
   /** By the id of the chart. */
@@ -36,16 +35,13 @@ export function describeLastWeek({ charts, error }: LastWeek): string {
   return hasData ? "The dotted lines show the same time a week earlier." : "This host has no data from a week earlier.";
 }
 
-async function load(host: string, selection: TimeSelection, aheadMs: number, signal: AbortSignal) {
+async function load(hostId: string, selection: TimeSelection, aheadMs: number, signal: AbortSignal) {
   const { from, to } = currentWindow(selection);
-  const time = { from_ms: Math.round(from - WEEK_MS), to_ms: Math.round(to + aheadMs - WEEK_MS) };
-  const request = { host, ...time, pixels: PIXELS, terms: TERMS.map(historyTerm) };
-  const response = await postJson("/api/strobe/v1/history", request, signal);
-  const { data } = response;
-  const approximations = approximationsOf(response);
+  const window = { from: from - WEEK_MS, to: to + aheadMs - WEEK_MS };
+  const { history, approximations } = await loadHistory({ hostId, window, pixels: PIXELS, terms: TERMS }, signal);
 
-  const series = [...data.terms];
-  const moved = { ...data, from: data.from + WEEK_MS };
+  const series = [...history.terms];
+  const moved = { ...history, from: history.from + WEEK_MS };
   return new Map(
     GROUPS.flatMap(({ charts }) => charts).map(({ id, terms, finish }): [string, ChartData] => {
       const { times, lines } = assemble(terms, series.splice(0, terms.length), moved, finish);

@@ -193,7 +193,7 @@ function Name({ item, visibility, onPickColor }: { item: LegendItem } & Omit<Leg
 function sortedRows(items: LegendItem[], calculations: string[], { column, isDescending }: Order): Row[] {
   const rows = items.map((item) => ({
     ...item,
-    values: calculations.map((id) => (item.field ? reduceField(item.field, id) : null)),
+    values: calculations.map((id) => (item.field ? reduceField(withExtremes(item.field, id), id) : null)),
   }));
   const sign = isDescending ? -1 : 1;
   if (column === "Name") return rows.sort((a, b) => sign * a.name.localeCompare(b.name, "en", { numeric: true }));
@@ -204,6 +204,12 @@ function sortedRows(items: LegendItem[], calculations: string[], { column, isDes
   // Series without a value come last in either direction.
   const rank = ({ values }: Row) => (Number.isFinite(values[index]) ? sign * Number(values[index]) : Number.MAX_VALUE);
   return rows.sort((a, b) => rank(a) - rank(b));
+}
+
+/** The minimum and the maximum include what lies between the points, where a band tells. */
+function withExtremes(field: Field, calculation: string): Field {
+  const extremes = { min: field.band?.lows, max: field.band?.highs }[calculation];
+  return extremes ? { ...field, values: field.values.concat(extremes) } : field;
 }
 
 function formatResult({ field, values }: Row, id: string, index: number): string {

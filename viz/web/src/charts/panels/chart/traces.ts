@@ -31,6 +31,7 @@ export function tracesOf(all: PanelSeries[], range: TimeRange, interpolate: Pane
       stack: custom["transform"] === "constant" ? undefined : stackOf(series),
       isFlipped: custom["transform"] === "negative-Y",
       fillBelowTo: asText(custom["fillBelowTo"]) || undefined,
+      band: field.band,
       colorStops: custom["gradientMode"] === "scheme" ? colorStopsOf(series) : undefined,
       isHiddenFromTooltip: isHiddenFrom(series, "tooltip"),
       links: field.config.links?.length ? links : undefined,

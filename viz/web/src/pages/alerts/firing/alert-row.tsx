@@ -19,6 +19,7 @@ import { matchersOf } from "../labels";
 import { alertTitle, labelList, SeverityTag, userLink } from "../parts";
 import { canChange } from "../rights";
 import { SilenceDialog } from "../silences/dialog";
+import { TargetLink } from "../target-link";
 import { AcknowledgeDialog } from "./acknowledge-dialog";
 import { AlertLines, isAboutLogs } from "./alert-lines";
 
@@ -164,6 +165,7 @@ function AlertDetails({ alert }: { alert: FiringAlert }) {
         <a href={alertsLink("", { alert: alert.fingerprint })}>Link to this alert</a>
         <ContainerLogsLink alert={alert} />
         <HostLink instance={alert.host} />
+        <TargetLink labels={alert.labels} />
       </p>
     </div>
   );
