@@ -7,6 +7,8 @@ pub use crate::operations::{backup, scaling, vitals};
 pub use crate::settings::durability;
 #[doc(hidden)]
 pub use crate::storage::bucket::{BucketStatus, keys::open_archive};
+#[doc(hidden)]
+pub use crate::storage::downgrade::{EarlierVersion, downgrade};
 pub use crate::storage::{host_events, registry, remote_config, tokens, trust};
 
 /// The broker's settings: one table of keys, and the typed values they become.
@@ -33,6 +35,13 @@ pub mod dashboard_files {
     pub use crate::dashboards::file::{DashboardFile, DashboardFileError};
     pub use crate::dashboards::json_text::{indent, member};
     pub use crate::dashboards::paths::{DashboardPath, find_files};
+}
+
+/// Restores from an archive as a broker does, for `strobe restore`.
+#[doc(hidden)]
+pub mod archive_restore {
+    pub use crate::operations::restore::download::{DownloadedSnapshot, SnapshotDownload};
+    pub use crate::operations::restore::folders::{ArchiveFolders, BrokerPlace};
 }
 
 /// The broker's own part of the fleet's configuration: what may change while it runs.

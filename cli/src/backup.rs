@@ -5,7 +5,7 @@ use crate::ask::{BrokerTarget, call, percent_encode};
 use crate::encryption::KeyFileArgs;
 use std::path::PathBuf;
 use strobe_broker::api::moment;
-use strobe_broker::backup;
+use strobe_broker::backup::{self, RestoreMode};
 
 /// Where to, or what to check.
 #[derive(Debug, clap::Args)]
@@ -50,6 +50,10 @@ pub(crate) struct RestoreArgs {
     /// restored from another broker's backup.
     #[arg(long)]
     alone: bool,
+    /// Take the original's place: at its next start the broker forms its cluster again with the other restored ones,
+    /// uploads and notifies. Without this, the restore is safe to rehearse.
+    #[arg(long, conflicts_with_all = ["alone", "address"])]
+    replace: bool,
     #[command(flatten)]
     keys: KeyFileArgs,
     #[command(flatten)]
@@ -74,25 +78,27 @@ pub(crate) fn run(args: &BackupArgs) -> Result<String, String> {
 
 /// Restores a backup. Returns the text to print, which says what to do next.
 pub(crate) fn restore(args: &RestoreArgs) -> Result<String, String> {
-    let RestoreArgs { from, dir, address, alone, keys, download } = args;
+    let RestoreArgs { from, dir, address, alone, replace, keys, download } = args;
+    let mode = match (replace, alone) {
+        (true, _) => RestoreMode::Replacement,
+        (_, true) => RestoreMode::Alone,
+        _ => RestoreMode::Held(address.as_deref()),
+    };
     let is_archive = download.is_archive(from);
     let restored = if is_archive {
-        download.run(from, dir, keys).map_err(|why| why.to_string())?.restore(
-            dir,
-            address.as_deref(),
-            *alone,
-        )
+        download.run(from, dir, keys).map_err(|why| why.to_string())?.restore(dir, mode)
     } else {
         keys.unlock(from)?;
-        if *alone {
-            backup::restore_alone(from, dir)
-        } else {
-            backup::restore(from, dir, address.as_deref())
-        }
+        backup::restore_as(from, dir, mode)
     };
     let manifest = restored.map_err(|why| why.to_string())?;
 
     let next_step = match &manifest.cluster {
+        Some(membership) if *replace => format!(
+            "Start the broker with this --dir and its listen address ({}). It waits for a majority of the restored \
+             brokers, and forms the cluster with them.",
+            membership.address
+        ),
         Some(_) if *alone => {
             "Start the broker with this --dir, then run `strobe cluster join` on it. Nothing \
              expires until it has joined."
@@ -123,11 +129,19 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<String, String> {
         String::new()
     };
     let history = if download.on_demand { " It needs --archive to read its history." } else { "" };
-    let uploads =
-        if is_archive { " It uploads nothing until you run `strobe archive resume`." } else { "" };
-    let alerts = "If it has an alertmanager.yml, notifications are paused until you run `strobe alerts resume`.";
+    let uploads = if is_archive && !replace {
+        " It uploads nothing until you run `strobe archive resume`."
+    } else {
+        ""
+    };
+    let alerts = match replace {
+        true => "",
+        false => {
+            " If it has an alertmanager.yml, notifications are paused until you run `strobe alerts resume`."
+        }
+    };
     Ok(format!(
-        "Restored {} ({}). {next_step}{history}{uploads}{redis} {alerts}",
+        "Restored {} ({}). {next_step}{history}{uploads}{redis}{alerts}",
         dir.display(),
         describe(&manifest)
     ))

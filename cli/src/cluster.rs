@@ -61,6 +61,9 @@ enum ClusterCommand {
         /// Join even if hosts are enrolled with this broker; they must then enrol again.
         #[arg(long)]
         force: bool,
+        /// Join even if the cluster's deletions or retention remove data of this broker.
+        #[arg(long)]
+        allow_loss: bool,
         #[command(flatten)]
         share: ShareArgs,
     },
@@ -167,11 +170,12 @@ pub(crate) fn run(args: &ClusterArgs) -> Result<ExitCode, String> {
         }
         ClusterCommand::Secret { to } => create_secret(to),
         ClusterCommand::Reclaim => post("reclaim", ""),
-        ClusterCommand::Join { seed, token, address, force: forced, share } => {
+        ClusterCommand::Join { seed, token, address, force: forced, allow_loss, share } => {
             let (seed, token) = (percent_encode(seed), percent_encode(token));
             let (address, force, share) =
                 (option("address", address), force(*forced), share.query());
-            post("join", &format!("seed={seed}&token={token}{address}{force}{share}"))
+            let loss = if *allow_loss { "&allow_loss=true" } else { "" };
+            post("join", &format!("seed={seed}&token={token}{address}{force}{loss}{share}"))
         }
         ClusterCommand::Add { lifetime } => post("add", &lifetime_query(lifetime)?),
         ClusterCommand::Token { lifetime } => post("token", &lifetime_query(lifetime)?),

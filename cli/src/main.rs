@@ -209,6 +209,40 @@ enum StoreCommand {
         #[command(flatten)]
         to: ask::LocalBroker,
     },
+    /// Give up the segments that are missing from a running broker's disk, so that queries no longer warn of them.
+    ForgetLosses {
+        #[command(flatten)]
+        to: ask::LocalBroker,
+    },
+    /// Prepare the state directory of a stopped broker for an earlier version, which would refuse it otherwise.
+    Downgrade {
+        /// The state directory.
+        dir: PathBuf,
+        /// The earlier version: 95470830 or 20e18f63.
+        #[arg(long, value_name = "VERSION")]
+        to: strobe_broker::EarlierVersion,
+        #[command(flatten)]
+        keys: encryption::KeyFileArgs,
+    },
+}
+
+fn run_store(command: &StoreCommand) -> Result<ExitCode, String> {
+    output::print(&match command {
+        StoreCommand::Check { dir, keys } => return store_check(dir, keys),
+        StoreCommand::ResumeExpiry { to } => ask::resume_expiry(to)?,
+        StoreCommand::ForgetLosses { to } => {
+            to.call("POST", "/api/strobe/v1/store/forget-losses", "")?
+        }
+        StoreCommand::Downgrade { dir, to, keys } => {
+            keys.unlock(dir)?;
+            strobe_broker::downgrade(dir, *to).map_err(|why| why.to_string())?;
+            format!(
+                "The earlier version can now start on {}. A start of this version undoes that.",
+                dir.display()
+            )
+        }
+    });
+    Ok(ExitCode::SUCCESS)
 }
 
 fn run(command: Command) -> Result<ExitCode, String> {
@@ -251,10 +285,7 @@ fn run(command: Command) -> Result<ExitCode, String> {
         Command::Import(command) => import::run(&command)?,
         Command::Series(command) => output::print(&series::run(&command)?),
         Command::Encryption(command) => return encryption::run(&command),
-        Command::Store(StoreCommand::Check { dir, keys }) => return store_check(&dir, &keys),
-        Command::Store(StoreCommand::ResumeExpiry { to }) => {
-            output::print(&ask::resume_expiry(&to)?);
-        }
+        Command::Store(command) => return run_store(&command),
         Command::Completions { shell } => {
             // clap_complete panics if a write fails, as it would on a closed pipe. So it writes to memory.
             let mut script = Vec::new();

@@ -35,6 +35,7 @@ pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, String> {
     }
 
     raw_samples(&cluster).inspect(|text| print(&format!("History  {text}")));
+    last_saved(&cluster).inspect(|text| print(&format!("Saved    {text}")));
     survey.targets().inspect(|text| print(&format!("Targets  {text}")));
 
     survey.check_containers();
@@ -71,6 +72,43 @@ fn raw_samples(cluster: &Value) -> Option<String> {
     };
     let days = cluster["now_ms"].as_i64()?.saturating_sub(from_ms).max(0) as f64 / DAY_MS;
     Some(format!("raw samples since {} ({days:.1} days); {before}", moment(from_ms)))
+}
+
+/// Says how old the last snapshot and the last backup are, for the broker with the oldest.
+fn last_saved(cluster: &Value) -> Option<String> {
+    let now_ms = cluster["now_ms"].as_i64()?;
+
+    // A broker of an earlier version has no such fields.
+    let is_known =
+        |member: &&Value| member["vitals"].is_object() && member.get("backup_ms").is_some();
+    let brokers: Vec<&Value> = items(&cluster["members"]).iter().filter(is_known).collect();
+    let describe = |field: &str, what: &str| {
+        let times: Vec<i64> = brokers.iter().filter_map(|member| member[field].as_i64()).collect();
+        let Some(oldest_ms) = times.iter().min() else { return format!("no {what}") };
+        let age = rough_age(now_ms - oldest_ms);
+        match brokers.len() - times.len() {
+            0 => format!("last {what} {age} ago"),
+            lacking => {
+                format!("last {what} {age} ago, but none of {lacking} of {} brokers", brokers.len())
+            }
+        }
+    };
+    (!brokers.is_empty()).then(|| {
+        format!(
+            "{}; {}",
+            describe("snapshot_ms", "archive snapshot"),
+            describe("backup_ms", "backup")
+        )
+    })
+}
+
+fn rough_age(age_ms: i64) -> String {
+    match age_ms.max(0) / 1000 {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds @ ..7200 => format!("{} min", seconds / 60),
+        seconds @ ..172_800 => format!("{} h", seconds / 3600),
+        seconds => format!("{} days", seconds / 86_400),
+    }
 }
 
 impl StatusSurvey<'_> {

@@ -86,6 +86,13 @@ pub(crate) struct UpArgs {
     /// Disk space for history; older data is read from the archive [default: keep all on the disk].
     #[arg(long, value_name = "SIZE")]
     archive_cache: Option<String>,
+    /// If the state directory is empty, restore this broker from the archive, and take the original's place [env:
+    /// STROBE_RESTORE].
+    #[arg(long)]
+    restore: bool,
+    /// The folder to restore, from `strobe archive list` [default: this broker's own].
+    #[arg(long, value_name = "ID")]
+    restore_id: Option<String>,
     /// Prometheus rule files: paths, directories, or quoted glob patterns, which are expanded again on reload [env:
     /// STROBE_RULES].
     #[arg(long, value_name = "FILES", num_args = 1..)]
@@ -347,6 +354,8 @@ fn overrides(args: &UpArgs) -> Vec<String> {
     put("broker.archive_unencrypted", args.archive_unencrypted.then(|| "true".to_owned()));
     put("broker.archive_interval", args.archive_interval.clone());
     put("broker.archive_cache", args.archive_cache.clone());
+    put("broker.restore", args.restore.then(|| "true".to_owned()));
+    put("broker.restore_id", args.restore_id.clone());
     put("broker.name", args.broker_name.clone());
     put("broker.seeds", args.seeds.clone());
     put("broker.graphite", args.graphite.clone());

@@ -19,6 +19,7 @@
 mod failover;
 mod guard;
 mod lead;
+mod old_disk;
 mod ready;
 mod requests;
 mod snapshots;
@@ -74,6 +75,9 @@ pub struct ClusterNode {
     balanced_placement: Option<[u128; 2]>,
     refused: u64,
     has_failed: bool,
+    /// The highest index that a leader has counted on although the log lacked it.
+    acknowledged_index: u64,
+    has_old_disk: bool,
 }
 
 /// Raft's role, term and leader when they were last looked at.
@@ -216,6 +220,8 @@ impl ClusterNode {
             balanced_placement: None,
             refused: 0,
             has_failed: false,
+            acknowledged_index: 0,
+            has_old_disk: false,
             config,
         };
         node.observe_leadership(now);
@@ -343,8 +349,8 @@ impl ClusterNode {
             ticks += 1;
 
             // After a long pause the node does not catch up on its ticks: it would take all peers for
-            // silent.
-            if ticks <= TICKS_MAX {
+            // silent. One that lacks entries must not stand for election.
+            if ticks <= TICKS_MAX && !self.lacks_entries() {
                 self.raft.tick();
                 self.draw_election_timeout();
             } else {

@@ -119,6 +119,10 @@ impl PendingProposals {
         Some(self.id(number))
     }
 
+    pub(crate) fn waiting_ids(&self) -> Vec<CommandId> {
+        self.waiting.keys().map(|&number| self.id(number)).collect()
+    }
+
     pub(crate) fn is_waiting(&self, id: CommandId) -> bool {
         self.is_own(id) && self.waiting.contains_key(&id.number)
     }

@@ -34,6 +34,8 @@ pub struct RaftStore {
     database: Database,
     identity: NodeIdentity,
     life: u64,
+    /// The last life before this one that the store knows of.
+    pub(crate) previous_life: u64,
     pub(crate) meta: DurableMeta,
     /// The entries after the cut, without a gap.
     log: VecDeque<Entry>,
@@ -157,18 +159,37 @@ impl RaftStore {
     /// # Errors
     /// The store was never created, is damaged, or cannot be written.
     pub fn open(database: Database) -> Result<Self, StoreError> {
-        let store = load(database)?;
-        store.check()?;
+        Self::open_skipping(database, 0)
+    }
 
-        // The new life must be durable before it is used. If a crash repeated its number, new commands
-        // would be taken for duplicates of old ones.
-        let life = store.life.to_le_bytes();
-        store
-            .write(Durability::Immediate, |tables| {
-                tables.meta.insert("life", life.as_slice()).map(drop)
-            })
-            .map_err(|why| database_error("open", &why))?;
+    /// Like [`Self::open`], but leaves out so many numbers of lives. With a random count, a disk that has gone back in
+    /// time does not repeat the number of a life that it has forgotten.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    #[doc(hidden)]
+    pub fn open_skipping(database: Database, lives: u32) -> Result<Self, StoreError> {
+        let mut store = load(database)?;
+        store.check()?;
+        store.save_life(store.life + u64::from(lives))?;
         Ok(store)
+    }
+
+    pub(crate) fn begin_life_after(&mut self, forgotten: u64) -> Result<(), StoreError> {
+        self.previous_life = forgotten;
+        self.save_life(forgotten.saturating_add(1))
+    }
+
+    /// A new life must be durable before it is used. If a crash repeated its number, new commands would be taken for
+    /// duplicates of old ones.
+    fn save_life(&mut self, life: u64) -> Result<(), StoreError> {
+        let bytes = life.to_le_bytes();
+        self.write(Durability::Immediate, |tables| {
+            tables.meta.insert("life", bytes.as_slice()).map(drop)
+        })
+        .map_err(|why| database_error("open", &why))?;
+        self.life = life;
+        Ok(())
     }
 
     /// Returns the node that this store belongs to.
@@ -177,7 +198,7 @@ impl RaftStore {
         self.identity
     }
 
-    /// Returns how often the store has been opened.
+    /// Returns a number that rises each time the store is opened.
     #[must_use]
     pub fn life(&self) -> u64 {
         self.life

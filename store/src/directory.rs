@@ -4,7 +4,8 @@
 //! DIR/wal/        the journal (its lock and version are the store's)
 //! DIR/segments/   raw-N.seg, min-N.seg, hour-N.seg; *.part are unfinished and removed at start
 //!                 raw1-N.seg and so on: merged, or written anew after a deletion; see also replaced, deletions
-//!                 horizon, cover, cuts: what has to outlast segments and WAL files
+//!                 horizon, cover, cuts, missing: what has to outlast segments and WAL files
+//! DIR/mirrored/   a mark for each segment
 //! ```
 
 use crate::StoreError;

@@ -73,6 +73,7 @@ impl OpenedStore {
         journal
             .skip_numbers_through(missing.iter().copied().fold(replay.covered_through(), u64::max));
         replay.note_losses(&missing, &damage, now_ms);
+        shared.find_missing_segments(now_ms);
 
         let is_encrypted = DirectoryKeys::of(&wal_dir).is_some();
         let plain_through = replay.plain_through.filter(|_| is_encrypted);

@@ -11,6 +11,8 @@ use crate::names::{NameInterner, SectionSchema};
 use crate::read::block_cache::BlockCache;
 use crate::read::snapshot::{OpenSnapshots, StoreSnapshot};
 use crate::redis::RedisArchive;
+use crate::segment::marks;
+use crate::segment::missing_list::MissingSegments;
 use crate::segment::schema_catalog::SchemaCatalog;
 use crate::segment::{Segment, SegmentFooter};
 use crate::spare_state::SpareState;
@@ -45,6 +47,7 @@ pub(crate) struct StoreState {
     pub(crate) is_handing_over: AtomicBool,
     /// The segment files that could not be opened at the start, and are in no listing.
     pub(crate) unopened_segments: Mutex<Vec<PathBuf>>,
+    pub(crate) missing_segments: Mutex<MissingSegments>,
     pub(crate) snapshots: OpenSnapshots,
     pub(crate) deletions: Deletions,
     /// Whether maintenance begins no step. Relaxed: it guards no other data.
@@ -121,6 +124,7 @@ impl StoreState {
             hidden: Mutex::default(),
             is_handing_over: AtomicBool::new(false),
             unopened_segments: Mutex::default(),
+            missing_segments: Mutex::default(),
             snapshots: OpenSnapshots::default(),
             counts: Mutex::default(),
             horizon: Mutex::new(horizon),
@@ -310,6 +314,7 @@ impl StoreState {
     }
 
     pub(crate) fn add_segment(&self, segment: Segment) {
+        marks::mark(&self.config().dir, &segment);
         let mut shared = self.segments.write().unwrap_or_else(PoisonError::into_inner);
 
         // If a query holds the list, this copies it, and the query keeps its snapshot.
@@ -335,6 +340,7 @@ impl StoreState {
             return false;
         }
 
+        marks::mark(&self.config().dir, &new);
         segments.push(Arc::new(new));
         sort_segments(&mut segments);
         let bytes = segments.iter().map(|segment| segment.bytes).sum();

@@ -5,14 +5,15 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::num::NonZeroU16;
 use std::path::PathBuf;
-use strobe_wire::settings::{SettingKey, Settings, SettingsError, duration_within};
+use strobe_wire::settings::{SettingKey, Settings, SettingsError, boolean, duration_within};
 
 #[derive(Debug)]
 pub(crate) struct FormationSettings {
-    pub(super) name: String,
+    pub(crate) name: String,
     /// Sorted, so that all agree on the first however their lists are written.
-    pub(super) seeds: BTreeSet<String>,
-    pub(crate) secret_dir: PathBuf,
+    pub(crate) seeds: BTreeSet<String>,
+    /// A restore needs none, since it brings the authority.
+    pub(crate) secret_dir: Option<PathBuf>,
     pub(crate) ephemeral_ms: Option<u64>,
 }
 
@@ -25,7 +26,11 @@ impl FormationSettings {
         let Some(given) = TOGETHER.into_iter().find(|key| !settings.text(key).is_empty()) else {
             return Ok(None);
         };
-        if let Some(missing) = TOGETHER.into_iter().find(|key| settings.text(key).is_empty()) {
+        let is_restore = settings.parse("broker.restore", boolean)?;
+        let is_needed = |key: &&str| !(is_restore && *key == "broker.cluster_secret");
+        if let Some(missing) =
+            TOGETHER.into_iter().filter(is_needed).find(|key| settings.text(key).is_empty())
+        {
             return settings.parse(given, |_| Err(format!("requires {missing}")));
         }
 
@@ -42,7 +47,9 @@ impl FormationSettings {
         Ok(Some(Self {
             name,
             seeds,
-            secret_dir: settings.text("broker.cluster_secret").into(),
+            secret_dir: Some(settings.text("broker.cluster_secret"))
+                .filter(|text| !text.is_empty())
+                .map(PathBuf::from),
             ephemeral_ms,
         }))
     }

@@ -15,6 +15,7 @@
 mod command_log;
 pub(crate) mod feature_gate;
 pub(crate) mod feature_support;
+pub(crate) mod join_terms;
 pub(crate) mod keys;
 mod peer_names;
 mod plane;
@@ -23,6 +24,7 @@ pub(crate) mod run;
 pub(crate) mod secret;
 mod shard_map;
 mod single_node;
+mod standing;
 mod trial_watchdog;
 
 pub use crate::public_paths::in_cluster::findings;
@@ -37,6 +39,7 @@ pub(crate) use report::{ClusterProgress, ClusterStatus, MemberStatus};
 pub use report::{ClusterReport, MemberReport};
 pub use shard_map::{ShardMap, ShardOwner};
 pub use single_node::{FILE as ALONE_FILE, SingleNode, load as load_alone};
+pub(crate) use standing::ROLLED_BACK_FILE;
 
 use sha2::{Digest, Sha256};
 use strobe_cluster::AgreedState;

@@ -52,6 +52,8 @@ pub struct ControlPlane {
     /// The peer that said this broker has left, and when it last did. The local store ends before that
     /// change.
     left_to: Option<(u64, Instant)>,
+    /// Whether a peer or the local state says so.
+    has_left: bool,
     check_at: Instant,
     dropped: u64,
 }
@@ -163,6 +165,7 @@ impl ControlPlane {
             names: PeerNames::default(),
             is_confirmed: false,
             left_to: None,
+            has_left: false,
             check_at: now,
             dropped: 0,
         };
@@ -183,6 +186,23 @@ impl ControlPlane {
     #[must_use]
     pub fn node(&self) -> &ClusterNode {
         &self.node
+    }
+
+    /// Whether a quorum has confirmed the local state since the start.
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.is_confirmed
+    }
+
+    pub(super) fn has_left(&self) -> bool {
+        self.has_left
+    }
+
+    /// Returns a map that sends all agents to another broker, for when this plane has ended for good.
+    pub(super) fn parting_map(&self) -> Option<PlaneEvent> {
+        let mut map = ShardMap::clone(&self.map);
+        let (other, _) = *map.addresses.iter().find(|(id, _)| *id != map.me)?;
+        map.leave_to(other);
+        Some(PlaneEvent::Map(Arc::new(map)))
     }
 
     /// When [`Self::on_timeout`] wants to be called at the latest.
@@ -264,6 +284,11 @@ impl ControlPlane {
                 if let Some(ticket) = self.node.read(now)? {
                     self.reading.insert(ticket, ReadWaiter::Confirm);
                 }
+            }
+
+            // A learner stands in no election, so it would never hear that it was removed while it was down.
+            if !self.is_confirmed && self.left_to.is_none() {
+                self.node.greet_members();
             }
 
             self.register_hosts(now)?;
@@ -394,7 +419,9 @@ impl ControlPlane {
         if !self.is_confirmed {
             map.forget_owners();
         }
-        if let Some(peer) = self.left_to.map(|(peer, _)| peer).or_else(|| self.left_by_log()) {
+        let left_to = self.left_to.map(|(peer, _)| peer).or_else(|| self.left_by_log());
+        self.has_left = left_to.is_some();
+        if let Some(peer) = left_to {
             map.leave_to(peer);
         }
 
@@ -442,7 +469,7 @@ impl ControlPlane {
     fn report(&self) -> ClusterReport {
         let mut report =
             ClusterReport::of(self.identity, self.node.status(), self.node.state(), self.dropped);
-        report.left = self.left_to.is_some() || self.left_by_log().is_some();
+        report.left = self.has_left;
         report
     }
 

@@ -8,6 +8,7 @@
 //! The replicated `CopyTable` names a copy before anything is written to it, and a holder removes only what the table no
 //! longer names. A broker with a Redis takes no part: both would answer for the same rollups.
 
+mod disk_check;
 mod holdings;
 pub(crate) mod keys;
 mod link;

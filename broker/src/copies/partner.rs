@@ -1,11 +1,13 @@
 //! Keeps this broker's entry in the table, and a link to the best holder that works.
 
+use super::disk_check::DiskCheck;
 use super::link::CopyLink;
 use super::placement;
 use super::routes::{ROOM_PATH, SHORTFALL_PATH};
 use super::service::{CopyService, NEW_CLUSTER_FILE, new_id, wal_ends};
 use super::view::CopyView;
 use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::soundness::BrokerFault;
 use crate::system::threads::lock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,6 +19,7 @@ use strobe_cluster::kinds::members::MemberStage;
 pub(super) struct PartnerKeeper<'a> {
     service: &'a CopyService,
     runs: RunHistory,
+    disk_check: DiskCheck<'a>,
     /// Since when no link to the active copy has worked.
     failing_since: Option<Instant>,
     /// Brokers that are not tried again before a time, and why.
@@ -32,6 +35,7 @@ impl<'a> PartnerKeeper<'a> {
         Self {
             service,
             runs,
+            disk_check: DiskCheck::new(service),
             failing_since: None,
             avoided: BTreeMap::new(),
             distrusted: BTreeMap::new(),
@@ -42,7 +46,15 @@ impl<'a> PartnerKeeper<'a> {
 
     /// Does what is due, and publishes what keeps the copy from being current.
     pub(super) fn turn(&mut self) {
+        // Its table is from an earlier time, and its changes would wait in vain.
+        if self.service.parts.soundness.has(BrokerFault::Outdated) {
+            return;
+        }
+
         let problem = self.register().and_then(|()| self.keep_link()).err();
+        self.disk_check
+            .settle()
+            .unwrap_or_else(|why| log::debug!("the disk is not settled yet: {why}"));
         if problem.is_some() || self.failing_since.is_none() {
             lock(&self.service.progress).link_problem = problem;
         }
@@ -187,10 +199,11 @@ impl<'a> PartnerKeeper<'a> {
     }
 
     /// Returns `None` if the copy has more than this disk. Its holder then recovers it, like that of a removed broker.
-    fn inspect(&self, me: u64, copy: DataCopy) -> Result<Option<CopyLink>, String> {
+    fn inspect(&mut self, me: u64, copy: DataCopy) -> Result<Option<CopyLink>, String> {
         let link =
             CopyLink::open(&self.service.parts, Arc::clone(&self.service.view), copy, new_id())?;
         if !link.session.is_ahead_of(&self.runs, wal_ends(&self.service.parts)) {
+            self.disk_check.note_same(copy);
             return Ok(Some(link));
         }
 
@@ -213,11 +226,13 @@ impl<'a> PartnerKeeper<'a> {
                 is_best: best <= Some(copy.stage()),
             }));
         });
-        changed.map(|()| None).map_err(|why| why.message)
+        changed.map_err(|why| why.message)?;
+        self.disk_check.note_orphaned(copy);
+        Ok(None)
     }
 
     /// Each is inspected first, so one on a broker that is down stays.
-    fn drop_copies(&self, view: &CopyView, copies: &[DataCopy]) -> Result<(), String> {
+    fn drop_copies(&mut self, view: &CopyView, copies: &[DataCopy]) -> Result<(), String> {
         if copies.iter().any(|copy| copy.stage() == CopyStage::Synchronous) {
             self.service.change_own(|own| own.demote(CopyStage::Following))?;
         }

@@ -30,7 +30,12 @@ impl CopyService {
     }
 
     fn recover(&self, orphan: OrphanedCopy) -> Result<(), Box<dyn Error>> {
-        let mut loss = Some(LostRange { origin: orphan.origin, start_ms: None, end_ms: wall_ms() });
+        let mut loss = Some(LostRange {
+            origin: orphan.origin,
+            start_ms: None,
+            end_ms: wall_ms(),
+            is_awaited: false,
+        });
         if orphan.copy.holder != 0 {
             let copy = self.holdings.copy(orphan.copy.id);
             let is_whole = self.adopt(&copy, orphan)?;

@@ -98,7 +98,7 @@ impl CopyService {
                 .ok_or("it is still being opened")?;
             if request.path != COPY_LOG_QUERY_PATH {
                 // Samples and lines count once if they come from both the copy and its heir, but rollups are added up.
-                let reply = peer_samples::answer(&stand_in.queries, body, caller);
+                let reply = peer_samples::answer(&stand_in.queries, body, None, caller);
                 let is_rolled =
                     |question: PageQuestion| matches!(question.wanted.depth, PageDepth::Rolled(_));
                 return match is_adopted(&stand_in.copy)

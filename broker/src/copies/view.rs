@@ -71,6 +71,7 @@ impl CopyView {
             holder: copy.holder,
             copy: copy.id,
             is_exact: copy.stage() == CopyStage::Synchronous,
+            is_whole: copy.stage() >= CopyStage::Following,
         };
         let stand_ins: BTreeMap<_, _> =
             usable.map(|(origin, copy)| (origin, route(copy))).collect();

@@ -6,6 +6,8 @@
 use super::certificates::{EnrolmentRequest, claimant};
 use super::grant_service::GrantService;
 use super::host_service::HostService;
+use crate::cluster::join_hash;
+use crate::cluster::join_terms::{JoinTerms, secret_in_question};
 use crate::cluster::secret::join_token;
 use crate::http::error::ServiceError;
 use crate::peers;
@@ -19,8 +21,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use strobe_cluster::kinds::copies::{CopyStage, CopyTable};
 use strobe_cluster::kinds::grants::{GrantChange, HostGrant, HostRetirement};
-use strobe_cluster::kinds::hosts;
 use strobe_cluster::kinds::members::{self, MemberChange, MemberStage};
+use strobe_cluster::kinds::{hosts, tokens};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::{Hello, HostInfo};
 
@@ -43,6 +45,8 @@ pub(crate) enum AdmissionOrder {
     Welcome(Hello),
     /// Tell a broker its id.
     Joined(u64),
+    /// Tell a broker what joining would mean.
+    Terms(JoinTerms),
 }
 
 /// Requests that were waiting together, and so can share what is slow to find out.
@@ -80,9 +84,10 @@ impl<'a> AdmissionRound<'a> {
                 self.enrol(&request).map(|()| AdmissionOrder::Sign(request))
             }
             AdmissionRequest::Hello(hello) => self.vet(hello).map(AdmissionOrder::Welcome),
-            AdmissionRequest::Join { secret, address, disk } => {
-                self.join(&secret, &address, disk).map(AdmissionOrder::Joined)
-            }
+            AdmissionRequest::Join { secret, address, disk } => match secret_in_question(&secret) {
+                Some(secret) => self.terms(secret).map(AdmissionOrder::Terms),
+                None => self.join(&secret, &address, disk).map(AdmissionOrder::Joined),
+            },
         }
     }
 
@@ -222,6 +227,27 @@ impl<'a> AdmissionRound<'a> {
             plane.propose_to_cluster(MemberChange::remove(old.id))?;
         }
         plane.propose_to_cluster(MemberChange::add(address, disk))
+    }
+
+    /// It needs no quorum, so that a restored broker can tell what is left of its old cluster.
+    fn terms(&self, secret: &[u8]) -> Result<JoinTerms, ServiceError> {
+        let plane = &self.service.plane;
+        plane.try_to_catch_up(CATCH_UP_MAX);
+
+        let hash = join_hash(secret);
+        let token = plane.read(move |state| tokens::token(state, hash))?;
+        let is_valid = token.is_some_and(|token| {
+            !token.revoked && token.used_ms == 0 && wall_ms() < token.expires_ms
+        });
+        if !is_valid
+            && TokenHash::of(secret) != TokenHash::of(&join_token(&plane.authority()).secret)
+        {
+            return Err(ServiceError::refused("the token is unknown, used or expired"));
+        }
+
+        let report = plane.report()?;
+        let cluster = format!("{:032x}", report.cluster);
+        Ok(JoinTerms { cluster, has_leader: report.leader.is_some(), ..plane.read(JoinTerms::of)? })
     }
 
     fn confirmed(&self) -> Result<&Arc<GrantTable>, &String> {

@@ -7,6 +7,7 @@ use super::ingest::queue::{LogIngest, LogPayload, LogReply};
 use super::query_service::LogQueryService;
 use crate::parts::BrokerParts;
 use crate::peers::PeerClient;
+use crate::system::soundness::BrokerFault;
 use crate::system::threads::{StopFlag, lock};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -118,17 +119,16 @@ impl LogHandover {
         self.is_complete.load(Ordering::Relaxed)
     }
 
-    /// Takes no more logs, which no query would find here.
+    /// Has the broker take no more writes, which no query would find here.
     pub(crate) fn close(&self) {
-        self.ingest
-            .set_closed(Some("this broker is leaving its cluster; send logs to another one"));
+        self.peers.soundness.set(BrokerFault::Leaving, true);
     }
 
-    /// Takes logs again, because this broker is not draining.
+    /// Has it take writes again, because this broker is not draining.
     pub(crate) fn cancel(&self) {
         *lock(&self.progress) = None;
         self.is_complete.store(false, Ordering::Relaxed);
-        self.ingest.set_closed(None);
+        self.peers.soundness.set(BrokerFault::Leaving, false);
     }
 
     fn send_all(

@@ -5,6 +5,7 @@ pub(crate) mod analysis;
 pub(crate) mod compaction;
 pub(crate) mod fleet_version;
 mod follower;
+mod forwarded_push;
 pub(crate) mod handover;
 pub(crate) mod ingest;
 pub(crate) mod keys;
@@ -20,6 +21,7 @@ pub(crate) mod run;
 pub(crate) mod series;
 mod services;
 pub(crate) mod settings;
+pub(crate) mod stream_owners;
 
 pub use ingest::queue::LogReply;
 pub(crate) use ingest::queue::{LogIngest, LogJob, LogPayload};

@@ -31,6 +31,10 @@ impl LogPeers for PeerTransport<'_> {
         self.query.locations.losses_in(range).collect()
     }
 
+    fn own_gap(&self) -> Option<String> {
+        self.watch.client.soundness.peer_warning()
+    }
+
     fn exchange(
         &self,
         requests: Vec<PeerMessage>,

@@ -6,7 +6,7 @@ use super::query_peers::PeerTransport;
 use super::redis::LogRedisService;
 use crate::http::error::ServiceError;
 use crate::parts::BrokerParts;
-use crate::peers::{LOG_QUERY_PATH, LOG_TAIL_PATH, PeerWatch};
+use crate::peers::{LOG_QUERY_PATH, LOG_TAIL_PATH, PeerClient, PeerWatch};
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms, wall_ns};
 use crate::system::query_memory::{QueryMemoryPool, ShortagePolicy};
 use crate::system::threads::{StopFlag, lock};
@@ -65,6 +65,11 @@ impl LogQueryService {
     /// Makes queries warn of lines that are still to be recovered from Redis.
     pub(super) fn with_redis(self, redis: Arc<LogRedisService>) -> Self {
         Self { redis: Some(redis), ..self }
+    }
+
+    /// Returns a service that asks the other brokers through `peers`, and shares all else with this one.
+    pub(crate) fn with_peers(&self, peers: PeerClient) -> Self {
+        Self { watch: Arc::new(PeerWatch::new(peers)), ..self.clone() }
     }
 
     /// Changes the limits of the queries that begin from now on.

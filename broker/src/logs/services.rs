@@ -12,6 +12,7 @@ use super::redis::LogRedisService;
 use super::reply_gate::LogReplyGate;
 use super::series::LogSeriesWriter;
 use super::settings::LogSettings;
+use super::stream_owners::StreamOwners;
 use crate::parts::BrokerParts;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -27,6 +28,7 @@ pub(crate) struct LogServices {
     pub(crate) live_settings: Arc<LiveLogSettings>,
     pub(crate) pipelines: Arc<LogPipelines>,
     pub(crate) ingest: LogIngest,
+    pub(crate) stream_owners: Arc<StreamOwners>,
     pub(crate) queries: LogQueryService,
     pub(crate) compactions: Arc<CompactionRequests>,
     pub(crate) archive: Option<Arc<MysqlArchive>>,
@@ -42,7 +44,7 @@ impl LogServices {
     /// Builds the services. No thread is started.
     pub(crate) fn new(parts: &BrokerParts) -> Self {
         let settings = LogSettings::of(&parts.config.settings).expect("checked with the config");
-        let ingest = LogIngest::default();
+        let ingest = LogIngest::new(parts.soundness.clone());
         let series = LogSeriesWriter::default();
         let archive = MysqlArchive::new(parts);
 
@@ -65,6 +67,7 @@ impl LogServices {
             state_dir: parts.config.dir.clone(),
             queries,
             settings,
+            stream_owners: Arc::new(StreamOwners::new(parts.peers.clone(), ingest.clone())),
             ingest,
             compactions: Arc::default(),
             copy_replies: Arc::new(LogReplyGate::for_peer()),

@@ -2,6 +2,7 @@
 
 use super::log_series_scope;
 use crate::http::call::ServiceCall;
+use crate::peers::PeerClient;
 use crate::settings::live::LiveSettings;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::query_memory::{QueryMemoryPool, ShortagePolicy};
@@ -46,6 +47,11 @@ impl QueryService {
             memory: Arc::clone(&self.memory),
             abandoned: AtomicU64::new(0),
         }
+    }
+
+    /// Returns a service that asks the other brokers through `peers`, and shares all else with this one.
+    pub(crate) fn with_peers(&self, peers: PeerClient) -> Self {
+        Self { engine: self.engine.clone().with_peers(peers), ..self.for_store(Store::empty()) }
     }
 
     /// Returns how long one query may take.

@@ -17,6 +17,7 @@ use crate::parts::BrokerParts;
 use crate::settings::live::LiveSettings;
 use crate::storage::copy_gate::CopyGate;
 use crate::system::clock::{monotonic, sleep_until, wall_ms};
+use crate::system::soundness::Soundness;
 use crate::system::threads::{StopFlag, lock};
 use std::sync::{Arc, Mutex};
 use strobe_aggregator::rule::AggregationRule;
@@ -39,6 +40,7 @@ pub(crate) struct WriteService {
     waiting: AtomicUsize,
     pub(super) intake: SeriesIntake,
     copy_gate: Arc<CopyGate>,
+    pub(super) soundness: Soundness,
     /// OpenTelemetry's points that were rejected. Relaxed: it is only a count.
     pub(crate) otlp_rejected: AtomicU64,
     delta_totals: Mutex<DeltaTotals>,
@@ -65,6 +67,7 @@ impl WriteService {
             settings: parts.settings.clone(),
             waiting: AtomicUsize::new(0),
             copy_gate: Arc::clone(&parts.copy_gate),
+            soundness: parts.soundness.clone(),
             intake: SeriesIntake::new(&parts.config.settings, parts.store.clone()),
             owners: SeriesOwners::new(parts.peers.clone()),
             pairs: HaPairs::new(parts),
@@ -80,6 +83,10 @@ impl WriteService {
 
     /// Has the series of a remote-write message stored by their owners.
     pub(super) fn route_message(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+        if let Err(why) = self.soundness.check_writable() {
+            return written(Err(why));
+        }
+
         self.owners
             .route(PEER_WRITE_PATH, message, origin, &|part| self.store_message(part, origin))
     }
@@ -117,12 +124,20 @@ impl WriteService {
     }
 
     pub(super) fn route_deltas(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+        if let Err(why) = self.soundness.check_writable() {
+            return written(Err(why));
+        }
+
         self.owners
             .route(PEER_DELTAS_PATH, message, origin, &|part| self.store_deltas(part, origin))
     }
 
     /// Adds deltas to their totals on this broker, and stores those.
     pub(super) fn store_deltas(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+        if let Err(why) = self.soundness.check_writable() {
+            return written(Err(why));
+        }
+
         // The ends have been checked, and a start may be older than the retention.
         let mut times = time_bounds(&self.intake.store, wall_ms());
         times.behind_max_ms = i64::MAX;
@@ -150,6 +165,11 @@ impl WriteService {
 
     /// Stores the series of a remote-write message on this broker, whoever owns them.
     pub(super) fn store_message(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+        // Another broker's part comes here directly.
+        if let Err(why) = self.soundness.check_writable() {
+            return written(Err(why));
+        }
+
         let AdmittedWrite { batch, tally } = match self.intake.read(message, origin) {
             Ok(read) => read,
             Err(why) => return RemoteWriteError::from(why).response(),

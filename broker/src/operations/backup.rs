@@ -26,11 +26,12 @@ use super::expiry_guard;
 use super::read_positions::ReadPositions;
 use crate::alerting::documents::mark_restored;
 use crate::cluster::ALONE_FILE;
+use crate::cluster::run::formation::FoundPlace;
 use crate::logs::analysis::state_file::PATTERNS_FILE;
 use crate::storage::bucket::PAUSED_FILE;
 use crate::storage::encryption::plain_files;
-use crate::storage::state_dir::StateDir;
-use crate::system::database;
+use crate::storage::state_dir::{RESTORED_MEMBER_FILE, StateDir};
+use crate::system::clock::wall_ms;
 use crate::system::state_errors::DirError;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
@@ -39,7 +40,8 @@ use std::io::{self, Read, Write};
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
-use strobe_cluster::{AgreedState, NodeIdentity, RaftStore};
+use strobe_cluster::AgreedState;
+use strobe_cluster::kinds::copies::await_other_members;
 use strobe_store::encryption::{DirectoryKeys, KEYRING_FILES};
 use strobe_store::redis::{RESTORED, RESTORING};
 use strobe_wire::at_rest;
@@ -82,13 +84,16 @@ pub struct BackupFile {
     pub crc32c: u32,
 }
 
-/// A snapshot from an archive, whose files are verified and in [`download_dir`].
+/// What a restored broker is meant to be.
 #[doc(hidden)]
-#[derive(Debug)]
-pub struct DownloadedBackup {
-    pub made_ms: i64,
-    pub cluster: Option<BackupOrigin>,
-    pub paths: Vec<String>,
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum RestoreMode<'a> {
+    /// A cluster of its own, at the given address or its old one. It neither uploads nor notifies until it is told to.
+    Held(Option<&'a str>),
+    /// Likewise, but outside any cluster.
+    Alone,
+    /// It takes the place of the original; see [`super::restore`].
+    Replacement,
 }
 
 /// Why a backup could not be made, checked or restored.
@@ -318,43 +323,7 @@ pub fn restore(
     dir: &Path,
     address: Option<&str>,
 ) -> Result<BackupManifest, BackupError> {
-    restore_checked(check(from)?, from, dir, address)
-}
-
-fn restore_checked(
-    manifest: BackupManifest,
-    from: &Path,
-    dir: &Path,
-    address: Option<&str>,
-) -> Result<BackupManifest, BackupError> {
-    let _lock = restore_files(&manifest, from, dir)?;
-
-    if let Some(origin) = &manifest.cluster {
-        let path = from.join(IMAGE);
-        let image = at_rest::read(&path).map_err(io_error("read", &path))?;
-        let image = without_sending(&image).unwrap_or(image);
-
-        // New ids keep the restored cluster apart from the old one, whose brokers may still be running.
-        let mut random = [0; 24];
-        getrandom::fill(&mut random).map_err(|why| BackupError::Io {
-            doing: "generate an ID for",
-            path: dir.into(),
-            source: io::Error::other(why.to_string()),
-        })?;
-        let (cluster, disk) = random.split_first_chunk::<16>().unwrap_or((&[0; 16], &[]));
-        let disk = disk.try_into().map_or(1, u64::from_le_bytes).max(1);
-        let cluster = u128::from_le_bytes(*cluster);
-        let identity = NodeIdentity { cluster, broker: origin.broker, disk };
-
-        let path = dir.join("cluster.redb");
-        let database = database::create(&path).map_err(|why| BackupError::Io {
-            doing: "make",
-            path: path.clone(),
-            source: io::Error::other(why.to_string()),
-        })?;
-        RaftStore::restore(&database, identity, address.unwrap_or(&origin.address), &image)?;
-    }
-    Ok(manifest)
+    restore_as(from, dir, RestoreMode::Held(address))
 }
 
 /// Like [`restore`], but without the cluster's agreed state. The broker starts outside any cluster, and may
@@ -363,28 +332,71 @@ fn restore_checked(
 /// # Errors
 /// The backup is not good, or `dir` is not empty.
 pub fn restore_alone(from: &Path, dir: &Path) -> Result<BackupManifest, BackupError> {
-    restore_checked_alone(check(from)?, from, dir)
+    restore_as(from, dir, RestoreMode::Alone)
 }
 
-fn restore_checked_alone(
+/// Like [`restore`], in any mode.
+///
+/// # Errors
+/// The backup is not good, or `dir` is not empty.
+#[doc(hidden)]
+pub fn restore_as(
+    from: &Path,
+    dir: &Path,
+    mode: RestoreMode<'_>,
+) -> Result<BackupManifest, BackupError> {
+    restore_checked(check(from)?, from, dir, mode)
+}
+
+pub(super) fn restore_checked(
     manifest: BackupManifest,
     from: &Path,
     dir: &Path,
+    mode: RestoreMode<'_>,
 ) -> Result<BackupManifest, BackupError> {
     let _lock = restore_files(&manifest, from, dir)?;
-    if manifest.cluster.is_some() {
-        expiry_guard::suspend_until_join(dir, manifest.made_ms)
-            .map_err(io_error("write to", dir))?;
+    if mode != RestoreMode::Replacement {
+        write(&dir.join(PAUSED_FILE), b"")?;
+        if let Some(image) =
+            at_rest::read(&dir.join(ALONE_FILE)).ok().as_deref().and_then(without_sending)
+        {
+            save_standalone_image(dir, dir, &image)?;
+        }
+    }
+
+    let Some(origin) = &manifest.cluster else { return Ok(manifest) };
+    write(&dir.join(RESTORED_MEMBER_FILE), origin.broker.to_string().as_bytes())?;
+    match mode {
+        RestoreMode::Alone => {
+            expiry_guard::suspend_until_join(dir, manifest.made_ms)
+                .map_err(io_error("write to", dir))?;
+        }
+        RestoreMode::Held(address) => {
+            let image = founding_image(from, origin.broker)?;
+            let image = without_sending(&image).unwrap_or(image);
+            let name = address.unwrap_or(&origin.address).to_owned();
+            let place = FoundPlace::restorer(origin.broker, name, image).map_err(io::Error::other);
+            place.and_then(|place| place.save(dir)).map_err(io_error("make a cluster in", dir))?;
+        }
+        RestoreMode::Replacement => {
+            write_encrypted(dir, &dir.join(PLAN_IMAGE), &founding_image(from, origin.broker)?)?;
+            write(&dir.join(PLAN_FILE), &serde_json::to_vec(origin).expect("it has no map"))?;
+        }
     }
     Ok(manifest)
 }
 
-/// Returns where a snapshot is downloaded to before it is restored into `dir`.
-///
-/// # Errors
-/// `dir` has something else.
-#[doc(hidden)]
-pub fn download_dir(dir: &Path) -> Result<PathBuf, BackupError> {
+/// Returns the agreed state in a member's backup, changed to say that the other members' data is missing.
+fn founding_image(from: &Path, broker: u64) -> Result<Vec<u8>, BackupError> {
+    let path = from.join(IMAGE);
+    let image = at_rest::read(&path).map_err(io_error("read", &path))?;
+    let mut state = AgreedState::of_image(&image).map_err(strobe_cluster::StoreError::from)?;
+    await_other_members(&mut state, broker, wall_ms());
+    Ok(state.image())
+}
+
+/// Returns where a snapshot is downloaded to before it is restored into `dir`, which must have nothing else.
+pub(super) fn download_dir(dir: &Path) -> Result<PathBuf, BackupError> {
     let has_other = fs::read_dir(dir).is_ok_and(|mut entries| {
         entries.any(|it| {
             !it.is_ok_and(|it| it.file_name() == DOWNLOAD || it.file_name() == "lost+found")
@@ -393,28 +405,16 @@ pub fn download_dir(dir: &Path) -> Result<PathBuf, BackupError> {
     if has_other { Err(BackupError::NotEmpty(dir.into())) } else { Ok(dir.join(DOWNLOAD)) }
 }
 
-impl DownloadedBackup {
-    /// Like [`restore`] or [`restore_alone`]. The manifest has no sizes and checksums.
-    ///
-    /// # Errors
-    /// A file operation failed.
-    pub fn restore(
-        self,
-        dir: &Path,
-        address: Option<&str>,
-        is_alone: bool,
-    ) -> Result<BackupManifest, BackupError> {
-        let Self { made_ms, cluster, paths } = self;
+impl BackupManifest {
+    /// Lists files that were verified otherwise, without their sizes and checksums.
+    pub(super) fn of_paths(
+        made_ms: i64,
+        cluster: Option<BackupOrigin>,
+        paths: Vec<String>,
+    ) -> Self {
         let files =
             paths.into_iter().map(|path| BackupFile { path, bytes: 0, crc32c: 0 }).collect();
-        let manifest = BackupManifest { version: VERSION, made_ms, cluster, files };
-        let from = download_dir(dir)?;
-        let restored = if is_alone {
-            restore_checked_alone(manifest, &from, dir)
-        } else {
-            restore_checked(manifest, &from, dir, address)
-        };
-        restored.inspect(|_| remove(&from))
+        Self { version: VERSION, made_ms, cluster, files }
     }
 }
 
@@ -428,7 +428,6 @@ fn restore_files(
 
     create_dir(dir)?;
     write(&dir.join(RESTORED), b"")?;
-    write(&dir.join(PAUSED_FILE), b"")?;
 
     // The keyring is restored too, so what is written anew below gets the backup's keys.
     match DirectoryKeys::of(from) {
@@ -448,12 +447,6 @@ fn restore_files(
         } else if !is_download || fs::hard_link(&path, &to).is_err() {
             copy(&path, &to)?;
         }
-    }
-
-    if let Some(image) =
-        at_rest::read(&dir.join(ALONE_FILE)).ok().as_deref().and_then(without_sending)
-    {
-        save_standalone_image(dir, dir, &image)?;
     }
 
     expiry_guard::set_restored_clock(dir, manifest.made_ms).map_err(io_error("write to", dir))?;
@@ -550,7 +543,7 @@ fn copy(from: &Path, to: &Path) -> Result<(), BackupError> {
     copied.map_err(io_error("write", to))
 }
 
-fn write(path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
+pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
     let mut options = OpenOptions::new();
     let options = options.create_new(true).write(true).mode(0o600);
     let mut file = options.open(path).map_err(io_error("make", path))?;
@@ -593,6 +586,10 @@ const SHARED: &str = "shared-store";
 /// It lies in the state directory, because hard links cannot cross file systems.
 const STAGING: &str = "backup.part";
 pub(crate) const DOWNLOAD: &str = "restore.part";
+/// The [`BackupOrigin`] of a replacement that has yet to find its cluster.
+pub(super) const PLAN_FILE: &str = "restore.plan";
+/// The agreed state from which it would found that cluster.
+pub(super) const PLAN_IMAGE: &str = "restore.image";
 const NAMES: &str = "names";
 const DESTINATION: &str = "to";
 /// What is copied as it is.

@@ -31,17 +31,22 @@ pub(crate) struct BackupService {
     pub(super) is_running: AtomicBool,
     /// Backups and the archive's snapshots all use the same folder of links in the state directory.
     pub(super) staging: Mutex<()>,
+    /// The time of the last backup.
+    pub(super) last_ms: Arc<Mutex<Option<i64>>>,
 }
 
 /// When a backup was made, and of whom.
 pub(super) struct BackupMoment {
     pub(super) made_ms: i64,
     pub(super) cluster: Option<BackupOrigin>,
+    /// The ids of that cluster's members.
+    pub(super) members: Vec<u64>,
 }
 
 /// This broker's place in its cluster, and an image of the agreed state.
 struct ClusterSnapshot {
     origin: BackupOrigin,
+    members: Vec<u64>,
     image: Vec<u8>,
 }
 
@@ -53,13 +58,22 @@ impl BackupService {
         }
 
         let made = self.with_staging(|| {
-            let BackupMoment { made_ms, cluster } = self.copy_to(to)?;
+            let BackupMoment { made_ms, cluster, .. } = self.copy_to(to)?;
             self.fetch_evicted(to)?;
             // The manifest is written last, so an interrupted backup has none.
             backup::seal(to, made_ms, cluster).map_err(ServiceError::refused)
         });
         self.is_running.store(false, Ordering::Release);
-        made.inspect(|_| log::info!("created a backup in {}", to.display()))
+        let manifest = made?;
+
+        log::info!("created a backup in {}", to.display());
+        *lock(&self.last_ms) = Some(manifest.made_ms);
+        if let Err(why) =
+            std::fs::write(self.dir.join(LAST_BACKUP_FILE), manifest.made_ms.to_string())
+        {
+            log::warn!("cannot save the time of the backup: {why}");
+        }
+        Ok(manifest)
     }
 
     /// Puts the files of a backup into `to`, without reading them for a manifest. Stubs stay stubs.
@@ -123,7 +137,8 @@ impl BackupService {
         // The keyring comes after the data, so it has every key even if one was added meanwhile.
         backup::copy_keyring(&self.dir, to).map_err(ServiceError::refused)?;
 
-        Ok(BackupMoment { made_ms, cluster: cluster.map(|cluster| cluster.origin) })
+        let members = cluster.as_ref().map(|cluster| cluster.members.clone()).unwrap_or_default();
+        Ok(BackupMoment { made_ms, cluster: cluster.map(|cluster| cluster.origin), members })
     }
 
     /// Returns `None` outside a cluster.
@@ -143,6 +158,14 @@ impl BackupService {
         let me = me.ok_or_else(|| ServiceError::refused("this broker is not a member"))?;
         let cluster = format!("{:032x}", report.cluster);
         let origin = BackupOrigin { cluster, broker: report.me, address: me.address.clone() };
-        Ok(Some(ClusterSnapshot { origin, image }))
+        let members = report.members.iter().map(|member| member.id).collect();
+        Ok(Some(ClusterSnapshot { origin, members, image }))
     }
 }
+
+/// Returns the time of the last backup of a state directory.
+pub(super) fn last_backup_ms(dir: &Path) -> Option<i64> {
+    std::fs::read_to_string(dir.join(LAST_BACKUP_FILE)).ok()?.parse().ok()
+}
+
+const LAST_BACKUP_FILE: &str = "last-backup";

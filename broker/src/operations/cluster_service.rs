@@ -3,17 +3,20 @@
 //! Each change is first checked against the cluster's report, so that a refusal can say what to do instead. Where a
 //! method returns a `String`, that is a sentence for the operator.
 
-use super::findings::{self, ClusterFinding};
+use super::findings::{self, ClusterFinding, FindingSeverity};
 use super::health_service::HealthService;
 use super::vitals::VitalsReport;
 use crate::cluster::run::PlaneHandle;
 use crate::cluster::{ClusterReport, MemberReport, PlaneRequest};
 use crate::copies::note_new_cluster;
 use crate::http::error::ServiceError;
+use crate::peers::stand_ins::describe_loss;
+use crate::settings::config::BrokerConfig;
 use crate::storage::registry::HostRegistry;
+use crate::storage::state_dir::RESTORED_MEMBER_FILE;
 use crate::system::clock::wall_ns;
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use strobe_cluster::kinds::copies::CopyStage;
 use strobe_cluster::kinds::members::{MemberChange, MemberStage};
@@ -27,7 +30,7 @@ use strobe_wire::shard::{Shard, capacity};
 /// Reports on the cluster and changes it.
 #[derive(Debug)]
 pub(crate) struct ClusterService {
-    pub(super) dir: PathBuf,
+    pub(super) config: Arc<BrokerConfig>,
     pub(super) plane: Arc<PlaneHandle>,
     pub(super) registry: HostRegistry,
     pub(super) health: Arc<HealthService>,
@@ -44,10 +47,31 @@ impl ClusterService {
     /// Returns what is wrong with the cluster, or with this broker if there is none.
     pub(crate) fn findings(&self) -> Vec<ClusterFinding> {
         match self.report() {
-            Ok(report) => findings::of_reports(&report, &self.health.cluster_reports(report.me)),
+            Ok(report) => self.findings_of(&report, &self.health.cluster_reports(report.me)),
             // The broker is by itself, or its control plane has ended.
             Err(_) => self.findings_without_report(&self.health.vitals_report()),
         }
+    }
+
+    /// Returns what is wrong with the cluster, given the reports of the brokers that have answered.
+    pub(crate) fn findings_of(
+        &self,
+        report: &ClusterReport,
+        answers: &BTreeMap<u64, VitalsReport>,
+    ) -> Vec<ClusterFinding> {
+        let mut found = findings::of_reports(report, answers);
+        for loss in self.health.copies.losses().iter().filter(|loss| loss.is_awaited) {
+            let why = format!(
+                "{}. Restore it, or run `strobe cluster copies --forget-losses`",
+                describe_loss(loss)
+            );
+            found.push(ClusterFinding {
+                kind: FindingSeverity::Bad,
+                code: findings::NOT_SOUND,
+                why,
+            });
+        }
+        found
     }
 
     /// Returns what is wrong with this broker, after [`Self::report`] has failed.
@@ -85,7 +109,7 @@ impl ClusterService {
     pub(crate) fn init(&self, address: Option<&str>) -> Result<NodeIdentity, ServiceError> {
         let identity = self.plane.init(address).map_err(ServiceError::refused)?;
         log::warn!("this broker created a cluster and is its broker 1");
-        if let Err(why) = note_new_cluster(&self.dir) {
+        if let Err(why) = note_new_cluster(&self.config.dir) {
             log::error!("cannot turn on copies: {why}; run `strobe cluster copies 2`");
         }
         Ok(identity)
@@ -132,7 +156,13 @@ impl ClusterService {
             },
             false => JoiningData::Foreign { now_ns: wall_ns() },
         };
-        let prepare = || log_store.prepare_join(data).map_err(|why| why.to_string());
+        let prepare = || {
+            // In another cluster, its former id would be that of some other broker.
+            if matches!(data, JoiningData::Foreign { .. }) {
+                drop(std::fs::remove_file(self.config.dir.join(RESTORED_MEMBER_FILE)));
+            }
+            log_store.prepare_join(data).map_err(|why| why.to_string())
+        };
         let identity =
             self.plane.join(seed, token, address, prepare).map_err(ServiceError::refused)?;
         log::warn!("this broker joined a cluster as broker {}", identity.broker);

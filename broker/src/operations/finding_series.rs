@@ -155,6 +155,10 @@ impl BrokerSurvey<'_> {
                 (key(findings::FORWARDING_FAILING, broker), !answer.forwarding_troubles.is_empty()),
                 (key("frames-lost", broker), answer.has_lost_frames),
                 (key("damage-found", broker), answer.has_found_damage),
+                (
+                    key(findings::NOT_SOUND, broker),
+                    answer.faults.iter().any(|fault| !fault.is_routine),
+                ),
                 (key("series-refused", broker), answer.has_refused_series),
                 (key("logs-refused", broker), answer.has_deferred_logs),
                 (key(CERTIFICATE_ENDS, broker), answer.is_certificate_overdue),

@@ -2,7 +2,7 @@
 
 use super::copy_findings::of_copies;
 use super::scaling::ScalingProposal;
-use super::vitals::{BrokerVitals, VitalsReport};
+use super::vitals::{BrokerVitals, ReportedFault, VitalsReport};
 use crate::cluster::{ClusterReport, MemberReport};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -104,8 +104,12 @@ pub(crate) fn of_reports(
     found
 }
 
-/// Adds the findings of one broker's copies, retention and log archive.
+/// Adds the findings of one broker's soundness, copies, retention and log archive.
 pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<ClusterFinding>) {
+    for ReportedFault { phrase, is_routine } in &report.faults {
+        let kind = if *is_routine { FindingSeverity::Note } else { FindingSeverity::Bad };
+        found.push(ClusterFinding { kind, code: NOT_SOUND, why: format!("{name} {phrase}") });
+    }
     report.copy.iter().for_each(|status| of_copies(name, status, found));
     if let Some(trouble) = &report.archive_trouble {
         let why = format!("{name} has trouble with its archive: {trouble}");
@@ -210,8 +214,7 @@ pub fn of_cluster(
 /// Returns the finding that this broker's control plane does not answer.
 #[must_use]
 pub fn stalled() -> ClusterFinding {
-    let why = "this broker's control plane is not responding or has stopped: ingest continues with the last \
-         known shard map";
+    let why = "this broker's control plane is not responding or has stopped, so it has only the last known shard map";
     ClusterFinding { kind: FindingSeverity::Bad, code: STALLED, why: why.to_owned() }
 }
 
@@ -343,6 +346,7 @@ const REDIS_NOT_SHARED: &str = "redis-not-shared";
 const VERSIONS_DIFFER: &str = "versions-differ";
 const SCALE_OUT: &str = "scale-out";
 const SCALE_IN: &str = "scale-in";
+pub(crate) const NOT_SOUND: &str = "not-sound";
 pub(crate) const EXPIRY_DELAYED: &str = "expiry-delayed";
 pub(crate) const ARCHIVE_FAILING: &str = "archive-failing";
 pub(crate) const FORWARDING_FAILING: &str = "forwarding-failing";

@@ -3,7 +3,7 @@
 use super::expiry_guard::ExpiryGuard;
 use super::finding_series::CounterWatch;
 use super::scaling::ScalingProposal;
-use super::vitals::{BrokerVitals, RawSampleReach, VitalsReport};
+use super::vitals::{BrokerVitals, RawSampleReach, ReportedFault, SavedTimes, VitalsReport};
 use crate::copies::CopyService;
 use crate::forwarding::status::AggregatorStatus;
 use crate::hosts::check_service::CheckService;
@@ -21,6 +21,7 @@ use crate::storage::redis_service::RedisService;
 use crate::storage::registry::HostRegistry;
 use crate::system::clock::{wall_ms, wall_s, with_deadline};
 use crate::system::query_memory::QueryMemoryCounts;
+use crate::system::soundness::BrokerFault;
 use crate::system::threads::{StopFlag, lock};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -65,6 +66,8 @@ pub(crate) struct HealthService {
     pub(crate) unready: Mutex<Option<String>>,
     /// As found at the start.
     pub(super) stranded_history: Option<String>,
+    /// The time of the last backup.
+    pub(super) backup_ms: Arc<Mutex<Option<i64>>>,
 }
 
 /// What the broker counts about itself.
@@ -139,6 +142,11 @@ impl HealthService {
             has_deferred_logs: lock(&self.deferred_logs).has_risen(deferred, wall_ms()),
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
             expiry_delay: self.expiry.delay(),
+            faults: self.faults(),
+            saved: SavedTimes {
+                snapshot_ms: self.bucket.as_ref().and_then(|bucket| bucket.status().newest_ms),
+                backup_ms: *lock(&self.backup_ms),
+            },
             copy: Some(copy),
             raw_samples: self
                 .store
@@ -156,6 +164,34 @@ impl HealthService {
             is_certificate_overdue: overdue_s.contains(&net.certificates.own_expires_s),
             overdue_hosts,
         }
+    }
+
+    /// Returns this broker's worst fault, and what its answers warn of for good.
+    fn faults(&self) -> Vec<ReportedFault> {
+        // A broker that has left, drains or has no leader has a finding of its own for that.
+        let is_unreported = |fault| {
+            !matches!(fault, BrokerFault::Left | BrokerFault::Leaving | BrokerFault::NoQuorum)
+        };
+        let worst = self.peers.soundness.worst(|_| true).filter(|fault| is_unreported(*fault));
+        let mut faults = Vec::from_iter(worst.map(|fault| ReportedFault {
+            phrase: format!(
+                "{}{}",
+                fault.phrase(),
+                if fault.refuses_writes() { ", so it refuses writes" } else { "" }
+            ),
+            is_routine: fault.is_routine(),
+        }));
+
+        let missing = self.store.missing_segments();
+        faults.extend(missing.first().map(|first| ReportedFault {
+            phrase: format!(
+                "has segments that are missing or unreadable: {}, such as {first}. Put them back and restart it, or \
+                 give them up with `strobe store forget-losses` there",
+                missing.len()
+            ),
+            is_routine: false,
+        }));
+        faults
     }
 
     /// Returns the vitals of every broker that answers, by id. `me` is this broker's id.

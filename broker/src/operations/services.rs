@@ -1,6 +1,6 @@
 //! Builds this feature's services, and gives each the parts that it needs.
 
-use super::backup_service::BackupService;
+use super::backup_service::{BackupService, last_backup_ms};
 use super::cluster_service::ClusterService;
 use super::config_preview_service::ConfigPreviewService;
 use super::config_service::ConfigService;
@@ -132,6 +132,7 @@ impl OperationServices {
                 .then(|| stranded_history(&parts.config.dir))
                 .flatten(),
             bucket: parts.bucket.clone(),
+            backup_ms: Arc::new(Mutex::new(last_backup_ms(&config.dir))),
         });
         let redis_sharing = Arc::new(RedisSharingService {
             redis: redis.clone(),
@@ -163,10 +164,11 @@ impl OperationServices {
             bucket: parts.bucket.clone(),
             is_running: AtomicBool::new(false),
             staging: Mutex::default(),
+            last_ms: Arc::clone(&health.backup_ms),
             store: store.clone(),
         });
         let cluster = ClusterService {
-            dir: config.dir.clone(),
+            config: config.clone(),
             plane: plane.clone(),
             registry: registry.clone(),
             health: health.clone(),

@@ -70,6 +70,10 @@ pub(crate) struct VitalsReport {
     /// Whether it could not store logs within the last hour.
     pub(crate) has_deferred_logs: bool,
     pub(crate) expiry_delay: Option<ExpiryDelay>,
+    /// What keeps it from being sound.
+    pub(crate) faults: Vec<ReportedFault>,
+    #[serde(flatten)]
+    pub(crate) saved: SavedTimes,
     /// `None` from an older version.
     pub(crate) copy: Option<CopyStatus>,
     /// `None` until it has sealed samples, and from an older version.
@@ -88,6 +92,25 @@ pub(crate) struct VitalsReport {
     pub(crate) is_certificate_overdue: bool,
     /// The first hundred of its connected hosts whose certificates should have been renewed long ago.
     pub(crate) overdue_hosts: Vec<String>,
+}
+
+/// One reason why a broker is not sound.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ReportedFault {
+    /// What follows the broker's name in a sentence.
+    pub(crate) phrase: String,
+    /// Whether it occurs in ordinary operation, and ends by itself.
+    pub(crate) is_routine: bool,
+}
+
+/// When a broker's data was last saved elsewhere.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(default)]
+pub(crate) struct SavedTimes {
+    /// The time of its newest snapshot in the archive; `null` if it has none, or did not answer.
+    pub(crate) snapshot_ms: Option<i64>,
+    /// The time of its last `strobe backup`; `null` likewise.
+    pub(crate) backup_ms: Option<i64>,
 }
 
 /// How far back a broker's raw samples reach.

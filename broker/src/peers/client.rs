@@ -6,6 +6,8 @@ use super::query::PeerQuery;
 use super::round::{DeliveredAnswer, RequestRound};
 use super::stand_ins::{DataLocations, LocalRequest};
 use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH};
+use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::soundness::Soundness;
 use mio::Waker;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -13,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Sender, SyncSender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use strobe_promql::{Deadline, PeerSelector, PeerStores};
 use strobe_wire::message::{ApiRequest, ApiResponse, HostInfo};
 
@@ -25,6 +27,9 @@ pub struct PeerClient {
     waker: Arc<Waker>,
     /// How often a member did not answer. Relaxed: it is only a count.
     silent: Arc<AtomicU64>,
+    pub(crate) soundness: Soundness,
+    /// Whether its queries take data for complete that lacks only what a lost broker stored last.
+    is_for_rules: bool,
 }
 
 /// What a [`PeerClient`] wants the network loop to do.
@@ -67,6 +72,9 @@ struct PeerClientState {
     waiting: BTreeMap<u64, Sender<DeliveredAnswer>>,
     next_ticket: u64,
     locations: Arc<DataLocations>,
+    locations_for_rules: Arc<DataLocations>,
+    /// Since when a copy answers, by its origin.
+    stand_ins_since: BTreeMap<u64, Instant>,
     /// Takes the requests for the copies that this broker holds.
     local_copies: Option<SyncSender<LocalRequest>>,
     /// The hosts that each member listed last.
@@ -77,7 +85,21 @@ impl PeerClient {
     /// Makes a client that has nobody to ask until [`Self::set_members`] is called.
     #[must_use]
     pub fn new(requests: SyncSender<PeerRequest>, waker: Arc<Waker>) -> Self {
-        Self { state: Arc::default(), requests, waker, silent: Arc::default() }
+        let soundness = Soundness::default();
+        Self {
+            state: Arc::default(),
+            requests,
+            waker,
+            silent: Arc::default(),
+            soundness,
+            is_for_rules: false,
+        }
+    }
+
+    /// Returns a client for rules. They hold their alerts while an answer has a warning, which is of no use for a
+    /// second of data that may stay away for good.
+    pub(crate) fn for_rules(&self) -> Self {
+        Self { is_for_rules: true, ..self.clone() }
     }
 
     /// Sets the ids and addresses of all members. `me` is this broker's id.
@@ -93,7 +115,15 @@ impl PeerClient {
     }
 
     pub(crate) fn set_locations(&self, locations: DataLocations) {
-        self.lock().locations = Arc::new(locations);
+        let mut state = self.lock();
+        state.stand_ins_since.retain(|origin, _| locations.stand_ins.contains_key(origin));
+        for origin in locations.stand_ins.keys() {
+            state.stand_ins_since.entry(*origin).or_insert_with(monotonic);
+        }
+
+        let has_settled = |origin: u64| elapsed_ms(state.stand_ins_since[&origin]) >= FAILOVER_MS;
+        state.locations_for_rules = Arc::new(locations.for_rules(has_settled));
+        state.locations = Arc::new(locations);
     }
 
     pub(crate) fn set_local_copies(&self, queue: Option<SyncSender<LocalRequest>>) {
@@ -143,9 +173,11 @@ impl PeerClient {
     pub fn reach(&self) -> Option<PeerQuery> {
         let state = self.lock();
         let is_catching_up = (state.is_in_cluster || state.is_restored_alone) && !state.was_listed;
-        let locations = &state.locations;
-        (is_catching_up || !locations.is_empty() || !state.members.is_empty())
-            .then(|| PeerQuery::new(self.clone(), is_catching_up, Arc::clone(locations)))
+        let locations =
+            if self.is_for_rules { &state.locations_for_rules } else { &state.locations };
+        let unsound = self.soundness.query_warning();
+        (is_catching_up || unsound.is_some() || !locations.is_empty() || !state.members.is_empty())
+            .then(|| PeerQuery::new(self.clone(), is_catching_up, unsound, Arc::clone(locations)))
     }
 
     /// Returns the hosts that the other brokers know. A host may stand in it more than once.
@@ -344,6 +376,8 @@ impl PeerStores for PeerClient {
 
 /// How many [`PeerRequest`]s may wait for the network loop. With a full queue, a member counts as silent.
 pub const LETTERS_MAX: usize = 1024;
+/// By then agents and senders have sent to other brokers what a failed one had not acknowledged.
+const FAILOVER_MS: u64 = 15_000;
 /// A broker may have to open a thousand files for what it alone is asked.
 const ASK_ONE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Into how many waits that time is divided.

@@ -5,6 +5,7 @@ use super::protocol::STORED_DATA_PATHS;
 use super::protocol::{PATH, PageQuestion};
 use super::round::{MemberReply, RequestRound, SILENCE_MS};
 use super::stand_ins::DataLocations;
+use crate::system::soundness::BrokerFault;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -23,6 +24,8 @@ pub struct PeerQuery {
     client: PeerClient,
     /// Whether this broker has just joined, and may not know all members.
     is_catching_up: bool,
+    /// What was wrong with this broker when the query began.
+    unsound: Option<String>,
     pub(crate) locations: Arc<DataLocations>,
     /// The members that have failed to answer this query.
     silent: Mutex<BTreeSet<u64>>,
@@ -84,20 +87,23 @@ impl PeerQuery {
     pub(super) fn new(
         client: PeerClient,
         is_catching_up: bool,
+        unsound: Option<String>,
         locations: Arc<DataLocations>,
     ) -> Self {
-        Self { client, is_catching_up, locations, silent: Mutex::default() }
+        Self { client, is_catching_up, unsound, locations, silent: Mutex::default() }
     }
 
     /// Returns the warnings that every answer needs. Call it after reading the members, one of which may just have left.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        if self.is_catching_up {
+        if self.is_catching_up && !self.client.soundness.has(BrokerFault::Left) {
             return vec![
                 if self.client.awaits_join() { NOT_JOINED } else { CATCHING_UP }.to_owned(),
             ];
         }
         let members = self.brokers_for(PATH);
-        self.locations.warnings(&members, &self.silent())
+        let mut warnings = self.locations.warnings(&members, &self.silent());
+        warnings.extend(self.unsound.clone());
+        warnings
     }
 
     /// Returns the addresses of those to ask, by id. For stored data, that includes removed brokers whose copies answer.

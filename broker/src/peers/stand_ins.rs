@@ -8,7 +8,7 @@ use strobe_store::TimeRange;
 use strobe_wire::message::ApiRequest;
 use strobe_wire::utc::rfc3339;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct DataLocations {
     /// By the broker that is down, or removed and not yet recovered.
     pub(crate) stand_ins: BTreeMap<u64, StandInRoute>,
@@ -25,6 +25,8 @@ pub(crate) struct StandInRoute {
     pub(crate) copy: u64,
     /// Whether the copy has all that the member has acknowledged.
     pub(crate) is_exact: bool,
+    /// Whether it has all up to its last contact with the member.
+    pub(crate) is_whole: bool,
 }
 
 /// A request for a copy that this broker holds itself.
@@ -40,6 +42,16 @@ impl DataLocations {
             && self.staying.is_empty()
             && self.recovering.is_empty()
             && self.losses.is_empty()
+    }
+
+    /// Returns the same without the gaps that are only a lost broker's last second, once its failover has settled.
+    pub(super) fn for_rules(&self, has_settled: impl Fn(u64) -> bool) -> Self {
+        let mut locations = self.clone();
+        for (origin, route) in &mut locations.stand_ins {
+            route.is_exact |= route.is_whole && has_settled(*origin);
+        }
+        locations.losses.retain(|loss| loss.start_ms.is_none());
+        locations
     }
 
     /// Returns what every answer has to say. `members` has the addresses of the other members.
@@ -84,6 +96,13 @@ impl DataLocations {
 }
 
 pub(crate) fn describe_loss(loss: &LostRange) -> String {
+    if loss.is_awaited {
+        let LostRange { origin, end_ms, .. } = loss;
+        return format!(
+            "data up to {} is missing: broker {origin} has not been restored",
+            rfc3339(*end_ms)
+        );
+    }
     let from = loss.start_ms.map(|ms| format!("from {} ", rfc3339(ms))).unwrap_or_default();
     format!(
         "data {from}up to {} may have been lost with broker {}",

@@ -1,6 +1,6 @@
 //! Starts a broker and stops it, each in the order that loses nothing.
 
-use super::seeded::SeededStart;
+use super::seeded::{SeededStart, reenter_cluster};
 use crate::access::audit::AuditLog;
 use crate::alerting::run::watch as alert_watch;
 use crate::api::control;
@@ -17,8 +17,8 @@ use crate::metrics::live_feed::LiveFeed;
 use crate::metrics::run::writer;
 use crate::metrics::write_service::WRITES_MAX;
 use crate::metrics::writer::WriteCommand;
-use crate::operations::backup;
 use crate::operations::settings_applier::SettingsApplier;
+use crate::operations::{backup, restore};
 use crate::parts::BrokerParts;
 use crate::peers::{LETTERS_MAX, PeerClient};
 use crate::scraping::kubernetes::pod_labels;
@@ -82,12 +82,14 @@ impl RunningBroker {
         check_files(&config)?;
         let aggregator = crate::forwarding::keys::read_config(&config.settings)?;
         let seeded = SeededStart::of(&config)?;
+        restore::restore_if_asked(&config).map_err(BrokerError::io("restore this broker"))?;
         let state_dir = open_state_dir(&config)?;
+        let open_waiting_link =
+            |socket: &LinkSocket, identity| open_link(&config, socket, Some(identity), wall_s());
         if let Some(seeded) = &seeded {
-            seeded.enter_cluster(&config, |socket, identity| {
-                open_link(&config, socket, Some(identity), wall_s())
-            })?;
+            seeded.enter_cluster(&config, &open_waiting_link)?;
         }
+        reenter_cluster(&config, &open_waiting_link)?;
 
         let authority = Arc::new(state_dir::authority(&config.dir, wall_s())?);
         let mut certificates =
@@ -101,9 +103,11 @@ impl RunningBroker {
         let (write_commands, write_queue) = sync_channel(WRITE_COMMANDS_MAX);
         let (peer_sender, peer_requests) = sync_channel(LETTERS_MAX);
         let (check_sender, check_messages) = channel();
-        let (plane_senders, plane_receivers) = crate::cluster::run::queues(Arc::clone(&waker));
-        let plane = Arc::new(PlaneHandle::new(&config, address, authority, plane_senders));
         let peers = PeerClient::new(peer_sender, Arc::clone(&waker));
+        let soundness = peers.soundness.clone();
+        let (plane_senders, plane_receivers) =
+            crate::cluster::run::queues(Arc::clone(&waker), soundness.clone());
+        let plane = Arc::new(PlaneHandle::new(&config, address, authority, plane_senders));
         let query_bytes = query_memory_total(&config.settings).expect("checked with the config");
         let threads = Arc::new(BrokerThreads::default());
         let parts = BrokerParts {
@@ -117,6 +121,7 @@ impl RunningBroker {
             config: Arc::new(config),
             threads,
             copy_gate: Arc::default(),
+            soundness,
             store,
             logs: log_store.store,
             registry: registry.clone(),
@@ -142,6 +147,9 @@ impl RunningBroker {
 
         let confirmed = services.storage.redis.confirmed.clone();
         let pools = RequestPools::start(&parts, &services)?;
+
+        // A start that has failed before this point leaves the directory to the version that wrote it.
+        state_dir::mark_current(&parts.config.dir);
         let write_events = writer::start(&parts, store_writer, confirmed.clone(), write_queue)?;
         logs::run::start(
             &parts,
@@ -168,6 +176,7 @@ impl RunningBroker {
 
             write_events,
             logs: LogRelay::new(services.logs.ingest.clone(), Some(Arc::clone(&parts.waker))),
+            stream_owners: Arc::clone(&services.logs.stream_owners),
             pools,
             plane: plane_receivers,
             store: parts.store.clone(),
@@ -230,6 +239,12 @@ impl RunningBroker {
 
 /// Fails on a mistake in the files that the settings name, before anything is touched.
 fn check_files(config: &BrokerConfig) -> Result<(), BrokerError> {
+    alert_watch::check_files(config).map_err(BrokerError::Agreed)?;
+    let pipelines = logs::pipelines::check_files(config).map_err(std::io::Error::other);
+    pipelines.map_err(BrokerError::io("load the log pipelines"))
+}
+
+fn open_state_dir(config: &BrokerConfig) -> Result<StateDir, BrokerError> {
     let download = config.dir.join(backup::DOWNLOAD);
     if download.exists() {
         let why =
@@ -237,12 +252,6 @@ fn check_files(config: &BrokerConfig) -> Result<(), BrokerError> {
         return Err(BrokerError::io("use the state directory")(std::io::Error::other(why)));
     }
 
-    alert_watch::check_files(config).map_err(BrokerError::Agreed)?;
-    let pipelines = logs::pipelines::check_files(config).map_err(std::io::Error::other);
-    pipelines.map_err(BrokerError::io("load the log pipelines"))
-}
-
-fn open_state_dir(config: &BrokerConfig) -> Result<StateDir, BrokerError> {
     // The directory is locked before anything in it is touched.
     let state_dir = StateDir::open(&config.dir)?;
     let unlocked = crate::storage::encryption::unlock(config).map_err(std::io::Error::other);

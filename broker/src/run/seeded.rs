@@ -1,20 +1,25 @@
-//! The extra steps in the start of a broker with `broker.seeds`.
+//! The extra steps in the start of a broker that finds its cluster by itself: with `broker.seeds`, or after a restore.
 
 use crate::api::services::Services;
 use crate::cluster::keys::FormationSettings;
-use crate::cluster::run::formation::{FoundPlace, find_place};
+use crate::cluster::run::formation::{FoundPlace, WaitingListener, find_place};
+use crate::cluster::run::reformation::{FormerMember, find_former_place};
 use crate::cluster::run::{PlaneHandle, RAFT_FILE};
 use crate::cluster::secret::ClusterSecret;
 use crate::copies::note_new_cluster;
 use crate::http::account::{AccountRecord, AccountRole};
 use crate::http::error::ServiceError;
+use crate::operations::restore::folders::authority_id;
+use crate::operations::restore::{self, plan};
 use crate::parts::BrokerParts;
 use crate::sessions::run::network::NetworkSocket;
 use crate::settings::config::BrokerConfig;
+use crate::storage::state_dir;
 use crate::system::clock::wall_s;
 use crate::system::error::BrokerError;
-use crate::system::threads::lock;
+use crate::system::threads::{StopFlag, lock};
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use strobe_cluster::kinds::grants::{HostTerms, ReusableToken};
@@ -22,6 +27,8 @@ use strobe_cluster::kinds::members::MemberStage;
 use strobe_wire::ids::HostId;
 use strobe_wire::link::{LinkSocket, QuicLink};
 use strobe_wire::pki::{CertificateAuthority, CertificateRole, CertificateSubject, TlsIdentity};
+
+type OpenLink<'a> = &'a dyn Fn(&LinkSocket, TlsIdentity) -> Result<QuicLink, BrokerError>;
 
 /// Call [`Self::enter_cluster`] before the stores are opened, and [`Self::watch_readiness`] once the services exist.
 pub(super) struct SeededStart {
@@ -36,15 +43,16 @@ impl SeededStart {
         else {
             return Ok(None);
         };
-        let secret = ClusterSecret::read(&settings.secret_dir)
-            .map_err(BrokerError::io("use the cluster secret"))?;
+        let Some(secret_dir) = &settings.secret_dir else { return Ok(None) };
+        let secret =
+            ClusterSecret::read(secret_dir).map_err(BrokerError::io("use the cluster secret"))?;
         Ok(Some(Self { settings, secret }))
     }
 
     pub(super) fn enter_cluster(
         &self,
         config: &BrokerConfig,
-        open_link: impl FnOnce(&LinkSocket, TlsIdentity) -> Result<QuicLink, BrokerError>,
+        open_link: OpenLink<'_>,
     ) -> Result<(), BrokerError> {
         let authority = &self.secret.authority;
         let ca_dir = config.dir.join("ca");
@@ -59,17 +67,17 @@ impl SeededStart {
         }
         authority.save(&ca_dir)?;
 
-        let mut socket = NetworkSocket::bind(config.listen)?.socket;
-        let subject = CertificateSubject { role: CertificateRole::Broker, host: HostId(0) };
-        let mut link = open_link(&socket, authority.issue(&subject, wall_s(), WAIT_S_MAX)?)?;
-        let entered =
-            find_place(&self.settings, authority, &mut socket, &mut link).and_then(|place| {
-                if matches!(place, FoundPlace::Founder { .. }) {
-                    note_new_cluster(&config.dir)?;
-                }
-                place.save(&config.dir)
-            });
-        entered.map_err(BrokerError::io("enter the cluster"))
+        let own_id = authority_id(authority);
+        let check_founding = |stopping: &StopFlag| {
+            restore::check_founding(config, &self.settings, &own_id, stopping)
+        };
+        listen_during(config, authority, open_link, |listener| {
+            let place = find_place(&self.settings, authority, listener, &check_founding)?;
+            if matches!(place, FoundPlace::Founder { .. }) {
+                note_new_cluster(&config.dir)?;
+            }
+            place.save(&config.dir)
+        })
     }
 
     /// A broker stays ready once it was. Without a quorum it still answers, which is when people need it most.
@@ -131,6 +139,56 @@ impl SeededStart {
         }
         Ok(())
     }
+}
+
+/// Has a member that was restored as a replacement form its cluster again. Call it before the stores are opened.
+pub(super) fn reenter_cluster(
+    config: &BrokerConfig,
+    open_link: OpenLink<'_>,
+) -> Result<(), BrokerError> {
+    let Some(former) =
+        plan::read(&config.dir).map_err(BrokerError::io("read the plan of the restore"))?
+    else {
+        return Ok(());
+    };
+    let formation = FormationSettings::of(&config.settings).expect("checked with the config");
+    if formation.is_none() {
+        check_old_address(config, &former).map_err(BrokerError::io("enter the cluster"))?;
+    }
+
+    let authority = state_dir::authority(&config.dir, wall_s())?;
+    listen_during(config, &authority, open_link, |listener| {
+        plan::complete(
+            &config.dir,
+            &find_former_place(&former, formation.as_ref(), &authority, listener)?,
+        )
+    })
+}
+
+/// Fails if the others would look for this broker where it plainly is not. A name, or a forwarded port, may still fit.
+fn check_old_address(config: &BrokerConfig, former: &FormerMember) -> io::Result<()> {
+    let (address, listen) = (&former.addresses[&former.id], config.listen);
+    if address.parse::<SocketAddr>().is_ok_and(|old| !listen.ip().is_unspecified() && old != listen)
+    {
+        return Err(io::Error::other(format!(
+            "this broker was at {address}, but listens on {listen}. For new addresses, start all brokers with --restore, \
+             --seeds and --broker-name"
+        )));
+    }
+    Ok(())
+}
+
+fn listen_during(
+    config: &BrokerConfig,
+    authority: &CertificateAuthority,
+    open_link: OpenLink<'_>,
+    enter: impl FnOnce(WaitingListener<'_>) -> io::Result<()>,
+) -> Result<(), BrokerError> {
+    let mut socket = NetworkSocket::bind(config.listen)?.socket;
+    let subject = CertificateSubject { role: CertificateRole::Broker, host: HostId(0) };
+    let mut link = open_link(&socket, authority.issue(&subject, wall_s(), WAIT_S_MAX)?)?;
+    enter(WaitingListener { socket: &mut socket, link: &mut link })
+        .map_err(BrokerError::io("enter the cluster"))
 }
 
 fn check_membership(plane: &PlaneHandle) -> Result<(), ServiceError> {

@@ -53,10 +53,10 @@ impl StateDir {
 
         let path = dir.join("version");
         match std::fs::read_to_string(&path) {
-            Ok(text) if [VERSION, ENCRYPTED_VERSION].contains(&text.trim_end()) => {}
+            Ok(text) if [EARLIER_VERSION, VERSION].contains(&without_encryption(&text)) => {}
             // A mere prefix is left by a first start that ran out of disk or lost power, and is written
             // again.
-            Ok(text) if !VERSION.starts_with(&text) => {
+            Ok(text) if !EARLIER_VERSION.starts_with(&text) => {
                 let found = text.trim_end().chars().take(80).collect();
                 return Err(DirError::Version { path: dir.into(), found });
             }
@@ -65,7 +65,7 @@ impl StateDir {
             }
             _ => {
                 let mut file = File::create(&path).map_err(|e| fail("make", &path, e))?;
-                file.write_all(format!("{VERSION}\n").as_bytes())
+                file.write_all(format!("{EARLIER_VERSION}\n").as_bytes())
                     .and_then(|()| file.sync_all())
                     .map_err(|e| fail("write", &path, e))?;
             }
@@ -77,15 +77,44 @@ impl StateDir {
 /// Returns whether the version file says that the directory is encrypted.
 pub(crate) fn is_encrypted(dir: &Path) -> bool {
     std::fs::read_to_string(dir.join("version"))
-        .is_ok_and(|text| text.trim_end() == ENCRYPTED_VERSION)
+        .is_ok_and(|text| text.trim_end().ends_with(ENCRYPTED))
 }
 
 /// Changes the version file, so that programs which know no encryption refuse the directory.
 pub(crate) fn mark_encrypted(dir: &Path) -> io::Result<()> {
-    replace_file(&dir.join("version"), &dir.join("version.new"), 0o666, |mut file| {
-        writeln!(file, "{ENCRYPTED_VERSION}")
+    let path = dir.join("version");
+    let text = std::fs::read_to_string(&path)?;
+    replace_file(&path, &dir.join("version.new"), 0o666, |mut file| {
+        writeln!(file, "{}{ENCRYPTED}", without_encryption(&text))
     })
     .map(drop)
+}
+
+/// Changes the version file, so that earlier programs refuse the directory. Call it before anything is stored: some of
+/// them would skip the very first record of the WAL.
+pub(crate) fn mark_current(dir: &Path) {
+    // A broker has to start on a full disk too, where it cannot store anything either.
+    if let Err(why) = set_version(dir, VERSION) {
+        log::warn!(
+            "cannot mark {} as written by this version; do not start an earlier one on it: {why}",
+            dir.display()
+        );
+    }
+}
+
+/// Overwrites the start of the version file. Both versions differ in one byte, so that is atomic and needs no space.
+pub(super) fn set_version(dir: &Path, version: &str) -> io::Result<()> {
+    let path = dir.join("version");
+    if std::fs::read_to_string(&path)?.starts_with(version) {
+        return Ok(());
+    }
+    let mut file = OpenOptions::new().write(true).open(path)?;
+    file.write_all(version.as_bytes())?;
+    file.sync_data()
+}
+
+fn without_encryption(text: &str) -> &str {
+    text.trim_end().strip_suffix(ENCRYPTED).unwrap_or_else(|| text.trim_end())
 }
 
 /// Returns the secret from which the link derives its own, creating it at the first start.
@@ -128,7 +157,12 @@ pub(crate) fn authority(dir: &Path, now_s: u64) -> Result<CertificateAuthority, 
     Ok(authority)
 }
 
-const ENCRYPTED_VERSION: &str = "strobe state 2, encrypted";
+/// What all programs up to 95470830 have written, and the only version that they open.
+pub(super) const EARLIER_VERSION: &str = "strobe state 2";
+const _: () = assert!(EARLIER_VERSION.len() == VERSION.len());
+const ENCRYPTED: &str = ", encrypted";
+/// It has the id of the member that this directory was restored from, until the restored cluster knows that.
+pub(crate) const RESTORED_MEMBER_FILE: &str = "restored-member";
 pub(crate) const COPIES_DIR: &str = "copies";
 const LINK_SECRET: &str = "link.secret";
 

@@ -9,5 +9,6 @@ pub(crate) mod permits;
 pub(crate) mod query_memory;
 pub(crate) mod replace;
 pub(crate) mod sectors;
+pub(crate) mod soundness;
 pub(crate) mod state_errors;
 pub(crate) mod threads;

@@ -83,6 +83,6 @@ pub enum TokenError {
     Lifetime,
 }
 
-pub(crate) const VERSION: &str = "strobe state 2";
+pub(crate) const VERSION: &str = "strobe state 3";
 /// Tokens on the list.
 pub(crate) const TOKENS_MAX: usize = 65_536;

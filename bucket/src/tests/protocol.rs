@@ -103,7 +103,7 @@ fn with_web_identity(
             "<AccessKeyId>KEY{issued}</AccessKeyId><SecretAccessKey>B</SecretAccessKey>\
              <Expiration>2999-01-01T00:00:00Z</Expiration>"
         );
-        failures.pop().or(Some(Reply(200, keys.into())))
+        failures.pop().or_else(|| Some(Reply(200, keys.into())))
     });
     mock.target_with(&format!("AWS_WEB_IDENTITY_TOKEN_FILE={}/token", dir.display()), false)
 }

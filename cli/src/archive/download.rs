@@ -8,14 +8,15 @@ use crate::progress::{bar, draw};
 use crate::series::parse_time;
 use std::error::Error;
 use std::path::{Path, PathBuf};
-use strobe_broker::backup::{self, DownloadedBackup};
-use strobe_bucket::{ArchiveTarget, Download, DownloadReport, FolderId};
-use strobe_store::encryption::KEYRING_FILES;
+use strobe_broker::archive_restore::{
+    ArchiveFolders, BrokerPlace, DownloadedSnapshot, SnapshotDownload,
+};
+use strobe_bucket::{ArchiveTarget, DownloadReport, FolderId};
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "From an archive")]
 pub(crate) struct DownloadArgs {
-    /// The broker's folder, if the archive has several; see `strobe archive list`.
+    /// The broker's folder; see `strobe archive list` [default: the current one of this machine and directory].
     #[arg(long)]
     id: Option<FolderId>,
     /// Take the last snapshot up to this time: RFC 3339 or Unix seconds.
@@ -51,59 +52,45 @@ impl DownloadArgs {
         from: &Path,
         dir: &Path,
         keys: &KeyFileArgs,
-    ) -> Result<DownloadedBackup, Box<dyn Error>> {
+    ) -> Result<DownloadedSnapshot, Box<dyn Error>> {
         strobe_wire::program::log_to_stderr("strobe", log::LevelFilter::Warn);
         if from.join("snapshots").is_dir() {
             return Err("this is one folder of an archive; specify the directory above it, and the folder with --id".into());
         }
-        let to = &backup::download_dir(dir)?;
         let archive = Some(from.to_string_lossy().into_owned());
         let target =
             &NamedArchive { archive, config: self.config.clone(), bucket: self.bucket.clone() }
                 .open()?;
-        let folder = self.id.map_or_else(|| only_folder(target), Ok)?;
+        let folder = self.id.map_or_else(|| own_folder(target, dir), Ok)?;
 
         // Times are shown in whole seconds.
-        let snapshot = target.snapshot_at(folder, self.at.map_or(i64::MAX, |ms| ms + 999))?;
-        let age = if self.at.is_some() { " that old" } else { "" };
-        let snapshot =
-            &snapshot.ok_or_else(|| format!("folder {folder} has no intact snapshot{age}"))?;
-        let download = Download { target, folder, snapshot, to, is_on_demand: self.on_demand };
-
-        // A wrong key is noticed before the long part.
-        KEYRING_FILES.iter().for_each(|name| drop(std::fs::remove_file(to.join(name))));
-        download.run(&|path| KEYRING_FILES.contains(&path), &|_| {})?;
-        keys.unlock(to)
-            .map_err(|why| why.replace(&*to.to_string_lossy(), &from.to_string_lossy()))?;
-
-        let report = download.run(&|_| true, &|report| draw(&progress_bar(report)));
+        let at_ms = self.at.map(|ms| ms + 999);
+        let download =
+            SnapshotDownload { target, folder, at_ms, dir, is_on_demand: self.on_demand };
+        let unlock = |to: &Path| {
+            keys.unlock(to)
+                .map_err(|why| why.replace(&*to.to_string_lossy(), &from.to_string_lossy()))
+        };
+        let downloaded = download.run(&unlock, &|report| draw(&progress_bar(report)));
         draw("");
-        let damage =
-            report.map_err(|why| format!("{why}; the same command continues the download"))?.damage;
-        damage.iter().for_each(|place| output::complain(place));
-        if !damage.is_empty() && !self.allow_damage {
+
+        let downloaded = downloaded?;
+        downloaded.damage.iter().for_each(|place| output::complain(place));
+        if !downloaded.damage.is_empty() && !self.allow_damage {
             return Err("the archive is damaged; --allow-damage restores the rest".into());
         }
-        Ok(DownloadedBackup {
-            made_ms: snapshot.made_ms,
-            cluster: serde_json::from_value(snapshot.origin["cluster"].clone())?,
-            paths: snapshot
-                .paths()
-                .filter(|path| to.join(path).exists())
-                .map(str::to_owned)
-                .collect(),
-        })
+        Ok(downloaded)
     }
 }
 
-fn only_folder(target: &ArchiveTarget) -> Result<FolderId, Box<dyn Error>> {
+fn own_folder(target: &ArchiveTarget, dir: &Path) -> Result<FolderId, Box<dyn Error>> {
     match target.folders()?.as_slice() {
         [] => Err(NO_ARCHIVE.into()),
         [only] => Ok(only.id),
-        several => {
+        several => ArchiveFolders::of(several).choose(&BrokerPlace::of(dir)?).map_err(|_| {
             output::print(&folder_table(several));
-            Err("the archive has several folders; choose one with --id".into())
-        }
+            "the archive has several folders; choose one with --id".into()
+        }),
     }
 }
 

@@ -11,6 +11,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 use strobe_broker::BucketStatus;
 use strobe_broker::api::moment;
+use strobe_broker::archive_restore::ArchiveFolders;
 use strobe_bucket::{ArchiveTarget, FolderId, FolderSummary};
 
 #[derive(Debug, clap::Subcommand)]
@@ -177,6 +178,7 @@ fn show(status: &BucketStatus) -> ExitCode {
 }
 
 fn folder_table(folders: &[FolderSummary]) -> String {
+    let states = ArchiveFolders::of(folders);
     let row = |FolderSummary { id, snapshot }: &FolderSummary| {
         let Some(snapshot) = snapshot else {
             return vec![id.to_string(), "no intact snapshot".to_owned()];
@@ -196,10 +198,11 @@ fn folder_table(folders: &[FolderSummary]) -> String {
             source,
             broker,
             text("/cluster/cluster"),
+            states.state_of(*id),
         ]
     };
     table(
-        &["ID", "AS OF", "SIZE", "FROM", "BROKER", "CLUSTER"],
+        &["ID", "AS OF", "SIZE", "FROM", "BROKER", "CLUSTER", "STATE"],
         &Vec::from_iter(folders.iter().map(row)),
     )
 }

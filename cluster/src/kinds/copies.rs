@@ -3,7 +3,7 @@
 //! It is one record. A command replaces it, and names the revision that it was made from. The departure of a member
 //! changes it too, so there is no moment at which a broker is gone and nothing says what became of its data.
 
-use super::members;
+use super::members::{self, MemberStage};
 use crate::records::{AgreedKind, ClusterFeature, EncodedCommand, decode_command, key, load, save};
 use crate::refusal::CommandRefusal;
 use crate::state::AgreedState;
@@ -103,6 +103,9 @@ pub struct LostRange {
     /// Inclusive.
     #[prost(int64, tag = "3")]
     pub end_ms: i64,
+    /// Whether the cluster was restored without that broker, which ends the loss when it is restored too.
+    #[prost(bool, tag = "4")]
+    pub is_awaited: bool,
 }
 
 impl CopyTable {
@@ -144,12 +147,19 @@ impl CopyTable {
         }
         self.broker_mut(orphan.copy.holder).into_iter().for_each(BrokerCopies::note_adoption);
 
-        self.losses.extend(loss.filter(|_| orphan.is_best));
+        loss.filter(|_| orphan.is_best).into_iter().for_each(|loss| self.add_loss(loss));
+    }
+
+    /// Has queries warn of a loss, also in a cluster that has never made copies.
+    pub fn add_loss(&mut self, loss: LostRange) {
+        self.count = self.count.max(1);
+        self.losses.push(loss);
         if self.losses.len() > LOSSES_MAX {
             let oldest = self.losses.remove(0);
             let next = &mut self.losses[0];
             next.start_ms = next.start_ms.min(oldest.start_ms);
             next.end_ms = next.end_ms.max(oldest.end_ms);
+            next.is_awaited = false;
         }
     }
 
@@ -214,6 +224,27 @@ pub(super) fn on_removed(state: &mut AgreedState, origin: u64) {
         }));
     }
     table.store(state);
+}
+
+/// Records in the state of a backup that only the data of the member `restored` is there so far.
+pub fn await_other_members(state: &mut AgreedState, restored: u64, now_ms: i64) {
+    let mut table = CopyTable::of(state);
+    for member in members::members(state) {
+        if member.id != restored
+            && matches!(member.stage(), MemberStage::Voter | MemberStage::Draining)
+        {
+            table.add_loss(LostRange {
+                origin: member.id,
+                start_ms: None,
+                end_ms: now_ms,
+                is_awaited: true,
+            });
+        }
+    }
+    table.store(state);
+
+    // No store asks this state what has changed.
+    state.forget_changes();
 }
 
 /// A backup has no copies.

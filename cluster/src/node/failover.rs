@@ -51,7 +51,7 @@ impl ClusterNode {
 
     /// Stands for election if it is this node's turn, and sets the next check.
     pub(super) fn advance_hurry(&mut self, now: Instant) {
-        self.hurry = self.hurry.filter(|hurry| now < hurry.until);
+        self.hurry = self.hurry.filter(|hurry| now < hurry.until && !self.lacks_entries());
         let Some(hurry) = &mut self.hurry else { return };
         hurry.check_at = now + self.config.tick() / CHECKS_PER_TICK;
 

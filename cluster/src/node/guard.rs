@@ -21,7 +21,14 @@ impl ClusterNode {
             self.refused += 1;
             return Ok(());
         };
-        if !self.is_plausible(&message)? {
+        let raft = &self.raft.raft;
+        if message.get_msg_type() == MessageType::MsgHeartbeat
+            && raft.term <= message.term
+            && raft.raft_log.last_index() < message.commit
+        {
+            return self.on_lost_entries(message);
+        }
+        if !self.is_plausible(&message) || self.must_abstain(&message) {
             self.refused += 1;
             return Ok(());
         }
@@ -31,18 +38,16 @@ impl ClusterNode {
         Ok(())
     }
 
-    fn is_plausible(&self, message: &Message) -> Result<bool, NodeError> {
+    fn is_plausible(&self, message: &Message) -> bool {
         let raft = &self.raft.raft;
         let last = raft.raft_log.last_index();
         if message.term < raft.term {
             // Raft does not look at the contents of a message from an earlier term.
-            return Ok(true);
+            return true;
         }
 
         let entries = &message.entries;
-        Ok(match message.get_msg_type() {
-            // A heartbeat's commit index never exceeds what this node has acknowledged to the leader.
-            MessageType::MsgHeartbeat if last < message.commit => return Err(NodeError::LostLog),
+        match message.get_msg_type() {
             MessageType::MsgAppend => {
                 // Entries must be consecutive, from no future term, and must not replace a committed one.
                 let mut index = message.index;
@@ -66,7 +71,7 @@ impl ClusterNode {
             }
             MessageType::MsgSnapshot => message.get_snapshot().get_metadata().term <= message.term,
             _ => true,
-        })
+        }
     }
 }
 

@@ -107,6 +107,7 @@ impl ClusterNode {
             }
         }
         if snapshot_position.is_some() || applied.is_some() {
+            self.check_life()?;
             self.emit(NodeEvent::Changed);
             self.answer_reads();
         }

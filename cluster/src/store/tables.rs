@@ -109,8 +109,9 @@ pub(super) fn load(database: Database) -> Result<RaftStore, StoreError> {
     state.into_iter().for_each(|(key, value)| agreed.put(key, value));
     agreed.take_changes();
 
-    let life = life.ok_or(StoreError::Damaged("life"))? + 1;
-    Ok(RaftStore { database, identity, life, meta: disk, log: log?, state: agreed })
+    let previous_life = life.ok_or(StoreError::Damaged("life"))?;
+    let life = previous_life + 1;
+    Ok(RaftStore { database, identity, life, previous_life, meta: disk, log: log?, state: agreed })
 }
 
 #[derive(Default)]

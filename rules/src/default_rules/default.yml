@@ -431,6 +431,15 @@ groups:
           description: 'Restore the database, or raise the local retention and size limit until it has caught up.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=log-archive-gap'
 
+      - alert: BrokerNotSound
+        expr: strobe_finding{code="not-sound"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} is outdated, or lacks some of its data'
+          description: 'Run `strobe status` for the reason. Queries say what they lack.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=not-sound'
+
       - alert: DataDamaged
         expr: strobe_finding{code="damage-found"} == 1
         labels: {severity: warning}

@@ -7,7 +7,7 @@ use crate::StoreError;
 use crate::directory::SEGMENTS_DIR;
 use crate::error::io_error;
 use crate::segment::Segment;
-use crate::segment::mirrored::unmark;
+use crate::segment::marks::unmark;
 use crate::state::{ReplacedSegments, StoreState};
 use std::fs;
 use std::path::Path;

@@ -112,7 +112,7 @@ impl RetentionPass {
         if may_stay_open && !shared.snapshots.is_empty() {
             drop(segment.loaded());
         }
-        crate::segment::mirrored::unmark(&shared.config().dir, &segment.path);
+        crate::segment::marks::unmark(&shared.config().dir, &segment.path);
         disk::remove(&segment.path).map_err(io_error("remove", &segment.path))?;
 
         if is_late { self.save_removal(shared, horizon, segment.cut) } else { Ok(()) }

@@ -192,7 +192,11 @@ impl Store {
             }
             // Retention keeps only so many removed files open for running queries.
             Err(StoreError::Io { source, .. }) if source.kind() == ErrorKind::NotFound => {
-                self.note(EXPIRED.to_owned());
+                let is_kept = self.shared.segments().iter().any(|kept| kept.path == segment.path);
+                self.note(match is_kept {
+                    true => format!("samples are missing: {} was deleted", segment.path.display()),
+                    false => EXPIRED.to_owned(),
+                });
                 None
             }
             Err(error) => {

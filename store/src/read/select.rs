@@ -46,6 +46,7 @@ impl Store {
     /// Warns of what any query of this range may lack.
     pub(super) fn warn_of_gaps(&self, range: TimeRange) {
         self.warn_if_catalog_unread(range.start_ms);
+        self.warn_of_missing_segments(range);
         for lost in self
             .shared
             .wal_losses

@@ -1,6 +1,7 @@
 //! Verifies every byte of a store without changing anything.
 
 use super::format::{DAMAGE_MAX, read_footer, scan_chunks};
+use super::missing;
 use crate::StoreError;
 use crate::block::{Block, BlockData};
 use crate::directory::{SEGMENTS_DIR, SegmentFile, WAL_DIR, number_in_name, segment_files};
@@ -47,6 +48,9 @@ pub struct SegmentReport {
 /// A file or directory could not be read at all.
 pub fn check(dir: &Path) -> Result<CheckReport, StoreError> {
     let mut report = CheckReport::default();
+    for name in missing::names_in(dir) {
+        report.damage.push(format!("{} is missing", dir.join(SEGMENTS_DIR).join(name).display()));
+    }
     for SegmentFile { path, .. } in segment_files(&dir.join(SEGMENTS_DIR))? {
         let file = check_segment(&path, &mut report.damage)?;
         report.segments += 1;

@@ -1,15 +1,13 @@
-//! What a byte-for-byte copy of a running store has to know.
-//!
-//! A copy must follow retention, but not the loss of a file. So each segment that was listed for a copy has an empty file
-//! in `mirrored/`, which retention removes first. That needs no free space.
+//! What a copy of a running store needs to know of it.
 
+use super::marks::{update_marks, without_segment};
 use crate::directory::{SEGMENTS_DIR, is_unfinished};
 use crate::error::io_error;
 use crate::{Store, StoreError};
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use strobe_journal::JournalPosition;
 
 impl Store {
@@ -33,7 +31,7 @@ impl Store {
             .iter()
             .filter_map(|it| Some(it.path.file_name()?.into()))
             .collect();
-        update_marks(&dir.with_file_name(MARKS_DIR), &names);
+        update_marks(&self.shared.config().dir, &names);
 
         for entry in fs::read_dir(&dir).map_err(io_error("list", &dir))? {
             let entry = entry.map_err(io_error("list", &dir))?;
@@ -44,34 +42,10 @@ impl Store {
         Ok(names.iter().map(|name| dir.join(name)).filter(|path| !is_unfinished(path)).collect())
     }
 
-    /// Returns whether a segment that an earlier run listed for a copy is gone without having expired.
+    /// Returns whether a segment of an earlier run is gone without having expired.
     #[doc(hidden)]
     #[must_use]
     pub fn has_lost_segments(&self) -> bool {
-        let dir = self.shared.config().dir.join(SEGMENTS_DIR);
-        marks(&dir.with_file_name(MARKS_DIR))
-            .iter()
-            .any(|name| dir.join(name).symlink_metadata().is_err())
+        !without_segment(&self.shared.config().dir).is_empty()
     }
 }
-
-/// Call it before a segment is removed on purpose.
-pub(crate) fn unmark(store_dir: &Path, segment: &Path) {
-    drop(fs::remove_file(store_dir.join(MARKS_DIR).join(segment.file_name().unwrap_or_default())));
-}
-
-/// What fails, as on a full disk, is tried again by the next call.
-fn update_marks(dir: &Path, segments: &BTreeSet<OsString>) {
-    let marks = marks(dir);
-    marks.difference(segments).for_each(|name| drop(fs::remove_file(dir.join(name))));
-    for name in segments.difference(&marks) {
-        drop(fs::create_dir(dir));
-        drop(fs::File::create(dir.join(name)));
-    }
-}
-
-fn marks(dir: &Path) -> BTreeSet<OsString> {
-    fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.file_name()).collect()
-}
-
-const MARKS_DIR: &str = "mirrored";

@@ -30,7 +30,7 @@ fn assert_says(text: &str, part: &str) {
 }
 
 /// Starts `strobe up` in a directory that `fill` has prepared.
-fn start(flags: &str, fill: impl FnOnce(&str)) -> CopySite {
+pub(crate) fn start(flags: &str, fill: impl FnOnce(&str)) -> CopySite {
     let http = reserve_address();
     CopySite { cluster: Cluster::before_init(start_broker(&http, flags, fill)), http: vec![http] }
 }
@@ -49,7 +49,7 @@ fn start_broker(http: &str, flags: &str, fill: impl FnOnce(&str)) -> Broker {
 }
 
 /// Stores 8 hours of noise, about 3 MB of it raw.
-fn write_history(dir: &str) {
+pub(crate) fn write_history(dir: &str) {
     let start_ms = now_ms() - 9 * 3_600_000;
     let config = StoreConfig {
         raw_retention_ms: 48 * 3_600_000,

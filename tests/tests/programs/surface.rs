@@ -272,6 +272,7 @@ const OWNER_SESSION: &[&str] = &[
     "config/rollback",
     "backup?to=DIR/first",
     "store/resume-expiry",
+    "store/forget-losses",
     "audit?verify=1",
     "setup/link",
     "encryption",

@@ -27,45 +27,87 @@ use strobe_wire::pki::{CertificateAuthority, EnrolmentToken};
 
 /// This broker's place in a cluster, not saved yet.
 pub(crate) enum FoundPlace {
-    Founder { identity: NodeIdentity, name: String },
+    Founder {
+        identity: NodeIdentity,
+        name: String,
+    },
+    /// It founds a cluster from the agreed state in a backup.
+    Restorer {
+        identity: NodeIdentity,
+        name: String,
+        image: Vec<u8>,
+    },
     Member(NodeIdentity),
 }
 
-/// Returns once there is a place, or at a signal to stop.
+/// The socket of a broker that has not started yet.
+pub(crate) struct WaitingListener<'a> {
+    pub(crate) socket: &'a mut LinkSocket,
+    pub(crate) link: &'a mut QuicLink,
+}
+
+/// Returns once there is a place, or at a signal to stop. `check_founding` fails if a new cluster would be a mistake,
+/// and returns a reason to wait if that cannot be told yet.
 pub(crate) fn find_place(
     settings: &FormationSettings,
     authority: &CertificateAuthority,
-    socket: &mut LinkSocket,
-    link: &mut QuicLink,
+    listener: WaitingListener<'_>,
+    check_founding: &(dyn Fn(&StopFlag) -> Result<Option<String>, String> + Sync),
 ) -> io::Result<FoundPlace> {
+    let token = join_token(authority);
+    listener.answer_during(&empty_answer(&settings.name), |stopping| {
+        search(settings, token, check_founding, stopping)
+    })
+}
+
+impl WaitingListener<'_> {
+    /// Refuses each request to join with `answer`, until `search` has a place or has seen its flag set.
+    pub(super) fn answer_during(
+        self,
+        answer: &str,
+        search: impl FnOnce(&StopFlag) -> Result<Option<FoundPlace>, String> + Send,
+    ) -> io::Result<FoundPlace> {
+        let Self { socket, link } = self;
+        let place = run_until_signal(search, || answer_joins(answer, socket, link));
+        link.close_all(monotonic(), STARTING);
+        socket.transmit(monotonic(), link);
+        place?.map_err(Error::other)?.ok_or_else(|| Error::other(STOPPED))
+    }
+}
+
+/// Runs `work` on another thread, and `meanwhile` often on this one. SIGINT and SIGTERM set the flag, and make it fail.
+pub(crate) fn run_until_signal<T: Send>(
+    work: impl FnOnce(&StopFlag) -> T + Send,
+    mut meanwhile: impl FnMut(),
+) -> io::Result<T> {
     // The programs block these signals before they start a broker.
     let signals = SignalFd::with_flags(
         &SigSet::from_iter([Signal::SIGINT, Signal::SIGTERM]),
         SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC,
     )?;
     let stopping = StopFlag::default();
-    let token = join_token(authority);
 
     std::thread::scope(|scope| {
-        let search = scope.spawn(|| search(settings, token, &stopping));
-        while !search.is_finished() {
+        let work = scope.spawn(|| work(&stopping));
+        while !work.is_finished() {
             if matches!(signals.read_signal(), Ok(Some(_))) {
                 stopping.set();
             }
-            answer_as_empty(&settings.name, socket, link);
+            meanwhile();
             sleep_until(monotonic() + ANSWER_EVERY);
         }
-        link.close_all(monotonic(), STARTING);
-        socket.transmit(monotonic(), link);
-
-        let place = search.join().expect("the search does not panic").map_err(Error::other)?;
-        place
-            .filter(|_| !stopping.is_set())
-            .ok_or_else(|| Error::other("stopped while waiting for the seeds"))
+        let outcome = work.join().expect("the work does not panic");
+        if stopping.is_set() { Err(Error::other(STOPPED)) } else { Ok(outcome) }
     })
 }
 
 impl FoundPlace {
+    /// New ids keep the restored cluster apart from the old one, whose brokers may still be running.
+    pub(crate) fn restorer(broker: u64, name: String, image: Vec<u8>) -> Result<Self, String> {
+        let identity = NodeIdentity { cluster: random_id()?, broker, disk: random_disk_id()? };
+        Ok(Self::Restorer { identity, name, image })
+    }
+
     /// Writes the Raft store, whole or not at all.
     pub(crate) fn save(&self, dir: &Path) -> io::Result<()> {
         let draft = dir.join(RAFT_FILE).with_added_extension("anew");
@@ -74,6 +116,9 @@ impl FoundPlace {
         match self {
             Self::Founder { identity, name } => {
                 RaftStore::init(&database, *identity, name, &AgreedState::default())
+            }
+            Self::Restorer { identity, name, image } => {
+                RaftStore::restore(&database, *identity, name, image)
             }
             Self::Member(identity) => RaftStore::join(&database, *identity),
         }
@@ -88,12 +133,14 @@ impl FoundPlace {
 fn search(
     settings: &FormationSettings,
     token: EnrolmentToken,
+    check_founding: &dyn Fn(&StopFlag) -> Result<Option<String>, String>,
     stopping: &StopFlag,
 ) -> Result<Option<FoundPlace>, String> {
     let FormationSettings { name, seeds, .. } = settings;
     let disk = random_disk_id()?;
     let mut answers = BTreeMap::new();
-    loop {
+    let mut obstacle = None;
+    while !stopping.is_set() {
         for seed in seeds.iter().filter(|seed| *seed != name) {
             if stopping.is_set() {
                 return Ok(None);
@@ -114,15 +161,27 @@ fn search(
         if seeds.first() == Some(name)
             && answers.iter().all(|(seed, why)| *why == empty_answer(seed))
         {
-            log::warn!("no seed has a cluster, so this broker founds one");
-            let identity = NodeIdentity { cluster: random_id()?, broker: 1, disk };
-            return Ok(Some(FoundPlace::Founder { identity, name: name.clone() }));
+            match check_founding(stopping)? {
+                None => {
+                    log::warn!("no seed has a cluster, so this broker founds one");
+                    let identity = NodeIdentity { cluster: random_id()?, broker: 1, disk };
+                    return Ok(Some(FoundPlace::Founder { identity, name: name.clone() }));
+                }
+                Some(why) if obstacle.as_ref() == Some(&why) => {}
+                Some(why) => log::warn!("waiting to found a cluster: {}", obstacle.insert(why)),
+            }
         }
         sleep_until(monotonic() + ASK_EVERY);
     }
+    Ok(None)
 }
 
-fn ask(seed: &str, name: &str, token: EnrolmentToken, disk: u64) -> Result<NodeIdentity, String> {
+pub(super) fn ask(
+    seed: &str,
+    name: &str,
+    token: EnrolmentToken,
+    disk: u64,
+) -> Result<NodeIdentity, String> {
     let mut failure = "no reply (UDP)".to_owned();
     for remote in addresses(seed).map_err(|why| why.to_string())? {
         match request_to_join(remote, token, name.to_owned(), disk) {
@@ -143,7 +202,7 @@ fn ask(seed: &str, name: &str, token: EnrolmentToken, disk: u64) -> Result<NodeI
     Err(failure)
 }
 
-fn answer_as_empty(name: &str, socket: &mut LinkSocket, link: &mut QuicLink) {
+fn answer_joins(answer: &str, socket: &mut LinkSocket, link: &mut QuicLink) {
     let now = monotonic();
     link.set_wall_s(wall_s());
     drop(socket.receive(now, link));
@@ -165,7 +224,7 @@ fn answer_as_empty(name: &str, socket: &mut LinkSocket, link: &mut QuicLink) {
                         _ = link.send(
                             conn,
                             stream,
-                            &mut [encode(&ControlMessage::Refused { why: empty_answer(name) })],
+                            &mut [encode(&ControlMessage::Refused { why: answer.to_owned() })],
                         );
                     }
                     Ok(None) => {}
@@ -179,10 +238,11 @@ fn answer_as_empty(name: &str, socket: &mut LinkSocket, link: &mut QuicLink) {
 }
 
 /// It names the broker, because an outdated DNS record may lead to another. Other versions compare this text.
-fn empty_answer(name: &str) -> String {
+pub(super) fn empty_answer(name: &str) -> String {
     format!("{name} is empty, and waits for a cluster too")
 }
 
 const STARTING: &str = "this broker has not joined its cluster yet";
 const ANSWER_EVERY: Duration = Duration::from_millis(10);
-const ASK_EVERY: Duration = Duration::from_secs(1);
+const STOPPED: &str = "stopped while waiting for the other brokers or the archive";
+pub(super) const ASK_EVERY: Duration = Duration::from_secs(1);

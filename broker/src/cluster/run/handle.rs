@@ -5,7 +5,7 @@
 
 use super::join::{JoinedCluster, request_to_join};
 use super::queues::{PlaneSenders, PlaneThread, stop_thread};
-use super::raft_thread::{self, open_database};
+use super::raft_thread::{self, open_database, open_store};
 use super::single_node;
 use crate::cluster::{
     ClusterReport, ConfigVersions, PlaneCommand, PlaneRequest, PlaneResponse, StateVisitor,
@@ -63,7 +63,7 @@ impl PlaneHandle {
             return self.start_single_node(&mut lock(&self.membership));
         }
 
-        let store = RaftStore::open(open_database(&path)?).map_err(BrokerError::Cluster)?;
+        let store = open_store(open_database(&path)?).map_err(BrokerError::Cluster)?;
         self.start_raft(&mut lock(&self.membership), store)
     }
 
@@ -294,9 +294,7 @@ impl PlaneHandle {
                 return Ok(joined);
             }
         }
-        Err(format!(
-            "no reply from {seed} (UDP); check the address and firewall, and that a broker is running there"
-        ))
+        Err(no_reply(seed))
     }
 
     /// Returns the address at which the broker at `remote` reaches this one.
@@ -330,6 +328,12 @@ impl PlaneHandle {
             None => Ok(self.listen_address.to_string()),
         }
     }
+}
+
+pub(crate) fn no_reply(seed: &str) -> String {
+    format!(
+        "no reply from {seed} (UDP); check the address and firewall, and that a broker is running there"
+    )
 }
 
 /// Queues a request without waiting for room. Returns where its response will arrive.

@@ -1,11 +1,13 @@
 //! The exchange by which a broker joins a cluster: it presents a token, and gets its id and the fleet's authority.
 
+use crate::cluster::join_terms::{JoinTerms, question_for};
 use crate::system::clock::{monotonic, sleep_until, wall_s};
 use std::net::SocketAddr;
 use std::time::Duration;
 use strobe_wire::link::{
     DialMode, LinkConfig, LinkEvent, LinkSide, LinkSocket, OffloadMode, QuicLink, SocketConfig,
 };
+use strobe_wire::lookup::addresses;
 use strobe_wire::message::{ControlMessage, IncomingMessage, MessageReader, encode};
 use strobe_wire::pki::{CertificateAuthority, EnrolmentToken};
 
@@ -14,6 +16,14 @@ pub(super) struct JoinedCluster {
     pub(super) cluster: u128,
     pub(super) broker: u64,
     pub(super) authority: CertificateAuthority,
+}
+
+/// What a broker says when it is asked for the terms of joining.
+pub(crate) enum TermsAnswer {
+    Terms(JoinTerms),
+    /// It is in no cluster, is of an earlier version, or does not accept the token.
+    Refused(String),
+    Silence,
 }
 
 /// Asks the broker at `remote` to admit this one, which others reach at `address`.
@@ -25,6 +35,38 @@ pub(super) fn request_to_join(
     address: String,
     disk: u64,
 ) -> Result<Option<JoinedCluster>, String> {
+    let request = ControlMessage::Join { secret: token.secret.to_vec(), address, disk };
+    exchange(remote, token, &request)?.map(|answer| read_answer(answer, token)).transpose()
+}
+
+/// Asks the broker at `seed` what joining would mean.
+pub(crate) fn ask_for_terms(seed: &str, token: EnrolmentToken) -> Result<TermsAnswer, String> {
+    let question = ControlMessage::Join {
+        secret: question_for(&token.secret),
+        address: String::new(),
+        disk: 0,
+    };
+    for remote in
+        addresses(seed).map_err(|why| format!("cannot resolve {seed:?} as HOST:PORT: {why}"))?
+    {
+        match exchange(remote, token, &question)? {
+            Some(ControlMessage::Refused { why }) => {
+                return Ok(JoinTerms::from_refusal(&why)
+                    .map_or(TermsAnswer::Refused(why), TermsAnswer::Terms));
+            }
+            Some(_) => return Err(MALFORMED.to_owned()),
+            None => {}
+        }
+    }
+    Ok(TermsAnswer::Silence)
+}
+
+/// Returns the answer to one message, or `None` if nobody accepts the connection.
+fn exchange(
+    remote: SocketAddr,
+    token: EnrolmentToken,
+    request: &ControlMessage,
+) -> Result<Option<ControlMessage>, String> {
     // The broker's own socket and link belong to the network loop, and trust only the old authority.
     let any = if remote.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
     let bind = any.parse().map_err(|_| "no address to bind")?;
@@ -47,8 +89,7 @@ pub(super) fn request_to_join(
     let mode = DialMode::Enrol { fingerprint: token.fingerprint };
     let conn = link.connect(monotonic(), remote, &mode).map_err(|why| why.to_string())?;
     let (mut reader, mut request_stream) = (MessageReader::default(), None);
-    let secret = token.secret.to_vec();
-    let mut request = [encode(&ControlMessage::Join { secret, address, disk })];
+    let mut request = [encode(request)];
 
     while monotonic() < answered_by {
         let now = monotonic();
@@ -73,7 +114,7 @@ pub(super) fn request_to_join(
                     if let Some(IncomingMessage::Control(message)) = incoming {
                         link.close(now, conn, "joined");
                         socket.transmit(now, &mut link);
-                        return read_answer(*message, token).map(Some);
+                        return Ok(Some(*message));
                     }
                 }
                 LinkEvent::Closed { why, .. } => {
@@ -111,10 +152,11 @@ fn read_answer(message: ControlMessage, token: EnrolmentToken) -> Result<JoinedC
             Ok(JoinedCluster { cluster, broker, authority })
         }
         ControlMessage::Refused { why } => Err(why),
-        _ => Err("the broker's response is malformed".to_owned()),
+        _ => Err(MALFORMED.to_owned()),
     }
 }
 
+const MALFORMED: &str = "the broker's response is malformed";
 /// Long enough for two proposals at the other broker, at their slowest.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(25);
 /// A handshake is two round trips, and its lost datagrams are sent again.

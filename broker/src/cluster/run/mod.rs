@@ -8,8 +8,11 @@ mod handle;
 mod join;
 mod queues;
 mod raft_thread;
+pub(crate) mod reformation;
 mod single_node;
 
-pub(crate) use handle::{PlaneHandle, RAFT_FILE};
+pub(crate) use handle::{PlaneHandle, RAFT_FILE, no_reply};
+pub(crate) use join::{TermsAnswer, ask_for_terms};
 pub use queues::ClusterLinkParts;
 pub(crate) use queues::{PlaneMessage, PlaneReceivers, queues};
+pub(crate) use raft_thread::read_saved_state;

@@ -4,6 +4,7 @@
 //! messages that must not be lost have a queue of their own.
 
 use crate::cluster::{MAIL_MAX, PeerMessage, PlaneCommand, PlaneEvent};
+use crate::system::soundness::Soundness;
 use crate::system::threads::{join, wake};
 use mio::Waker;
 use std::sync::Arc;
@@ -40,6 +41,7 @@ pub(crate) struct PlaneSenders {
     messages: Sender<PlaneMessage>,
     pub(super) peer_mail: SyncSender<PeerMessage>,
     pub(super) waker: Arc<Waker>,
+    pub(super) soundness: Soundness,
 }
 
 /// The network loop's ends of those queues.
@@ -57,10 +59,11 @@ pub(super) struct PlaneThread {
 }
 
 /// Makes both ends of the queues to the network loop, which `waker` wakes.
-pub(crate) fn queues(waker: Arc<Waker>) -> (PlaneSenders, PlaneReceivers) {
+pub(crate) fn queues(waker: Arc<Waker>, soundness: Soundness) -> (PlaneSenders, PlaneReceivers) {
     let (message_sender, messages) = channel();
     let (mail_sender, peer_mail) = sync_channel(MAIL_MAX);
-    let senders = PlaneSenders { messages: message_sender, peer_mail: mail_sender, waker };
+    let senders =
+        PlaneSenders { messages: message_sender, peer_mail: mail_sender, waker, soundness };
     (senders, PlaneReceivers { messages, peer_mail })
 }
 

@@ -2,6 +2,7 @@
 
 use super::queues::{PlaneMessage, PlaneSenders, PlaneThread};
 use crate::cluster::run::ClusterLinkParts;
+use crate::cluster::standing::StandingWatch;
 use crate::cluster::{ControlPlane, ORDERS_MAX, PeerMessage, PlaneCommand};
 use crate::system::clock::{monotonic, wall_s};
 use crate::system::database;
@@ -12,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
-use strobe_cluster::{NodeConfig, NodeError, NodeIdentity, RaftStore, RaftTiming};
+use strobe_cluster::{AgreedState, NodeConfig, NodeError, NodeIdentity, RaftStore, RaftTiming};
 use strobe_wire::pki::CertificateAuthority;
 
 /// What the thread keeps across restarts of the control plane.
@@ -22,6 +23,7 @@ struct RaftLoop {
     timing: RaftTiming,
     commands: Receiver<PlaneCommand>,
     network: PlaneSenders,
+    standing: StandingWatch,
 }
 
 /// Starts the thread on `store`, which was opened from `path`, and tells the network loop of it.
@@ -40,29 +42,40 @@ pub(super) fn start(
     let link = ClusterLinkParts { authority, cluster, me, orders: commands.clone() };
     network.send(PlaneMessage::InCluster(link));
 
-    let raft = RaftLoop { path, timing, commands: queue, network };
+    let dir = path.parent().unwrap_or(&path);
+    let patience = QUORUM_PATIENCE + 2 * timing.election_min;
+    let standing =
+        StandingWatch::new(&plane, network.soundness.clone(), dir, patience, monotonic());
+    let mut raft = RaftLoop { path, timing, commands: queue, network, standing };
     let thread = spawn("strobe-cluster", move || raft.run(plane))?;
     Ok(PlaneThread { commands, thread })
 }
 
 impl RaftLoop {
-    fn run(&self, first: ControlPlane) {
+    fn run(&mut self, first: ControlPlane) {
         let mut next = Some(first);
-        while let Some(plane) = next.take() {
-            let Err(why) = self.drive(plane) else { return };
+        while let Some(mut plane) = next.take() {
+            let Err(why) = self.drive(&mut plane) else { return };
+
+            // A disk may recover, for example when space is freed. Other failures are final.
+            let may_resume = matches!(why, NodeError::Store(_));
+            self.standing.on_failure(may_resume);
+            if !may_resume {
+                log::error!("the control plane stopped: {why}; this broker refuses writes");
+                plane.parting_map().into_iter().for_each(|map| self.network.publish(map));
+                return;
+            }
+
             log::error!(
                 "the control plane stopped: {why}; this broker continues with the last replicated state"
             );
-
-            // A disk may recover, for example when space is freed. Other failures are final.
-            if matches!(why, NodeError::Store(_)) {
-                next = self.reopen_when_possible();
-            }
+            drop(plane);
+            next = self.reopen_when_possible();
         }
     }
 
     /// Runs the plane until it is told to stop, or fails.
-    fn drive(&self, mut plane: ControlPlane) -> Result<(), NodeError> {
+    fn drive(&mut self, plane: &mut ControlPlane) -> Result<(), NodeError> {
         loop {
             let wait = plane.timeout().saturating_duration_since(monotonic());
             let first = match self.commands.recv_timeout(wait) {
@@ -94,6 +107,7 @@ impl RaftLoop {
             if has_mail {
                 wake(&self.network.waker);
             }
+            self.standing.update(plane, monotonic());
         }
     }
 
@@ -129,7 +143,7 @@ impl RaftLoop {
     fn reopen(&self) -> Result<ControlPlane, String> {
         database::renew(&self.path).map_err(|why| format!("{}: {why}", self.path.display()))?;
         let database = open_database(&self.path).map_err(|why| why.to_string())?;
-        let store = RaftStore::open(database).map_err(|why| why.to_string())?;
+        let store = open_store(database).map_err(|why| why.to_string())?;
         new_plane(store, self.timing).map_err(|why| why.to_string())
     }
 }
@@ -138,6 +152,22 @@ fn new_plane(store: RaftStore, timing: RaftTiming) -> Result<ControlPlane, NodeE
     // The disk's id makes the seed differ between brokers, and the time between runs.
     let seed = store.identity().disk ^ wall_s();
     ControlPlane::new(store, NodeConfig::paced(seed, timing), monotonic())
+}
+
+/// Returns the agreed state in the directory of a stopped broker, or `None` if that is in no cluster.
+pub(crate) fn read_saved_state(dir: &Path) -> Result<Option<AgreedState>, String> {
+    let path = dir.join(super::RAFT_FILE);
+    if !path.exists() {
+        return Ok(None);
+    }
+    let database = open_database(&path).map_err(|why| why.to_string())?;
+    let store = open_store(database).map_err(|why| why.to_string())?;
+    AgreedState::of_image(&store.state().image()).map(Some).map_err(|why| why.to_string())
+}
+
+/// Opens a store that has been in use.
+pub(super) fn open_store(database: Database) -> Result<RaftStore, strobe_cluster::StoreError> {
+    RaftStore::open_skipping(database, getrandom::u32().unwrap_or(0))
 }
 
 /// Opens the Raft store's file, or creates it.
@@ -149,6 +179,8 @@ pub(super) fn open_database(path: &Path) -> Result<Database, BrokerError> {
     database::open(path, CACHE_BYTES).map_err(|why| BrokerError::Cluster(fail(why)))
 }
 
+/// With two elections added, this is how long a broker waits for a quorum before it goes on without one.
+const QUORUM_PATIENCE: Duration = Duration::from_secs(4);
 const CACHE_BYTES: usize = 8 << 20;
 const COMMANDS_AT_ONCE: usize = 1024;
 const REOPEN_EVERY: Duration = Duration::from_secs(2);

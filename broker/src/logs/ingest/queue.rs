@@ -5,6 +5,7 @@
 
 use super::copied::CopiedPositions;
 use super::counts::LogIngestCounts;
+use crate::system::soundness::Soundness;
 use crate::system::threads::{WakeSignal, lock};
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -15,7 +16,7 @@ use std::time::Duration;
 use strobe_formats::log_push::PushedStream;
 use strobe_log_store::PortableSegment;
 use strobe_wire::ids::HostId;
-use strobe_wire::logs::{LogLabel, LogRun};
+use strobe_wire::logs::{EntryBuffer, LogLabel, LogRun};
 
 /// The sending and the receiving end; clones share it.
 #[derive(Clone, Debug, Default)]
@@ -64,6 +65,7 @@ struct SharedLogQueue {
     crowd: WakeSignal,
     counts: LogIngestCounts,
     copied: CopiedPositions,
+    soundness: Soundness,
 }
 
 #[derive(Debug, Default)]
@@ -72,12 +74,15 @@ struct LogQueueState {
     bytes: usize,
     /// The jobs for which a route waits.
     routes: usize,
-    /// Why no entries are taken at present.
-    closed_for: Option<&'static str>,
     is_stopped: bool,
 }
 
 impl LogIngest {
+    /// Makes a queue that takes entries only while `soundness` allows writes.
+    pub(crate) fn new(soundness: Soundness) -> Self {
+        Self(Arc::new(SharedLogQueue { soundness, ..SharedLogQueue::default() }))
+    }
+
     /// Queues a job, or returns it if the queue is full.
     pub(crate) fn try_submit(&self, job: LogJob) -> Result<(), LogJob> {
         if lock(&self.0.state).bytes >= QUEUED_BYTES_MAX {
@@ -89,15 +94,26 @@ impl LogIngest {
 
     /// Queues a payload, and waits until it is committed or has failed.
     pub(crate) fn write(&self, payload: LogPayload) -> LogReply {
+        if !matches!(payload, LogPayload::Seal)
+            && let Err(why) = self.0.soundness.check_writable()
+        {
+            return LogReply::Retry(why);
+        }
+
         let (sender, replies) = sync_channel(1);
         self.submit(LogJob { payload, reply: Box::new(move |reply| drop(sender.send(reply))) });
         let late = "the log writer is not responding; retry later";
         replies.recv_timeout(REPLY_TIMEOUT).unwrap_or_else(|_| LogReply::Retry(late.to_owned()))
     }
 
-    /// Has further entries answered with `Retry` and this reason, or lets them in again.
-    pub(crate) fn set_closed(&self, why: Option<&'static str>) {
-        lock(&self.0.state).closed_for = why;
+    /// Returns those of the keys that were pushed here lately, whether or not their entries are durable yet.
+    pub(crate) fn find_pushed(&self, keys: Vec<u64>) -> Vec<u64> {
+        let (sender, known) = sync_channel(1);
+        let streams =
+            vec![PushedStream { labels: Vec::new(), entries: EntryBuffer::default(), keys }];
+        let payload = LogPayload::Pushed { streams, known_keys: Some(sender) };
+        self.submit(LogJob { payload, reply: Box::new(drop) });
+        known.recv_timeout(LOOKUP_TIMEOUT).unwrap_or_default()
     }
 
     /// Ends the writer, which first finishes the jobs that it has begun.
@@ -145,10 +161,11 @@ impl LogIngest {
 
     fn submit(&self, job: LogJob) {
         let mut state = lock(&self.0.state);
-        let closed_for = state.closed_for.filter(|_| !matches!(job.payload, LogPayload::Seal));
-        if let Some(why) = state.is_stopped.then_some(STOPPING).or(closed_for) {
+        let refusal =
+            self.0.soundness.refusal().filter(|_| !matches!(job.payload, LogPayload::Seal));
+        if let Some(why) = state.is_stopped.then(|| STOPPING.to_owned()).or(refusal) {
             drop(state);
-            return (job.reply)(LogReply::Retry(why.to_owned()));
+            return (job.reply)(LogReply::Retry(why));
         }
 
         state.bytes += job.payload.queued_bytes();
@@ -186,4 +203,5 @@ const QUEUED_BYTES_MAX: usize = 8 << 20;
 const CROWD_ROUTES: usize = 4;
 const JOB_OVERHEAD_BYTES: usize = 512;
 const REPLY_TIMEOUT: Duration = Duration::from_secs(25);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 const STOPPING: &str = "the broker is stopping; retry later";

@@ -7,6 +7,7 @@ mod index;
 mod line_schemas;
 mod lines;
 mod params;
+mod peer_push;
 mod peer_query;
 mod push;
 mod push_body;

@@ -8,7 +8,7 @@ use crate::http::response::text_with_status;
 use crate::logs::ingest::admit::accepted_ns;
 use crate::logs::ingest::admit::fill_levels;
 use crate::logs::ingest::counts::LogIngestEvent;
-use crate::logs::{LogPayload, LogReply, LogServices};
+use crate::logs::{LogReply, LogServices};
 use crate::system::clock::wall_ns;
 use std::cell::OnceCell;
 use std::sync::mpsc::SyncSender;
@@ -33,7 +33,7 @@ pub(super) fn store<T>(
     known_keys: Option<SyncSender<Vec<u64>>>,
     decode: impl FnOnce(&[u8], &mut PushCollector<'_>) -> Result<T, PushError>,
 ) -> Result<StoredPush<T>, ApiResponse> {
-    let LogServices { ingest, live_settings, store, pipelines, .. } = call.services;
+    let LogServices { ingest, live_settings, store, pipelines, stream_owners, .. } = call.services;
     // The store may not have heard of a retention that was just raised.
     live_settings.refresh();
 
@@ -76,8 +76,7 @@ pub(super) fn store<T>(
 
     // A sender does not repeat a request after a 400, so a failure of the store must win over rejections.
     if streams.iter().any(|stream| !stream.entries.is_empty()) {
-        failure_response(ingest.write(LogPayload::Pushed { streams, known_keys }))
-            .map_or(Ok(()), Err)?;
+        failure_response(stream_owners.store(streams, known_keys)).map_or(Ok(()), Err)?;
     }
 
     ingest.counts().add(LogIngestEvent::Rejected, rejected);

@@ -9,6 +9,8 @@ use crate::http::route_entry::RouteScope::{Filtered, Refused, Unaffected};
 use crate::http::route_entry::{RouteAudit, RouteEntry};
 use crate::logs::LogServices;
 use crate::logs::handover::{CAPACITY_PATH, HANDOVER_PATH, ROOM_PATH, SEGMENT_PATH};
+use crate::logs::routes::peer_push;
+use crate::logs::stream_owners::{PEER_PUSH_KEYS_PATH, PEER_PUSH_PATH};
 
 pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<LogServices>>> {
     let mut all = Vec::from_iter(query_table::routes());
@@ -96,6 +98,12 @@ fn storage_routes() -> Vec<RouteEntry<ServiceHandler<LogServices>>> {
         route(Post, CAPACITY_PATH, Peer, Refused, handover::capacity)
             .summary("Returns the room, the retention and the deletions of this broker's logs.")
             .returns(JSON),
+        route(Post, PEER_PUSH_PATH, Peer, Refused, peer_push::store)
+            .summary("Stores the streams of a push that this broker owns.")
+            .body("application/octet-stream"),
+        route(Post, PEER_PUSH_KEYS_PATH, Peer, Refused, peer_push::find_keys)
+            .summary("Returns which entries were pushed to this broker lately.")
+            .body("application/octet-stream"),
         route(Post, SEGMENT_PATH, Peer, Refused, handover::adopt)
             .summary("Stores a log segment of a broker that leaves.")
             .body("application/octet-stream"),

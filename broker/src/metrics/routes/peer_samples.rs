@@ -11,10 +11,17 @@ use strobe_promql::CallerHandle;
 use strobe_wire::message::ApiResponse;
 
 pub(crate) fn page(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
-    Ok(answer(&call.services.queries, &call.request.body, call.caller))
+    let own_gap = call.services.writes.soundness.peer_warning();
+    Ok(answer(&call.services.queries, &call.request.body, own_gap, call.caller))
 }
 
-pub(crate) fn answer(queries: &QueryService, body: &[u8], caller: &CallerHandle) -> ApiResponse {
+/// `own_gap` is a warning about what the store of `queries` may lack.
+pub(crate) fn answer(
+    queries: &QueryService,
+    body: &[u8],
+    own_gap: Option<String>,
+    caller: &CallerHandle,
+) -> ApiResponse {
     // Errors are bare text here, because the asking broker quotes them in its query's warnings.
     let PageQuestion { wanted, labels, standing } = match serde_json::from_slice(body) {
         Ok(question) => question,
@@ -22,6 +29,10 @@ pub(crate) fn answer(queries: &QueryService, body: &[u8], caller: &CallerHandle)
     };
 
     if let Some(question) = standing {
+        // Such an answer has no room for a warning. After an empty one the asker fetches pages instead.
+        if own_gap.is_some() {
+            return response::bytes(200, []);
+        }
         let answer = queries.run(caller, |query| {
             let deadline = query.deadline.within(STANDING_TURN_MS);
             query.engine.answer_standing(&question, query.limits, deadline)
@@ -31,6 +42,7 @@ pub(crate) fn answer(queries: &QueryService, body: &[u8], caller: &CallerHandle)
 
     queries.local_store().note_wall_time(wall_ms());
     let store = queries.local_store().for_peer(wanted.shares);
+    own_gap.into_iter().for_each(|warning| store.note(warning));
     let is_abandoned = &|| caller.has_left();
     let page = match &labels {
         Some(labels) => store.page_of_labels(&wanted, labels, is_abandoned),

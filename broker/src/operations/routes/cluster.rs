@@ -34,6 +34,8 @@ pub(crate) struct ClusterJoin {
     token: String,
     /// Join even if hosts that enrolled here have to enrol again.
     force: bool,
+    /// Join even if the cluster's deletions or retention remove data of this broker.
+    allow_loss: bool,
     #[serde(flatten)]
     setup: MemberSetup,
 }
@@ -104,7 +106,7 @@ pub(crate) fn init(
 
 pub(crate) fn join(
     call: &ServiceCall<'_, OperationServices>,
-    Form(ClusterJoin { seed, token, force, setup }): Form<ClusterJoin>,
+    Form(ClusterJoin { seed, token, force, allow_loss, setup }): Form<ClusterJoin>,
 ) -> Result<PlainText, ServiceError> {
     let token = token.parse::<EnrolmentToken>();
     let token = token.map_err(|why| ServiceError::invalid(format!("--token: {why}")))?;
@@ -114,12 +116,18 @@ pub(crate) fn join(
         call.services.cluster.check_no_hosts_enrolled()?;
     }
     check_store(call, &setup)?;
+    let doubt = if allow_loss {
+        None
+    } else {
+        call.services.cluster.check_join_keeps_data(&seed, token)?
+    };
+    let about_data = doubt.map(|text| format!("\n\n{text}")).unwrap_or_default();
 
     let identity = call.services.cluster.join(&seed, token, setup.address.as_deref())?;
     let about_store = attach_store(call, &setup)?;
     Ok(PlainText(format!(
         "This is broker {} of cluster {:032x}. It is a learner now, and becomes a voter with its own \
-         shards once it has caught up. See `strobe cluster status`.{about_store}",
+         shards once it has caught up. See `strobe cluster status`.{about_data}{about_store}",
         identity.broker, identity.cluster,
     )))
 }

@@ -16,10 +16,11 @@ pub(crate) fn healthy(_: &ServiceCall<'_, OperationServices>) -> Result<PlainTex
 pub(crate) fn ready(
     call: &ServiceCall<'_, OperationServices>,
 ) -> Result<ApiResponse, ServiceError> {
-    if let Some(why) = &*lock(&call.services.health.unready) {
+    let health = &call.services.health;
+    if let Some(why) = health.peers.soundness.refusal().or_else(|| lock(&health.unready).clone()) {
         return Ok(response::text_with_status(503, &format!("Strobe is not ready: {why}.")));
     }
-    Ok(match call.services.health.is_stopping() {
+    Ok(match health.is_stopping() {
         true => response::text_with_status(503, "Strobe is stopping."),
         false => response::text("Strobe is ready."),
     })

@@ -7,8 +7,8 @@ use crate::http::body::Json;
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::operations::OperationServices;
-use crate::operations::findings::{self, ClusterFinding, ListedFinding};
-use crate::operations::vitals::{BrokerVitals, RawSampleReach};
+use crate::operations::findings::{ClusterFinding, ListedFinding};
+use crate::operations::vitals::{BrokerVitals, RawSampleReach, SavedTimes};
 use crate::system::clock::wall_ms;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -45,6 +45,8 @@ struct MemberOverview {
     copy: Option<CopyStatus>,
     /// `null` also until the member has sealed samples.
     raw_samples: Option<RawSampleReach>,
+    #[serde(flatten)]
+    saved: SavedTimes,
     hosts: HostSummary,
 }
 
@@ -65,6 +67,8 @@ struct SingleMember {
     vitals: BrokerVitals,
     /// `null` until it has sealed samples.
     raw_samples: Option<RawSampleReach>,
+    #[serde(flatten)]
+    saved: SavedTimes,
     hosts: HostSummary,
 }
 
@@ -108,6 +112,7 @@ fn describe_cluster(
     let members = members.into_iter().map(|status| MemberOverview {
         copy: answers.get(&status.id).and_then(|answer| answer.copy.clone()),
         raw_samples: answers.get(&status.id).and_then(|answer| answer.raw_samples),
+        saved: answers.get(&status.id).map(|answer| answer.saved).unwrap_or_default(),
         vitals: answers.get(&status.id).map(|answer| answer.vitals.clone()),
         hosts: summarise_hosts(by_owner.get(&status.id).map_or(&[], Vec::as_slice)),
         status,
@@ -117,7 +122,9 @@ fn describe_cluster(
         now_ms: wall_ms(),
         members: members.collect(),
         shards: report.owners.clone(),
-        findings: findings::of_reports(report, &answers)
+        findings: services
+            .cluster
+            .findings_of(report, &answers)
             .iter()
             .map(ClusterFinding::describe)
             .collect(),
@@ -142,6 +149,7 @@ fn describe_single_broker(
             me: true,
             vitals,
             raw_samples: report.raw_samples,
+            saved: report.saved,
             hosts: summarise_hosts(hosts),
         }],
         findings: findings.iter().map(ClusterFinding::describe).collect(),

@@ -40,6 +40,9 @@ fn broker_routes() -> Vec<RouteEntry<ServiceHandler<OperationServices>>> {
         route(Post, "/api/strobe/v1/store/resume-expiry", Owner, Refused, expiry::resume)
             .summary("Confirms this broker's clock and limits, so that data expires by them.")
             .audit(Always),
+        route(Post, "/api/strobe/v1/store/forget-losses", Owner, Refused, expiry::forget_losses)
+            .summary("Gives up this broker's missing segments, so that queries no longer warn of them.")
+            .audit(Always),
         route(LaxPost, "/api/strobe/v1/backup", Owner, Refused, backup::create)
             .summary("Backs up the broker to a directory on its machine.")
             .audit(Always),

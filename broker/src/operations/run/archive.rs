@@ -4,12 +4,14 @@
 use crate::operations::OperationServices;
 use crate::operations::backup;
 use crate::operations::backup_service::BackupService;
+use crate::operations::restore::folders::{
+    BrokerPlace, FolderOrigin, authority_id, replaced_folders,
+};
 use crate::parts::BrokerParts;
 use crate::storage::bucket::{BucketService, CLAIM_FILE};
 use crate::storage::encryption_service::EncryptionService;
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::error::BrokerError;
-use serde_json::json;
 use std::error::Error;
 use std::path::Path;
 use std::sync::Arc;
@@ -129,9 +131,15 @@ impl ArchiveLoop {
 
         let root = self.parts.config.dir.join(STAGED);
         let moment = self.backups.stage(&root).map_err(|why| why.message)?;
-        let host = nix::unistd::gethostname().unwrap_or_default();
-        let dir = std::path::absolute(&self.parts.config.dir)?;
-        let origin = json!({"host": host.to_string_lossy(), "dir": dir.to_string_lossy(), "cluster": moment.cluster});
+        let BrokerPlace { host, dir, .. } = BrokerPlace::of(&self.parts.config.dir)?;
+        let origin = serde_json::to_value(FolderOrigin {
+            host,
+            dir,
+            cluster: moment.cluster,
+            members: moment.members,
+            authority: authority_id(&self.parts.plane.authority()),
+            replaces: replaced_folders(&self.parts.config.dir),
+        })?;
         let paths = backup::list_files(&root)?;
         let paths = paths
             .iter()

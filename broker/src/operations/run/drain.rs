@@ -155,8 +155,16 @@ impl DrainLoop {
         if let Some(path) = self.store.unopened_segment() {
             return Err(format!(
                 "the samples in {} cannot be read: restore the file and restart this broker, or delete the file \
-                 to give them up",
+                 and run `strobe store forget-losses`",
                 path.display()
+            ));
+        }
+
+        // The warnings about it would leave with this broker.
+        if let Some(name) = self.store.missing_segments().first() {
+            return Err(format!(
+                "the segment {name} is missing: put it back and restart this broker, or give it up with `strobe store \
+                 forget-losses`"
             ));
         }
 

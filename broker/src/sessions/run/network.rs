@@ -4,6 +4,7 @@ use super::requests::{QueuedResponse, RequestPools};
 use crate::cluster::run::{PlaneMessage, PlaneReceivers};
 use crate::cluster::{MAIL_MAX, PlaneEvent};
 use crate::hosts::session_counts::SessionCounts;
+use crate::logs::stream_owners::StreamOwners;
 use crate::metrics::write_service::WriteService;
 use crate::metrics::writer::WriterInput;
 use crate::metrics::writer::{WriteCommand, WriteEvent};
@@ -42,6 +43,7 @@ pub(crate) struct NetworkLoop {
 
     pub(crate) write_events: Receiver<WriteEvent>,
     pub(crate) logs: LogRelay,
+    pub(crate) stream_owners: Arc<StreamOwners>,
     pub(crate) pools: RequestPools,
     pub(crate) plane: PlaneReceivers,
     pub(crate) store: Store,
@@ -122,6 +124,7 @@ impl NetworkLoop {
                 let counts = SessionCounts { turned_at: Some(now), ..self.sessions.counts() };
                 self.settings.on_timeout(now, counts.storing);
                 self.health.publish_net_counts(counts);
+                self.stream_owners.note_turn(now);
             }
 
             // The poll is edge-triggered, and would not report work that this turn has left over.
@@ -202,6 +205,7 @@ impl NetworkLoop {
                     }
                     self.peers.set_members(map.me, &map.addresses);
                     self.writes.owners.follow(map);
+                    self.stream_owners.follow(map, now);
                     // A list without this broker is from before it joined.
                     if map.addresses.iter().any(|(id, _)| *id == map.me) {
                         self.store.note_members(map.addresses.iter().map(|(id, _)| *id).collect());

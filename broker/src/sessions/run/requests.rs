@@ -12,6 +12,7 @@ use crate::forwarding::WINDOW_PATH;
 use crate::http::log_paths::LogRequestKind;
 use crate::http::requester::Requester;
 use crate::http::response;
+use crate::logs::stream_owners::{PEER_PUSH_KEYS_PATH, PEER_PUSH_PATH};
 use crate::metrics::routes::write::is_sample_push;
 use crate::metrics::series_owners::{PEER_DELTAS_PATH, PEER_WRITE_PATH};
 use crate::parts::BrokerParts;
@@ -48,6 +49,7 @@ struct LogPools {
     pushes: SyncSender<QueuedRequest>,
     queries: SyncSender<QueuedRequest>,
     tail_polls: SyncSender<QueuedRequest>,
+    pushes_of_brokers: SyncSender<QueuedRequest>,
     queries_of_brokers: SyncSender<QueuedRequest>,
     tail_polls_of_brokers: SyncSender<QueuedRequest>,
 }
@@ -85,6 +87,7 @@ impl RequestPools {
             pushes: start_pool_of(2 * WRITE_THREADS, parts, services, &sender)?,
             queries: start_pool(parts, services, &sender)?,
             tail_polls: start_pool(parts, services, &sender)?,
+            pushes_of_brokers: start_pool_of(WRITE_THREADS, parts, services, &sender)?,
             queries_of_brokers: start_pool(parts, services, &sender)?,
             tail_polls_of_brokers: start_pool(parts, services, &sender)?,
         };
@@ -149,6 +152,7 @@ impl RequestPools {
                     (&self.copies, *stream)
                 }
                 PEER_WRITE_PATH | PEER_DELTAS_PATH => (&self.writes_of_brokers, *stream),
+                PEER_PUSH_PATH | PEER_PUSH_KEYS_PATH => (&self.logs.pushes_of_brokers, *stream),
                 FORWARD_PATH => (&self.forwarded, *stream),
                 LOG_QUERY_PATH | COPY_LOG_QUERY_PATH => (&self.logs.queries_of_brokers, *stream),
                 LOG_TAIL_PATH => (&self.logs.tail_polls_of_brokers, *stream),

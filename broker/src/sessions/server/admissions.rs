@@ -107,6 +107,7 @@ impl SessionServer {
             Ok(AdmissionOrder::Joined(id)) => {
                 self.cluster.as_ref().ok_or("this broker is not in a cluster")?.joined_message(id)
             }
+            Ok(AdmissionOrder::Terms(terms)) => ControlMessage::Refused { why: terms.to_refusal() },
             Err(why) if why.is_temporary() => return Err(why.message),
             Err(why) => {
                 log::warn!(

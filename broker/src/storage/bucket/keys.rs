@@ -6,7 +6,7 @@ use std::num::NonZeroU64;
 use std::path::{Path, absolute};
 use std::sync::Arc;
 use std::time::Duration;
-use strobe_bucket::{ArchiveTarget, CredentialSources, S3Options, TargetAddress};
+use strobe_bucket::{ArchiveTarget, CredentialSources, FolderId, S3Options, TargetAddress};
 use strobe_wire::settings::{
     SettingKey, Settings, SettingsError, boolean, duration_within, size_bytes, size_within,
 };
@@ -15,12 +15,15 @@ use ureq::http::Uri;
 
 #[derive(Debug)]
 pub(crate) struct BucketSettings {
-    pub(super) address: TargetAddress,
-    pub(super) options: S3Options,
+    pub(crate) address: TargetAddress,
+    pub(crate) options: S3Options,
     pub(crate) interval_ms: u64,
     pub(crate) snapshots_kept: usize,
     pub(crate) verify_ms: Option<NonZeroU64>,
     cache_bytes: Option<u64>,
+    /// Whether an empty broker restores itself from the archive.
+    pub(crate) is_restore: bool,
+    pub(crate) restore_id: Option<FolderId>,
 }
 
 /// Opens the archive that the settings name, for a command.
@@ -58,6 +61,15 @@ impl BucketSettings {
             "0" => Ok(None),
             _ => duration_within(text, 1000, 365 * 86_400_000).map(NonZeroU64::new),
         })?;
+        let is_restore = settings.parse("broker.restore", |text| match boolean(text)? {
+            true if address.is_none() => Err("requires broker.archive".to_owned()),
+            is_restore => Ok(is_restore),
+        })?;
+        let restore_id = settings.parse("broker.restore_id", |text| match text {
+            "" => Ok(None),
+            _ if !is_restore => Err("requires broker.restore".to_owned()),
+            _ => text.parse::<FolderId>().map(Some).map_err(|why| why.to_string()),
+        })?;
         let options = s3_options(settings)?;
         Ok(address.map(|address| Self {
             address,
@@ -66,6 +78,8 @@ impl BucketSettings {
             snapshots_kept,
             verify_ms,
             cache_bytes,
+            is_restore,
+            restore_id,
         }))
     }
 
@@ -215,6 +229,20 @@ pub(crate) const BUCKET_KEYS: &[SettingKey] = &[
         env: "STROBE_ARCHIVE_CACHE",
         default: "0",
         help: "Disk space for history (1MiB or more); older data is read from the archive. 0 keeps all on the disk.",
+    },
+    SettingKey {
+        name: "broker.restore",
+        flag: "restore",
+        env: "STROBE_RESTORE",
+        default: "false",
+        help: "If the state directory is empty, restore this broker from the archive, and take the original's place.",
+    },
+    SettingKey {
+        name: "broker.restore_id",
+        flag: "restore-id",
+        env: "STROBE_RESTORE_ID",
+        default: "",
+        help: "The folder to restore, from `strobe archive list`. By default the broker finds its own.",
     },
 ];
 

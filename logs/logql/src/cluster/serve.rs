@@ -105,6 +105,7 @@ impl LogEngine<'_> {
             excluded,
             notes: ScanNotes::default(),
         };
+        local.notes.warnings.extend(self.peers.and_then(crate::LogPeers::own_gap));
 
         let reply = task.run(&mut local).and_then(|answer| {
             let reply = encode_reply(&TaskReply { notes: local.notes, answer });

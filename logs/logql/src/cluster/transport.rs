@@ -17,6 +17,12 @@ pub trait LogPeers {
         Vec::new()
     }
 
+    /// Returns what this broker's own lines may lack, for the answers that it gives to the others.
+    #[doc(hidden)]
+    fn own_gap(&self) -> Option<String> {
+        None
+    }
+
     /// Sends the requests, calls `meanwhile` once, and returns one reply for each request.
     ///
     /// It waits until `timeout_ms` after the sending, or until the deadline fails. Replies that have arrived by

@@ -69,6 +69,35 @@ impl LogSnapshot {
         let mut streams = self.streams(&[], ALL_TIME)?.into_iter().map(|volume| volume.stream);
         Ok(streams.any(|it| other.retention_ns(&it) < self.view.config.retention_ns(&it)))
     }
+
+    /// Returns how many streams have entries that are kept now, and that would expire at once with the settings `other`.
+    ///
+    /// # Errors
+    /// As [`Self::is_kept_shorter_by`].
+    #[doc(hidden)]
+    pub fn streams_expiring_under(
+        &self,
+        other: LogStoreConfig,
+        now_ns: i64,
+    ) -> Result<usize, LogStoreError> {
+        let mut retentions_ms: Vec<i64> =
+            other.retention_rules.iter().map(|rule| rule.retention_ms).collect();
+        retentions_ms.push(other.retention_ms);
+        retentions_ms.sort_unstable();
+        retentions_ms.dedup();
+        let other = CompiledConfig::new(other)?;
+
+        let mut count = 0;
+        for retention_ns in retentions_ms.into_iter().map(|ms| ms.saturating_mul(1_000_000)) {
+            for volume in self.streams(&[], i64::MIN..now_ns.saturating_sub(retention_ns))? {
+                let is_its_limit = other.retention_ns(&volume.stream) == retention_ns;
+                count += usize::from(
+                    is_its_limit && retention_ns < self.view.config.retention_ns(&volume.stream),
+                );
+            }
+        }
+        Ok(count)
+    }
 }
 
 impl<E> SegmentSender<'_, E> {

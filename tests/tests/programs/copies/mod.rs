@@ -1,6 +1,7 @@
 //! Each broker's data has a copy on another. The model test has more such faults, with rollups and deletions.
 
 pub(crate) mod site;
+mod soundness;
 
 use crate::model::lines::LineMap;
 use crate::support::redis::now_ms;
@@ -26,8 +27,9 @@ fn copied_log_segment(site: &CopySite, at: usize) -> Option<PathBuf> {
     all.find(|path| path.to_string_lossy().contains("logs+segments"))
 }
 
-/// Pushes lines that take about so many MiB after compression, two hours in the past.
+/// Has a broker store lines that take about so many MiB after compression, two hours in the past.
 fn push_noise(site: &CopySite, at: usize, mebibytes: usize) {
+    let stream = site.stream_of(at);
     let hasher = RandomState::new();
     let text = |line| {
         (0..8192)
@@ -38,7 +40,7 @@ fn push_noise(site: &CopySite, at: usize, mebibytes: usize) {
     for batch in 0..mebibytes {
         let lines =
             LineMap((0..16).map(|line| (text((batch, line)), now_ms() - 7_200_000)).collect());
-        wait("it is stored", PATIENCE_S, || lines.push(&site.http[at]) == 204);
+        wait("it is stored", PATIENCE_S, || lines.push_as(&site.http[at], stream) == 204);
     }
     site.command(at, "logs compact");
 }

@@ -57,6 +57,22 @@ impl CopySite {
         });
     }
 
+    /// Returns the number of a stream that the broker owns. It finds one by pushing lines from a day ago.
+    pub(crate) fn stream_of(&self, at: usize) -> u64 {
+        let stored = || {
+            self.cluster
+                .metric(at, "strobe_broker_log_entries_stored_total")
+                .expect("it counts lines")
+        };
+        let is_stored_there = |stream: &u64| {
+            let (before, probe) =
+                (stored(), LineMap([(format!("probe {stream}"), now_ms() - 86_400_000)].into()));
+            wait("a push is stored", PATIENCE_S, || probe.push_as(&self.http[at], *stream) == 204);
+            stored() > before
+        };
+        (0..64).find(is_stored_there).expect("it owns a stream")
+    }
+
     pub(crate) fn id(&self, at: usize) -> String {
         self.cluster.get(at, "/api/strobe/v1/cluster", "")["broker"].to_string()
     }

@@ -125,6 +125,7 @@ impl Fleet {
         self.brokers[at].process = None;
     }
 
+    /// The first broker is the cluster then, and the others have yet to join it.
     pub(crate) fn restore_cluster(&mut self) {
         let backups: Vec<_> =
             self.brokers.iter().map(|broker| format!("{}.backup", broker.dir)).collect();
@@ -141,7 +142,6 @@ impl Fleet {
             self.launch(at);
         }
         self.rest();
-        (1..backups.len()).for_each(|at| self.join(at, 0));
     }
 
     /// Tells the running brokers that time has really passed.
@@ -291,16 +291,28 @@ impl Fleet {
     pub(crate) fn command(&self, at: usize, args: &[&str]) -> String {
         let mut error = String::new();
         for _ in 0..10 {
-            let mut command = self.clock.strobe();
-            let output =
-                command.args(args).args(["--dir", &self.brokers[at].dir]).output().unwrap();
-            if output.status.success() {
-                return String::from_utf8(output.stdout).unwrap();
+            match self.try_command(at, args) {
+                Ok(output) => return output,
+                Err(why) => error = why,
             }
-            error = String::from_utf8_lossy(&output.stderr).into_owned();
             pause(1000);
         }
         panic!("strobe {args:?}: {error}");
+    }
+
+    pub(crate) fn try_command(&self, at: usize, args: &[&str]) -> Result<String, String> {
+        let output =
+            self.clock.strobe().args(args).args(["--dir", &self.brokers[at].dir]).output().unwrap();
+        let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+        if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
+    }
+
+    pub(crate) fn try_join(&self, at: usize, seed: usize) -> Result<String, String> {
+        let token = self.command(seed, &["cluster", "token"]);
+        self.try_command(
+            at,
+            &["cluster", "join", &self.brokers[seed].quic, "--token", token.trim()],
+        )
     }
 }
 

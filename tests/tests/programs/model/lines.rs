@@ -30,9 +30,15 @@ impl LineMap {
 
     /// Returns the status, or 0 if the broker is not there.
     pub(crate) fn push(&self, address: &str) -> u16 {
+        // Streams have owners, so it takes many of them to reach all brokers.
+        let first = self.0.keys().next().map_or(0, |text| text.bytes().map(u64::from).sum());
+        self.push_as(address, first % 64)
+    }
+
+    pub(crate) fn push_as(&self, address: &str, stream: u64) -> u16 {
         let values: Vec<_> =
             self.0.iter().map(|(text, ms)| json!([format!("{ms}000000"), text])).collect();
-        let body = json!({"streams": [{"stream": {"service_name": "model"}, "values": values}]});
+        let body = json!({"streams": [{"stream": {"service_name": "model", "stream": stream.to_string()}, "values": values}]});
         HttpClient::new(address).post_json("/loki/api/v1/push", &body).status
     }
 

@@ -200,4 +200,16 @@ fn copies_survive_lost_emptied_and_outdated_disks() {
     run::check("copies", &Plan { seed: 12, setup: Setup { retention_days: 7, ..CLUSTER }, steps });
 }
 
+/// Each of these lost or doubled acknowledged data, or left it out of an answer without a warning.
+#[test]
+fn a_repeated_push_a_join_after_a_deletion_and_an_old_snapshot_change_nothing() {
+    let steps = vec![
+        Step::Write { age_ms: HOUR_MS },
+        Step::Logs(LogStep::PushEverywhere),
+        Step::JoinAfterDeletion,
+        Step::Disk(DiskFault::Snapshot),
+    ];
+    run::check("soundness", &Plan { seed: 13, setup: CLUSTER, steps });
+}
+
 const CLUSTER: Setup = Setup { brokers: 3, has_redis: false, retention_days: 90 };

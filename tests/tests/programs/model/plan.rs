@@ -48,8 +48,10 @@ pub(crate) enum Step {
     Configure {
         log_days: i64,
     },
-    /// Backs up every broker, loses all disks, and restores the cluster as the manual says.
+    /// Backs up every broker, loses all disks, and restores the cluster one broker after another.
     RestoreCluster,
+    /// Drains a broker, and deletes series in the cluster. Its successor stores such series before it joins.
+    JoinAfterDeletion,
     /// Sets the clock far ahead for some seconds.
     WrongClock {
         with_restart: bool,
@@ -69,12 +71,16 @@ pub(crate) enum DiskFault {
     Thinned,
     /// It returns with an earlier state of them.
     Outdated,
+    /// It returns with an earlier state of its whole directory, and gets writes at once.
+    Snapshot,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum LogStep {
     /// Sends each broker lines from about this long ago, or from as long ago as it keeps them.
     Push { age_ms: i64 },
+    /// Sends a push to each broker in turn, as a load balancer does while the replies get lost.
+    PushEverywhere,
     /// Deletes the lines of one kind.
     Delete,
     /// Drains a broker. Its successor stores and deletes lines on its own before it joins.
@@ -112,6 +118,11 @@ impl Plan {
                 ]
                 .map(Step::Disk),
             );
+        }
+        if setup.brokers > 1 {
+            let mut last = vec![Step::Logs(LogStep::PushEverywhere), Step::JoinAfterDeletion];
+            last.extend((!setup.has_redis).then_some(Step::Disk(DiskFault::Snapshot)));
+            steps.push(more.pick(&last));
         }
         steps.extend([Step::Advance(26 * HOUR_MS), Step::Rest]);
         Self { seed, setup, steps }

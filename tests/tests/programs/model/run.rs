@@ -2,10 +2,11 @@
 
 mod copies;
 mod logs;
+mod series;
 
 use crate::model::clock::{DAY_MS, HOUR_MS, MINUTE_MS};
 use crate::model::fleet::{Fleet, PATIENCE_S};
-use crate::model::lines::LineMap;
+use crate::model::lines::{LineAnswer, LineMap};
 use crate::model::plan::{Plan, Step};
 use crate::model::query::{Answer, Function, Query};
 use crate::model::random::Random;
@@ -98,6 +99,7 @@ impl Runner<'_> {
         let random = match step {
             Step::Configure { .. }
             | Step::RestoreCluster
+            | Step::JoinAfterDeletion
             | Step::WrongClock { .. }
             | Step::Logs(_) => &mut self.log_random,
             _ => &mut self.random,
@@ -108,7 +110,14 @@ impl Runner<'_> {
             Step::Disk(fault) => self.break_disk(fault, at),
             Step::Logs(step) => self.take_log_step(step, at),
             Step::Configure { log_days } => self.configure(log_days),
-            Step::RestoreCluster => self.fleet.restore_cluster(),
+            Step::RestoreCluster => {
+                self.fleet.restore_cluster();
+                for at in 1..self.plan.setup.brokers {
+                    self.check_whole_or_warned(0);
+                    self.fleet.join(at, 0);
+                }
+            }
+            Step::JoinAfterDeletion => self.join_after_deletion(at),
             Step::WrongClock { with_restart } => self.fleet.set_wrong_clock(with_restart),
             Step::Write { age_ms } => {
                 (0..self.requests.len()).for_each(|at| self.write(at, age_ms));
@@ -216,6 +225,21 @@ impl Runner<'_> {
         self.expect_expiry(0);
         let addresses = self.fleet.brokers.iter().map(|broker| broker.http.clone());
         self.view.lock().unwrap().addresses = addresses.collect();
+    }
+
+    /// Asks one broker once, where it may well lack data.
+    fn check_whole_or_warned(&self, at: usize) {
+        let (view, address) = (self.view.lock().unwrap().clone(), &self.fleet.brokers[at].http);
+        for query in Query::covering(self.fleet.clock.now_ms(), self.raw_from_ms) {
+            if let Some(answer) = query.ask(address).filter(|it| it.warnings.is_empty()) {
+                compare(&query, &answer, &view.model, address);
+            }
+        }
+        if let Some(answer) =
+            LineAnswer::ask(address, &view.line_times_ms).filter(|it| it.warnings.is_empty())
+        {
+            view.lines.compare(&answer, &view.line_times_ms, address);
+        }
     }
 
     /// Waits for an answer without warnings from each broker, and compares it.

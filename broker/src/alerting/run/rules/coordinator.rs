@@ -30,8 +30,8 @@ struct RuleCoordinator {
 /// Starts the threads, which sleep while another broker does the alerting.
 pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<(), BrokerError> {
     let environment = RuleEnvironment {
-        queries: Arc::clone(&services.queries),
-        log_queries: services.log_queries.clone(),
+        queries: Arc::new(services.queries.with_peers(parts.peers.for_rules())),
+        log_queries: services.log_queries.with_peers(parts.peers.for_rules()),
         restarted_at: (parts.logs.stats().entries > 0).then(monotonic),
         writes: Arc::clone(&services.writes),
         rules: Arc::clone(&services.rules),

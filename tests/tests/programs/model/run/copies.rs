@@ -11,7 +11,7 @@ impl Runner<'_> {
         self.fleet.require_copies(self.log_days);
         let dir = self.fleet.brokers[at].dir.clone();
         let snapshot = format!("{dir}.snapshot");
-        if fault == DiskFault::Outdated {
+        if matches!(fault, DiskFault::Outdated | DiskFault::Snapshot) {
             self.fleet.halt(at);
             assert!(Command::new("cp").args(["-a", &dir, &snapshot]).status().unwrap().success());
             self.fleet.launch(at);
@@ -19,6 +19,10 @@ impl Runner<'_> {
         }
         self.take_log_step(LogStep::Push { age_ms: HOUR_MS }, at);
         [0, 20 * DAY_MS].into_iter().for_each(|age_ms| self.write(at, age_ms));
+
+        if fault == DiskFault::Snapshot {
+            return self.return_to_snapshot(at, &snapshot);
+        }
 
         let id = self.fleet.brokers[at].member_id();
         let other = self.fleet.next(at);
@@ -51,5 +55,20 @@ impl Runner<'_> {
         });
         // What both the old disk and the copy had is now on two brokers.
         self.view.lock().unwrap().has_repeats |= fault != DiskFault::Emptied;
+    }
+
+    /// The reader goes on comparing throughout.
+    fn return_to_snapshot(&mut self, at: usize, snapshot: &str) {
+        self.view.lock().unwrap().has_repeats = true;
+        self.fleet.halt(at);
+        let dir = &self.fleet.brokers[at].dir;
+        fs::remove_dir_all(dir).unwrap();
+        fs::rename(snapshot, dir).unwrap();
+
+        self.fleet.launch(at);
+        self.check_whole_or_warned(at);
+        self.write(at, 0);
+        self.take_log_step(LogStep::Push { age_ms: 0 }, at);
+        self.fleet.await_copies();
     }
 }

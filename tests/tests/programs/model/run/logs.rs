@@ -23,6 +23,13 @@ impl Runner<'_> {
                     });
                 }
             }
+            LogStep::PushEverywhere => self.change_lines(|runner, lines| {
+                let batch = runner.push(at, 0);
+                for broker in &runner.fleet.brokers {
+                    wait("a push is stored", PATIENCE_S, || batch.push(&broker.http) == 204);
+                }
+                lines.0.extend(batch.0);
+            }),
             LogStep::Delete => self.delete(at, &kind),
             LogStep::JoinWithHistory => self.join_with_history(at),
             LogStep::DrainUnreadable => self.drain_unreadable(at, &kind),

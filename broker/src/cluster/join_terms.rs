@@ -1,0 +1,92 @@
+//! What a broker may ask of a cluster before it joins: what would happen to its data there.
+//!
+//! The question is a request to join whose secret has a mark in front, and the answer is a refusal. So an earlier
+//! version refuses it as a wrong secret, and uses up no token.
+
+use serde::{Deserialize, Serialize};
+use strobe_cluster::AgreedState;
+use strobe_cluster::kinds::copies::{CopyStage, CopyTable};
+use strobe_cluster::kinds::deletions::DeletionRecord;
+use strobe_cluster::kinds::versions;
+use strobe_wire::fleet_config::FleetConfig;
+
+/// A member's answer, from its own replicated state. The field names are a format.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct JoinTerms {
+    /// The cluster's id, in hexadecimal.
+    pub(crate) cluster: String,
+    pub(crate) has_leader: bool,
+    pub(crate) deletions: Vec<DeletionTerm>,
+    /// The fleet's settings that limit history, by name.
+    pub(crate) limits: Vec<(String, String)>,
+    /// The members that have a complete copy.
+    pub(crate) copied: Vec<u64>,
+    /// The former members whose restore the cluster waits for.
+    pub(crate) awaited: Vec<u64>,
+}
+
+/// A deletion of series that is in force.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct DeletionTerm {
+    pub(crate) selectors: Vec<String>,
+    pub(crate) start_ms: i64,
+    pub(crate) end_ms: i64,
+}
+
+impl JoinTerms {
+    /// The caller fills in `cluster` and `has_leader`.
+    pub(crate) fn of(state: &AgreedState) -> Self {
+        let text = versions::in_force(state).unwrap_or_default().text;
+        let mut limits =
+            FleetConfig::read(&text).map(|config| config.of_brokers()).unwrap_or_default();
+
+        // Other settings may have passwords, and the asker has not spent its token.
+        limits.retain(|(name, _)| name.contains("retention") || name.ends_with("size_max"));
+
+        let table = CopyTable::of(state);
+        let is_complete = |origin: &u64| {
+            let best = table.broker(*origin).and_then(|copies| copies.best_copy(|_| true));
+            best.is_some_and(|copy| copy.stage() >= CopyStage::Following)
+        };
+        let term = |DeletionRecord { selectors, start_ms, end_ms, .. }| DeletionTerm {
+            selectors,
+            start_ms,
+            end_ms,
+        };
+        Self {
+            deletions: DeletionRecord::all(state).into_iter().map(term).collect(),
+            limits,
+            copied: table.brokers.iter().map(|copies| copies.origin).filter(is_complete).collect(),
+            awaited: table
+                .losses
+                .iter()
+                .filter(|loss| loss.is_awaited)
+                .map(|loss| loss.origin)
+                .collect(),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn to_refusal(&self) -> String {
+        serde_json::to_string(self).expect("it has no map")
+    }
+
+    /// Returns `None` for a real refusal.
+    pub(super) fn from_refusal(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok()
+    }
+}
+
+pub(super) fn question_for(secret: &[u8]) -> Vec<u8> {
+    [QUESTION_MARK, secret].concat()
+}
+
+/// Returns the token's secret, if this is a question and not a request to join.
+pub(crate) fn secret_in_question(secret: &[u8]) -> Option<&[u8]> {
+    secret.strip_prefix(QUESTION_MARK).filter(|rest| rest.len() == SECRET_BYTES)
+}
+
+/// It begins like a reusable token, which takes it to the thread that may read the replicated state.
+const QUESTION_MARK: &[u8] = b"reusable terms ";
+const SECRET_BYTES: usize = 32;

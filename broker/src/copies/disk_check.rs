@@ -1,0 +1,130 @@
+//! Settles, after a start, whether this broker's disk has all that the cluster expects of it.
+//!
+//! | finding | what follows |
+//! |---|---|
+//! | its copy has nothing more | the warnings end |
+//! | its copy has more | the holder recovers that, and queries warn until it is done |
+//! | it has gone back in time, and has no copy | the cluster records a loss |
+//! | it was restored, and the cluster waits for its data | that wait ends |
+
+use super::service::CopyService;
+use crate::cluster::ROLLED_BACK_FILE;
+use crate::storage::state_dir::RESTORED_MEMBER_FILE;
+use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
+use crate::system::soundness::BrokerFault;
+use std::collections::BTreeSet;
+use std::fs;
+use std::time::Instant;
+use strobe_cluster::kinds::copies::{CopyStage, DataCopy, LostRange};
+
+/// Tell it of each comparison with a copy, and call [`Self::settle`] regularly.
+pub(super) struct DiskCheck<'a> {
+    service: &'a CopyService,
+    /// The copies that have history from before this start. `None` until the cluster has confirmed the table.
+    earlier: Option<Vec<DataCopy>>,
+    compared: BTreeSet<u64>,
+    /// When a copy that has more was handed to its holder.
+    orphaned_at: Option<Instant>,
+    /// The id that this directory's broker had, if it was restored and may still be awaited.
+    restored_as: Option<u64>,
+}
+
+impl<'a> DiskCheck<'a> {
+    pub(super) fn new(service: &'a CopyService) -> Self {
+        let saved = fs::read_to_string(service.parts.config.dir.join(RESTORED_MEMBER_FILE));
+        let restored_as = saved.ok().and_then(|text| text.trim().parse().ok());
+        Self { service, earlier: None, compared: BTreeSet::new(), orphaned_at: None, restored_as }
+    }
+
+    pub(super) fn note_same(&mut self, copy: DataCopy) {
+        self.compared.insert(copy.id);
+    }
+
+    pub(super) fn note_orphaned(&mut self, copy: DataCopy) {
+        self.orphaned_at = Some(monotonic());
+
+        // The recovery brings them back, or records a loss of its own.
+        if copy.stage() >= CopyStage::Following
+            && let Err(why) = self.service.parts.store.forget_missing_segments()
+        {
+            log::warn!("{why}");
+        }
+    }
+
+    /// Ends the faults that no longer hold. What fails is tried again by the next call.
+    pub(super) fn settle(&mut self) -> Result<(), String> {
+        let soundness = &self.service.parts.soundness;
+        let has_doubt =
+            soundness.has(BrokerFault::Uncompared) || soundness.has(BrokerFault::RolledBack);
+        let is_current = [BrokerFault::Starting, BrokerFault::Outdated, BrokerFault::NoQuorum]
+            .iter()
+            .all(|fault| !soundness.has(*fault));
+        if !is_current {
+            return Ok(());
+        }
+        self.announce_restore()?;
+
+        // The other brokers take a moment to learn of an orphan, and to warn of it themselves.
+        if !has_doubt || self.orphaned_at.is_some_and(|at| elapsed_ms(at) < SPREAD_MS) {
+            return Ok(());
+        }
+        let view = self.service.refresh().map_err(|why| why.message)?;
+        let own = view.own().cloned().unwrap_or_default();
+        let with_history = || {
+            own.copies.iter().copied().filter(|copy| copy.stage() > CopyStage::Partial).collect()
+        };
+        let earlier = self.earlier.get_or_insert_with(with_history);
+
+        let is_open = |copy: &&DataCopy| {
+            !self.compared.contains(&copy.id)
+                && own.copies.iter().any(|listed| listed.id == copy.id)
+        };
+        let mut open = earlier.iter().filter(is_open).peekable();
+        if open.peek().is_none() && soundness.has(BrokerFault::RolledBack) {
+            let is_proof = |copy: &DataCopy| {
+                copy.stage() >= CopyStage::Following && self.compared.contains(&copy.id)
+            };
+            let is_covered = self.orphaned_at.is_some() || earlier.iter().any(is_proof);
+            end_rollback(self.service, view.me, is_covered)?;
+        }
+
+        // Without any sign of an outdated disk, a holder that is down is no reason to warn.
+        if !open.any(|copy| copy.id == own.active && view.is_up(copy.holder)) {
+            soundness.set(BrokerFault::Uncompared, false);
+        }
+        Ok(())
+    }
+
+    fn announce_restore(&mut self) -> Result<(), String> {
+        let Some(former_id) = self.restored_as else { return Ok(()) };
+
+        // A broker that has just joined has no table yet, or one from the middle of the log.
+        self.service.parts.plane.confirmed_read(|_| ()).map_err(|why| why.message)?;
+        let is_own = |loss: &LostRange| loss.is_awaited && loss.origin == former_id;
+        self.service
+            .change(|table| table.losses.retain(|loss| !is_own(loss)))
+            .map_err(|why| why.message)?;
+
+        drop(fs::remove_file(self.service.parts.config.dir.join(RESTORED_MEMBER_FILE)));
+        self.restored_as = None;
+        Ok(())
+    }
+}
+
+/// Unless what the disk lacks `is_covered` by a copy, it is lost, and nothing tells since when.
+fn end_rollback(service: &CopyService, me: u64, is_covered: bool) -> Result<(), String> {
+    if !is_covered {
+        let loss = LostRange { origin: me, start_ms: None, end_ms: wall_ms(), is_awaited: false };
+        service.change(|table| table.add_loss(loss)).map_err(|why| why.message)?;
+        log::error!(
+            "no copy has what this broker stored since the time of its disk; queries warn of that"
+        );
+        std::thread::park_timeout(std::time::Duration::from_millis(SPREAD_MS));
+    }
+    drop(fs::remove_file(service.parts.config.dir.join(ROLLED_BACK_FILE)));
+    service.parts.soundness.set(BrokerFault::RolledBack, false);
+    Ok(())
+}
+
+/// Each broker reads the table five times a second.
+const SPREAD_MS: u64 = 1_000;

@@ -1,0 +1,165 @@
+//! Finds out, before a broker with data joins a cluster, what the cluster's deletions and limits would take of that data.
+
+use super::cluster_service::ClusterService;
+use super::settings_applier::is_minimum_with;
+use crate::cluster::join_terms::{DeletionTerm, JoinTerms};
+use crate::cluster::run::{TermsAnswer, ask_for_terms, no_reply};
+use crate::http::error::ServiceError;
+use crate::logs::settings::LogSettings;
+use crate::settings::config::HotSettings;
+use crate::settings::live::retune;
+use crate::system::clock::{wall_ms, wall_ns};
+use strobe_cluster::kinds::deletions::DeletionRecord;
+use strobe_store::{LabelMatcher, MatchOp, ScanLimits, SelectedPart, StoreConfig, TimeRange};
+use strobe_wire::foreign;
+use strobe_wire::pki::EnrolmentToken;
+use strobe_wire::settings::{FleetOverlay, Settings};
+
+impl ClusterService {
+    /// Fails, and says what would be lost, unless joining keeps all data. Returns a sentence if that cannot be told.
+    pub(crate) fn check_join_keeps_data(
+        &self,
+        seed: &str,
+        token: EnrolmentToken,
+    ) -> Result<Option<&'static str>, ServiceError> {
+        // A member is refused by the join itself. A restored broker is meant to catch up with its own cluster.
+        let is_restored = self.plane.authority().fingerprint() == token.fingerprint;
+        if self.plane.is_clustered() || is_restored || !self.has_data()? {
+            return Ok(None);
+        }
+        self.check_own_deletions_are_done()?;
+
+        let terms = match ask_for_terms(seed, token).map_err(ServiceError::refused)? {
+            TermsAnswer::Terms(terms) => terms,
+            TermsAnswer::Silence => return Err(ServiceError::refused(no_reply(seed))),
+            // If the token is bad, the join says so.
+            TermsAnswer::Refused(_) => return Ok(Some(UNCHECKED)),
+        };
+        match self.losses_under(&terms)?.as_slice() {
+            [] => Ok(None),
+            losses => Err(ServiceError::refused(format!(
+                "joining would remove data of this broker: {}. End the deletions there with `strobe series clean` or \
+                 raise the limits, or pass --allow-loss",
+                losses.join("; ")
+            ))),
+        }
+    }
+
+    fn has_data(&self) -> Result<bool, ServiceError> {
+        let has_samples = self
+            .count_series(&every_series(), TimeRange { start_ms: i64::MIN, end_ms: i64::MAX })?
+            > 0;
+        Ok(has_samples
+            || self.health.store.has_deletions()
+            || self.health.log_store.stats().entries > 0)
+    }
+
+    /// The cluster's list replaces this broker's, which would bring back the samples that are only hidden so far.
+    fn check_own_deletions_are_done(&self) -> Result<(), ServiceError> {
+        let purged = self.health.store.purged_deletions();
+        match self.plane.read(DeletionRecord::all)?.iter().all(|record| purged.contains(&record.id))
+        {
+            true => Ok(()),
+            false => Err(ServiceError::refused(
+                "this broker is still removing deleted series, which joining would bring back; try again later",
+            )),
+        }
+    }
+
+    fn losses_under(&self, terms: &JoinTerms) -> Result<Vec<String>, ServiceError> {
+        let mut losses = Vec::new();
+        for DeletionTerm { selectors, start_ms, end_ms } in &terms.deletions {
+            for selector in selectors {
+                let matchers = strobe_promql::selector(selector).map_err(ServiceError::refused)?;
+                let count = self
+                    .count_series(&matchers, TimeRange { start_ms: *start_ms, end_ms: *end_ms })?;
+                losses.extend((count > 0).then(|| {
+                    format!(
+                        "the cluster deletes {}, which matches {count} series here",
+                        foreign::line(selector)
+                    )
+                }));
+            }
+        }
+
+        let FleetOverlay { settings, .. } =
+            self.config.settings.overlay_fleet(0, &terms.limits, &self.config.locked);
+        losses.extend(self.sample_loss(&settings, is_minimum_with(&self.config, &terms.limits))?);
+        losses.extend(self.log_loss(&settings)?);
+        Ok(losses)
+    }
+
+    fn sample_loss(
+        &self,
+        settings: &Settings,
+        is_minimum: bool,
+    ) -> Result<Option<String>, ServiceError> {
+        let hot = HotSettings::of(settings).map_err(ServiceError::refused)?;
+        let (store, now_ms) = (&self.health.store, wall_ms());
+        let removed =
+            store.would_remove_with_spare(now_ms, is_minimum, |config| retune(config, &hot));
+        if removed.segments > 0 {
+            let mebibytes = removed.bytes.div_ceil(1 << 20);
+            return Ok(Some(format!(
+                "its retention or size limit removes {mebibytes} MiB of samples or rollups"
+            )));
+        }
+
+        // That counts only files. Old samples that were imported a moment ago are in none yet.
+        let own = store.active_config();
+        let mut fleet = own.clone();
+        retune(&mut fleet, &hot);
+        let levels = |config: &StoreConfig| {
+            [config.raw_retention_ms, config.minute_retention_ms, config.hour_retention_ms]
+        };
+        for (own_ms, fleet_ms) in levels(&own)
+            .into_iter()
+            .zip(levels(&fleet))
+            .filter(|(own_ms, fleet_ms)| fleet_ms < own_ms)
+        {
+            let between = TimeRange {
+                start_ms: now_ms.saturating_sub(own_ms),
+                end_ms: now_ms.saturating_sub(fleet_ms),
+            };
+            let count = self.count_series(&every_series(), between)?;
+            if count > 0 {
+                return Ok(Some(format!(
+                    "its retention is shorter, and removes samples or rollups of {count} series"
+                )));
+            }
+        }
+        Ok(None)
+    }
+
+    fn log_loss(&self, settings: &Settings) -> Result<Option<String>, ServiceError> {
+        let limits = LogSettings::of(settings).map_err(ServiceError::refused)?.store;
+        let logs = &self.health.log_store;
+        let snapshot = logs.snapshot();
+        if limits.bytes_max < logs.stats().bytes.min(snapshot.config().bytes_max) {
+            return Ok(Some("its broker.logs.size_max is less than the logs here take".to_owned()));
+        }
+        let count =
+            snapshot.streams_expiring_under(limits, wall_ns()).map_err(ServiceError::refused)?;
+        Ok((count > 0).then(|| {
+            format!("its retention of logs is shorter, and removes lines of {count} streams")
+        }))
+    }
+
+    fn count_series(
+        &self,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+    ) -> Result<usize, ServiceError> {
+        let limits = ScanLimits { series_max: usize::MAX, samples_max: u64::MAX };
+        let parts =
+            self.health.store.select(matchers, range, &limits).map_err(ServiceError::refused)?;
+        Ok(parts.iter().map(SelectedPart::len).sum())
+    }
+}
+
+fn every_series() -> [LabelMatcher; 1] {
+    [LabelMatcher { name: "__name__".into(), op: MatchOp::NotEqual, value: String::new() }]
+}
+
+const UNCHECKED: &str = "That broker runs an earlier version, and could not say whether the cluster's deletions of series and its \
+    retention remove data of this one. Check `strobe series deletions` and `strobe config show` now.";

@@ -1,0 +1,120 @@
+//! The one answer to "is this broker sound?". Readiness, writes, query warnings and findings all read it here.
+//!
+//! Each [`BrokerFault`] is set and cleared by the one part of the broker that can judge it. A broker refuses writes if
+//! the cluster might never see them. One that only lacks history or a quorum goes on, and warns.
+
+use crate::system::threads::lock;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::time::Duration;
+
+/// What is wrong with a broker, the worst first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum BrokerFault {
+    /// It was removed or has finished its drain.
+    Left,
+    /// Its control plane has ended for good, as at a command of a newer version.
+    Stopped,
+    /// Its replicated state lacks what it has acknowledged.
+    Outdated,
+    /// Its drain has come so far that nothing more may be added.
+    Leaving,
+    /// It has not heard from its cluster since it started, and may have been removed meanwhile.
+    Starting,
+    /// Its disk has gone back in time, and what it lacks is neither being recovered nor recorded as lost yet.
+    RolledBack,
+    /// Its partner has not confirmed since its start that its disk has all that its copy has.
+    Uncompared,
+    NoQuorum,
+}
+
+/// The present faults of this broker; clones share them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Soundness(Arc<SharedFaults>);
+
+#[derive(Debug, Default)]
+struct SharedFaults {
+    faults: Mutex<BTreeSet<BrokerFault>>,
+    changed: Condvar,
+}
+
+impl BrokerFault {
+    pub(crate) fn refuses_writes(self) -> bool {
+        self <= Self::Starting
+    }
+
+    /// Returns whether its own stores may lack something that it has acknowledged.
+    pub(crate) fn lacks_own_data(self) -> bool {
+        matches!(self, Self::Outdated | Self::RolledBack | Self::Uncompared)
+    }
+
+    /// Returns whether it occurs in ordinary operation, and ends by itself.
+    pub(crate) fn is_routine(self) -> bool {
+        matches!(self, Self::Leaving | Self::Starting | Self::Uncompared)
+    }
+
+    /// Returns what follows the broker's name in a sentence.
+    pub(crate) fn phrase(self) -> &'static str {
+        match self {
+            Self::Left => "is no longer a member of its cluster",
+            Self::Stopped => "has stopped following its cluster, for a reason that its log gives",
+            Self::Outdated => "has an outdated disk, and is catching up with its cluster",
+            Self::Leaving => "is leaving its cluster",
+            Self::Starting => "has not heard from its cluster since it started",
+            Self::RolledBack => "has an outdated disk, which lacks what it stored since",
+            Self::Uncompared => "has not compared its disk with its copy since it started",
+            Self::NoQuorum => "has no quorum",
+        }
+    }
+}
+
+impl Soundness {
+    pub(crate) fn set(&self, fault: BrokerFault, holds: bool) {
+        let mut faults = lock(&self.0.faults);
+        if if holds { faults.insert(fault) } else { faults.remove(&fault) } {
+            self.0.changed.notify_all();
+        }
+    }
+
+    pub(crate) fn has(&self, fault: BrokerFault) -> bool {
+        lock(&self.0.faults).contains(&fault)
+    }
+
+    /// Returns the worst fault among those that are of interest.
+    pub(crate) fn worst(&self, is_of_interest: fn(BrokerFault) -> bool) -> Option<BrokerFault> {
+        lock(&self.0.faults).iter().copied().find(|fault| is_of_interest(*fault))
+    }
+
+    /// Returns why writes are refused at this moment.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        self.worst(BrokerFault::refuses_writes)
+            .map(|fault| format!("this broker {}", fault.phrase()))
+    }
+
+    /// Fails with the reason if writes are refused. Right after a start it waits for the cluster's word, which senders
+    /// notice less than a refusal.
+    pub(crate) fn check_writable(&self) -> Result<(), String> {
+        let is_starting =
+            |faults: &mut BTreeSet<BrokerFault>| faults.first() == Some(&BrokerFault::Starting);
+        let waited =
+            self.0.changed.wait_timeout_while(lock(&self.0.faults), START_WAIT_MAX, is_starting);
+        drop(waited.unwrap_or_else(PoisonError::into_inner));
+        self.refusal().map_or(Ok(()), |why| Err(format!("{why}; send to another broker")))
+    }
+
+    /// Returns what every query at this broker has to say. A broker that is leaving still reads all the others.
+    pub(crate) fn query_warning(&self) -> Option<String> {
+        let fault = self.worst(|fault| fault != BrokerFault::Leaving)?;
+        Some(format!("this broker {}: {MAY_BE_MISSING}", fault.phrase()))
+    }
+
+    /// Returns what this broker has to say in its part of another's query, which puts its name in front.
+    pub(crate) fn peer_warning(&self) -> Option<String> {
+        let fault = self.worst(BrokerFault::lacks_own_data)?;
+        Some(format!("it {}: {MAY_BE_MISSING}", fault.phrase()))
+    }
+}
+
+const MAY_BE_MISSING: &str = "data may be missing";
+/// Below the 10 s after which many senders give a request up.
+const START_WAIT_MAX: Duration = Duration::from_secs(9);
