@@ -21,7 +21,7 @@ function series(name, labels, valueAt) {
 
 function container(labels, { cores, memory = MIB, limit = 0, traffic }) {
   const network = (direction) =>
-    series(`container_network_${direction}_bytes_total`, { ...labels, interface: "eth0" }, (s) => s * traffic);
+    series(`container_network_${direction}_bytes_total`, { ...labels, interface: "eth0" }, (s) => (1000 + s) * traffic);
   return [
     series("container_last_seen", labels, () => to / 1000),
     series("container_cpu_usage_seconds_total", { ...labels, cpu: "total" }, (s) => 1000 + s * cores),
@@ -74,7 +74,8 @@ after(async () => {
 
 const visit = (path, act, options) => visitPage(kit.browser, path, act, { at: strobe.url, ...options });
 const hostAt = (ms) => hostPath(strobe.url, HOST, `from=${ms - 300_000}&to=${ms}`);
-const rowsOf = (page) => page.locator(".containers tbody tr");
+const tableOf = (page) => page.locator("table[aria-labelledby=group-containers]");
+const rowsOf = (page) => tableOf(page).locator("tbody tr");
 const cellsOf = (page, index) => rowsOf(page).nth(index).locator("th, td").allTextContents();
 
 async function expectOnlyLine(page, line) {
@@ -84,29 +85,31 @@ async function expectOnlyLine(page, line) {
 
 test("the busiest of 1,000 containers come first, and can be sorted and filtered", async () =>
   visit(await hostAt(to), async (page) => {
-    await page.getByText("The top 15 of 1,000 containers.").waitFor();
+    await page.getByText("Showing 15 of 1,000.").waitFor();
     assert.equal(await rowsOf(page).count(), 15);
-    assert.deepEqual(await cellsOf(page, 0), ["db", "postgres:17", "200 %", "512 MiB of 1 GiB", "–", "–", "Logs"]);
-    const [title, , , , network, restarts] = await cellsOf(page, 1);
-    assert.deepEqual([title, network, restarts], ["shop/cart-7d9f/app", "2 KiB/s", "2"]);
+    assert.deepEqual(await cellsOf(page, 0), ["db", "postgres:17", "200 %", "–", "512 MiB of 1 GiB", "–", "–"]);
+    const [title, , , , , network, restarts] = await cellsOf(page, 1);
+    assert.deepEqual([title, restarts], ["shop/cart-7d9f/app", "2"]);
+    assert.match(network, /^2(\.00)? KiB\/s$/);
 
-    const sortBy = (name) => page.locator(".containers").getByRole("button", { name }).click();
+    const sortBy = (name) => tableOf(page).getByRole("button", { name }).click();
     await sortBy("Memory");
     assert.equal((await cellsOf(page, 0))[0], "proxy");
     await sortBy("Restarts");
     assert.deepEqual((await cellsOf(page, 0)).slice(0, 2), ["crasher", "Not running"]);
 
     await page.getByLabel("Filter containers").fill("WORKER 995");
-    await page.getByText("1 container.").waitFor();
+    await page.getByText("1 of 1,000 matches.").waitFor();
     await page.getByLabel("Filter containers").fill("pause");
-    await page.getByText("No container matches the filter.").waitFor();
+    await page.getByText("Nothing matches the filter.").waitFor();
   }));
 
 test("a container leads to its own lines in a file, in the journal and in a pod", async () => {
   const lines = { db: "from a file", proxy: "from the journal", "shop/cart-7d9f/app": "from a pod" };
   for (const [title, line] of Object.entries(lines)) {
     await visit(await hostAt(to), async (page) => {
-      await page.getByRole("link", { name: `Logs of ${title}` }).click();
+      await tableOf(page).getByRole("button", { name: title, exact: true }).click();
+      await page.getByRole("link", { name: "View logs" }).click();
       await expectOnlyLine(page, line);
     });
   }
@@ -124,15 +127,15 @@ test("an alert about a container leads to its lines", async () => {
 test("there is no table without containers", async () =>
   visit(await hostAt(to - 3_600_000), async (page) => {
     await page.getByText("This host reports no processes").waitFor();
-    assert.equal(await page.locator(".containers").count(), 0);
+    assert.equal(await tableOf(page).count(), 0);
   }));
 
 test("the table is accessible and fits, wide and narrow", async () => {
   for (const width of [1280, 360]) {
     const check = async (page) => {
-      await checkAccessibility(page, ".containers tbody tr");
+      await checkAccessibility(page, "[aria-labelledby=group-containers] tbody tr");
       const path = `${process.env.STROBE_SCREENS}/containers-${width}.png`;
-      if (process.env.STROBE_SCREENS) await page.locator(".containers").screenshot({ path });
+      if (process.env.STROBE_SCREENS) await tableOf(page).screenshot({ path });
     };
     await visit(await hostAt(to), check, { axe: true, viewport: { width, height: 900 } });
   }

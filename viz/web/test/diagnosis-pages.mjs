@@ -4,3 +4,6 @@
 import "./diagnosis/processes.mjs";
 import "./diagnosis/peaks.mjs";
 import "./diagnosis/scraped-hosts.mjs";
+import "./diagnosis/overview.mjs";
+import "./diagnosis/containers.mjs";
+import "./diagnosis/storage.mjs";

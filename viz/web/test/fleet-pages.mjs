@@ -60,9 +60,11 @@ after(async () => {
   await strobe?.stop();
 });
 
-test("30 hosts fit on a laptop and 8 on a phone, as does the whole menu", async () => {
+test("below the problems, 28 hosts fit on a laptop and 7 on a phone, as does the whole menu", async () => {
   const fitting = (wanted) => async (page) => {
     await page.locator('.fleet[aria-rowcount="42"]').waitFor();
+    for (const name of ["1 unattended alert", /hosts? low on disk space/])
+      await page.getByRole("link", { name }).waitFor();
     const count = await visibleRows(page);
     assert.ok(count >= wanted, `${count} hosts are visible`);
 
@@ -76,8 +78,8 @@ test("30 hosts fit on a laptop and 8 on a phone, as does the whole menu", async 
     await checkAccessibility(page, ".host");
   };
   await strobe.fire([{ labels: { alertname: "Busy", instance: "node-1" } }]);
-  await visit("#/", fitting(30), { prepare: withExtraHosts(40), axe: true });
-  await visit("#/", fitting(8), { prepare: withExtraHosts(40), axe: true, colorScheme: "dark", ...PHONE });
+  await visit("#/", fitting(28), { prepare: withExtraHosts(40), axe: true });
+  await visit("#/", fitting(7), { prepare: withExtraHosts(40), axe: true, colorScheme: "dark", ...PHONE });
 });
 
 test("labels become columns and groups, and the filter finds machines without an agent", async () => {
@@ -187,7 +189,8 @@ test("a host is added with the copied command, compared with another, and retire
     await press(page, "Copy");
     const [program, ...args] = (await page.evaluate(() => navigator.clipboard.readText())).split(" ");
     assert.deepEqual([program, ...args.slice(0, 2)], ["strobe-agent", "--broker", strobe.quic]);
-    await confirm(page, "Close");
+    assert.deepEqual(args.slice(-2), ["--collector.process", "--collector.cgroup"]);
+    await sees(page, "Waiting for the host to report");
 
     const dir = join(strobe.state, "../new");
     t.after(startProcTree(join(dir, "proc"), { cores: 2, busy: 0.5, memory: 0.42 }));
@@ -201,6 +204,8 @@ test("a host is added with the copied command, compared with another, and retire
       join(dir, "proc"),
     ]);
     t.after(() => agent.kill());
+    await sees(page, "new is reporting");
+    await confirm(page, "Close");
     await field(page, "Compare new").check();
     await field(page, "Compare own").check();
     await follow(page, "Compare 2 selected");

@@ -4,12 +4,15 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { hostPath, launch, pickTime, visitPage } from "./browser-kit.mjs";
 import { chartsLoaded, expectDrawn } from "./chart-kit.mjs";
+import { load } from "./load.mjs";
 import { RECIPE, startNginx } from "./nginx-kit.mjs";
 import { startSeparateDashboard, startStrobe, until } from "./strobe-kit.mjs";
 
 /** What Chromium logs of requests that fail. */
 const FAILED_REQUEST = /WebSocket|ERR_|status of 503/;
 const NO_BROKER = "broker is not connected";
+
+const { GROUPS } = await load("pages/host/chart-specs");
 
 let kit;
 let strobe;
@@ -92,12 +95,13 @@ test("a separate dashboard below the path of a proxy shows this machine, live an
     await page.getByRole("link", { name: "Cluster" }).click();
     await page.locator(".broker .badge").waitFor();
     await page.getByRole("link", { name: "Fleet" }).click();
-    await page.getByRole("link", { name: "this-machine" }).click();
+    await page.locator(".fleet").getByRole("link", { name: "this-machine" }).click();
     await pickTime(page, "Last 1 minute");
     await chartsLoaded(page);
 
     // A real machine may have no swap or no disk, and its chart then says so.
-    assert.equal(await expectDrawn(page, ".card:not([id^=chart-burst-])", { orNote: /^(This|No)/ }), 14);
+    const charts = GROUPS.flatMap((group) => group.charts).map(({ id }) => `#chart-${id}`);
+    assert.equal(await expectDrawn(page, charts.join(), { orNote: /^(This|No)/ }), 14);
     const live = await page.locator(".when").innerText();
     await page.waitForFunction((old) => document.querySelector(".when").innerText !== old, live);
 

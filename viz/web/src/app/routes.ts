@@ -11,6 +11,8 @@ const signIn = () => import("../pages/sign-in");
 export const ROUTES: readonly Route[] = [
   { path: "/", title: "Fleet", isInMenu: true, startsEarly: true, load: () => import("../pages/fleet") },
   { path: "/host/:id", title: "Host", menuPath: "/", startsEarly: true, keepsState: true, hasTime: true, load: () => import("../pages/host") },
+  { path: "/containers", title: "Containers", menuPath: "/", load: () => import("../pages/containers") },
+  { path: "/filesystems", title: "File systems", menuPath: "/", load: () => import("../pages/filesystems") },
   { path: "/compare", title: "Compare hosts", menuPath: "/", keepsState: true, hasTime: true, load: () => import("../pages/compare") },
   { path: "/dashboards", title: "Dashboards", isInMenu: true, load: () => import("../pages/dashboards") },
   { path: "/dashboards/add", title: "Add to a dashboard", menuPath: "/dashboards", load: () => import("../pages/dashboards/list/add") },

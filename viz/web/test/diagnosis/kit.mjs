@@ -53,6 +53,31 @@ export function seriesOver({ toMs, seconds, intervalS }) {
   });
 }
 
+let containersWritten;
+
+/** Writes the last 10 minutes of 2 containers, once. `api` is throttled at its limit. */
+export function writeContainers() {
+  const series = seriesOver({ toMs: Date.now(), seconds: 600, intervalS: 1 });
+  const container = (labels, { cores, quota, throttled }) => {
+    const gauge = (name, value) => series(`container_${name}`, labels, () => value);
+    const counter = (name, rate) => series(`container_cpu_${name}_total`, labels, (second) => rate * (1000 + second));
+    return [
+      gauge("last_seen", 1),
+      gauge("memory_working_set_bytes", 300 * MIB),
+      gauge("spec_memory_limit_bytes", quota && 512 * MIB),
+      gauge("spec_cpu_quota", quota),
+      gauge("spec_cpu_period", 100_000),
+      counter("usage_seconds", cores),
+      ...(quota ? [counter("cfs_periods", 10), counter("cfs_throttled_periods", 10 * throttled)] : []),
+    ];
+  };
+  containersWritten ??= strobe.writeAll([
+    ...container({ name: "api", image: "shop/api:4" }, { cores: 0.48, quota: 50_000, throttled: 0.4 }),
+    ...container({ name: "db", image: "postgres:17", instance: "db-2" }, { cores: 2, quota: 0 }),
+  ]);
+  return containersWritten;
+}
+
 /** The only value of an instant query, or undefined if it has none. */
 export async function promql(query, atMs = Date.now()) {
   const url = `${strobe.url}/api/v1/query?${new URLSearchParams({ query, time: atMs / 1000 })}`;
@@ -74,7 +99,7 @@ export async function readTable(table) {
   return table.evaluate(({ tHead, tBodies }) => {
     const headings = [...tHead.rows[0].cells].map((cell, i) => (i === 0 ? "name" : cell.textContent));
     const rows = [...tBodies[0].rows].filter(({ cells }) => cells.length === headings.length);
-    return rows.map(({ cells }) => Object.fromEntries(headings.map((heading, i) => [heading, cells[i].textContent])));
+    return rows.map(({ cells }) => Object.fromEntries(headings.map((heading, i) => [heading, cells[i].innerText])));
   });
 }
 

@@ -8,17 +8,19 @@ import { account } from "../../api/account";
 import { postForText } from "../../api/client";
 import type { ListedMachine } from "../../api/generated";
 import { refreshQueries } from "../../api/query";
-import { Actions, Button } from "../../ui/button";
+import { Actions, Button, Switch } from "../../ui/button";
 import { Copyable, shellCommand } from "../../ui/copyable";
 import { InfoDialog, openDialog } from "../../ui/dialog";
 import { FieldRow, RadioGroup, TextField, useFields } from "../../ui/field";
 import { Form, FormError, useSubmission } from "../../ui/form";
 import { Hint, Notice } from "../../ui/status";
 import { canOfferHostChanges } from "../host/retire";
+import { Arrivals } from "./arrivals";
 import { useBrokerAddress } from "./broker-address";
 
 const TOKEN_LIFETIME_MS = 3_600_000;
 const KINDS = { agent: "With an agent", machine: "Without an agent" };
+const PROCESS_FLAGS = ["--collector.process", "--collector.cgroup"];
 const NO_MACHINE = { host: "", address: "", group: "", checks: "" };
 
 export function AddHostButton({ hosts }: { hosts: ListedMachine[] }): VNode | null {
@@ -41,10 +43,12 @@ function AgentSteps(): VNode {
   const [typed, setTyped] = useState<string | null>(null);
   const broker = typed ?? address?.reachable ?? "HOST:PORT";
 
+  const [reportsProcesses, setReportsProcesses] = useState(true);
   const [token, setToken] = useState("");
   const submission = useSubmission(async () =>
     setToken(await postForText("/api/strobe/v1/tokens", { lifetime_ms: TOKEN_LIFETIME_MS }, "url")),
   );
+  const flags = ["--broker", broker.trim(), "--token", token.trim() || "TOKEN"];
 
   return (
     <>
@@ -83,8 +87,16 @@ function AgentSteps(): VNode {
           />
         </>
       )}
-      <p>2. Run this on the host. It appears in the fleet within seconds.</p>
-      <Copyable text={shellCommand("strobe-agent", "--broker", broker.trim(), "--token", token.trim() || "TOKEN")} />
+      <p>2. Run this on the host.</p>
+      <div>
+        <Switch
+          label="Report the busiest processes and services"
+          isOn={reportsProcesses}
+          onToggle={() => setReportsProcesses(!reportsProcesses)}
+        />
+      </div>
+      <Copyable text={shellCommand("strobe-agent", ...flags, ...(reportsProcesses ? PROCESS_FLAGS : []))} />
+      <Arrivals />
     </>
   );
 }

@@ -15,10 +15,12 @@ import { CompareButton, FleetControls, useIsNarrow } from "./controls";
 import { HeatMap } from "./heat-map";
 import { Machines, selectMachines } from "./machines";
 import { NoHosts } from "./no-hosts";
+import { Problems } from "./problems";
 import { useScrapedHosts } from "./scraped";
 import { labelNames } from "./selection";
 import { FleetStore } from "./store";
 import { FleetTable, type FleetTableHandle } from "./table";
+import { FleetHeading } from "./tabs";
 import { Totals } from "./totals";
 import { useGroups, useLiveFleet } from "./updates";
 import { type FleetView, parseView, viewQuery } from "./view";
@@ -58,13 +60,14 @@ export default function FleetPage({ query }: PageProps): VNode {
   return (
     <div class="page fleet-page">
       <div class="fleet-head">
-        <h1 tabIndex={-1}>Fleet</h1>
+        <FleetHeading path="/" />
         <Totals store={store} inventory={inventory} />
         <div class="actions">
           <CompareButton groups={groups} selected={selected} />
           <AddHostButton hosts={hosts ?? []} />
         </div>
       </div>
+      <Problems store={store} inventory={inventory} machines={hosts} />
       <FleetControls {...{ view, labels, columns }} onChange={show} onEnterTable={() => table.current?.focusRow(0)} />
       {store.trouble.value && <p class="note page-note" role="alert">{`No live data: ${store.trouble.value}.`}</p>}
       {scraped.error && !store.trouble.value && (

@@ -14,7 +14,7 @@ import type { ChartMark } from "../../charts/data";
 import { counted, duration } from "../../ui/format";
 import { joinFacts } from "../../ui/text";
 
-interface HostAlertData {
+export interface HostAlertData {
   /** The first few current alerts. */
   alerts: FiringAlert[];
   alertCount: number;

@@ -8,7 +8,9 @@ import { Sparkline } from "../../charts/sparkline";
 import { format, percent } from "../../ui/format";
 import { highest } from "../../ui/ranked/ranking";
 import { type RankedColumn, RankedTable } from "../../ui/ranked/table";
+import { withLimit } from "./columns";
 import { CONSUMER_SERIES, type Consumer, type ConsumerKind, type Consumers, sumConsumers } from "./consumers";
+import { describePartial } from "./coverage";
 import { type UsageChart, UsageDetails } from "./usage-details";
 
 interface ConsumerCardProps {
@@ -19,9 +21,14 @@ interface ConsumerCardProps {
 }
 
 const WORDS = {
-  process: { title: "Processes", column: "Process", plural: "processes", subject: "Processes of one name are summed." },
+  process: {
+    title: "Busiest processes",
+    column: "Process",
+    plural: "processes",
+    subject: "Processes of one name are summed.",
+  },
   cgroup: {
-    title: "Control groups",
+    title: "Busiest control groups",
     column: "Control group",
     plural: "control groups",
     subject: "Each is a service, a container or a session.",
@@ -78,7 +85,7 @@ export function ConsumerCard({ kind, instance, hasAgent, query: { data, error } 
         <h3 id={id}>{title}</h3>
         <ApproximationMark approximations={data.approximations} />
       </div>
-      <p class="explain">{`${subject} ${FIGURES}`}</p>
+      <p class="explain">{`${subject} ${FIGURES} ${describePartial(data.coverage)}`}</p>
     </RankedTable>
   );
 }
@@ -87,16 +94,6 @@ export function ConsumerCard({ kind, instance, hasAgent, query: { data, error } 
 export function consumerTitle(kind: ConsumerKind, { name, pids }: Consumer): string {
   if (kind === "cgroup") return name.split("/").at(-1) || name;
   return `${name} (${pids.length === 1 ? pids[0] : `${pids.length} processes`})`;
-}
-
-/** Such as `200 MiB of 256 MiB`. The limit is left out where there is no room. */
-export function withLimit(text: string, limit: string | false): VNode {
-  return (
-    <>
-      {text}
-      {limit && <span class="limit"> of {limit}</span>}
-    </>
-  );
 }
 
 function columnsOf(kind: ConsumerKind, consumers: Consumer[]): RankedColumn<Consumer>[] {

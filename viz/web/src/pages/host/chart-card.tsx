@@ -42,7 +42,7 @@ export function ChartCard({ spec, isBusy, ...chart }: ChartCardProps): VNode {
 }
 
 /** The highest value of the bands that a chart draws, or null if it has none. */
-export function peakOf({ mode }: CardSpec, { data, bands }: Pick<TimeSeriesProps, "data" | "bands">): number | null {
+function peakOf({ mode }: CardSpec, { data, bands }: Pick<TimeSeriesProps, "data" | "bands">): number | null {
   const banded = mode === "stacked" ? data?.lines.slice(0, 1) : data?.lines;
   const highs = banded?.flatMap(({ name }) => bands?.get(name)?.highs ?? []) ?? [];
   return highs.length > 0 ? highs.reduce((a, b) => Math.max(a, b)) : null;

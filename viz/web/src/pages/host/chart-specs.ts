@@ -359,7 +359,7 @@ export const GROUPS: readonly ChartGroup[] = [
         title: "Processes",
         unit: "number",
         atLeast: 2,
-        emptyText: "This host reports no processes.",
+        emptyText: "This host reports no task counts.",
         description: "Tasks that are running or runnable, and tasks blocked on I/O.",
         terms: [value("running", "node_procs_running"), value("blocked", "node_procs_blocked")],
         finish: named([

@@ -1,104 +1,116 @@
-// Loads what each container of a host uses, from the agent's series or those of a scraped cAdvisor.
+// Loads what each container used in a window, from the agent's series or those of a scraped cAdvisor.
 
-import { queryRange, type Series } from "../../api/promql";
+import { type Figures, queryFiguresAt, valuesBy } from "../../api/figures";
 import type { Labels } from "../../api/types/prometheus";
+import type { TimeWindow } from "../../app/time-window";
+import { assumedCoverage, type Coverage, loadCoverage, wholeRange } from "./coverage";
 
 export interface ContainerUsage {
+  instance: string;
   /** The container's name, or NAMESPACE/POD/CONTAINER. */
   title: string;
-  /** The labels that identify it across restarts. */
+  /** The labels that identify it on its host across restarts. */
   labels: Labels;
   image: string;
   isRunning: boolean;
-  /** In cores. */
+  /** The mean over the window, in cores. */
   cpu: number | null;
+  cpuLimit: number | null;
+  /** The share of its CPU quota's periods in which it was throttled. */
+  throttled: number | null;
+  /** The working set at the end of the window. */
   memory: number | null;
   memoryLimit: number | null;
-  /** Bytes a second in both directions. The containers of a pod all have the pod's. */
+  /** The mean of bytes a second in both directions. The containers of a pod all have the pod's. */
   network: number | null;
   restarts: number | null;
 }
 
-export type UsageKey = "cpu" | "memory" | "network" | "restarts";
-
-export interface HostContainers {
+export interface ContainerList {
   containers: ContainerUsage[];
+  coverage: Coverage;
   approximations: string[];
 }
 
-type UsageSeries = Record<UsageKey | "running" | "memoryLimit", readonly Series[]>;
+type UsageSeries = Figures<keyof ReturnType<typeof figureQueries>>["series"];
 
-/** A rate needs 2 samples, and cAdvisor may be scraped only once a minute. */
-const RATE_WINDOW = "2m";
-const IDENTITY = "name, namespace, pod, container";
+const IDENTITY = "instance, name, namespace, pod, container";
 
-export async function loadContainers(instance: string, atMs: number, signal: AbortSignal): Promise<HostContainers> {
-  const approximations: string[] = [];
-  const host = `instance=${JSON.stringify(instance)}`;
-  const named = `{${host},name!=""}`;
-  const rate = (metric: string) => `sum without (cpu, interface) (rate(container_${metric}${named}[${RATE_WINDOW}]))`;
-
-  // `max` counts a container once if both the agent and cAdvisor report it.
-  const load = async (query: string, by = IDENTITY) => {
-    const time = atMs / 1000;
-    const result = await queryRange(`max by (${by}) (${query})`, { start: time, end: time, step: 1 }, signal);
-    approximations.push(...result.approximations);
-    return result.series;
-  };
-
-  const [running, restarts] = await Promise.all([
-    load(`container_last_seen${named}`, `${IDENTITY}, image`),
-    load(`strobe_container_restarts_total{${host}}`),
-  ]);
-  if (running.length + restarts.length === 0) return { containers: [], approximations };
-
-  const [cpu, memory, memoryLimit, network] = await Promise.all([
-    load(rate("cpu_usage_seconds_total")),
-    load(`container_memory_working_set_bytes${named}`),
-    load(`container_spec_memory_limit_bytes${named} > 0`),
-    load(`${rate("network_receive_bytes_total")} + ${rate("network_transmit_bytes_total")}`),
-  ]);
-  return { containers: joinUsage({ running, restarts, cpu, memory, memoryLimit, network }), approximations };
+/** Has a series for each running container of the hosts that a label matcher selects. */
+export function runningContainers(hosts: string): string {
+  return `container_last_seen{${hosts},name!=""}`;
 }
 
-/** A container that fails at once has only its restarts, and is listed for them. A pod's sandbox is not listed. */
-export function joinUsage(series: UsageSeries): ContainerUsage[] {
-  const running = new Map(series.running.map(({ labels }) => [titleOf(labels), labels]));
-  const listed = new Map([...series.restarts.map(({ labels }) => [titleOf(labels), labels] as const), ...running]);
-  const cpu = valuesBy(series.cpu, titleOf);
-  const memory = valuesBy(series.memory, titleOf);
-  const memoryLimit = valuesBy(series.memoryLimit, titleOf);
+export async function loadContainers(hosts: string, window: TimeWindow, signal: AbortSignal): Promise<ContainerList> {
+  // A container that fails at once has nothing but its restarts.
+  const coverage = (await loadCoverage(runningContainers(hosts), window, signal)) ?? assumedCoverage(window);
+  const { series, approximations } = await queryFiguresAt(figureQueries(hosts, coverage), coverage.to, signal);
+  return { containers: joinUsage(series), coverage, approximations };
+}
+
+/** Unique in the fleet. */
+export function containerKey({ instance, title }: Pick<ContainerUsage, "instance" | "title">): string {
+  return `${title} ${instance}`;
+}
+
+function figureQueries(hosts: string, coverage: Coverage) {
+  const named = `{${hosts},name!=""}`;
+
+  // `max` counts a container once if both the agent and cAdvisor report it.
+  const each = (query: string) => `max by (${IDENTITY}) (${query})`;
+  const rate = (metric: string) =>
+    `sum by (${IDENTITY}, job) (rate(container_${metric}_total${named}${wholeRange(coverage)}))`;
+  return {
+    running: `max by (${IDENTITY}, image) (${runningContainers(hosts)})`,
+    restarts: each(`strobe_container_restarts_total{${hosts}}`),
+    cpu: each(rate("cpu_usage_seconds")),
+    cpuLimit: each(`(container_spec_cpu_quota${named} > 0) / container_spec_cpu_period${named}`),
+    throttled: each(`${rate("cpu_cfs_throttled_periods")} / (${rate("cpu_cfs_periods")} > 0)`),
+    memory: each(`container_memory_working_set_bytes${named}`),
+    memoryLimit: each(`container_spec_memory_limit_bytes${named} > 0`),
+    network: each(`${rate("network_receive_bytes")} + ${rate("network_transmit_bytes")}`),
+  };
+}
+
+/** A container that has ended is listed for the CPU that it used, or for its restarts. A pod's sandbox is not listed. */
+function joinUsage(series: UsageSeries): ContainerUsage[] {
+  const running = new Set(series.running.map(({ labels }) => keyOf(labels)));
+  const listed = new Map(
+    [...series.restarts, ...series.cpu, ...series.running].map(({ labels }) => [keyOf(labels), labels]),
+  );
+
+  // Each restart in a pod begins new series. Their shares of the window add up, while their gauges overlap.
+  const cpu = valuesBy(series.cpu, keyOf, (a, b) => a + b);
+  const cpuLimit = valuesBy(series.cpuLimit, keyOf);
+  const throttled = valuesBy(series.throttled, keyOf);
+  const memory = valuesBy(series.memory, keyOf);
+  const memoryLimit = valuesBy(series.memoryLimit, keyOf);
   const network = valuesBy(series.network, networkOwnerOf);
-  const restarts = valuesBy(series.restarts, titleOf);
+  const restarts = valuesBy(series.restarts, keyOf);
 
   return [...listed]
     .filter(([, labels]) => !isSandbox(labels))
-    .map(([title, { image = "", name = "", ...workload }]) => ({
-      title,
-      labels: workload["pod"] ? workload : { name },
-      image,
-      isRunning: running.has(title),
-      cpu: cpu.get(title) ?? null,
-      memory: memory.get(title) ?? null,
-      memoryLimit: memoryLimit.get(title) ?? null,
-      network: network.get(networkOwnerOf({ name, ...workload })) ?? null,
-      restarts: restarts.get(title) ?? null,
-    }));
+    .map(([key, labels]) => {
+      const { instance = "", image = "", name = "", ...workload } = labels;
+      return {
+        instance,
+        title: titleOf(labels),
+        labels: workload["pod"] ? workload : { name },
+        image,
+        isRunning: running.has(key),
+        cpu: cpu.get(key) ?? null,
+        cpuLimit: cpuLimit.get(key) ?? null,
+        throttled: throttled.get(key) ?? null,
+        memory: memory.get(key) ?? null,
+        memoryLimit: memoryLimit.get(key) ?? null,
+        network: network.get(networkOwnerOf(labels)) ?? null,
+        restarts: restarts.get(key) ?? null,
+      };
+    });
 }
 
-/** Those whose title or image has every word of `filter`, with the highest `key` first. */
-export function rankContainers(containers: readonly ContainerUsage[], key: UsageKey, filter: string): ContainerUsage[] {
-  const words = filter.toLowerCase().split(/\s+/);
-  return containers
-    .filter(({ title, image }) => words.every((word) => `${title} ${image}`.toLowerCase().includes(word)))
-    .sort((a, b) => (b[key] ?? -1) - (a[key] ?? -1) || a.title.localeCompare(b.title, "en"));
-}
-
-/** After a restart in a pod, the old container's series overlap with the new one's, so this takes the highest. */
-function valuesBy(series: readonly Series[], keyOf: (labels: Labels) => string): Map<string, number> {
-  const found = new Map<string, number>();
-  for (const { labels, values } of series) found.set(keyOf(labels), Math.max(found.get(keyOf(labels)) ?? 0, ...values));
-  return found;
+function keyOf(labels: Labels): string {
+  return containerKey({ instance: labels["instance"] ?? "", title: titleOf(labels) });
 }
 
 function titleOf({ name = "", namespace, pod, container = "" }: Labels): string {
@@ -106,7 +118,7 @@ function titleOf({ name = "", namespace, pod, container = "" }: Labels): string 
 }
 
 function networkOwnerOf(labels: Labels): string {
-  return titleOf({ ...labels, container: "" });
+  return keyOf({ ...labels, container: "" });
 }
 
 function isSandbox({ pod, container = "POD" }: Labels): boolean {

@@ -1,128 +1,149 @@
-// The table of a host's containers. A host without any has no table.
+// The table of containers, for one host or for the fleet.
 
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
-import { useQuery } from "../../api/query";
-import { logsLink, subjectOfLabels } from "../../app/log-links";
-import { currentWindow, selectionKey, type TimeSelection } from "../../app/time-selection";
+import type { Labels } from "../../api/types/prometheus";
+import { subjectOfLabels } from "../../app/log-links";
 import { ApproximationMark } from "../../charts/approximation-mark";
-import { counted, format, percent } from "../../ui/format";
-import { type ContainerUsage, loadContainers, rankContainers, type UsageKey } from "./container-usage";
+import { format, percent, whole } from "../../ui/format";
+import { type RankedColumn, RankedTable } from "../../ui/ranked/table";
+import { hostColumn, withLimit } from "./columns";
+import { type ContainerList, type ContainerUsage, containerKey } from "./container-usage";
+import { type Coverage, describePartial } from "./coverage";
+import { type UsageChart, UsageDetails } from "./usage-details";
 
-interface HostProps {
-  instance: string;
-  selection: TimeSelection;
+interface ContainerTableProps {
+  list: ContainerList;
+  /** The id of its heading. */
+  labelledBy: string;
+  /** Given for the fleet, whose table has more rows and names the hosts: the time that a row's charts show. */
+  fleetCharts?: Coverage;
 }
 
-const REFRESH_MS = 15_000;
-const SHOWN_MAX = 15;
-const COLUMNS: readonly { key: UsageKey; title: string }[] = [
-  { key: "cpu", title: "CPU" },
-  { key: "memory", title: "Memory" },
-  { key: "network", title: "Network" },
-  { key: "restarts", title: "Restarts" },
+const SHOWN_COUNT = { host: 15, fleet: 50 };
+
+const NAME: RankedColumn<ContainerUsage> = {
+  key: "name",
+  title: "Container",
+  isAscending: true,
+  sortValue: (row) => row.title,
+  cell: (row) => <span title={row.title}>{row.title}</span>,
+};
+const HOST = hostColumn<ContainerUsage>();
+const FIGURES: RankedColumn<ContainerUsage>[] = [
+  {
+    key: "image",
+    title: "Image",
+    kind: "text",
+    hiddenOn: "tablet",
+    isAscending: true,
+    sortValue: (row) => row.image,
+    cell: (row) => <span title={row.image}>{row.isRunning ? row.image : "Not running"}</span>,
+  },
+  {
+    key: "cpu",
+    title: "CPU",
+    sortValue: (row) => row.cpu,
+    cell: (row) => withLimit(percent(row.cpu), row.cpuLimit !== null && whole(row.cpuLimit)),
+  },
+  {
+    key: "throttled",
+    title: "Throttled",
+    hiddenOn: "phone",
+    sortValue: (row) => row.throttled,
+    cell: (row) => percent(row.throttled),
+  },
+  {
+    key: "memory",
+    title: "Memory",
+    sortValue: (row) => row.memory,
+    cell: (row) => withLimit(format(row.memory, "bytes"), row.memoryLimit !== null && format(row.memoryLimit, "bytes")),
+  },
+  {
+    key: "network",
+    title: "Network",
+    hiddenOn: "tablet",
+    sortValue: (row) => row.network,
+    cell: (row) => format(row.network, "bytes/s"),
+  },
+  {
+    key: "restarts",
+    title: "Restarts",
+    hiddenOn: "phone",
+    sortValue: (row) => row.restarts,
+    cell: (row) => row.restarts ?? "–",
+  },
 ];
 
-export function Containers({ instance, selection }: HostProps): VNode | null {
-  const [sortKey, setSortKey] = useState<UsageKey>("cpu");
-  const [filter, setFilter] = useState("");
-  const { data, error } = useQuery(
-    (signal) => loadContainers(instance, currentWindow(selection).to, signal),
-    [instance, selectionKey(selection)],
-    { everyMs: selection.fixed ? undefined : REFRESH_MS, retryMs: REFRESH_MS, keepsData: true },
+export function ContainerTable({ list, labelledBy, fleetCharts }: ContainerTableProps): VNode {
+  const details = (usage: ContainerUsage) => (
+    <UsageDetails
+      charts={chartsOf(usage)}
+      coverage={fleetCharts ?? list.coverage}
+      subject={subjectOfLabels({ ...usage.labels, instance: usage.instance }, true)}
+    >
+      {fleetCharts && HOST.cell(usage)}
+      <span class="hint">{usage.isRunning ? usage.image : "Not running"}</span>
+    </UsageDetails>
   );
-  if (!data?.containers.length) return null;
-
-  const matching = error ? [] : rankContainers(data.containers, sortKey, filter);
-  const rows = matching.slice(0, SHOWN_MAX);
+  const time = fleetCharts ? "the last 5 minutes" : "the time range";
   return (
-    <section class="busy containers" aria-labelledby="group-containers">
-      <h2 id="group-containers">Containers</h2>
-      <article class="panel">
-        <div class="card-title">
-          <p class="explain">
-            At the end of the window: CPU as a share of one core, working set and limit, network traffic of the
-            container or its pod, and restarts since the agent started.
-          </p>
-          <ApproximationMark approximations={data.approximations} />
-          <div class="filter">
-            <input
-              type="search"
-              placeholder="Filter by name or image"
-              aria-label="Filter containers"
-              autocapitalize="off"
-              spellcheck={false}
-              value={filter}
-              onInput={(event) => setFilter(event.currentTarget.value)}
-            />
-          </div>
-        </div>
-        <table aria-labelledby="group-containers" hidden={rows.length === 0}>
-          <TableHead sortKey={sortKey} onSort={setSortKey} />
-          <tbody>
-            {rows.map((usage) => (
-              <ContainerRow key={usage.title} usage={usage} instance={instance} selection={selection} />
-            ))}
-          </tbody>
-        </table>
-        <p class="note" role="status">
-          {error ? `Cannot load this table: ${error}` : describeCount(matching.length)}
-        </p>
-      </article>
-    </section>
+    <RankedTable<ContainerUsage>
+      name="container"
+      labelledBy={labelledBy}
+      plural="containers"
+      columns={fleetCharts ? [NAME, { ...HOST, hiddenOn: "phone" }, ...FIGURES] : [NAME, ...FIGURES]}
+      defaultSort="cpu"
+      rows={list.containers}
+      keyOf={containerKey}
+      searchText={({ title, image, instance }) => `${title} ${image} ${fleetCharts ? instance : ""}`}
+      shownCount={fleetCharts ? SHOWN_COUNT.fleet : SHOWN_COUNT.host}
+      details={details}
+    >
+      <p class="explain">
+        CPU, as a share of one core, throttling and network are averages over {time}. Memory is the working set.
+        Restarts count since the agent started. {describePartial(list.coverage)}
+      </p>
+      <ApproximationMark approximations={list.approximations} />
+    </RankedTable>
   );
 }
 
-function TableHead({ sortKey, onSort }: { sortKey: UsageKey; onSort(key: UsageKey): void }): VNode {
-  return (
-    <thead>
-      <tr>
-        <th scope="col">Container</th>
-        <th scope="col" class="image">
-          Image
-        </th>
-        {COLUMNS.map(({ key, title }) => (
-          <th key={key} scope="col" data-column={key} aria-sort={key === sortKey ? "descending" : undefined}>
-            <button type="button" onClick={() => onSort(key)}>
-              {title}
-            </button>
-          </th>
-        ))}
-        <th scope="col" data-column="logs">
-          <span class="sr">Logs</span>
-        </th>
-      </tr>
-    </thead>
-  );
-}
+function chartsOf({ instance, labels }: ContainerUsage): UsageChart[] {
+  const selector = (all: Labels) => {
+    const matchers = Object.entries({ instance, ...all }).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
+    return `{${matchers.join()}}`;
+  };
+  const own = selector(labels);
 
-function ContainerRow({ usage, instance, selection }: HostProps & { usage: ContainerUsage }): VNode {
-  const logs = logsLink(subjectOfLabels({ ...usage.labels, instance }, true), currentWindow(selection));
-  return (
-    <tr>
-      <th scope="row" title={usage.title}>
-        <span class="who">{usage.title}</span>
-      </th>
-      <td class="image" title={usage.image}>
-        <span class="who">{usage.isRunning ? usage.image : "Not running"}</span>
-      </td>
-      <td>{percent(usage.cpu)}</td>
-      <td>
-        {format(usage.memory, "bytes")}
-        {usage.memoryLimit !== null && <span class="limit"> of {format(usage.memoryLimit, "bytes")}</span>}
-      </td>
-      <td data-column="network">{format(usage.network, "bytes/s")}</td>
-      <td data-column="restarts">{usage.restarts ?? "–"}</td>
-      <td>
-        <a href={logs} aria-label={`Logs of ${usage.title}`}>
-          Logs
-        </a>
-      </td>
-    </tr>
-  );
-}
+  // The network is the pod's, and is reported on its sandbox.
+  const { container, ...networkOwner } = labels;
+  const rate = (metric: string, range: string, series = own) =>
+    `max(sum by (job) (rate(container_${metric}_total${series}${range})))`;
+  const traffic = (direction: string, range: string) =>
+    `max(sum by (job, id) (rate(container_network_${direction}_bytes_total${selector(networkOwner)}${range})))`;
 
-function describeCount(count: number): string {
-  if (count === 0) return "No container matches the filter.";
-  return `${count > SHOWN_MAX ? `The top ${SHOWN_MAX} of ` : ""}${counted(count, "container")}.`;
+  return [
+    {
+      title: "CPU",
+      unit: "percent",
+      lines: (range) => ({
+        Used: rate("cpu_usage_seconds", range),
+        Limit: `max((container_spec_cpu_quota${own} > 0) / container_spec_cpu_period${own})`,
+        Throttled: `${rate("cpu_cfs_throttled_periods", range)} / ${rate("cpu_cfs_periods", range)}`,
+      }),
+    },
+    {
+      title: "Memory",
+      unit: "bytes",
+      lines: (range) => ({
+        Used: `max(max_over_time(container_memory_working_set_bytes${own}${range}))`,
+        Limit: `max(container_spec_memory_limit_bytes${own} > 0)`,
+      }),
+    },
+    {
+      title: "Network",
+      unit: "bytes/s",
+      lines: (range) => ({ In: traffic("receive", range), Out: traffic("transmit", range) }),
+    },
+  ];
 }

@@ -8,10 +8,13 @@ import { queryFiguresAt } from "../../api/figures";
 import type { QueryRange } from "../../api/promql";
 import { coarsestRollup } from "../../api/promql-results";
 import type { TimeWindow } from "../../app/time-window";
+import { shortTime } from "../../ui/text";
 
 export interface Coverage extends TimeWindow {
   /** The time between samples. */
   intervalMs: number;
+  /** The window has a beginning or an end without samples. */
+  isPartial: boolean;
 }
 
 /** It holds 2 samples of the slowest usual scrape. */
@@ -37,10 +40,27 @@ export async function loadCoverage(selector: string, window: TimeWindow, abort: 
   const slackMs = 2 * Math.max(intervalMs, rollup ? ROLLUP_MS[rollup] : 0);
   if (lastMs < window.from - slackMs) return null;
 
+  const endsEarly = endMs - lastMs > slackMs;
+  const to = endsEarly ? lastMs : endMs;
+
   // A range selector excludes its start.
-  const from = firstMs - window.from > slackMs ? firstMs - 1 : Math.round(window.from);
-  const to = endMs - lastMs > slackMs ? lastMs : endMs;
-  return { from: Math.min(from, to - shortestRateMs(intervalMs)), to, intervalMs };
+  const beginsLate = firstMs - window.from > slackMs && to - firstMs >= intervalMs;
+  if (beginsLate) return { from: firstMs - 1, to, intervalMs, isPartial: true };
+
+  const from = Math.min(Math.round(window.from), to - shortestRateMs(intervalMs));
+  return { from, to, intervalMs, isPartial: endsEarly };
+}
+
+/** For a window whose samples are not known. */
+export function assumedCoverage(window: TimeWindow): Coverage {
+  const to = Math.round(Math.min(window.to, now()));
+  const from = Math.min(Math.round(window.from), to - shortestRateMs(DEFAULT_INTERVAL_MS));
+  return { from, to, intervalMs: DEFAULT_INTERVAL_MS, isPartial: false };
+}
+
+/** A sentence for a table whose figures are not over the whole time range. Otherwise the empty text. */
+export function describePartial({ from, to, isPartial }: Coverage): string {
+  return isPartial ? `There are samples only from ${shortTime(from + 1)} to ${shortTime(to)}.` : "";
 }
 
 /** The range selector, such as `[30000ms]`, for a figure over all of the coverage. */

@@ -4,7 +4,7 @@
 // line means the same on either side of the join. A page that was too slow for the rows gets another snapshot, which
 // replaces all its data. A host without an agent has no live stream, so its snapshots are polled.
 
-import { batch, type Signal, signal } from "@preact/signals";
+import { batch, computed, type Signal, signal } from "@preact/signals";
 import type { ChartHistory, ListedMachine } from "../../api/generated";
 import { live } from "../../api/live";
 import { startPolling } from "../../api/polling";
@@ -48,6 +48,8 @@ export class HostFeed {
   private readonly charts: ChartState[] = GROUPS.flatMap(({ charts }) =>
     charts.map((spec) => ({ spec, data: signal(undefined), grid: null, isLastPointOpen: false })),
   );
+  /** No chart has a line: the window is outside the time in which the host reported. */
+  readonly isEmpty = computed(() => this.charts.every(({ data }) => data.value?.lines.length === 0));
   private unwatch: () => void = () => undefined;
   private pixels = 0;
   private tracker: Tracker | null = null;
@@ -66,8 +68,9 @@ export class HostFeed {
     this.window = signal(currentWindow(selection));
   }
 
-  dataOf(spec: ChartSpec): Signal<ChartData | undefined> {
-    return this.charts.find((chart) => chart.spec === spec)!.data;
+  /** `id` is that of a chart in chart-specs.ts. */
+  dataOf(id: string): Signal<ChartData | undefined> {
+    return this.charts.find(({ spec }) => spec.id === id)!.data;
   }
 
   /** Subscribes to a time selection. The charts keep their data until the snapshot arrives. */

@@ -1,4 +1,4 @@
-// The host page: alerts, charts, the busiest processes, containers and bursts, live or over a fixed window.
+// The host page: alerts, a summary, charts, processes, containers, file systems and bursts, live or over a fixed window.
 //
 //   #/host/ID?range=5m&burst=MS      see app/time-selection.ts; `burst` opens the burst of that time
 //   #/host/ID?lastWeek=1             adds the lines of a week earlier
@@ -6,7 +6,7 @@
 //   #/host/instance:NAME             the host of that name, which may have a node_exporter in place of an agent
 
 import { useSignal } from "@preact/signals";
-import { Fragment, type VNode } from "preact";
+import type { VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { get } from "../../api/client";
 import type { ListedMachine } from "../../api/generated";
@@ -28,24 +28,24 @@ import { Switch } from "../../ui/button";
 import { DialogOutlet } from "../../ui/dialog";
 import { HostAlerts, useHostAlerts } from "./alerts";
 import { BurstList, BurstPanel } from "./bursts";
-import { ConsumerCard } from "./busiest";
-import { ChartSection } from "./chart-section";
-import { GROUPS } from "./chart-specs";
-import { loadConsumers } from "./consumers";
-import { Containers } from "./containers";
 import { HostFeed } from "./feed";
-import { HostHeader, isScraped } from "./header";
+import { HostHeader } from "./header";
 import { describeLastWeek, useLastWeek } from "./last-week";
 import { HostLogs } from "./logs";
 import { usePeaks } from "./peaks";
 import { findScrapedHost } from "./scraped";
-import { useUsage } from "./use-usage";
+import { SectionLinks } from "./section-links";
+import { HostSections, sectionTitles } from "./sections";
+import { HostSummary } from "./summary";
+import { useHostUsage } from "./use-usage";
 
 const INFO_REFRESH_MS = 5000;
 /** The part of a lost host's window that comes after its last sample, so that the end of the lines is visible. */
 const SHARE_AFTER_LAST_SAMPLE = 0.1;
 /** The width of a chart that its axis and padding take. */
 const AXIS_PX = 100;
+/** For a page whose charts are all collapsed. */
+const USUAL_CHART_PX = 600;
 /** The alerts' marks come with their list. */
 const EVENT_KINDS = ["burst", "configuration"] as const;
 const NOT_FOUND = "Host not found. It may have been removed, or the link may be from another installation.";
@@ -63,7 +63,8 @@ export default function HostPage({ params, query }: PageProps): VNode {
   const tab = query.get("tab") === "logs" ? "logs" : "metrics";
   const { data, error } = useQuery((signal) => loadHost(id, signal), [], { everyMs: INFO_REFRESH_MS });
   const info = data?.id === id ? data : undefined;
-  const problem = data === null ? NOT_FOUND : data ? null : error;
+  const notFound = instanceOfId(id) === null ? NOT_FOUND : `No agent or node_exporter is named ${instanceOfId(id)}.`;
+  const problem = data === null ? notFound : data ? null : error;
   useTitle(info?.instance ?? "Host");
 
   // A name may turn out to be an agent's, whose page has live data.
@@ -97,7 +98,7 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
   const [feed] = useState(() => new HostFeed(id, selection));
   feed.info = info;
   useLayoutEffect(() => {
-    const width = charts.current?.querySelector(".plot")?.clientWidth ?? 0;
+    const width = charts.current?.querySelector(".plot")?.clientWidth ?? USUAL_CHART_PX;
     feed.start(selection, Math.max(100, width - AXIS_PX));
     return () => feed.stop();
   }, [selectionKey(selection)]);
@@ -117,8 +118,7 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
   const events = useStrobeMarks({ fromMs: from, toMs: to }, info && [info.instance], info ? EVENT_KINDS : []);
   const lastWeek = useLastWeek(id, selection, week !== null);
   const peaks = usePeaks(info, selection, feed);
-  const processes = useUsage(info?.instance, selection, (...args) => loadConsumers("process", ...args));
-  const cgroups = useUsage(info?.instance, selection, (...args) => loadConsumers("cgroup", ...args));
+  const usage = useHostUsage(info?.instance, selection);
   const cursorMs = useSignal<number | null>(null);
   const chartProps = {
     marks: alerts.data?.marks,
@@ -137,30 +137,13 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
       <div hidden={isHidden}>
         <TimeToolbar selection={selection} shown={feed.window} cursorMs={cursorMs}>
           <Switch label="Last week" isOn={week !== null} onToggle={() => setQuery({ lastWeek: week ? null : "1" })} />
+          <SectionLinks titles={sectionTitles(feed, usage)} />
         </TimeToolbar>
         {week && <p class="note last-week-note">{describeLastWeek(lastWeek)}</p>}
         <BurstPanel instance={info?.instance} atMs={burstMs} closeLink={burstLink(null)} />
+        <HostSummary instance={info?.instance ?? ""} {...{ feed, peaks, usage }} alerts={alerts.data} />
         <div class="groups" ref={charts}>
-          {GROUPS.map((group, index) => (
-            <Fragment key={group.title}>
-              <ChartSection group={group} feed={feed} lastWeek={lastWeek.charts} peaks={peaks} {...chartProps} />
-              {index === 0 && info && (
-                <section aria-labelledby="group-processes">
-                  <h2 id="group-processes">Processes</h2>
-                  <div class="column">
-                    <ConsumerCard
-                      kind="process"
-                      instance={info.instance}
-                      hasAgent={!isScraped(info)}
-                      query={processes}
-                    />
-                    <ConsumerCard kind="cgroup" instance={info.instance} hasAgent={!isScraped(info)} query={cgroups} />
-                  </div>
-                </section>
-              )}
-              {index === 0 && info && <Containers instance={info.instance} selection={selection} />}
-            </Fragment>
-          ))}
+          <HostSections {...{ info, usage, feed, peaks }} lastWeek={lastWeek.charts} {...chartProps} />
         </div>
         {info && <BurstList instance={info.instance} linkTo={burstLink} />}
       </div>

@@ -1,0 +1,98 @@
+// Collects what is wrong in the fleet, most urgent first: one entry for each kind of problem, with a few examples.
+
+import { toneOf } from "../../api/alert-summary";
+import type { AlertSummary, ListedMachine, ScrapeTargetList } from "../../api/generated";
+import type { LiveHost } from "../../api/types/live";
+import { alertsLink, hostLink, link } from "../../app/links";
+import { counted } from "../../ui/format";
+import type { Tone } from "../../ui/tone";
+import { ALARM } from "./attention";
+
+export interface Problem {
+  kind: string;
+  /** Such as "2 hosts lost". */
+  title: string;
+  href: string;
+  tone: Tone;
+  count: number;
+  /** The first few. */
+  examples: ProblemExample[];
+}
+
+interface ProblemExample {
+  text: string;
+  /** For screen readers, if the text is only a name that the table has too. */
+  label?: string;
+  href: string;
+}
+
+export interface FleetFacts {
+  hosts: LiveHost[];
+  machines: ListedMachine[];
+  /** Asked for those that are down. */
+  targets: ScrapeTargetList | undefined;
+  alerts: AlertSummary | null;
+}
+
+export const EXAMPLES_MAX = 3;
+
+export function listProblems({ hosts, machines, targets, alerts }: FleetFacts): Problem[] {
+  const lost = hosts.filter(({ state }) => state === "lost");
+  const late = hosts.filter(({ state }) => state === "late");
+  const reporting = hosts.filter(({ state }) => state !== "lost");
+  const full = reporting.filter(({ fs }) => (fs ?? 0) >= ALARM);
+  const short = reporting.filter(({ mem }) => (mem ?? 0) >= ALARM);
+
+  const all = [
+    hostProblem(lost, { kind: "lost", tone: "alarm", href: link("/", { sort: "state" }) }),
+    checkProblem(machines),
+    targets && targetProblem(targets),
+    alerts && alertProblem(alerts),
+    hostProblem(late, { kind: "late", tone: "warn", href: link("/", { sort: "state" }) }),
+    hostProblem(full, { kind: "low on disk space", tone: "warn", href: link("/filesystems") }),
+    hostProblem(short, { kind: "low on memory", tone: "warn", href: link("/", { sort: "memory" }) }),
+  ];
+  return all.flatMap((problem) => (problem?.count ? problem : []));
+}
+
+function hostProblem(hosts: LiveHost[], problem: Pick<Problem, "kind" | "tone" | "href">): Problem {
+  const examples = hosts
+    .slice(0, EXAMPLES_MAX)
+    .map(({ id, instance }) => ({ text: instance, label: `${instance}: ${problem.kind}`, href: hostLink(id) }));
+  return { ...problem, title: `${counted(hosts.length, "host")} ${problem.kind}`, count: hosts.length, examples };
+}
+
+function checkProblem(machines: ListedMachine[]): Problem {
+  const down = machines.flatMap(({ instance, state, checks }) =>
+    (state === "retired" ? [] : (checks ?? []))
+      .filter((check) => check.state === "down")
+      .map(({ check }) => ({ text: `${instance} ${check}`, href: link("/", { q: instance }) })),
+  );
+  return {
+    kind: "checks",
+    title: `${counted(down.length, "check")} down`,
+    href: link("/", { q: "down" }),
+    tone: "alarm",
+    count: down.length,
+    examples: down.slice(0, EXAMPLES_MAX),
+  };
+}
+
+function targetProblem({ pools, targets }: ScrapeTargetList): Problem {
+  const count = Object.values(pools).reduce((sum, { down }) => sum + down, 0);
+  const examples = targets.map(({ pool, labels: { instance = "" } }) => ({
+    text: `${pool} ${instance}`,
+    href: link("/targets", { job: pool, q: instance }),
+  }));
+  const href = link("/targets", { state: "down" });
+  return { kind: "targets", title: `${counted(count, "target")} down`, href, tone: "alarm", count, examples };
+}
+
+function alertProblem({ counts, severity, newest }: AlertSummary): Problem {
+  const examples = newest.slice(0, EXAMPLES_MAX).map(({ name, host, fingerprint }) => ({
+    text: host ? `${name} on ${host}` : name,
+    href: alertsLink("", { alert: fingerprint }),
+  }));
+  const title = counted(counts.firing, "unattended alert");
+  return { kind: "alerts", title, href: alertsLink(""), tone: toneOf(severity), count: counts.firing, examples };
+}

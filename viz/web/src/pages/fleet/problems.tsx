@@ -1,0 +1,53 @@
+// What is wrong in the fleet, above its table. It covers the whole fleet, whatever the filter.
+
+import type { VNode } from "preact";
+import { useMemo } from "preact/hooks";
+import { alertSummary } from "../../api/alert-summary";
+import { get } from "../../api/client";
+import type { ListedMachine } from "../../api/generated";
+import { useQuery } from "../../api/query";
+import { EXAMPLES_MAX, listProblems } from "./problem-list";
+import type { FleetStore, Inventory } from "./store";
+
+interface ProblemsProps {
+  store: FleetStore;
+  inventory: Inventory;
+  machines: ListedMachine[] | undefined;
+}
+
+const TARGETS_REFRESH_MS = 10_000;
+
+export function Problems({ store, inventory, machines }: ProblemsProps): VNode | null {
+  // A failure needs no message of its own: the live stream reports a broker that is unreachable.
+  const load = (signal: AbortSignal) => get("/api/strobe/v1/targets", { state: ["down"], limit: EXAMPLES_MAX }, signal);
+  const { data: targets } = useQuery(load, [], { everyMs: TARGETS_REFRESH_MS });
+
+  // It changes only when the order of the rows may, so that it does not move them under the pointer.
+  const hosts = useMemo(
+    () => store.active(inventory).map(({ host }) => host.peek()),
+    [store.orderVersion.value, inventory],
+  );
+  const problems = useMemo(
+    () => listProblems({ hosts, machines: machines ?? [], targets, alerts: alertSummary.value }),
+    [hosts, machines, targets, alertSummary.value],
+  );
+  if (problems.length === 0) return null;
+
+  return (
+    <ul class="fleet-problems" aria-label="Problems">
+      {problems.map(({ kind, title, href, tone, count, examples }) => (
+        <li key={kind} data-tone={tone}>
+          <a class="problem" href={href}>
+            {title}
+          </a>
+          {examples.map((example) => (
+            <a key={example.href + example.text} href={example.href} title={example.text} aria-label={example.label}>
+              {example.text}
+            </a>
+          ))}
+          {count > examples.length && examples.length > 0 && <span>…</span>}
+        </li>
+      ))}
+    </ul>
+  );
+}

@@ -1,0 +1,69 @@
+// The sections of a host's page below its summary: each group of charts, with the tables that explain it.
+
+import type { ComponentChildren, VNode } from "preact";
+import type { ListedMachine } from "../../api/generated";
+import { ConsumerCard } from "./busiest";
+import { ChartGrid, type ChartGridProps } from "./chart-grid";
+import { GROUPS } from "./chart-specs";
+import { ContainerTable } from "./containers";
+import type { HostFeed } from "./feed";
+import { FilesystemTable } from "./filesystems";
+import { isScraped } from "./header";
+import { sectionId } from "./section-links";
+import type { HostUsage } from "./use-usage";
+
+interface SectionsProps extends Omit<ChartGridProps, "charts"> {
+  info: ListedMachine | undefined;
+  usage: HostUsage;
+}
+
+const TITLES = ["Processor", "Memory", "Processes", "Containers", "Disk", "Network", "Kernel"];
+
+/** The sections that have something to show, in order. */
+export function sectionTitles(feed: HostFeed, { containers, filesystems }: HostUsage): string[] {
+  return TITLES.filter((title) => {
+    if (title === "Processes") return true;
+    if (title === "Containers") return Boolean(containers.error || containers.data?.containers.length);
+    return !feed.isEmpty.value || (title === "Disk" && Boolean(filesystems.data));
+  });
+}
+
+export function HostSections({ info, usage, ...grid }: SectionsProps): VNode {
+  const { containers, filesystems } = usage;
+  const isEmpty = grid.feed.isEmpty.value;
+  const tables: Record<string, ComponentChildren> = {
+    Processes:
+      info &&
+      (["process", "cgroup"] as const).map((kind) => (
+        <ConsumerCard key={kind} kind={kind} instance={info.instance} hasAgent={!isScraped(info)} query={usage[kind]} />
+      )),
+    Containers:
+      failure("containers", containers.error) ??
+      (containers.data && <ContainerTable list={containers.data} labelledBy={sectionId("Containers")} />),
+    Disk:
+      failure("file systems", filesystems.error) ??
+      (filesystems.data && <FilesystemTable list={filesystems.data} labelledBy="free-space" />),
+  };
+
+  return (
+    <>
+      {isEmpty && <p class="collapsed-card no-samples">The charts have no samples in this time range.</p>}
+      {sectionTitles(grid.feed, usage).map((title) => {
+        const charts = GROUPS.find((group) => group.title === title)?.charts;
+        return (
+          <section key={title} aria-labelledby={sectionId(title)}>
+            <h2 id={sectionId(title)}>{title}</h2>
+            <div class="column">
+              {tables[title]}
+              {charts && !isEmpty && <ChartGrid charts={charts} {...grid} />}
+            </div>
+          </section>
+        );
+      })}
+    </>
+  );
+}
+
+function failure(subject: string, error: string | null): VNode | null {
+  return error ? <p class="collapsed-card" role="status">{`Cannot load the ${subject}: ${error}`}</p> : null;
+}

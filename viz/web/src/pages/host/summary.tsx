@@ -1,0 +1,160 @@
+// The summary at the top of a host's page: CPU, memory, disks, network and alerts, with the top consumer of each.
+// A large figure is at the end of the time range, and the rest cover all of it.
+
+import type { ComponentChildren, VNode } from "preact";
+import { toneOf } from "../../api/alert-summary";
+import { alertsLink } from "../../app/links";
+import { setQuery } from "../../app/router";
+import { duration, format, percent, whole } from "../../ui/format";
+import { highest } from "../../ui/ranked/ranking";
+import { joinFacts } from "../../ui/text";
+import { type Severity, severity } from "../fleet/attention";
+import type { HostAlertData } from "./alerts";
+import type { HostFeed } from "./feed";
+import type { FilesystemUsage } from "./filesystem-usage";
+import { fillingSeverity } from "./filesystems";
+import type { HostPeaks } from "./peaks";
+import { showSection } from "./section-links";
+import { busiestDevice, cpuBusy, memoryUse, totalTraffic } from "./summary-figures";
+import { type TopConsumer, topConsumers } from "./top-consumers";
+import type { HostUsage } from "./use-usage";
+
+interface SummaryProps {
+  instance: string;
+  feed: HostFeed;
+  peaks: HostPeaks | undefined;
+  usage: HostUsage;
+  alerts: HostAlertData | undefined;
+}
+
+interface TileProps {
+  name: string;
+  value: string;
+  level?: Severity;
+  detail: string | null | undefined;
+  /** What is responsible. */
+  children?: ComponentChildren;
+}
+
+export function HostSummary({ instance, feed, peaks, usage, alerts }: SummaryProps): VNode {
+  const top = topConsumers(usage);
+  const unknown = usage.process.data === null && !top.cpu ? "No processes reported" : null;
+  const topDevice = (chartId: string): TopConsumer | undefined => {
+    const device = busiestDevice(feed.dataOf(chartId).value);
+    return device ? { title: device.name, amount: format(device.mean, "bytes/s") } : undefined;
+  };
+
+  const cpu = cpuBusy(feed.dataOf("cpu").value);
+  const memory = memoryUse(feed.dataOf("memory").value);
+  const memoryShare = memory && memory.used.last / memory.total;
+  const memoryPeak = Math.max(memory?.used.max ?? 0, ...(peaks?.get("memory")?.get("Used")?.highs ?? []));
+  const traffic = totalTraffic(feed.dataOf("network").value);
+  const bytes = (value: number) => format(value, "bytes");
+
+  return (
+    <section class="host-summary" aria-label="Summary">
+      <Tile
+        name="CPU"
+        value={percent(cpu?.last)}
+        level={severity(cpu?.last)}
+        detail={cpu && `average ${percent(cpu.mean)}`}
+      >
+        {unknown ?? <Top consumer={top.cpu} />}
+      </Tile>
+      <Tile
+        name="Memory"
+        value={percent(memoryShare)}
+        level={severity(memoryShare)}
+        detail={memory && `${bytes(memory.used.last)} used, peak ${bytes(memoryPeak)}`}
+      >
+        {unknown ?? <Top consumer={top.memory} />}
+      </Tile>
+      <DiskTile filesystems={usage.filesystems.data?.filesystems ?? []}>
+        <Top consumer={top.disk ?? topDevice("disk-throughput")} />
+      </DiskTile>
+      <Tile
+        name="Network"
+        value={traffic ? `${format(traffic.received.last, "bytes/s")} in` : "–"}
+        detail={traffic && `${format(traffic.sent.last, "bytes/s")} out`}
+      >
+        <Top consumer={top.network ?? topDevice("network")} />
+      </Tile>
+      <AlertTile instance={instance} alerts={alerts} />
+    </section>
+  );
+}
+
+/** It has the file system that is about to fill up, or else the fullest. */
+function DiskTile({ filesystems, children }: { filesystems: FilesystemUsage[]; children: ComponentChildren }): VNode {
+  const filling = filesystems.filter((one) => fillingSeverity(one) === "alarm");
+  const [soonest] = filling.sort((a, b) => a.fullInMs! - b.fullInMs!);
+  const worst = soonest ?? highest(filesystems, 1, ({ usedShare }) => usedShare)[0];
+  const detail =
+    worst &&
+    joinFacts(
+      worst.mountpoint,
+      `${format(worst.available, "bytes")} free`,
+      worst.fullInMs !== null && `full in ${duration(worst.fullInMs)}`,
+    );
+  return (
+    <Tile
+      name="Disks"
+      value={worst ? `${whole(worst.usedShare)} full` : "–"}
+      level={soonest ? "alarm" : severity(worst?.usedShare)}
+      detail={detail}
+    >
+      {children}
+    </Tile>
+  );
+}
+
+function AlertTile({ instance, alerts }: Pick<SummaryProps, "instance" | "alerts">): VNode {
+  const unattended = alerts?.alerts.filter(({ state }) => state === "firing") ?? [];
+  const isAlarm = unattended.some((alert) => toneOf(alert.severity) === "alarm");
+  return (
+    <Tile
+      name="Alerts"
+      value={alerts ? (alerts.alertCount > 0 ? `${alerts.alertCount} firing` : "None") : "–"}
+      level={isAlarm ? "alarm" : unattended.length > 0 ? "warn" : "calm"}
+      detail={alerts && `${alerts.windowCount.toLocaleString("en")} in the time range`}
+    >
+      <a href={alertsLink("history", { host: instance })}>Alert history</a>
+    </Tile>
+  );
+}
+
+function Tile({ name, value, level = "calm", detail, children }: TileProps): VNode {
+  return (
+    <div class="host-tile" data-name={name}>
+      <h2>{name}</h2>
+      <p class="number" data-severity={level}>
+        {value}
+      </p>
+      <p class="detail">{detail}</p>
+      <p class="top-consumer">{children}</p>
+    </div>
+  );
+}
+
+function Top({ consumer }: { consumer: TopConsumer | undefined }): VNode | null {
+  if (!consumer) return null;
+
+  const { title, amount, row } = consumer;
+  const open = ({ table, key }: NonNullable<TopConsumer["row"]>) => {
+    setQuery({ [`${table}.open`]: key, [`${table}.q`]: null });
+    showSection(table === "container" ? "group-containers" : `busy-${table}`);
+  };
+  return (
+    <>
+      <span class="sr">Top consumer: </span>
+      {row ? (
+        <button type="button" class="text-link" title={title} onClick={() => open(row)}>
+          {title}
+        </button>
+      ) : (
+        <b title={title}>{title}</b>
+      )}{" "}
+      <span>{amount}</span>
+    </>
+  );
+}

@@ -1,0 +1,47 @@
+// Which container of the fleet is throttled.
+
+import assert from "node:assert/strict";
+import test from "node:test";
+import {
+  assertShows,
+  button,
+  checkLayouts,
+  expectFirstRows,
+  HOST,
+  link,
+  MIB,
+  promql,
+  readTable,
+  visit,
+  writeContainers,
+} from "./kit.mjs";
+
+test("the fleet's containers have their limits and throttling, and lead to their charts and their host", async () => {
+  await writeContainers();
+  const act = async (page) => {
+    await link(page, "Containers").click();
+    const table = page.getByRole("table", { name: "Containers" });
+    await expectFirstRows(table, ["db", "api"]);
+    await button(table, "Throttled").click();
+    await expectFirstRows(table, ["api"]);
+
+    // The samples end before now, so the rates are compared where they fill the window.
+    const [api] = await readTable(table);
+    const rateOf = (name) => `rate(container_cpu_${name}_total{name="api"}[1m] offset 5m)`;
+    assertShows(api.CPU, await promql(rateOf("usage_seconds")), 0.01);
+    assertShows(api.Throttled, await promql(`${rateOf("cfs_throttled_periods")} / ${rateOf("cfs_periods")}`));
+    assert.match(api.CPU, / of 50 %$/);
+    assert.deepEqual([api.Host, api.Memory], [HOST, "300 MiB of 512 MiB"]);
+    assert.equal(await promql('container_memory_working_set_bytes{name="api"}'), 300 * MIB);
+
+    await button(table, "api").click();
+    await table.locator(".legend", { hasText: /Limit\s*50\.0 %Throttled\s*40\.0 %/ }).waitFor();
+    await checkLayouts(page, "containers", ".usage-details canvas");
+
+    // The link has only the host's name, which turns out to be an agent's.
+    await link(table.locator(".usage-details"), HOST).click();
+    await page.waitForURL(/#\/host\/(?!instance)/);
+    await expectFirstRows(page.getByRole("table", { name: "Containers" }), ["api"]);
+  };
+  await visit("#/", act, { axe: true });
+});
