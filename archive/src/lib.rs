@@ -33,7 +33,7 @@ pub use follower::WalFollower;
 pub use held_copy::{CloneReport, HeldCopy};
 pub use history::{HistoryMirror, MirrorSource};
 pub use layout::{StoreKind, WalEnds, WalPosition};
-pub use lineage::{RunHistory, StartReport};
+pub use lineage::{RunHistory, RunMark, StartReport};
 pub use protocol::CopyRequest;
 pub use scrub::ScrubOutcome;
 pub use session::MirrorSession;

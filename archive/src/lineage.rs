@@ -32,6 +32,15 @@ struct EndedRun {
     remains: Vec<(StoreKind, Vec<WalPrefix>)>,
 }
 
+/// How far one run had written at some moment.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct RunMark {
+    /// From [`RunHistory::save`].
+    pub run: u64,
+    /// What it had committed.
+    pub ends: WalEnds,
+}
+
 /// What a broker found when it opened its stores.
 #[derive(Debug, Default)]
 pub struct StartReport {
@@ -77,12 +86,25 @@ impl RunHistory {
     }
 
     /// Makes this run durable, and returns its id.
-    pub(crate) fn save(&mut self) -> Result<u64, ArchiveError> {
+    ///
+    /// # Errors
+    /// The list cannot be written.
+    pub fn save(&mut self) -> Result<u64, ArchiveError> {
         if !self.is_saved {
             files::save(&self.path, &self.saved)?;
             self.is_saved = true;
         }
         Ok(self.saved.current)
+    }
+
+    /// Returns whether this disk has come as far as that.
+    #[must_use]
+    pub fn has_reached(&self, RunMark { run, ends: marked }: RunMark) -> bool {
+        let ended = self.saved.ended.iter().find(|ended| ended.id == run);
+        let has_all = |ended: &EndedRun| {
+            StoreKind::ALL.into_iter().all(|store| is_within(marked[store], ended.ends[store]))
+        };
+        run == self.saved.current || ended.is_some_and(has_all)
     }
 
     /// Returns whether this disk has, or has had, all that a copy has.
@@ -97,10 +119,7 @@ impl RunHistory {
             return false;
         };
 
-        let is_reached = |store: StoreKind, at: WalPosition| match at.has_records() {
-            true => at <= ends[store],
-            false => at.last_created() <= ends[store].file,
-        };
+        let is_reached = |store: StoreKind, at: WalPosition| is_within(at, ends[store]);
         let is_here = |&WalPrefix { file, bytes: offset }: &WalPrefix| {
             let at = WalPosition { file: file.number, offset };
             let mut remains =
@@ -119,6 +138,10 @@ impl RunHistory {
                 StoreKind::ALL.into_iter().all(|store| is_reached(store, it.covered[store]))
             })
     }
+}
+
+fn is_within(at: WalPosition, end: WalPosition) -> bool {
+    if at.has_records() { at <= end } else { at.last_created() <= end.file }
 }
 
 /// It is inside the store's directory, so that it is lost together with the samples.

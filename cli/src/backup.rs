@@ -110,7 +110,7 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<String, String> {
         None => "Start the broker with this --dir.".to_owned(),
         Some(membership) => format!(
             "Start the broker with this --dir and its listen address ({}). It is now a new single-broker \
-             cluster with all the replicated state: stop any remaining brokers of the old cluster first. \
+             cluster with all the replicated state. Unless this is a rehearsal, stop any remaining brokers of the old cluster first. \
              Other brokers can join with empty state directories, or from their own backups restored with \
              --alone.",
             address.as_ref().unwrap_or(&membership.address)

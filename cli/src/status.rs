@@ -52,7 +52,12 @@ pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, String> {
             print(&format!("Note     {}", cell(&finding["why"])));
         }
     }
-    for problem in &survey.problems {
+
+    // A finding repeats a query's warning, with advice.
+    let is_repeated = |text: &String| {
+        survey.problems.iter().any(|other| other != text && other.starts_with(text))
+    };
+    for problem in survey.problems.iter().filter(|text| !is_repeated(text)) {
         print(&format!("Problem  {problem}"));
     }
     Ok(if survey.problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })

@@ -39,7 +39,7 @@ pub(crate) use report::{ClusterProgress, ClusterStatus, MemberStatus};
 pub use report::{ClusterReport, MemberReport};
 pub use shard_map::{ShardMap, ShardOwner};
 pub use single_node::{FILE as ALONE_FILE, SingleNode, load as load_alone};
-pub(crate) use standing::ROLLED_BACK_FILE;
+pub(crate) use standing::{RESTORED_MEMBER_FILE, ROLLED_BACK_FILE, note_rollback};
 
 use sha2::{Digest, Sha256};
 use strobe_cluster::AgreedState;

@@ -49,6 +49,8 @@ pub struct ControlPlane {
     /// Whether the local state has been confirmed current since start. Until then its owners may be
     /// outdated.
     is_confirmed: bool,
+    /// Whether it has been paused, and no quorum has confirmed the state since.
+    is_in_doubt: bool,
     /// The peer that said this broker has left, and when it last did. The local store ends before that
     /// change.
     left_to: Option<(u64, Instant)>,
@@ -164,6 +166,7 @@ impl ControlPlane {
             map: Arc::default(),
             names: PeerNames::default(),
             is_confirmed: false,
+            is_in_doubt: false,
             left_to: None,
             has_left: false,
             check_at: now,
@@ -191,6 +194,15 @@ impl ControlPlane {
     /// Whether a quorum has confirmed the local state since the start.
     pub(super) fn is_confirmed(&self) -> bool {
         self.is_confirmed
+    }
+
+    pub(super) fn is_in_doubt(&self) -> bool {
+        self.is_in_doubt
+    }
+
+    /// Asks the others at once whether this broker is still a member.
+    pub(super) fn doubt_membership(&mut self, now: Instant) {
+        (self.is_in_doubt, self.check_at) = (true, now);
     }
 
     pub(super) fn has_left(&self) -> bool {
@@ -279,7 +291,8 @@ impl ControlPlane {
 
             // A read through the quorum proves the local state current. It is repeated until one succeeds.
             let confirms = |reader: &ReadWaiter| matches!(reader, ReadWaiter::Confirm);
-            if !self.is_confirmed && !self.reading.values().any(confirms) {
+            let is_unsure = !self.is_confirmed || self.is_in_doubt;
+            if is_unsure && !self.reading.values().any(confirms) {
                 // The answer may come with the very next poll, so the waiter is recorded at once.
                 if let Some(ticket) = self.node.read(now)? {
                     self.reading.insert(ticket, ReadWaiter::Confirm);
@@ -287,7 +300,7 @@ impl ControlPlane {
             }
 
             // A learner stands in no election, so it would never hear that it was removed while it was down.
-            if !self.is_confirmed && self.left_to.is_none() {
+            if is_unsure && self.left_to.is_none() {
                 self.node.greet_members();
             }
 
@@ -352,7 +365,8 @@ impl ControlPlane {
             NodeEvent::Read(ticket, answered) => match self.reading.remove(&ticket) {
                 Some(ReadWaiter::Confirm) if answered => {
                     // The placement may be unchanged, but the last map was published without its owners.
-                    (self.is_confirmed, self.placement_mark) = (true, None);
+                    (self.is_confirmed, self.is_in_doubt, self.placement_mark) =
+                        (true, false, None);
                     self.publish_changes();
                 }
                 Some(ReadWaiter::Operator(request, reply)) if answered => {

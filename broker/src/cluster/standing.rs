@@ -10,17 +10,18 @@ use strobe_cluster::kinds::members;
 #[derive(Debug)]
 pub(super) struct StandingWatch {
     soundness: Soundness,
-    rolled_back_file: PathBuf,
+    dir: PathBuf,
     /// How long there may be no leader before that counts as a lack of quorum.
     patience: Duration,
     /// When the broker last had a quorum, or else started.
     had_quorum_at: Instant,
+    updated_at: Instant,
     has_noted_old_disk: bool,
 }
 
 impl StandingWatch {
     pub(super) fn new(
-        plane: &ControlPlane,
+        plane: &mut ControlPlane,
         soundness: Soundness,
         dir: &Path,
         patience: Duration,
@@ -30,32 +31,35 @@ impl StandingWatch {
         let may_have_missed =
             !plane.is_confirmed() && !members::members(plane.node().state()).is_empty();
         soundness.set(BrokerFault::Starting, may_have_missed);
-        soundness.set(BrokerFault::Uncompared, may_have_missed);
 
-        let rolled_back_file = dir.join(ROLLED_BACK_FILE);
-        soundness.set(BrokerFault::RolledBack, rolled_back_file.exists());
+        // A restored one has yet to learn which other members are missing.
+        soundness.set(
+            BrokerFault::Uncompared,
+            may_have_missed || dir.join(RESTORED_MEMBER_FILE).exists(),
+        );
+        soundness.set(BrokerFault::RolledBack, dir.join(ROLLED_BACK_FILE).exists());
         let mut watch = Self {
             soundness,
-            rolled_back_file,
+            dir: dir.to_owned(),
             patience,
             had_quorum_at: now,
+            updated_at: now,
             has_noted_old_disk: false,
         };
         watch.update(plane, now);
         watch
     }
 
-    pub(super) fn update(&mut self, plane: &ControlPlane, now: Instant) {
+    pub(super) fn update(&mut self, plane: &mut ControlPlane, now: Instant) {
+        // During a pause, as of a virtual machine, the others may have removed this broker.
+        if std::mem::replace(&mut self.updated_at, now) + PAUSE_MIN < now {
+            plane.doubt_membership(now);
+        }
+
         // The evidence is gone once the node has caught up, and a restart must not end the warnings.
         let node = plane.node();
         if node.has_old_disk() && !std::mem::replace(&mut self.has_noted_old_disk, true) {
-            log::error!(
-                "this broker's disk has gone back in time; it catches up with its cluster, and then with its copy"
-            );
-            if let Err(why) = std::fs::File::create(&self.rolled_back_file) {
-                log::warn!("cannot write {}: {why}", self.rolled_back_file.display());
-            }
-            self.soundness.set(BrokerFault::RolledBack, true);
+            note_rollback(&self.soundness, &self.dir);
         }
         self.soundness.set(BrokerFault::Outdated, node.lacks_entries());
         self.soundness.set(BrokerFault::Left, plane.has_left());
@@ -71,6 +75,9 @@ impl StandingWatch {
         if has_quorum || lacks_quorum || plane.has_left() {
             self.soundness.set(BrokerFault::Starting, false);
         }
+        if !plane.is_in_doubt() || plane.has_left() {
+            self.soundness.vouch_until(now + PAUSE_MIN);
+        }
     }
 
     /// Records that the plane has failed. It `may_resume` after a failure of the disk, and ingest goes on meanwhile.
@@ -81,5 +88,21 @@ impl StandingWatch {
     }
 }
 
+/// Records that the disk has gone back in time, also for later starts.
+pub(crate) fn note_rollback(soundness: &Soundness, dir: &Path) {
+    log::error!(
+        "this broker's disk has gone back in time; it catches up with its cluster, and then with its copy"
+    );
+    let path = dir.join(ROLLED_BACK_FILE);
+    if let Err(why) = std::fs::File::create(&path) {
+        log::warn!("cannot write {}: {why}", path.display());
+    }
+    soundness.set(BrokerFault::RolledBack, true);
+}
+
+/// No broker is removed before it has been silent for longer.
+const PAUSE_MIN: Duration = Duration::from_secs(2);
 /// It exists for as long as [`BrokerFault::RolledBack`] holds.
 pub(crate) const ROLLED_BACK_FILE: &str = "rolled-back";
+/// It has the id of the member that this directory was restored from, until the restored cluster knows that.
+pub(crate) const RESTORED_MEMBER_FILE: &str = "restored-member";

@@ -4,17 +4,18 @@
 //! |---|---|
 //! | its copy has nothing more | the warnings end |
 //! | its copy has more | the holder recovers that, and queries warn until it is done |
-//! | it has gone back in time, and has no copy | the cluster records a loss |
+//! | it has gone back in time, as the others may know, and no copy has the rest | the cluster records a loss |
 //! | it was restored, and the cluster waits for its data | that wait ends |
 
 use super::service::CopyService;
-use crate::cluster::ROLLED_BACK_FILE;
-use crate::storage::state_dir::RESTORED_MEMBER_FILE;
+use crate::cluster::RESTORED_MEMBER_FILE;
+use crate::cluster::{ROLLED_BACK_FILE, note_rollback};
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::soundness::BrokerFault;
 use std::collections::BTreeSet;
 use std::fs;
 use std::time::Instant;
+use strobe_archive::RunHistory;
 use strobe_cluster::kinds::copies::{CopyStage, DataCopy, LostRange};
 
 /// Tell it of each comparison with a copy, and call [`Self::settle`] regularly.
@@ -27,13 +28,28 @@ pub(super) struct DiskCheck<'a> {
     orphaned_at: Option<Instant>,
     /// The id that this directory's broker had, if it was restored and may still be awaited.
     restored_as: Option<u64>,
+    /// When it began to ask the others how far they have seen it write.
+    asked_at: Option<Instant>,
+    /// Whether one of them has seen more than this disk has.
+    is_proven_short: bool,
+    /// Then its earlier runs are forgotten, and the segments have warnings of their own.
+    lacks_segments: bool,
 }
 
 impl<'a> DiskCheck<'a> {
     pub(super) fn new(service: &'a CopyService) -> Self {
         let saved = fs::read_to_string(service.parts.config.dir.join(RESTORED_MEMBER_FILE));
         let restored_as = saved.ok().and_then(|text| text.trim().parse().ok());
-        Self { service, earlier: None, compared: BTreeSet::new(), orphaned_at: None, restored_as }
+        Self {
+            service,
+            earlier: None,
+            compared: BTreeSet::new(),
+            orphaned_at: None,
+            restored_as,
+            asked_at: None,
+            is_proven_short: false,
+            lacks_segments: !service.parts.store.missing_segments().is_empty(),
+        }
     }
 
     pub(super) fn note_same(&mut self, copy: DataCopy) {
@@ -52,10 +68,8 @@ impl<'a> DiskCheck<'a> {
     }
 
     /// Ends the faults that no longer hold. What fails is tried again by the next call.
-    pub(super) fn settle(&mut self) -> Result<(), String> {
+    pub(super) fn settle(&mut self, runs: &mut RunHistory) -> Result<(), String> {
         let soundness = &self.service.parts.soundness;
-        let has_doubt =
-            soundness.has(BrokerFault::Uncompared) || soundness.has(BrokerFault::RolledBack);
         let is_current = [BrokerFault::Starting, BrokerFault::Outdated, BrokerFault::NoQuorum]
             .iter()
             .all(|fault| !soundness.has(*fault));
@@ -63,7 +77,12 @@ impl<'a> DiskCheck<'a> {
             return Ok(());
         }
         self.announce_restore()?;
+        if !self.hear_witnesses(runs) {
+            return Ok(());
+        }
 
+        let has_doubt =
+            soundness.has(BrokerFault::Uncompared) || soundness.has(BrokerFault::RolledBack);
         // The other brokers take a moment to learn of an orphan, and to warn of it themselves.
         if !has_doubt || self.orphaned_at.is_some_and(|at| elapsed_ms(at) < SPREAD_MS) {
             return Ok(());
@@ -84,7 +103,8 @@ impl<'a> DiskCheck<'a> {
             let is_proof = |copy: &DataCopy| {
                 copy.stage() >= CopyStage::Following && self.compared.contains(&copy.id)
             };
-            let is_covered = self.orphaned_at.is_some() || earlier.iter().any(is_proof);
+            let is_covered =
+                self.orphaned_at.is_some() || !self.is_proven_short && earlier.iter().any(is_proof);
             end_rollback(self.service, view.me, is_covered)?;
         }
 
@@ -93,6 +113,31 @@ impl<'a> DiskCheck<'a> {
             soundness.set(BrokerFault::Uncompared, false);
         }
         Ok(())
+    }
+
+    /// Returns whether the members that are up have been heard, or have had their time.
+    fn hear_witnesses(&mut self, runs: &mut RunHistory) -> bool {
+        let CopyService { parts, witness, .. } = self.service;
+        let asked_at = *self.asked_at.get_or_insert_with(monotonic);
+        if witness.own_run.get().is_none() && elapsed_ms(asked_at) < HEARING_MS_MAX {
+            let known = self.service.exchange_marks(None);
+            let is_short = !self.lacks_segments
+                && known.values().flatten().any(|mark| !runs.has_reached(*mark));
+            if is_short && !std::mem::replace(&mut self.is_proven_short, true) {
+                note_rollback(&parts.soundness, &parts.config.dir);
+            }
+
+            let view = self.service.view();
+            if view.other_voters().any(|id| view.is_up(id) && !known.contains_key(&id)) {
+                return false;
+            }
+        }
+
+        // On a full disk this is tried again, since a run that the next start does not know would look lost.
+        if witness.own_run.get().is_none() {
+            drop(runs.save().map(|run| witness.own_run.set(run)));
+        }
+        true
     }
 
     fn announce_restore(&mut self) -> Result<(), String> {
@@ -128,3 +173,4 @@ fn end_rollback(service: &CopyService, me: u64, is_covered: bool) -> Result<(), 
 
 /// Each broker reads the table five times a second.
 const SPREAD_MS: u64 = 1_000;
+const HEARING_MS_MAX: u64 = 5_000;

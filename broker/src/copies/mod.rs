@@ -23,8 +23,10 @@ mod service;
 mod stand_in;
 pub(crate) mod status;
 mod view;
+mod witness;
 
 pub(crate) use link::COPY_PATH;
 pub(crate) use routes::{ROOM_PATH, SHORTFALL_PATH, routes};
 pub(crate) use run::{begin_run, start};
 pub(crate) use service::{CopyService, note_new_cluster};
+pub(crate) use witness::MARKS_PATH;

@@ -53,7 +53,7 @@ impl<'a> PartnerKeeper<'a> {
 
         let problem = self.register().and_then(|()| self.keep_link()).err();
         self.disk_check
-            .settle()
+            .settle(&mut self.runs)
             .unwrap_or_else(|why| log::debug!("the disk is not settled yet: {why}"));
         if problem.is_some() || self.failing_since.is_none() {
             lock(&self.service.progress).link_problem = problem;

@@ -2,6 +2,7 @@
 
 use super::link::COPY_PATH;
 use super::service::CopyService;
+use super::witness::MARKS_PATH;
 use crate::http::body::Json;
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
@@ -25,6 +26,9 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<CopyService>>> {
         route(Post, SHORTFALL_PATH, Peer, Refused, shortfall)
             .summary("Returns how many bytes of spare raw samples a broker should remove for the sake of its copy here.")
             .body(BYTES),
+        route(Post, MARKS_PATH, Peer, Refused, marks)
+            .summary("Takes how far a broker has written, and returns what was known of that.")
+            .body(BYTES),
         route(Post, COPY_PAGE_PATH, Peer, Refused, answer)
             .summary("Returns samples from the copy of a broker that is down.")
             .body(BYTES),
@@ -40,6 +44,12 @@ fn write(call: &ServiceCall<'_, CopyService>) -> Result<ApiResponse, ServiceErro
         Ok(reply) => response::bytes(200, reply),
         Err(why) => response::bytes(503, format!("broker {}: {why}", call.services.view().me)),
     })
+}
+
+fn marks(call: &ServiceCall<'_, CopyService>) -> Result<ApiResponse, ServiceError> {
+    Ok(response::serialized(
+        &call.services.witness.exchange(&call.request.body).map_err(ServiceError::invalid)?,
+    ))
 }
 
 fn room(call: &ServiceCall<'_, CopyService>) -> Result<Json<u64>, ServiceError> {

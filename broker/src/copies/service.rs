@@ -6,6 +6,7 @@ use super::link::CopyLink;
 use super::progress::CopyProgress;
 use super::stand_in::StandIns;
 use super::view::CopyView;
+use super::witness::Witness;
 use crate::http::error::ServiceError;
 use crate::logs::LogServices;
 use crate::logs::adoption::LogAdoption;
@@ -34,6 +35,7 @@ pub(crate) struct CopyService {
     pub(super) log_replies: Arc<LogReplyGate>,
     pub(super) holdings: CopyHoldings,
     pub(super) stand_ins: StandIns,
+    pub(super) witness: Witness,
     pub(super) link: Mutex<Option<Arc<CopyLink>>>,
     pub(super) progress: Mutex<CopyProgress>,
     pub(super) history_work: WakeSignal,
@@ -54,6 +56,7 @@ impl CopyService {
             log_replies: Arc::clone(&logs.copy_replies),
             holdings: CopyHoldings::new(&parts.config.dir),
             stand_ins: StandIns::default(),
+            witness: Witness::new(&parts.config.dir),
             link: Mutex::default(),
             progress: Mutex::new(CopyProgress::new()),
             history_work: WakeSignal::default(),

@@ -73,6 +73,14 @@ impl StreamOwners {
         state.turned_at = now;
     }
 
+    /// Returns whether a push that another broker has passed on may have waited through a pause. Its sender may then
+    /// have had it stored elsewhere.
+    pub(super) fn has_just_resumed(&self) -> bool {
+        let state = lock(&self.ownership);
+        let now = monotonic();
+        state.turned_at + PAUSE_MIN < now || state.resumed_at.is_some_and(|at| now < at + PAUSE_MIN)
+    }
+
     /// Has the streams stored. `known_keys` gets the keys of the entries that were stored before.
     pub(super) fn store(
         &self,

@@ -26,11 +26,12 @@ use super::expiry_guard;
 use super::read_positions::ReadPositions;
 use crate::alerting::documents::mark_restored;
 use crate::cluster::ALONE_FILE;
+use crate::cluster::RESTORED_MEMBER_FILE;
 use crate::cluster::run::formation::FoundPlace;
 use crate::logs::analysis::state_file::PATTERNS_FILE;
 use crate::storage::bucket::PAUSED_FILE;
 use crate::storage::encryption::plain_files;
-use crate::storage::state_dir::{RESTORED_MEMBER_FILE, StateDir};
+use crate::storage::state_dir::StateDir;
 use crate::system::clock::wall_ms;
 use crate::system::state_errors::DirError;
 use serde::{Deserialize, Serialize};
@@ -82,6 +83,19 @@ pub struct BackupFile {
     pub bytes: u64,
     /// The checksum of its contents.
     pub crc32c: u32,
+}
+
+/// When a state directory was restored, and from which member's data. The field names are a format.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct RestoreRecord {
+    pub(crate) at_ms: i64,
+    pub(crate) member: Option<BackupOrigin>,
+}
+
+impl RestoreRecord {
+    pub(crate) fn of(dir: &Path) -> Option<Self> {
+        serde_json::from_slice(&fs::read(dir.join(RECORD_FILE)).ok()?).ok()
+    }
 }
 
 /// What a restored broker is meant to be.
@@ -355,6 +369,8 @@ pub(super) fn restore_checked(
     mode: RestoreMode<'_>,
 ) -> Result<BackupManifest, BackupError> {
     let _lock = restore_files(&manifest, from, dir)?;
+    let record = RestoreRecord { at_ms: wall_ms(), member: manifest.cluster.clone() };
+    write(&dir.join(RECORD_FILE), &serde_json::to_vec(&record).expect("it has no map"))?;
     if mode != RestoreMode::Replacement {
         write(&dir.join(PAUSED_FILE), b"")?;
         if let Some(image) =
@@ -590,6 +606,7 @@ pub(crate) const DOWNLOAD: &str = "restore.part";
 pub(super) const PLAN_FILE: &str = "restore.plan";
 /// The agreed state from which it would found that cluster.
 pub(super) const PLAN_IMAGE: &str = "restore.image";
+const RECORD_FILE: &str = "restored-from";
 const NAMES: &str = "names";
 const DESTINATION: &str = "to";
 /// What is copied as it is.

@@ -6,6 +6,7 @@
 use super::findings::{self, ClusterFinding, FindingSeverity};
 use super::health_service::HealthService;
 use super::vitals::VitalsReport;
+use crate::cluster::RESTORED_MEMBER_FILE;
 use crate::cluster::run::PlaneHandle;
 use crate::cluster::{ClusterReport, MemberReport, PlaneRequest};
 use crate::copies::note_new_cluster;
@@ -13,7 +14,6 @@ use crate::http::error::ServiceError;
 use crate::peers::stand_ins::describe_loss;
 use crate::settings::config::BrokerConfig;
 use crate::storage::registry::HostRegistry;
-use crate::storage::state_dir::RESTORED_MEMBER_FILE;
 use crate::system::clock::wall_ns;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -89,6 +89,7 @@ impl ExpiryGuard {
 
     /// Reads the clocks and the settings, and tells the stores what may expire. Returns the trusted time.
     pub(super) fn update(&self) -> i64 {
+        crate::storage::state_dir::note_logs(&self.dir);
         let state = &mut *lock(&self.state);
         let running_ms = elapsed_ms(self.started_at);
         let elapsed_ms = (running_ms - state.running_ms).cast_signed();

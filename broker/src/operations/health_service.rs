@@ -24,6 +24,7 @@ use crate::system::query_memory::QueryMemoryCounts;
 use crate::system::soundness::BrokerFault;
 use crate::system::threads::{StopFlag, lock};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use strobe_log_store::LogStore;
 use strobe_promql::SeriesOverlay;
@@ -66,6 +67,8 @@ pub(crate) struct HealthService {
     pub(crate) unready: Mutex<Option<String>>,
     /// As found at the start.
     pub(super) stranded_history: Option<String>,
+    /// Whether a segment of logs was missing at the start.
+    pub(super) lacked_log_segments: bool,
     /// The time of the last backup.
     pub(super) backup_ms: Arc<Mutex<Option<i64>>>,
 }
@@ -191,7 +194,19 @@ impl HealthService {
             ),
             is_routine: false,
         }));
+        faults.extend(self.missing_log_segments().first().map(|first| ReportedFault {
+            phrase: format!(
+                "lacks segments of logs, such as {}. Put them back, or wait until they expire",
+                first.display()
+            ),
+            is_routine: false,
+        }));
         faults
+    }
+
+    /// It reads the manifest, so only a broker that has started without some does it.
+    pub(super) fn missing_log_segments(&self) -> Vec<PathBuf> {
+        if self.lacked_log_segments { absent_segments(&self.log_store) } else { Vec::new() }
     }
 
     /// Returns the vitals of every broker that answers, by id. `me` is this broker's id.
@@ -230,6 +245,11 @@ impl HealthService {
             *status = waits_for;
         }
     }
+}
+
+pub(super) fn absent_segments(logs: &LogStore) -> Vec<PathBuf> {
+    let is_absent = |path: &PathBuf| strobe_journal::cold::is_segment(path) && !path.exists();
+    logs.finished_files().unwrap_or_default().into_iter().filter(is_absent).collect()
 }
 
 /// Keeps vitals small. More hosts than this have one cause, and the rest are named as these are renewed.

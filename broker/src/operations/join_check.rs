@@ -38,8 +38,7 @@ impl ClusterService {
         match self.losses_under(&terms)?.as_slice() {
             [] => Ok(None),
             losses => Err(ServiceError::refused(format!(
-                "joining would remove data of this broker: {}. End the deletions there with `strobe series clean` or \
-                 raise the limits, or pass --allow-loss",
+                "joining would remove data of this broker: {}. Change that in the cluster, or pass --allow-loss",
                 losses.join("; ")
             ))),
         }
@@ -75,7 +74,7 @@ impl ClusterService {
                     .count_series(&matchers, TimeRange { start_ms: *start_ms, end_ms: *end_ms })?;
                 losses.extend((count > 0).then(|| {
                     format!(
-                        "the cluster deletes {}, which matches {count} series here",
+                        "the cluster deletes {}, which matches {count} series here (`strobe series clean` ends that)",
                         foreign::line(selector)
                     )
                 }));
@@ -101,7 +100,7 @@ impl ClusterService {
         if removed.segments > 0 {
             let mebibytes = removed.bytes.div_ceil(1 << 20);
             return Ok(Some(format!(
-                "its retention or size limit removes {mebibytes} MiB of samples or rollups"
+                "the cluster's retention or size limit removes {mebibytes} MiB of samples or rollups"
             )));
         }
 
@@ -124,7 +123,7 @@ impl ClusterService {
             let count = self.count_series(&every_series(), between)?;
             if count > 0 {
                 return Ok(Some(format!(
-                    "its retention is shorter, and removes samples or rollups of {count} series"
+                    "the cluster's retention is shorter, and removes samples or rollups of {count} series"
                 )));
             }
         }
@@ -136,12 +135,16 @@ impl ClusterService {
         let logs = &self.health.log_store;
         let snapshot = logs.snapshot();
         if limits.bytes_max < logs.stats().bytes.min(snapshot.config().bytes_max) {
-            return Ok(Some("its broker.logs.size_max is less than the logs here take".to_owned()));
+            return Ok(Some(
+                "the cluster's broker.logs.size_max is less than the logs here take".to_owned(),
+            ));
         }
         let count =
             snapshot.streams_expiring_under(limits, wall_ns()).map_err(ServiceError::refused)?;
         Ok((count > 0).then(|| {
-            format!("its retention of logs is shorter, and removes lines of {count} streams")
+            format!(
+                "the cluster's retention of logs is shorter, and removes lines of {count} streams"
+            )
         }))
     }
 

@@ -132,6 +132,7 @@ impl OperationServices {
                 .then(|| stranded_history(&parts.config.dir))
                 .flatten(),
             bucket: parts.bucket.clone(),
+            lacked_log_segments: !super::health_service::absent_segments(&parts.logs).is_empty(),
             backup_ms: Arc::new(Mutex::new(last_backup_ms(&config.dir))),
         });
         let redis_sharing = Arc::new(RedisSharingService {

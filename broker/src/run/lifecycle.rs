@@ -38,6 +38,7 @@ use crate::storage::state_dir::{self, StateDir};
 use crate::system::clock::{monotonic, wall_ms, wall_s};
 use crate::system::error::BrokerError;
 use crate::system::query_memory::QueryMemoryPool;
+use crate::system::soundness::BrokerFault;
 use crate::system::threads::{BrokerThreads, join, lock, spawn, wake};
 use std::sync::mpsc::{channel, sync_channel};
 use std::sync::{Arc, Mutex};
@@ -91,6 +92,11 @@ impl RunningBroker {
         }
         reenter_cluster(&config, &open_waiting_link)?;
 
+        // In a cluster the other brokers notice such a loss, and with Redis the samples are there.
+        let is_by_itself =
+            !config.dir.join(RAFT_FILE).exists() && config.settings.text("broker.store") == "local";
+        let has_lost_store = is_by_itself && state_dir::note_lost_store(&config.dir);
+
         let authority = Arc::new(state_dir::authority(&config.dir, wall_s())?);
         let mut certificates =
             CertificateIssuer::new(Arc::clone(&authority), config.certificate_life_s);
@@ -105,6 +111,7 @@ impl RunningBroker {
         let (check_sender, check_messages) = channel();
         let peers = PeerClient::new(peer_sender, Arc::clone(&waker));
         let soundness = peers.soundness.clone();
+        soundness.set(BrokerFault::LostStore, has_lost_store);
         let (plane_senders, plane_receivers) =
             crate::cluster::run::queues(Arc::clone(&waker), soundness.clone());
         let plane = Arc::new(PlaneHandle::new(&config, address, authority, plane_senders));
@@ -229,6 +236,7 @@ impl RunningBroker {
             thread.thread().unpark();
             join(Some(thread));
         }
+        state_dir::note_logs(&self.parts.config.dir);
         self.live_feed.close();
         self.services.access.audit.write_sums();
 

@@ -102,6 +102,30 @@ pub(crate) fn mark_current(dir: &Path) {
     }
 }
 
+/// Returns whether a store that this directory had is gone, now or at an earlier start. Call it before they are opened.
+pub(crate) fn note_lost_store(dir: &Path) -> bool {
+    let has_run =
+        std::fs::read_to_string(dir.join("version")).is_ok_and(|text| text.starts_with(VERSION));
+    let lacks_logs = dir.join(HAS_LOGS_FILE).exists() && !dir.join("logs").exists();
+    let is_lost = has_run && !dir.join("store").exists() || lacks_logs;
+    if is_lost {
+        log::error!(
+            "the directory store/ or logs/ is gone from {}; queries warn of that",
+            dir.display()
+        );
+        drop(File::create(dir.join(LOST_STORE_FILE)));
+        drop(std::fs::remove_file(dir.join(HAS_LOGS_FILE)));
+    }
+    is_lost || dir.join(LOST_STORE_FILE).exists()
+}
+
+/// Lets the next start notice if all logs are gone. Their directory is made with the first line.
+pub(crate) fn note_logs(dir: &Path) {
+    if !dir.join(HAS_LOGS_FILE).exists() && dir.join("logs/version").exists() {
+        drop(File::create(dir.join(HAS_LOGS_FILE)));
+    }
+}
+
 /// Overwrites the start of the version file. Both versions differ in one byte, so that is atomic and needs no space.
 pub(super) fn set_version(dir: &Path, version: &str) -> io::Result<()> {
     let path = dir.join("version");
@@ -160,9 +184,9 @@ pub(crate) fn authority(dir: &Path, now_s: u64) -> Result<CertificateAuthority, 
 /// What all programs up to 95470830 have written, and the only version that they open.
 pub(super) const EARLIER_VERSION: &str = "strobe state 2";
 const _: () = assert!(EARLIER_VERSION.len() == VERSION.len());
+pub(crate) const LOST_STORE_FILE: &str = "lost-store";
+const HAS_LOGS_FILE: &str = "has-logs";
 const ENCRYPTED: &str = ", encrypted";
-/// It has the id of the member that this directory was restored from, until the restored cluster knows that.
-pub(crate) const RESTORED_MEMBER_FILE: &str = "restored-member";
 pub(crate) const COPIES_DIR: &str = "copies";
 const LINK_SECRET: &str = "link.secret";
 
@@ -190,7 +214,7 @@ mod tests {
         drop(StateDir::open(&dir).unwrap());
         std::fs::write(dir.join("version"), "strobe state 9\n").unwrap();
         let said = StateDir::open(&dir).unwrap_err().to_string();
-        assert!(said.contains("strobe state 9") && said.contains("strobe state 2"), "{said}");
+        assert!(said.contains("strobe state 9") && said.contains("strobe state 3"), "{said}");
     }
 
     #[test]

@@ -3,10 +3,11 @@
 //! Each [`BrokerFault`] is set and cleared by the one part of the broker that can judge it. A broker refuses writes if
 //! the cluster might never see them. One that only lacks history or a quorum goes on, and warns.
 
+use crate::system::clock::{monotonic, sleep_until};
 use crate::system::threads::lock;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// What is wrong with a broker, the worst first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -25,6 +26,8 @@ pub(crate) enum BrokerFault {
     RolledBack,
     /// Its partner has not confirmed since its start that its disk has all that its copy has.
     Uncompared,
+    /// It is in no cluster, and has started without a store that it had.
+    LostStore,
     NoQuorum,
 }
 
@@ -36,6 +39,16 @@ pub(crate) struct Soundness(Arc<SharedFaults>);
 struct SharedFaults {
     faults: Mutex<BTreeSet<BrokerFault>>,
     changed: Condvar,
+    /// `None` outside a cluster.
+    membership: Mutex<Option<MembershipWord>>,
+}
+
+/// For how long the faults can be relied on. After a pause, writes may come before the control plane has had its turn.
+#[derive(Clone, Copy, Debug)]
+enum MembershipWord {
+    GoodUntil(Instant),
+    /// Writes wait for a new word, but not for ever: ingest goes on without a control plane.
+    AwaitedUntil(Instant),
 }
 
 impl BrokerFault {
@@ -45,7 +58,7 @@ impl BrokerFault {
 
     /// Returns whether its own stores may lack something that it has acknowledged.
     pub(crate) fn lacks_own_data(self) -> bool {
-        matches!(self, Self::Outdated | Self::RolledBack | Self::Uncompared)
+        matches!(self, Self::Outdated | Self::RolledBack | Self::Uncompared | Self::LostStore)
     }
 
     /// Returns whether it occurs in ordinary operation, and ends by itself.
@@ -63,6 +76,9 @@ impl BrokerFault {
             Self::Starting => "has not heard from its cluster since it started",
             Self::RolledBack => "has an outdated disk, which lacks what it stored since",
             Self::Uncompared => "has not compared its disk with its copy since it started",
+            Self::LostStore => {
+                "has lost its directory store/ or logs/, which `strobe store forget-losses` accepts"
+            }
             Self::NoQuorum => "has no quorum",
         }
     }
@@ -85,15 +101,31 @@ impl Soundness {
         lock(&self.0.faults).iter().copied().find(|fault| is_of_interest(*fault))
     }
 
+    /// The control plane calls this for as long as it runs and knows this broker's place.
+    pub(crate) fn vouch_until(&self, until: Instant) {
+        *lock(&self.0.membership) = Some(MembershipWord::GoodUntil(until));
+    }
+
+    fn awaits_word(&self) -> bool {
+        let (now, word) = (monotonic(), &mut *lock(&self.0.membership));
+        if matches!(word, Some(MembershipWord::GoodUntil(until)) if *until < now) {
+            *word = Some(MembershipWord::AwaitedUntil(now + WORD_WAIT_MAX));
+        }
+        matches!(word, Some(MembershipWord::AwaitedUntil(until)) if now < *until)
+    }
+
     /// Returns why writes are refused at this moment.
     pub(crate) fn refusal(&self) -> Option<String> {
         self.worst(BrokerFault::refuses_writes)
             .map(|fault| format!("this broker {}", fault.phrase()))
     }
 
-    /// Fails with the reason if writes are refused. Right after a start it waits for the cluster's word, which senders
+    /// Fails with the reason if writes are refused. Right after a start or a pause it waits for the cluster's word, which senders
     /// notice less than a refusal.
     pub(crate) fn check_writable(&self) -> Result<(), String> {
+        while self.awaits_word() {
+            sleep_until(monotonic() + WORD_POLL);
+        }
         let is_starting =
             |faults: &mut BTreeSet<BrokerFault>| faults.first() == Some(&BrokerFault::Starting);
         let waited =
@@ -118,3 +150,5 @@ impl Soundness {
 const MAY_BE_MISSING: &str = "data may be missing";
 /// Below the 10 s after which many senders give a request up.
 const START_WAIT_MAX: Duration = Duration::from_secs(9);
+const WORD_WAIT_MAX: Duration = Duration::from_secs(4);
+const WORD_POLL: Duration = Duration::from_millis(10);

@@ -66,7 +66,10 @@ impl Maintenance {
         // Retention saves the horizon at its next pass if it cannot be saved now.
         let known = shared.horizon();
         let horizon = lost_horizon::infer(&shared.segments(), known);
+
+        // A segment that is only missing may come back, and then its samples have to answer again.
         if horizon != known
+            && !shared.lacks_segments()
             && let Err(error) = shared.raise_horizon(horizon)
         {
             log::warn!("the start of the history is not saved yet: {error}");

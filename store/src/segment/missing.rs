@@ -89,6 +89,10 @@ impl StoreState {
         *self.missing_segments() = found;
     }
 
+    pub(crate) fn lacks_segments(&self) -> bool {
+        !self.missing_segments().0.is_empty()
+    }
+
     fn missing_segments(&self) -> MutexGuard<'_, MissingSegments> {
         self.missing_segments.lock().unwrap_or_else(PoisonError::into_inner)
     }

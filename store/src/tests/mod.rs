@@ -341,7 +341,7 @@ fn a_segment_that_goes_during_a_query_is_no_error_and_a_broken_block_is_named() 
     let query = store.for_query();
     let left = dump(&query)[0].1.len();
     assert!(0 < left && left < 1300, "{left}");
-    assert!(query.warnings()[0].contains("expired during"), "{:?}", query.warnings());
+    assert!(query.warnings()[0].contains("was deleted"), "{:?}", query.warnings());
 }
 
 fn found_of(store: &Store, instance: &str) -> usize {

@@ -385,8 +385,7 @@ pub(super) fn random_disk_id() -> Result<u64, String> {
 pub(crate) const RAFT_FILE: &str = "cluster.redb";
 /// Longer than the 10 s after which the plane itself reports a proposal's outcome as unknown.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
-const ALREADY_CLUSTERED: &str =
-    "this broker already belongs to a cluster; see `strobe cluster status`";
+const ALREADY_CLUSTERED: &str = "this broker already belongs to a cluster; see `strobe cluster status`. One that has left needs an empty directory";
 const NOT_CLUSTERED: &str = "this broker is not in a cluster: create one with `strobe cluster init`, or join one with `strobe \
      cluster join`";
 const STUCK: &str = "this broker's control plane is not responding (possibly a hung disk): the outcome is unknown. Ingest \

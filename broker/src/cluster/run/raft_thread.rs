@@ -35,7 +35,7 @@ pub(super) fn start(
     network: PlaneSenders,
 ) -> Result<PlaneThread, BrokerError> {
     let NodeIdentity { cluster, broker: me, .. } = store.identity();
-    let plane = new_plane(store, timing).map_err(BrokerError::ControlPlane)?;
+    let mut plane = new_plane(store, timing).map_err(BrokerError::ControlPlane)?;
     let (commands, queue) = sync_channel(ORDERS_MAX);
 
     // Sent before the thread starts, so the network loop knows its cluster before the first event.
@@ -45,7 +45,7 @@ pub(super) fn start(
     let dir = path.parent().unwrap_or(&path);
     let patience = QUORUM_PATIENCE + 2 * timing.election_min;
     let standing =
-        StandingWatch::new(&plane, network.soundness.clone(), dir, patience, monotonic());
+        StandingWatch::new(&mut plane, network.soundness.clone(), dir, patience, monotonic());
     let mut raft = RaftLoop { path, timing, commands: queue, network, standing };
     let thread = spawn("strobe-cluster", move || raft.run(plane))?;
     Ok(PlaneThread { commands, thread })

@@ -1,5 +1,6 @@
 //! This feature's threads. One follows the replicated state, and starts the others once the broker is in a cluster.
 
+mod marks;
 mod sending;
 
 use super::opened_copy::serious_damage;
@@ -141,9 +142,11 @@ fn start_workers<'s>(
     requests: &'s Mutex<Receiver<LocalRequest>>,
 ) -> Vec<Thread> {
     let mut keeper = PartnerKeeper::new(service, runs);
+    let mut reporter = marks::MarkReporter::new();
     #[expect(clippy::type_complexity, reason = "a name and a closure")]
-    let workers: [(&str, Box<dyn FnOnce() + Send>); 8] = [
+    let workers: [(&str, Box<dyn FnOnce() + Send>); 9] = [
         ("copy-partner", Box::new(move || repeat(service, || keeper.turn()))),
+        ("copy-marks", Box::new(move || repeat(service, || reporter.turn(service)))),
         ("copy-wal", Box::new(|| sending::follow_wal(service, StoreKind::Samples))),
         ("copy-log-wal", Box::new(|| sending::follow_wal(service, StoreKind::Logs))),
         ("copy-history", Box::new(|| sending::mirror_history(service))),

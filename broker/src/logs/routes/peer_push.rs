@@ -12,6 +12,10 @@ use strobe_wire::message::ApiResponse;
 /// Answers with the keys that were known already.
 #[expect(clippy::unnecessary_wraps, reason = "the signature of a handler")]
 pub(super) fn store(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, ServiceError> {
+    if call.services.stream_owners.has_just_resumed() {
+        return Ok(response::bytes(503, "it has just been paused; retry later"));
+    }
+
     // A 400 would make the sender drop its entries. After this status the other broker keeps them itself.
     let Some(streams) = decode_streams(&call.request.body) else {
         return Ok(response::bytes(422, "the forwarded push is malformed"));

@@ -1,7 +1,7 @@
 //! Tells which folders of an archive are current, and which of them is a given broker's.
 
 use crate::cluster::keys::FormationSettings;
-use crate::operations::backup::BackupOrigin;
+use crate::operations::backup::{BackupOrigin, RestoreRecord};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,8 @@ pub(crate) struct FolderOrigin {
     pub(crate) authority: String,
     /// The folders that it was restored from, directly or not, and when.
     pub(crate) replaces: BTreeMap<FolderId, i64>,
+    /// What it was last restored from, also if that was a backup.
+    pub(crate) restored: Option<RestoreRecord>,
 }
 
 /// The folders of an archive that have a snapshot.
@@ -116,12 +118,12 @@ impl ArchiveFolders {
         self.0.iter().filter(|folder| self.heir_of(folder).is_none() && !self.has_left(folder))
     }
 
-    /// A folder that was written to after the restore was not replaced: that was a rehearsal, or a clone.
     fn heir_of(&self, folder: &KnownFolder) -> Option<FolderId> {
-        let is_heir = |other: &&KnownFolder| {
-            other.origin.replaces.get(&folder.id).is_some_and(|at_ms| folder.made_ms < *at_ms)
-        };
-        self.0.iter().filter(is_heir).max_by_key(|heir| heir.made_ms).map(|heir| heir.id)
+        self.0
+            .iter()
+            .filter(|other| other.is_heir_of(folder))
+            .max_by_key(|heir| heir.made_ms)
+            .map(|heir| heir.id)
     }
 
     fn has_left(&self, folder: &KnownFolder) -> bool {
@@ -187,6 +189,32 @@ impl ArchiveFolders {
 }
 
 impl KnownFolder {
+    /// A folder that was written to after the restore was not replaced: that was a rehearsal, or a clone.
+    fn is_heir_of(&self, earlier: &Self) -> bool {
+        let (own, its) = (&self.origin, &earlier.origin);
+        let is_its_broker = |member: &Option<BackupOrigin>| match (member, &its.cluster) {
+            (Some(a), Some(b)) => a.cluster == b.cluster && a.broker == b.broker,
+            (None, None) => !own.authority.is_empty() && own.authority == its.authority,
+            _ => false,
+        };
+        let restored = own
+            .restored
+            .as_ref()
+            .filter(|restored| is_its_broker(&restored.member))
+            .map(|restored| restored.at_ms);
+        let is_restored = own
+            .replaces
+            .get(&earlier.id)
+            .copied()
+            .max(restored)
+            .is_some_and(|at_ms| earlier.made_ms < at_ms);
+
+        // A broker begins a new folder when its disk has lost something.
+        let has_moved_on =
+            is_its_broker(&own.cluster) && own.host == its.host && own.dir == its.dir;
+        earlier.made_ms < self.made_ms && (is_restored || has_moved_on)
+    }
+
     fn cluster(&self) -> Option<&str> {
         self.origin.cluster.as_ref().map(|member| member.cluster.as_str())
     }

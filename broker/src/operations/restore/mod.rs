@@ -33,7 +33,7 @@ pub(crate) fn restore_if_asked(config: &BrokerConfig) -> io::Result<()> {
     let dir = &config.dir;
     let has_data = ["store", RAFT_FILE].iter().any(|name| dir.join(name).exists());
     if has_data && !dir.join(backup::DOWNLOAD).exists() {
-        if !dir.join(folders::REPLACED_FILE).exists() {
+        if backup::RestoreRecord::of(dir).is_none() {
             log::warn!("--restore has no effect, because {} is not empty", dir.display());
         }
         return Ok(());

@@ -4,6 +4,8 @@ use crate::http::body::PlainText;
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::operations::OperationServices;
+use crate::storage::state_dir::LOST_STORE_FILE;
+use crate::system::soundness::BrokerFault;
 
 pub(super) fn resume(call: &ServiceCall<'_, OperationServices>) -> Result<PlainText, ServiceError> {
     call.services.health.expiry.resume().map(PlainText)
@@ -12,14 +14,23 @@ pub(super) fn resume(call: &ServiceCall<'_, OperationServices>) -> Result<PlainT
 pub(super) fn forget_losses(
     call: &ServiceCall<'_, OperationServices>,
 ) -> Result<PlainText, ServiceError> {
-    let store = &call.services.health.store;
+    let health = &call.services.health;
+    let store = &health.store;
+    let has_lost_store =
+        std::fs::remove_file(call.services.cluster.config.dir.join(LOST_STORE_FILE)).is_ok();
+    health.peers.soundness.set(BrokerFault::LostStore, false);
     let forgotten = store.forget_missing_segments().map_err(ServiceError::unavailable)?;
+    let others = match (has_lost_store, health.missing_log_segments().is_empty()) {
+        (true, _) => " Nor do they warn of the lost directory.",
+        (_, false) => " They warn of missing segments of logs until those expire.",
+        _ => "",
+    };
     match store.missing_segments().first() {
         Some(name) => Err(ServiceError::conflict(format!(
             "the file {name} exists, but was not read at the start: restart the broker, or delete the file to give it up"
         ))),
-        None => {
-            Ok(PlainText(format!("Missing segments that queries no longer warn of: {forgotten}.")))
-        }
+        None => Ok(PlainText(format!(
+            "Missing segments that queries no longer warn of: {forgotten}.{others}"
+        ))),
     }
 }

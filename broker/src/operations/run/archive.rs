@@ -138,6 +138,7 @@ impl ArchiveLoop {
             cluster: moment.cluster,
             members: moment.members,
             authority: authority_id(&self.parts.plane.authority()),
+            restored: backup::RestoreRecord::of(&self.parts.config.dir),
             replaces: replaced_folders(&self.parts.config.dir),
         })?;
         let paths = backup::list_files(&root)?;

@@ -7,7 +7,7 @@ use crate::api::control;
 use crate::api::dashboard::{self, GRANT_PATH};
 use crate::api::dispatch::{answer_broker, answer_http, answer_owner};
 use crate::api::services::Services;
-use crate::copies::{COPY_PATH, ROOM_PATH, SHORTFALL_PATH};
+use crate::copies::{COPY_PATH, MARKS_PATH, ROOM_PATH, SHORTFALL_PATH};
 use crate::forwarding::WINDOW_PATH;
 use crate::http::log_paths::LogRequestKind;
 use crate::http::requester::Requester;
@@ -148,9 +148,8 @@ impl RequestPools {
                 // A broker whose threads are all busy is still alive.
                 PING_PATH => return sessions.answer(*stream, response::bytes(200, [])),
                 // Behind slow queries, this broker would lose its scrape targets.
-                TARGET_IDS_PATH | WINDOW_PATH | COPY_PATH | ROOM_PATH | SHORTFALL_PATH => {
-                    (&self.copies, *stream)
-                }
+                TARGET_IDS_PATH | WINDOW_PATH | COPY_PATH | ROOM_PATH | SHORTFALL_PATH
+                | MARKS_PATH => (&self.copies, *stream),
                 PEER_WRITE_PATH | PEER_DELTAS_PATH => (&self.writes_of_brokers, *stream),
                 PEER_PUSH_PATH | PEER_PUSH_KEYS_PATH => (&self.logs.pushes_of_brokers, *stream),
                 FORWARD_PATH => (&self.forwarded, *stream),

@@ -79,6 +79,23 @@ impl HttpClient {
         self.send(&format!("POST {}", full_path(path)), &[FORM], encode_form(params).as_bytes())
     }
 
+    /// Has this very broker store lines. A Loki stream would go to its owner, but a document without an id has none.
+    pub(crate) fn store_here(
+        &self,
+        labels: &Value,
+        time_ms: i64,
+        lines: &[impl AsRef<str>],
+    ) -> HttpAnswer {
+        let document = |line: &str| {
+            let mut fields = labels.clone();
+            (fields["@timestamp"], fields["message"]) = (time_ms.into(), line.into());
+            format!("{{\"create\":{{}}}}\n{fields}\n")
+        };
+        let body: Vec<String> = lines.iter().map(|line| document(line.as_ref())).collect();
+        let headers = ["Content-Type: application/x-ndjson"];
+        self.send("POST /elasticsearch/_bulk?label_fields=team", &headers, body.concat().as_bytes())
+    }
+
     pub(crate) fn post_json(&self, path: &str, body: &Value) -> HttpAnswer {
         let request = format!("POST {}", full_path(path));
         self.send(&request, &["Content-Type: application/json"], body.to_string().as_bytes())

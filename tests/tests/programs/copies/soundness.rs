@@ -54,6 +54,56 @@ fn an_old_disk_without_a_copy_catches_up_and_its_loss_is_shown_for_good() {
     assert!(later.writers.iter().all(|writer| writer.missing(&site.http[0]).is_empty()));
 }
 
+/// The replicated log stands still meanwhile, so only what the others have seen of its writes can show it.
+#[test]
+fn the_snapshot_of_a_running_broker_is_noticed_in_a_quiet_cluster() {
+    let mut site = CopySite::start("running", ["copies=1"; 3]);
+    let work = Folder::new("running");
+    let at = site.cluster.leader();
+    let (dir, snapshot) = (site.cluster.dir(at), format!("{}/dir", work.text()));
+    site.cluster.signal(at, Signal::SIGSTOP);
+    assert!(Command::new("cp").args(["-a", &dir, &snapshot]).status().unwrap().success());
+    site.cluster.signal(at, Signal::SIGCONT);
+    site.stream_of(at);
+    pause(2000);
+
+    site.cluster.lose(at);
+    fs::rename(snapshot, dir).unwrap();
+    site.cluster.restart(at);
+    wait("all brokers warn", PATIENCE_S, || {
+        (0..3).flat_map(|at| site.warnings(at)).all(|text| text.contains("lost with broker"))
+    });
+}
+
+#[test]
+fn a_broker_that_was_removed_during_a_pause_refuses_the_writes_that_have_waited() {
+    let site = CopySite::start("paused", ["copies=1"; 3]);
+    site.cluster.signal(2, Signal::SIGSTOP);
+    site.await_text(0, "cluster remove 3 --force", "no longer a member");
+    std::thread::scope(|scope| {
+        let writes = [(); 6].map(|()| scope.spawn(|| Acknowledged::new().send(&site.http[2])));
+        pause(2000);
+        site.cluster.signal(2, Signal::SIGCONT);
+        assert_eq!(writes.map(|it| it.join().unwrap()), [[false; 2]; 6]);
+    });
+}
+
+#[test]
+fn a_broker_by_itself_notices_that_a_whole_store_is_gone() {
+    let mut site = crate::archive::start("", |_| {});
+    for name in ["store", "logs"] {
+        Acknowledged::new().send_to_each(&site.http);
+        site.cluster.stop();
+        fs::remove_dir_all(format!("{}/{name}", site.cluster.dir(0))).unwrap();
+        site.cluster.restart(0);
+        site.cluster.kill(0);
+        site.cluster.restart(0);
+        assert!(site.warnings(0).iter().all(|text| text.contains("has lost its directory")));
+        site.command(0, "store forget-losses");
+        assert_eq!(site.warnings(0), ["", ""]);
+    }
+}
+
 #[test]
 fn a_drained_and_a_removed_broker_refuse_writes_and_are_not_ready() {
     let mut site = CopySite::start("left", ["copies=1"; 3]);
@@ -66,7 +116,11 @@ fn a_drained_and_a_removed_broker_refuse_writes_and_are_not_ready() {
     site.cluster.restart(2);
     assert_eq!(sent.send(&site.http[2]), [false; 2]);
     assert!(readiness(&site, 2).starts_with("503"));
-    assert!(site.warnings(2).iter().all(|text| text.contains("no longer a member")));
+    assert!(
+        site.warnings(2).iter().all(|text| text.contains("no longer a member")),
+        "{:?}",
+        site.warnings(2)
+    );
     site.assert_has(0, &sent);
 
     // It is down while it is removed, so only the others can tell it.

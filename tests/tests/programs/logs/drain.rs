@@ -35,6 +35,7 @@ fn a_drain_waits_for_a_segment_of_samples_that_cannot_be_opened() {
 
     begin_drain(&receiver, &leaver, "delete the file");
     std::fs::remove_file(segment).unwrap();
+    strobe(&leaver, &["store", "forget-losses"]);
     wait_until_left(&receiver, &leaver);
 }
 

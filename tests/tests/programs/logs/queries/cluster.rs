@@ -1,18 +1,23 @@
 //! Any broker answers for all, and says which one it could not ask.
 
-use super::{ALL, TailSocket, loki_url, push_now, texts};
-use crate::access::client::{PATIENCE_S, repeat};
+use super::{ALL, TailSocket, loki_url, push_here, texts};
+use crate::access::client::{HttpClient, PATIENCE_S, repeat};
 use crate::access::support::TestStrobe;
+use crate::support::redis::now_ms;
 use nix::sys::signal::Signal;
+use serde_json::json;
 use strobe_tests::wait;
 
 #[test]
 fn a_stopped_broker_is_named_and_a_tail_catches_up_with_it() {
+    let push = |http: &HttpClient, lines: &[&str]| {
+        push_here(http, &json!({"service_name": "app"}), now_ms() * 1_000_000, lines)
+    };
     let mut all = TestStrobe::start_cluster("log-queries", &[]);
     let key = all[0].create_key("admin", "administrator", "");
     let clients = all.each_ref().map(|strobe| strobe.with_key(&key));
     for (index, http) in clients.iter().enumerate() {
-        push_now(http, "app", &[format!("at {}", index + 1)]);
+        push(http, &[&format!("at {}", index + 1)]);
     }
 
     let url = loki_url("query_range", &[("query", ALL), ("direction", "forward")]);
@@ -32,11 +37,11 @@ fn a_stopped_broker_is_named_and_a_tail_catches_up_with_it() {
     let warning = format!("broker 3 ({}) is not ", all[2].quic);
     assert!(answer["warnings"].to_string().contains(&warning), "{answer}");
     while !tail.message().unwrap()["warnings"].to_string().contains(&warning) {}
-    push_now(&clients[1], "app", &["meanwhile"]);
+    push(&clients[1], &["meanwhile"]);
     assert_eq!(tail.lines(1), ["meanwhile"]);
 
     all[2].broker.signal(Signal::SIGCONT);
-    push_now(&clients[2], "app", &["resumed"]);
+    push(&clients[2], &["resumed"]);
     assert_eq!(tail.lines(1), ["resumed"]);
 
     // A broker that misses a deletion fetches it when it is back.

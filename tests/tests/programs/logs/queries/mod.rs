@@ -44,6 +44,10 @@ fn push(http: &HttpClient, stream: &Value, time_ns: i64, lines: &[impl AsRef<str
     until_available(|| http.post_json("/loki/api/v1/push", &body));
 }
 
+fn push_here(http: &HttpClient, stream: &Value, time_ns: i64, lines: &[impl AsRef<str>]) {
+    until_available(|| http.store_here(stream, time_ns / 1_000_000, lines));
+}
+
 fn push_now(http: &HttpClient, service: &str, lines: &[impl AsRef<str>]) {
     push(http, &json!({ "service_name": service }), now_ms() * 1_000_000, lines);
 }

@@ -1,6 +1,8 @@
 //! Patterns, top lists, and the series that count lines.
 
-use super::{ALL, SECOND_NS, logs_command, loki_url, push, push_now, seconds_ago_ns, start_open};
+use super::{
+    ALL, SECOND_NS, logs_command, loki_url, push, push_here, push_now, seconds_ago_ns, start_open,
+};
 use crate::access::client::{HttpClient, PATIENCE_S, encode_form};
 use crate::access::support::TestStrobe;
 use serde_json::{Value, json};
@@ -98,14 +100,14 @@ fn a_cluster_shares_its_patterns_and_a_drain_counts_nothing_twice() {
     let clients = all.each_ref().map(|strobe| strobe.with_key(&admin));
     let shop = json!({ "service_name": "shop", "team": "shop" });
 
-    push(&clients[2], &shop, seconds_ago_ns(3), &requests(20));
+    push_here(&clients[2], &shop, seconds_ago_ns(3), &requests(20));
     wait("the others learn", PATIENCE_S, || {
         let is_taught = |http: &HttpClient| {
             !http.get("/metrics").text.contains("log_analysis_pattern_bytes 0\n")
         };
         clients.iter().all(is_taught)
     });
-    push(&clients[1], &shop, seconds_ago_ns(2), &[&requests(1)[0], FAILURE]);
+    push_here(&clients[1], &shop, seconds_ago_ns(2), &[&requests(1)[0], FAILURE]);
     wait_for_series(&clients[0], r#"strobe_log_new_pattern{broker="2"}"#);
     assert_eq!(promql(&clients[0], "strobe_log_new_pattern").len(), 1);
     wait_for_series(&clients[0], "sum(strobe_log_pattern_lines_total) == 22");
@@ -126,7 +128,7 @@ fn a_cluster_shares_its_patterns_and_a_drain_counts_nothing_twice() {
         stored(&clients[0]) + stored(&clients[1]) == 22
     });
     for (http, lines) in clients.iter().zip([7, 9]) {
-        push(http, &shop, seconds_ago_ns(0), &requests(7));
+        push_here(http, &shop, seconds_ago_ns(0), &requests(7));
         wait_for_analysis(http, lines);
     }
     assert_eq!(clients[0].json("logs/top?field=service_name")["lines"], 36);

@@ -171,8 +171,16 @@ fn the_survivors_of_a_cluster_recover_the_streams_of_that_class() {
     };
     let mut cluster = Cluster::made_of((0..3).map(start).collect());
 
+    let store = |service: &str, line: &str| {
+        let labels = serde_json::json!({ "service_name": service });
+        let http = crate::access::client::HttpClient::new(&addresses[2]);
+        wait_for("it is stored", || {
+            http.store_here(&labels, crate::support::redis::now_ms(), &[line]).status == 200
+        });
+    };
+
     // This line is stored before its class changes, and copied afterwards.
-    push(&addresses[2], &lines_body("shop", &["early"]));
+    store("shop", "early");
     let folder = Folder::new("log-copy-cluster");
     let file = format!("{}/fleet.toml", folder.text());
     std::fs::write(&file, "[label.\"service_name=shop\".broker]\ndurability = \"wal+redis\"\n")
@@ -184,8 +192,8 @@ fn the_survivors_of_a_cluster_recover_the_streams_of_that_class() {
         |cluster: &Cluster| cluster.metric(2, "strobe_broker_redis_log_copied_lines_total");
     wait_for("the class is in force", || copied(&cluster) == Some(1));
 
-    push(&addresses[2], &lines_body("other", &["class wal"]));
-    push(&addresses[2], &lines_body("shop", &["late"]));
+    store("other", "class wal");
+    store("shop", "late");
     cluster.lose(2);
     for at in 0..2 {
         let query = range_query(r#"{service_name=~".+"}"#, 0);

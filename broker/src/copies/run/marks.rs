@@ -1,0 +1,91 @@
+//! Asks the other brokers what they have [witnessed](crate::copies::witness), and keeps them up to date.
+
+use crate::copies::service::{CopyService, wal_ends};
+use crate::copies::witness::{MARKS_PATH, MarkReport};
+use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::threads::lock;
+use std::collections::BTreeMap;
+use std::fs;
+use std::time::Instant;
+use strobe_archive::RunMark;
+
+/// What the thread that reports has done last.
+pub(super) struct MarkReporter {
+    reported: Option<RunMark>,
+    reported_at: Instant,
+    saved: BTreeMap<u64, RunMark>,
+    saved_at: Instant,
+}
+
+impl CopyService {
+    /// Returns what each member that has answered knew of this broker.
+    pub(in crate::copies) fn exchange_marks(
+        &self,
+        mark: Option<RunMark>,
+    ) -> BTreeMap<u64, Option<RunMark>> {
+        let view = self.view();
+        let body =
+            serde_json::to_vec(&MarkReport { broker: view.me, mark }).expect("it has no map");
+        let members = self.parts.peers.members().into_keys().filter(|id| view.is_up(*id));
+
+        let asked_at = monotonic();
+        let is_awaited = |_| elapsed_ms(asked_at) < WAIT_MS_MAX && !self.is_stopping();
+        let answers = self.parts.peers.ask_each(
+            MARKS_PATH,
+            members.map(|id| (id, body.clone())),
+            || {},
+            is_awaited,
+        );
+
+        // An earlier version has no such route, and knows nothing.
+        let answers = answers
+            .into_iter()
+            .filter_map(|(id, answer)| Some((id, answer.filter(|it| it.status < 500)?)));
+        answers.map(|(id, answer)| (id, serde_json::from_slice(&answer.body).ok())).collect()
+    }
+}
+
+impl MarkReporter {
+    pub(super) fn new() -> Self {
+        Self {
+            reported: None,
+            reported_at: monotonic(),
+            saved: BTreeMap::new(),
+            saved_at: monotonic(),
+        }
+    }
+
+    pub(super) fn turn(&mut self, service: &CopyService) {
+        let mark = service
+            .witness
+            .own_run
+            .get()
+            .map(|&run| RunMark { run, ends: wal_ends(&service.parts) });
+        if mark.is_some()
+            && elapsed_ms(self.reported_at)
+                >= if mark == self.reported { REPEAT_EVERY_MS } else { REPORT_EVERY_MS }
+        {
+            self.reported_at = monotonic();
+            service.exchange_marks(mark);
+            self.reported = mark;
+        }
+
+        // A mark that is lost or old only proves less, so the file is not synced.
+        if elapsed_ms(self.saved_at) >= REPEAT_EVERY_MS {
+            self.saved_at = monotonic();
+            let seen = lock(&service.witness.seen).clone();
+            if seen != self.saved {
+                drop(fs::write(
+                    &service.witness.path,
+                    serde_json::to_vec(&seen).expect("its keys are numbers"),
+                ));
+                self.saved = seen;
+            }
+        }
+    }
+}
+
+const REPORT_EVERY_MS: u64 = 300;
+/// For a member that was away.
+const REPEAT_EVERY_MS: u64 = 10_000;
+const WAIT_MS_MAX: u64 = 1_000;
