@@ -7,7 +7,12 @@ import { until } from "./strobe-kit.mjs";
 const LINE_PIXELS_MIN = 100;
 
 export async function chartsLoaded(page) {
-  await page.waitForSelector(".card canvas");
+  // A chart is drawn only near the screen, and on a phone the summary fills that.
+  await page.waitForFunction(() => {
+    const first = document.querySelector(".card");
+    if (first?.getBoundingClientRect().top > innerHeight) first.scrollIntoView({ block: "nearest" });
+    return document.querySelector(".card canvas");
+  });
   await page.waitForFunction(() => !document.querySelector(".card[data-busy]"));
 }
 

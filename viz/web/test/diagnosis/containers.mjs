@@ -45,3 +45,22 @@ test("the fleet's containers have their limits and throttling, and lead to their
   };
   await visit("#/", act, { axe: true });
 });
+
+test("a fleet with too many containers lists those of some hosts", async () => {
+  await writeContainers();
+
+  // So many real ones would take long to write, so only their count is replaced.
+  const result = [{ metric: { strobe_figure: "0" }, values: [[0, "20000"]] }];
+  const countsAll = ({ searchParams }) => searchParams.get("query")?.includes('count(container_last_seen{instance!=""');
+  const prepare = (page) => page.route(countsAll, (route) => route.fulfill({ json: { data: { result } } }));
+  const act = async (page) => {
+    await page.getByText("20,000 containers are too many to list").waitFor();
+    await page.getByLabel("Host name contains").fill("web");
+    const rows = await readTable(page.getByRole("table", { name: "Containers" }));
+    assert.deepEqual(
+      rows.map(({ name }) => name),
+      ["api"],
+    );
+  };
+  await visit("#/containers", act, { prepare });
+});

@@ -1,4 +1,4 @@
-// The server, the browser and the helpers that the tests of diagnosing a problem share.
+// The server, the browser and the functions that the tests of diagnosing a problem share.
 //
 // The agent of `HOST` has only just started, so its past is free: each test writes its own there.
 

@@ -23,7 +23,8 @@ import {
 } from "./kit.mjs";
 
 test("a host's first screen has its figures and what uses the most of each, and empty charts take a line", async () => {
-  const toMs = PAST_MS - 6 * HOUR_MS;
+  // Other tests look at the day before `PAST_MS`.
+  const toMs = PAST_MS - 26 * HOUR_MS;
   const series = seriesOver({ toMs, seconds: 360, intervalS: 1 });
   const gauge = (name, value, labels) => series(name, labels, () => value);
   const counter = (name, rate, labels) => series(name, labels, (second) => rate * (1000 + second));

@@ -94,8 +94,14 @@ export class FleetStore {
   }
 
   /** Sets the hosts that have no agent, of which the live stream knows nothing. */
-  replaceScraped(hosts: LiveHost[]): void {
+  replaceScraped(found: LiveHost[]): void {
     const before = this.scrapedIds;
+    if (found.length + before.size === 0) return;
+
+    // A new agent is in the live stream before it is in the list of hosts, so it may have been taken for one of these.
+    const agents = [...this.entries].filter(([id]) => !before.has(id));
+    const agentNames = new Set(agents.map(([, { host }]) => host.peek().instance));
+    const hosts = found.filter(({ instance }) => !agentNames.has(instance));
     this.scrapedIds = new Set(hosts.map(({ id }) => id));
     const gone = [...before].filter((id) => !this.scrapedIds.has(id));
 

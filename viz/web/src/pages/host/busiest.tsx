@@ -71,7 +71,7 @@ export function ConsumerCard({ kind, instance, hasAgent, query: { data, error } 
       name={kind}
       labelledBy={id}
       plural={plural}
-      columns={columnsOf(kind, data.named)}
+      columns={columnsOf(kind, data.named.concat(data.others ?? []))}
       defaultSort="cpu"
       rows={data.named}
       keyOf={({ name }) => name}

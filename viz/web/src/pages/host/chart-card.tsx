@@ -44,6 +44,9 @@ export function ChartCard({ spec, isBusy, ...chart }: ChartCardProps): VNode {
 /** The highest value of the bands that a chart draws, or null if it has none. */
 function peakOf({ mode }: CardSpec, { data, bands }: Pick<TimeSeriesProps, "data" | "bands">): number | null {
   const banded = mode === "stacked" ? data?.lines.slice(0, 1) : data?.lines;
-  const highs = banded?.flatMap(({ name }) => bands?.get(name)?.highs ?? []) ?? [];
+  const lines = banded?.filter(({ name }) => bands?.has(name)) ?? [];
+
+  // A live line is ahead of its band.
+  const highs = lines.flatMap(({ name, values }) => bands!.get(name)!.highs.concat(values.at(-1) ?? []));
   return highs.length > 0 ? highs.reduce((a, b) => Math.max(a, b)) : null;
 }

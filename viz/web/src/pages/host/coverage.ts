@@ -8,6 +8,7 @@ import { queryFiguresAt } from "../../api/figures";
 import type { QueryRange } from "../../api/promql";
 import { coarsestRollup } from "../../api/promql-results";
 import type { TimeWindow } from "../../app/time-window";
+import { duration } from "../../ui/format";
 import { shortTime } from "../../ui/text";
 
 export interface Coverage extends TimeWindow {
@@ -60,7 +61,7 @@ export function assumedCoverage(window: TimeWindow): Coverage {
 
 /** A sentence for a table whose figures are not over the whole time range. Otherwise the empty text. */
 export function describePartial({ from, to, isPartial }: Coverage): string {
-  return isPartial ? `There are samples only from ${shortTime(from + 1)} to ${shortTime(to)}.` : "";
+  return isPartial ? `The samples cover only ${duration(to - from)}, up to ${shortTime(to)}.` : "";
 }
 
 /** The range selector, such as `[30000ms]`, for a figure over all of the coverage. */

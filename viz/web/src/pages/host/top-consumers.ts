@@ -3,14 +3,14 @@
 import { format, percent } from "../../ui/format";
 import { highest } from "../../ui/ranked/ranking";
 import { consumerTitle } from "./busiest";
-import type { Consumer, ConsumerKind } from "./consumers";
+import type { Consumer, ConsumerKind, Consumers } from "./consumers";
 import { type ContainerUsage, containerKey } from "./container-usage";
 import type { HostUsage } from "./use-usage";
 
 export interface TopConsumer {
   title: string;
   amount: string;
-  /** The name of its table, and the key of its row there. Absent for a device. */
+  /** The name of its table, and the key of its row there. Absent if it has none, as for a device. */
   row?: { table: string; key: string };
 }
 
@@ -27,14 +27,28 @@ export function topConsumers(usage: HostUsage): Record<"cpu" | "memory" | "disk"
   const cpu = (row: Consumer | ContainerUsage) => row.cpu;
   const peak = (row: Consumer) => row.memoryPeak;
   const disk = (row: Consumer) => row.disk;
-  const cores = (value: number) => `${percent(value)} of a core`;
   const bytes = (value: number) => format(value, "bytes");
   const atPeak = (value: number) => `${bytes(value)} at its peak`;
   const rate = (value: number) => format(value, "bytes/s");
   return {
-    cpu: topOf("process", cpu, cores) ?? topContainer(cpu, cores) ?? topOf("cgroup", cpu, cores),
+    cpu:
+      unnamedCpu(usage.process.data) ??
+      topOf("process", cpu, cores) ??
+      topContainer(cpu, cores) ??
+      topOf("cgroup", cpu, cores),
     memory: topOf("process", peak, atPeak) ?? topContainer((row) => row.memory, bytes) ?? topOf("cgroup", peak, atPeak),
     disk: topOf("process", disk, rate) ?? topOf("cgroup", disk, rate),
     network: topContainer((row) => row.network, rate),
   };
+}
+
+/** The agent names no process that lives only for seconds, as in a build. Then the top one by name is not to blame. */
+function unnamedCpu(processes: Consumers | null | undefined): TopConsumer | undefined {
+  const unnamed = processes?.others?.cpu ?? 0;
+  const named = processes?.named.reduce((sum, { cpu }) => sum + (cpu ?? 0), 0) ?? 0;
+  return unnamed > named ? { title: "Brief or small processes", amount: cores(unnamed) } : undefined;
+}
+
+function cores(value: number): string {
+  return `${percent(value)} of a core`;
 }

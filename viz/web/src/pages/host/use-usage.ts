@@ -16,6 +16,8 @@ export interface HostUsage {
 }
 
 const REFRESH_MS_MIN = 10_000;
+/** A new host must not go for long without its tables. */
+const REFRESH_MS_MAX = 30_000;
 /** An average over a long window changes slowly, and is expensive. */
 const REFRESH_SHARE = 1 / 500;
 
@@ -35,7 +37,7 @@ function useTable<T>(
   selection: TimeSelection,
   load: (window: TimeWindow, signal: AbortSignal) => Promise<T>,
 ): QueryResult<T> {
-  const everyMs = Math.max(REFRESH_MS_MIN, rangeMs(selection.range)! * REFRESH_SHARE);
+  const everyMs = Math.min(REFRESH_MS_MAX, Math.max(REFRESH_MS_MIN, rangeMs(selection.range)! * REFRESH_SHARE));
   return useQuery((signal) => load(currentWindow(selection), signal), [instance, selectionKey(selection)], {
     everyMs: selection.fixed ? undefined : everyMs,
     retryMs: REFRESH_MS_MIN,
