@@ -1,9 +1,13 @@
 // The cluster page, first of a single broker, then of three of which one is down. Build the program first.
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { checkAccessibility, launch, visitPage } from "./browser-kit.mjs";
 import { startCluster } from "./cluster-kit.mjs";
+import { load } from "./load.mjs";
 import { until } from "./strobe-kit.mjs";
+
+const { format } = await load("ui/format");
 
 let cluster;
 let kit;
@@ -22,12 +26,37 @@ const visit = (path, act, options) => visitPage(kit.browser, path, act, { at: cl
 const statesAre = (page, states) =>
   until(`brokers are ${states}`, async () => `${await page.locator(".broker .badge").allTextContents()}` === states);
 
+const figure = (page, name) => page.locator(`.figures div:has(dt:text-is("${name}")) dd`).first();
+
 test("a single broker is shown as such", () =>
   visit("#/cluster", async (page) => {
     await page.getByText("Single broker, no failover").waitFor();
     await statesAre(page, "up");
     assert.equal(await page.locator(".shards").isVisible(), false);
     await checkAccessibility(page, ".broker");
+  }));
+
+test("the page leads with disk use, copies, and the last snapshot and backup", () =>
+  visit("#/cluster", async (page) => {
+    const [broker] = cluster.brokers;
+    for (const [name, text] of Object.entries({ Copies: "1", "Last snapshot": "none", "Last backup": "none" }))
+      assert.equal(await figure(page, name).textContent(), text);
+
+    // The store grows meanwhile, so the page is compared with the response that it has shown.
+    await until("the size is that of the segments and the WAL", async () => {
+      const { vitals } = (await (await page.waitForResponse(/v1\/cluster$/)).json()).members[0];
+      const size = format(vitals.segment_bytes + vitals.wal_bytes, "bytes");
+      const shown = figure(page, "Disk use").getByText(size, { exact: true });
+      return shown.waitFor({ timeout: 1000 }).then(
+        () => true,
+        () => false,
+      );
+    });
+
+    await broker.command("backup", join(broker.state, "../backup"));
+    await figure(page, "Last backup")
+      .getByText(/^(now|\d+ s ago)$/)
+      .waitFor();
   }));
 
 test("the page shows brokers, shards and problems, and recovers from a network failure", async () => {
@@ -41,9 +70,10 @@ test("the page shows brokers, shards and problems, and recovers from a network f
     assert.match(await finding.getByRole("link").getAttribute("href"), /runbook\?name=broker-down$/);
     assert.equal(await page.locator(".shards i").count(), 256);
     await statesAre(page, "up,up,down");
+    await figure(page, "Copies").getByText("incomplete").waitFor();
 
     // Rates need two responses.
-    await page.locator(".figures", { hasText: /\/s/ }).waitFor();
+    await page.locator(".cluster-traffic", { hasText: /\/s/ }).waitFor();
     const first = page.locator(".broker").first();
     await first.filter({ hasText: /CPU[0-9.]+ % of a coreMemory[0-9.]+ MiB/ }).waitFor();
 

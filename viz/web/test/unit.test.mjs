@@ -8,11 +8,13 @@ const terms = await load("pages/host/terms");
 const charts = await load("pages/host/chart-specs");
 const bursts = await load("pages/host/burst-charts");
 const consumers = await load("pages/host/consumers");
+const { topConsumers } = await load("pages/host/top-consumers");
 const ranking = await load("ui/ranked/ranking");
 const attention = await load("pages/fleet/attention");
 const fleetSort = await load("pages/fleet/sort");
 const machines = await load("pages/fleet/machines");
 const brokers = await load("pages/fleet/brokers");
+const { summarizeStorage } = await load("pages/cluster/storage");
 const { FleetStore } = await load("pages/fleet/store");
 const format = await load("ui/format");
 
@@ -415,6 +417,15 @@ test("a sum of processes has what is known of each, and no peak", () => {
   assert.deepEqual([sum.cpu, sum.cpuTrend, sum.memory, sum.memoryPeak, sum.disk], [1.5, [2, 3, null], 12, null, null]);
 });
 
+test("no named process is blamed for the CPU that brief ones used", () => {
+  const topWith = (unnamed) => {
+    const process = { data: { named: [{ name: "make", pids: ["7"], cpu: 0.1 }], others: { cpu: unnamed } } };
+    return topConsumers({ process, cgroup: {}, containers: {} }).cpu.title;
+  };
+  assert.equal(topWith(0.05), "make (7)");
+  assert.equal(topWith(1.4), "Brief or small processes");
+});
+
 test("a ranked table sorts either way, with unknown values last and equal ones by name", () => {
   const rows = Object.entries({ a10: 1, b: null, a9: 1, c: 2 });
   const columns = [{ key: "value", sortValue: ([, value]) => value }, { key: "trend" }];
@@ -494,4 +505,25 @@ test("sparklines start from history and continue with live values", () => {
   const { cpu, network } = store.active(NO_INVENTORY)[0].trend.value;
   assert.deepEqual(cpu.slice(-4), [null, 0.25, 0.5, 0.75]);
   assert.deepEqual(network.slice(-4), [null, 15, null, 3]);
+});
+
+test("the cluster's raw samples, snapshots and backups reach as far as those of its worst broker", () => {
+  const member = (from_ms, has_expired, more) => ({
+    vitals: { segment_bytes: 10, wal_bytes: 1 },
+    raw_samples: { from_ms, has_expired },
+    copy: { is_complete: true },
+    ...more,
+  });
+  const first = member(100, true, { snapshot_ms: 900, backup_ms: 500 });
+  const second = member(200, true, { snapshot_ms: 800, backup_ms: null });
+  const joinedLate = member(700, false, { snapshot_ms: 950 });
+  assert.deepEqual(summarizeStorage([first, second, joinedLate]), {
+    sampleBytes: 33,
+    rawFromMs: 200,
+    hasRollupsOnly: true,
+    copies: { text: "2", isAtRisk: false },
+    snapshot: { atMs: 800, missingCount: 0 },
+    backup: { atMs: 500, missingCount: 2 },
+  });
+  assert.equal(summarizeStorage([member(100, false), joinedLate]).rawFromMs, 100);
 });

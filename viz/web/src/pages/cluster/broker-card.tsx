@@ -1,8 +1,9 @@
 // One broker: its state, its load, its storage and its hosts.
 
+import { now } from "../../api/clock";
 import type { BrokerVitals } from "../../api/generated";
 import { link } from "../../app/links";
-import { format, percent, span } from "../../ui/format";
+import { ago, duration, format, percent, span } from "../../ui/format";
 import { Figure } from "./figure";
 import type { MeasuredBroker, Member } from "./rates";
 
@@ -31,6 +32,20 @@ export function BrokerCard({ member, rates }: MeasuredBroker) {
         {vitals && `, ${vitals.version}`}
       </p>
       <dl class="vitals">
+        <Figure name="Segments">{vitals && format(vitals.segment_bytes, "bytes")}</Figure>
+        <Figure name="WAL">{vitals && `${format(vitals.wal_bytes, "bytes")}, ${vitals.in_flight} pending`}</Figure>
+        {copy && <Figure name="Own data, with logs">{format(copy.own_bytes, "bytes")}</Figure>}
+        {copy && (
+          <Figure name="Others' copies">{`${format(copy.held_bytes, "bytes")}, room for ${format(copy.room_bytes, "bytes")}`}</Figure>
+        )}
+        <Figure name="Raw samples">{member.raw_samples && duration(now() - member.raw_samples.from_ms)}</Figure>
+        {copy && !vitals?.redis && (
+          <Figure name="Second copy" tone={!copy.is_complete && "warn"}>
+            {copy.is_complete ? `on broker ${copy.partner}` : `${format(copy.single_bytes, "bytes")} missing`}
+          </Figure>
+        )}
+        {!isSingle && <Figure name="Last snapshot">{vitals && describeAge(member.snapshot_ms)}</Figure>}
+        {!isSingle && <Figure name="Last backup">{vitals && describeAge(member.backup_ms)}</Figure>}
         <Figure name="Hosts" tone={lost > 0 && "warn"}>
           {`${hostCount}${late ? `, ${late} late` : ""}${lost ? `, ${lost} lost` : ""}`}
         </Figure>
@@ -42,13 +57,6 @@ export function BrokerCard({ member, rates }: MeasuredBroker) {
         <Figure name="CPU">{rates && `${percent(rates.cores)} of a core`}</Figure>
         <Figure name="Memory">{vitals && format(vitals.memory_bytes, "bytes")}</Figure>
         {!isSingle && <Figure name="Shards">{member.shards}</Figure>}
-        <Figure name="WAL">{vitals && `${format(vitals.wal_bytes, "bytes")}, ${vitals.in_flight} pending`}</Figure>
-        <Figure name="Segments">{vitals && format(vitals.segment_bytes, "bytes")}</Figure>
-        {copy && !vitals?.redis && (
-          <Figure name="Second copy" tone={!copy.is_complete && "warn"}>
-            {copy.is_complete ? `on broker ${copy.partner}` : `${format(copy.single_bytes, "bytes")} missing`}
-          </Figure>
-        )}
         <Figure name="Redis" tone={vitals?.redis?.connected === false && "alarm"}>
           {vitals && describeRedis(vitals)}
         </Figure>
@@ -87,4 +95,8 @@ function describeRedis({ redis }: BrokerVitals): string {
   if (!redis) return "not used";
   if (!redis.connected) return "disconnected";
   return redis.lag_segments > 0 ? `${span(redis.lag_ms)} behind` : "up to date";
+}
+
+function describeAge(atMs: number | null): string {
+  return atMs ? ago(now() - atMs) : "none";
 }

@@ -1,21 +1,17 @@
-// The cluster page: the health of each broker, the owner of each shard, and any problems.
+// The cluster page: how safe the data is, any problems, the health of each broker, and the owner of each shard.
 
 import { useRef } from "preact/hooks";
 import { get } from "../../api/client";
-import type { ClusterOverview, SingleBrokerOverview } from "../../api/generated";
 import { useQuery } from "../../api/query";
 import { alertsLink } from "../../app/links";
-import { format } from "../../ui/format";
 import { sentence } from "../../ui/text";
-import { ACK_WARNING_MS, BrokerCard } from "./broker-card";
-import { Figure } from "./figure";
+import { BrokerCard } from "./broker-card";
 import { type MeasuredBroker, measureBrokers } from "./rates";
 import { ShardMap } from "./shard-map";
+import { type ClusterState, DataSummary, TrafficSummary } from "./summary";
 
 const POLLING = { everyMs: 2000 };
 const SINGLE_BROKER = "Single broker, no failover. No other broker has its data, or accepts samples while it is down.";
-
-type ClusterState = ClusterOverview | SingleBrokerOverview;
 
 interface ClusterProps {
   state: ClusterState;
@@ -54,49 +50,22 @@ function useCluster() {
 
 function describe(state: ClusterState): string {
   if (state.cluster === null) return SINGLE_BROKER;
-  return `ID ${state.cluster.slice(0, 8)}, commit index ${state.committed}, as reported by broker ${state.broker}`;
+  return `ID ${state.cluster.slice(0, 8)}, as reported by broker ${state.broker}`;
 }
 
 function ClusterDetails({ state, brokers }: ClusterProps) {
   return (
     <>
-      <Summary state={state} brokers={brokers} />
+      <DataSummary state={state} />
       <Findings state={state} />
       <div class="brokers">
         {brokers.map((broker) => (
           <BrokerCard key={broker.member.id} {...broker} />
         ))}
       </div>
+      {state.cluster !== null && <TrafficSummary state={state} brokers={brokers} />}
       {state.cluster !== null && <ShardMap owners={state.shards} members={state.members} />}
     </>
-  );
-}
-
-function Summary({ state, brokers }: ClusterProps) {
-  const { members } = state;
-  const isSingle = state.cluster === null;
-  const leader = members.find((member) => member.id !== null && member.leader);
-  const upCount = members.filter((member) => member.id === null || !member.down).length;
-  const sessions = members.map((member) => member.vitals?.sessions ?? 0);
-  const ackTimesMs = members.flatMap((member) => member.vitals?.ack_ms_p99 ?? []);
-  const frameRates = brokers.flatMap((broker) => broker.rates?.framesPerSecond ?? []);
-  const sum = (values: number[]) => values.reduce((total, value) => total + value, 0);
-
-  return (
-    <dl class="figures">
-      <Figure name="Brokers up" tone={upCount < members.length && "alarm"}>
-        {upCount} of {members.length}
-      </Figure>
-      <Figure name="Leader" tone={!isSingle && !leader && "alarm"}>
-        {isSingle ? "not needed" : leader ? `broker ${leader.id}` : "none"}
-      </Figure>
-      <Figure name="Term">{!isSingle && state.term}</Figure>
-      <Figure name="Agents">{sum(sessions)}</Figure>
-      <Figure name="Frames">{frameRates.length > 0 && format(sum(frameRates), "per second")}</Figure>
-      <Figure name="Slowest ack p99" tone={ackTimesMs.some((ms) => ms > ACK_WARNING_MS) && "warn"}>
-        {ackTimesMs.length > 0 && `${Math.max(...ackTimesMs)} ms`}
-      </Figure>
-    </dl>
   );
 }
 
