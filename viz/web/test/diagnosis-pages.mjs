@@ -7,3 +7,4 @@ import "./diagnosis/scraped-hosts.mjs";
 import "./diagnosis/overview.mjs";
 import "./diagnosis/containers.mjs";
 import "./diagnosis/storage.mjs";
+import "./diagnosis/dashboards.mjs";

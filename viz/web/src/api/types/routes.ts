@@ -6,7 +6,7 @@ export interface OtherRoutes {
   "GET /api/v1/query": { params: { query: string; time: number }; body: never; response: MatrixResponse };
   "GET /api/v1/query_range": RangeQuery;
   "POST /api/v1/query_range": RangeQuery;
-  "GET /api/v1/label/__name__/values": { params: NoParams; body: never; response: LabelValues };
+  "GET /api/v1/label/__name__/values": { params: Partial<SeriesSearch>; body: never; response: LabelValues };
   "GET /api/v1/label/instance/values": { params: SeriesSearch; body: never; response: LabelValues };
   "GET /api/v1/status/tsdb": { params: { limit: string; "match[]"?: string }; body: never; response: TsdbStatus };
   "GET /-/certificate": { params: NoParams; body: never; response: CertificateInfo };

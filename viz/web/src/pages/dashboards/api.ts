@@ -6,17 +6,25 @@ import { link } from "../../app/links";
 
 export type DashboardListing = Result<"GET", "/api/strobe/v1/dashboards">;
 export type SavedDashboard = Result<"GET", "/api/strobe/v1/dashboards/get">;
+export type DashboardSummary = DashboardListing["dashboards"][number];
 type SaveRequest = Body<"POST", "/api/strobe/v1/dashboards/save">;
 
 /** The version of Grafana's model that new dashboards are written in. */
 export const SCHEMA_VERSION = 39;
+/** Begins the uid of a dashboard that ships with Strobe. The broker is not asked for such a one. */
+export const BUILT_IN_PREFIX = "built-in:";
 
 export function listDashboards(signal: AbortSignal): Promise<DashboardListing> {
   return get("/api/strobe/v1/dashboards", {}, signal);
 }
 
 /** A null version is the current one. */
-export function loadDashboard(uid: string, version: number | null, signal?: AbortSignal): Promise<SavedDashboard> {
+export async function loadDashboard(
+  uid: string,
+  version: number | null,
+  signal?: AbortSignal,
+): Promise<SavedDashboard> {
+  if (isBuiltIn(uid)) return (await import("./built-in")).loadBuiltIn(uid);
   return get("/api/strobe/v1/dashboards/get", { uid, version }, signal);
 }
 
@@ -26,6 +34,10 @@ export function saveDashboard(body: SaveRequest): Promise<{ uid: string; version
 
 export function emptyDashboard(title: string) {
   return { title, schemaVersion: SCHEMA_VERSION, panels: [], time: { from: "now-15m", to: "now" }, refresh: "5s" };
+}
+
+export function isBuiltIn(uid: string): boolean {
+  return uid.startsWith(BUILT_IN_PREFIX);
 }
 
 export function hasStatus(error: unknown, status: number): boolean {

@@ -12,16 +12,15 @@ import { Page } from "../../ui/page";
 import { QueryView } from "../../ui/query-view";
 import { EmptyState, Notice, Tag } from "../../ui/status";
 import { joinFacts, sentence } from "../../ui/text";
-import { type DashboardListing, dashboardLink, listDashboards } from "./api";
+import { type DashboardListing, type DashboardSummary, dashboardLink, isBuiltIn, listDashboards } from "./api";
+import { listBuiltIn } from "./built-in";
 import { ImportDialog, NewDialog } from "./list/dialogs";
-
-type Summary = DashboardListing["dashboards"][number];
 
 const PAGE_SIZE = 200;
 const TAGS_MAX = 6;
 
 export default function DashboardsPage({ query }: PageProps): VNode {
-  const listing = useQuery(listDashboards, [], { everyMs: 10_000 });
+  const listing = useQuery(listAll, [], { everyMs: 10_000 });
   const folder = query.get("folder") ?? "";
   const actions = listing.data?.can_edit && (
     <Actions>
@@ -43,6 +42,17 @@ export default function DashboardsPage({ query }: PageProps): VNode {
       </QueryView>
     </Page>
   );
+}
+
+/** The stored dashboards are listed even if the search for the built-in ones fails. */
+async function listAll(signal: AbortSignal): Promise<DashboardListing> {
+  const [stored, builtIn] = await Promise.all([
+    listDashboards(signal),
+    listBuiltIn(signal).catch((error: Error) => error),
+  ]);
+  if (builtIn instanceof Error)
+    return { ...stored, errors: [...stored.errors, `Cannot list the built-in dashboards: ${builtIn.message}`] };
+  return { ...stored, dashboards: [...stored.dashboards, ...builtIn] };
 }
 
 function Folders({ listing, query }: { listing: DashboardListing; query: URLSearchParams }): VNode {
@@ -82,7 +92,7 @@ function Folders({ listing, query }: { listing: DashboardListing; query: URLSear
   );
 }
 
-function Entry({ uid, title, tags, updated_ms, updated_by, is_provisioned }: Summary): VNode {
+function Entry({ uid, title, tags, updated_ms, updated_by, is_provisioned }: DashboardSummary): VNode {
   return (
     <li class="entry">
       <div class="entry-title grow">
@@ -94,7 +104,7 @@ function Entry({ uid, title, tags, updated_ms, updated_by, is_provisioned }: Sum
         ))}
       </div>
       {is_provisioned ? (
-        <Tag tone="info">Provisioned</Tag>
+        !isBuiltIn(uid) && <Tag tone="info">Provisioned</Tag>
       ) : (
         <span class="hint">{joinFacts(updated_by, ago(now() - updated_ms))}</span>
       )}
@@ -102,7 +112,7 @@ function Entry({ uid, title, tags, updated_ms, updated_by, is_provisioned }: Sum
   );
 }
 
-function matches({ title, folder, tags }: Summary, query: URLSearchParams): boolean {
+function matches({ title, folder, tags }: DashboardSummary, query: URLSearchParams): boolean {
   const text = [title, folder, ...tags].join(" ").toLowerCase();
   const words = (query.get("q") ?? "").toLowerCase().split(/\s+/);
   const isInFolder = !query.has("folder") || `${folder}/`.startsWith(`${query.get("folder")}/`);

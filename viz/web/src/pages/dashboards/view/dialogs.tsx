@@ -11,7 +11,7 @@ import { moment } from "../../../ui/format";
 import { QueryView } from "../../../ui/query-view";
 import { joinFacts } from "../../../ui/text";
 import { toast } from "../../../ui/toast";
-import { dashboardLink, type SavedDashboard, saveDashboard } from "../api";
+import { dashboardLink, isBuiltIn, type SavedDashboard, saveDashboard } from "../api";
 import { FolderField } from "../folder-field";
 
 interface DialogProps {
@@ -56,7 +56,8 @@ function HistoryDialog({ saved: { uid, version: shown } }: DialogProps): VNode {
 }
 
 function CopyDialog({ saved, title }: DialogProps): VNode {
-  const { values, bind } = useFields({ title: `${title} (copy)`, folder: saved.folder });
+  const folder = isBuiltIn(saved.uid) ? "" : saved.folder;
+  const { values, bind } = useFields({ title: `${title} (copy)`, folder });
   const save = async () => {
     const dashboard = { ...(saved.dashboard as object), uid: undefined, title: values.title };
     location.hash = dashboardLink((await saveDashboard({ dashboard, folder: values.folder })).uid);

@@ -15,7 +15,7 @@ import { Menu } from "../../../ui/popover";
 import { Notice, Tag } from "../../../ui/status";
 import { errorSentence } from "../../../ui/text";
 import { toast } from "../../../ui/toast";
-import { listDashboards, loadDashboard, type SavedDashboard } from "../api";
+import { isBuiltIn, listDashboards, loadDashboard, type SavedDashboard } from "../api";
 import { queryWithVariables } from "./environment";
 import type { DashboardTime } from "./time";
 import { DashboardTimeControls } from "./time-controls";
@@ -43,7 +43,7 @@ export function Header({ saved, dashboard, time, variables, mode, onEdit }: Head
         <h1 tabIndex={-1} title={dashboard.title}>
           {dashboard.title || "Untitled"}
         </h1>
-        {saved.is_provisioned && mode === "view" && <Tag tone="quiet">Provisioned</Tag>}
+        {saved.is_provisioned && !isBuiltIn(saved.uid) && mode === "view" && <Tag tone="quiet">Provisioned</Tag>}
       </div>
       <div class="actions">
         <DashboardTimeControls time={time} />
