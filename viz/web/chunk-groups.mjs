@@ -9,7 +9,7 @@ import { build } from "esbuild";
 
 /** A module belongs to the first that matches. What the app imports statically also belongs to the first. */
 const GROUPS = [
-  /^src\/(api\/(alert-text|promql|quantities)|app\/(time-\w+|share)|dashboards\/(time-range|queries\/selectors)|ui\/(?!markdown-|safe-html|virtual-list)[\w-]+)\.tsx?$/,
+  /^src\/(api\/(alert-text|promql|quantities)|app\/(time-[\w-]+|calendar|share)|dashboards\/(time-range|queries\/selectors)|ui\/(?!markdown-|safe-html|virtual-list)[\w-]+)\.tsx?$/,
   /^src\/charts\/(plot\/|traces\/|subject)/,
   /^src\/(charts\/fields\/|dashboards\/(json|field-names|reducers|regex\/))/,
   /^src\/dashboards\/(queries|variables|transformations)\/(?!explain-empty)/,

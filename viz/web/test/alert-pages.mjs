@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { after, before, test } from "node:test";
-import { hostPath, launch, visitPage } from "./browser-kit.mjs";
+import { fillEditor, hostPath, launch, visitPage } from "./browser-kit.mjs";
 import { PATIENCE_MS, startStrobe, startWebhook, until } from "./strobe-kit.mjs";
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
@@ -19,6 +19,9 @@ const ALWAYS = {
 let kit;
 let webhook;
 let strobe;
+
+/** A query field is a text area only until its editor has loaded. */
+const queryIn = (scope) => scope.locator(".cm-content").textContent();
 
 before(async () => {
   webhook = await startWebhook();
@@ -206,7 +209,7 @@ test("a rule is rehearsed while it is typed, warns of its noise, and is saved, e
 
     await field(page, "Metric").selectOption("");
     await sees(page, "Enter a metric.");
-    await field(page, "Metric or expression").fill("queue_length");
+    await fillEditor(page, "queue_length");
     await field(page, "Recovery threshold").fill("80");
     await field(page, "Name").fill("QueueLong");
     await page.reload();
@@ -247,7 +250,7 @@ test("a check for noise that runs out of time says so, also on saving, and can b
       return route.continue({ postData: { ...asked, budget: asked.budget ? "1m" : "1ms" } });
     });
     await page.getByRole("radio", { name: "PromQL" }).check();
-    await field(page, "Expression").fill("queue_length > 500");
+    await fillEditor(page, "queue_length > 500");
     await field(page, "Name").fill("HardlyChecked");
     await rehearsed(page, "queue_length > 500");
     await sees(page, "The noise check ran out of time");
@@ -278,7 +281,7 @@ test("each kind of rule becomes an expression, and a mistake is explained", () =
       }
 
       await page.getByRole("radio", { name: "PromQL" }).check();
-      await field(page, "Expression").fill("nonesuch(up)");
+      await fillEditor(page, "nonesuch(up)");
       await page.locator(".rehearsal .notice[data-tone=alarm]", { hasText: "nonesuch" }).waitFor();
     },
     { tolerate: /status of 4/ },
@@ -291,10 +294,10 @@ test("a combination keeps its other conditions when one is removed, and survives
     const parts = page.locator(".part");
     await parts.nth(2).locator("select:focus").waitFor();
     await field(parts.nth(2), "Metric").selectOption("");
-    await field(page, "Metric or expression").fill("queue_length");
+    await fillEditor(page, "queue_length");
     await press(parts.first(), "Remove");
     assert.equal(await focused(page), "Add a condition");
-    assert.equal(await field(parts.nth(1), "Metric or expression").inputValue(), "queue_length");
+    assert.equal(await queryIn(parts.nth(1)), "queue_length");
     await rehearsed(page, /node_load1.*queue_length/s);
 
     await press(page, "Edit as YAML");

@@ -8,3 +8,4 @@ import "./diagnosis/overview.mjs";
 import "./diagnosis/containers.mjs";
 import "./diagnosis/storage.mjs";
 import "./diagnosis/dashboards.mjs";
+import "./diagnosis/editors.mjs";

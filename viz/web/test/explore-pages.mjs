@@ -237,7 +237,7 @@ test("Explore shows the API's numbers for a built query and for logs, and makes 
       }
 
       await page.getByRole("link", { name: "Create alert rule" }).first().click();
-      assert.equal(await page.getByLabel("Metric or expression").inputValue(), query);
+      assert.equal(await page.locator(".query-field .cm-content").textContent(), query);
     },
     { tolerate: INVALID_QUERY },
   ));

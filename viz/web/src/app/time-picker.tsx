@@ -6,12 +6,13 @@ import { now } from "../api/clock";
 import { parseTime } from "../dashboards/time-range";
 import { IconButton } from "../ui/button";
 import { FormDialog, openDialog } from "../ui/dialog";
-import { SelectField, TextField, useFields } from "../ui/field";
+import { SelectField, useFields } from "../ui/field";
 import { counted, moment } from "../ui/format";
 import { useIsPhone } from "../ui/phone";
 import { Menu } from "../ui/popover";
+import { CustomRangeDialog } from "./time-range-dialog";
 import { resolveTexts, type TimeTexts, windowTexts } from "./time-selection";
-import { BROWSER_ZONE, chooseZone, chosenZone, timeZone } from "./time-zone";
+import { BROWSER_ZONE, chooseZone, chosenZone } from "./time-zone";
 
 interface TimePickerProps {
   value: TimeTexts;
@@ -37,10 +38,11 @@ const MOVES = [
 export function TimePicker({ value, onChange }: TimePickerProps): VNode {
   const isPhone = useIsPhone();
   const moves = MOVES.map((move) => ({ ...move, onSelect: () => onChange(moved(value, move)) }));
+  const typed = { from: readable(value.from), to: readable(value.to) };
   const items = () => [
     ...PRESETS.map((preset) => ({ label: describe(preset), onSelect: () => onChange(preset) })),
     ...(isPhone ? moves : []),
-    { label: "Custom…", onSelect: () => openDialog(<CustomRangeDialog value={value} onChange={onChange} />) },
+    { label: "Custom…", onSelect: () => openDialog(<CustomRangeDialog initial={typed} onChange={onChange} />) },
     { label: "Time zone…", onSelect: () => openDialog(<TimeZoneDialog />) },
   ];
 
@@ -64,29 +66,6 @@ function moved(value: TimeTexts, { shift, scale }: (typeof MOVES)[number]): Time
   return windowTexts({ from: end - length * scale, to: end });
 }
 
-function CustomRangeDialog({ value, onChange }: TimePickerProps): VNode {
-  const { values, bind } = useFields({ from: readable(value.from), to: readable(value.to) });
-
-  // A date goes into the URL as milliseconds, so that a link means the same in every time zone.
-  const portable = (text: string) => {
-    const ms = parseTime(text, now());
-    if (ms === null) throw new Error(`“${text}” is not a time.`);
-    return text.includes("now") ? text.trim() : String(ms);
-  };
-  const submit = async () => {
-    const texts = { from: portable(values.from), to: portable(values.to) };
-    if (!resolveTexts(texts)) throw new Error("The start must be before the end.");
-    onChange(texts);
-  };
-  const help = `For example now-90m, now/w or 2026-01-31 14:00 (${timeZone.value}).`;
-  return (
-    <FormDialog title="Custom time range" verb="Show" onSubmit={submit}>
-      <TextField label="From" required help={help} {...bind("from")} />
-      <TextField label="To" required {...bind("to")} />
-    </FormDialog>
-  );
-}
-
 function TimeZoneDialog(): VNode {
   const { values, bind } = useFields({ zone: chosenZone.value });
   const zones = [BROWSER_ZONE, "UTC", ...Intl.supportedValuesOf("timeZone")];
@@ -108,6 +87,8 @@ export function describe({ from, to }: TimeTexts): string {
   const start = readable(from);
   const end = readable(to);
   const isOneDay = /^\d/.test(start) && start.slice(0, 11) === end.slice(0, 11);
+  const isWholeDays = start.endsWith(" 00:00:00") && end.endsWith(" 23:59:59");
+  if (isWholeDays) return isOneDay ? start.slice(0, 10) : `${start.slice(0, 10)} – ${end.slice(0, 10)}`;
   return `${start} – ${isOneDay ? end.slice(11) : end}`;
 }
 

@@ -1,9 +1,10 @@
 // The fields of one condition, by its kind.
 
 import { useState } from "preact/hooks";
-import { type Binding, bindFields, FieldRow, SelectField, TextArea, TextField } from "../../../ui/field";
+import { type Binding, bindFields, FieldRow, SelectField, TextField } from "../../../ui/field";
 import type { ConditionDraft } from "./draft";
 import { PRESETS } from "./presets";
+import { QueryField } from "./query-field";
 
 export const METRIC_LIST_ID = "metric-names";
 
@@ -69,11 +70,11 @@ export function ConditionFields({ condition, onChange }: ConditionProps) {
     case "firing":
       return <TextField label="Alert name" placeholder="HostLost" {...bind("firing")} />;
     default:
-      return <TextArea label="Expression" placeholder="node_load1 > 8" rows={4} code {...bind("expr")} />;
+      return <QueryField label="Expression" language="promql" placeholder="node_load1 > 8" {...bind("expr")} />;
   }
 }
 
-/** A choice of common metrics, and a text field for any other. */
+/** A choice of common metrics, and a query field for any other. */
 function MetricFields({ value, onValue }: Binding) {
   const [isCustom, setIsCustom] = useState(!Object.hasOwn(PRESETS, value));
 
@@ -93,7 +94,13 @@ function MetricFields({ value, onValue }: Binding) {
         onValue={choose}
       />
       {isCustom && (
-        <TextField label="Metric or expression" code list={METRIC_LIST_ID} value={value} onValue={onValue} />
+        <QueryField
+          label="Metric or expression"
+          language="promql"
+          placeholder="node_load1"
+          value={value}
+          onValue={onValue}
+        />
       )}
     </>
   );

@@ -1,7 +1,8 @@
 // The fields of a condition on logs, by its kind.
 
-import { bindFields, FieldRow, SelectField, TextArea, TextField } from "../../../ui/field";
+import { bindFields, FieldRow, SelectField, TextField } from "../../../ui/field";
 import type { DraftProps } from "./draft-props";
+import { QueryField } from "./query-field";
 
 const MATCHES = { contains: "exactly", "any-case": "in any case", matches: "as a regular expression" };
 const LEVELS = { "warn,error,critical,fatal": "warnings and worse", "error,critical,fatal": "errors and worse" };
@@ -13,7 +14,7 @@ export function LogFields({ draft, onChange }: DraftProps) {
   const bind = bindFields(logs, (changes) => onChange({ ...draft, logs: { ...logs, ...changes } }));
   if (kind === "logql") {
     const example = 'sum by (service_name) (rate({job="app"} |= "error" [5m])) > 1';
-    return <TextArea label="Expression" placeholder={example} rows={4} code {...bind("expr")} />;
+    return <QueryField label="Expression" language="logql" placeholder={example} {...bind("expr")} />;
   }
 
   const levels: Record<string, string> = {

@@ -7,6 +7,8 @@ import type { VariableScope } from "../../../dashboards/variables";
 import { Actions, Button, Switch } from "../../../ui/button";
 import { FieldRow, SelectField } from "../../../ui/field";
 import { QueryEditor } from "../../../ui/query-editor";
+import { useExpanded } from "../../../ui/use-expanded";
+import { Builder } from "../../explore/builder";
 import { DATA_SOURCES } from "../languages";
 import { OptionFields, type OptionSpec } from "./option-field";
 
@@ -25,6 +27,7 @@ const REF_IDS = [..."ABCDEFGHIJKLMNOPQRSTUVWXYZ"];
 
 export function Queries({ panel, scope, onChange, onRun }: QueriesProps): VNode {
   const targets = panel.targets ?? [];
+  const builders = useExpanded();
   const freeId = REF_IDS.find((id) => targets.every(({ refId }) => refId !== id));
   const targetLanguage = ({ datasource, expr }: Target) =>
     languageOf(sourceType([datasource, panel.datasource], scope), String(expr ?? ""));
@@ -51,6 +54,9 @@ export function Queries({ panel, scope, onChange, onRun }: QueriesProps): VNode 
           <fieldset key={name} class="sheet padded column" aria-label={`Options of query ${name}`}>
             <div class="controls">
               <b class="grow">Query {name}</b>
+              {language === "promql" && (
+                <Switch label="Builder" isOn={builders.has(name)} onToggle={() => builders.toggle(name)} />
+              )}
               <InstantSwitch target={target} language={language} onChange={replace} />
               <Switch
                 label="Hidden"
@@ -61,6 +67,9 @@ export function Queries({ panel, scope, onChange, onRun }: QueriesProps): VNode 
                 Remove
               </Button>
             </div>
+            {language === "promql" && builders.has(name) && (
+              <Builder text={target.expr ?? ""} onChange={(expr) => replace({ ...target, expr })} />
+            )}
             <QueryEditor
               label={`Query ${name}`}
               language={language}
