@@ -41,8 +41,12 @@ impl AggregatorConfig {
         };
 
         let mut config = Self::default();
-        config.influxdb =
-            ReceiverConfig::read_all(file, root.list("influxdb")?, &mut config.warnings)?;
+        config.influxdb = ReceiverConfig::read_all(
+            file,
+            root.list("influxdb")?,
+            strobe_scrape::dialect::ScrapeDialect::Second,
+            &mut config.warnings,
+        )?;
         for (node, output) in root.list("influxdb")?.iter().zip(&config.influxdb) {
             if output
                 .url

@@ -105,7 +105,12 @@ pub(crate) struct UpArgs {
     /// STROBE_PROMETHEUS_CONFIG].
     #[arg(long, value_name = "FILE")]
     prometheus_config: Option<String>,
-    /// Major version of Prometheus whose results queries and rules have: 2 or 3 [default: 2] [env: STROBE_PROMQL].
+    /// Major version of Prometheus that scraping and PromQL follow: 2 or 3 [default: 2] [env:
+    /// STROBE_PROMETHEUS_VERSION].
+    #[arg(long, value_name = "VERSION")]
+    prometheus_version: Option<String>,
+    /// Major version of Prometheus whose results queries and rules have: 2 or 3 [default: --prometheus-version] [env:
+    /// STROBE_PROMQL].
     #[arg(long, value_name = "VERSION")]
     promql: Option<String>,
     /// Comma-separated OpenTelemetry resource attributes that become labels [env: STROBE_OTLP_PROMOTE].
@@ -360,6 +365,8 @@ fn overrides(args: &UpArgs) -> Vec<String> {
     put("broker.seeds", args.seeds.clone());
     put("broker.graphite", args.graphite.clone());
     put("broker.aggregator_config", args.aggregator_config.clone());
+    put("broker.prometheus_version", args.prometheus_version.clone());
+    put("agent.inputs.prometheus_version", args.prometheus_version.clone());
     put("broker.promql", args.promql.clone());
     put("broker.otlp_promote", args.otlp_promote.clone());
     put("broker.cluster_secret", args.cluster_secret.clone());

@@ -99,14 +99,18 @@ pub(crate) fn checked_response<'m>(
     name: &str,
 ) -> Result<Packet<'m>, DnsError> {
     let malformed = |why: &str| DnsError::Malformed(why.to_owned());
+
+    // A truncated response may hold some of the records, but using them would hide the other machines. It may also end
+    // within one, so only its header is read.
+    if let [high, low, flags, ..] = *message
+        && u16::from_be_bytes([high, low]) == id
+        && flags & TRUNCATED_RESPONSE == TRUNCATED_RESPONSE
+    {
+        return Err(DnsError::Truncated);
+    }
     let packet = Packet::parse(message).map_err(|why| malformed(&why.to_string()))?;
     if packet.id() != id || !packet.has_flags(PacketFlag::RESPONSE) {
         return Err(malformed("the response is for a different query"));
-    }
-
-    // A truncated response may hold some of the records, but using them would hide the other machines.
-    if packet.has_flags(PacketFlag::TRUNCATION) {
-        return Err(DnsError::Truncated);
     }
 
     // SERVFAIL and REFUSED describe the server, not the name, so another server may still answer.
@@ -349,6 +353,9 @@ const QUESTIONS_MAX: usize = 30;
 /// The TTL of records that name a machine (RFC 6762, 10).
 const TTL_S: u32 = 120;
 
+/// The bits QR and TC in the third byte of a message.
+const TRUNCATED_RESPONSE: u8 = 0b1000_0010;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -449,5 +456,12 @@ mod tests {
             let (service, name) = ("_ssh._tcp.local".to_owned(), "a".to_owned());
             drop(MdnsAnnouncement { service, name, address, port: 1 }.answer(&message, true));
         }
+    }
+
+    #[test]
+    fn a_response_that_is_cut_within_a_record_is_truncated_and_not_malformed() {
+        let cut = [0, 7, 0x83, 0x80, 0, 1, 0, 40, 0, 0, 0, 0, 3, b'w', b'e'];
+        assert!(matches!(read_srv(&cut, 7, "web"), Err(DnsError::Truncated)));
+        assert!(matches!(read_srv(&cut, 8, "web"), Err(DnsError::Malformed(_))));
     }
 }

@@ -14,6 +14,9 @@ pub mod native_histogram;
 #[cfg(feature = "log-push")]
 #[doc(hidden)]
 pub mod otlp_metrics;
+#[cfg(feature = "log-push")]
+#[doc(hidden)]
+pub mod prometheus_proto;
 pub mod prometheus_text;
 mod protobuf;
 pub mod remote_write;

@@ -12,9 +12,12 @@
 //! wrong with a line, uses [`TextSample::parse`].
 //! [`TextMetadata::parse`] reads `# HELP` and `# TYPE`.
 
+mod bound;
 mod line;
 mod series;
 
+#[doc(hidden)]
+pub use bound::{BoundLabel, bound_text, normalized_bound};
 #[doc(hidden)]
 pub use line::file_lines;
 pub use line::{TextLine, TextMetadata, TextSample, exposition_lines};

@@ -4,6 +4,7 @@
 use libfuzzer_sys::fuzz_target;
 use strobe_formats::native_histogram::{HistogramPart, NativeHistogram};
 use strobe_formats::otlp_metrics::{self, OtlpPolicy};
+use strobe_formats::prometheus_proto::{self, HistogramForms};
 use strobe_formats::remote_write::builder::MessageBuilder;
 use strobe_formats::remote_write::{
     TimeBounds, WriteTally, histograms, read_series, second_version, visit_raw_series,
@@ -44,6 +45,7 @@ fuzz_target!(|data: &[u8]| {
             }
         }
         _ => {
+            drop(prometheus_proto::to_text(body, HistogramForms::Both, 1 << 20));
             drop(tsdb::read_tombstones(body));
             drop(tsdb::read_symbols(body));
             drop(tsdb::read_series(body, &["a".into(), "b".into()], &(0..=i64::MAX)));

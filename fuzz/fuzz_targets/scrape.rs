@@ -2,6 +2,7 @@
 //! series changes no sample.
 #![no_main]
 
+use strobe_scrape::dialect::ScrapeDialect;
 use libfuzzer_sys::fuzz_target;
 use strobe_scrape::cache::{ScrapeCounts, SeriesCache};
 use strobe_scrape::config::PrometheusConfig;
@@ -14,7 +15,9 @@ use strobe_scrape::sharing::TargetId;
 fuzz_target!(|data: &[u8]| {
     let mut parts = data.split(|byte| *byte == b'~');
     let file = parts.next().unwrap_or_default();
-    drop(TargetGroup::parse_all("targets.yml", file));
+    for name in ["targets.yml", "targets.json"] {
+        drop(TargetGroup::parse_all(name, file, ScrapeDialect::Third));
+    }
     if let Ok(json) = String::from_utf8_lossy(file).parse() {
         for kind in ObjectKind::ROLES {
             assert!(KubeObject::parse(kind, &json).labels.pairs().all(|[_, it]| !it.is_empty()));

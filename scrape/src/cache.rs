@@ -9,6 +9,8 @@ use crate::series_labels::fits_the_store;
 use crate::target::ScrapeTarget;
 use foldhash::{HashMap, HashSet};
 use std::hash::Hash;
+use strobe_formats::native_histogram::{HistogramPart, PART_LABEL};
+use strobe_formats::prometheus_text::BoundLabel;
 use strobe_wire::schema::Labels;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -27,6 +29,7 @@ struct CachedLine<K> {
     hash: u64,
     len: u32,
     fate: LineFate<K>,
+    role: LineRole,
     can_go_stale: bool,
     /// Whether another line is the same series.
     is_shared: bool,
@@ -39,11 +42,21 @@ enum LineFate<K> {
     Oversized,
 }
 
+/// A native histogram has several lines, of which that of its count stands for it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum LineRole {
+    Sample,
+    HistogramSum,
+    /// It has no sample while it is empty, and so no stale marker.
+    HistogramBucket,
+}
+
 #[derive(Debug)]
 pub struct ScrapedSample<'b, K> {
     pub key: K,
     /// For [`ScrapeJob::series_labels`].
     pub text: &'b [u8],
+    pub bound: BoundLabel,
     /// The target's own timestamp.
     pub at_ms: Option<i64>,
     pub value: f64,
@@ -82,7 +95,6 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
         mut reader: ExpositionReader<'b>,
         counts: &mut ScrapeCounts,
     ) -> Result<ScrapeContent<'b, K>, ResponseError> {
-        let hash_of = |text: &[u8]| xxh3_64_with_seed(text, job.series_digest);
         let samples_max = job.limits.samples.unwrap_or(usize::MAX);
         let mut content = ScrapeContent::with_capacity(self.lines.len());
         let mut lines = Vec::with_capacity(self.lines.len());
@@ -90,6 +102,8 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
         let mut next = 0;
 
         while reader.find_sample()? {
+            let bound = reader.bound.unwrap_or_default();
+            let hash_of = |text: &[u8]| xxh3_64_with_seed(text, job.series_digest ^ bound as u64);
             let expected = self.lines.get(next);
             let (sample, hash) = match expected.and_then(|line| {
                 Some((
@@ -103,8 +117,7 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
                     .map(|sample| (hash_of(sample.series), sample))
                     .map(|(hash, sample)| (sample, hash))?,
             };
-            counts.scraped += 1;
-            if counts.scraped > SAMPLES_MAX {
+            if lines.len() >= SAMPLES_MAX {
                 return Err(ResponseError::TooLarge(SAMPLES_MAX));
             }
 
@@ -117,39 +130,38 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
                     .copied()
             });
             next = position.map_or(next, |at| at + 1);
-            let mut line = position.map_or_else(
-                || self.new_line(job, target, sample.series, hash),
-                |at| Ok(self.lines[at]),
-            )?;
+            let new_line = || {
+                self.new_line(job, target, sample.series, bound, hash)
+                    .inspect_err(|_| counts.scraped += 1)
+            };
+            let mut line = position.map_or_else(new_line, |at| Ok(self.lines[at]))?;
+            let weight = usize::from(line.role == LineRole::Sample);
+            counts.scraped += weight;
             let at_ms = sample.at_ms.filter(|_| job.honors_timestamps);
-            line.can_go_stale = at_ms.is_none() || job.tracks_timestamps;
+            line.can_go_stale = (at_ms.is_none() || job.tracks_timestamps)
+                && line.role != LineRole::HistogramBucket;
             lines.push(line);
 
             match line.fate {
                 LineFate::Stored(key) => content.samples.push(ScrapedSample {
                     key,
                     text: sample.series,
+                    bound,
                     at_ms,
                     value: sample.value,
                 }),
                 LineFate::Oversized => content.oversized.push(sample.series),
                 LineFate::Dropped => continue,
             }
-            counts.after_relabeling += 1;
+            counts.after_relabeling += weight;
             counts.new_series +=
-                usize::from(position.is_none() && counts.after_relabeling <= samples_max);
+                weight * usize::from(position.is_none() && counts.after_relabeling <= samples_max);
         }
         if counts.after_relabeling > samples_max {
             return Err(ResponseError::SampleLimit);
         }
 
-        if lines != self.lines {
-            content.stale = self.replace_lines(lines);
-        }
-        if self.lines.iter().any(|line| line.is_shared) {
-            content.remove_duplicates();
-        }
-        self.is_stale = false;
+        self.replace_lines(lines, &mut content);
         content.metadata_digest = reader.comment_digest;
         Ok(content)
     }
@@ -166,19 +178,42 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
         job: &ScrapeJob,
         target: &ScrapeTarget,
         text: &[u8],
+        bound: BoundLabel,
         hash: u64,
     ) -> Result<CachedLine<K>, ResponseError> {
-        let fate = match job.series_labels(target, text)? {
+        // The label is last, where the translation of protobuf has put it.
+        let part =
+            str::from_utf8(text).ok().and_then(|it| it.strip_suffix("\"}")?.rsplit_once("=\""));
+        let role = match part
+            .filter(|(before, _)| before.ends_with(PART_LABEL))
+            .and_then(|(_, it)| HistogramPart::parse(it))
+        {
+            None | Some(HistogramPart::Count(_)) => LineRole::Sample,
+            Some(HistogramPart::Sum(_)) => LineRole::HistogramSum,
+            Some(HistogramPart::Bucket(_)) => LineRole::HistogramBucket,
+        };
+        let fate = match job.series_labels(target, text, bound)? {
             Some(labels) if fits_the_store(&labels) => LineFate::Stored((self.key_of)(&labels)),
             Some(_) => LineFate::Oversized,
             None => LineFate::Dropped,
         };
         let len = u32::try_from(text.len()).expect("the reader limits a line");
-        Ok(CachedLine { hash, len, fate, can_go_stale: true, is_shared: false })
+        Ok(CachedLine { hash, len, fate, role, can_go_stale: true, is_shared: false })
+    }
+
+    /// Adds the series that have disappeared to `content`, and removes its duplicates.
+    fn replace_lines(&mut self, lines: Vec<CachedLine<K>>, content: &mut ScrapeContent<'_, K>) {
+        if lines != self.lines {
+            content.stale = self.take_other_lines(lines);
+        }
+        if self.lines.iter().any(|line| line.is_shared) {
+            content.remove_duplicates();
+        }
+        self.is_stale = false;
     }
 
     /// Returns the series that have disappeared.
-    fn replace_lines(&mut self, mut lines: Vec<CachedLine<K>>) -> Vec<K> {
+    fn take_other_lines(&mut self, mut lines: Vec<CachedLine<K>>) -> Vec<K> {
         let mut present = HashSet::default();
         for line in &mut lines {
             line.is_shared = matches!(line.fate, LineFate::Stored(key) if !present.insert(key));

@@ -3,7 +3,8 @@
 
 use crate::config::ScrapeJob;
 use std::collections::BTreeMap;
-use strobe_formats::prometheus_text::{TextSample, exposition_lines};
+use strobe_formats::prometheus_proto::{self, ProtoScrapeError};
+use strobe_formats::prometheus_text::{BoundLabel, TextSample, exposition_lines};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The unread part of a response.
@@ -13,6 +14,8 @@ pub struct ExpositionReader<'b> {
     is_open_metrics: bool,
     /// Of the comments so far. While it stays the same, so does the metadata.
     pub(crate) comment_digest: u64,
+    /// Of the present metric. `None` if the job stores labels as they are written.
+    pub(crate) bound: Option<BoundLabel>,
 }
 
 pub(crate) struct ExposedSample<'b> {
@@ -54,13 +57,14 @@ impl<'b> ExpositionReader<'b> {
             .as_str()
         {
             "application/openmetrics-text" => true,
-            "text/plain" => false,
+            "text/plain" | PROTOBUF => false,
             _ => job.falls_back_to_open_metrics,
         };
         Self {
             rest: body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body),
             is_open_metrics,
             comment_digest: is_open_metrics.into(),
+            bound: job.dialect.is_third().then_some(BoundLabel::None),
         }
     }
 
@@ -85,7 +89,9 @@ impl<'b> ExpositionReader<'b> {
             }
 
             let rest = rest.trim_start();
-            let (metric, text) = rest.split_once([' ', '\t']).unwrap_or((rest, ""));
+            let quoted = rest.strip_prefix('"').and_then(|inside| inside.split_once("\" "));
+            let (metric, text) =
+                quoted.or_else(|| rest.split_once([' ', '\t'])).unwrap_or((rest, ""));
             let entry = all.entry(metric).or_insert_with(|| MetricMetadata {
                 metric: metric.to_owned(),
                 kind: "unknown".to_owned(),
@@ -116,6 +122,7 @@ impl<'b> ExpositionReader<'b> {
                 return rest.trim_ascii().is_empty().then_some(false).ok_or(ResponseError::End);
             }
             self.comment_digest = xxh3_64_with_seed(line, self.comment_digest);
+            self.bound = self.bound.map(|bound| bound.after(line));
             self.rest = rest;
         }
     }
@@ -176,6 +183,23 @@ impl<'b> ExpositionReader<'b> {
     }
 }
 
+impl ScrapeJob {
+    /// Returns the text that an [`ExpositionReader`] takes in place of a response in protobuf, or `None` for any other.
+    pub fn protobuf_as_text(
+        &self,
+        content_type: &str,
+        body: &[u8],
+    ) -> Option<Result<String, ProtoScrapeError>> {
+        let bytes_max =
+            body.len().saturating_mul(PROTOBUF_EXPANSION_MAX).clamp(LINE_BYTES_MAX, TEXT_BYTES_MAX);
+        let is_protobuf = self.dialect.is_third()
+            && content_type
+                .get(..PROTOBUF.len())
+                .is_some_and(|it| it.eq_ignore_ascii_case(PROTOBUF));
+        is_protobuf.then(|| prometheus_proto::to_text(body, self.histogram_forms, bytes_max))
+    }
+}
+
 impl ResponseError {
     pub(crate) fn at(text: &[u8], why: &'static str) -> Self {
         Self::Line { why, excerpt: excerpt(text) }
@@ -192,5 +216,9 @@ fn split_line(text: &[u8]) -> (&[u8], &[u8]) {
     text.split_at(memchr::memchr(b'\n', text).unwrap_or(text.len()))
 }
 
+const PROTOBUF: &str = "application/vnd.google.protobuf";
+/// A native bucket takes one byte, and its line has all labels.
+const PROTOBUF_EXPANSION_MAX: usize = 512;
+const TEXT_BYTES_MAX: usize = 256 << 20;
 const LINE_BYTES_MAX: usize = 1 << 20;
 const METADATA_BYTES_MAX: usize = 1 << 20;

@@ -4,10 +4,11 @@
 //! PrometheusConfig ─► ScrapeJob + TargetGroup ─ relabel ─► ScrapeTarget + response ─ SeriesCache ─► samples
 //! ```
 //!
-//! Where versions of Prometheus differ, this follows 2.42. The crate is internal to the broker: its API may change.
+//! Where versions of Prometheus differ, [`dialect::ScrapeDialect`] chooses. The crate is internal to the broker: its API may change.
 #![doc(hidden)]
 
 pub mod config;
+pub mod dialect;
 pub mod groups;
 pub mod kubernetes;
 pub mod relabel;

@@ -1,5 +1,6 @@
 //! Relabeling, for targets, series and alerts alike.
 
+use crate::dialect::ScrapeDialect;
 use md5::{Digest, Md5};
 use regex::{Captures, Regex};
 use std::fmt;
@@ -16,6 +17,7 @@ pub struct RelabelRule {
     regex: Regex,
     target: String,
     replacement: String,
+    dialect: ScrapeDialect,
     node: YamlNode,
 }
 
@@ -53,7 +55,7 @@ impl RelabelRule {
             RelabelAction::Replace => {
                 let Some(groups) = self.regex.captures(&input) else { return true };
                 let name = expand(&self.target, &groups);
-                if is_label_name(&name) {
+                if self.dialect.is_label_name(&name) {
                     labels.set(&name, &expand(&self.replacement, &groups));
                 }
             }
@@ -96,11 +98,15 @@ impl RelabelRule {
         self.node.line()
     }
 
-    pub fn read_all(parent: &YamlNode, key: &str) -> Result<Vec<Self>, FileProblem> {
-        parent.list(key)?.iter().map(Self::read).collect()
+    pub fn read_all(
+        parent: &YamlNode,
+        key: &str,
+        dialect: ScrapeDialect,
+    ) -> Result<Vec<Self>, FileProblem> {
+        parent.list(key)?.iter().map(|node| Self::read(node, dialect)).collect()
     }
 
-    fn read(node: &YamlNode) -> Result<Self, FileProblem> {
+    fn read(node: &YamlNode, dialect: ScrapeDialect) -> Result<Self, FileProblem> {
         node.check_keys(
             "a relabeling rule",
             &[
@@ -124,9 +130,12 @@ impl RelabelRule {
         let invalid = |why: &str| {
             node.field("regex").unwrap_or(node).problem(format!("invalid `regex`: {why}"))
         };
-        let pattern =
-            strobe_formats::go_regex::translate(&format!("^(?:{})$", text("regex", "(.*)")?))
-                .map_err(invalid)?;
+        let flags = if dialect.is_third() { "s" } else { "" };
+        let pattern = strobe_formats::go_regex::translate(&format!(
+            "^(?{flags}:{})$",
+            text("regex", "(.*)")?
+        ))
+        .map_err(invalid)?;
         let rule = Self {
             action: RelabelAction::read(node)?,
             sources: node.optional("source_labels", YamlNode::texts)?.unwrap_or_default(),
@@ -135,6 +144,7 @@ impl RelabelRule {
                 .map_err(|why| invalid(why.to_string().lines().last().unwrap_or_default()))?,
             target: text("target_label", "")?,
             replacement: text("replacement", "$1")?,
+            dialect,
             node: node.clone(),
         };
         rule.mistake().map_or(Ok(rule), |why| Err(node.problem(why)))
@@ -142,8 +152,10 @@ impl RelabelRule {
 
     fn mistake(&self) -> Option<&'static str> {
         use RelabelAction as Action;
+        let is_label_name = |name: &str| self.dialect.is_label_name(name);
         let is_template = |text: &str| {
-            text.matches("${").count() == text.matches('}').count()
+            (self.dialect == ScrapeDialect::Third
+                || text.matches("${").count() == text.matches('}').count())
                 && is_label_name(&text.replace("${", "_").replace(['$', '}'], "_"))
         };
         let has_replacement = self.replacement != "$1";
@@ -208,11 +220,6 @@ impl fmt::Display for RelabelRule {
             });
         out.write_str(&parts.collect::<Vec<_>>().join(", "))
     }
-}
-
-pub(crate) fn is_label_name(name: &str) -> bool {
-    name.starts_with(|first: char| !first.is_ascii_digit())
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
 fn expand(template: &str, groups: &Captures<'_>) -> String {

@@ -2,9 +2,10 @@
 
 use crate::config::ScrapeJob;
 use crate::exposition::ResponseError;
-use crate::relabel::{is_label_name, relabel};
+use crate::relabel::relabel;
 use crate::target::ScrapeTarget;
-use strobe_formats::prometheus_text::parse_written_series;
+use strobe_formats::native_histogram::PART_LABEL;
+use strobe_formats::prometheus_text::{BoundLabel, parse_written_series};
 use strobe_rules::labels::LabelSet;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 use strobe_wire::schema::Labels;
@@ -15,13 +16,18 @@ impl ScrapeJob {
         &self,
         target: &ScrapeTarget,
         text: &[u8],
+        bound: BoundLabel,
     ) -> Result<Option<Labels>, ResponseError> {
         let invalid = |why: &'static str| ResponseError::at(text, why);
-        let written = str::from_utf8(text)
+        let mut written = str::from_utf8(text)
             .ok()
             .and_then(parse_written_series)
             .ok_or_else(|| invalid("invalid name or labels"))?;
+        bound.normalize(&mut written.labels.0);
         let mut labels = LabelSet::from_iter(written.labels.0);
+
+        // Rules and limits see a native histogram as one series.
+        let part = labels.0.remove_entry(PART_LABEL);
         labels.set(NAME, &written.name);
 
         // An empty value counts too: that is how the Pushgateway keeps `instance` away.
@@ -42,15 +48,15 @@ impl ScrapeJob {
         }
         labels.0.retain(|_, value| !value.is_empty());
 
-        let Some(labels) = relabel(&self.metric_relabeling, labels) else { return Ok(None) };
-        self.refusal(&labels).map_or_else(
-            || Ok(Some(Labels(labels.0.into_iter().collect()))),
-            |why| Err(invalid(why)),
-        )
+        let Some(mut labels) = relabel(&self.metric_relabeling, labels) else { return Ok(None) };
+        self.refusal(&labels).map_or(Ok(()), |why| Err(invalid(why)))?;
+        labels.0.extend(part);
+        Ok(Some(Labels(labels.0.into_iter().collect())))
     }
 
     fn refusal(&self, labels: &LabelSet) -> Option<&'static str> {
         let exceeds = |limit: Option<usize>, count: usize| limit.is_some_and(|limit| count > limit);
+        let is_label_name = |name: &str| self.dialect.is_label_name(name);
         if !is_label_name(&labels.value(NAME).replace(':', "_"))
             || !labels.0.keys().all(|name| is_label_name(name))
         {

@@ -52,7 +52,10 @@ impl ScrapeJob {
         for (name, first) in
             self.params.iter().filter_map(|(name, values)| Some((name, values.first()?)))
         {
-            labels.set(&format!("{PARAM}{name}"), first);
+            let name = format!("{PARAM}{name}");
+            if !self.dialect.is_third() || labels.value(&name).is_empty() {
+                labels.set(&name, first);
+            }
         }
         labels
     }
@@ -66,8 +69,10 @@ impl ScrapeJob {
             return Err(TargetError::Timing);
         }
 
-        let url = url_of(&labels, &address, PATH) + &self.query(&labels);
         let is_local = is_loopback(&address);
+        let address =
+            if self.dialect.is_third() { labels.value(ADDRESS).to_owned() } else { address };
+        let url = url_of(&labels, &address, PATH) + &self.query(&labels);
         labels.0.entry("instance".to_owned()).or_insert(address);
         labels.0.retain(|name, _| !name.starts_with("__"));
         let target = ScrapeTarget {

@@ -2,6 +2,7 @@
 
 use crate::cache::{ScrapeCounts, SeriesCache};
 use crate::config::PrometheusConfig;
+use crate::dialect::ScrapeDialect;
 use crate::exposition::ExpositionReader;
 use crate::groups::TargetGroup;
 use crate::sharing::{PeerTargets, ScraperRoster, TargetId};
@@ -92,10 +93,12 @@ fn discovery_reads_json_as_programs_write_it() {
     let text =
         "[\n\t{\n\t\t\"targets\":\t[\"a:1\"],\"labels\":{\"x\":\"\\/\\ud83d\\ude00\"}\n\t}\n]";
     assert_eq!(
-        TargetGroup::parse_all("t.json", text.as_bytes()).unwrap()[0].labels.value("x"),
+        TargetGroup::parse_all("t.json", text.as_bytes(), ScrapeDialect::Second).unwrap()[0]
+            .labels
+            .value("x"),
         "/😀"
     );
-    assert!(TargetGroup::parse_all("t.json", b"").is_err());
+    assert!(TargetGroup::parse_all("t.json", b"", ScrapeDialect::Second).is_err());
 }
 
 #[test]
@@ -141,4 +144,17 @@ proptest! {
             before = now;
         }
     }
+}
+
+#[test]
+fn http_discovery_is_json_whatever_its_url_ends_with() {
+    let parse = |text: &str| {
+        TargetGroup::parse_all("http://a/t.yml", text.as_bytes(), ScrapeDialect::Third)
+    };
+    let long_name = "k".repeat(2000);
+    let text = format!(
+        "[\t{{\"Targets\"\n:[\"a\"],\"labels\":{{\"k8s.zone\":\"\\ud83d\\ude00\\/\u{7f}\",\"{long_name}\":\"1\"}}}}]"
+    );
+    assert_eq!(parse(&text).unwrap()[0].labels.value("k8s.zone"), "😀/\u{7f}");
+    assert!(parse("- targets: [a]").unwrap_err().to_string().contains("invalid JSON"));
 }

@@ -72,6 +72,19 @@ impl Router {
                 text(405, "PUT and DELETE are supported only under /api/.\n")
                     .header("Allow", "GET, HEAD, POST, OPTIONS")
             }
+            // Loki's ruler has its lists of rules and alerts under /prometheus.
+            path if matches!(path, "/federate" | "/query" | "/-/reload")
+                || path.starts_with("/api/")
+                || path.starts_with("/prometheus/api/") =>
+            {
+                self.forward(request, context)
+            }
+            // A sender would take a page for its acknowledgement. Probes may use any method, but bring no data.
+            path if request.method == "POST"
+                && (!request.body.is_empty() || assets::find(path).is_some()) =>
+            {
+                text(405, NO_POST).header("Allow", "GET, HEAD, OPTIONS")
+            }
             "/-/healthy" => text(200, "Strobe viz is healthy.\n"),
             "/-/ready" => self.readiness(context, "Strobe viz is ready.\n"),
             // InfluxDB's clients check this before they write.
@@ -84,13 +97,6 @@ impl Router {
             "/authority.crt" => authority_file(self.tls.current().as_deref()),
             "/-/refusal" => self.refusal(&request.query),
             "/metrics" => self.metrics(context),
-            // Loki's ruler has its lists of rules and alerts there.
-            path if path.starts_with("/prometheus/api/") => self.forward(request, context),
-            path if matches!(path, "/federate" | "/query" | "/-/reload")
-                || path.starts_with("/api/") =>
-            {
-                self.forward(request, context)
-            }
             path => match assets::find(path) {
                 Some(asset) => file(asset, context),
                 None => text(404, "Not found; the dashboard is at /.\n"),
@@ -287,6 +293,8 @@ fn accepts_gzip(accepted: &str) -> bool {
     })
 }
 
+const NO_POST: &str = "This path takes no POST. Send remote-write to /api/v1/write, Loki's push to /loki/api/v1/push, \
+    OTLP to /v1/metrics and /v1/logs, and Influx lines to /write.\n";
 /// The headers that the broker may add to a response.
 const BROKER_HEADERS: [&str; 5] =
     ["Set-Cookie", "Location", "Retry-After", "WWW-Authenticate", "Content-Disposition"];

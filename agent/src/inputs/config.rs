@@ -32,6 +32,7 @@ pub struct InputsConfig {
 /// The keys of all inputs, in the order of `--help`.
 pub(crate) const INPUT_KEYS: &[SettingKey] = &[
     scrape::config::KEY,
+    scrape::config::VERSION_KEY,
     exec::config::KEY,
     statsd::config::KEY,
     statsd::config::INTERVAL_KEY,

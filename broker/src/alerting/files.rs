@@ -15,6 +15,7 @@ use strobe_rules::routing::RoutingConfig;
 use strobe_rules::rule_file::RuleFile;
 use strobe_rules::yaml::FileProblem;
 use strobe_scrape::config::PrometheusConfig;
+use strobe_scrape::dialect::ScrapeDialect;
 use strobe_wire::text_file;
 
 /// The decoded text of a file, under its absolute path.
@@ -61,13 +62,24 @@ pub fn read_routing(path: &Path) -> Result<Arc<RoutingConfig>, String> {
 /// A file cannot be read, or is not valid.
 pub fn check_prometheus_config(path: &Path) -> Result<Vec<String>, String> {
     let path = std::path::absolute(path).map_err(|why| why.to_string())?;
-    let own = read_config(&path)
-        .map_err(|why| why.to_string())?
-        .warnings
-        .iter()
-        .map(ToString::to_string)
-        .collect();
-    let settings = AlertSettings { prometheus_config: Some(path), ..AlertSettings::default() };
+
+    // No broker is at hand to say its version.
+    let (config, dialect) = read_config(&path, ScrapeDialect::Second)
+        .map(|config| (config, ScrapeDialect::Second))
+        .or_else(|why| {
+            read_config(&path, ScrapeDialect::Third)
+                .map(|config| (config, ScrapeDialect::Third))
+                .or(Err(why))
+        })
+        .map_err(|why| why.to_string())?;
+    let mut own: Vec<String> = config.warnings.iter().map(ToString::to_string).collect();
+    own.extend(
+        dialect
+            .is_third()
+            .then(|| format!("{}: it is valid only with --prometheus-version 3", path.display())),
+    );
+    let settings =
+        AlertSettings { prometheus_config: Some(path), dialect, ..AlertSettings::default() };
     Ok([own, unmatched_patterns(&settings), LocalFiles::read(&settings)?.check()?.warnings]
         .concat())
 }
@@ -88,7 +100,7 @@ impl LocalFiles {
         }
         let mut prometheus = None;
         if let Some(path) = &settings.prometheus_config {
-            let config = read_config(path).map_err(|why| why.to_string())?;
+            let config = read_config(path, settings.dialect).map_err(|why| why.to_string())?;
             for pattern in &config.rule_patterns {
                 paths.extend(matching_files(pattern)?);
             }
@@ -178,7 +190,9 @@ pub(crate) fn unmatched_patterns(settings: &AlertSettings) -> Vec<String> {
         }
     }
 
-    for config in settings.prometheus_config.iter().flat_map(|path| read_config(path)) {
+    for config in
+        settings.prometheus_config.iter().flat_map(|path| read_config(path, settings.dialect))
+    {
         let is_empty = |it: &&String| matching_files(it).is_ok_and(|all| all.is_empty());
         warnings.extend(config.rule_patterns.iter().filter(is_empty).map(unmatched));
         if settings.alertmanager_config.is_some() && config.has_alertmanagers() {

@@ -24,6 +24,7 @@ pub(crate) struct AlertSettings {
     pub(crate) rules_text: String,
     pub(crate) alertmanager_config: Option<PathBuf>,
     pub(crate) prometheus_config: Option<PathBuf>,
+    pub(crate) dialect: strobe_scrape::dialect::ScrapeDialect,
     /// Where people reach the dashboard, without a trailing slash.
     pub(crate) external_url: String,
     pub(crate) external_labels: LabelSet,
@@ -60,6 +61,7 @@ impl AlertSettings {
             rules_text: settings.text(RULES_TEXT_KEY).to_owned(),
             alertmanager_config: (!routing.is_empty()).then(|| routing.into()),
             prometheus_config: crate::scraping::keys::config_path(settings),
+            dialect: crate::scraping::keys::dialect(settings),
             is_interval_default: *settings.source("broker.alerts.evaluation_interval")
                 == SettingSource::Default,
             external_url: settings.parse(EXTERNAL_URL_KEY, external_url)?,

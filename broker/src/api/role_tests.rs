@@ -57,7 +57,7 @@ const RIGHTS: &[[&str; 2]] = &[
     ["administrator", "/loki/api/v1/delete logs/delete logs/compact"],
 ["administrator", "archive archive/sync archive/resume series/deletions"],
 ["administrator", "/api/v1/admin/tsdb/delete_series /api/v1/admin/tsdb/clean_tombstones"],
-    ["open writer operator administrator", "/write /api/v2/write /query /api/v1/write /api/v1/otlp/v1/metrics /otlp/v1/metrics /v1/metrics /api/v1/otlp/v1/logs store/retention"],
+    ["open writer operator administrator", "/write /api/v2/write /api/v3/write_lp /query /api/v1/write /api/v1/otlp/v1/metrics /otlp/v1/metrics /v1/metrics /api/v1/otlp/v1/logs store/retention"],
     [
         "open operator administrator",
         "POST:/api/v2/alerts POST:/api/v2/silences DELETE:/api/v2/silence/{id} /-/reload

@@ -45,6 +45,7 @@ const OPEN_POSTS: &[&str] = &[
     "/api/v1/otlp/v1/metrics",
     "/api/v1/write",
     "/api/v2/write",
+    "/api/v3/write_lp",
     "/elasticsearch/",
     "/elasticsearch/_bulk",
     "/elasticsearch/{document}",

@@ -3,6 +3,7 @@
 //! Only a response that blames the samples makes it give them up. Everything else is retried.
 
 use super::status::{DropReason, OutputStatus};
+use crate::http::client::retry_after::retry_after_ms;
 use crate::scraping::client::{BodyLimit, ConfiguredClient, KeptConnection, OutgoingRequest};
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::threads::{StopFlag, lock};
@@ -165,14 +166,14 @@ impl HttpReceiver {
         // The status decides, even if the body is cut short.
         drop(response.body_mut().as_reader().take(REPLY_BYTES_MAX).read_to_end(&mut text));
         lock(&self.idle).extend(connection);
-        let retry_after_s = response
+        let asked_ms = response
             .headers()
             .get("retry-after")
-            .and_then(|it| it.to_str().ok()?.parse::<i64>().ok());
+            .and_then(|it| retry_after_ms(it.to_str().ok()?, wall_ms()));
         Ok(ReceiverReply {
             status: response.status().as_u16(),
             text: String::from_utf8_lossy(text.trim_ascii()).replace(char::is_control, " "),
-            retry_after_ms: retry_after_s.unwrap_or(0).clamp(0, RETRY_AFTER_S_MAX) * 1000,
+            retry_after_ms: asked_ms.unwrap_or(0).clamp(0, RETRY_AFTER_MS_MAX),
         })
     }
 }
@@ -200,4 +201,4 @@ const SHARDS_MAX: usize = 16;
 /// Enough to take two default batches apart. Each accepted request earns one back.
 const SPLITS_MAX: usize = 4096;
 const REPLY_BYTES_MAX: u64 = 300;
-const RETRY_AFTER_S_MAX: i64 = 300;
+const RETRY_AFTER_MS_MAX: i64 = 300_000;

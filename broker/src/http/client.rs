@@ -12,6 +12,7 @@ pub(crate) mod credentials;
 mod no_proxy;
 pub(crate) mod oauth2;
 mod proxy;
+pub(crate) mod retry_after;
 pub(crate) mod tls_config;
 mod tunnel;
 
@@ -94,6 +95,19 @@ pub(crate) fn certificate_advice(error: &str, setting: &str) -> String {
         format!("; if the server's certificate is self-signed, add it to {setting}")
     } else if error.contains("not valid for any names") {
         "; the certificate must list the host in its subjectAltName".to_owned()
+    } else if [
+        "HandshakeFailure",
+        "InsufficientSecurity",
+        "ProtocolVersion",
+        "UnsupportedSignatureAlgorithm",
+        "peer is incompatible",
+    ]
+    .iter()
+    .any(|word| error.contains(word))
+    {
+        "; Strobe speaks TLS 1.2 and 1.3 with AES-GCM or ChaCha20, and takes RSA, Ed25519, P-256 and P-384 keys, but no \
+         CBC ciphers or P-521. The server may also want a client certificate"
+            .to_owned()
     } else {
         String::new()
     }

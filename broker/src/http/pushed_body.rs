@@ -1,11 +1,14 @@
-//! Decompresses pushed logs and metrics. Errors are plain text, which senders put into their own logs.
+//! Decompresses and expands pushed logs and metrics within the budget for requests.
+//!
+//! Errors are plain text, which senders put into their own logs.
 
 use super::response::text_with_status;
-use crate::system::permits::PermitPool;
+use crate::system::request_memory::{MemoryBusy, RequestMemory};
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 use std::borrow::Cow;
 use std::io::Read;
 use strobe_formats::log_push::{PUSH_BYTES_MAX, PushError};
+use strobe_wire::logs::varint;
 use strobe_wire::message::{ApiRequest, ApiResponse};
 
 pub(crate) fn is_json(request: &ApiRequest) -> bool {
@@ -13,17 +16,20 @@ pub(crate) fn is_json(request: &ApiRequest) -> bool {
     media_type.trim().eq_ignore_ascii_case("application/json")
 }
 
-pub(crate) fn decompress(
-    request: &ApiRequest,
-    before_growing: impl FnOnce(),
-) -> Result<Cow<'_, [u8]>, ApiResponse> {
+/// Returns the plain body, and charges `memory` for it and for parsing it.
+pub(crate) fn decompress<'r>(
+    request: &'r ApiRequest,
+    memory: &mut RequestMemory<'_>,
+) -> Result<Cow<'r, [u8]>, ApiResponse> {
     let body = request.body.as_slice();
     let encoding = request.content_encoding.trim().to_ascii_lowercase();
     let malformed =
         |why| text_with_status(400, &format!("the body is not valid {encoding}: {why}"));
     let reader: Box<dyn Read> = match encoding.as_str() {
         // Loki's protobuf is always in Snappy, whether or not the sender says so.
-        "" | "identity" | "snappy" => return Ok(Cow::Borrowed(body)),
+        "" | "identity" | "snappy" => {
+            return charge_parsing(memory, plain_length(body)).map(|()| Cow::Borrowed(body));
+        }
         "gzip" | "x-gzip" => Box::new(MultiGzDecoder::new(body)),
         // HTTP means zlib by this name (RFC 9110 §8.4.1.2), and Loki means raw DEFLATE.
         "deflate" if has_zlib_header(body) => Box::new(ZlibDecoder::new(body)),
@@ -38,16 +44,60 @@ pub(crate) fn decompress(
 
     let mut plain = Vec::new();
     let mut reader = reader.take(PUSH_BYTES_MAX as u64 + 1);
-    if reader.by_ref().take(LARGE_BYTES).read_to_end(&mut plain).map_err(malformed)? as u64
-        == LARGE_BYTES
-    {
-        before_growing();
-        reader.read_to_end(&mut plain).map_err(malformed)?;
+    loop {
+        let count =
+            reader.by_ref().take(STEP_BYTES as u64).read_to_end(&mut plain).map_err(malformed)?;
+        if plain.len() > PUSH_BYTES_MAX {
+            return Err(refusal(&PushError::TooLarge));
+        }
+        charge_parsing(memory, count)?;
+        if count < STEP_BYTES {
+            return Ok(Cow::Owned(plain));
+        }
     }
-    if plain.len() > PUSH_BYTES_MAX {
-        return Err(refusal(&PushError::TooLarge));
+}
+
+/// Calls `expand` with the room for its output, which is charged first. It returns `None` if that is too little, and then
+/// gets more, up to `room_max`. Shared labels let a small body expand to any size, but few do.
+pub(crate) fn expand_within<T>(
+    memory: &mut RequestMemory<'_>,
+    body: &[u8],
+    room_max: usize,
+    mut expand: impl FnMut(usize) -> Option<T>,
+) -> Result<Option<T>, ApiResponse> {
+    let mut charged = 0;
+    let mut room =
+        plain_length(body).saturating_mul(USUAL_EXPANSION).max(ROOM_BYTES_MIN).min(room_max);
+    loop {
+        // What is expanded is copied once more on its way to the store.
+        memory.grow(2 * (room - charged)).map_err(|why| busy(&why))?;
+        charged = room;
+        match expand(room) {
+            None if room < room_max => room = room.saturating_mul(USUAL_EXPANSION).min(room_max),
+            outcome => return Ok(outcome),
+        }
     }
-    Ok(Cow::Owned(plain))
+}
+
+pub(crate) fn charge_parsing(
+    memory: &mut RequestMemory<'_>,
+    plain_bytes: usize,
+) -> Result<(), ApiResponse> {
+    memory.grow(PARSING_FACTOR * plain_bytes).map_err(|why| busy(&why))
+}
+
+/// Snappy begins with the plain length. In any other body, the same bytes hardly ever read as a large number.
+pub(crate) fn plain_length(mut body: &[u8]) -> usize {
+    let length = body.len();
+    let stated = varint::take(&mut body).and_then(|stated| usize::try_from(stated).ok());
+    stated
+        .filter(|stated| *stated <= PUSH_BYTES_MAX.min(SNAPPY_RATIO_MAX * length))
+        .unwrap_or(0)
+        .max(length)
+}
+
+fn busy(why: &MemoryBusy) -> ApiResponse {
+    text_with_status(503, &why.to_string())
 }
 
 /// RFC 1950 §2.2: the method is 8, and the first two bytes are a multiple of 31.
@@ -61,6 +111,9 @@ pub(crate) fn refusal(error: &PushError) -> ApiResponse {
     text_with_status(if *error == PushError::TooLarge { 413 } else { 400 }, &error.to_string())
 }
 
-/// Many threads serve small requests, and a small request can inflate to the largest size.
-pub(crate) static LARGE_BODIES: PermitPool = PermitPool::new(4);
-const LARGE_BYTES: u64 = 1 << 20;
+const STEP_BYTES: usize = 1 << 20;
+/// The text, the decompressor's window or a repaired copy, and what is parsed at one time.
+const PARSING_FACTOR: usize = 4;
+const USUAL_EXPANSION: usize = 6;
+const ROOM_BYTES_MIN: usize = 1 << 20;
+const SNAPPY_RATIO_MAX: usize = 22;

@@ -39,6 +39,8 @@ struct PointId {
     start_ms: i64,
     end_ms: i64,
     sum_bits: u64,
+    /// What the decoder has put at its start, for its resource, scope and instrument.
+    mark_bits: u64,
 }
 
 #[derive(Debug)]
@@ -53,7 +55,7 @@ struct RunningTotal {
     map_changes: u64,
 }
 
-/// Reads a message in which each series has a zero at its start, and its value at its end.
+/// Reads a message in which each series has a mark at its start, and its value at its end.
 pub(super) fn read_deltas<'m>(
     message: &'m [u8],
     scope: &LabelScope,
@@ -70,7 +72,12 @@ pub(super) fn read_deltas<'m>(
             .next()
             .and_then(|it| HistogramPart::parse(it.value));
         if matches!(part, None | Some(HistogramPart::Count(_))) {
-            let id = PointId { start_ms: first.at_ms, end_ms: last.at_ms, sum_bits: 0 };
+            let id = PointId {
+                start_ms: first.at_ms,
+                end_ms: last.at_ms,
+                sum_bits: 0,
+                mark_bits: first.value.to_bits(),
+            };
             points.push(DeltaPoint {
                 series,
                 is_histogram: part.is_some(),
@@ -257,9 +264,16 @@ impl RunningTotal {
             // Processes that share their labels are not in step, and a total must never fall.
             self.total.at_ms = point.id.end_ms.max(self.total.at_ms + 1);
             self.zero_ms = self.zero_ms.filter(|_| self.recent.is_empty());
-            if self.recent.len() == RECENT_MAX
-                && let Some(oldest) = self.recent.pop_front()
+
+            // Many processes may share a series, and then all their points of one moment have to be remembered.
+            let may_go = |oldest: &PointId, count: usize| {
+                count >= SHARED_RECENT_MAX
+                    || count >= RECENT_MAX && oldest.end_ms < point.id.end_ms - MOMENT_MS
+            };
+            while let Some(oldest) =
+                self.recent.front().copied().filter(|it| may_go(it, self.recent.len()))
             {
+                self.recent.pop_front();
                 self.forgotten_ms = self.forgotten_ms.max(oldest.end_ms);
             }
             self.recent.push_back(point.id);
@@ -271,11 +285,15 @@ impl RunningTotal {
     }
 
     fn bytes(&self) -> usize {
-        2 * size_of::<Self>() + RECENT_MAX * size_of::<PointId>() + self.total.histogram.bytes()
+        2 * size_of::<Self>()
+            + self.recent.capacity().max(RECENT_MAX) * size_of::<PointId>()
+            + self.total.histogram.bytes()
     }
 }
 
 const RECENT_MAX: usize = 16;
+const SHARED_RECENT_MAX: usize = 4096;
+const MOMENT_MS: i64 = 15_000;
 const IDLE_MS: u64 = 3_600_000;
 /// Keeps the zero within the usual windows.
 const ZERO_AGE_MS_MAX: i64 = 60_000;

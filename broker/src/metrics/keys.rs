@@ -2,11 +2,12 @@
 
 use std::net::SocketAddr;
 use strobe_promql::{LabelScope, PromQlVersion};
-use strobe_wire::settings::{SettingKey, Settings, SettingsError};
+use strobe_wire::settings::{SettingKey, SettingSource, Settings, SettingsError};
 
 #[derive(Debug)]
 pub(crate) struct MetricSettings {
-    pub(super) promql: PromQlVersion,
+    pub(crate) prometheus: PromQlVersion,
+    pub(crate) promql: PromQlVersion,
     pub(super) promoted_attributes: Vec<String>,
     pub(super) graphite: Option<SocketAddr>,
     pub(super) graphite_scope: LabelScope,
@@ -19,8 +20,14 @@ impl MetricSettings {
             .split([',', '\n'])
             .map(str::trim)
             .filter(|it| !it.is_empty());
+        let prometheus = settings.parse("broker.prometheus_version", str::parse)?;
+        let promql = match settings.source("broker.promql") {
+            SettingSource::Default => prometheus,
+            _ => settings.parse("broker.promql", str::parse)?,
+        };
         Ok(Self {
-            promql: settings.parse("broker.promql", str::parse)?,
+            prometheus,
+            promql,
             promoted_attributes: names.map(str::to_owned).collect(),
             graphite: settings.parse("broker.graphite", |text| {
                 (!text.is_empty())
@@ -37,11 +44,18 @@ impl MetricSettings {
 
 pub(crate) const METRIC_KEYS: &[SettingKey] = &[
     SettingKey {
+        name: "broker.prometheus_version",
+        flag: "prometheus-version",
+        env: "STROBE_PROMETHEUS_VERSION",
+        default: "2",
+        help: "Major version of Prometheus that scraping follows, and by default PromQL: 2 or 3. Use the same on all brokers.",
+    },
+    SettingKey {
         name: "broker.promql",
         flag: "promql",
         env: "STROBE_PROMQL",
         default: "2",
-        help: "Major version of Prometheus whose results queries and rules have: 2 or 3. Use the same on all brokers.",
+        help: "Major version of Prometheus whose results queries and rules have: 2 or 3. By default broker.prometheus_version.",
     },
     SettingKey {
         name: "broker.otlp_promote",

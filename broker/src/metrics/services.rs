@@ -10,7 +10,7 @@ use crate::parts::BrokerParts;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::mpsc::SyncSender;
-use strobe_promql::{QueryEngine, ReadOptions, SeriesOverlay};
+use strobe_promql::{PromQlVersion, QueryEngine, ReadOptions, SeriesOverlay};
 
 /// What this feature's routes and threads work with.
 #[derive(Debug)]
@@ -20,6 +20,7 @@ pub(crate) struct MetricServices {
     /// The current findings about brokers, which queries read as series.
     pub(crate) findings: SeriesOverlay,
     pub(super) promoted_attributes: Vec<String>,
+    pub(super) prometheus: PromQlVersion,
 }
 
 impl MetricServices {
@@ -31,7 +32,7 @@ impl MetricServices {
     ) -> Self {
         let BrokerParts { settings, store, peers, threads, .. } = parts;
 
-        let MetricSettings { promql, promoted_attributes, .. } =
+        let MetricSettings { prometheus, promql, promoted_attributes, .. } =
             MetricSettings::of(&parts.config.settings)
                 .expect("`BrokerConfig::of` has checked them");
         let findings = SeriesOverlay::default();
@@ -49,6 +50,6 @@ impl MetricServices {
         });
         let writes = Arc::new(WriteService::new(write_commands, parts, aggregations));
 
-        Self { queries, writes, findings, promoted_attributes }
+        Self { queries, writes, findings, promoted_attributes, prometheus }
     }
 }

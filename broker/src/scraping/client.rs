@@ -304,7 +304,7 @@ impl ReceivedResponse {
     fn read(response: Response<Body>, request: &OutgoingRequest<'_>) -> io::Result<Self> {
         let status = response.status();
         let content_type = header(&response, "content-type").to_owned();
-        let is_gzip = header(&response, "content-encoding") == "gzip";
+        let is_gzip = header(&response, "content-encoding").eq_ignore_ascii_case("gzip");
         let from: Box<dyn io::Read> = match response.into_body().into_reader() {
             _ if !status.is_success() => Box::new(io::empty()),
             compressed if is_gzip => Box::new(MultiGzDecoder::new(compressed)),

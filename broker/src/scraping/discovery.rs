@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 use strobe_discovery::records::{RecordTarget, look_up};
 use strobe_rules::labels::LabelSet;
 use strobe_scrape::config::{DiscoveryConfig, DiscoveryKind};
+use strobe_scrape::dialect::ScrapeDialect;
 use strobe_scrape::groups::TargetGroup;
 use strobe_wire::secret_url::SecretUrl;
 
@@ -98,7 +99,9 @@ impl TargetSource {
             .is_none_or(|at| elapsed_ms(at) >= self.config.refresh_ms.unsigned_abs());
         match &self.config.kind {
             DiscoveryKind::Kubernetes(config) => state.kubernetes.poll(config),
-            DiscoveryKind::Files(patterns) => state.poll_files(patterns, is_due),
+            DiscoveryKind::Files(patterns) => {
+                state.poll_files(patterns, self.config.dialect, is_due);
+            }
             DiscoveryKind::Dns { .. } | DiscoveryKind::Http { .. }
                 if is_due && !state.is_refreshing =>
             {
@@ -148,12 +151,12 @@ impl TargetSource {
         if !response.content_type.to_ascii_lowercase().starts_with("application/json") {
             return Err(format!("{url}: the content type is not application/json"));
         }
-        parse_groups(&url.to_string(), &response.body.bytes, "__meta_url")
+        parse_groups(&url.to_string(), &response.body.bytes, "__meta_url", self.config.dialect)
     }
 }
 
 impl SourceState {
-    fn poll_files(&mut self, patterns: &[String], is_due: bool) {
+    fn poll_files(&mut self, patterns: &[String], dialect: ScrapeDialect, is_due: bool) {
         let paths: Vec<PathBuf> =
             match patterns.iter().map(|it| matching_files(it)).collect::<Result<Vec<_>, _>>() {
                 Ok(paths) => paths.concat(),
@@ -178,7 +181,7 @@ impl SourceState {
             let bytes = files::read(Path::new(&name)).map_err(|why| why.to_string());
             self.record(
                 &name,
-                bytes.and_then(|bytes| parse_groups(&name, &bytes, "__meta_filepath")),
+                bytes.and_then(|bytes| parse_groups(&name, &bytes, "__meta_filepath", dialect)),
             );
         }
     }
@@ -197,8 +200,13 @@ impl SourceState {
     }
 }
 
-fn parse_groups(name: &str, bytes: &[u8], name_label: &str) -> Result<Vec<TargetGroup>, String> {
-    let mut groups = TargetGroup::parse_all(name, bytes).map_err(|why| why.to_string())?;
+fn parse_groups(
+    name: &str,
+    bytes: &[u8],
+    name_label: &str,
+    dialect: ScrapeDialect,
+) -> Result<Vec<TargetGroup>, String> {
+    let mut groups = TargetGroup::parse_all(name, bytes, dialect).map_err(|why| why.to_string())?;
     groups.iter_mut().for_each(|group| group.labels.set(name_label, name));
     Ok(groups)
 }

@@ -5,11 +5,15 @@ use crate::system::config_files::{matching_files, read_at_most};
 use std::path::Path;
 use strobe_rules::yaml::FileProblem;
 use strobe_scrape::config::{DiscoveryKind, PrometheusConfig};
+use strobe_scrape::dialect::ScrapeDialect;
 
 /// Takes an absolute path.
-pub(crate) fn read_config(path: &Path) -> Result<PrometheusConfig, FileProblem> {
+pub(crate) fn read_config(
+    path: &Path,
+    dialect: ScrapeDialect,
+) -> Result<PrometheusConfig, FileProblem> {
     let name = path.to_string_lossy();
-    let mut config = PrometheusConfig::parse(&name, &read(path)?)?;
+    let mut config = PrometheusConfig::parse_as(&name, &read(path)?, dialect)?;
     for pattern in config.job_patterns.clone() {
         for path in matching_files(&pattern).map_err(|why| FileProblem::new(&name, why))? {
             config.add_job_file(&path.to_string_lossy(), &read(&path)?)?;

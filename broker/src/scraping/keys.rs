@@ -1,10 +1,29 @@
 //! The setting that turns scraping on.
 
+use crate::metrics::keys::MetricSettings;
 use std::path::PathBuf;
-use strobe_wire::settings::{SettingKey, Settings};
+use strobe_promql::PromQlVersion;
+use strobe_scrape::dialect::ScrapeDialect;
+use strobe_wire::settings::{SettingKey, SettingSource, Settings};
 
 pub(crate) fn config_path(settings: &Settings) -> Option<PathBuf> {
     std::path::absolute(settings.text("broker.prometheus_config")).ok()
+}
+
+pub(crate) fn dialect(settings: &Settings) -> ScrapeDialect {
+    let is_third = MetricSettings::of(settings).is_ok_and(|it| it.prometheus == PromQlVersion::V3);
+    if is_third { ScrapeDialect::Third } else { ScrapeDialect::Second }
+}
+
+/// Returns what to say if queries are those of Prometheus 3, and nobody has chosen the version of scrapes.
+pub(super) fn version_warning(settings: &Settings) -> Option<&'static str> {
+    let is_unchosen = *settings.source("broker.prometheus_version") == SettingSource::Default;
+    let is_mixed =
+        is_unchosen && MetricSettings::of(settings).is_ok_and(|it| it.promql == PromQlVersion::V3);
+    is_mixed.then_some(
+        "with --promql 3 alone, scraping follows Prometheus 2: le=\"1\" is not stored as \"1.0\", names are ASCII, \
+         `instance` always has a port, and native histograms are not scraped. Pass --prometheus-version 3, or 2 to keep this",
+    )
 }
 
 pub(crate) const SCRAPE_KEYS: &[SettingKey] = &[SettingKey {

@@ -1,7 +1,7 @@
 //! What the routes and threads of scraping share.
 
 use super::files::read_config;
-use super::keys::config_path;
+use super::keys::{config_path, dialect, version_warning};
 use super::plan::ScrapePlan;
 use crate::metrics::write_service::WriteService;
 use crate::parts::BrokerParts;
@@ -53,8 +53,12 @@ pub(super) struct ScraperMembership {
 impl ScrapeService {
     pub(crate) fn new(parts: &BrokerParts, writes: Arc<WriteService>) -> Self {
         let roster = Arc::new(ScraperRoster { is_passive: true, ..ScraperRoster::default() });
+        let path = config_path(&parts.config.settings);
+        version_warning(&parts.config.settings)
+            .filter(|_| path.is_some())
+            .inspect(|text| log::warn!("{text}"));
         Self {
-            path: config_path(&parts.config.settings),
+            path,
             loaded: Mutex::default(),
             plan: Mutex::default(),
             membership: Mutex::new(ScraperMembership { roster, is_leaving: false }),
@@ -71,7 +75,8 @@ impl ScrapeService {
     /// Reads the file again. After an error the previous one stays in force.
     pub(crate) fn reload(&self) -> Result<(), FileProblem> {
         let Some(path) = &self.path else { return Ok(()) };
-        let config = read_config(path).inspect_err(|_| self.note_failed_reload())?;
+        let config = read_config(path, dialect(&self.broker.settings))
+            .inspect_err(|_| self.note_failed_reload())?;
         log::info!("loaded {}; scrape jobs: {}", path.display(), config.jobs.len());
         config.warnings.iter().for_each(|warning| log::warn!("{warning}"));
         *lock(&self.loaded) = LoadedConfig {

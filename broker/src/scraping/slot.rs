@@ -93,10 +93,17 @@ impl DueScrape {
         // Samples take many times the memory of their text.
         let body_bytes = response.as_ref().map_or(0, |it| it.body.bytes.len());
         let _turn = (body_bytes > LARGE_BYTES_MIN).then(|| lock(&LARGE_RESPONSES));
+        let translated = response
+            .as_ref()
+            .ok()
+            .and_then(|it| job.protobuf_as_text(&it.content_type, &it.body.bytes));
         let mut counts = ScrapeCounts::default();
         let mut metadata = lock(&self.planned.slot.status).metadata.clone();
         let content = response.as_ref().map_err(String::clone).and_then(|response| {
-            let reader = ExpositionReader::new(job, &response.content_type, &response.body.bytes);
+            let text =
+                translated.as_ref().map(Result::as_ref).transpose().map_err(ToString::to_string)?;
+            let body = text.map_or(response.body.bytes.as_slice(), String::as_bytes);
+            let reader = ExpositionReader::new(job, &response.content_type, body);
             let content = state
                 .cache
                 .read(job, target, reader.clone(), &mut counts)
@@ -214,7 +221,9 @@ impl DueScrape {
                 .map(|&key| ScrapedValue { key, at_ms, value: f64::from_bits(STALE) }),
         );
         let labels_at = |index: usize| match index.checked_sub(content.samples.len()) {
-            None => job.series_labels(target, content.samples[index].text).ok()?,
+            None => job
+                .series_labels(target, content.samples[index].text, content.samples[index].bound)
+                .ok()?,
             Some(index) => Some(target.report_labels(REPORT_METRICS[..report_count].get(index)?)),
         };
         let mut warnings = service.writes.buffer_scraped(&values, &labels_at);

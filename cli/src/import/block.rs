@@ -4,7 +4,7 @@ use serde::Deserialize;
 use std::collections::HashMap;
 use std::fs::{self, File};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-use std::io::{self, ErrorKind};
+use std::io::{self, BufReader, ErrorKind, Read};
 use std::ops::RangeInclusive;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -73,6 +73,17 @@ impl BlockInfo {
         self.stats.num_samples -= self.samples_from(end_ms);
         self.max_time = self.max_time.min(end_ms);
         self.min_time < self.max_time
+    }
+
+    /// Returns an encoding that this version cannot read, if an intact chunk has one. Damage is left to the import.
+    pub(super) fn unknown_encoding(&self) -> Option<u8> {
+        let mut names =
+            fs::read_dir(self.dir.join("chunks")).ok()?.flatten().map(|entry| entry.file_name());
+        names.find_map(|name| {
+            BlockFile::open(&self.dir, &format!("chunks/{}", name.to_str()?))
+                .ok()?
+                .unknown_encoding()
+        })
     }
 
     /// Estimates how many of its samples are at `from_ms` or later.
@@ -156,7 +167,10 @@ impl BlockReader {
         let mut samples = ChunkSamples::default();
         // A chunk's length does not count its encoding.
         let record = file.record(position & u64::from(u32::MAX), 1)?;
-        tsdb::decode_chunk(&record.body, &mut samples).map_err(|why| damage(&file.name, why))?;
+        tsdb::decode_chunk(&record.body, &mut samples).map_err(|why| match why {
+            TsdbError::Encoding(_) => io::Error::new(ErrorKind::Unsupported, why),
+            _ => damage(&file.name, why),
+        })?;
 
         let deleted =
             self.deleted.get(&(series_offset / SERIES_ALIGNMENT)).map_or(&[][..], Vec::as_slice);
@@ -200,6 +214,28 @@ impl BlockFile {
         Ok(BlockRecord { body, end: offset + length + 4 })
     }
 
+    /// Goes from chunk to chunk by their lengths.
+    fn unknown_encoding(&self) -> Option<u8> {
+        let mut reader = BufReader::with_capacity(1 << 16, &self.file);
+        let mut offset = 0;
+        let mut next = CHUNKS_HEADER_BYTES;
+        loop {
+            // A length, an encoding and a count; a checksum follows.
+            let mut head = [0; 6];
+            reader
+                .seek_relative((next - offset).try_into().ok()?)
+                .and_then(|()| reader.read_exact(&mut head))
+                .ok()?;
+            offset = next + head.len() as u64;
+            let mut rest = &head[..];
+            let length = varint::take(&mut rest)?;
+            if !tsdb::is_known_encoding(*rest.first()?) {
+                return self.record(next, 1).ok()?.body.first().copied();
+            }
+            next = (offset - rest.len() as u64).checked_add(length + 5)?;
+        }
+    }
+
     fn read_all(&self) -> io::Result<Vec<u8>> {
         self.read(0, self.length)
     }
@@ -233,5 +269,6 @@ const INDEX_HEADER: [u8; 5] = [0xba, 0xaa, 0xd7, 0x00, 2];
 const TOMBSTONES_HEADER: [u8; 5] = [0x01, 0x30, 0xba, 0x30, 1];
 /// The offsets of six sections, of which the symbols and the series are the first.
 const CONTENTS_BYTES: u64 = 48;
+const CHUNKS_HEADER_BYTES: u64 = 8;
 const SERIES_ALIGNMENT: u64 = 16;
 const RECORD_BYTES_MAX: u64 = 16 << 20;

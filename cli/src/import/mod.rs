@@ -7,6 +7,7 @@ mod block;
 mod plan;
 mod upload;
 
+use strobe_wire::logs::LogLabel;
 use crate::ask::{BrokerTarget, PollingClient, call};
 use crate::output::{complain, print};
 use crate::progress::{bar, draw};
@@ -21,6 +22,8 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::{env, fs, io};
+use strobe_formats::prometheus_text::normalized_bound;
+use strobe_formats::remote_write::WrittenLabel;
 use strobe_formats::remote_write::builder::MessageBuilder;
 use strobe_wire::foreign;
 use strobe_wire::limits::TIME_AHEAD_MAX_MS;
@@ -62,6 +65,8 @@ struct ImportRun<'a> {
     resumed_samples: f64,
     sent_samples: usize,
     refused_samples: u64,
+    /// Those in an unknown encoding.
+    skipped_chunks: u64,
     damaged_blocks: BTreeSet<PathBuf>,
 }
 
@@ -89,8 +94,17 @@ pub(crate) fn run(command: &ImportCommand) -> Result<(), String> {
         ));
     }
     let keeps_all = import.retention.print_plan(&blocks, wall_ms());
+    let unknown = blocks.iter().find_map(|block| Some((&block.ulid, block.unknown_encoding()?)));
+    if let Some((ulid, encoding)) = unknown {
+        print(&foreign::line(&format!(
+            "Block {ulid} has chunks in encoding {encoding}, which this version cannot read. Such chunks are left out."
+        )));
+    }
     if args.dry_run {
         return Ok(());
+    }
+    if unknown.is_some() && !args.yes {
+        return Err("nothing was imported: accept this with --yes".to_owned());
     }
     if !keeps_all && !args.yes {
         return Err(
@@ -128,6 +142,7 @@ impl<'a> ImportRun<'a> {
             resumed_samples: 0.0,
             sent_samples: 0,
             refused_samples: 0,
+            skipped_chunks: 0,
             damaged_blocks: BTreeSet::new(),
         })
     }
@@ -213,19 +228,31 @@ impl<'a> ImportRun<'a> {
                 .series(offset, times)
                 .map_err(|why| self.report(dir, "skipped a part of", &why))
                 .ok()?;
+            let bound = self
+                .retention
+                .is_prometheus_3
+                .then(|| third_version_bound(&series.labels))
+                .flatten();
+            let labels = Vec::from_iter(series.labels.iter().map(|label| match &bound {
+                Some(LogLabel { name, value }) if name == label.name => WrittenLabel { value, ..*label },
+                _ => *label,
+            }));
             for position in &series.chunks {
                 match block.chunk(*position, times, offset) {
                     Ok(samples) => {
                         self.sent_samples += samples.floats.len() + samples.histograms.len();
                         floats.extend(samples.floats);
-                        out.add_histograms(&series.labels, &samples.histograms).expect(UNBOUNDED);
+                        out.add_histograms(&labels, &samples.histograms).expect(UNBOUNDED);
+                    }
+                    Err(why) if why.kind() == io::ErrorKind::Unsupported => {
+                        self.skipped_chunks += 1;
                     }
                     Err(why) => self.report(dir, "skipped the unreadable chunks of", &why),
                 }
                 if floats.len() >= SERIES_SAMPLES_MAX
                     || !floats.is_empty() && Some(position) == series.chunks.last()
                 {
-                    out.add(&series.labels, &floats).expect(UNBOUNDED);
+                    out.add(&labels, &floats).expect(UNBOUNDED);
                     floats.clear();
                 }
                 out.take_full()
@@ -273,8 +300,24 @@ impl<'a> ImportRun<'a> {
         }
         drop(fs::remove_file(&self.resume_path));
         print(&format!("Imported {sent_samples} samples."));
+        if self.skipped_chunks > 0 {
+            print("Chunks in an unknown encoding were left out.");
+        }
         Ok(())
     }
+}
+
+/// Returns `le` or `quantile` as Prometheus 3 scrapes it, so that history from version 2 continues in today's series.
+fn third_version_bound(labels: &[WrittenLabel<'_>]) -> Option<LogLabel> {
+    let value =
+        |name: &str| labels.iter().find(|label| label.name == name).map(|label| label.value);
+
+    // A block has no types. A recording rule keeps the `le` of its buckets, but writes its own `quantile`.
+    let name = match value("__name__")? {
+        metric if metric.ends_with("_bucket") || metric.contains(':') => "le",
+        _ => "quantile",
+    };
+    Some(LogLabel::new(name, normalized_bound(value(name)?)?))
 }
 
 const SLICE_MS: i64 = 6 * 3_600_000;

@@ -17,6 +17,8 @@ pub(super) struct BrokerRetention {
     minutes_ms: i64,
     hours_ms: i64,
     bytes_max: u64,
+    #[serde(default)]
+    pub(super) is_prometheus_3: bool,
 }
 
 /// Returns `dir` if it is a block, and otherwise the blocks in it.

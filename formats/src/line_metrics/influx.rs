@@ -15,7 +15,7 @@ use std::borrow::Cow;
 pub struct InfluxPolicy<'p> {
     /// The time of a line that has none.
     pub now_ms: i64,
-    /// The unit of timestamps.
+    /// The unit of timestamps, or 0 to tell it by the size of each.
     pub unit_ns: i64,
     /// Added to each line. A tag of the same name but another value is renamed to `exported_…`.
     pub label: Option<WrittenLabel<'p>>,
@@ -40,14 +40,15 @@ struct InfluxPoint<'t> {
 /// What is left to read.
 struct LineCursor<'t>(&'t str);
 
-/// Returns the unit that the parameter `precision` names, in either version of the API.
+/// Returns the unit that the parameter `precision` names, in any version of the API.
 #[must_use]
 pub fn unit_ns(precision: &str) -> Option<i64> {
     Some(match precision {
-        "" | "n" | "ns" => 1,
-        "u" | "us" | "µ" | "µs" => 1_000,
-        "ms" => 1_000_000,
-        "s" => 1_000_000_000,
+        "auto" => 0,
+        "" | "n" | "ns" | "nanosecond" => 1,
+        "u" | "us" | "µ" | "µs" | "microsecond" => 1_000,
+        "ms" | "millisecond" => 1_000_000,
+        "s" | "second" => 1_000_000_000,
         "m" => 60_000_000_000,
         "h" => 3_600_000_000_000,
         _ => return None,
@@ -97,6 +98,16 @@ pub fn decode(body: &[u8], policy: InfluxPolicy<'_>) -> Result<DecodedLines, Exp
     Ok(out)
 }
 
+/// Returns the largest unit in which the time is before the year 2128.
+fn guess_unit_ns(time: i64) -> i64 {
+    match time.unsigned_abs() {
+        ..5_000_000_000 => 1_000_000_000,
+        5_000_000_000..5_000_000_000_000 => 1_000_000,
+        5_000_000_000_000..5_000_000_000_000_000 => 1_000,
+        _ => 1,
+    }
+}
+
 /// Replaces what is not UTF-8 by NUL, which no name may have.
 fn mark_invalid(body: &[u8]) -> String {
     body.utf8_chunks()
@@ -119,6 +130,9 @@ impl<'t> InfluxPoint<'t> {
                 return Err("missing tag value");
             }
             self.tags.push([key, cursor.name(b'=', "missing tag value")?]);
+            if self.tags.len() > TAGS_MAX {
+                return Err("too many tags");
+            }
         }
         if let Some(WrittenLabel { name, value }) = policy.label {
             self.tags.retain(|tag| *tag != [name, value]);
@@ -142,14 +156,21 @@ impl<'t> InfluxPoint<'t> {
                 return Err("invalid field format");
             }
             self.fields.push((key, cursor.value()?));
+            if self.fields.len() > FIELDS_MAX {
+                return Err("too many fields");
+            }
         }
 
         cursor.skip_blanks();
         self.at_ms = match cursor.word() {
             "" => policy.now_ms,
             time => {
-                let at_ns =
-                    time.parse::<i64>().map_err(|_| "bad timestamp")?.checked_mul(policy.unit_ns);
+                let time = time.parse::<i64>().map_err(|_| "bad timestamp")?;
+                let at_ns = time.checked_mul(if policy.unit_ns == 0 {
+                    guess_unit_ns(time)
+                } else {
+                    policy.unit_ns
+                });
                 at_ns.ok_or("the timestamp is too large for its precision")?.div_euclid(1_000_000)
             }
         };
@@ -259,3 +280,8 @@ impl<'t> LineCursor<'t> {
         taken
     }
 }
+
+/// Far more than a series can have, so that the store gives its own reason for any that people really send.
+const TAGS_MAX: usize = 1024;
+/// A field takes ten times its text while its line is read.
+const FIELDS_MAX: usize = 100_000;

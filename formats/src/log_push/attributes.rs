@@ -6,7 +6,7 @@ use serde_json::Value;
 use std::borrow::Cow;
 use std::hash::BuildHasher;
 use strobe_wire::limits::LABEL_NAME_BYTES_MAX;
-use strobe_wire::logs::{LogMetadata, MetadataField};
+use strobe_wire::logs::{ENTRY_METADATA_BYTES_MAX, LogMetadata, MetadataField};
 
 /// Passes on the leaves of a value. The keys of nested objects are joined by underscores.
 pub(super) fn flatten(name: &str, value: &Value, on_field: &mut dyn FnMut(MetadataField<'_>)) {
@@ -81,6 +81,32 @@ pub(super) fn with_distinct_names(
             .map(|number| format!("{stem}_{number}"))
             .find(|name| taken.insert(name.clone()))?;
         MetadataField { name, ..field }.append_to(&mut out);
+    }
+    Some(out)
+}
+
+/// Returns the metadata with its longest values cut, so that it fits an entry. `None` if its names alone do not.
+pub(super) fn with_shorter_values(metadata: LogMetadata<'_>) -> Option<Vec<u8>> {
+    let mut lengths: Vec<usize> = metadata.fields().map(|field| field.value.len()).collect();
+    let other_bytes =
+        metadata.0.len() - lengths.iter().sum::<usize>() + SUFFIX_BYTES_MAX * lengths.len();
+    let mut room = ENTRY_METADATA_BYTES_MAX.checked_sub(other_bytes)?;
+
+    // Short values stay whole, and the others share the rest evenly.
+    lengths.sort_unstable();
+    let mut length_max = usize::MAX;
+    for (&length, count_left) in lengths.iter().zip((1..=lengths.len()).rev()) {
+        if length > room / count_left {
+            length_max = room / count_left;
+            break;
+        }
+        room -= length;
+    }
+
+    let mut out = Vec::new();
+    for field in metadata.fields() {
+        let value = field.value.get(..field.value.floor_char_boundary(length_max))?;
+        MetadataField { value, ..field }.append_to(&mut out);
     }
     Some(out)
 }

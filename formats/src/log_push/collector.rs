@@ -1,7 +1,7 @@
 //! Gathers the entries of one request by stream, and rejects those that cannot be stored.
 
 use super::PUSH_BYTES_MAX;
-use super::attributes::with_distinct_names;
+use super::attributes::{with_distinct_names, with_shorter_values};
 use super::keys::{EntryIdentity, RequestKeys, stream_key};
 use crate::protobuf::MalformedProtobuf;
 use foldhash::HashMap;
@@ -32,6 +32,8 @@ pub struct PushCollector<'a> {
     /// Kept for its allocation.
     name_hashes: Vec<u64>,
     bytes: usize,
+    bytes_max: usize,
+    cuts_metadata: bool,
 }
 
 /// The content of a request.
@@ -91,7 +93,26 @@ impl<'a> PushCollector<'a> {
             keys: RequestKeys::default(),
             name_hashes: Vec::new(),
             bytes: 0,
+            bytes_max: PUSH_BYTES_MAX,
+            cuts_metadata: false,
         }
+    }
+
+    /// Lowers the size beyond which a request is [too large](PushError::TooLarge).
+    #[must_use]
+    pub fn with_room(self, bytes_max: usize) -> Self {
+        Self { bytes_max: bytes_max.min(PUSH_BYTES_MAX), ..self }
+    }
+
+    /// Returns whether entries or streams were left out for want of room.
+    #[must_use]
+    pub fn is_over_room(&self) -> bool {
+        self.bytes > self.bytes_max
+    }
+
+    /// From now on an entry with too much metadata, such as a stack trace, is cut and marked instead of rejected.
+    pub(super) fn cut_long_metadata(&mut self) {
+        self.cuts_metadata = true;
     }
 
     /// Returns what has been collected.
@@ -115,7 +136,7 @@ impl<'a> PushCollector<'a> {
             self.bytes += sizes.map(|size| 2 * (size + size_of::<LogLabel>())).sum::<usize>();
             self.bytes += STREAM_OVERHEAD_BYTES;
             // A stream may have no entry that would notice the excess. The next entry of any stream does.
-            if self.bytes > PUSH_BYTES_MAX {
+            if self.is_over_room() {
                 return Err(PushError::TooLarge.to_string());
             }
 
@@ -141,11 +162,15 @@ impl<'a> PushCollector<'a> {
         sent: LogEntry<'_>,
         identity: EntryIdentity,
     ) -> Result<Option<String>, PushError> {
-        let fits = sent.metadata.0.len() <= ENTRY_METADATA_BYTES_MAX;
-        let renamed =
-            fits.then(|| with_distinct_names(sent.metadata, &mut self.name_hashes)).flatten();
+        let is_long = sent.metadata.0.len() > ENTRY_METADATA_BYTES_MAX;
+        let cut =
+            (is_long && self.cuts_metadata).then(|| with_shorter_values(sent.metadata)).flatten();
+        let metadata = cut.as_deref().map_or(sent.metadata, LogMetadata);
+        let fits = metadata.0.len() <= ENTRY_METADATA_BYTES_MAX;
+        let renamed = fits.then(|| with_distinct_names(metadata, &mut self.name_hashes)).flatten();
         let mut entry =
-            LogEntry { metadata: renamed.as_deref().map_or(sent.metadata, LogMetadata), ..sent };
+            LogEntry { metadata: renamed.as_deref().map_or(metadata, LogMetadata), ..sent };
+        entry.marks.is_truncated |= cut.is_some();
         if let Some(kept) = entry.text.get(..ENTRY_TEXT_BYTES_MAX)
             && kept.len() < entry.text.len()
         {
@@ -154,8 +179,8 @@ impl<'a> PushCollector<'a> {
         }
 
         // Rejected entries count too: shared attributes are copied for each before it gets here.
-        self.bytes += entry.text.len() + entry.metadata.0.len() + ENTRY_OVERHEAD_BYTES;
-        if self.bytes > PUSH_BYTES_MAX {
+        self.bytes += entry.text.len() + sent.metadata.0.len() + ENTRY_OVERHEAD_BYTES;
+        if self.is_over_room() {
             return Err(PushError::TooLarge);
         }
 

@@ -91,6 +91,7 @@ pub fn decode_document(
     collector: &mut PushCollector<'_>,
 ) -> Result<(), PushError> {
     let document = without_byte_order_mark(document).trim_ascii();
+    collector.cut_long_metadata();
     item.rejection = match parse_document(item, document) {
         Ok(fields) => push_document(fields, document, item, options, collector)?,
         Err(why) => {

@@ -62,7 +62,7 @@ pub fn decode_json(
 ) -> Result<(), PushError> {
     // All entries are parsed before the first is collected, and an empty one takes ten times its text.
     if count_json_values(body) > JSON_VALUES_MAX {
-        return Err(PushError::TooLarge);
+        return irregular::decode(body, parse_labels, collector);
     }
     let Ok(request) = serde_json::from_slice::<JsonRequest<'_>>(without_byte_order_mark(body))
     else {
@@ -221,5 +221,5 @@ impl<'de> Visitor<'de> for EntryVisitor {
 }
 
 /// An entry without metadata has 3.
-const JSON_VALUES_MAX: usize = 2_000_000;
+const JSON_VALUES_MAX: usize = 300_000;
 const ENTRY_FORM: &str = r#"["<Unix time in nanoseconds>", "<line>", {optional metadata}]"#;

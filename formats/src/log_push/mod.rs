@@ -8,6 +8,7 @@
 mod attributes;
 mod collector;
 pub mod elasticsearch;
+pub(crate) mod json_object;
 mod json_repair;
 mod keys;
 pub mod loki;
@@ -40,9 +41,6 @@ fn count_json_values(mut json: &[u8]) -> usize {
 fn after_json_string(mut json: &[u8]) -> Option<&[u8]> {
     strobe_log_syntax::json::take_quoted(&mut json).map(|_| json)
 }
-
-/// The values of a request that is parsed into a tree, which takes far more memory than its text.
-const TREE_VALUES_MAX: usize = 1_000_000;
 
 #[cfg(test)]
 mod tests;

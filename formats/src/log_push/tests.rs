@@ -337,3 +337,25 @@ fn ids_are_separate_for_senders_with_other_rights() {
     };
     assert_ne!(item.key(r#"{team="a"}"#), item.key(r#"{team="b"}"#));
 }
+
+#[test]
+fn otlp_keeps_a_record_with_a_long_stack_trace_and_names_its_service_as_loki_does() {
+    let pair =
+        |key: &str, text: &str| serde_json::json!({"key": key, "value": {"stringValue": text}});
+    let attributes = [pair("exception.stacktrace", &"é".repeat(50_000)), pair("user", "7")];
+    let body = serde_json::json!({"resourceLogs": [{
+        "resource": {"attributes": [pair("k8s.container.name", "basket"), pair("deployment.environment", "staging")]},
+        "instrumentationLibraryLogs": [{"logRecords": [{"timeUnixNano": "100", "attributes": attributes}]}],
+    }]});
+    let logs =
+        collect(|collector| otlp::decode_json(body.to_string().as_bytes(), collector)).unwrap();
+
+    let line = lines(&logs).concat();
+    assert!(line.starts_with(
+        "deployment_environment=staging,k8s_container_name=basket,service_name=basket 100"
+    ));
+    assert!(line.ends_with("éé user=7") && line.len() > 65_000);
+    assert!(
+        logs.streams.iter().flat_map(|it| it.entries.iter()).all(|entry| entry.marks.is_truncated)
+    );
+}

@@ -2,18 +2,22 @@
 //!
 //! A request that cannot be parsed fails whole. A point that is not acceptable is rejected alone, and counted.
 
+mod collisions;
 mod names;
 mod points;
+#[cfg(test)]
+mod tests;
 
 use crate::log_push::PushError;
+use crate::log_push::json_object::JsonObject;
 use crate::log_push::otlp::message::OtlpMessage;
-use crate::log_push::otlp::parse_tree;
 use crate::native_histogram::{NativeHistogram, PART_LABEL, TimedHistogram};
 use crate::protobuf::MessageFields;
 use crate::remote_write::builder::{ExpansionError, MessageBuilder};
 use crate::remote_write::{METRIC_NAME, RefusalReason, TimeBounds, WrittenLabel, WrittenSample};
+use collisions::{CollisionTable, PointTrace, hash_numbers, hash_texts};
 use names::{labels_of, metric_name};
-use points::{KINDS, PointKind, PointSample, PointValues};
+use points::{KINDS, NO_RECORDED_VALUE, PointKind, PointSample, PointValues};
 use std::collections::{BTreeMap, BTreeSet};
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 
@@ -30,7 +34,7 @@ pub struct OtlpPolicy<'a> {
 #[derive(Debug)]
 pub struct OtlpMetrics {
     pub cumulative: MessageBuilder,
-    /// Each point is a series of its own, with a zero at its start and its value at its end.
+    /// Each point is a series of its own, with its value at its end. At its start is a number that tells it from others.
     pub deltas: MessageBuilder,
     pub accepted: u64,
     pub rejected: u64,
@@ -45,12 +49,17 @@ struct ResourceReader<'a> {
     identity: BTreeMap<String, String>,
     promoted: BTreeMap<String, String>,
     point_times: BTreeSet<i64>,
+    /// Of all its attributes.
+    hash: u64,
+    collisions: &'a mut CollisionTable,
 }
 
 struct MetricHead<'a> {
     name: String,
     kind: &'a PointKind,
     temporality: u64,
+    /// Of its scope, and its name and unit as they were sent.
+    hash: u64,
 }
 
 /// Decodes an `ExportMetricsServiceRequest`.
@@ -66,12 +75,11 @@ pub fn decode_protobuf(body: &[u8], policy: OtlpPolicy<'_>) -> Result<OtlpMetric
 /// # Errors
 /// It is malformed or too large.
 pub fn decode_json(body: &[u8], policy: OtlpPolicy<'_>) -> Result<OtlpMetrics, PushError> {
-    let tree = parse_tree(body)?;
-    let request = OtlpMessage::Json(&tree);
-    if !request.has(1, "resourceMetrics")? && tree.as_object().is_none_or(|it| !it.is_empty()) {
+    let request = JsonObject::of_body(body, "resourceMetrics")?;
+    if !request.is_empty() && request.text("resourceMetrics").is_none() {
         return Err(PushError::Malformed("expected an object with resourceMetrics".to_owned()));
     }
-    decode(&request, policy)
+    decode(&OtlpMessage::Json(request), policy)
 }
 
 fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetrics, PushError> {
@@ -83,6 +91,7 @@ fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetri
         rejected: 0,
         first_rejection: None,
     };
+    let mut collisions = CollisionTable::default();
     request.each(1, "resourceMetrics", |resource| {
         let mut attributes = resource.message(1, "resource")?.attributes(1)?;
         let promoted = policy
@@ -90,6 +99,8 @@ fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetri
             .iter()
             .filter_map(|key| Some((key.clone(), attributes.get(key)?.clone())));
         let promoted = labels_of(promoted.collect())?;
+        let hash = hash_pairs(0, &attributes);
+        collisions.begin_resource();
         let identity = take_identity(&mut attributes);
         let mut reader = ResourceReader {
             times: policy.times,
@@ -97,10 +108,18 @@ fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetri
             identity,
             promoted,
             point_times: BTreeSet::new(),
+            hash,
+            collisions: &mut collisions,
         };
-        resource.each(2, "scopeMetrics", |scope| {
-            scope.each(2, "metrics", |metric| reader.metric(metric))
-        })?;
+
+        // Before OTLP 0.15, scopes had another name. For some versions they could have another number too.
+        if resource.has(2, "scopeMetrics")? {
+            resource.each(2, "scopeMetrics", |scope| reader.scope(scope, "scope"))?;
+        } else {
+            resource.each(1000, "instrumentationLibraryMetrics", |scope| {
+                reader.scope(scope, "instrumentationLibrary")
+            })?;
+        }
         let added = reader.target_info(attributes);
         out.note(added, "target_info").map(drop)
     })?;
@@ -125,9 +144,34 @@ impl OtlpMetrics {
 }
 
 impl ResourceReader<'_> {
-    fn metric(&mut self, metric: &OtlpMessage<'_>) -> Result<(), PushError> {
+    fn scope(
+        &mut self,
+        scope_metrics: &OtlpMessage<'_>,
+        scope_name: &str,
+    ) -> Result<(), PushError> {
+        let scope = scope_metrics.message(1, scope_name)?;
+        let hash = hash_texts(0, [&scope.text(1, "name")?, &scope.text(2, "version")?]);
+        let hash = hash_pairs(hash, &scope.attributes(3)?);
+        scope_metrics.each(2, "metrics", |metric| self.metric(metric, hash))
+    }
+
+    fn metric(&mut self, metric: &OtlpMessage<'_>, scope_hash: u64) -> Result<(), PushError> {
         let name = metric.text(1, "name")?;
         let unit = metric.text(3, "unit")?;
+        for (number, kind) in REMOVED_KINDS {
+            metric.message(number, kind)?.each(1, "dataPoints", |_| {
+                self.out.rejected += 1;
+                self.out
+                    .note(
+                        Err(PushError::Malformed(format!(
+                            "OTLP no longer has {kind}; upgrade the sender"
+                        ))),
+                        &name,
+                    )
+                    .map(drop)
+            })?;
+        }
+
         for kind in &KINDS {
             if !metric.has(kind.number, kind.name)? {
                 continue;
@@ -145,7 +189,9 @@ impl ResourceReader<'_> {
                 CUMULATIVE
             };
 
-            let head = MetricHead { name: metric_name(&name, &unit, suffix), kind, temporality };
+            let hash = hash_texts(scope_hash, [&name, &unit]);
+            let head =
+                MetricHead { name: metric_name(&name, &unit, suffix), kind, temporality, hash };
             data.each(1, "dataPoints", |point| {
                 let added = self.point(&head, point);
                 let count = if self.out.note(added, &name)? {
@@ -161,10 +207,11 @@ impl ResourceReader<'_> {
     }
 
     fn point(&mut self, head: &MetricHead<'_>, point: &OtlpMessage<'_>) -> Result<(), PushError> {
-        let time_ms =
-            |number, name| point.integer(number, name).map(|ns| (ns / 1_000_000).cast_signed());
-        let at_ms = time_ms(3, "timeUnixNano")?;
-        let mut labels = labels_of(point.attributes(head.kind.attributes_number)?)?;
+        let times_ns = [point.integer(2, "startTimeUnixNano")?, point.integer(3, "timeUnixNano")?];
+        let [start_ms, at_ms] = times_ns.map(|ns| (ns / 1_000_000).cast_signed());
+        let attributes = point.attributes(head.kind.attributes_number)?;
+        let instrument = hash_pairs(head.hash, &attributes);
+        let mut labels = labels_of(attributes)?;
         let fault = match self.times.fault(at_ms) {
             Some(reason) => Some(format!("its time is {}", reason.explain(self.times))),
             None if head.name.is_empty() => {
@@ -186,10 +233,6 @@ impl ResourceReader<'_> {
             }
             values.mark_stale();
         }
-        let start_ms = Some(time_ms(2, "startTimeUnixNano")?)
-            .filter(|it| (1..at_ms).contains(it))
-            .unwrap_or(at_ms);
-        let start_ms = (head.temporality == DELTA).then_some(start_ms);
 
         for (name, value) in &self.promoted {
             labels.entry(name.clone()).or_insert_with(|| value.clone());
@@ -197,32 +240,21 @@ impl ResourceReader<'_> {
         labels.extend(self.identity.clone());
         labels.insert(METRIC_NAME.to_owned(), head.name.clone());
         self.check_limits(&labels, &values)?;
+
+        let is_delta = head.temporality == DELTA;
+        let trace = trace_of(&labels, &values, instrument, at_ms, is_delta);
+        self.collisions.check(trace).map_err(|why| PushError::Malformed(why.to_owned()))?;
         self.point_times.insert(at_ms);
 
-        let out = if start_ms.is_some() { &mut self.out.deltas } else { &mut self.out.cumulative };
-        match values {
-            PointValues::Histogram(histogram) => {
-                let start = start_ms
-                    .map(|at_ms| TimedHistogram { at_ms, histogram: NativeHistogram::default() });
-                out.add_histograms(
-                    &borrowed(&labels),
-                    &Vec::from_iter(start.into_iter().chain([TimedHistogram { at_ms, histogram }])),
-                )?;
-            }
-            // The series with a label of their own come last.
-            PointValues::Floats(samples) => {
-                for PointSample { suffix, label, value } in samples {
-                    labels.insert(METRIC_NAME.to_owned(), head.name.clone() + suffix);
-                    labels.extend(label.map(|(name, bound)| (name.to_owned(), bound_text(bound))));
-                    let start = start_ms.map(|at_ms| WrittenSample { at_ms, value: 0.0 });
-                    out.add(
-                        &borrowed(&labels),
-                        &Vec::from_iter(start.into_iter().chain([WrittenSample { at_ms, value }])),
-                    )?;
-                }
-            }
-        }
-        Ok(())
+        let start = is_delta.then(|| WrittenSample {
+            at_ms: if (1..at_ms).contains(&start_ms) { start_ms } else { at_ms },
+            value: self.collisions.mark_delta(hash_numbers(
+                instrument,
+                times_ns.into_iter().chain([self.hash, trace.values]),
+            )),
+        });
+        let out = if is_delta { &mut self.out.deltas } else { &mut self.out.cumulative };
+        Ok(add_point(out, labels, values, start, at_ms)?)
     }
 
     /// The store checks these too, but for each series of a point.
@@ -272,6 +304,68 @@ impl From<ExpansionError> for PushError {
     }
 }
 
+/// Adds the series of a point. A delta has a `start`.
+fn add_point(
+    out: &mut MessageBuilder,
+    mut labels: BTreeMap<String, String>,
+    values: PointValues,
+    start: Option<WrittenSample>,
+    at_ms: i64,
+) -> Result<(), ExpansionError> {
+    match values {
+        PointValues::Histogram(histogram) => {
+            let start = start.map(|WrittenSample { at_ms, value }| TimedHistogram {
+                at_ms,
+                histogram: NativeHistogram { count: value, ..NativeHistogram::default() },
+            });
+            let rows =
+                Vec::from_iter(start.into_iter().chain([TimedHistogram { at_ms, histogram }]));
+            out.add_histograms(&borrowed(&labels), &rows)
+        }
+        // The series with a label of their own come last.
+        PointValues::Floats(samples) => {
+            let name = labels[METRIC_NAME].clone();
+            samples.into_iter().try_for_each(|PointSample { suffix, label, value }| {
+                labels.insert(METRIC_NAME.to_owned(), name.clone() + suffix);
+                labels.extend(label.map(|(name, bound)| (name.to_owned(), bound_text(bound))));
+                out.add(
+                    &borrowed(&labels),
+                    &Vec::from_iter(start.into_iter().chain([WrittenSample { at_ms, value }])),
+                )
+            })
+        }
+    }
+}
+
+fn trace_of(
+    labels: &BTreeMap<String, String>,
+    values: &PointValues,
+    instrument: u64,
+    at_ms: i64,
+    is_delta: bool,
+) -> PointTrace {
+    let (first_suffix, bounds, values) = match values {
+        PointValues::Histogram(histogram) => {
+            (PART_LABEL, 0, hash_numbers(0, histogram.parts().map(|it| it.value().to_bits())))
+        }
+        PointValues::Floats(samples) => (
+            samples.first().map_or("", |first| first.suffix),
+            hash_numbers(0, samples.iter().filter_map(|it| Some(it.label?.1.to_bits()))),
+            hash_numbers(0, samples.iter().map(|it| it.value.to_bits())),
+        ),
+    };
+
+    // A gauge `x_count` collides with a histogram `x`.
+    let others =
+        labels.iter().filter(|(name, _)| *name != METRIC_NAME).flat_map(<[&String; 2]>::from);
+    let series = hash_texts(0, others.chain([&(labels[METRIC_NAME].clone() + first_suffix)]));
+    PointTrace { series, instrument, at_ms, values, delta_bounds: is_delta.then_some(bounds) }
+}
+
+fn hash_pairs(seed: u64, pairs: &BTreeMap<String, String>) -> u64 {
+    hash_texts(seed, pairs.iter().flat_map(<[&String; 2]>::from))
+}
+
 fn borrowed(labels: &BTreeMap<String, String>) -> Vec<WrittenLabel<'_>> {
     labels.iter().map(|(name, value)| WrittenLabel { name, value }).collect()
 }
@@ -280,7 +374,7 @@ fn bound_text(bound: f64) -> String {
     if bound.is_infinite() { format!("{bound:+}").replace('i', "I") } else { bound.to_string() }
 }
 
+const REMOVED_KINDS: [(u64, &str); 3] = [(4, "intGauge"), (6, "intSum"), (8, "intHistogram")];
 const DELTA: u64 = 1;
 const CUMULATIVE: u64 = 2;
-const NO_RECORDED_VALUE: u64 = 1;
 const INFO_INTERVAL_MS: i64 = 150_000;

@@ -62,8 +62,10 @@ impl PointValues {
 fn number(point: &OtlpMessage<'_>) -> Result<PointValues, PushError> {
     let value = if point.has(6, "asInt")? {
         point.number(6, "asInt", Fixed64)?
-    } else {
+    } else if point.has(4, "asDouble")? || point.integer(8, "flags")? & NO_RECORDED_VALUE != 0 {
         point.number(4, "asDouble", Double)?
+    } else {
+        return Err(PushError::Malformed("it has neither asDouble nor asInt".to_owned()));
     };
     Ok(PointValues::Floats(vec![plain("", value)]))
 }
@@ -145,3 +147,4 @@ fn plain(suffix: &'static str, value: f64) -> PointSample {
 
 /// What Prometheus gives the zero bucket of these histograms.
 const ZERO_THRESHOLD_MIN: f64 = 1e-128;
+pub(super) const NO_RECORDED_VALUE: u64 = 1;

@@ -73,27 +73,41 @@ fn read_histogram(fields: &MessageFields<'_>) -> Result<TimedHistogram, Histogra
         custom_bounds: doubles(16)?.collect(),
     };
 
-    // Each count is either an integer or a float. Buckets of integers are differences from the bucket before.
+    // Each count is either an integer or a float.
     let mut histogram = NativeHistogram {
         count: fields.bits(1)? as f64 + double(2)?,
         sum: double(3)?,
         buckets: Vec::new(),
     };
-    for (sign, number) in [(BucketSign::Negative, 8), (BucketSign::Positive, 11)] {
-        let spans = fields.clone().numbered(number).take(REPEATED_MAX).map(|span| {
-            let span = MessageFields::new(span?);
-            Ok(BucketSpan { offset: zigzag(span.bits(1)?), length: span.bits(2)? })
-        });
-        let spans = spans.collect::<Result<Vec<_>, MalformedProtobuf>>()?;
-        let integers =
-            fields.repeated(number + 1, varint::take)?.into_iter().scan(0_i64, |count, delta| {
-                *count = count.saturating_add(zigzag(delta));
-                Some(*count as f64)
-            });
-        layout.fill(&mut histogram, sign, &spans, integers.chain(doubles(number + 2)?))?;
-    }
+    fill_buckets(fields, 8, BucketSign::Negative, &layout, &mut histogram)?;
+    fill_buckets(fields, 11, BucketSign::Positive, &layout, &mut histogram)?;
     let histogram = layout.finish(histogram, fields.bits(6)? as f64 + double(7)?)?;
     Ok(TimedHistogram { at_ms: fields.bits(15)?.cast_signed(), histogram })
+}
+
+/// Reads the buckets of one sign from three fields: spans at `number`, integers, and floats.
+#[expect(clippy::cast_precision_loss, reason = "samples are floats")]
+pub(crate) fn fill_buckets(
+    fields: &MessageFields<'_>,
+    number: u64,
+    sign: BucketSign,
+    layout: &BucketLayout,
+    histogram: &mut NativeHistogram,
+) -> Result<(), HistogramError> {
+    let spans = fields.clone().numbered(number).take(REPEATED_MAX).map(|span| {
+        let span = MessageFields::new(span?);
+        Ok(BucketSpan { offset: zigzag(span.bits(1)?), length: span.bits(2)? })
+    });
+    let spans = spans.collect::<Result<Vec<_>, MalformedProtobuf>>()?;
+
+    // An integer is the difference from the bucket before.
+    let integers =
+        fields.repeated(number + 1, varint::take)?.into_iter().scan(0_i64, |count, delta| {
+            *count = count.saturating_add(zigzag(delta));
+            Some(*count as f64)
+        });
+    let floats = fields.repeated(number + 2, take_fixed64)?.into_iter().map(f64::from_bits);
+    layout.fill(histogram, sign, &spans, integers.chain(floats))
 }
 
 const ROWS_AT_ONCE: usize = 120;

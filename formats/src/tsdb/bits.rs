@@ -67,11 +67,20 @@ impl<'a> BitReader<'a> {
         }
     }
 
+    pub(super) fn twos_complement(&mut self, width: u8) -> i64 {
+        (self.bits(width) << (64 - width)).cast_signed() >> (64 - width)
+    }
+
+    /// Reads ones up to a zero, or `count_max` of them. Returns their number.
+    pub(super) fn ones(&mut self, count_max: usize) -> usize {
+        let ones = (self.peek().leading_ones() as usize).min(count_max);
+        self.position += count_max.min(ones + 1);
+        ones
+    }
+
     /// Reads ones up to a zero. Their number chooses a width, and beyond the last comes 64, without the zero.
     fn width(&mut self, widths: &[u8]) -> u8 {
-        let ones = self.peek().leading_ones() as usize;
-        self.position += widths.len().min(ones + 1);
-        widths.get(ones).copied().unwrap_or(64)
+        widths.get(self.ones(widths.len())).copied().unwrap_or(64)
     }
 
     fn peek(&self) -> u64 {
@@ -89,13 +98,23 @@ impl XorFloat {
         if index == 0 {
             self.bits = input.bits(64);
         } else if input.bits(1) == 1 {
-            if input.bits(1) == 1 {
-                self.leading = input.small(5);
-                let width = Some(input.small(6)).filter(|it| *it > 0).unwrap_or(64);
-                self.trailing = 64_u8.saturating_sub(self.leading + width);
-            }
-            self.bits ^= input.bits(64 - self.leading - self.trailing) << self.trailing;
+            self.change(input.bits(1) == 1, input);
         }
+        self.value()
+    }
+
+    /// Reads the bits that differ, after their new place if they `have_moved`.
+    pub(super) fn change(&mut self, have_moved: bool, input: &mut BitReader<'_>) -> f64 {
+        if have_moved {
+            self.leading = input.small(5);
+            let width = Some(input.small(6)).filter(|it| *it > 0).unwrap_or(64);
+            self.trailing = 64_u8.saturating_sub(self.leading + width);
+        }
+        self.bits ^= input.bits(64 - self.leading - self.trailing) << self.trailing;
+        self.value()
+    }
+
+    pub(super) fn value(self) -> f64 {
         f64::from_bits(self.bits)
     }
 }

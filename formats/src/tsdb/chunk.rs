@@ -1,9 +1,9 @@
-//! Decodes chunks of floats, and of native histograms with integer or float counts.
+//! Decodes chunks of floats (XOR and XOR2), and of native histograms with integer or float counts.
 
 use super::TsdbError;
 use super::bits::{BitReader, XorFloat};
 use crate::native_histogram::{
-    BucketLayout, BucketSign, BucketSpan, CUSTOM_SCHEMA, NativeHistogram, TimedHistogram,
+    BucketLayout, BucketSign, BucketSpan, CUSTOM_SCHEMA, NativeHistogram, STALE, TimedHistogram,
 };
 use crate::protobuf::{REPEATED_MAX, zigzag};
 use crate::remote_write::WrittenSample;
@@ -40,11 +40,67 @@ pub fn decode_chunk(chunk: &[u8], out: &mut ChunkSamples) -> Result<(), TsdbErro
     let input = &mut BitReader::new(rest);
     match encoding {
         FLOATS => decode_floats(input, count, &mut out.floats),
+        SECOND_FLOATS => decode_second_floats(input, count, &mut out.floats),
         INTEGER_HISTOGRAMS | FLOAT_HISTOGRAMS => {
             decode_histograms(input, encoding, count, &mut out.histograms)
         }
         other => Err(TsdbError::Encoding(other)),
     }
+}
+
+/// Returns whether [`decode_chunk`] reads this encoding.
+#[must_use]
+pub fn is_known_encoding(encoding: u8) -> bool {
+    (FLOATS..=SECOND_FLOATS).contains(&encoding)
+}
+
+/// XOR2 has one prefix for a sample's time and value, a code for the stale marker, and start times, which are skipped.
+fn decode_second_floats(
+    input: &mut BitReader<'_>,
+    count: u16,
+    out: &mut Vec<WrittenSample>,
+) -> Result<(), TsdbError> {
+    let first_has_start = input.bits(1) == 1;
+    let starts_from =
+        Some(u16::from(input.small(7))).filter(|index| *index > 0).unwrap_or(u16::MAX);
+    let mut time = ChunkColumn::default();
+
+    // A stale marker is no base for the next value.
+    let mut base = XorFloat::default();
+    let read_value = |base: &mut XorFloat, input: &mut BitReader<'_>| match input.ones(3) {
+        0 => base.value(),
+        3 => STALE,
+        ones => base.change(ones == 2, input),
+    };
+
+    for index in 0..count {
+        let (code, value) = match index {
+            0 => (zigzag(input.varint()), base.read(0, input)),
+            1 => (input.varint().cast_signed(), read_value(&mut base, input)),
+            _ => match input.ones(5) {
+                0 => (0, base.value()),
+                1 => (0, base.change(input.bits(1) == 1, input)),
+                2 => (input.twos_complement(13), read_value(&mut base, input)),
+                3 => (input.twos_complement(20), read_value(&mut base, input)),
+                4 => (input.twos_complement(64), read_value(&mut base, input)),
+                _ => (0, STALE),
+            },
+        };
+        if index == 0 && value.to_bits() == STALE.to_bits() {
+            base = XorFloat::default();
+        }
+        if index == 0 && first_has_start {
+            input.varint();
+        } else if index >= starts_from {
+            input.signed(WIDTHS);
+        }
+
+        if input.is_overrun() {
+            return Err(TsdbError::Malformed);
+        }
+        out.push(WrittenSample { at_ms: time.advance(index, code), value });
+    }
+    Ok(())
 }
 
 fn decode_floats(
@@ -160,5 +216,26 @@ fn bounded(count: u64) -> Result<usize, TsdbError> {
 const FLOATS: u8 = 1;
 const INTEGER_HISTOGRAMS: u8 = 2;
 const FLOAT_HISTOGRAMS: u8 = 3;
+const SECOND_FLOATS: u8 = 4;
 /// The widths of a histogram's integers.
 const WIDTHS: &[u8] = &[0, 3, 6, 9, 12, 18, 25, 56];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn xor2_is_read_as_prometheus_wrote_it() {
+        for line in include_str!("xor2-chunks.txt").lines().skip(1) {
+            let (hex, expected) = line.split_once(' ').unwrap();
+            let byte = |pair| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap();
+            let chunk: Vec<u8> = hex.as_bytes().chunks(2).map(byte).collect();
+
+            let mut samples = ChunkSamples::default();
+            decode_chunk(&chunk, &mut samples).unwrap();
+            let found =
+                samples.floats.iter().map(|it| format!("{}:{:016x}", it.at_ms, it.value.to_bits()));
+            assert_eq!(found.collect::<Vec<_>>().join(" "), expected);
+        }
+    }
+}

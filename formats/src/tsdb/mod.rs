@@ -7,7 +7,7 @@
 mod bits;
 mod chunk;
 
-pub use chunk::{ChunkSamples, decode_chunk};
+pub use chunk::{ChunkSamples, decode_chunk, is_known_encoding};
 
 use crate::native_histogram::HistogramError;
 use crate::remote_write::WrittenLabel;

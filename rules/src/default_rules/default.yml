@@ -15,7 +15,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} is down or unreachable'
-          description: 'Check its power, network and agent. If it was decommissioned, retire it.'
+          description: 'Check its power, network and agent or, for a scrape target, its error under Targets. If it was decommissioned, retire it.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=HostLost'
 
       - alert: CheckFailing

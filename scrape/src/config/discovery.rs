@@ -2,6 +2,7 @@
 
 use super::printer::{Secrets, print_item};
 use super::{duration_ms, folder_of, keys, patterns};
+use crate::dialect::ScrapeDialect;
 use crate::groups::TargetGroup;
 use crate::kubernetes::config::KubeDiscovery;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ pub struct DiscoveryConfig {
     pub digest: u64,
     pub refresh_ms: i64,
     pub kind: DiscoveryKind,
+    pub dialect: ScrapeDialect,
 }
 
 #[derive(Clone, Debug)]
@@ -31,17 +33,21 @@ impl DiscoveryConfig {
     pub(super) fn read_all(
         file: &str,
         parent: &YamlNode,
+        dialect: ScrapeDialect,
         warnings: &mut Vec<FileProblem>,
     ) -> Result<Vec<Self>, FileProblem> {
         let mut all = Vec::new();
         let mut add = |node: &YamlNode, default_ms: i64, kind: DiscoveryKind| {
-            let digest =
-                xxhash_rust::xxh3::xxh3_64((print_item(node, Secrets::Shown) + file).as_bytes());
-            duration_ms(node, "refresh_interval")
-                .map(|ms| all.push(Self { digest, refresh_ms: ms.unwrap_or(default_ms), kind }))
+            let digest = xxhash_rust::xxh3::xxh3_64_with_seed(
+                (print_item(node, Secrets::Shown) + file).as_bytes(),
+                dialect as u64,
+            );
+            duration_ms(node, "refresh_interval").map(|ms| {
+                all.push(Self { digest, refresh_ms: ms.unwrap_or(default_ms), kind, dialect });
+            })
         };
         if let Some(node) = parent.field("static_configs") {
-            let groups = node.items()?.iter().map(|group| read_static(parent, group));
+            let groups = node.items()?.iter().map(|group| read_static(parent, group, dialect));
             add(node, i64::MAX, DiscoveryKind::Static(groups.collect::<Result<_, _>>()?))?;
         }
         for node in parent.list("file_sd_configs")? {
@@ -65,14 +71,21 @@ impl DiscoveryConfig {
             add(
                 node,
                 i64::MAX,
-                DiscoveryKind::Kubernetes(KubeDiscovery::read(node, folder_of(file), warnings)?),
+                DiscoveryKind::Kubernetes(KubeDiscovery {
+                    is_third: dialect.is_third(),
+                    ..KubeDiscovery::read(node, folder_of(file), warnings)?
+                }),
             )?;
         }
         Ok(all)
     }
 }
 
-fn read_static(parent: &YamlNode, group: &YamlNode) -> Result<Arc<TargetGroup>, FileProblem> {
+fn read_static(
+    parent: &YamlNode,
+    group: &YamlNode,
+    dialect: ScrapeDialect,
+) -> Result<Arc<TargetGroup>, FileProblem> {
     // Relabeling may turn a URL into a parameter, as for the blackbox exporter.
     if parent.list("relabel_configs")?.is_empty()
         && let Some(url) =
@@ -82,7 +95,7 @@ fn read_static(parent: &YamlNode, group: &YamlNode) -> Result<Arc<TargetGroup>, 
             "a target is HOST:PORT; use `scheme` and `metrics_path` for the rest of a URL",
         ));
     }
-    TargetGroup::read(group).map(Arc::new)
+    TargetGroup::read(group, dialect).map(Arc::new)
 }
 
 fn read_files(file: &str, node: &YamlNode) -> Result<DiscoveryKind, FileProblem> {

@@ -1,10 +1,13 @@
 //! An item of `scrape_configs`, with the defaults from `global`, and an item of `alertmanagers`.
 
 use super::printer::{Secrets, print};
+use super::protocols::{ProtocolWishes, media_type};
 use super::{DiscoveryConfig, duration_ms, folder_of, keys};
+use crate::dialect::ScrapeDialect;
 use crate::relabel::RelabelRule;
 use crate::target::is_loopback;
 use std::collections::BTreeMap;
+use strobe_formats::prometheus_proto::HistogramForms;
 use strobe_rules::channels::HttpSettings;
 use strobe_rules::yaml::{FileProblem, YamlNode};
 
@@ -19,6 +22,8 @@ pub struct ScrapeJob {
     pub accepts_gzip: bool,
     pub limits: ScrapeLimits,
     pub has_extra_metrics: bool,
+    pub(crate) dialect: ScrapeDialect,
+    pub(crate) histogram_forms: HistogramForms,
     pub(crate) timing: ScrapeTiming,
     pub(crate) scheme: String,
     pub(crate) path: String,
@@ -65,9 +70,12 @@ impl ScrapeJob {
         file: &str,
         node: &YamlNode,
         global: &YamlNode,
+        dialect: ScrapeDialect,
         warnings: &mut Vec<FileProblem>,
     ) -> Result<Self, FileProblem> {
         keys::JOB.check(node, warnings)?;
+        keys::check_version(node, dialect, warnings);
+        let dialect = dialect.within(node)?;
         let name = node.required("job_name")?.string()?;
         if name.is_empty() {
             return Err(node.problem("`job_name` is empty"));
@@ -78,13 +86,28 @@ impl ScrapeJob {
         let params = node.optional("params", YamlNode::entries)?.into_iter().flatten();
         let limits = ScrapeLimits::read(node, global)?;
         let series_text = print(node, &["metric_relabel_configs", "honor_labels"], Secrets::Shown)
-            + &format!("{limits:?}");
+            + &format!("{limits:?}{dialect:?}");
+        let has_native_histograms = dialect.is_third() && flag("scrape_native_histograms", false)?;
+        let keeps_classic =
+            flag("always_scrape_classic_histograms", flag("scrape_classic_histograms", false)?)?;
+        let protocols = ProtocolWishes {
+            listed: inherited("scrape_protocols"),
+            escaping: inherited("metric_name_escaping_scheme"),
+            has_native_histograms,
+            dialect,
+        };
         let job = Self {
             name,
-            discovery: DiscoveryConfig::read_all(file, node, warnings)?,
-            relabeling: RelabelRule::read_all(node, "relabel_configs")?,
+            discovery: DiscoveryConfig::read_all(file, node, dialect, warnings)?,
+            relabeling: RelabelRule::read_all(node, "relabel_configs", dialect)?,
             http: HttpSettings::read(node, folder_of(file), warnings)?,
-            accept: accept_header(inherited("scrape_protocols"), warnings)?,
+            accept: protocols.accept_header(warnings)?,
+            dialect,
+            histogram_forms: match (has_native_histograms, keeps_classic) {
+                (false, _) => HistogramForms::Classic,
+                (true, false) => HistogramForms::Native,
+                (true, true) => HistogramForms::Both,
+            },
             accepts_gzip: flag("enable_compression", true)?,
             limits,
             has_extra_metrics: flag("extra_scrape_metrics", false)?,
@@ -94,13 +117,12 @@ impl ScrapeJob {
             params: params
                 .map(|it| Ok((it.name().to_owned(), it.value.texts()?)))
                 .collect::<Result<_, _>>()?,
-            metric_relabeling: RelabelRule::read_all(node, "metric_relabel_configs")?,
+            metric_relabeling: RelabelRule::read_all(node, "metric_relabel_configs", dialect)?,
             honors_labels: flag("honor_labels", false)?,
             honors_timestamps: flag("honor_timestamps", true)?,
             tracks_timestamps: flag("track_timestamps_staleness", false)?,
             falls_back_to_open_metrics: node
                 .optional("fallback_scrape_protocol", media_type)?
-                .flatten()
                 .is_some_and(|it| it.contains("openmetrics")),
             series_digest: xxhash_rust::xxh3::xxh3_64(series_text.as_bytes()),
         };
@@ -146,6 +168,7 @@ impl AlertmanagerGroup {
     pub(super) fn read(
         file: &str,
         node: &YamlNode,
+        dialect: ScrapeDialect,
         warnings: &mut Vec<FileProblem>,
     ) -> Result<Self, FileProblem> {
         keys::ALERTMANAGER.check(node, warnings)?;
@@ -154,11 +177,11 @@ impl AlertmanagerGroup {
         }
         let prefix = node.optional("path_prefix", YamlNode::text)?.unwrap_or_default();
         Ok(Self {
-            discovery: DiscoveryConfig::read_all(file, node, warnings)?,
-            alert_relabeling: RelabelRule::read_all(node, "alert_relabel_configs")?,
+            discovery: DiscoveryConfig::read_all(file, node, dialect, warnings)?,
+            alert_relabeling: RelabelRule::read_all(node, "alert_relabel_configs", dialect)?,
             http: HttpSettings::read(node, folder_of(file), warnings)?,
             timeout_ms: duration_ms(node, "timeout")?.unwrap_or(10_000),
-            relabeling: RelabelRule::read_all(node, "relabel_configs")?,
+            relabeling: RelabelRule::read_all(node, "relabel_configs", dialect)?,
             scheme: scheme(node)?,
             path: format!("/{}/api/v2/alerts", prefix.trim_matches('/')).replace("//", "/"),
         })
@@ -229,43 +252,4 @@ fn size(node: &YamlNode) -> Result<usize, FileProblem> {
         .ok_or_else(|| node.problem("expected a size such as 512KB or 10MB"))
 }
 
-fn accept_header(
-    protocols: Option<&YamlNode>,
-    warnings: &mut Vec<FileProblem>,
-) -> Result<String, FileProblem> {
-    let mut types = Vec::new();
-    for item in protocols.map_or(Ok(&[][..]), YamlNode::items)? {
-        let warning =
-            item.problem("`PrometheusProto` is not supported: a text format is requested");
-        match media_type(item)? {
-            Some(known) => types.push(known),
-            None if warnings.contains(&warning) => {}
-            None => warnings.push(warning),
-        }
-    }
-    if types.is_empty() {
-        types.extend(PROTOCOLS.iter().take(3).map(|[_, media_type]| media_type));
-    }
-    let weighted: Vec<String> =
-        types.iter().zip((2..=9).rev()).map(|(it, weight)| format!("{it};q=0.{weight},")).collect();
-    Ok(weighted.concat() + "*/*;q=0.1")
-}
-
-/// Returns `None` for protobuf.
-fn media_type(node: &YamlNode) -> Result<Option<&'static str>, FileProblem> {
-    let name = node.text()?;
-    match PROTOCOLS.iter().find(|[known, _]| *known == name) {
-        None if name != "PrometheusProto" => {
-            Err(node.problem("expected a protocol such as PrometheusText0.0.4"))
-        }
-        found => Ok(found.map(|[_, media_type]| *media_type)),
-    }
-}
-
 const DEFAULT_TIMING: ScrapeTiming = ScrapeTiming { interval_ms: 60_000, timeout_ms: 10_000 };
-const PROTOCOLS: [[&str; 2]; 4] = [
-    ["OpenMetricsText1.0.0", "application/openmetrics-text;version=1.0.0"],
-    ["OpenMetricsText0.0.1", "application/openmetrics-text;version=0.0.1"],
-    ["PrometheusText0.0.4", "text/plain;version=0.0.4"],
-    ["PrometheusText1.0.0", "text/plain;version=1.0.0"],
-];

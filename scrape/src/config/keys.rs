@@ -1,5 +1,6 @@
 //! The keys of each section, up to Prometheus 3, and what Strobe says about those that it does not act on.
 
+use crate::dialect::ScrapeDialect;
 use strobe_rules::channels::HttpSettings;
 use strobe_rules::yaml::{FileProblem, YamlNode};
 
@@ -43,6 +44,24 @@ impl SectionKeys {
     }
 }
 
+/// Warns of the keys in `global` or a job that take effect only in the dialect of Prometheus 3.
+pub(super) fn check_version(
+    node: &YamlNode,
+    dialect: ScrapeDialect,
+    warnings: &mut Vec<FileProblem>,
+) {
+    for key in
+        ["metric_name_validation_scheme", "metric_name_escaping_scheme", "scrape_native_histograms"]
+    {
+        let value = node
+            .field(key)
+            .filter(|it| !dialect.is_third() && !matches!(it.text(), Ok("" | "false")));
+        warnings.extend(value.map(|it| {
+            it.problem(format!("`{key}` is not supported without --prometheus-version 3"))
+        }));
+    }
+}
+
 /// Returns what happens instead, if Strobe ignores the key.
 fn unsupported(key: &str) -> Option<&'static str> {
     Some(match key {
@@ -55,13 +74,10 @@ fn unsupported(key: &str) -> Option<&'static str> {
         "query_log_file" | "scrape_failure_log_file" => "the file is not written",
         "rule_query_offset" => "set `query_offset` in each rule group",
         "sigv4" | "azuread" | "google_iam" => "requests are not signed",
-        "metric_name_validation_scheme" | "metric_name_escaping_scheme" => {
-            "names follow the rules of Prometheus 2"
+        "convert_classic_histograms_to_nhcb" => "classic histograms stay as they are",
+        "native_histogram_bucket_limit" | "native_histogram_min_bucket_factor" => {
+            "a native histogram has up to 8 buckets for each power of two"
         }
-        "scrape_native_histograms"
-        | "convert_classic_histograms_to_nhcb"
-        | "native_histogram_bucket_limit"
-        | "native_histogram_min_bucket_factor" => "only classic histograms are scraped",
         _ if is_other_discovery(key) => {
             "its targets are missing; use static, file, DNS, HTTP or Kubernetes discovery"
         }

@@ -4,12 +4,14 @@ mod discovery;
 mod job;
 mod keys;
 mod printer;
+mod protocols;
 mod receiver;
 
 pub use discovery::{DiscoveryConfig, DiscoveryKind};
 pub use job::{AlertmanagerGroup, ScrapeJob, ScrapeLimits};
 pub use receiver::{QueueConfig, ReceiverConfig};
 
+use crate::dialect::ScrapeDialect;
 use crate::groups::read_labels;
 use crate::relabel::RelabelRule;
 use printer::{Secrets, print};
@@ -30,14 +32,25 @@ pub struct PrometheusConfig {
     pub alert_relabeling: Vec<RelabelRule>,
     pub remote_write: Vec<Arc<ReceiverConfig>>,
     pub warnings: Vec<FileProblem>,
+    dialect: ScrapeDialect,
     root: YamlNode,
     global: YamlNode,
     job_nodes: Vec<YamlNode>,
 }
 
 impl PrometheusConfig {
-    /// `file` is the path that relative paths start beside.
+    /// Reads a file of Prometheus 2, or what [`Self::alerting_text`] has returned.
     pub fn parse(file: &str, bytes: &[u8]) -> Result<Self, FileProblem> {
+        let is_third = bytes.starts_with(THIRD_VERSION_MARK.as_bytes());
+        Self::parse_as(
+            file,
+            bytes,
+            if is_third { ScrapeDialect::Third } else { ScrapeDialect::Second },
+        )
+    }
+
+    /// `file` is the path that relative paths start beside.
+    pub fn parse_as(file: &str, bytes: &[u8], dialect: ScrapeDialect) -> Result<Self, FileProblem> {
         let root = yaml::parse(file, bytes)?;
         let section =
             |key: &str| root.field(key).cloned().map_or_else(|| yaml::parse(file, b""), Ok);
@@ -48,13 +61,16 @@ impl PrometheusConfig {
         keys::ROOT.check(&root, &mut warnings)?;
         keys::GLOBAL.check(&global, &mut warnings)?;
         keys::ALERTING.check(&alerting, &mut warnings)?;
+        keys::check_version(&global, dialect, &mut warnings);
         job::check_defaults(&global)?;
+        let dialect = dialect.within(&global)?;
         let groups = alerting.list("alertmanagers")?.iter();
         let alertmanagers = groups
-            .map(|node| AlertmanagerGroup::read(file, node, &mut warnings))
+            .map(|node| AlertmanagerGroup::read(file, node, dialect, &mut warnings))
             .collect::<Result<_, _>>()?;
 
-        let external_labels = global.optional("external_labels", read_labels)?.unwrap_or_default();
+        let external_labels =
+            global.optional("external_labels", |it| read_labels(it, dialect))?.unwrap_or_default();
         if external_labels.0.values().any(|value| value.contains('$')) {
             warnings.push(
                 global
@@ -69,13 +85,15 @@ impl PrometheusConfig {
             evaluation_interval_ms: duration_ms(&global, "evaluation_interval")?,
             external_labels,
             alertmanagers,
-            alert_relabeling: RelabelRule::read_all(&alerting, "alert_relabel_configs")?,
+            alert_relabeling: RelabelRule::read_all(&alerting, "alert_relabel_configs", dialect)?,
             remote_write: ReceiverConfig::read_all(
                 file,
                 root.list("remote_write")?,
+                dialect,
                 &mut warnings,
             )?,
             warnings,
+            dialect,
             root: root.clone(),
             global,
             job_nodes: Vec::new(),
@@ -117,7 +135,8 @@ impl PrometheusConfig {
     /// Returns a file with only the sections that alerting needs, secrets included.
     #[must_use]
     pub fn alerting_text(&self) -> String {
-        print(&self.root, &["global", "alerting"], Secrets::Shown)
+        let mark = if self.dialect.is_third() { THIRD_VERSION_MARK } else { "" };
+        mark.to_owned() + &print(&self.root, &["global", "alerting"], Secrets::Shown)
     }
 
     fn add_jobs(&mut self, file: &str, root: &YamlNode) -> Result<(), FileProblem> {
@@ -125,7 +144,7 @@ impl PrometheusConfig {
             if self.jobs.len() >= JOBS_MAX {
                 return Err(node.problem(format!("more than {JOBS_MAX} jobs")));
             }
-            let job = ScrapeJob::read(file, node, &self.global, &mut self.warnings)?;
+            let job = ScrapeJob::read(file, node, &self.global, self.dialect, &mut self.warnings)?;
             if let Some(other) = self.jobs.insert(job.name.clone(), Arc::new(job)) {
                 return Err(node.problem(format!("another job is also named {:?}", other.name)));
             }
@@ -162,3 +181,5 @@ fn folder_of(file: &str) -> &std::path::Path {
 }
 
 const JOBS_MAX: usize = 10_000;
+/// A comment, so that brokers of earlier versions read the text too.
+const THIRD_VERSION_MARK: &str = "# strobe: Prometheus 3\n";

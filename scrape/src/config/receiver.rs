@@ -2,6 +2,7 @@
 
 use super::printer::{Secrets, print_item};
 use super::{duration_ms, folder_of, keys};
+use crate::dialect::ScrapeDialect;
 use crate::relabel::RelabelRule;
 use std::sync::Arc;
 use strobe_rules::channels::HttpSettings;
@@ -40,6 +41,7 @@ impl ReceiverConfig {
     pub fn read_all(
         file: &str,
         nodes: &[YamlNode],
+        dialect: ScrapeDialect,
         warnings: &mut Vec<FileProblem>,
     ) -> Result<Vec<Arc<Self>>, FileProblem> {
         let mut all: Vec<Arc<Self>> = Vec::new();
@@ -47,7 +49,7 @@ impl ReceiverConfig {
             if all.len() >= RECEIVERS_MAX {
                 return Err(node.problem(format!("more than {RECEIVERS_MAX} outputs")));
             }
-            let mut new = Self::read(file, node, warnings)?;
+            let mut new = Self::read(file, node, dialect, warnings)?;
             if new.name.is_empty() {
                 let name = default_name(&new.url);
                 let count = all.iter().filter(|it| it.name.starts_with(&name)).count();
@@ -64,6 +66,7 @@ impl ReceiverConfig {
     fn read(
         file: &str,
         node: &YamlNode,
+        dialect: ScrapeDialect,
         warnings: &mut Vec<FileProblem>,
     ) -> Result<Self, FileProblem> {
         keys::RECEIVER.check(node, warnings)?;
@@ -102,7 +105,7 @@ impl ReceiverConfig {
             headers,
             http: HttpSettings::read(node, folder_of(file), warnings)?,
             timeout_ms: duration_ms(node, "remote_timeout")?.unwrap_or(30_000),
-            relabeling: RelabelRule::read_all(node, "write_relabel_configs")?,
+            relabeling: RelabelRule::read_all(node, "write_relabel_configs", dialect)?,
             sends_histograms,
             queue: node
                 .optional("queue_config", QueueConfig::read)?

@@ -15,6 +15,8 @@ pub struct KubeDiscovery {
     pub has_own_namespace: bool,
     /// The role's kind, and those that add labels to it.
     pub watched: BTreeMap<ObjectKind, ObjectSelector>,
+    /// Whether its targets are those of Prometheus 3.
+    pub is_third: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -102,6 +104,7 @@ impl KubeDiscovery {
             role,
             namespaces: BTreeSet::new(),
             has_own_namespace: false,
+            is_third: false,
             watched: [(role, ObjectSelector::default())].into(),
         };
         if matches!(role, ObjectKind::Endpoints | ObjectKind::EndpointSlice) {

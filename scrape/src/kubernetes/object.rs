@@ -15,6 +15,8 @@ pub struct KubeObject {
     pub(super) details: PackedLabels,
     /// The key of the service that it belongs to.
     pub(super) service: Box<str>,
+    /// A slice's type of addresses, or the first family of a service that has two.
+    pub(super) ip_family: Box<str>,
     pub(super) targets: Vec<ObjectTarget>,
 }
 
@@ -26,6 +28,8 @@ pub(super) struct ObjectTarget {
     pub(super) labels: PackedLabels,
     /// For a container, the labels that the roles of endpoints lack.
     pub(super) own_labels: PackedLabels,
+    /// The labels that Prometheus 3 adds.
+    pub(super) later_labels: PackedLabels,
     pub(super) is_init_container: bool,
     /// The keys of the objects behind it.
     pub(super) node: Box<str>,
@@ -78,7 +82,17 @@ impl KubeObject {
             }
             _ => Box::default(),
         };
+        let is_dual_stack = matches!(
+            json["spec"]["ipFamilyPolicy"].as_str(),
+            Some("PreferDualStack" | "RequireDualStack")
+        );
         Self {
+            ip_family: text(if is_dual_stack {
+                &json["spec"]["ipFamilies"][0]
+            } else {
+                &json["addressType"]
+            })
+            .into(),
             uid: text(&metadata["uid"]).into(),
             labels: labels.pack(),
             details: details.pack(),
@@ -137,6 +151,8 @@ fn pod_targets(pod: &Value, details: &mut LabelPacker) -> Vec<ObjectTarget> {
         ("containers", "containerStatuses", false),
         ("initContainers", "initContainerStatuses", true),
     ] {
+        let later_labels =
+            LabelPacker::default().add(&["pod_container_init"], &is_init.to_string()).pack();
         for container in items(&pod["spec"][list]) {
             let own_labels = LabelPacker::default()
                 .add(&["pod_container_init"], &is_init.to_string())
@@ -153,6 +169,7 @@ fn pod_targets(pod: &Value, details: &mut LabelPacker) -> Vec<ObjectTarget> {
                     .copy("pod_container_", port, &[["port_number", "/containerPort"]]);
                 targets.push(ObjectTarget {
                     own_labels: own_labels.clone(),
+                    later_labels: later_labels.clone(),
                     is_init_container: is_init,
                     node: node_key(&pod["spec"]["nodeName"]),
                     ..ObjectTarget::new(&text(&status["podIP"]), &port["containerPort"], &labels)
@@ -254,12 +271,17 @@ fn node_target(node: &Value) -> Option<ObjectTarget> {
         labels.add(&["node_address_", &text(&address["type"])], &text(&address["address"]));
     }
     labels.copy("node_", node, &[["provider_id", "/spec/providerID"]]);
+    let mut conditions = LabelPacker::default();
+    for condition in items(&node["status"]["conditions"]) {
+        conditions.add(
+            &["node_condition_", &text(&condition["type"]).to_lowercase()],
+            &text(&condition["status"]).to_lowercase(),
+        );
+    }
+
     let no_port = 0.into();
-    Some(ObjectTarget::new(
-        host,
-        node.pointer("/status/daemonEndpoints/kubeletEndpoint/Port").unwrap_or(&no_port),
-        &labels,
-    ))
+    let port = node.pointer("/status/daemonEndpoints/kubeletEndpoint/Port").unwrap_or(&no_port);
+    Some(ObjectTarget { later_labels: conditions.pack(), ..ObjectTarget::new(host, port, &labels) })
 }
 
 fn ingress_targets(ingress: &Value) -> Vec<ObjectTarget> {

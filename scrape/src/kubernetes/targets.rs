@@ -18,11 +18,14 @@ impl ObjectIndex {
         let selects_nodes = config
             .watched
             .get(&ObjectKind::Node)
-            .is_some_and(|it| *it != ObjectSelector::default());
+            .is_some_and(|it| config.is_third || *it != ObjectSelector::default());
         let mut count = 0;
         let mut is_whole = true;
 
-        for (key, object) in self.0.get(&config.role).into_iter().flatten() {
+        let objects = self.0.get(&config.role).into_iter().flatten();
+        for (key, object) in
+            objects.filter(|(_, object)| !(config.is_third && self.is_second_family(object)))
+        {
             let (namespace, name) = key.split_once('/').unwrap_or_default();
             let labels = LabelSet::from_iter(
                 (config.role == ObjectKind::Node).then_some(("instance", name)),
@@ -34,13 +37,14 @@ impl ObjectIndex {
             ];
             let mut emit = |target: &ObjectTarget,
                             behind: [Option<&KubeObject>; 2],
-                            more: Option<&PackedLabels>| {
+                            container: Option<&ObjectTarget>| {
                 let inherited = behind
                     .into_iter()
                     .chain(related)
                     .flatten()
                     .flat_map(|it| [&it.labels, &it.details]);
-                let shared = inherited.chain([&target.labels]).chain(more).cloned().collect();
+                let shared =
+                    inherited.chain(own_labels(config, target, container)).cloned().collect();
                 count += 1;
                 visit(TargetGroup {
                     addresses: vec![target.address.to_string()],
@@ -57,14 +61,12 @@ impl ObjectIndex {
                     emit(
                         target,
                         [node, Some(pod)],
-                        container_ports(pod)
-                            .rfind(|it| it.port == target.port)
-                            .map(|it| &it.labels),
+                        container_ports(pod, config).rfind(|it| it.port == target.port),
                     );
                 } else if config.role != ObjectKind::Pod
                     || !target.address.is_empty() && (node.is_some() || !selects_nodes)
                 {
-                    emit(target, [node, None], Some(&target.own_labels));
+                    emit(target, [node, None], None);
                 }
             }
 
@@ -73,7 +75,7 @@ impl ObjectIndex {
                 let pod = self.get(ObjectKind::Pod, key);
                 let others = pod
                     .into_iter()
-                    .flat_map(container_ports)
+                    .flat_map(|pod| container_ports(pod, config))
                     .filter(|it| !served.contains(&it.port) && !it.address.is_empty());
                 others.for_each(|target| emit(target, [None, pod], None));
             }
@@ -86,13 +88,36 @@ impl ObjectIndex {
         is_whole
     }
 
+    /// A dual-stack service has each pod in a slice of either family.
+    fn is_second_family(&self, slice: &KubeObject) -> bool {
+        let service =
+            self.get(ObjectKind::Service, &slice.service).filter(|it| !it.ip_family.is_empty());
+        !slice.ip_family.is_empty()
+            && service.is_some_and(|service| service.ip_family != slice.ip_family)
+    }
+
     fn get(&self, kind: ObjectKind, key: &str) -> Option<&KubeObject> {
         self.0.get(&kind)?.get(key).map(Arc::as_ref)
     }
 }
 
-fn container_ports(pod: &KubeObject) -> impl DoubleEndedIterator<Item = &ObjectTarget> {
-    pod.targets.iter().filter(|it| it.port.is_some() && !it.is_init_container)
+/// Returns the labels of a target, and of the container's port that is behind it.
+fn own_labels<'t>(
+    config: &KubeDiscovery,
+    target: &'t ObjectTarget,
+    container: Option<&'t ObjectTarget>,
+) -> impl Iterator<Item = &'t PackedLabels> {
+    let own = std::iter::once(target).chain(container);
+    let later = own.clone().filter(|_| config.is_third).map(|it| &it.later_labels);
+    let of_pod_role = (config.role == ObjectKind::Pod).then_some(&target.own_labels);
+    own.map(|it| &it.labels).chain(later).chain(of_pod_role)
+}
+
+fn container_ports<'p>(
+    pod: &'p KubeObject,
+    config: &KubeDiscovery,
+) -> impl DoubleEndedIterator<Item = &'p ObjectTarget> {
+    pod.targets.iter().filter(|it| it.port.is_some() && (config.is_third || !it.is_init_container))
 }
 
 /// Before relabeling.

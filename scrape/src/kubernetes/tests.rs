@@ -95,3 +95,48 @@ proptest! {
         prop_assert!(packer.pack().pairs().map(|[_, value]| value).eq(&values));
     }
 }
+
+#[test]
+fn prometheus_3_scrapes_a_dual_stack_pod_once_and_its_sidecars_too() {
+    let slice = |family: &str, address: &str| {
+        let endpoint = json!({"addresses": [address], "targetRef": {"kind": "Pod", "name": "web"}});
+        let metadata = json!({"name": family, "labels": {"kubernetes.io/service-name": "web"}});
+        (
+            ObjectKind::EndpointSlice,
+            json!({"metadata": metadata, "addressType": family, "ports": [{"port": 80}], "endpoints": [endpoint]}),
+        )
+    };
+    let spec = json!({
+        "ipFamilyPolicy": "PreferDualStack", "ipFamilies": ["IPv4", "IPv6"], "initContainers": [{"ports": [{"containerPort": 90}]}],
+    });
+    let web = json!({"metadata": {"name": "web"}, "spec": spec, "status": {"podIP": "10.0.0.1"}});
+    let mut index = ObjectIndex::default();
+    for (kind, json) in [
+        slice("IPv4", "10.0.0.1"),
+        slice("IPv6", "fd00::1"),
+        (ObjectKind::Service, web.clone()),
+        (ObjectKind::Pod, web),
+    ] {
+        index
+            .0
+            .entry(kind)
+            .or_default()
+            .insert(object_key(&json["metadata"]), KubeObject::parse(kind, &json).into());
+    }
+
+    let targets = |is_third| {
+        let mut found = Vec::new();
+        index.visit_groups(
+            &KubeDiscovery { is_third, ..read("role: endpointslice").unwrap() },
+            &mut |it| {
+                found.push(
+                    it.addresses.concat()
+                        + it.all_labels().value("__meta_kubernetes_pod_container_init"),
+                );
+            },
+        );
+        found
+    };
+    assert_eq!(targets(false), ["10.0.0.1:80", "[fd00::1]:80"]);
+    assert_eq!(targets(true), ["10.0.0.1:80", "10.0.0.1:90true"]);
+}

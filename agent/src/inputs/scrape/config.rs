@@ -40,6 +40,10 @@ impl ScrapeConfig {
         self.labels.value("__honor_timestamps__").is_none()
     }
 
+    pub(crate) fn normalizes_bounds(&self) -> bool {
+        self.labels.value("__prometheus_3__").is_some()
+    }
+
     pub(crate) fn follows_redirects(&self) -> bool {
         self.labels.value("__follow_redirects__").is_none()
     }
@@ -53,9 +57,27 @@ pub(crate) const KEY: SettingKey = SettingKey {
     help: "Targets to scrape (docs/reference/collectors.md): --scrape.web \"http://HOST:PORT/PATH interval=15s\".",
 };
 
+pub(crate) const VERSION_KEY: SettingKey = SettingKey {
+    name: "agent.inputs.prometheus_version",
+    flag: "prometheus-version",
+    env: "STROBE_PROMETHEUS_VERSION",
+    default: "2",
+    help: "With 3, scrapes store le=\"1\" as le=\"1.0\". Use the brokers' value.",
+};
+
 /// Returns the configured targets.
 pub(crate) fn targets(settings: &Settings) -> Result<Vec<ScrapeConfig>, SettingsError> {
-    settings.parse_list(KEY.name, |text| parse_named(text, parse_target))
+    let mut targets = settings.parse_list(KEY.name, |text| parse_named(text, parse_target))?;
+    let is_third = settings.parse(VERSION_KEY.name, |text| match text {
+        "2" | "3" => Ok(text == "3"),
+        _ => Err("expected 2 or 3".to_owned()),
+    })?;
+    for Labels(labels) in targets.iter_mut().filter(|_| is_third).map(|target| &mut target.labels) {
+        let name = "__prometheus_3__".to_owned();
+        labels
+            .insert(labels.partition_point(|(other, _)| *other < name), (name, "true".to_owned()));
+    }
+    Ok(targets)
 }
 
 /// Parses `http://host:port/path interval=15s timeout=10s bytes=8MiB samples=10000 job=… instance=…`.

@@ -4,7 +4,7 @@ use super::config::ScrapeConfig;
 use flate2::bufread::MultiGzDecoder;
 use std::borrow::Cow;
 use std::io::Read;
-use strobe_formats::prometheus_text::{TextLine, TextSample, exposition_lines};
+use strobe_formats::prometheus_text::{BoundLabel, TextLine, TextSample, exposition_lines};
 
 /// A complete response with status 200.
 #[derive(Clone, Copy, Debug)]
@@ -20,6 +20,7 @@ pub(super) struct ScrapedSample<'r> {
     /// Counted from 1.
     pub(super) line: usize,
     pub(super) series: &'r str,
+    pub(super) bound: BoundLabel,
     pub(super) value: f64,
     /// The target's timestamp, if there is one and it is honoured.
     pub(super) at_ms: Option<i64>,
@@ -53,8 +54,10 @@ impl<'r> ScrapeResponse<'r> {
 
         let mut samples = Vec::new();
         let mut has_ended = false;
+        let (normalizes, mut bound) = (config.normalizes_bounds(), BoundLabel::None);
         for (line, text) in (1..).zip(exposition_lines(self.body)) {
             match TextLine::parse(text) {
+                TextLine::Comment if normalizes => bound = bound.after(text),
                 TextLine::Comment => {}
                 // In format 0.0.4, `# EOF` is an ordinary comment.
                 TextLine::End => has_ended = is_open,
@@ -72,7 +75,13 @@ impl<'r> ScrapeResponse<'r> {
                             if is_open { seconds_as_ms(written) } else { written.parse().ok() };
                         at_ms.ok_or_else(|| format!("line {line} has an invalid timestamp"))
                     });
-                    samples.push(ScrapedSample { line, series, value, at_ms: at_ms.transpose()? });
+                    samples.push(ScrapedSample {
+                        line,
+                        series,
+                        bound,
+                        value,
+                        at_ms: at_ms.transpose()?,
+                    });
                 }
             }
         }

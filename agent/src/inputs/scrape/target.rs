@@ -145,8 +145,12 @@ impl ScrapeTarget {
         // Series that share a timestamp get adjacent columns, so that they need few rows.
         samples.sort_by_key(|sample| sample.at_ms);
         let bounds_ms = now_ms - TIME_BEHIND_MAX_MS..=now_ms + TIME_AHEAD_MAX_MS;
-        for ScrapedSample { line, series, value, at_ms } in samples {
-            let describe = |text: &str| relabel(config, text);
+        for ScrapedSample { line, series, bound, value, at_ms } in samples {
+            let describe = |text: &str| {
+                let mut series = relabel(config, text)?;
+                bound.normalize(&mut series.labels.0);
+                Some(series)
+            };
             let outcome = match at_ms {
                 None => self.series_table.put(series, value, describe),
                 Some(at_ms) if !bounds_ms.contains(&at_ms) => {

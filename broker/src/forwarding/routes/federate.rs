@@ -31,7 +31,8 @@ pub(super) fn latest(
     call: &ServiceCall<'_, ForwardingService>,
 ) -> Result<ApiResponse, ServiceError> {
     let text = call.services.queries.run_for(call, |query| {
-        select(call, query).map(|found| render(&found, query.engine.store().warnings()))
+        let text = render(select(call, query)?, query.engine.store().warnings());
+        query.deadline.elapsed_ms().map(|_| text)
     });
     Ok(match text {
         Ok(text) => response::new(200, "text/plain; version=0.0.4; charset=utf-8", text),
@@ -50,7 +51,7 @@ fn select(
     let range = TimeRange { start_ms: query.now_ms - LOOKBACK_MS, end_ms: query.now_ms };
     let mut found = LatestSamples::default();
     let hasher = RandomState::new();
-    let mut bytes = 0;
+    let (mut bytes, mut visits) = (0, 0_u64);
     let mut keep = |labels: &Labels, times: &[i64], values: &[f64]| {
         if let Some((&at_ms, &value)) = times.last().zip(values.last())
             && labels.value(PART_LABEL).is_none()
@@ -68,8 +69,16 @@ fn select(
                 None => found.ambiguous = labels.value(NAME).map(str::to_owned),
             }
         }
+        visits += 1;
         if bytes > query.limits.output_bytes_max {
             Err(StoreError::Visitor(TOO_LARGE.to_owned()))
+        } else if visits % SERIES_PER_CHECK == 0 {
+            // One part may have any number of series, and the check also reports their memory.
+            query
+                .deadline
+                .elapsed_ms()
+                .map(drop)
+                .map_err(|why| StoreError::Visitor(why.to_string()))
         } else {
             Ok(())
         }
@@ -86,24 +95,30 @@ fn select(
         )?;
         let mut buffers = ScanBuffers::new(&query.limits.store());
         for part in store.select(&matchers, range, &query.limits.store())? {
+            let scanned = store.scan(&part, range, &mut buffers, &mut keep);
             query.deadline.elapsed_ms()?;
-            store.scan(&part, range, &mut buffers, &mut keep)?;
+            scanned?;
         }
     }
     Ok(found)
 }
 
-fn render(found: &LatestSamples, mut warnings: Vec<String>) -> String {
+fn render(found: LatestSamples, mut warnings: Vec<String>) -> String {
     warnings.extend(found.ambiguous.iter().map(|it| {
         format!(
             "series such as {it:?} are left out, since their names or labels collide in this format"
         )
     }));
     let mut out = String::new();
-    let mut last_metric = "";
-    for (series, (_, sample)) in found.series.iter().filter(|it| it.1.1.value.to_bits() != STALE) {
+    let mut last_metric = String::new();
+
+    // Each series is freed as it is written, so the text takes no further memory.
+    for (series, (_, sample)) in
+        found.series.into_iter().filter(|it| it.1.1.value.to_bits() != STALE)
+    {
         let metric = series.split('{').next().unwrap_or_default();
-        if std::mem::replace(&mut last_metric, metric) != metric {
+        if last_metric != metric {
+            metric.clone_into(&mut last_metric);
             _ = writeln!(out, "# TYPE {metric} untyped");
         }
         _ = writeln!(out, "{series} {} {}", number(sample.value), sample.at_ms);
@@ -145,5 +160,6 @@ pub(crate) fn quoted_label(value: &str) -> String {
     format!("\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
 }
 
+const SERIES_PER_CHECK: u64 = 1024;
 const LOOKBACK_MS: i64 = 300_000;
 const TOO_LARGE: &str = "the response is too large; use narrower selectors";

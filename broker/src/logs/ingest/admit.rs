@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 use strobe_formats::log_push::SERVICE_NAME;
+use strobe_formats::log_push::otlp::level_of_severity;
 use strobe_log_pipeline::{detect_level, parse_level};
 use strobe_store::ExpiryLimit;
 use strobe_wire::ids::HostId;
@@ -107,7 +108,17 @@ pub(crate) fn fill_levels(labels: &[LogLabel], entries: &mut EntryBuffer) {
 
     entries.fill_levels(|entry| {
         let given = entry.metadata.fields().find_map(|it| named_level(it.name, it.value));
-        given.or(stream_level).unwrap_or_else(|| detect_level(entry.text))
+        let numbered = || {
+            let number = entry
+                .metadata
+                .fields()
+                .find(|it| it.name == "severity_number")?
+                .value
+                .parse()
+                .ok()?;
+            Some(level_of_severity(number)).filter(|&level| level != LogLevel::Unknown)
+        };
+        given.or(stream_level).or_else(numbered).unwrap_or_else(|| detect_level(entry.text))
     });
 }
 

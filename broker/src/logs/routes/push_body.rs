@@ -3,16 +3,16 @@
 //! Errors are plain text, which senders put into their own logs.
 
 use crate::http::call::ServiceCall;
-use crate::http::pushed_body::{LARGE_BODIES, decompress, refusal};
+use crate::http::pushed_body::{decompress, expand_within, refusal};
 use crate::http::response::text_with_status;
 use crate::logs::ingest::admit::accepted_ns;
 use crate::logs::ingest::admit::fill_levels;
 use crate::logs::ingest::counts::LogIngestEvent;
 use crate::logs::{LogReply, LogServices};
 use crate::system::clock::wall_ns;
-use std::cell::OnceCell;
+use crate::system::request_memory::REQUEST_MEMORY;
 use std::sync::mpsc::SyncSender;
-use strobe_formats::log_push::{PushCollector, PushError, PushPolicy, PushedLogs};
+use strobe_formats::log_push::{PUSH_BYTES_MAX, PushCollector, PushError, PushPolicy, PushedLogs};
 use strobe_wire::logs::LogLabel;
 use strobe_wire::message::ApiResponse;
 
@@ -31,7 +31,7 @@ pub(super) struct StoredPush<T> {
 pub(super) fn store<T>(
     call: &ServiceCall<'_, LogServices>,
     known_keys: Option<SyncSender<Vec<u64>>>,
-    decode: impl FnOnce(&[u8], &mut PushCollector<'_>) -> Result<T, PushError>,
+    decode: impl Fn(&[u8], &mut PushCollector<'_>) -> Result<T, PushError>,
 ) -> Result<StoredPush<T>, ApiResponse> {
     let LogServices { ingest, live_settings, store, pipelines, stream_owners, .. } = call.services;
     // The store may not have heard of a retention that was just raised.
@@ -47,15 +47,25 @@ pub(super) fn store<T>(
     let accepted_ns = &|labels: &[LogLabel]| {
         accepted_ns(now_ns, store.retention_ns(labels), store.expiry_limit())
     };
-    let policy = PushPolicy { now_ns, accepted_ns, forbid: &forbid };
+    let collect = |body: &[u8], room: usize| {
+        let mut collector =
+            PushCollector::new(PushPolicy { now_ns, accepted_ns, forbid: &forbid }).with_room(room);
+        let decoded = decode(body, &mut collector);
+        (!collector.is_over_room()).then(|| decoded.map(|decoded| (decoded, collector.finish())))
+    };
 
-    let mut collector = PushCollector::new(policy);
-    let permit = OnceCell::new();
-    let decoded = decompress(call.request, || _ = permit.set(LARGE_BODIES.acquire()))
-        .and_then(|body| decode(&body, &mut collector).map_err(|why| refusal(&why)))
-        .inspect_err(|_| _ = ingest.counts().add(LogIngestEvent::Malformed, 1))?;
-
-    let PushedLogs { streams, mut rejected, mut first_rejection } = collector.finish();
+    let mut memory = REQUEST_MEMORY.lease();
+    let (decoded, PushedLogs { streams, mut rejected, mut first_rejection }) =
+        decompress(call.request, &mut memory)
+            .and_then(|body| {
+                expand_within(&mut memory, &body, PUSH_BYTES_MAX, |room| collect(&body, room))
+            })
+            .and_then(|collected| {
+                collected.unwrap_or(Err(PushError::TooLarge)).map_err(|why| refusal(&why))
+            })
+            .inspect_err(|failure| {
+                _ = ingest.counts().add(LogIngestEvent::Malformed, u64::from(failure.status < 500));
+            })?;
     let mut streams = match pipelines.process_pushed(streams, now_ns) {
         Ok(streams) => streams,
         Err(reply) => return Err(failure_response(reply).expect("an error is never `Stored`")),

@@ -82,13 +82,14 @@ pub(super) fn document(call: &ServiceCall<'_, LogServices>) -> Result<ApiRespons
     }
 
     let options = options(call, index)?;
-    let mut item = BulkItem {
-        action: if kind == "_create" { "create" } else { "index" },
-        index: options.index.clone().unwrap_or_default(),
-        id: path_text(id)?,
-        rejection: None,
-    };
+    let id = path_text(id)?;
     let decode = |body: &[u8], collector: &mut PushCollector<'_>| {
+        let mut item = BulkItem {
+            action: if kind == "_create" { "create" } else { "index" },
+            index: options.index.clone().unwrap_or_default(),
+            id: id.clone(),
+            rejection: None,
+        };
         elasticsearch::decode_document(&mut item, body, &options, collector).map(|()| vec![item])
     };
     Ok(store_items(call, decode, |results| ApiResponse {
@@ -129,7 +130,7 @@ fn path_text(part: &str) -> Result<Option<String>, ServiceError> {
 
 fn store_items(
     call: &ServiceCall<'_, LogServices>,
-    decode: impl FnOnce(&[u8], &mut PushCollector<'_>) -> Result<Vec<BulkItem>, PushError>,
+    decode: impl Fn(&[u8], &mut PushCollector<'_>) -> Result<Vec<BulkItem>, PushError>,
     respond: fn(Vec<BulkItemResult<'_>>) -> ApiResponse,
 ) -> ApiResponse {
     let (sender, known_keys) = sync_channel(1);

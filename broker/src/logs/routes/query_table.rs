@@ -25,6 +25,8 @@ fn loki_queries() -> Vec<RouteEntry<ServiceHandler<LogServices>>> {
             .summary("Evaluates a LogQL query over a range of time."),
         route(GetOrPost, "/loki/api/v1/labels", Read, Filtered, index::label_names)
             .summary("Lists the label names of log streams."),
+        route(GetOrPost, "/loki/api/v1/label", Read, Filtered, index::label_names)
+            .summary("The same, at the earlier path."),
         route(GetOrPost, "/loki/api/v1/label/{name}/values", Read, Filtered, index::label_values)
             .summary("Lists the values of one label of log streams."),
         route(GetOrPost, "/loki/api/v1/series", Read, Filtered, index::series)

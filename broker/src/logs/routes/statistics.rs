@@ -123,11 +123,11 @@ pub(super) fn loki_patterns(
         let origin_ns = range.start.saturating_sub(range.start.rem_euclid(step_ns));
         let selection =
             Selection { query: Some(&form.query), start_ns: range.start, end_ns: range.end };
-        let list = engine.patterns(&PatternQuery { selection, origin_ns, step_ns })?;
+        let list = engine.patterns_by_level(&PatternQuery { selection, origin_ns, step_ns })?;
 
-        let mut by_text = BTreeMap::<String, BTreeMap<i64, u64>>::new();
-        for PatternSummary { text, steps, .. } in list.patterns {
-            let samples = by_text.entry(text).or_default();
+        let mut by_text = BTreeMap::<_, BTreeMap<i64, u64>>::new();
+        for PatternSummary { text, level, steps, .. } in list.patterns {
+            let samples = by_text.entry((text, level.name())).or_default();
             for step in steps {
                 *samples
                     .entry(origin_ns / SECOND_NS + i64::from(step.index) * step_s)
@@ -147,7 +147,7 @@ pub(super) fn loki_patterns(
         }
         let data = patterns
             .into_iter()
-            .map(|(text, samples)| json!({ "pattern": text, "samples": Vec::from_iter(samples) }));
+            .map(|((text, level), samples)| json!({ "pattern": text, "level": level, "samples": Vec::from_iter(samples) }));
         let mut body = json!({ "status": "success", "data": Vec::from_iter(data) });
         if !warnings.is_empty() {
             body["warnings"] = warnings.into();

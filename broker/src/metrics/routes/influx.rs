@@ -5,22 +5,26 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::form::FormParams;
 use crate::http::param::RouteParam;
-use crate::http::pushed_body::{LARGE_BODIES, decompress};
+use crate::http::pushed_body::{decompress, expand_within};
 use crate::http::requester::Requester;
 use crate::http::response::{self, JSON, text_with_status};
 use crate::metrics::MetricServices;
 use crate::metrics::remote_write::expanded_bytes_max;
 use crate::system::clock::wall_ms;
+use crate::system::request_memory::REQUEST_MEMORY;
 use serde_json::json;
-use std::cell::OnceCell;
 use strobe_formats::line_metrics::influx::{InfluxPolicy, decode, unit_ns};
 use strobe_formats::remote_write::WrittenLabel;
+use strobe_formats::remote_write::builder::ExpansionError;
 use strobe_wire::message::{ApiRequest, ApiResponse};
 
 pub(super) const WRITE_PARAMS: &[RouteParam] = &[
     RouteParam::text("db", "The value of the label `db`."),
     RouteParam::text("bucket", "The same."),
-    RouteParam::text("precision", "The unit of timestamps: ns, us, ms, s, m or h. Default: ns."),
+    RouteParam::text(
+        "precision",
+        "The unit of timestamps: ns, us, ms, s, m, h or auto. Default: ns, and auto in version 3.",
+    ),
 ];
 
 pub(super) fn write(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
@@ -70,18 +74,22 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ApiRespo
     let writes = &call.services.writes;
     check_loop(writes, call.requester)?;
     let database = call.form.optional("db").or_else(|| call.form.optional("bucket"));
+    let unstated = if call.request.path == THIRD_VERSION_PATH { "auto" } else { "ns" };
     let policy = InfluxPolicy {
         now_ms: wall_ms(),
-        unit_ns: unit_ns(call.form.optional("precision").unwrap_or_default())
+        unit_ns: unit_ns(call.form.optional("precision").unwrap_or(unstated))
             .ok_or_else(|| text_with_status(400, "invalid precision; use ns, us, ms, s, m or h"))?,
         label: database.filter(|it| !it.is_empty()).map(|value| WrittenLabel { name: "db", value }),
         plain_field: None,
         expanded_bytes_max: expanded_bytes_max(),
     };
 
-    let permit = OnceCell::new();
-    let body = decompress(call.request, || _ = permit.set(LARGE_BODIES.acquire()))?;
-    let lines = decode(&body, policy).map_err(|why| text_with_status(413, &why.to_string()))?;
+    let mut memory = REQUEST_MEMORY.lease();
+    let body = decompress(call.request, &mut memory)?;
+    let decode =
+        |expanded_bytes_max| decode(&body, InfluxPolicy { expanded_bytes_max, ..policy }).ok();
+    let lines = expand_within(&mut memory, &body, policy.expanded_bytes_max, decode)?;
+    let lines = lines.ok_or_else(|| text_with_status(413, &ExpansionError.to_string()))?;
     Ok(writes.route_lines(lines, &origin_of(call.requester)))
 }
 
@@ -94,3 +102,5 @@ fn failure(status: u16, why: &str) -> ApiResponse {
     };
     response::new(status, JSON, json!({"code": code, "error": why, "message": why}).to_string())
 }
+
+pub(super) const THIRD_VERSION_PATH: &str = "/api/v3/write_lp";

@@ -53,6 +53,11 @@ pub(crate) fn build_info(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> 
     call.respond(body)
 }
 
+#[expect(clippy::unnecessary_wraps, reason = "the signature of a handler")]
+pub(crate) fn exemplars(_: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
+    Ok(crate::http::response::json(&serde_json::json!({"status": "success", "data": []})))
+}
+
 /// The name, type and help of each metric.
 pub(crate) const KNOWN: [(&str, &str, &str); 59] = [
     ("node_boot_time_seconds", "gauge", "Unix time at which the host started."),

@@ -4,15 +4,16 @@
 use super::write::origin_of;
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
-use crate::http::pushed_body::{LARGE_BODIES, decompress, is_json, refusal};
+use crate::http::pushed_body::{decompress, expand_within, is_json, refusal};
 use crate::http::response::{self, JSON, text_with_status};
 use crate::metrics::MetricServices;
 use crate::metrics::remote_write::{WriteTally, expanded_bytes_max, time_bounds};
 use crate::metrics::write_service::join_responses;
 use crate::system::clock::wall_ms;
+use crate::system::request_memory::REQUEST_MEMORY;
 use serde_json::json;
-use std::cell::OnceCell;
 use std::sync::atomic::Ordering;
+use strobe_formats::log_push::PushError;
 use strobe_formats::log_push::otlp::{partial_success, status};
 use strobe_formats::otlp_metrics::{OtlpMetrics, OtlpPolicy, decode_json, decode_protobuf};
 use strobe_wire::message::ApiResponse;
@@ -53,17 +54,18 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
         ));
     }
 
-    let permit = OnceCell::new();
-    let body = decompress(call.request, || _ = permit.set(LARGE_BODIES.acquire()))?;
+    let mut memory = REQUEST_MEMORY.lease();
+    let body = decompress(call.request, &mut memory)?;
     let times = time_bounds(&writes.intake.store, wall_ms());
-    let policy = OtlpPolicy {
-        times,
-        promoted: promoted_attributes,
-        expanded_bytes_max: expanded_bytes_max(),
-    };
     let decode = if is_json(call.request) { decode_json } else { decode_protobuf };
+    let decoded = expand_within(&mut memory, &body, expanded_bytes_max(), |expanded_bytes_max| {
+        let decoded =
+            decode(&body, OtlpPolicy { times, promoted: promoted_attributes, expanded_bytes_max });
+        Some(decoded).filter(|it| !matches!(it, Err(PushError::TooLarge)))
+    })?;
     let OtlpMetrics { cumulative, deltas, accepted, rejected, first_rejection } =
-        decode(&body, policy).map_err(|why| refusal(&why))?;
+        decoded.unwrap_or(Err(PushError::TooLarge)).map_err(|why| refusal(&why))?;
+    drop(body);
 
     let origin = origin_of(call.requester);
     let cumulative = cumulative.finish().into_iter().map(|it| writes.route_message(&it, &origin));

@@ -7,6 +7,7 @@ use crate::metrics::MetricServices;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::time::UNIX_EPOCH;
+use strobe_promql::PromQlVersion;
 use strobe_wire::message::ApiResponse;
 
 /// How long this broker keeps raw samples and each level of rollups, and in how much space.
@@ -18,6 +19,8 @@ pub(super) struct SampleRetention {
     minutes_ms: i64,
     hours_ms: i64,
     bytes_max: u64,
+    /// Whether scrapes store `le="1"` as `le="1.0"`, so that history should too.
+    is_prometheus_3: bool,
     /// When the store's directory was created, if its file system knows. It tells a new store from the one before.
     created_ms: Option<u64>,
 }
@@ -31,6 +34,7 @@ pub(super) fn show(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse
         minutes_ms: config.minute_retention_ms,
         hours_ms: config.hour_retention_ms,
         bytes_max: config.bytes_max,
+        is_prometheus_3: call.services.prometheus == PromQlVersion::V3,
         created_ms: config.dir.metadata().ok().and_then(|it| {
             it.created().ok()?.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok()
         }),

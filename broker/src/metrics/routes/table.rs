@@ -39,6 +39,9 @@ pub(crate) fn store_routes() -> Vec<RouteEntry<StoreHandler>> {
         RouteEntry::new(Get, "/api/v1/metadata", Read, Filtered, Query(metadata::metrics))
             .summary("Lists the type and help of host metrics and scraped metrics.")
             .form(metadata::PARAMS),
+        RouteEntry::new(GetOrPost, "/api/v1/query_exemplars", Read, Unaffected, Query(metadata::exemplars))
+            .summary("Returns an empty list, since exemplars are not stored.")
+            .form(&[]),
         RouteEntry::new(Get, "/api/v1/status/buildinfo", Read, Unaffected, Query(metadata::build_info))
             .summary("Returns the compatible Prometheus version.")
             .form(&[]),
@@ -73,6 +76,10 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<MetricServices>>> {
             .body("text/plain"),
         route(Post, "/api/v2/write", Ingest, Filtered, influx::write)
             .summary("The same, at the path of InfluxDB 2.")
+            .query_string(influx::WRITE_PARAMS)
+            .body("text/plain"),
+        route(Post, influx::THIRD_VERSION_PATH, Ingest, Filtered, influx::write)
+            .summary("The same, at the path of InfluxDB 3.")
             .query_string(influx::WRITE_PARAMS)
             .body("text/plain"),
         route(GetOrPost, "/query", Ingest, Unaffected, influx::query)

@@ -15,6 +15,7 @@ use crate::metrics::series_limits::SeriesSender;
 use crate::metrics::series_owners::{ForwardedWrite, PEER_DELTAS_PATH, unpack};
 use crate::metrics::write_service::{WriteService, join_responses};
 use crate::system::clock::wall_ms;
+use crate::system::request_memory::{REQUEST_MEMORY, RequestMemory};
 use crate::system::threads::lock;
 use strobe_formats::remote_write::second_version::{self, TranslationError};
 use strobe_formats::remote_write::{check_media_type, decompress};
@@ -41,13 +42,25 @@ pub(crate) fn remote_write(
         };
         filtered.map_or_else(|early| early, |message| writes.route_message(&message, &origin))
     };
-    let message = match read_body(request) {
+    let mut memory = REQUEST_MEMORY.lease();
+    let message = match read_body(request, &mut memory) {
         Ok(message) if second_version::is_named_by(&request.content_type) => message,
         Ok(message) => return store(message),
         Err(refusal) => return refusal,
     };
 
-    let sent = match second_version::translate(&message, expanded_bytes_max()) {
+    let translate = |room| {
+        let translated = second_version::translate(&message, room);
+        Some(translated).filter(|it| {
+            room == expanded_bytes_max() || !matches!(it, Err(TranslationError::Large(_)))
+        })
+    };
+    let translated =
+        match pushed_body::expand_within(&mut memory, &message, expanded_bytes_max(), translate) {
+            Ok(translated) => translated.expect("the last attempt has an outcome"),
+            Err(refusal) => return refusal,
+        };
+    let sent = match translated {
         Ok(sent) => sent,
         Err(why) => {
             return text_with_status(
@@ -93,6 +106,7 @@ pub fn is_sample_push(path: &str) -> bool {
             | "/v1/metrics"
             | "/write"
             | "/api/v2/write"
+            | "/api/v3/write_lp"
     )
 }
 
@@ -126,19 +140,24 @@ fn refused_count(response: &ApiResponse) -> u64 {
     }
 }
 
-fn read_body(request: &ApiRequest) -> Result<Vec<u8>, ApiResponse> {
+fn read_body(request: &ApiRequest, memory: &mut RequestMemory<'_>) -> Result<Vec<u8>, ApiResponse> {
     let is_zstd = request.content_encoding.eq_ignore_ascii_case("zstd");
     let content_type =
         if second_version::is_named_by(&request.content_type) { "" } else { &request.content_type };
-    check_media_type(content_type, if is_zstd { "" } else { &request.content_encoding }).map_err(|why| {
-let expected = "remote-write 1.0 or 2.0 (Content-Type: application/x-protobuf, Content-Encoding: snappy or zstd)";
-text_with_status(415, &format!("expected {expected}, not {:?}", why.found))
-})?;
+    if let Err(why) =
+        check_media_type(content_type, if is_zstd { "" } else { &request.content_encoding })
+    {
+        return Err(text_with_status(
+            415,
+            &format!("expected {EXPECTED_MEDIA}, not {:?}", why.found),
+        ));
+    }
     if !is_zstd {
+        pushed_body::charge_parsing(memory, pushed_body::plain_length(&request.body))?;
         return message_of(&request.body);
     }
 
-    let message = pushed_body::decompress(request, || {})?;
+    let message = pushed_body::decompress(request, memory)?;
     if message.len() > BODY_BYTES_MAX {
         return Err(text_with_status(
             400,
@@ -201,6 +220,7 @@ fn message_of(body: &[u8]) -> Result<Vec<u8>, ApiResponse> {
     decompress(body, BODY_BYTES_MAX).map_err(|why| RemoteWriteError::from(why).response())
 }
 
+const EXPECTED_MEDIA: &str = "remote-write 1.0 or 2.0 (Content-Type: application/x-protobuf, Content-Encoding: snappy or zstd)";
 pub(crate) const WRITE_PATH: &str = "/api/v1/write";
 /// A sender of remote-write 2.0 takes a response without these for a failure.
 pub const WRITTEN_HEADERS: [&str; 3] = [

@@ -1,50 +1,44 @@
-//! The slow way through a JSON request that has odd values or the older form. A bad entry costs only itself.
+//! The slow way through a JSON request that has odd values, the older form or very many entries. A bad entry costs only itself.
 
 use super::{ENTRY_FORM, ParsedEntry, push_entries, stream_of};
 use crate::log_push::attributes::{as_text, flatten};
-use crate::log_push::json_repair::parse_leniently;
-use crate::log_push::{PushCollector, PushError, TREE_VALUES_MAX, count_json_values};
-use serde::Deserialize;
+use crate::log_push::json_object::{JsonObject, parse_tree};
+use crate::log_push::{PushCollector, PushError};
 use serde_json::{Map, Value};
 use strobe_wire::logs::LogLabel;
-
-#[derive(Deserialize)]
-struct LooseRequest {
-    streams: Vec<LooseStream>,
-}
-
-#[derive(Deserialize)]
-struct LooseStream {
-    #[serde(alias = "labels")]
-    stream: Value,
-    #[serde(alias = "entries")]
-    values: Option<Vec<Value>>,
-}
 
 pub(super) fn decode(
     body: &[u8],
     parse_labels: fn(&str) -> Result<Vec<LogLabel>, String>,
     collector: &mut PushCollector<'_>,
 ) -> Result<(), PushError> {
-    if count_json_values(body) > TREE_VALUES_MAX {
-        return Err(PushError::TooLarge);
-    }
-    for LooseStream { stream, values } in parse_leniently::<LooseRequest>(body)?.streams {
-        let labels = match &stream {
+    let lacks = |name: &str| PushError::Malformed(format!("missing field `{name}`"));
+    let request = JsonObject::of_body(body, "streams")?;
+    request.text("streams").ok_or_else(|| lacks("streams"))?;
+
+    request.each("streams", |text| {
+        let object = JsonObject::of(text)?;
+        let labels = object
+            .text("stream")
+            .or_else(|| object.text("labels"))
+            .ok_or_else(|| lacks("stream"))?;
+        let labels = match &parse_tree(labels)? {
             Value::Object(pairs) => {
                 Ok(pairs.iter().map(|(name, value)| LogLabel::new(name, as_text(value))).collect())
             }
             other => parse_labels(&as_text(other)),
         };
         let stream = stream_of(labels, collector);
-        for value in values.iter().flatten() {
-            match value.as_object().map_or_else(|| entry(value), older_entry) {
+
+        object.each(if object.text("values").is_some() { "values" } else { "entries" }, |text| {
+            let value = parse_tree(text).unwrap_or_default();
+            match value.as_object().map_or_else(|| entry(&value), older_entry) {
                 Some(entry) => push_entries(&stream, std::iter::once(Ok(entry)), collector)?,
                 None => collector.reject(&format!("expected {ENTRY_FORM}")),
             }
-        }
-    }
-    Ok(())
+            Ok(())
+        })
+    })
 }
 
 fn entry(value: &Value) -> Option<ParsedEntry<'static>> {

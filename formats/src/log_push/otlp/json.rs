@@ -1,8 +1,8 @@
 //! OTLP's JSON encoding: protobuf's mapping, with ids in hexadecimal.
 
 use super::{OtlpAttribute, OtlpRecord, OtlpScope, RecordContext, double_value};
-use crate::log_push::json_repair::parse_leniently;
-use crate::log_push::{PushCollector, PushError, TREE_VALUES_MAX, count_json_values};
+use crate::log_push::json_object::{JsonObject, is_original_name, parse_tree};
+use crate::log_push::{PushCollector, PushError};
 use serde_json::Value;
 
 /// Decodes an `ExportLogsServiceRequest`.
@@ -10,34 +10,38 @@ use serde_json::Value;
 /// # Errors
 /// It is malformed or too large.
 pub fn decode_json(body: &[u8], collector: &mut PushCollector<'_>) -> Result<(), PushError> {
-    let request = parse_tree(body)?;
-    if !request.is_object() {
+    collector.cut_long_metadata();
+    let request = JsonObject::of_body(body, "resourceLogs")?;
+    if !request.is_empty() && request.text("resourceLogs").is_none() {
         return Err(PushError::Malformed("expected an object with resourceLogs".to_owned()));
     }
 
-    for resource_logs in list(&request, "resourceLogs")? {
-        let attributes = attributes(member(resource_logs, "resource"), "attributes")?;
+    request.each("resourceLogs", |resource_logs| {
+        let resource_logs = JsonObject::of(resource_logs)?;
+        let attributes = attributes(&resource_logs.value("resource")?, "attributes")?;
         let resource = RecordContext::of_resource(&attributes, collector);
 
-        for scope_logs in list(resource_logs, "scopeLogs")? {
-            let records = list(scope_logs, "logRecords")?;
-            if records.is_empty() {
-                continue;
-            }
-            let context = resource.with_scope(&scope(member(scope_logs, "scope"))?);
-            for object in records {
-                context.push(record(object), collector)?;
-            }
-        }
-    }
-    Ok(())
-}
+        let has_scopes = resource_logs.text("scopeLogs").is_some();
+        let [list_name, scope_name] =
+            if has_scopes { ["scopeLogs", "scope"] } else { EARLIER_NAMES };
+        resource_logs.each(list_name, |scope_logs| {
+            let scope_logs = JsonObject::of(scope_logs)?;
+            let records_name =
+                if scope_logs.text("logs").is_some() { "logs" } else { "logRecords" };
 
-pub(crate) fn parse_tree(body: &[u8]) -> Result<Value, PushError> {
-    if count_json_values(body) > TREE_VALUES_MAX {
-        return Err(PushError::TooLarge);
-    }
-    Ok(parse_leniently(body)?)
+            // Copying the resource's metadata is paid for by the records.
+            let mut context = None;
+            scope_logs.each(records_name, |text| {
+                let context = match &mut context {
+                    Some(known) => known,
+                    empty => {
+                        empty.insert(resource.with_scope(&scope(&scope_logs.value(scope_name)?)?))
+                    }
+                };
+                context.push(parse_tree(text).and_then(|object| record(&object)), collector)
+            })
+        })
+    })
 }
 
 fn scope(object: &Value) -> Result<OtlpScope, PushError> {
@@ -62,11 +66,15 @@ fn record(object: &Value) -> Result<OtlpRecord, PushError> {
     })
 }
 
-pub(super) fn attributes(object: &Value, name: &str) -> Result<Vec<OtlpAttribute>, PushError> {
+fn attributes(object: &Value, name: &str) -> Result<Vec<OtlpAttribute>, PushError> {
+    attribute_list(member(object, name), name)
+}
+
+pub(super) fn attribute_list(pairs: &Value, name: &str) -> Result<Vec<OtlpAttribute>, PushError> {
     let attribute = |pair: &Value| {
         Ok(OtlpAttribute { key: text(pair, "key"), value: any_value(member(pair, "value"))? })
     };
-    list(object, name)?.iter().map(attribute).collect()
+    items(pairs, name)?.iter().map(attribute).collect()
 }
 
 fn any_value(object: &Value) -> Result<Value, PushError> {
@@ -85,9 +93,10 @@ fn any_value(object: &Value) -> Result<Value, PushError> {
         "doubleValue" | "double_value" => {
             inner.as_f64().map_or_else(|| inner.clone(), double_value)
         }
-        "arrayValue" | "array_value" => {
-            list(inner, "values")?.iter().map(any_value).collect::<Result<_, _>>()?
-        }
+        "arrayValue" | "array_value" => items(member(inner, "values"), "values")?
+            .iter()
+            .map(any_value)
+            .collect::<Result<_, _>>()?,
         "kvlistValue" | "kvlist_value" => {
             attributes(inner, "values")?.into_iter().map(|pair| (pair.key, pair.value)).collect()
         }
@@ -95,17 +104,14 @@ fn any_value(object: &Value) -> Result<Value, PushError> {
     })
 }
 
-pub(super) fn member<'a>(object: &'a Value, name: &str) -> &'a Value {
-    // Protobuf's JSON mapping also allows a field's original name, such as `log_records`.
-    let is_original = |key: &str| {
-        let letters = key.bytes().filter(|&byte| byte != b'_');
-        letters.eq(name.bytes().map(|byte| byte.to_ascii_lowercase()))
+fn member<'a>(object: &'a Value, name: &str) -> &'a Value {
+    let original = || {
+        Some(object.as_object()?.iter().find(|(key, _)| is_original_name(key.as_bytes(), name))?.1)
     };
-    let original = || Some(object.as_object()?.iter().find(|(key, _)| is_original(key))?.1);
     object.get(name).or_else(original).unwrap_or(&Value::Null)
 }
 
-pub(super) fn text(object: &Value, name: &str) -> String {
+fn text(object: &Value, name: &str) -> String {
     member(object, name).as_str().unwrap_or_default().to_owned()
 }
 
@@ -115,20 +121,24 @@ fn id(object: &Value, name: &str) -> String {
     if id.bytes().all(|digit| digit == b'0') { String::new() } else { id }
 }
 
-pub(super) fn list<'a>(object: &'a Value, name: &str) -> Result<&'a [Value], PushError> {
-    match member(object, name) {
+pub(super) fn items<'a>(list: &'a Value, name: &str) -> Result<&'a [Value], PushError> {
+    match list {
         Value::Array(items) => Ok(items),
         Value::Null => Ok(&[]),
         _ => Err(PushError::Malformed(format!("{name} must be an array"))),
     }
 }
 
+fn integer<T: std::str::FromStr + Default>(object: &Value, name: &str) -> Result<T, PushError> {
+    as_integer(member(object, name), name)
+}
+
 /// Reads an integer, which may be written as a string.
-pub(super) fn integer<T: std::str::FromStr + Default>(
-    object: &Value,
+pub(super) fn as_integer<T: std::str::FromStr + Default>(
+    value: &Value,
     name: &str,
 ) -> Result<T, PushError> {
-    let parsed = match member(object, name) {
+    let parsed = match value {
         Value::Null => Some(T::default()),
         Value::String(digits) => digits.parse().ok(),
         // The mapping allows 9.0 and 1e18.
@@ -138,3 +148,6 @@ pub(super) fn integer<T: std::str::FromStr + Default>(
     };
     parsed.ok_or_else(|| PushError::Malformed(format!("{name} must be an integer")))
 }
+
+/// What scopes were called before OTLP 0.15.
+const EARLIER_NAMES: [&str; 2] = ["instrumentationLibraryLogs", "instrumentationLibrary"];

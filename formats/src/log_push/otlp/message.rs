@@ -4,6 +4,7 @@ use super::json;
 use super::protobuf::ValueBudget;
 use crate::log_push::PushError;
 use crate::log_push::attributes::as_text;
+use crate::log_push::json_object::JsonObject;
 use crate::protobuf::{MessageFields, take_fixed64, zigzag};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -12,7 +13,7 @@ use strobe_wire::logs::varint;
 #[derive(Clone)]
 pub(crate) enum OtlpMessage<'a> {
     Protobuf(MessageFields<'a>),
-    Json(&'a Value),
+    Json(JsonObject<'a>),
 }
 
 /// How protobuf encodes a number.
@@ -27,14 +28,14 @@ impl OtlpMessage<'_> {
     pub(crate) fn has(&self, number: u64, name: &str) -> Result<bool, PushError> {
         Ok(match self {
             Self::Protobuf(fields) => fields.field(number)?.is_some(),
-            Self::Json(object) => !json::member(object, name).is_null(),
+            Self::Json(object) => object.text(name).is_some(),
         })
     }
 
     pub(crate) fn message(&self, number: u64, name: &str) -> Result<Self, PushError> {
         Ok(match self {
             Self::Protobuf(fields) => Self::Protobuf(fields.last_message(number)?),
-            Self::Json(object) => Self::Json(json::member(object, name)),
+            Self::Json(object) => Self::Json(object.object(name)?),
         })
     }
 
@@ -49,16 +50,14 @@ impl OtlpMessage<'_> {
                 .clone()
                 .numbered(number)
                 .try_for_each(|it| visit(&Self::Protobuf(MessageFields::new(it?)))),
-            Self::Json(object) => {
-                json::list(object, name)?.iter().try_for_each(|it| visit(&Self::Json(it)))
-            }
+            Self::Json(object) => object.each(name, |it| visit(&Self::Json(JsonObject::of(it)?))),
         }
     }
 
     pub(crate) fn text(&self, number: u64, name: &str) -> Result<String, PushError> {
         Ok(match self {
             Self::Protobuf(fields) => fields.last_text(number)?.into_owned(),
-            Self::Json(object) => json::text(object, name),
+            Self::Json(object) => object.value(name)?.as_str().unwrap_or_default().to_owned(),
         })
     }
 
@@ -66,12 +65,12 @@ impl OtlpMessage<'_> {
     pub(crate) fn integer(&self, number: u64, name: &str) -> Result<u64, PushError> {
         match self {
             Self::Protobuf(fields) => Ok(fields.bits(number)?),
-            Self::Json(object) => match json::member(object, name) {
+            Self::Json(object) => match &object.value(name)? {
                 Value::Bool(flag) => Ok((*flag).into()),
                 // OTLP wants enums as numbers, but protobuf's own printers write their names.
                 word if word == "AGGREGATION_TEMPORALITY_DELTA" => Ok(1),
                 word if word == "AGGREGATION_TEMPORALITY_CUMULATIVE" => Ok(2),
-                _ => json::integer(object, name),
+                other => json::as_integer(other, name),
             },
         }
     }
@@ -79,7 +78,7 @@ impl OtlpMessage<'_> {
     pub(crate) fn signed(&self, number: u64, name: &str) -> Result<i64, PushError> {
         match self {
             Self::Protobuf(fields) => Ok(zigzag(fields.bits(number)?)),
-            Self::Json(object) => json::integer(object, name),
+            Self::Json(object) => json::as_integer(&object.value(name)?, name),
         }
     }
 
@@ -91,7 +90,7 @@ impl OtlpMessage<'_> {
     ) -> Result<f64, PushError> {
         match self {
             Self::Protobuf(fields) => Ok(kind.value(fields.bits(number)?)),
-            Self::Json(object) => json_number(json::member(object, name), name),
+            Self::Json(object) => json_number(&object.value(name)?, name),
         }
     }
 
@@ -108,16 +107,17 @@ impl OtlpMessage<'_> {
                 .into_iter()
                 .map(|bits| kind.value(bits))
                 .collect()),
-            Self::Json(object) => {
-                json::list(object, name)?.iter().map(|it| json_number(it, name)).collect()
-            }
+            Self::Json(object) => json::items(&object.value(name)?, name)?
+                .iter()
+                .map(|it| json_number(it, name))
+                .collect(),
         }
     }
 
     pub(crate) fn attributes(&self, number: u64) -> Result<BTreeMap<String, String>, PushError> {
         let all = match self {
             Self::Protobuf(fields) => ValueBudget::new().attributes(fields.clone(), number)?,
-            Self::Json(object) => json::attributes(object, "attributes")?,
+            Self::Json(object) => json::attribute_list(&object.value("attributes")?, "attributes")?,
         };
         Ok(all.into_iter().map(|it| (it.key, as_text(&it.value).into_owned())).collect())
     }

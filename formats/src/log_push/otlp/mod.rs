@@ -7,7 +7,6 @@ pub(crate) mod message;
 mod protobuf;
 
 pub use json::decode_json;
-pub(crate) use json::parse_tree;
 pub use protobuf::{decode_protobuf, partial_success, status};
 
 use super::attributes::{as_text, flatten};
@@ -63,7 +62,8 @@ impl RecordContext {
             });
         }
 
-        if !labels.iter().any(|label| label.name == SERVICE_NAME && !label.value.is_empty()) {
+        // The collector takes a missing name from the other labels, but refuses a stream without any.
+        if labels.iter().all(|label| label.value.is_empty()) {
             labels.push(LogLabel::new(SERVICE_NAME, "unknown_service"));
         }
         Self { stream: collector.stream(labels), metadata }
@@ -110,7 +110,7 @@ impl RecordContext {
         let time_ns = given_ns.map_or_else(|| collector.now_ns(), u64::cast_signed);
         let text = as_text(&record.body);
         let entry = LogEntry {
-            level: level(record.severity_number),
+            level: level_of_severity(record.severity_number),
             metadata: LogMetadata(&metadata),
             ..LogEntry::new(time_ns, text.as_bytes())
         };
@@ -131,7 +131,9 @@ fn append_text(name: &str, value: &str, metadata: &mut Vec<u8>) {
     }
 }
 
-fn level(severity_number: i64) -> LogLevel {
+/// Returns the level of a `severity_number`.
+#[must_use]
+pub fn level_of_severity(severity_number: i64) -> LogLevel {
     match severity_number {
         1..=4 => LogLevel::Trace,
         5..=8 => LogLevel::Debug,
@@ -150,10 +152,11 @@ fn double_value(number: f64) -> Value {
 }
 
 /// The resource attributes that Loki stores as labels by default.
-const LABEL_ATTRIBUTES: [&str; 17] = [
+const LABEL_ATTRIBUTES: [&str; 18] = [
     "cloud.availability_zone",
     "cloud.region",
     "container.name",
+    "deployment.environment",
     "deployment.environment.name",
     "k8s.cluster.name",
     "k8s.container.name",

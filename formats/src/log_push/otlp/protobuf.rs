@@ -18,12 +18,15 @@ pub(super) struct ValueBudget {
 /// # Errors
 /// It is malformed or too large.
 pub fn decode_protobuf(body: &[u8], collector: &mut PushCollector<'_>) -> Result<(), PushError> {
+    collector.cut_long_metadata();
     for resource_logs in MessageFields::new(body).numbered(1) {
         let resource_logs = MessageFields::new(resource_logs?);
         let attributes = ValueBudget::new().attributes(resource_logs.last_message(1)?, 1)?;
         let resource = RecordContext::of_resource(&attributes, collector);
 
-        for scope_logs in resource_logs.numbered(2) {
+        // For some versions of OTLP, scopes could have the number 1000 instead.
+        let scopes_number = if resource_logs.field(2)?.is_some() { 2 } else { 1000 };
+        for scope_logs in resource_logs.numbered(scopes_number) {
             let scope_logs = MessageFields::new(scope_logs?);
             let mut records = scope_logs.clone().numbered(2).peekable();
             // Copying the resource's metadata is paid for by the records.

@@ -160,8 +160,9 @@ impl LogEngine<'_> {
             });
             let found = found.unwrap_or_default();
 
-            let given = line.metadata.iter().chain(&line.parsed).map(|label| (label, None));
-            for (label, parser) in given.chain(found.iter().map(|label| (label, Some(parser)))) {
+            // As in Loki, what the query has extracted is credited to the parser of its line.
+            let parsed = line.parsed.iter().chain(&found).map(|label| (label, Some(parser)));
+            for (label, parser) in line.metadata.iter().map(|label| (label, None)).chain(parsed) {
                 if !label.name.starts_with("__error") && !label.value.is_empty() {
                     budget.charge(size_of::<LogLabel>() + label.value.len())?;
                     visit(FieldSighting { label, parser, line });

@@ -77,7 +77,9 @@ impl MetricEvaluation<'_, '_> {
             MetricExpr::Aggregation(aggregation) => {
                 self.aggregate(aggregation, is_result, budget)?
             }
-            MetricExpr::LabelReplace(replace) => self.replace_label(replace, budget)?,
+            MetricExpr::LabelReplace(replace) => {
+                VectorOperators::merge_equal_labels(self.replace_label(replace, budget)?)?
+            }
         }))
     }
 
@@ -118,6 +120,11 @@ impl MetricEvaluation<'_, '_> {
             MetricExpr::Range(range) if can_group_samples(*function, range) => {
                 self.range(range, Some(grouping.clone().unwrap_or_default()), is_result, budget)?
             }
+            MetricExpr::LabelReplace(replace)
+                if parameter.is_none() && aggregation_token(*function).is_some() =>
+            {
+                self.replace_label(replace, budget)?
+            }
             _ => self.vector(inner, budget)?,
         };
 
@@ -151,6 +158,7 @@ impl MetricEvaluation<'_, '_> {
         self.operate(budget, |it| it.combine(token, &binary_modifier(binary), [left, right]))
     }
 
+    /// Several series may have the same labels afterwards. An aggregation takes them all.
     fn replace_label(
         &mut self,
         replace: &LabelReplace,
@@ -160,12 +168,15 @@ impl MetricEvaluation<'_, '_> {
         let regex = compile_pattern(regex).map_err(|why| {
             LogQueryError::Invalid(format!("invalid regular expression in label_replace: {why}"))
         })?;
-        let mut vector = self.vector(inner, budget)?;
+        let mut vector = match inner {
+            MetricExpr::LabelReplace(replace) => self.replace_label(replace, budget)?,
+            _ => self.vector(inner, budget)?,
+        };
 
         let rewrite = LabelReplacement { destination, replacement, source, regex: &regex };
         budget.charge(vector_bytes(&vector) + rewrite.added_bytes_max(&vector))?;
         rewrite.apply(&mut vector);
-        Ok(VectorOperators::merge_equal_labels(vector)?)
+        Ok(vector)
     }
 
     fn operate<T>(

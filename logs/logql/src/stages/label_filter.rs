@@ -6,11 +6,11 @@ use super::labels::{ERROR, LabelDemand, LineLabels};
 use super::regexes::compile_matcher;
 use crate::syntax::ast::{Comparison, LabelFilterExpr, Quantity};
 use strobe_log_syntax::quantity::{parse_bytes, parse_go_duration_ns};
-use strobe_store::CompiledMatcher;
+use strobe_store::{CompiledMatcher, MatchOp};
 
 #[derive(Debug)]
 pub(crate) enum LabelCondition {
-    Text(CompiledMatcher),
+    Text { matcher: CompiledMatcher, is_negated: bool },
     Quantity { name: String, comparison: Comparison, value: Quantity },
     Ip { name: String, is_negated: bool, range: IpRange },
     And(Box<[Self; 2]>),
@@ -21,7 +21,10 @@ impl LabelCondition {
     pub(super) fn compile(filter: &LabelFilterExpr) -> Result<Self, PipelineError> {
         let both = |a, b| Ok::<_, PipelineError>(Box::new([Self::compile(a)?, Self::compile(b)?]));
         Ok(match filter {
-            LabelFilterExpr::Text(matcher) => Self::Text(compile_matcher(matcher)?),
+            LabelFilterExpr::Text(matcher) => Self::Text {
+                matcher: compile_matcher(matcher)?,
+                is_negated: matches!(matcher.op, MatchOp::NotEqual | MatchOp::NotRegex),
+            },
             LabelFilterExpr::Quantity { name, comparison, value } => {
                 Self::Quantity { name: name.clone(), comparison: *comparison, value: *value }
             }
@@ -36,7 +39,7 @@ impl LabelCondition {
 
     pub(super) fn add_demand(&self, demand: &mut LabelDemand) {
         match self {
-            Self::Text(matcher) => demand.add(&matcher.name),
+            Self::Text { matcher, .. } => demand.add(&matcher.name),
             Self::Quantity { name, .. } | Self::Ip { name, .. } => demand.add(name),
             Self::And(both) | Self::Or(both) => both.iter().for_each(|it| it.add_demand(demand)),
         }
@@ -52,7 +55,15 @@ impl LabelCondition {
 
     fn holds(&self, labels: &mut LineLabels<'_>) -> bool {
         match self {
-            Self::Text(matcher) => matcher.matches(labels.value(&matcher.name)),
+            // Either spelling of a level selects its line, and either excludes it.
+            Self::Text { matcher, is_negated } => {
+                match matcher.matches(labels.value(&matcher.name)) {
+                    holds if holds != *is_negated => holds,
+                    holds => labels
+                        .given_spelling(&matcher.name)
+                        .map_or(holds, |given| matcher.matches(given)),
+                }
+            }
             Self::Quantity { name, comparison, value } => {
                 compare(labels, name, *comparison, *value)
             }
@@ -70,7 +81,7 @@ impl LabelCondition {
     /// Returns whether a part of it selects lines with this error.
     fn asks_for(&self, error: &str) -> bool {
         match self {
-            Self::Text(matcher) => matcher.name == ERROR && matcher.matches(error),
+            Self::Text { matcher, .. } => matcher.name == ERROR && matcher.matches(error),
             Self::Quantity { .. } | Self::Ip { .. } => false,
             Self::And(both) | Self::Or(both) => both.iter().any(|it| it.asks_for(error)),
         }

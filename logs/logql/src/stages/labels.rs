@@ -44,6 +44,8 @@ pub(super) struct LabelBuffer {
     /// Indexes of the stream's labels.
     hidden: Vec<usize>,
     renamed: String,
+    /// Where the sender's `detected_level` is, if it has been replaced by its usual spelling.
+    given_level: Option<Range<usize>>,
     /// A query asked for lines with the current error.
     pub is_error_accepted: bool,
 }
@@ -151,9 +153,19 @@ impl LineLabels<'_> {
             }
         }
         // A level that the sender gave as a label or as metadata takes precedence.
-        if self.demand.includes(DETECTED_LEVEL.as_bytes()) && self.value(DETECTED_LEVEL).is_empty()
-        {
-            self.replace(DETECTED_LEVEL, entry.level.name().as_bytes(), LabelCategory::Metadata);
+        self.buffer.given_level = None;
+        if self.demand.includes(DETECTED_LEVEL.as_bytes()) {
+            match self.value(DETECTED_LEVEL) {
+                "" => self.replace(
+                    DETECTED_LEVEL,
+                    entry.level.name().as_bytes(),
+                    LabelCategory::Metadata,
+                ),
+                given => usual_level(given)
+                    .filter(|usual| *usual != given)
+                    .into_iter()
+                    .for_each(|usual| self.respell_level(usual)),
+            }
         }
         for (name, is_set) in [
             ("strobe_gap", entry.marks.is_gap),
@@ -173,6 +185,22 @@ impl LineLabels<'_> {
         }
         let index = self.stream_index(name).filter(|index| !self.buffer.hidden.contains(index));
         index.and_then(|index| self.stream.get(index)).map_or("", |label| &label.value)
+    }
+
+    /// Returns a label as the sender wrote it, if queries see another spelling.
+    pub(super) fn given_spelling(&self, name: &str) -> Option<&str> {
+        let given = self.buffer.given_level.clone().filter(|_| name == DETECTED_LEVEL)?;
+        self.buffer.field(name).filter(|field| field.category == LabelCategory::Metadata)?;
+        self.buffer.text.get(given)
+    }
+
+    /// A label of the stream stays as it is.
+    fn respell_level(&mut self, usual: &str) {
+        self.buffer.given_level =
+            self.buffer.field(DETECTED_LEVEL).map(|field| field.value.clone());
+        if self.buffer.given_level.is_some() {
+            self.replace(DETECTED_LEVEL, usual.as_bytes(), LabelCategory::Metadata);
+        }
     }
 
     /// Adds what a parser has found. The first value of a name stays, unless it is empty.
@@ -282,6 +310,15 @@ impl LineLabels<'_> {
     }
 }
 
+/// Returns Loki's spelling of a level. It leaves other words as they are.
+fn usual_level(given: &str) -> Option<&'static str> {
+    LEVEL_SPELLINGS
+        .iter()
+        .find(|words| words.iter().any(|word| word.eq_ignore_ascii_case(given)))?
+        .first()
+        .copied()
+}
+
 fn stream_label(label: &LogLabel) -> LineLabel<'_> {
     LineLabel { name: &label.name, value: &label.value, category: LabelCategory::Stream }
 }
@@ -309,6 +346,15 @@ pub(crate) fn push_sanitized(name: &mut String, key: &[u8]) {
 pub(super) const ERROR: &str = "__error__";
 pub(super) const ERROR_DETAILS: &str = "__error_details__";
 const DETECTED_LEVEL: &str = "detected_level";
+const LEVEL_SPELLINGS: [&[&str]; 7] = [
+    &["trace", "trc"],
+    &["debug", "dbg"],
+    &["info", "inf", "information"],
+    &["warn", "wrn", "warning"],
+    &["error", "err"],
+    &["critical"],
+    &["fatal"],
+];
 const CLASH_SUFFIX: &str = "_extracted";
 const LABELS_MAX: usize = 2000;
 const LABEL_BYTES_MAX: usize = 2 << 20;

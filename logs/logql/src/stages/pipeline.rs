@@ -71,6 +71,9 @@ impl Pipeline {
         now_ns: i64,
     ) -> Result<Self, PipelineError> {
         let mut pipeline = Self::compile(&range.log, now_ns)?;
+        if !matches!(range.function, RangeFunction::Bytes | RangeFunction::BytesRate) {
+            pipeline.remove_unread_formats();
+        }
         let grouping = range.grouping.as_ref().or(outer).cloned();
         let mut grouping = grouping.unwrap_or(Grouping { is_without: true, labels: Vec::new() });
         let mut demand =
@@ -79,10 +82,12 @@ impl Pipeline {
 
         let value = match (&range.unwrap, range.function) {
             (Some(unwrap), _) => {
-                // The unwrapped label is gone before an enclosing aggregation sees the series.
+                // As in Loki, the unwrapped label is gone before an enclosing aggregation sees it, unless that is a sum.
                 if grouping.is_without {
                     grouping.labels.push(unwrap.label.clone());
-                } else if range.grouping.is_none() {
+                } else if range.grouping.is_none()
+                    && matches!(range.function, RangeFunction::Max | RangeFunction::Min)
+                {
                     grouping.labels.retain(|label| *label != unwrap.label);
                 }
                 let filters = unwrap.filters.iter().map(LabelCondition::compile);
@@ -105,6 +110,17 @@ impl Pipeline {
         pipeline.demand = demand;
         pipeline.sampling = Some(SamplingPlan { value, grouping });
         Ok(pipeline)
+    }
+
+    /// As in Loki, a `line_format` whose line nothing reads does not run, and needs no labels from a parser.
+    fn remove_unread_formats(&mut self) {
+        let is_format = |step: &PipelineStep| matches!(step, PipelineStep::LineFormat(_));
+        let last_reader = self.steps.iter().rposition(|step| {
+            step.reads_line() && !is_format(step) && !matches!(step, PipelineStep::Decolorize)
+        });
+        self.steps
+            .extract_if(last_reader.map_or(0, |at| at + 1).., |step| is_format(step))
+            .for_each(drop);
     }
 
     /// Returns the line filters that the scan must apply. A processor applies them only to gap markers.

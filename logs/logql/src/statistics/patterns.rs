@@ -81,6 +81,26 @@ impl LogEngine<'_> {
     /// # Errors
     /// The request is invalid or exceeds a limit, or the store fails.
     pub fn patterns(&self, request: &PatternQuery<'_>) -> Result<PatternList, LogQueryError> {
+        self.find_patterns(request, false)
+    }
+
+    /// Like [`Self::patterns`], but for each level apart, as in Loki.
+    ///
+    /// # Errors
+    /// As [`Self::patterns`].
+    #[doc(hidden)]
+    pub fn patterns_by_level(
+        &self,
+        request: &PatternQuery<'_>,
+    ) -> Result<PatternList, LogQueryError> {
+        self.find_patterns(request, true)
+    }
+
+    fn find_patterns(
+        &self,
+        request: &PatternQuery<'_>,
+        levels_stay_apart: bool,
+    ) -> Result<PatternList, LogQueryError> {
         let PatternQuery { selection, origin_ns, step_ns } = *request;
         let time_ns = selection.time_ns()?;
         StepRange::over(&(origin_ns..time_ns.end), step_ns, &self.limits)?;
@@ -92,7 +112,7 @@ impl LogEngine<'_> {
         let mut table = ShapeTable::default();
         let task = PatternTask { query: selection.text().to_owned(), time_ns, origin_ns, step_ns };
         run.scan_once(&task, &selected)?.into_values().for_each(|part| table.merge(part));
-        let ShapeRows { rows, ungrouped_lines } = table.into_patterns();
+        let ShapeRows { rows, ungrouped_lines } = table.into_patterns(levels_stay_apart);
 
         let mut warnings = run.warnings();
         if ungrouped_lines > 0 {

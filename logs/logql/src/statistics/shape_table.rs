@@ -1,4 +1,4 @@
-//! Counts lines by their service and shape, in bounded memory, and groups the shapes into patterns.
+//! Counts lines by their service, level and shape, in bounded memory, and groups the shapes into patterns.
 //!
 //! A table that is full first replaces its shapes by their patterns, which loses no line. If that frees too little, it
 //! drops the rarest rows and counts their lines as ungrouped.
@@ -16,7 +16,7 @@ use strobe_wire::logs::{LogEntry, LogLevel};
 #[derive(Debug, Default)]
 pub(super) struct ShapeTable {
     rows: Vec<ShapeRow>,
-    /// Indexes into `rows`, by a hash of the service and the shape.
+    /// Indexes into `rows`, by a hash of the service, the level and the shape.
     by_shape: HashMap<u64, usize>,
     /// The same by a hash of the service and a line. A compact block repeats one line for each of its templates.
     by_text: HashMap<u64, usize>,
@@ -56,13 +56,12 @@ encode_fields!(ShapeRow: service, text, lines, level, steps, samples);
 
 impl ShapeTable {
     pub(super) fn add_line(&mut self, service: &str, entry: &LogEntry<'_>, step: u32) {
-        let text_hash = self.hasher.hash_one((service, entry.text));
+        let text_hash = self.hasher.hash_one((service, entry.level as u8, entry.text));
         let known = self.by_text.get(&text_hash).copied();
-        let index = known.unwrap_or_else(|| self.add_text(service, entry.text, text_hash));
+        let index = known.unwrap_or_else(|| self.add_text(service, entry, text_hash));
 
         let row = &mut self.rows[index];
         row.lines += 1;
-        row.level = row.level.max(entry.level);
         let step_lines = row.steps.0.entry(step).or_default();
         self.bytes += if *step_lines == 0 { STEP_BYTES } else { 0 };
         *step_lines += 1;
@@ -82,22 +81,25 @@ impl ShapeTable {
         ShapeRows { rows: self.rows, ungrouped_lines: self.ungrouped_lines }
     }
 
-    /// Returns one row for each pattern of each service, the largest first.
-    pub(super) fn into_patterns(self) -> ShapeRows {
-        let mut rows = grouped(self.rows);
+    /// Returns one row for each pattern of each service, and of each level if `levels_stay_apart`. The largest is first.
+    pub(super) fn into_patterns(self, levels_stay_apart: bool) -> ShapeRows {
+        let mut rows = grouped(self.rows, levels_stay_apart);
         rows.sort_by(|a, b| {
             (Reverse(a.lines), &a.service, &a.text).cmp(&(Reverse(b.lines), &b.service, &b.text))
         });
         ShapeRows { rows, ungrouped_lines: self.ungrouped_lines }
     }
 
-    fn add_text(&mut self, service: &str, text: &[u8], text_hash: u64) -> usize {
+    fn add_text(&mut self, service: &str, entry: &LogEntry<'_>, text_hash: u64) -> usize {
+        let LogEntry { text, level, .. } = *entry;
         let shape = LineShape::of(text);
-        let known = self.by_shape.get(&self.hasher.hash_one((service, shape.text()))).copied();
+        let known =
+            self.by_shape.get(&self.hasher.hash_one((service, level as u8, shape.text()))).copied();
         let index = known.unwrap_or_else(|| {
             self.add_row(ShapeRow {
                 service: service.to_owned(),
                 text: shape.text().to_owned(),
+                level,
                 ..ShapeRow::default()
             })
         });
@@ -115,7 +117,7 @@ impl ShapeTable {
     }
 
     fn add_row(&mut self, row: ShapeRow) -> usize {
-        let hash = self.hasher.hash_one((row.service.as_str(), row.text.as_str()));
+        let hash = self.hasher.hash_one((row.service.as_str(), row.level as u8, row.text.as_str()));
         let index = *self.by_shape.entry(hash).or_insert(self.rows.len());
         if let Some(known) = self.rows.get_mut(index) {
             self.bytes = self.bytes.saturating_sub(known.bytes());
@@ -138,7 +140,7 @@ impl ShapeTable {
         let mut rows = std::mem::take(&mut self.rows);
         if !self.is_incompressible {
             let before = rows.len();
-            rows = grouped(rows);
+            rows = grouped(rows, true);
             self.is_incompressible = rows.len() > before - before / 4;
         }
         self.by_shape.clear();
@@ -194,10 +196,17 @@ impl Encode for StepLines {
 }
 
 /// Services are grouped apart, so that a pattern does not depend on what else the query selects.
-fn grouped(mut rows: Vec<ShapeRow>) -> Vec<ShapeRow> {
-    rows.sort_by(|a, b| a.service.cmp(&b.service));
+fn grouped(mut rows: Vec<ShapeRow>, levels_stay_apart: bool) -> Vec<ShapeRow> {
+    let level = |row: &ShapeRow| levels_stay_apart.then_some(row.level);
+    let is_same_group = |a: &ShapeRow, b: &ShapeRow| a.service == b.service && level(a) == level(b);
+    rows.sort_by(|a, b| (&a.service, level(a), &a.text).cmp(&(&b.service, level(b), &b.text)));
+    rows.dedup_by(|later, kept| {
+        let is_same_shape = is_same_group(later, kept) && later.text == kept.text;
+        is_same_shape.then(|| kept.absorb(std::mem::take(later))).is_some()
+    });
+
     let mut patterns = Vec::new();
-    for shapes in rows.chunk_by_mut(|a, b| a.service == b.service) {
+    for shapes in rows.chunk_by_mut(is_same_group) {
         let service = shapes[0].service.clone();
         let counted = |row: &ShapeRow| CountedShape {
             shape: LineShape::from_text(&row.text),

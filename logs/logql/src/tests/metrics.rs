@@ -122,3 +122,37 @@ fn limits_name_their_settings() {
     assert!(error(&cluster, median).contains("logs.query_memory_max"));
     assert_eq!(cluster.vector(&format!("sum({by_line})"), 300), ["300"]);
 }
+
+#[test]
+fn metric_queries_have_the_results_of_loki() {
+    let mut cluster = two_hosts();
+    let shouted =
+        LogEntry { metadata: LogMetadata(b"\x0edetected_level\x05ERROR"), ..line(3, "s=500") };
+    let lines = [line(1, r#"{"msg":"a"}"#), line(2, "s=200"), line(2, "s=200"), shouted];
+    cluster.append(1, &run_of(r#"{app="y"}"#, 3, 0, &lines));
+    let check =
+        |query: &str, expected: &[&str]| assert_eq!(cluster.vector(query, 20), expected, "{query}");
+
+    let relabeled = r#"label_replace(sum by (host) (count_over_time({app="x"}[1m])), "host", "any", "host", ".*")"#;
+    check(&format!("sum by (host) ({relabeled})"), &["host=any 4"]);
+    check(&format!("count({relabeled})"), &["2"]);
+    check(r#"sum(count_over_time({app="y"} | json | line_format "{{.msg}}" [1m]))"#, &["4"]);
+    check(
+        r#"sum(count_over_time({app="y"} | logfmt | line_format "{{.s}}!" |= "200!" [1m]))"#,
+        &["2"],
+    );
+    check(
+        r#"sum by (s) (sum_over_time({app="y"} | logfmt | unwrap s [1m]))"#,
+        &["s=200 400", "s=500 500"],
+    );
+    check(r#"max by (s) (max_over_time({app="y"} | logfmt | unwrap s [1m]))"#, &["500"]);
+
+    for (filter, found) in
+        [(r#"="error""#, "error 1"), (r#"=~"ERR.*""#, "error 1"), (r#"!="ERROR""#, "unknown 3")]
+    {
+        let query = format!(
+            r#"sum by (detected_level) (count_over_time({{app="y"}} | detected_level{filter} [1m]))"#
+        );
+        check(&query, &[&format!("detected_level={found}")]);
+    }
+}

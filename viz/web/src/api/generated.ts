@@ -2778,6 +2778,10 @@ export interface SampleRetention {
    */
   created_ms: number | null;
   hours_ms: number;
+  /**
+   * Whether scrapes store `le="1"` as `le="1.0"`, so that history should too.
+   */
+  is_prometheus_3: boolean;
   minutes_ms: number;
   raw_ms: number;
   /**

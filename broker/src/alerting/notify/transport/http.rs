@@ -6,11 +6,11 @@ use super::http_message::{ServiceAnswer, ServiceRequest};
 use crate::alerting::notify::attempt::{SendAttempt, deferred, rejected, unanswered};
 use crate::http::client::credentials::{authorization, custom_headers, login_in, proxy_for};
 use crate::http::client::oauth2::{TokenAnswer, fetch_token};
+use crate::http::client::retry_after::{retry_after_ms, seconds_as_ms};
 use crate::http::client::{BAD_URL, HttpRoute, parse_url, tls_config};
 use std::io::Read;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 use strobe_rules::channels::ChannelSettings;
 use strobe_rules::notification::DeliveryOutcome;
 use ureq::http::{Request, Response, Uri};
@@ -145,19 +145,6 @@ fn on_same_host(from: &Uri, location: &str) -> Option<String> {
     let to: Uri = location.parse().ok()?;
     let keeps_tls = to.scheme() == from.scheme() || to.scheme_str() == Some("https");
     (to.host() == from.host() && keeps_tls).then(|| location.to_owned())
-}
-
-/// Reads `Retry-After`, which is seconds or a date (RFC 9110, section 10.2.3).
-fn retry_after_ms(text: &str, now_ms: i64) -> Option<i64> {
-    seconds_as_ms(text).or_else(|| {
-        Some(jiff::fmt::rfc2822::parse(text).ok()?.timestamp().as_millisecond() - now_ms)
-    })
-}
-
-/// Reads seconds, which may have a fraction.
-fn seconds_as_ms(text: &str) -> Option<i64> {
-    let wait = Duration::try_from_secs_f64(text.parse().ok()?).ok()?;
-    Some(i64::try_from(wait.as_micros().div_ceil(1000)).unwrap_or(i64::MAX))
 }
 
 const REDIRECTS_MAX: usize = 5;

@@ -3,7 +3,7 @@
 use super::budget::WorkBudget;
 use super::values::text_value;
 use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use gotmpl::Value;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
@@ -59,9 +59,10 @@ fn convert(name: &str, text: &str) -> Result<Option<String>, String> {
             percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
         }
         "b64enc" => STANDARD.encode(text),
-        "b64dec" => {
-            String::from_utf8_lossy(&STANDARD.decode(text).or(Err("invalid base64"))?).into_owned()
-        }
+        "b64dec" => String::from_utf8_lossy(
+            &STANDARD_NO_PAD.decode(text.trim_end_matches('=')).or(Err("invalid base64"))?,
+        )
+        .into_owned(),
         _ => return Ok(None),
     }))
 }

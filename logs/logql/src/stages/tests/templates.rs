@@ -54,7 +54,7 @@ fn text_functions() {
         {{regexReplaceAll "(\\d)(\\d)" .a "${2}$1"}} {{regexReplaceAllLiteral "\\d+" .a "$1"}} ¦ a=x12y ¦ x21y x$1y
         {{__line__ | count "a|b"}} ¦ abcab ¦ 4
         {{urlencode "a b/é~"}} {{urldecode "a+b%2F"}} ¦ ¦ a+b%2F%C3%A9~ a b/
-        {{b64enc "hi"}} {{b64dec "aGk="}} ¦ ¦ aGk= hi
+        {{b64enc "hi"}} {{b64dec "aGk="}} {{b64dec "aGk"}} ¦ ¦ aGk= hi hi
         {{urldecode "%z"}} ¦ ¦ error: urldecode: invalid URL escape
         {{count "(" ""}} ¦ ¦ error: count: invalid regular expression: unclosed group
     "#;

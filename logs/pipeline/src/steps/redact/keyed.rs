@@ -52,7 +52,7 @@ fn assigned_value(
     let named = || before.strip_suffix(b" value").or_else(|| before.strip_suffix(b",Value"));
     let style = secret_key_style(before, is_secret_key)
         .or_else(|| secret_key_style(named()?, is_secret_key))?;
-    let rest = skip_separator(after, before.ends_with(b" "))
+    let rest = skip_separator(after, matches!(before, [.., b' ' | b'\t']))
         .filter(|rest| style == KeyStyle::Quoted || !is_end_of_string(before, rest))?;
     let start = text.len() - rest.len();
     let value = value_range(rest, style);
@@ -137,6 +137,12 @@ fn is_key_byte(byte: u8) -> bool {
 
 /// Returns the style of the key at the end of `before`, if it is a secret one.
 fn secret_key_style(before: &[u8], is_secret_key: &dyn Fn(&[u8]) -> bool) -> Option<KeyStyle> {
+    // A dump of settings aligns its values. No other separator is in the padding, so it is read only once.
+    let padding_bytes = before.iter().rev().take_while(|byte| b" \t.".contains(byte)).count();
+    let (unpadded, padding) = before.split_at(before.len() - padding_bytes);
+    let ends_sentence = padding.starts_with(b".") && !padding.starts_with(b"..");
+    let before = if ends_sentence { before } else { unpadded };
+
     let is_closing = |byte: &&u8| b" \"'\\]".contains(byte);
     let closing_bytes = before.iter().rev().take(CLOSING_BYTES_MAX).take_while(is_closing).count();
     let (before, closing) = before.split_at(before.len() - closing_bytes);
@@ -319,10 +325,10 @@ fn bare_length(rest: &[u8], style: KeyStyle) -> usize {
     };
 
     let mut length = 0;
+    let mut has_cookie = false;
     loop {
         let after = rest.get(length..).unwrap_or_default();
-        let is_end = |byte: &u8| byte.is_ascii_whitespace() || ends.contains(byte);
-        let (word, after) = after.split_at(after.iter().position(is_end).unwrap_or(after.len()));
+        let (word, after) = after.split_at(word_length(after, ends));
         if length == 0 && matches!(word, b"null" | b"true" | b"false") {
             return 0;
         }
@@ -335,7 +341,8 @@ fn bare_length(rest: &[u8], style: KeyStyle) -> usize {
             && word.iter().all(|byte| is_key_byte(*byte));
         let is_scheme = may_be_scheme
             || SCHEMES.iter().any(|scheme| word.eq_ignore_ascii_case(scheme.as_bytes()));
-        let continues = is_scheme || (word.ends_with(b";") && word.contains(&b'='));
+        has_cookie |= word.contains(&b'=');
+        let continues = is_scheme || (word.ends_with(b";") && has_cookie);
         if !continues || !after.starts_with(b" ") {
             let escapes = word.iter().rev().take_while(|&&byte| byte == b'\\').count();
             return length - if after.starts_with(b"\"") { escapes } else { 0 };
@@ -344,6 +351,26 @@ fn bare_length(rest: &[u8], style: KeyStyle) -> usize {
         if is_scheme && let Some(more) = rest.get(length..).and_then(parameters_length) {
             return length + more;
         }
+    }
+}
+
+/// Returns the length up to a space or one of `ends`, which do not count within the quoted value of a cookie.
+fn word_length(text: &[u8], ends: &[u8]) -> usize {
+    let is_end = |byte: &u8| byte.is_ascii_whitespace() || ends.contains(byte);
+    let mut length = 0;
+    loop {
+        length += text.iter().skip(length).take_while(|byte| !is_end(byte)).count();
+        let (word, after) = text.split_at(length);
+        let backslashes = word.iter().rev().take_while(|&&byte| byte == b'\\').count();
+
+        // After the padding of Base64, a quote ends the string that the value is in.
+        let has_name = word.get(..length - backslashes).is_some_and(|it| it.ends_with(b"="));
+        let inside = after
+            .strip_prefix(b"\"")
+            .filter(|it| has_name && it.first().is_some_and(|next| !b",} ]\r\n".contains(next)));
+        let Some(inside) = inside else { return length };
+        length =
+            text.len().min(length + 1 + quoted_length(inside, b'"', backslashes) + backslashes + 1);
     }
 }
 

@@ -11,7 +11,7 @@ use strobe_tests::wait;
 #[test]
 fn a_stopped_broker_is_named_and_a_tail_catches_up_with_it() {
     let push = |http: &HttpClient, lines: &[&str]| {
-        push_here(http, &json!({"service_name": "app"}), now_ms() * 1_000_000, lines)
+        push_here(http, &json!({"service_name": "app"}), now_ms() * 1_000_000, lines);
     };
     let mut all = TestStrobe::start_cluster("log-queries", &[]);
     let key = all[0].create_key("admin", "administrator", "");

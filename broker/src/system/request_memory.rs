@@ -1,0 +1,115 @@
+//! One memory budget for all pushed requests, from their decompression until their answer.
+//!
+//! A request asks before each step for what that step may take. While the budget is used up it waits, and then gets 503.
+//! The oldest large request never waits, so there is no deadlock, and the sum stays within the budget plus one request.
+//! Small ones are not counted: the number of threads bounds their sum.
+
+use super::threads::lock;
+use std::collections::BTreeMap;
+use std::sync::{Condvar, LazyLock, Mutex, PoisonError};
+use std::time::Duration;
+
+#[derive(Debug)]
+pub(crate) struct RequestMemoryPool {
+    budget_bytes: usize,
+    patience: Duration,
+    /// What each large request holds, the oldest first.
+    held: Mutex<BTreeMap<u64, usize>>,
+    released: Condvar,
+}
+
+/// A request's part of the pool, until it is dropped.
+#[derive(Debug)]
+pub(crate) struct RequestMemory<'a> {
+    pool: &'a RequestMemoryPool,
+    /// `None` while it is small.
+    id: Option<u64>,
+    bytes: usize,
+}
+
+/// Other requests have held the budget for too long.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[error("the requests in progress need all the memory that is set aside for them; retry later")]
+pub(crate) struct MemoryBusy;
+
+impl RequestMemoryPool {
+    fn new(budget_bytes: usize, patience: Duration) -> Self {
+        Self { budget_bytes, patience, held: Mutex::default(), released: Condvar::new() }
+    }
+
+    pub(crate) fn lease(&self) -> RequestMemory<'_> {
+        RequestMemory { pool: self, id: None, bytes: 0 }
+    }
+}
+
+impl RequestMemory<'_> {
+    pub(crate) fn grow(&mut self, more_bytes: usize) -> Result<(), MemoryBusy> {
+        let bytes = self.bytes.saturating_add(more_bytes);
+        if bytes > SMALL_BYTES_MAX {
+            let RequestMemoryPool { budget_bytes, patience, held, released } = self.pool;
+            let mut held = lock(held);
+            let id = *self
+                .id
+                .get_or_insert_with(|| held.last_key_value().map_or(0, |(last, _)| last + 1));
+            let own_bytes = *held.entry(id).or_default();
+
+            let must_wait = |held: &mut BTreeMap<u64, usize>| {
+                held.keys().next() != Some(&id)
+                    && held.values().sum::<usize>() - own_bytes + bytes > *budget_bytes
+            };
+            let (mut held, wait) = released
+                .wait_timeout_while(held, *patience, must_wait)
+                .unwrap_or_else(PoisonError::into_inner);
+            if wait.timed_out() {
+                return Err(MemoryBusy);
+            }
+            held.insert(id, bytes);
+        }
+        self.bytes = bytes;
+        Ok(())
+    }
+}
+
+impl Drop for RequestMemory<'_> {
+    fn drop(&mut self) {
+        let Some(id) = self.id else { return };
+
+        // The next request runs on another thread's heap, and could not use what this one has freed.
+        if self.bytes > self.pool.budget_bytes / 8 {
+            hugepage_config::resident::give_back_heap();
+        }
+        lock(&self.pool.held).remove(&id);
+        self.pool.released.notify_all();
+    }
+}
+
+pub(crate) static REQUEST_MEMORY: LazyLock<RequestMemoryPool> = LazyLock::new(|| {
+    let budget_bytes = hugepage_config::available::memory_bytes() / BUDGET_DIVISOR;
+    RequestMemoryPool::new(usize::try_from(budget_bytes).unwrap_or(usize::MAX), PATIENCE)
+});
+const BUDGET_DIVISOR: u64 = 6;
+const SMALL_BYTES_MAX: usize = 3 << 20;
+/// With the time for the work itself, this is below the 10 s after which many senders give a request up.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_oldest_request_and_small_ones_go_beyond_the_budget() {
+        let pool = RequestMemoryPool::new(100 << 20, Duration::from_millis(1));
+        let [mut oldest, mut second, mut small] = [(); 3].map(|()| pool.lease());
+        assert_eq!(
+            [oldest.grow(40 << 20), second.grow(40 << 20), oldest.grow(500 << 20)],
+            [Ok(()), Ok(()), Ok(())]
+        );
+        assert_eq!([small.grow(1 << 20), second.grow(1)], [Ok(()), Err(MemoryBusy)]);
+
+        drop(oldest);
+        assert_eq!(
+            [small.grow(60 << 20), small.grow(1), second.grow(500 << 20)].map(|it| it.is_ok()),
+            [false, true, true]
+        );
+    }
+}

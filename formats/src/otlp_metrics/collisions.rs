@@ -1,0 +1,76 @@
+//! Notices points of one request that would be stored as one series, although they come from different instruments.
+//!
+//! Scopes and most resource attributes are no labels, and different names can have one translation. The store would keep
+//! one of two such values, or mix two counters. Deltas are added up instead, if their buckets agree.
+
+use foldhash::HashMap;
+
+/// A point, by hashes.
+#[derive(Clone, Copy)]
+pub(super) struct PointTrace {
+    pub(super) series: u64,
+    /// Its scope, and its name and attributes as they were sent.
+    pub(super) instrument: u64,
+    pub(super) at_ms: i64,
+    pub(super) values: u64,
+    /// The bounds of its buckets, if it is a delta.
+    pub(super) delta_bounds: Option<u64>,
+}
+
+#[derive(Default)]
+pub(super) struct CollisionTable {
+    /// The first point of each series in the present resource. Another resource may be the same process after a restart.
+    in_resource: HashMap<u64, PointTrace>,
+    /// The first point of each series and time.
+    in_request: HashMap<(u64, i64), PointTrace>,
+    /// How often each delta has occurred.
+    deltas: HashMap<u64, u64>,
+}
+
+impl CollisionTable {
+    pub(super) fn begin_resource(&mut self) {
+        self.in_resource = HashMap::default();
+    }
+
+    /// Fails with the reason to reject the point.
+    pub(super) fn check(&mut self, point: PointTrace) -> Result<(), &'static str> {
+        let of_series = *self.in_resource.entry(point.series).or_insert(point);
+        let adds_up = |other: PointTrace| {
+            point.delta_bounds.is_some() && point.delta_bounds == other.delta_bounds
+        };
+        if of_series.instrument != point.instrument && !adds_up(of_series) {
+            return Err(
+                "another scope or instrument has the same series; tell them apart by a name or an attribute",
+            );
+        }
+
+        let of_time = *self.in_request.entry((point.series, point.at_ms)).or_insert(point);
+        if of_time.values != point.values && !adds_up(of_time) {
+            return Err(
+                "another point has the same series and time; give each process its own service.instance.id",
+            );
+        }
+        Ok(())
+    }
+
+    /// Returns a number that is the same for a delta in each repetition of its request, and differs from that of others.
+    #[expect(clippy::cast_precision_loss, reason = "it has 52 bits")]
+    pub(super) fn mark_delta(&mut self, hash: u64) -> f64 {
+        let earlier = self.deltas.entry(hash).or_default();
+        *earlier += 1;
+        (hash.wrapping_add(*earlier) & ((1 << 52) - 1)) as f64
+    }
+}
+
+/// All brokers compute the same, since a request may be repeated at any.
+pub(super) fn hash_texts(seed: u64, texts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> u64 {
+    texts
+        .into_iter()
+        .fold(seed, |seed, text| xxhash_rust::xxh3::xxh3_64_with_seed(text.as_ref(), seed))
+}
+
+pub(super) fn hash_numbers(seed: u64, numbers: impl IntoIterator<Item = u64>) -> u64 {
+    numbers.into_iter().fold(seed, |seed, number| {
+        xxhash_rust::xxh3::xxh3_64_with_seed(&number.to_le_bytes(), seed)
+    })
+}
