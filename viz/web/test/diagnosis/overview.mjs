@@ -82,11 +82,35 @@ test("a host's first screen has its figures and what uses the most of each, and 
   await visit(await hostBetween(toMs - 5 * MINUTE_MS, toMs), act, { axe: true });
 });
 
-test("the fleet leads with the checks and targets that are down, and with its alerts", async () => {
+// Its summary said "CPU 101 %".
+test("a saturated host is at most 100 % busy", async () => {
+  const toMs = PAST_MS - 28 * HOUR_MS;
+  const series = seriesOver({ toMs, seconds: 360, intervalS: 1 });
+  const mode = (name, share) => series("node_cpu_seconds_total", { cpu: "0", mode: name }, (second) => share * second);
+  await strobe.writeAll([mode("user", 0.91), mode("system", 0.1), mode("idle", 0)]);
+  await visit(await hostBetween(toMs - 5 * MINUTE_MS, toMs), async (page) => {
+    assert.equal(await page.locator(".host-tile[data-name=CPU] .number", { hasText: /\d/ }).textContent(), "100 %");
+  });
+});
+
+// A new host had points only for its file systems, and its other charts said that its kernel was too old.
+test("empty charts do not blame the host if CPU and memory are empty too", async () => {
+  const toMs = PAST_MS - 30 * HOUR_MS;
+  await strobe.writeAll([seriesOver({ toMs, seconds: 360, intervalS: 1 })("node_load1", {}, () => 1)]);
+  await visit(await hostBetween(toMs - 5 * MINUTE_MS, toMs), (page) =>
+    page.locator("#chart-pressure", { hasText: "No points in this time range." }).waitFor(),
+  );
+});
+
+test("the fleet leads with the checks, probes and targets that are down, and with its alerts", async () => {
   exporter.page = null;
   const check = `http:${new URL(strobe.url).port}/no-such-page`;
   await strobe.command("hosts", "add", "switch-1", "--address", "127.0.0.1", "--check", check);
   await strobe.fire([{ labels: { alertname: "QueueLong", instance: HOST, severity: "warning" } }]);
+  const probe = (instance, value) =>
+    strobe.write({ __name__: "probe_success", instance }, [[Date.now() - 5000, value]]);
+  await Promise.all([probe("https://down.example.org/", 0), probe("https://up.example.org/", 1)]);
+  const probesDown = await until("the probe is down", () => promql("count(probe_success == 0)"));
   const checksDown = await until("the check is down", () => promql("count(strobe_check_down == 1)"));
   const targetsDown = await until("the target is down", () => promql(`count(up{instance="${exporter.address}"} == 0)`));
 
@@ -94,6 +118,8 @@ test("the fleet leads with the checks and targets that are down, and with its al
     const problems = page.getByRole("list", { name: "Problems" });
     await link(problems, `switch-1 ${check}`).waitFor();
     await link(problems, `nodes ${exporter.address}`).waitFor();
+    await link(problems, `${probesDown} probe down`).waitFor();
+    await link(problems, "https://down.example.org/").waitFor();
     await link(problems, `QueueLong on ${HOST}`).waitFor();
     assert.ok((await problems.boundingBox()).y < (await page.locator(".fleet").boundingBox()).y);
     await checkLayouts(page, "fleet-problems", ".fleet tbody tr");

@@ -3,6 +3,7 @@
 import { toneOf } from "../../api/alert-summary";
 import type { AlertSummary, ListedMachine, ScrapeTargetList } from "../../api/generated";
 import type { LiveHost } from "../../api/types/live";
+import type { Labels } from "../../api/types/prometheus";
 import { alertsLink, hostLink, link } from "../../app/links";
 import { counted } from "../../ui/format";
 import type { Tone } from "../../ui/tone";
@@ -31,12 +32,15 @@ export interface FleetFacts {
   machines: ListedMachine[];
   /** Asked for those that are down. */
   targets: ScrapeTargetList | undefined;
+  /** The labels of the blackbox_exporter probes that fail. Their targets are up, since the exporter answers. */
+  failedProbes: Labels[];
   alerts: AlertSummary | null;
 }
 
 export const EXAMPLES_MAX = 3;
+const PROBES_PATH = "/d/built-in:probes";
 
-export function listProblems({ hosts, machines, targets, alerts }: FleetFacts): Problem[] {
+export function listProblems({ hosts, machines, targets, failedProbes, alerts }: FleetFacts): Problem[] {
   const lost = hosts.filter(({ state }) => state === "lost");
   const late = hosts.filter(({ state }) => state === "late");
   const reporting = hosts.filter(({ state }) => state !== "lost");
@@ -46,6 +50,7 @@ export function listProblems({ hosts, machines, targets, alerts }: FleetFacts): 
   const all = [
     hostProblem(lost, { kind: "lost", tone: "alarm", href: link("/", { sort: "state" }) }),
     checkProblem(machines),
+    probeProblem(failedProbes),
     targets && targetProblem(targets),
     alerts && alertProblem(alerts),
     hostProblem(late, { kind: "late", tone: "warn", href: link("/", { sort: "state" }) }),
@@ -76,6 +81,15 @@ function checkProblem(machines: ListedMachine[]): Problem {
     count: down.length,
     examples: down.slice(0, EXAMPLES_MAX),
   };
+}
+
+function probeProblem(failed: Labels[]): Problem {
+  const href = link(PROBES_PATH);
+  const examples = failed
+    .slice(0, EXAMPLES_MAX)
+    .map(({ instance = "" }) => ({ text: instance, href: link(PROBES_PATH, { "var-instance": instance }) }));
+  const count = failed.length;
+  return { kind: "probes", title: `${counted(count, "probe")} down`, href, tone: "alarm", count, examples };
 }
 
 function targetProblem({ pools, targets }: ScrapeTargetList): Problem {

@@ -4,8 +4,11 @@ import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import { alertSummary } from "../../api/alert-summary";
 import { get } from "../../api/client";
+import { now } from "../../api/clock";
+import { queryFiguresAt } from "../../api/figures";
 import type { ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
+import type { Labels } from "../../api/types/prometheus";
 import { EXAMPLES_MAX, listProblems } from "./problem-list";
 import type { FleetStore, Inventory } from "./store";
 
@@ -21,6 +24,7 @@ export function Problems({ store, inventory, machines }: ProblemsProps): VNode |
   // A failure needs no message of its own: the live stream reports a broker that is unreachable.
   const load = (signal: AbortSignal) => get("/api/strobe/v1/targets", { state: ["down"], limit: EXAMPLES_MAX }, signal);
   const { data: targets } = useQuery(load, [], { everyMs: TARGETS_REFRESH_MS });
+  const { data: probes } = useQuery(loadFailedProbes, [], { everyMs: TARGETS_REFRESH_MS });
 
   // It changes only when the order of the rows may, so that it does not move them under the pointer.
   const hosts = useMemo(
@@ -28,8 +32,15 @@ export function Problems({ store, inventory, machines }: ProblemsProps): VNode |
     [store.orderVersion.value, inventory],
   );
   const problems = useMemo(
-    () => listProblems({ hosts, machines: machines ?? [], targets, alerts: alertSummary.value }),
-    [hosts, machines, targets, alertSummary.value],
+    () =>
+      listProblems({
+        hosts,
+        machines: machines ?? [],
+        targets,
+        failedProbes: probes ?? [],
+        alerts: alertSummary.value,
+      }),
+    [hosts, machines, targets, probes, alertSummary.value],
   );
   if (problems.length === 0) return null;
 
@@ -50,4 +61,10 @@ export function Problems({ store, inventory, machines }: ProblemsProps): VNode |
       ))}
     </ul>
   );
+}
+
+async function loadFailedProbes(signal: AbortSignal): Promise<Labels[]> {
+  const failed = "max by (instance) (probe_success == 0)";
+  const { series } = await queryFiguresAt({ failed }, Math.round(now()), signal);
+  return series.failed.map(({ labels }) => labels);
 }

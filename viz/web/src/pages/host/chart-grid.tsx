@@ -17,9 +17,15 @@ export interface ChartGridProps
   peaks: HostPeaks | undefined;
 }
 
+const NO_POINTS = "No points in this time range. If the host is new, choose a shorter one.";
+
 export function ChartGrid({ charts, feed, lastWeek, peaks, ...chart }: ChartGridProps): VNode {
-  const empty = charts.filter(({ id }) => feed.dataOf(id).value?.lines.length === 0);
+  const isEmpty = (id: string) => feed.dataOf(id).value?.lines.length === 0;
+  const empty = charts.filter(({ id }) => isEmpty(id));
   const drawn = charts.filter((spec) => !empty.includes(spec));
+
+  // Every host has a CPU and memory. Without either, an empty chart says nothing about the host's hardware.
+  const lacksPoints = isEmpty("cpu") && isEmpty("memory");
   return (
     <div class="chart-grid">
       {drawn.map((spec) => (
@@ -38,7 +44,7 @@ export function ChartGrid({ charts, feed, lastWeek, peaks, ...chart }: ChartGrid
       {empty.map(({ id, title, emptyText }) => (
         <div key={id} id={`chart-${id}`} class="collapsed-card">
           <h3>{title}</h3>
-          <p class="note">{emptyText}</p>
+          <p class="note">{lacksPoints ? NO_POINTS : emptyText}</p>
         </div>
       ))}
     </div>

@@ -13,7 +13,10 @@ export interface LineFigures {
 
 /** The share of CPU time that is neither idle nor I/O wait, from the chart of modes. */
 export function cpuBusy(modes: ChartData | undefined): LineFigures | null {
-  return figuresOf(sumOf(modes?.lines.filter(({ name }) => name !== "I/O wait") ?? []));
+  const busy = sumOf(modes?.lines.filter(({ name }) => name !== "I/O wait") ?? []);
+
+  // The kernel counts in ticks of 10 ms, so one second of a saturated host can add up to 101 %.
+  return figuresOf(busy.map((share) => share && Math.min(1, share)));
 }
 
 export function memoryUse(memory: ChartData | undefined): { used: LineFigures; total: number } | null {
