@@ -51,7 +51,7 @@ export function HostSections({ info, usage, ...grid }: SectionsProps): VNode {
       {sectionTitles(grid.feed, usage).map((title) => {
         const charts = GROUPS.find((group) => group.title === title)?.charts;
         return (
-          <section key={title} aria-labelledby={sectionId(title)}>
+          <section key={title} data-name={title} aria-labelledby={sectionId(title)}>
             <h2 id={sectionId(title)}>{title}</h2>
             <div class="column">
               {tables[title]}
