@@ -3,7 +3,7 @@
 
 import type { VNode } from "preact";
 import { now } from "../api/clock";
-import { applyDateMath, parseTime } from "../dashboards/time-range";
+import { parseTime } from "../dashboards/time-range";
 import { FormDialog } from "../ui/dialog";
 import { FieldRow, TextField, useFields } from "../ui/field";
 import { moment } from "../ui/format";
@@ -51,10 +51,9 @@ function portableRange({ from, to }: TimeTexts): TimeTexts {
 }
 
 function portable(text: string, isEnd: boolean): string {
-  const ms = parseTime(text, now());
+  const ms = parseTime(text, now(), isEnd);
   if (ms === null) throw new Error(`“${text}” is not a time.`);
-  if (text.includes("now")) return text;
-  return String(isEnd && isDate(text) ? applyDateMath(ms, "/d", true) : ms);
+  return text.includes("now") ? text : String(ms);
 }
 
 function isDate(text: string): boolean {

@@ -23,7 +23,7 @@ const ROUND_INTERVALS_MS = "1s 2s 5s 10s 15s 20s 30s 1m 2m 5m 10m 15m 20m 30m 1h
 
 /**
  * Parses `now-6h/d`, Unix milliseconds or a date. Rounding is in the page's time zone, and goes to the last
- * millisecond of the unit if `isEnd`. Returns null for anything else.
+ * millisecond of the unit if `isEnd`, as does a date without a time. Returns null for anything else.
  */
 export function parseTime(text: string, nowMs: number, isEnd = false): number | null {
   const trimmed = String(text).trim();
@@ -31,8 +31,11 @@ export function parseTime(text: string, nowMs: number, isEnd = false): number | 
 
   const iso = trimmed.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)$/, "$1-$2-$3T$4:$5:$6Z").replace(" ", "T");
   if (/^\d{1,15}$/.test(iso)) return Number(iso);
-  const ms = /^\d{4}-\d\d-\d\d/.test(iso) ? parseZoned(iso.length === 10 ? `${iso}T00:00` : iso) : Number.NaN;
-  return Number.isNaN(ms) ? null : ms;
+
+  const isDay = iso.length === 10;
+  const ms = /^\d{4}-\d\d-\d\d/.test(iso) ? parseZoned(isDay ? `${iso}T00:00` : iso) : Number.NaN;
+  if (Number.isNaN(ms)) return null;
+  return isDay && isEnd ? applyDateMath(ms, "/d", true) : ms;
 }
 
 /** Parses `90s`, `1h30m` or a number of seconds into milliseconds. Old dashboards write a minimum as `>10s`. */

@@ -15,6 +15,9 @@ test("one date in the calendar means that day, and two mean the days between the
       await page.waitForURL(new RegExp(`from=${Date.parse(from)}&to=${Date.parse(to) - 1}`));
     };
 
+    // A link with one date as both ends was taken for an empty range.
+    await button(page, "2020-03-10").waitFor();
+
     // Berlin's clocks go forward on this day, which has 23 hours.
     await pickTime(page, "Custom…");
     await button(page, "29 March 2020").click();
@@ -29,7 +32,7 @@ test("one date in the calendar means that day, and two mean the days between the
     await page.keyboard.press("Enter");
     await show("2020-03-30T00:00+02:00", "2020-04-07T00:00+02:00");
   };
-  await visit("#/explore?from=2020-03-10&to=2020-03-11", act, { axe: true, timezoneId: "Europe/Berlin" });
+  await visit("#/explore?from=2020-03-10&to=2020-03-10", act, { axe: true, timezoneId: "Europe/Berlin" });
 });
 
 test("the panel editor and the rule editor have the builder, and complete names", async () => {
