@@ -20,6 +20,7 @@ import { useVisibility } from "../ui/use-visibility";
 import { unusablePatterns } from "./fields/patterns";
 import { PanelHead } from "./panel-head";
 import { usePanelModule } from "./panel-module";
+import { usePanelPeaks } from "./panel-peaks";
 
 /** What the panels of a dashboard share. */
 export interface PanelEnvironment {
@@ -96,7 +97,8 @@ function PanelCard(props: PanelFrameProps & { isVisible: boolean; wasSeen: boole
   const isEnabled = isVisible && shared.isReady && size.width > 0 && module !== undefined && !module.isStatic;
   const request = { panel, scope, range, refreshKey, widthPx: size.width };
   const loaded = usePanelData({ ...request, isEnabled });
-  const { data, isLoading } = loaded;
+  const { isLoading } = loaded;
+  const { data, menuItems } = usePanelPeaks(panel, loaded, isEnabled);
 
   // A panel with its own text for "no value" expects to be empty.
   const reason = useEmptyReason(loaded, isEnabled && !panel.fieldConfig?.defaults?.noValue);
@@ -127,7 +129,13 @@ function PanelCard(props: PanelFrameProps & { isVisible: boolean; wasSeen: boole
       data-transparent={stored["transparent"] === true || undefined}
       aria-busy={isEnabled && isLoading}
     >
-      <PanelHead {...props} {...{ panel, scope, expand }} data={module?.isStatic ? undefined : data} body={body} />
+      <PanelHead
+        {...props}
+        {...{ panel, scope, expand }}
+        viewItems={menuItems}
+        data={module?.isStatic ? undefined : data}
+        body={body}
+      />
       <div ref={body} class="panel-body">
         <div class="panel-content">
           {failure && <Failure text={failure} />}

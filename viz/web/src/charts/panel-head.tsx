@@ -21,6 +21,8 @@ interface PanelHeadProps extends PanelFrameProps {
   expand: PanelProps["interpolate"];
   data: PanelData | undefined;
   body: RefObject<HTMLElement | null>;
+  /** The entries of its menu that change how the data is drawn. */
+  viewItems: MenuItem[];
 }
 
 const LINKS_MAX = 20;
@@ -31,7 +33,7 @@ export function PanelHead(props: PanelHeadProps): VNode {
   const title = interpolate(panel.title ?? "", scope, "text").trim();
   const name = title || `panel ${panel.id}`;
   const ownTime = panel["hideTimeOverride"] ? "" : describeOwnTime(panel, scope);
-  const items = () => [...actions, ...linkItems(panel, scope), ...dataItems(props, name)];
+  const items = () => [...actions, ...linkItems(panel, scope), ...props.viewItems, ...dataItems(props, name)];
 
   return (
     <div class="panel-head" data-untitled={(!title && !handle) || undefined}>

@@ -2,9 +2,11 @@
 
 import assert from "node:assert/strict";
 import test from "node:test";
+import { panelOf, saveDashboard } from "../dashboard-kit.mjs";
 import { until } from "../strobe-kit.mjs";
 import {
   assertShows,
+  button,
   checkLayouts,
   GIB,
   HOUR_MS,
@@ -74,4 +76,25 @@ test("Explore draws a spike between 2 points, and has it as the maximum", async 
   };
   assert.equal(maximum, 500);
   await visit(`#/explore?q=queue_depth&from=${FROM_MS}&to=${PAST_MS}`, act, { axe: true });
+});
+
+test("a dashboard's panel finds the peaks between its points on request", async () => {
+  await written;
+  const maximum = await promql("max_over_time(queue_depth[1d]) / 2", PAST_MS);
+  const options = { legend: { showLegend: true, displayMode: "table", calcs: ["max"] } };
+  const panels = [panelOf("timeseries", "Queue", "sum(queue_depth) / 2", { options })];
+  const act = async (page) => {
+    const maximumIs = (value) => page.locator(".chart-legend td", { hasText: new RegExp(`^${value}$`) }).waitFor();
+    const choose = async (name) => {
+      await button(page, "Menu of Queue").press("Enter");
+      await button(page.locator(".popover-box"), name).click();
+    };
+    await maximumIs(5);
+    await choose("Find peaks");
+    await maximumIs(maximum);
+    await until("the spike is drawn", async () => (await drawnHeight(page.locator(".plot"))) > 0.7);
+    await choose("Hide peaks");
+    await maximumIs(5);
+  };
+  await visit(`${await saveDashboard(strobe, { panels })}?from=${FROM_MS}&to=${PAST_MS}`, act);
 });

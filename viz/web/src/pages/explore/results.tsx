@@ -10,13 +10,13 @@ import { StandalonePanel } from "../../charts/panels/standalone";
 import type { PanelData, TimeRange } from "../../dashboards/frame";
 import type { JsonObject, Panel, Target } from "../../dashboards/model";
 import { useEmptyReason, usePanelData } from "../../dashboards/queries";
+import { isExpression, usePeaks } from "../../dashboards/queries/peaks";
 import { EMPTY_SCOPE } from "../../dashboards/variables/scope";
 import { Actions, Button, Switch } from "../../ui/button";
 import { RadioGroup } from "../../ui/field";
 import { counted, format } from "../../ui/format";
 import { Notice } from "../../ui/status";
 import { joinFacts, sentence } from "../../ui/text";
-import { isExpression, usePeaks } from "./peaks";
 import { type ExploreQuery, queryName, returnsLines } from "./queries";
 
 interface ResultsProps {

@@ -31,7 +31,8 @@ export function tracesOf(all: PanelSeries[], range: TimeRange, interpolate: Pane
       stack: custom["transform"] === "constant" ? undefined : stackOf(series),
       isFlipped: custom["transform"] === "negative-Y",
       fillBelowTo: asText(custom["fillBelowTo"]) || undefined,
-      band: field.band,
+      // A stacked or transformed line is not drawn at its own values.
+      band: stackOf(series) || custom["transform"] ? undefined : field.band,
       colorStops: custom["gradientMode"] === "scheme" ? colorStopsOf(series) : undefined,
       isHiddenFromTooltip: isHiddenFrom(series, "tooltip"),
       links: field.config.links?.length ? links : undefined,

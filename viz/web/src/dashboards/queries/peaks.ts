@@ -1,16 +1,16 @@
-// Finds the lowest and highest values between the points of Explore's chart.
+// Finds the lowest and highest values between the points of a chart in Explore or on a dashboard.
 //
 // A point is the value at one moment, so a spike between 2 points is not among them. A selector's extremes are read
 // from its samples or rollups. Any other expression has to be evaluated at every sample, which the user must ask for.
 
 import { useMemo, useRef } from "preact/hooks";
 import { useQuery } from "../../api/query";
-import type { Field, Frame, PanelData, SentQuery, TimeRange, ValueBand } from "../../dashboards/frame";
-import type { PlannedQuery } from "../../dashboards/queries/plan";
-import type { Labels } from "../../dashboards/queries/requests";
-import { measureInterval } from "../../dashboards/queries/scrape-interval";
-import { selectorsOf } from "../../dashboards/queries/selectors";
-import { fetchRange, type Series, type SeriesResult, untilNow } from "../../dashboards/queries/series";
+import type { Field, Frame, PanelData, SentQuery, TimeRange, ValueBand } from "../frame";
+import type { PlannedQuery } from "./plan";
+import type { Labels } from "./requests";
+import { measureInterval } from "./scrape-interval";
+import { selectorsOf } from "./selectors";
+import { fetchRange, type Series, type SeriesResult, untilNow } from "./series";
 
 interface PeakOptions {
   /** Changes when the range is another, rather than sliding with the clock. */
