@@ -371,3 +371,28 @@ test("a dashboard's unsaved edits come back after the session has ended, but not
   };
   await visitPage(kit.browser, path, act, { at: strobe.url, ...REFUSALS });
 });
+
+// The reload at the end of a session dropped what had been typed.
+test("a dialog has its input again after the session has ended, but not for another user", async () => {
+  for (const name of ["typist", "next-typist"]) await strobe.addUser(name, "operator");
+  const act = async (page) => {
+    const returnAs = async (name) => {
+      await strobe.postForm("users/set", { name: "typist", disabled: "true" });
+      await sees(page, "Your session has ended");
+      await strobe.postForm("users/set", { name: "typist", disabled: "false" });
+      await signIn(page, name);
+      await press(page, "New silence");
+    };
+    await signIn(page, "typist");
+    await press(page, "New silence");
+    await fill(page, { Matchers: 'rack="r4"', Reason: "Moving the rack" });
+
+    await returnAs("typist");
+    assert.equal(await field(page, "Matchers").inputValue(), 'rack="r4"');
+    assert.equal(await field(page, "Reason").inputValue(), "Moving the rack");
+
+    await returnAs("next-typist");
+    assert.equal(await field(page, "Reason").inputValue(), "");
+  };
+  await visitPage(kit.browser, "#/alerts/silences", act, { at: strobe.url, ...REFUSALS });
+});

@@ -11,8 +11,9 @@ import { refreshQueries } from "../../api/query";
 import { Actions, Button, Switch } from "../../ui/button";
 import { Copyable, shellCommand } from "../../ui/copyable";
 import { InfoDialog, openDialog } from "../../ui/dialog";
-import { FieldRow, RadioGroup, TextField, useFields } from "../../ui/field";
+import { FieldRow, RadioGroup, TextField } from "../../ui/field";
 import { Form, FormError, useSubmission } from "../../ui/form";
+import { useKeptFields } from "../../ui/kept-fields";
 import { Hint, Notice } from "../../ui/status";
 import { canOfferHostChanges } from "../host/retire";
 import { Arrivals } from "./arrivals";
@@ -102,7 +103,7 @@ function AgentSteps(): VNode {
 }
 
 function MachineForm({ hosts }: { hosts: ListedMachine[] }): VNode {
-  const { values, set, bind } = useFields(NO_MACHINE);
+  const { values, set, bind } = useKeptFields("machine", NO_MACHINE);
   const [outcome, setOutcome] = useState("");
   const host = values.host.trim();
   const check = values.checks.split(/\s+/).filter(Boolean);

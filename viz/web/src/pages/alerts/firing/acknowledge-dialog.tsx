@@ -4,8 +4,9 @@ import { post } from "../../../api/client";
 import type { FiringAlert } from "../../../api/generated";
 import type { Params } from "../../../api/route-types";
 import { FormDialog } from "../../../ui/dialog";
-import { FieldRow, SelectField, TextField, useFields } from "../../../ui/field";
+import { FieldRow, SelectField, TextField } from "../../../ui/field";
 import { counted } from "../../../ui/format";
+import { useKeptFields } from "../../../ui/kept-fields";
 import { Hint } from "../../../ui/status";
 import { confirmChange } from "../../../ui/toast";
 import { AuthorField, authorName, rememberAuthor } from "../author";
@@ -23,7 +24,12 @@ interface AcknowledgeDialogProps {
 }
 
 export function AcknowledgeDialog({ subject, target, alerts, total }: AcknowledgeDialogProps) {
-  const { values, bind } = useFields({ by: authorName(), comment: "", duration: "", remind: "" });
+  const { values, bind } = useKeptFields(`acknowledgement ${JSON.stringify(target)}`, {
+    by: authorName(),
+    comment: "",
+    duration: "",
+    remind: "",
+  });
 
   const submit = async () => {
     const fields = { ...target, ...values, duration: values.duration || null, remind: values.remind || null };

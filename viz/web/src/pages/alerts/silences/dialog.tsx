@@ -6,8 +6,9 @@ import type { AlertPage, ListedSilence } from "../../../api/generated";
 import { useQuery } from "../../../api/query";
 import { parseZoned } from "../../../app/time-zone";
 import { FormDialog } from "../../../ui/dialog";
-import { FieldRow, SelectField, TextArea, TextField, useFields } from "../../../ui/field";
+import { FieldRow, SelectField, TextArea, TextField } from "../../../ui/field";
 import { counted, moment } from "../../../ui/format";
+import { useKeptFields } from "../../../ui/kept-fields";
 import { Hint, Notice } from "../../../ui/status";
 import { sentence, shortTime } from "../../../ui/text";
 import { confirmChange } from "../../../ui/toast";
@@ -23,7 +24,7 @@ const TYPING_MS = 300;
 /** Edits the silence whose id `draft` has. Without an id, `draft` prefills a new one. */
 export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
   const offered = draft.matchers ?? [];
-  const { values, bind } = useFields({
+  const { values, bind } = useKeptFields(`silence ${draft.id ?? offered}`, {
     matchers: offered.join("\n"),
     by: authorName(),
     comment: draft.comment ?? "",

@@ -5,7 +5,8 @@ import { useState } from "preact/hooks";
 import type { Dashboard } from "../../../dashboards/model";
 import { Switch } from "../../../ui/button";
 import { FormDialog } from "../../../ui/dialog";
-import { TextField, useFields } from "../../../ui/field";
+import { TextField } from "../../../ui/field";
+import { useKeptFields } from "../../../ui/kept-fields";
 import { shortTime } from "../../../ui/text";
 import { toast } from "../../../ui/toast";
 import { hasStatus, loadDashboard, saveDashboard } from "../api";
@@ -18,7 +19,7 @@ interface SaveDialogProps extends EditorProps {
 
 export function SaveDialog(props: SaveDialogProps): VNode {
   const { base, draft, isChanged, setDraft, reload } = props;
-  const { values, bind } = useFields({ folder: base.folder, message: "" });
+  const { values, bind } = useKeptFields(`version of ${base.uid}`, { folder: base.folder, message: "" });
   const [savesDefaults, setSavesDefaults] = useState(false);
   const [baseVersion, setBaseVersion] = useState(base.version);
 

@@ -4,8 +4,9 @@ import type { VNode } from "preact";
 import { useId, useState } from "preact/hooks";
 import { request } from "../../../api/client";
 import { FormDialog } from "../../../ui/dialog";
-import { TextArea, TextField, useFields } from "../../../ui/field";
+import { TextArea, TextField } from "../../../ui/field";
 import { format } from "../../../ui/format";
+import { useKeptFields } from "../../../ui/kept-fields";
 import { errorSentence } from "../../../ui/text";
 import { dashboardLink, emptyDashboard, hasStatus, saveDashboard } from "../api";
 import { FolderField } from "../folder-field";
@@ -14,7 +15,7 @@ import { FolderField } from "../folder-field";
 const FILE_BYTES_MAX = 4 * 1024 * 1024;
 
 export function NewDialog({ folder }: { folder: string }): VNode {
-  const { values, bind } = useFields({ title: "", folder });
+  const { values, bind } = useKeptFields("new dashboard", { title: "", folder });
   const create = async () => {
     const { uid } = await saveDashboard({ dashboard: emptyDashboard(values.title.trim()), folder: values.folder });
     location.hash = dashboardLink(uid, { edit: 1 });
@@ -29,7 +30,7 @@ export function NewDialog({ folder }: { folder: string }): VNode {
 
 export function ImportDialog({ folder }: { folder: string }): VNode {
   const id = useId();
-  const { values, bind } = useFields({ text: "", folder });
+  const { values, bind } = useKeptFields("dashboard import", { text: "", folder });
   const [file, setFile] = useState<File | undefined>(undefined);
 
   // The permission to overwrite holds only for the input that was refused.
