@@ -1,6 +1,6 @@
 // Pictures of the alert pages, wide and narrow, light and dark: `node test/alert-screens.mjs DIR`. They are for
 // looking at. The program is real; the samples on which its rules fire are generated here.
-import { hostPath, launch } from "./browser-kit.mjs";
+import { fillEditor, hostPath, launch } from "./browser-kit.mjs";
 import { startStrobe, startWebhook, until } from "./strobe-kit.mjs";
 
 const dir = process.argv[2] ?? "/tmp/strobe-screens";
@@ -98,8 +98,8 @@ async function shoot(width, colorScheme) {
   await shot("rules", "#/alerts/rules", openFirst);
   await shot("new-rule", "#/alerts/new-rule", async () => {
     await page.getByLabel("Metric", { exact: true }).selectOption("");
+    await fillEditor(page, "queue_length");
     for (const [label, typed] of Object.entries({
-      "Metric or expression": "queue_length",
       Threshold: "80",
       "Recovery threshold": "60",
       Name: "QueueLong",
