@@ -10,11 +10,11 @@
 use super::service::CopyService;
 use crate::cluster::RESTORED_MEMBER_FILE;
 use crate::cluster::{ROLLED_BACK_FILE, note_rollback};
-use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
+use crate::system::clock::{elapsed_ms, monotonic, sleep_until, wall_ms};
 use crate::system::soundness::BrokerFault;
 use std::collections::BTreeSet;
 use std::fs;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use strobe_archive::RunHistory;
 use strobe_cluster::kinds::copies::{CopyStage, DataCopy, LostRange};
 
@@ -164,7 +164,7 @@ fn end_rollback(service: &CopyService, me: u64, is_covered: bool) -> Result<(), 
         log::error!(
             "no copy has what this broker stored since the time of its disk; queries warn of that"
         );
-        std::thread::park_timeout(std::time::Duration::from_millis(SPREAD_MS));
+        sleep_until(monotonic() + Duration::from_millis(SPREAD_MS));
     }
     drop(fs::remove_file(service.parts.config.dir.join(ROLLED_BACK_FILE)));
     service.parts.soundness.set(BrokerFault::RolledBack, false);

@@ -24,11 +24,11 @@ pub(crate) enum BrokerFault {
     Starting,
     /// Its disk has gone back in time, and what it lacks is neither being recovered nor recorded as lost yet.
     RolledBack,
+    NoQuorum,
     /// Its partner has not confirmed since its start that its disk has all that its copy has.
     Uncompared,
     /// It is in no cluster, and has started without a store that it had.
     LostStore,
-    NoQuorum,
 }
 
 /// The present faults of this broker; clones share them.

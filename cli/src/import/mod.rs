@@ -7,7 +7,6 @@ mod block;
 mod plan;
 mod upload;
 
-use strobe_wire::logs::LogLabel;
 use crate::ask::{BrokerTarget, PollingClient, call};
 use crate::output::{complain, print};
 use crate::progress::{bar, draw};
@@ -27,6 +26,7 @@ use strobe_formats::remote_write::WrittenLabel;
 use strobe_formats::remote_write::builder::MessageBuilder;
 use strobe_wire::foreign;
 use strobe_wire::limits::TIME_AHEAD_MAX_MS;
+use strobe_wire::logs::LogLabel;
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum ImportCommand {
@@ -234,7 +234,9 @@ impl<'a> ImportRun<'a> {
                 .then(|| third_version_bound(&series.labels))
                 .flatten();
             let labels = Vec::from_iter(series.labels.iter().map(|label| match &bound {
-                Some(LogLabel { name, value }) if name == label.name => WrittenLabel { value, ..*label },
+                Some(LogLabel { name, value }) if name == label.name => {
+                    WrittenLabel { value, ..*label }
+                }
                 _ => *label,
             }));
             for position in &series.chunks {

@@ -16,7 +16,10 @@ pub(crate) fn mark(store_dir: &Path, segment: &Segment) {
     let path = path_of(store_dir, &segment.path);
     if span_in(&path).is_none() {
         drop(fs::create_dir(store_dir.join(MARKS_DIR)));
-        drop(fs::write(path, format!("{} {}\n", segment.first_ms, segment.last_ms)));
+
+        // A rollup's last row stands for the step that begins at its time.
+        let end_ms = segment.last_ms.saturating_add(i64::from(segment.step_ms));
+        drop(fs::write(path, format!("{} {end_ms}\n", segment.first_ms)));
     }
 }
 

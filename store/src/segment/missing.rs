@@ -139,12 +139,7 @@ mod tests {
             write(&mut writer, HOST, window * 600..window * 600 + 600);
             settle(&mut writer, T0 + i64::try_from(window + 1).unwrap() * 600_000 + 40_000);
         }
-        store
-            .shared
-            .segments()
-            .iter()
-            .for_each(|it| eprintln!("{:?} {} {}", it.path, it.first_ms - T0, it.last_ms - T0));
-        store.shared.segments()[0].path.clone()
+        store.shared.segments().iter().find(|it| it.step_ms == 0).unwrap().path.clone()
     }
 
     /// Queries gave empty answers, and a check found nothing.

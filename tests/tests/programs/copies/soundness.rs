@@ -28,6 +28,8 @@ fn roll_back(site: &mut CopySite, at: usize, sent: &mut Acknowledged) {
     site.cluster.wait_until_balanced(PATIENCE_S);
     sent.send_to_each(&site.http);
 
+    // The others hear twice a second how far it has written.
+    pause(2000);
     site.cluster.lose(at);
     fs::rename(snapshot, dir).unwrap();
     site.cluster.restart(at);
