@@ -148,12 +148,28 @@ impl FrameLedger {
         let (mut stored, mut samples) = (BTreeSet::new(), BTreeSet::new());
         let logs = std::fs::read_dir(dir.join("wal")).expect("the WAL").flatten();
         let logs = logs.map(|entry| entry.path()).filter(|path| path.extension().is_some());
+        let logs = BTreeSet::from_iter(logs).into_iter();
         let logs: Vec<_> = logs.map(|path| std::fs::read(path).expect("a WAL file")).collect();
 
-        for frame in removed.iter().chain(&logs).flat_map(|log| frames(log)) {
+        let mut schemas = Vec::new();
+        for record in removed.iter().chain(&logs).flat_map(|log| records(log)) {
+            let frame = match record {
+                LoggedRecord::Frame(frame) => frame,
+                LoggedRecord::Schema(encoded) => {
+                    schemas.push(String::from_utf8_lossy(&encoded).into_owned());
+                    continue;
+                }
+            };
             let opened = frame::open(&frame).expect("a stored frame opens");
             let header = opened.header;
             let id = FrameId { host: header.host, boot: header.boot, seq: header.seq.0 };
+
+            // A row whose schema a crash has torn is not stored, and has to be sent again.
+            if let Some(SentFrame::Row { schema, stray: false, .. }) = self.sent.get(&id)
+                && !schemas.iter().any(|encoded| encoded.contains(&schema.section))
+            {
+                continue;
+            }
 
             // This is checked per broker: an agent that missed its acknowledgement may resend a frame to
             // another.
@@ -290,10 +306,15 @@ fn compare(store: &Store, samples: &BTreeSet<SeriesSample>, expired: &ExpiredSam
     }
 }
 
-/// Returns the intact frames of a WAL file. This is a second parser, so that the journal's reader is not
+enum LoggedRecord {
+    Schema(Bytes),
+    Frame(Bytes),
+}
+
+/// Returns the intact schemas and frames of a WAL file. This is a second parser, so that the journal's reader is not
 /// checked against itself.
-fn frames(log: &[u8]) -> Vec<Bytes> {
-    let mut frames = Vec::new();
+fn records(log: &[u8]) -> Vec<LoggedRecord> {
+    let mut records = Vec::new();
     let mut deltas = DeltaDecoder::new(DeltaLimits::FILE);
     let mut is_torn = false;
 
@@ -311,15 +332,17 @@ fn frames(log: &[u8]) -> Vec<Bytes> {
         };
 
         if let [FRAME | COPIED, bytes @ ..] = record {
-            frames.push(Bytes::copy_from_slice(bytes));
+            records.push(LoggedRecord::Frame(Bytes::copy_from_slice(bytes)));
+        } else if let [SCHEMA | COPIED_SCHEMA, bytes @ ..] = record {
+            records.push(LoggedRecord::Schema(Bytes::copy_from_slice(bytes)));
         } else if let [DELTA, item @ ..] = record {
             let frame = deltas.decode(item).filter(|bytes| frame::open(bytes).is_ok());
             assert!(frame.is_some() || is_torn, "only a torn record can spoil a delta");
-            frames.extend(frame.map(Bytes::copy_from_slice));
+            records.extend(frame.map(Bytes::copy_from_slice).map(LoggedRecord::Frame));
         }
         at += 8 + length;
     }
-    frames
+    records
 }
 
 /// The samples of a row.
@@ -390,3 +413,5 @@ const FRAME: u8 = 3;
 const COPIED: u8 = 0x83;
 /// The kind of a record with a delta frame.
 const DELTA: u8 = 7;
+const SCHEMA: u8 = 1;
+const COPIED_SCHEMA: u8 = 0x81;

@@ -429,8 +429,15 @@ impl WalReplay {
             return;
         };
 
-        // Even sealed frames count as seen: the agent sends them again if it missed the acknowledgement.
+        // A crash may tear a schema and spare its row. That was not acknowledged, so its repetition has to be taken.
         let header = frame.header;
+        if frame.payload.columns().is_some() && !self.shared.schemas.has(header.schema.0) {
+            self.note_time(file, last_sample_ms(&frame));
+            self.report_missing_schema(file, header.schema);
+            return;
+        }
+
+        // Even sealed frames count as seen: the agent sends them again if it missed the acknowledgement.
         let new = || ReplayedBoot { source: self.shared.source(header.host.0), ranges: Vec::new() };
         let ReplayedBoot { source, ranges } =
             self.seen.entry((header.host, header.boot)).or_insert_with(new);
@@ -454,17 +461,19 @@ impl WalReplay {
         if frame.payload.columns().is_some() {
             let time_ms = last_sample_ms(&frame);
             self.note_time(file, time_ms);
-            if time_ms < from_ms && self.shared.schemas.has(header.schema.0) {
+            if time_ms < from_ms {
                 return;
             }
             let Some(schema) = self.shared.schemas.activate(header.schema.0) else {
-                let why =
-                    format!("WAL file {file}: the schema {} of a row is missing", header.schema);
-                self.report_damage(why);
+                self.report_missing_schema(file, header.schema);
                 return;
             };
             self.shared.apply_frame(&source, &schema, &frame, from_ms);
         }
+    }
+
+    fn report_missing_schema(&mut self, file: u64, id: strobe_wire::ids::SchemaId) {
+        self.report_damage(format!("WAL file {file}: the schema {id} of a row is missing"));
     }
 
     fn note_time(&mut self, file: u64, time_ms: i64) {

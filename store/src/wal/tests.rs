@@ -213,3 +213,23 @@ fn a_damaged_record_costs_the_rows_up_to_the_next_whole_one_and_is_reported() {
         );
     }
 }
+
+/// The agent sent the row again, and that was acknowledged as a duplicate.
+#[test]
+fn a_row_whose_schema_is_torn_does_not_count_as_stored() {
+    let place = Place::new("torn-schema");
+    let (store, mut writer, _) = place.open();
+    write(&mut writer, HOST, 0..1);
+    drop((store, writer));
+
+    let path = place.config().dir.join("wal/0000000000000001.log");
+    let mut log = fs::read(&path).unwrap();
+    let name = schema(2).columns[0].name.clone();
+    let at = log.windows(name.len()).position(|it| it == name.as_bytes()).unwrap();
+    log[at] ^= 1;
+    fs::write(path, log).unwrap();
+
+    let (_store, _writer, recovery) = place.open();
+    assert!(recovery.damage.iter().any(|it| it.contains("schema")), "{recovery:?}");
+    assert!(recovery.seen.is_empty(), "{recovery:?}");
+}
