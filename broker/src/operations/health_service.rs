@@ -3,7 +3,9 @@
 use super::expiry_guard::ExpiryGuard;
 use super::finding_series::CounterWatch;
 use super::scaling::ScalingProposal;
-use super::vitals::{BrokerVitals, RawSampleReach, ReportedFault, SavedTimes, VitalsReport};
+use super::vitals::{
+    BrokerVitals, DiskUse, RawSampleReach, ReportedFault, SavedTimes, VitalsReport,
+};
 use crate::copies::CopyService;
 use crate::forwarding::status::AggregatorStatus;
 use crate::hosts::check_service::CheckService;
@@ -34,6 +36,7 @@ use strobe_store::{RawHistory, Store, StoreCounts};
 /// Gathers what the broker's parts count.
 #[derive(Debug)]
 pub(crate) struct HealthService {
+    pub(super) dir: PathBuf,
     pub(super) store: Store,
     pub(super) peers: PeerClient,
     pub(super) queries: Arc<QueryService>,
@@ -116,10 +119,9 @@ impl HealthService {
 
         let refused = self.writes.series_counts().refused_samples.iter().sum();
         let copy = self.copies.status();
-        let damaged = copy.repaired_files
-            + copy.damaged_files
-            + store.blocks_corrupt
-            + self.log_store.stats().damaged;
+        let logs = self.log_store.stats();
+        let damaged =
+            copy.repaired_files + copy.damaged_files + store.blocks_corrupt + logs.damaged;
         let deferred = self.log_ingest.counts().total(LogIngestEvent::Deferred);
         let archive = self.log_archive.as_ref().map(|archive| archive.counts()).unwrap_or_default();
 
@@ -151,10 +153,12 @@ impl HealthService {
                 backup_ms: *lock(&self.backup_ms),
             },
             copy: Some(copy),
-            raw_samples: self
-                .store
-                .raw_history()
-                .map(|RawHistory { from_ms, has_expired }| RawSampleReach { from_ms, has_expired }),
+            raw_samples: self.raw_sample_reach(),
+            disk: Some(DiskUse {
+                log_bytes: logs.bytes,
+                logs_from_ms: logs.oldest_ns.map(|ns| ns.div_euclid(NS_PER_MS)),
+                free_bytes: strobe_journal::free_bytes(&self.dir).ok(),
+            }),
             forwarding_troubles: self.forwarding.troubles(),
             archive_trouble: self
                 .bucket
@@ -167,6 +171,11 @@ impl HealthService {
             is_certificate_overdue: overdue_s.contains(&net.certificates.own_expires_s),
             overdue_hosts,
         }
+    }
+
+    fn raw_sample_reach(&self) -> Option<RawSampleReach> {
+        let RawHistory { from_ms, has_expired, rollups_from_ms } = self.store.raw_history()?;
+        Some(RawSampleReach { from_ms, has_expired, rollups_from_ms })
     }
 
     /// Returns this broker's worst fault, and what its answers warn of for good.
@@ -254,3 +263,4 @@ pub(super) fn absent_segments(logs: &LogStore) -> Vec<PathBuf> {
 
 /// Keeps vitals small. More hosts than this have one cause, and the rest are named as these are renewed.
 const OVERDUE_HOSTS_MAX: usize = 100;
+const NS_PER_MS: i64 = 1_000_000;

@@ -100,6 +100,7 @@ impl OperationServices {
         let documents = alerting.documents.clone();
 
         let health = Arc::new(HealthService {
+            dir: parts.config.dir.clone(),
             store: store.clone(),
             peers: peers.clone(),
             queries: queries.clone(),

@@ -78,6 +78,8 @@ pub(crate) struct VitalsReport {
     pub(crate) copy: Option<CopyStatus>,
     /// `None` until it has sealed samples, and from an older version.
     pub(crate) raw_samples: Option<RawSampleReach>,
+    /// `None` from an older version.
+    pub(crate) disk: Option<DiskUse>,
     /// What is wrong with its outputs and aggregations.
     pub(crate) forwarding_troubles: Vec<String>,
     /// What is wrong with its archive.
@@ -119,6 +121,19 @@ pub(crate) struct RawSampleReach {
     pub(crate) from_ms: i64,
     /// Whether it once had older ones, which are now in rollups only.
     pub(crate) has_expired: bool,
+    /// Where those rollups begin; `null` with a Redis, and from an older version.
+    pub(crate) rollups_from_ms: Option<i64>,
+}
+
+/// What a broker's disk has besides samples.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, schemars::JsonSchema)]
+pub(crate) struct DiskUse {
+    /// The size of its log store.
+    pub(crate) log_bytes: u64,
+    /// The time of its oldest line; `null` if it has none.
+    pub(crate) logs_from_ms: Option<i64>,
+    /// What it can still write; `null` if its file system does not say.
+    pub(crate) free_bytes: Option<u64>,
 }
 
 /// How far Redis has caught up with a broker's store.

@@ -27,6 +27,8 @@ pub struct RawHistory {
     pub from_ms: i64,
     /// Whether it once had older ones.
     pub has_expired: bool,
+    /// Where the rollups of those begin, unless a Redis may have older ones.
+    pub rollups_from_ms: Option<i64>,
 }
 
 impl Store {
@@ -64,12 +66,15 @@ impl Store {
     #[must_use]
     pub fn raw_history(&self) -> Option<RawHistory> {
         let from_ms = self.levels_from(TimeRange::new(i64::MIN, i64::MAX), None).raw_ms;
-        if from_ms != i64::MIN {
-            return Some(RawHistory { from_ms, has_expired: true });
-        }
         let segments = self.segments();
+        if from_ms != i64::MIN {
+            let oldest_ms = segments.iter().map(|segment| segment.first_ms).min();
+            let rollups_from_ms =
+                oldest_ms.filter(|ms| *ms < from_ms && self.shared.archive.get().is_none());
+            return Some(RawHistory { from_ms, has_expired: true, rollups_from_ms });
+        }
         let first = segments.iter().find(|segment| segment.step_ms == 0)?;
-        Some(RawHistory { from_ms: first.first_ms, has_expired: false })
+        Some(RawHistory { from_ms: first.first_ms, has_expired: false, rollups_from_ms: None })
     }
 }
 

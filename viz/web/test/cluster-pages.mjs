@@ -43,9 +43,10 @@ test("the page leads with disk use, copies, and the last snapshot and backup", (
       assert.equal(await figure(page, name).textContent(), text);
 
     // The store grows meanwhile, so the page is compared with the response that it has shown.
-    await until("the size is that of the segments and the WAL", async () => {
-      const { vitals } = (await (await page.waitForResponse(/v1\/cluster$/)).json()).members[0];
-      const size = format(vitals.segment_bytes + vitals.wal_bytes, "bytes");
+    await until("the size is that of the samples and the logs", async () => {
+      const { vitals, disk } = (await (await page.waitForResponse(/v1\/cluster$/)).json()).members[0];
+      assert.ok(disk.free_bytes > 0);
+      const size = format(vitals.segment_bytes + vitals.wal_bytes + disk.log_bytes, "bytes");
       const shown = figure(page, "Disk use").getByText(size, { exact: true });
       return shown.waitFor({ timeout: 1000 }).then(
         () => true,

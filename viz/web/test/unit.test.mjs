@@ -510,7 +510,8 @@ test("sparklines start from history and continue with live values", () => {
 test("the cluster's raw samples, snapshots and backups reach as far as those of its worst broker", () => {
   const member = (from_ms, has_expired, more) => ({
     vitals: { segment_bytes: 10, wal_bytes: 1 },
-    raw_samples: { from_ms, has_expired },
+    raw_samples: { from_ms, has_expired, rollups_from_ms: has_expired ? from_ms - 50 : null },
+    disk: { log_bytes: 4, logs_from_ms: from_ms + 1, free_bytes: 1000 - from_ms },
     copy: { is_complete: true },
     ...more,
   });
@@ -519,6 +520,10 @@ test("the cluster's raw samples, snapshots and backups reach as far as those of 
   const joinedLate = member(700, false, { snapshot_ms: 950 });
   assert.deepEqual(summarizeStorage([first, second, joinedLate]), {
     sampleBytes: 33,
+    logBytes: 12,
+    freeBytes: 300,
+    logsFromMs: 101,
+    rollupsFromMs: 50,
     rawFromMs: 200,
     hasRollupsOnly: true,
     copies: { text: "2", isAtRisk: false },

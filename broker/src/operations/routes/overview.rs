@@ -8,7 +8,7 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::operations::OperationServices;
 use crate::operations::findings::{ClusterFinding, ListedFinding};
-use crate::operations::vitals::{BrokerVitals, RawSampleReach, SavedTimes};
+use crate::operations::vitals::{BrokerVitals, DiskUse, RawSampleReach, SavedTimes};
 use crate::system::clock::wall_ms;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -45,6 +45,8 @@ struct MemberOverview {
     copy: Option<CopyStatus>,
     /// `null` also until the member has sealed samples.
     raw_samples: Option<RawSampleReach>,
+    /// `null` if it did not answer, or runs an older version.
+    disk: Option<DiskUse>,
     #[serde(flatten)]
     saved: SavedTimes,
     hosts: HostSummary,
@@ -67,6 +69,8 @@ struct SingleMember {
     vitals: BrokerVitals,
     /// `null` until it has sealed samples.
     raw_samples: Option<RawSampleReach>,
+    /// `null` if it did not answer, or runs an older version.
+    disk: Option<DiskUse>,
     #[serde(flatten)]
     saved: SavedTimes,
     hosts: HostSummary,
@@ -112,6 +116,7 @@ fn describe_cluster(
     let members = members.into_iter().map(|status| MemberOverview {
         copy: answers.get(&status.id).and_then(|answer| answer.copy.clone()),
         raw_samples: answers.get(&status.id).and_then(|answer| answer.raw_samples),
+        disk: answers.get(&status.id).and_then(|answer| answer.disk),
         saved: answers.get(&status.id).map(|answer| answer.saved).unwrap_or_default(),
         vitals: answers.get(&status.id).map(|answer| answer.vitals.clone()),
         hosts: summarise_hosts(by_owner.get(&status.id).map_or(&[], Vec::as_slice)),
@@ -149,6 +154,7 @@ fn describe_single_broker(
             me: true,
             vitals,
             raw_samples: report.raw_samples,
+            disk: report.disk,
             saved: report.saved,
             hosts: summarise_hosts(hosts),
         }],

@@ -1616,6 +1616,10 @@ export interface MemberOverview {
    * `null` if the member did not answer, or runs an older version.
    */
   copy: CopyStatus | null;
+  /**
+   * `null` if it did not answer, or runs an older version.
+   */
+  disk: DiskUse | null;
   down: boolean;
   hosts: HostSummary;
   id: number;
@@ -1701,6 +1705,23 @@ export interface CopyStatus {
   single_bytes: number;
 }
 /**
+ * What a broker's disk has besides samples.
+ */
+export interface DiskUse {
+  /**
+   * What it can still write; `null` if its file system does not say.
+   */
+  free_bytes: number | null;
+  /**
+   * The size of its log store.
+   */
+  log_bytes: number;
+  /**
+   * The time of its oldest line; `null` if it has none.
+   */
+  logs_from_ms: number | null;
+}
+/**
  * How many hosts are in each state, and the first of their names.
  */
 export interface HostSummary {
@@ -1718,6 +1739,10 @@ export interface RawSampleReach {
    * Whether it once had older ones, which are now in rollups only.
    */
   has_expired: boolean;
+  /**
+   * Where those rollups begin; `null` with a Redis, and from an older version.
+   */
+  rollups_from_ms: number | null;
 }
 /**
  * A snapshot of one broker's health and load.
@@ -1861,6 +1886,10 @@ export interface SingleMember {
    * The time of its last `strobe backup`; `null` likewise.
    */
   backup_ms: number | null;
+  /**
+   * `null` if it did not answer, or runs an older version.
+   */
+  disk: DiskUse | null;
   hosts: HostSummary;
   id: null;
   me: boolean;

@@ -5,6 +5,13 @@ import type { Member } from "./rates";
 export interface StorageSummary {
   /** Of the brokers that answer. */
   sampleBytes: number;
+  logBytes: number;
+  /** Of the broker that has the least. */
+  freeBytes: number | null;
+  /** The oldest line of any broker. */
+  logsFromMs: number | null;
+  /** The oldest rollup of any broker, if it is older than the raw samples. */
+  rollupsFromMs: number | null;
   /** Every broker has raw samples from then on. Null until one has sealed any. */
   rawFromMs: number | null;
   /** Older samples exist as rollups. */
@@ -28,8 +35,16 @@ export function summarizeStorage(members: Member[]): StorageSummary {
   // A broker that joined late has lost nothing, so only one whose samples have expired shortens the reach.
   const rawFromMs = expired.length > 0 ? Math.max(...expired) : Math.min(...reaches.map((reach) => reach.from_ms));
   const answering = members.filter((member) => member.vitals);
+  const disks = members.flatMap((member) => member.disk ?? []);
+  const freeSizes = disks.flatMap((disk) => disk.free_bytes ?? []);
+  const logStarts = disks.flatMap((disk) => disk.logs_from_ms ?? []);
+  const rollupStarts = reaches.flatMap((reach) => reach.rollups_from_ms ?? []);
   return {
     sampleBytes: members.reduce((sum, member) => sum + (sampleBytesOf(member) ?? 0), 0),
+    logBytes: disks.reduce((sum, disk) => sum + disk.log_bytes, 0),
+    freeBytes: freeSizes.length > 0 ? Math.min(...freeSizes) : null,
+    logsFromMs: logStarts.length > 0 ? Math.min(...logStarts) : null,
+    rollupsFromMs: rollupStarts.length > 0 ? Math.min(...rollupStarts) : null,
     rawFromMs: reaches.length > 0 ? rawFromMs : null,
     hasRollupsOnly: expired.length > 0,
     copies: describeCopies(members),

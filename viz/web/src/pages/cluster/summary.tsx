@@ -12,19 +12,26 @@ import { type LastSave, summarizeStorage } from "./storage";
 export type ClusterState = ClusterOverview | SingleBrokerOverview;
 
 export function DataSummary({ state: { members } }: { state: ClusterState }): VNode {
-  const { sampleBytes, rawFromMs, hasRollupsOnly, copies, snapshot, backup } = summarizeStorage(members);
+  const storage = summarizeStorage(members);
+  const { sampleBytes, logBytes, freeBytes, rawFromMs, rollupsFromMs, logsFromMs, hasRollupsOnly } = storage;
+  const { copies, snapshot, backup } = storage;
   const upCount = members.filter((member) => member.id === null || !member.down).length;
   const since = rawFromMs === null ? "no segment yet" : `since ${moment(rawFromMs).slice(0, -3)}`;
+  const free = freeBytes === null ? "" : `, ${format(freeBytes, "bytes")} free`;
+  const rollups = rollupsFromMs === null ? "before" : `for ${duration(now() - rollupsFromMs)}`;
   return (
     <dl class="figures">
       <Figure name="Brokers up" tone={upCount < members.length && "alarm"}>
         {upCount} of {members.length}
       </Figure>
-      <Figure name="Disk use" note="by metrics">
-        {format(sampleBytes, "bytes")}
+      <Figure name="Disk use" note={`logs ${format(logBytes, "bytes")}${free}`}>
+        {format(sampleBytes + logBytes, "bytes")}
       </Figure>
-      <Figure name="Raw samples" note={hasRollupsOnly ? `${since}, rollups before` : since}>
+      <Figure name="Raw samples" note={hasRollupsOnly ? `${since}, rollups ${rollups}` : since}>
         {rawFromMs !== null && duration(now() - rawFromMs)}
+      </Figure>
+      <Figure name="Logs" note={logsFromMs === null ? "no line yet" : `since ${moment(logsFromMs).slice(0, -3)}`}>
+        {logsFromMs !== null && duration(Math.max(0, now() - logsFromMs))}
       </Figure>
       <Figure name="Copies" tone={copies.isAtRisk && "warn"}>
         {copies.text}
