@@ -172,7 +172,9 @@ impl PeerClient {
     #[must_use]
     pub fn reach(&self) -> Option<PeerQuery> {
         let state = self.lock();
-        let is_catching_up = (state.is_in_cluster || state.is_restored_alone) && !state.was_listed;
+        let is_member =
+            state.is_in_cluster || state.is_restored_alone || self.soundness.has_cluster();
+        let is_catching_up = is_member && !state.was_listed;
         let locations =
             if self.is_for_rules { &state.locations_for_rules } else { &state.locations };
         let unsound = self.soundness.query_warning();

@@ -106,6 +106,11 @@ impl Soundness {
         *lock(&self.0.membership) = Some(MembershipWord::GoodUntil(until));
     }
 
+    /// Returns whether a control plane has begun to follow a cluster. The network loop learns that a moment later.
+    pub(crate) fn has_cluster(&self) -> bool {
+        lock(&self.0.membership).is_some()
+    }
+
     fn awaits_word(&self) -> bool {
         let (now, word) = (monotonic(), &mut *lock(&self.0.membership));
         if matches!(word, Some(MembershipWord::GoodUntil(until)) if *until < now) {
