@@ -142,7 +142,7 @@ test("native histograms are scraped in protobuf", async () => {
     await until("both jobs are scraped", async () => (await values(server, `histogram_count(${name})`)).length === 2);
   for (const expression of [
     `histogram_sum(${name})`,
-    `histogram_quantile(0.9, ${name})`,
+    `round(histogram_quantile(0.9, ${name}) * 1e9)`,
     `{__name__=~"${name}_.+"}`,
     "scrape_samples_post_metric_relabeling",
   ]) {

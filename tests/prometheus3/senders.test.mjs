@@ -5,7 +5,7 @@ import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { instant, lines, post, values } from "./support/client.mjs";
 import { minute, sequence } from "./support/float-data.mjs";
-import { deltaQueries, deltas, gauge, JSON_TYPE, OTLP_PATH, point } from "./support/otlp.mjs";
+import { deltaQueries, deltas, gauge, JSON_TYPE, OTLP_PATH, point, tryExport } from "./support/otlp.mjs";
 import { startBroker, stopAll } from "./support/servers.mjs";
 
 let strobe;
@@ -32,6 +32,19 @@ test("equal deltas of two scopes and 20 processes add up, and count once in a re
   for (const _ of [1, 2]) assert.equal((await send(request)).body, "{}");
   for (const total of deltaQueries("shared"))
     assert.deepEqual(await values(strobe, total, instant(minute(2))), [120], total);
+});
+
+test("processes that share a series in separate requests add up as deltas, and are told so otherwise", async () => {
+  const resource = (host) => ({ "service.name": "apart", "host.name": host });
+  const level = (asDouble) => [gauge("level", [point(minute(1), { asDouble })])];
+  for (const _ of [1, 2]) assert.equal(await tryExport(strobe, resource("a"), level(5)), undefined);
+  assert.match((await tryExport(strobe, resource("b"), level(100))).errorMessage, /same series and time/);
+  assert.deepEqual(await values(strobe, "level", instant(minute(1))), [5]);
+
+  // These times are before the broker's start, as in a backlog.
+  for (const host of ["a", "b", "a"]) assert.equal(await tryExport(strobe, resource(host), deltas(1)), undefined);
+  for (const total of deltaQueries("apart"))
+    assert.deepEqual(await values(strobe, total, instant(minute(2))), [6], total);
 });
 
 test("8,192 points with 30 attributes are an ordinary batch", async () => {

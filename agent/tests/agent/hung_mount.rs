@@ -95,12 +95,15 @@ fn a_mount_that_never_answers_delays_no_tick() {
     let begun = broker.ticks_ns.len();
     broker.serve(|broker| begun + 100 < broker.ticks_ns.len());
     let ticks = &broker.ticks_ns[begun..];
-    let late_us = |tick: &i64| {
+    let errors_from = |reference: &i64| -> Vec<i64> {
         // Ticks are at multiples of 100 ms, all by the same.
-        let off_us = ((tick - ticks[0]) / 1000).rem_euclid(100_000);
-        off_us.min(100_000 - off_us)
+        let offsets_us = ticks.iter().map(|tick| ((tick - reference) / 1000).rem_euclid(100_000));
+        offsets_us.map(|off_us| off_us.min(100_000 - off_us)).collect()
     };
-    let mut errors_us: Vec<i64> = ticks.iter().map(late_us).collect();
+
+    // Any one tick may be late itself, so the most typical is the reference.
+    let mut errors_us =
+        ticks.iter().map(errors_from).min_by_key(|errors| errors.iter().sum::<i64>()).unwrap();
     errors_us.sort_unstable();
     let of =
         |per_cent: usize| errors_us[(errors_us.len() * per_cent / 100).min(errors_us.len() - 1)];

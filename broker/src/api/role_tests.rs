@@ -19,7 +19,8 @@ const RIGHTS: &[[&str; 2]] = &[
     ],
     [
         "open viewer operator administrator",
-        "/api/v1/query /api/v1/query_range /api/v1/series /api/v1/labels /api/v1/label/{name}/values
+        "/api/v1/query_exemplars
+         /api/v1/query /api/v1/query_range /api/v1/series /api/v1/labels /api/v1/label/{name}/values
          /api/v1/format_query /api/v1/status/tsdb /api/v1/status/config /api/v1/status/flags
          /api/v1/status/runtimeinfo /api/v1/targets /api/v1/targets/metadata /api/v1/scrape_pools
          /api/v1/alertmanagers targets /federate
@@ -31,7 +32,8 @@ const RIGHTS: &[[&str; 2]] = &[
     ],
     [
         "open viewer operator administrator",
-        "/loki/api/v1/query /loki/api/v1/query_range /loki/api/v1/labels /loki/api/v1/label/{name}/values
+        "/loki/api/v1/label
+         /loki/api/v1/query /loki/api/v1/query_range /loki/api/v1/labels /loki/api/v1/label/{name}/values
          /loki/api/v1/series /loki/api/v1/index/stats /loki/api/v1/index/volume /loki/api/v1/index/volume_range
          /loki/api/v1/detected_labels /loki/api/v1/detected_fields /loki/api/v1/detected_field/{name}/values
          /loki/api/v1/format_query /loki/api/v1/status/buildinfo /loki/api/v1/tail

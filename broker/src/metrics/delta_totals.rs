@@ -43,6 +43,12 @@ struct PointId {
     mark_bits: u64,
 }
 
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct StoredTotal {
+    key: SeriesHash,
+    at_ms: i64,
+}
+
 #[derive(Debug)]
 struct RunningTotal {
     total: TimedHistogram,
@@ -100,12 +106,12 @@ pub(super) fn read_deltas<'m>(
     Ok(points)
 }
 
-/// Removes the points that an earlier run of this broker has added, as shown by a total of their time.
-pub(super) fn drop_stored(
-    points: &mut Vec<DeltaPoint<'_>>,
+/// Finds the totals that the store has at the times of points from before this broker's start.
+pub(super) fn find_stored(
+    points: &[DeltaPoint<'_>],
     store: &Store,
     started_ms: i64,
-) -> Result<(), StoreError> {
+) -> Result<HashSet<StoredTotal>, StoreError> {
     let mut sources: HashMap<[&str; 2], HashSet<i64>> = HashMap::new();
     for point in points.iter().filter(|it| it.id.end_ms < started_ms) {
         sources
@@ -135,13 +141,17 @@ pub(super) fn drop_stored(
                     labels.0.iter().filter(|it| it.0 != PART_LABEL).map(|it| (&*it.0, &*it.1)),
                 );
                 let key = SeriesHash::of_bytes(&encoded);
-                stored.extend(times.iter().filter(|it| ends.contains(it)).map(|it| (key, *it)));
+                stored.extend(
+                    times
+                        .iter()
+                        .filter(|it| ends.contains(it))
+                        .map(|&at_ms| StoredTotal { key, at_ms }),
+                );
                 Ok(())
             })?;
         }
     }
-    points.retain(|it| stored.is_empty() || !stored.contains(&(it.key(), it.id.end_ms)));
-    Ok(())
+    Ok(stored)
 }
 
 impl DeltaPoint<'_> {
@@ -159,6 +169,25 @@ impl DeltaPoint<'_> {
 impl DeltaTotals {
     pub(super) fn new() -> Self {
         Self { totals: HashMap::new(), bytes: 0, bytes_max: 2 * expanded_bytes_max(), swept_ms: 0 }
+    }
+
+    /// Removes the points that an earlier run of this broker has added, as shown by a total of their time.
+    pub(super) fn drop_earlier(
+        &self,
+        points: &mut Vec<DeltaPoint<'_>>,
+        stored: &HashSet<StoredTotal>,
+    ) {
+        if stored.is_empty() {
+            return;
+        }
+        points.retain(|point| {
+            let (key, at_ms) = (point.key(), point.id.end_ms);
+
+            // This run has stored that total itself, for another sender of the same series.
+            let is_own = |total: &RunningTotal| total.recent.iter().any(|it| it.end_ms == at_ms);
+            !stored.contains(&StoredTotal { key, at_ms })
+                || self.totals.get(&key).is_some_and(is_own)
+        });
     }
 
     /// Adds the points, and returns messages with their totals. `map_changes` rises when shards may have moved.
@@ -339,7 +368,7 @@ mod tests {
         assert_eq!(send(totals, [20, 30], 4.0, 0), "30=7");
         assert_eq!(send(totals, [15, 25], 1.0, 0), "31=8");
         assert_eq!(send(totals, [10, 20], 3.0, 0), "31=8");
-        (40..60).for_each(|at| drop(send(totals, [at, at + 1], 1.0, 0)));
+        (20_040..20_060).for_each(|at| drop(send(totals, [at, at + 1], 1.0, 0)));
         assert_eq!(send(totals, [10, 20], 3.0, 0), "too_old");
     }
 

@@ -30,6 +30,7 @@ pub struct ReceivedWrite {
 /// The series of a request, as far as its share of the memory goes.
 pub(super) struct DecodedSeries {
     pub(super) series: Vec<RemoteSeries>,
+    pub(super) used_bytes: usize,
     /// `None` once it is used up.
     room_bytes: Option<usize>,
 }
@@ -71,6 +72,7 @@ impl DecodedSeries {
             LazyLock::new(|| hugepage_config::available::memory_bytes() / REQUEST_MEMORY_DIVISOR);
         Self {
             series: Vec::new(),
+            used_bytes: 0,
             room_bytes: Some(usize::try_from(*BYTES_MAX).unwrap_or(usize::MAX)),
         }
     }
@@ -93,8 +95,9 @@ impl DecodedSeries {
             .iter()
             .map(|it| DECODED_LABEL_BYTES + it.name.len() + it.value.len())
             .sum();
-        self.room_bytes = room_bytes
-            .checked_sub(DECODED_SERIES_BYTES + label_bytes + size_of_val(&written.samples[..]));
+        let bytes = DECODED_SERIES_BYTES + label_bytes + size_of_val(&written.samples[..]);
+        self.used_bytes += bytes;
+        self.room_bytes = room_bytes.checked_sub(bytes);
 
         let labels =
             written.labels.iter().map(|label| (label.name.to_owned(), label.value.to_owned()));
@@ -231,7 +234,7 @@ mod tests {
         let ReceivedWrite { series, tally } = receive_into(
             &body,
             times,
-            DecodedSeries { series: Vec::new(), room_bytes: Some(2_300) },
+            DecodedSeries { used_bytes: 0, series: Vec::new(), room_bytes: Some(2_300) },
         )
         .unwrap();
 

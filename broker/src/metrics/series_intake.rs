@@ -14,6 +14,7 @@ use super::series_limits::{
     SeriesCounts, SeriesHash, SeriesLimit, SeriesLimiter, SeriesLimits, SeriesRefusal, SeriesSender,
 };
 use crate::system::clock::{monotonic, wall_ms};
+use crate::system::request_memory::{MemoryBusy, RequestMemory};
 use crate::system::threads::lock;
 use std::net::IpAddr;
 use std::ops::Range;
@@ -51,6 +52,14 @@ pub(super) struct AdmittedWrite {
     pub(super) tally: WriteTally,
 }
 
+#[derive(Debug, thiserror::Error)]
+pub(super) enum IntakeError {
+    #[error(transparent)]
+    Body(#[from] WriteBodyError),
+    #[error(transparent)]
+    Busy(#[from] MemoryBusy),
+}
+
 /// One message while it is read.
 struct MessageReader<'a> {
     limiter: &'a Mutex<SeriesLimiter>,
@@ -65,6 +74,10 @@ struct MessageReader<'a> {
     /// The hashes of labels as they were sent and as they are sorted, where those differ.
     aliases: Vec<[SeriesHash; 2]>,
     tally: WriteTally,
+    memory: &'a mut RequestMemory<'static>,
+    charged_bytes: usize,
+    /// Once it is set, the rest of the message is skipped.
+    is_refused: bool,
 }
 
 struct HashedSeries<'m> {
@@ -86,12 +99,14 @@ impl SeriesIntake {
         Self { store, limiter: Mutex::new(limiter), refusal_logged_at: Mutex::default() }
     }
 
-    /// A malformed message adds no series.
+    /// A malformed message adds no series. Histograms and new series are charged to `memory`, as they can take any
+    /// multiple of their size.
     pub(super) fn read(
         &self,
         message: &[u8],
         origin: &WriteOrigin,
-    ) -> Result<AdmittedWrite, WriteBodyError> {
+        memory: &mut RequestMemory<'static>,
+    ) -> Result<AdmittedWrite, IntakeError> {
         let mut reader = MessageReader {
             limiter: &self.limiter,
             origin,
@@ -102,13 +117,19 @@ impl SeriesIntake {
             aliases: Vec::new(),
             expanded: MessageBuilder::new(expanded_bytes_max()),
             tally: WriteTally::new(time_bounds(&self.store, wall_ms())),
+            memory,
+            charged_bytes: 0,
+            is_refused: false,
         };
         visit_raw_series(message, |series| reader.add(series))?;
-        let expanded = std::mem::replace(&mut reader.expanded, MessageBuilder::new(0)).finish();
+        let expanded = reader.expanded.take_all();
         for message in &expanded {
             visit_raw_series(message, |series| reader.add(series))?;
         }
-        reader.look_up()?;
+        reader.look_up().map_err(WriteBodyError::from)?;
+        if reader.is_refused {
+            return Err(MemoryBusy.into());
+        }
 
         let MessageReader { mut batch, mut unknown, aliases, mut tally, .. } = reader;
         refuse_outside(&origin.scope, &mut unknown.series, &mut tally);
@@ -170,10 +191,15 @@ impl WriteOrigin {
 
 impl<'a> MessageReader<'a> {
     fn add(&mut self, raw: RawSeries<'a>) -> Result<(), MalformedProtobuf> {
+        if self.is_refused {
+            return Ok(());
+        }
         let start = self.waiting_samples.len();
         let labels = raw.split(self.tally.times(), &mut self.waiting_samples);
         if labels.is_none() && raw.has_histograms() {
-            return histograms::expand(raw, &mut self.expanded, &mut self.tally);
+            histograms::expand(raw, &mut self.expanded, &mut self.tally)?;
+            self.charge();
+            return Ok(());
         }
         let samples = start..self.waiting_samples.len();
         let hash = labels.filter(|_| !samples.is_empty()).map(SeriesHash::of_bytes);
@@ -204,7 +230,18 @@ impl<'a> MessageReader<'a> {
                 );
             }
         }
+        self.charge();
         Ok(())
+    }
+
+    fn charge(&mut self) {
+        // What is expanded is copied once more on its way to the store.
+        let expanded_bytes = expanded_bytes_max() - self.expanded.room_bytes();
+        let used_bytes = 2 * expanded_bytes + self.unknown.used_bytes;
+        if used_bytes > self.charged_bytes + CHARGE_STEP_BYTES && !self.is_refused {
+            self.is_refused = self.memory.grow(used_bytes - self.charged_bytes).is_err();
+            self.charged_bytes = used_bytes;
+        }
     }
 }
 
@@ -229,6 +266,7 @@ fn describe(labels: &Labels) -> String {
 }
 
 const LOOKUPS_AT_ONCE: usize = 256;
+const CHARGE_STEP_BYTES: usize = 1 << 20;
 const REFUSAL_LOG_EVERY: Duration = Duration::from_secs(60);
 /// The table takes up to 76 bytes a series, so this keeps it within 4 % of the memory.
 const MEMORY_PER_INHERITED_SERIES: u64 = 2048;

@@ -1,12 +1,12 @@
 //! The way to the writer thread for everything but agents' frames, which the network loop submits itself.
 
 use super::aggregation_windows::AggregationWindows;
-use super::delta_totals::{DeltaTotals, drop_stored, read_deltas};
+use super::delta_totals::{DeltaTotals, find_stored, read_deltas};
 use super::ha_pairs::HaPairs;
 use super::line_counts::LineCounts;
 use super::remote_write::{RemoteWriteError, WriteTally, partial_refusal, time_bounds};
 use super::scrape_buffer::ScrapeBuffer;
-use super::series_intake::{AdmittedWrite, SeriesIntake, WriteOrigin};
+use super::series_intake::{AdmittedWrite, IntakeError, SeriesIntake, WriteOrigin};
 use super::series_limits::SeriesSender;
 use super::series_limits::{SeriesCounts, SeriesRefusal};
 use super::series_owners::{PEER_DELTAS_PATH, PEER_WRITE_PATH, SeriesOwners};
@@ -17,11 +17,13 @@ use crate::parts::BrokerParts;
 use crate::settings::live::LiveSettings;
 use crate::storage::copy_gate::CopyGate;
 use crate::system::clock::{monotonic, sleep_until, wall_ms};
+use crate::system::request_memory::REQUEST_MEMORY;
 use crate::system::soundness::Soundness;
 use crate::system::threads::{StopFlag, lock};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 use strobe_aggregator::rule::AggregationRule;
 use strobe_formats::line_metrics::DecodedLines;
+use strobe_formats::otlp_metrics::LastPoints;
 use strobe_wire::message::ApiResponse;
 
 use std::path::PathBuf;
@@ -43,6 +45,7 @@ pub(crate) struct WriteService {
     pub(super) soundness: Soundness,
     /// OpenTelemetry's points that were rejected. Relaxed: it is only a count.
     pub(crate) otlp_rejected: AtomicU64,
+    pub(super) otlp_last_points: LazyLock<LastPoints>,
     delta_totals: Mutex<DeltaTotals>,
     started_ms: i64,
     pub(crate) lines: LineCounts,
@@ -77,6 +80,7 @@ impl WriteService {
             aggregation: AggregationWindows::new(aggregations),
             output_agent: Mutex::default(),
             otlp_rejected: AtomicU64::new(0),
+            otlp_last_points: LazyLock::new(|| LastPoints::new(OTLP_LAST_POINTS_MAX)),
             delta_totals: Mutex::new(DeltaTotals::new()),
         }
     }
@@ -147,12 +151,16 @@ impl WriteService {
             Err(why) => return RemoteWriteError::from(why).response(),
         };
 
-        if let Err(why) = drop_stored(&mut points, &self.intake.store.for_query(), self.started_ms)
-        {
-            return written(Err(why.to_string()));
-        }
+        let stored = match find_stored(&points, &self.intake.store.for_query(), self.started_ms) {
+            Ok(stored) => stored,
+            Err(why) => return written(Err(why.to_string())),
+        };
         let map_changes = self.owners.map_changes.load(Ordering::Relaxed);
-        let totals = lock(&self.delta_totals).add(&points, map_changes, &mut tally);
+        let mut table = lock(&self.delta_totals);
+        table.drop_earlier(&mut points, &stored);
+        let totals = table.add(&points, map_changes, &mut tally);
+        drop(table);
+
         // Several senders of one total are no conflict.
         let origin = WriteOrigin {
             sender: origin.sender.clone(),
@@ -170,9 +178,11 @@ impl WriteService {
             return written(Err(why));
         }
 
-        let AdmittedWrite { batch, tally } = match self.intake.read(message, origin) {
+        let mut memory = REQUEST_MEMORY.lease();
+        let AdmittedWrite { batch, tally } = match self.intake.read(message, origin, &mut memory) {
             Ok(read) => read,
-            Err(why) => return RemoteWriteError::from(why).response(),
+            Err(IntakeError::Body(why)) => return RemoteWriteError::from(why).response(),
+            Err(IntakeError::Busy(why)) => return written(Err(why.to_string())),
         };
 
         // A sender does not repeat a request after a 400, so a failure of the store must win over it.
@@ -309,6 +319,7 @@ pub(super) fn join_responses(responses: impl Iterator<Item = ApiResponse>) -> Ap
 
 /// Calls of [`WriteService::store`] that may wait at once. One more is refused.
 pub(crate) const WRITES_MAX: usize = 64;
+const OTLP_LAST_POINTS_MAX: usize = 1 << 18;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 const LINK_TIMEOUT: Duration = Duration::from_secs(60);
 const BACKFILL_WAIT: Duration = Duration::from_secs(3);

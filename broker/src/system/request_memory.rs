@@ -7,15 +7,23 @@
 use super::threads::lock;
 use std::collections::BTreeMap;
 use std::sync::{Condvar, LazyLock, Mutex, PoisonError};
+use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 #[derive(Debug)]
 pub(crate) struct RequestMemoryPool {
     budget_bytes: usize,
     patience: Duration,
-    /// What each large request holds, the oldest first.
-    held: Mutex<BTreeMap<u64, usize>>,
+    /// The large leases, the oldest first.
+    held: Mutex<BTreeMap<u64, HeldMemory>>,
     released: Condvar,
+}
+
+#[derive(Debug)]
+struct HeldMemory {
+    bytes: usize,
+    /// A request stays on one thread, and may take further leases there.
+    thread: ThreadId,
 }
 
 /// A request's part of the pool, until it is dropped.
@@ -51,11 +59,13 @@ impl RequestMemory<'_> {
             let id = *self
                 .id
                 .get_or_insert_with(|| held.last_key_value().map_or(0, |(last, _)| last + 1));
-            let own_bytes = *held.entry(id).or_default();
+            let thread = thread::current().id();
+            let own_bytes = held.entry(id).or_insert(HeldMemory { bytes: 0, thread }).bytes;
 
-            let must_wait = |held: &mut BTreeMap<u64, usize>| {
-                held.keys().next() != Some(&id)
-                    && held.values().sum::<usize>() - own_bytes + bytes > *budget_bytes
+            let must_wait = |held: &mut BTreeMap<u64, HeldMemory>| {
+                let held_bytes: usize = held.values().map(|it| it.bytes).sum();
+                held.values().next().is_some_and(|oldest| oldest.thread != thread)
+                    && held_bytes - own_bytes + bytes > *budget_bytes
             };
             let (mut held, wait) = released
                 .wait_timeout_while(held, *patience, must_wait)
@@ -63,7 +73,7 @@ impl RequestMemory<'_> {
             if wait.timed_out() {
                 return Err(MemoryBusy);
             }
-            held.insert(id, bytes);
+            held.insert(id, HeldMemory { bytes, thread });
         }
         self.bytes = bytes;
         Ok(())
@@ -99,17 +109,16 @@ mod tests {
     #[test]
     fn only_the_oldest_request_and_small_ones_go_beyond_the_budget() {
         let pool = RequestMemoryPool::new(100 << 20, Duration::from_millis(1));
-        let [mut oldest, mut second, mut small] = [(); 3].map(|()| pool.lease());
-        assert_eq!(
-            [oldest.grow(40 << 20), second.grow(40 << 20), oldest.grow(500 << 20)],
-            [Ok(()), Ok(()), Ok(())]
-        );
-        assert_eq!([small.grow(1 << 20), second.grow(1)], [Ok(()), Err(MemoryBusy)]);
+        let [mut oldest, mut nested, mut second, mut small] = [(); 4].map(|()| pool.lease());
+        assert!(oldest.grow(40 << 20).is_ok() && grows_elsewhere(&mut second, 40 << 20));
+        assert_eq!([oldest.grow(500 << 20), nested.grow(500 << 20)], [Ok(()), Ok(())]);
+        assert!(grows_elsewhere(&mut small, 1 << 20) && !grows_elsewhere(&mut second, 1));
 
-        drop(oldest);
-        assert_eq!(
-            [small.grow(60 << 20), small.grow(1), second.grow(500 << 20)].map(|it| it.is_ok()),
-            [false, true, true]
-        );
+        drop((oldest, nested));
+        assert_eq!([small.grow(60 << 20), small.grow(1)], [Err(MemoryBusy), Ok(())]);
+    }
+
+    fn grows_elsewhere(memory: &mut RequestMemory<'_>, bytes: usize) -> bool {
+        thread::scope(|scope| scope.spawn(|| memory.grow(bytes).is_ok()).join().unwrap())
     }
 }

@@ -64,9 +64,13 @@ pub fn decode_json(
     if count_json_values(body) > JSON_VALUES_MAX {
         return irregular::decode(body, parse_labels, collector);
     }
-    let Ok(request) = serde_json::from_slice::<JsonRequest<'_>>(without_byte_order_mark(body))
-    else {
-        return irregular::decode(body, parse_labels, collector);
+    let request = match serde_json::from_slice::<JsonRequest<'_>>(without_byte_order_mark(body)) {
+        Ok(request) => request,
+        // This error has the position.
+        Err(why) if why.is_eof() => {
+            return Err(PushError::Malformed(format!("invalid JSON: {why}")));
+        }
+        Err(_) => return irregular::decode(body, parse_labels, collector),
     };
     for JsonStream { stream, values } in request.streams {
         let stream = collector.stream(stream.0);

@@ -235,10 +235,11 @@ fn a_small_request_that_expands_too_far_is_refused() {
 
 /// Only `],` was counted, so 150 KB of gzip with millions of empty streams took gigabytes.
 #[test]
-fn json_with_too_many_values_is_refused_before_it_is_parsed() {
-    let body = format!(r#"{{"streams": [{}"#, r#"{"stream":{"a":""}},"#.repeat(700_000));
+fn json_with_very_many_values_is_read_one_stream_at_a_time() {
+    let streams = [r#"{"stream":{"a":""}}"#].repeat(700_000).join(",");
+    let body = format!(r#"{{"streams": [{streams}]}}"#);
     let loki = collect(|collector| loki::decode_json(body.as_bytes(), one_label, collector));
-    assert_eq!(loki.unwrap_err(), PushError::TooLarge);
+    assert!(loki.is_ok());
 }
 
 /// The commas in lines were counted as values, so a batch of JSON or CSV lines could get a 413, and be lost.

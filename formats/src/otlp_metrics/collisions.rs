@@ -1,9 +1,10 @@
-//! Notices points of one request that would be stored as one series, although they come from different instruments.
+//! Notices points that would be stored as one series, although they come from different instruments.
 //!
 //! Scopes and most resource attributes are no labels, and different names can have one translation. The store would keep
 //! one of two such values, or mix two counters. Deltas are added up instead, if their buckets agree.
 
 use foldhash::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A point, by hashes.
 #[derive(Clone, Copy)]
@@ -17,6 +18,17 @@ pub(super) struct PointTrace {
     pub(super) delta_bounds: Option<u64>,
 }
 
+/// The last point of many series, from earlier requests. Its size is fixed, so a series may displace another.
+#[derive(Debug)]
+pub struct LastPoints(Vec<AtomicU64>);
+
+/// One sender's view of [`LastPoints`]. A sender must not get the points of another one rejected.
+#[derive(Clone, Copy, Debug)]
+pub struct SenderPoints<'a> {
+    table: &'a LastPoints,
+    sender: u64,
+}
+
 #[derive(Default)]
 pub(super) struct CollisionTable {
     /// The first point of each series in the present resource. Another resource may be the same process after a restart.
@@ -25,6 +37,37 @@ pub(super) struct CollisionTable {
     in_request: HashMap<(u64, i64), PointTrace>,
     /// How often each delta has occurred.
     deltas: HashMap<u64, u64>,
+}
+
+impl LastPoints {
+    /// Takes 8 bytes for each series.
+    #[must_use]
+    pub fn new(series_max: usize) -> Self {
+        Self((0..series_max.max(1)).map(|_| AtomicU64::new(0)).collect())
+    }
+
+    #[must_use]
+    pub fn of_sender(&self, name: &str) -> SenderPoints<'_> {
+        SenderPoints { table: self, sender: hash_texts(0, [name]) }
+    }
+}
+
+impl SenderPoints<'_> {
+    /// Remembers the point, or fails if its series had another one at the same time.
+    pub(super) fn check(self, point: PointTrace) -> Result<(), &'static str> {
+        let series = hash_numbers(self.sender, [point.series]);
+        let index = usize::try_from(series >> 32).unwrap_or(0) % self.table.0.len();
+        let Some(slot) = self.table.0.get(index) else { return Ok(()) };
+
+        // Deltas may differ in all but their buckets.
+        let identity = hash_numbers(series, [point.at_ms.cast_unsigned()]) & !VALUE_MASK;
+        let entry = identity | point.delta_bounds.unwrap_or(point.values) & VALUE_MASK;
+        let replace =
+            |last: u64| (last & !VALUE_MASK != identity || last == entry).then_some(entry);
+        slot.fetch_update(Ordering::Relaxed, Ordering::Relaxed, replace)
+            .map(drop)
+            .map_err(|_| SAME_TIME)
+    }
 }
 
 impl CollisionTable {
@@ -46,9 +89,7 @@ impl CollisionTable {
 
         let of_time = *self.in_request.entry((point.series, point.at_ms)).or_insert(point);
         if of_time.values != point.values && !adds_up(of_time) {
-            return Err(
-                "another point has the same series and time; give each process its own service.instance.id",
-            );
+            return Err(SAME_TIME);
         }
         Ok(())
     }
@@ -74,3 +115,8 @@ pub(super) fn hash_numbers(seed: u64, numbers: impl IntoIterator<Item = u64>) ->
         xxhash_rust::xxh3::xxh3_64_with_seed(&number.to_le_bytes(), seed)
     })
 }
+
+const SAME_TIME: &str =
+    "another point has the same series and time; give each process its own service.instance.id";
+/// The other 48 bits of an entry tell its series and time, so that a point is hardly ever rejected by chance.
+const VALUE_MASK: u64 = 0xffff;

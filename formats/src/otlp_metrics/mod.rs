@@ -21,6 +21,8 @@ use points::{KINDS, NO_RECORDED_VALUE, PointKind, PointSample, PointValues};
 use std::collections::{BTreeMap, BTreeSet};
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 
+pub use collisions::{LastPoints, SenderPoints};
+
 /// What a receiver accepts.
 #[derive(Clone, Copy, Debug)]
 pub struct OtlpPolicy<'a> {
@@ -28,6 +30,8 @@ pub struct OtlpPolicy<'a> {
     /// The resource attributes that become labels of every series.
     pub promoted: &'a [String],
     pub expanded_bytes_max: usize,
+    /// Without them, only points of one request can collide.
+    pub last_points: Option<SenderPoints<'a>>,
 }
 
 /// What has become of a request.
@@ -52,6 +56,7 @@ struct ResourceReader<'a> {
     /// Of all its attributes.
     hash: u64,
     collisions: &'a mut CollisionTable,
+    last_points: Option<SenderPoints<'a>>,
 }
 
 struct MetricHead<'a> {
@@ -110,6 +115,7 @@ fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetri
             point_times: BTreeSet::new(),
             hash,
             collisions: &mut collisions,
+            last_points: policy.last_points,
         };
 
         // Before OTLP 0.15, scopes had another name. For some versions they could have another number too.
@@ -243,7 +249,10 @@ impl ResourceReader<'_> {
 
         let is_delta = head.temporality == DELTA;
         let trace = trace_of(&labels, &values, instrument, at_ms, is_delta);
-        self.collisions.check(trace).map_err(|why| PushError::Malformed(why.to_owned()))?;
+        self.collisions
+            .check(trace)
+            .and_then(|()| self.last_points.map_or(Ok(()), |last| last.check(trace)))
+            .map_err(|why| PushError::Malformed(why.to_owned()))?;
         self.point_times.insert(at_ms);
 
         let start = is_delta.then(|| WrittenSample {

@@ -6,8 +6,11 @@ use serde_json::{Value, json};
 fn decoded(resources: &Value) -> OtlpMetrics {
     let times = TimeBounds { now_ms: 0, behind_max_ms: i64::MAX, ahead_max_ms: i64::MAX };
     let body = json!({ "resourceMetrics": resources }).to_string();
-    decode_json(body.as_bytes(), OtlpPolicy { times, promoted: &[], expanded_bytes_max: 1 << 20 })
-        .unwrap()
+    decode_json(
+        body.as_bytes(),
+        OtlpPolicy { times, promoted: &[], expanded_bytes_max: 1 << 20, last_points: None },
+    )
+    .unwrap()
 }
 
 fn counts(resources: &Value) -> [u64; 2] {

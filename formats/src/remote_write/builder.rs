@@ -27,6 +27,17 @@ impl MessageBuilder {
         Self { full: Vec::new(), current: Vec::new(), series: Vec::new(), room_bytes: bytes_max }
     }
 
+    /// Returns how much more its messages may have.
+    #[must_use]
+    pub fn room_bytes(&self) -> usize {
+        self.room_bytes
+    }
+
+    /// Like [`Self::finish`], and keeps the builder. The messages still count against its limit.
+    pub fn take_all(&mut self) -> Vec<Vec<u8>> {
+        std::mem::replace(self, Self::new(self.room_bytes)).finish()
+    }
+
     /// Adds a series.
     ///
     /// # Errors

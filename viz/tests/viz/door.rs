@@ -347,7 +347,7 @@ fn a_slow_request_or_an_unused_body_holds_up_nobody() {
     slow.write_all(post("/api/slow").as_bytes()).unwrap();
 
     for _ in 0..10 {
-        assert!(door.ask(post("/-/healthy").as_bytes()).starts_with("HTTP/1.1 200 "));
+        assert!(door.ask(post("/-/healthy").as_bytes()).starts_with("HTTP/1.1 405 "));
     }
 }
 

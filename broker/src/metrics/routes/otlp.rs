@@ -58,16 +58,19 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
     let body = decompress(call.request, &mut memory)?;
     let times = time_bounds(&writes.intake.store, wall_ms());
     let decode = if is_json(call.request) { decode_json } else { decode_protobuf };
+    let origin = origin_of(call.requester);
+    let last_points = Some(writes.otlp_last_points.of_sender(origin.sender.name()));
     let decoded = expand_within(&mut memory, &body, expanded_bytes_max(), |expanded_bytes_max| {
-        let decoded =
-            decode(&body, OtlpPolicy { times, promoted: promoted_attributes, expanded_bytes_max });
+        let decoded = decode(
+            &body,
+            OtlpPolicy { times, promoted: promoted_attributes, expanded_bytes_max, last_points },
+        );
         Some(decoded).filter(|it| !matches!(it, Err(PushError::TooLarge)))
     })?;
     let OtlpMetrics { cumulative, deltas, accepted, rejected, first_rejection } =
-        decoded.unwrap_or(Err(PushError::TooLarge)).map_err(|why| refusal(&why))?;
+        decoded.ok_or_else(too_large)?.map_err(|why| refusal(&why))?;
     drop(body);
 
-    let origin = origin_of(call.requester);
     let cumulative = cumulative.finish().into_iter().map(|it| writes.route_message(&it, &origin));
     let stored = join_responses(
         cumulative.chain(deltas.finish().into_iter().map(|it| writes.route_deltas(&it, &origin))),
@@ -85,6 +88,12 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
         .chain(refusal)
         .reduce(|first, second| format!("{first}; {second}"));
     Ok(why.map(|why| RejectedPoints { count, why }))
+}
+
+fn too_large() -> ApiResponse {
+    let limit_mib = expanded_bytes_max() >> 20;
+    let why = format!("the request expands to more than {limit_mib} MiB; send smaller batches");
+    text_with_status(413, &why)
 }
 
 pub(super) const PROTOBUF: &str = "application/x-protobuf";

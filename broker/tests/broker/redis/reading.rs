@@ -88,7 +88,7 @@ fn what_local_retention_removed_is_read_from_redis() {
     let OpenedStore { store, writer: _writer, .. } =
         OpenedStore::open(config, later + 60_000).unwrap();
     let mut second = mirror(&store, &server.url(), later + 60_000);
-    second.pass(later + 60_000);
+    drive(&mut second, later + 60_000);
     assert_eq!(query(&store, all, base), (60, vec![]));
     assert_eq!(query(&store, "x{instance=\"i3\"}[5m]", later + 600_000), (0, vec![]));
     assert_eq!(commands(&server, "hget"), 2);

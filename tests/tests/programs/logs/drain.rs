@@ -104,7 +104,8 @@ fn begin_drain(receiver: &Server, leaver: &Server, reason: &str) {
 
 fn wait_until_left(receiver: &Server, leaver: &Server) {
     wait_for("the broker has left", || {
-        !strobe(receiver, &["cluster", "status"]).contains(&leaver.quic)
+        let status = strobe(receiver, &["cluster", "status"]);
+        status.contains(&receiver.quic) && !status.contains(&leaver.quic)
     });
 }
 

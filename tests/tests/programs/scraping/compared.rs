@@ -152,8 +152,9 @@ fn a_file_is_refused_exactly_if_promtool_refuses_it() {
             .command("promtool check config --syntax-only prometheus.yml")
             .output()
             .expect("promtool runs");
-        let (is_valid, _, why) = run("strobe", &["config", "check", &site.file]);
-        assert_eq!(is_valid, theirs.status.success(), "{options}: {why}");
+        let (is_valid, said, why) = run("strobe", &["config", "check", &site.file]);
+        let needs_third = format!("{said}{why}").contains("valid only with --prometheus-version 3");
+        assert_eq!(is_valid && !needs_third, theirs.status.success(), "{options}: {why}");
         assert!(is_valid || why.contains("prometheus.yml:3:"), "{why}");
     }
 }

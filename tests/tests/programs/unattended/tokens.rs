@@ -61,6 +61,9 @@ fn a_namesake_keeps_its_name_at_a_broker_that_knows_neither_host() {
         (0..3).map(|at| site.cluster.sessions(at)).sum::<usize>() == 2
     });
     first.process.terminate();
+
+    // The name is replicated in the background, since a host must be welcomed without a quorum too.
+    strobe_tests::pause(2000);
     let owner = site.cluster.await_owner();
     site.cluster.kill(owner);
     let others = [1, 2].map(|step| (owner + step) % 3);

@@ -38,7 +38,7 @@ fn lines_become_samples() {
         sum(rate(S | logfmt | unwrap a)) ¦ b=1 ¦ dropped
         sum(rate(S | logfmt | unwrap a | b="2")) ¦ a=1 b=2 ¦ 1
         sum(rate(S | logfmt | unwrap a | a > 5)) ¦ a=1 ¦ dropped
-        sum by (a) (rate(S | logfmt | unwrap a)) ¦ a=1 ¦ 1
+        sum by (a) (rate(S | logfmt | unwrap a)) ¦ a=1 ¦ 1 a=1
         max_over_time(S | logfmt | unwrap duration(a)) by (b) ¦ a=1m500ms b=x ¦ 60.5 b=x
         max_over_time(S | logfmt | unwrap bytes(a)) by () ¦ a="2 KiB" ¦ 2048
         sum(rate(S | logfmt | unwrap a)) ¦ a=x ¦ fails 0 __error__=SampleExtractionErr

@@ -16,6 +16,8 @@ enum KeyStyle {
     Bare,
     /// `Authorization: Scheme value`
     Authorization,
+    /// `Cookie: a=1; b=2`
+    Cookie,
 }
 
 pub(super) fn find_keyed_values(
@@ -55,8 +57,29 @@ fn assigned_value(
     let rest = skip_separator(after, matches!(before, [.., b' ' | b'\t']))
         .filter(|rest| style == KeyStyle::Quoted || !is_end_of_string(before, rest))?;
     let start = text.len() - rest.len();
-    let value = value_range(rest, style);
+    let mut value = value_range(rest, style);
+    while style == KeyStyle::Cookie
+        && let Some(next) = next_cookie(rest, value.end)
+    {
+        value.end = next + bare_length(rest.get(next..)?, style);
+    }
     Some(start + value.start..start + value.end)
+}
+
+/// Returns where a further cookie begins, after one whose quotes have ended it too early, such as one with JSON.
+fn next_cookie(header: &[u8], end: usize) -> Option<usize> {
+    let (before, after) = header.split_at_checked(end)?;
+    let after = after.get(..CONTAINER_BYTES_MAX).unwrap_or(after);
+    let next = if before.ends_with(b"\",") {
+        after
+    } else {
+        let is_remnant = |byte: &&u8| !byte.is_ascii_whitespace() && **byte != b';';
+        let separator = after.get(after.iter().take_while(is_remnant).count()..)?;
+        separator.strip_prefix(b" ").unwrap_or(separator).strip_prefix(b";")?
+    };
+    let next = next.strip_prefix(b" ").unwrap_or(next);
+    let name_bytes = next.iter().take_while(|byte| is_key_byte(**byte)).count();
+    (name_bytes > 0 && next.get(name_bytes) == Some(&b'=')).then(|| end + after.len() - next.len())
 }
 
 /// Finds `<key>value<`, `key -> value`, `--key value`, `('key', 'value')` and `"name": "key", "value": "…"`.
@@ -162,6 +185,9 @@ fn secret_key_style(before: &[u8], is_secret_key: &dyn Fn(&[u8]) -> bool) -> Opt
         Some(b'?' | b'&') => KeyStyle::Query,
         _ if key.last_chunk::<13>().is_some_and(|it| it.eq_ignore_ascii_case(b"authorization")) => {
             KeyStyle::Authorization
+        }
+        _ if key.last_chunk::<6>().is_some_and(|it| it.eq_ignore_ascii_case(b"cookie")) => {
+            KeyStyle::Cookie
         }
         _ => KeyStyle::Bare,
     })
@@ -321,7 +347,7 @@ fn bare_length(rest: &[u8], style: KeyStyle) -> usize {
     let ends: &[u8] = match style {
         KeyStyle::Quoted => b"\",}])",
         KeyStyle::Query => b"\"&",
-        KeyStyle::Bare | KeyStyle::Authorization => b"\"",
+        KeyStyle::Bare | KeyStyle::Authorization | KeyStyle::Cookie => b"\"",
     };
 
     let mut length = 0;
