@@ -46,6 +46,7 @@ impl LastPoints {
         Self((0..series_max.max(1)).map(|_| AtomicU64::new(0)).collect())
     }
 
+    /// Returns the view of the sender with this name.
     #[must_use]
     pub fn of_sender(&self, name: &str) -> SenderPoints<'_> {
         SenderPoints { table: self, sender: hash_texts(0, [name]) }

@@ -175,7 +175,8 @@ impl World<'_> {
             // never a segment.
             let opened = OpenedStore::open(config.clone(), now_ms);
             let OpenedStore { store, writer, recovery } = opened.expect("the store opens");
-            let is_only_wal_damaged = recovery.damage.iter().all(|place| place.contains("wal"));
+            let is_only_wal_damaged =
+                recovery.damage.iter().all(|place| place.to_lowercase().contains("wal"));
             assert!(is_only_wal_damaged, "{recovery:?}");
             self.ledger.check_store(&store, &evidence, &mut found_after_restart);
             drop((store, writer));

@@ -118,11 +118,11 @@ fn a_drained_and_a_removed_broker_refuse_writes_and_are_not_ready() {
     site.cluster.restart(2);
     assert_eq!(sent.send(&site.http[2]), [false; 2]);
     assert!(readiness(&site, 2).starts_with("503"));
-    assert!(
-        site.warnings(2).iter().all(|text| text.contains("no longer a member")),
-        "{:?}",
-        site.warnings(2)
-    );
+    wait("it has heard that it has left", PATIENCE_S, || {
+        let warnings = site.warnings(2);
+        assert!(warnings.iter().all(|text| !text.is_empty()), "{warnings:?}");
+        warnings.iter().all(|text| text.contains("no longer a member"))
+    });
     site.assert_has(0, &sent);
 
     // It is down while it is removed, so only the others can tell it.

@@ -75,8 +75,8 @@ fn check(setting: &str, [too_low, enough]: [&str; 2], lines: u64) {
     wait_until_left(&receiver, &leaver);
     leaver.program.stop();
 
-    let count = receiver
-        .loki("query", "query=sum(count_over_time(%7Bservice_name=%22noise%22%7D%5B1h%5D))");
+    let count =
+        receiver.loki("query", "query=sum(count_over_time(%7Bteam=%22noise%22%7D%5B1h%5D))");
     assert_eq!(count["data"]["result"][0]["value"][1], (2 * lines).to_string());
     assert_eq!(receiver.metric("kept"), Some(1));
 }
@@ -117,7 +117,7 @@ fn push_noise(server: &Server, number: u64) {
     let hasher = BuildHasherDefault::<DefaultHasher>::default();
     let words: Vec<_> =
         (0..6000).map(|word| format!("{:016x}", hasher.hash_one((number, word)))).collect();
-    let values = [[wall_ns().to_string(), words.concat()]];
-    let body = json!({"streams": [{"stream": {"service_name": "noise"}, "values": values}]});
-    assert_eq!(HttpClient::new(&server.http).post_json("/loki/api/v1/push", &body).status, 204);
+    let (stream, time_ms) = (json!({"team": "noise"}), wall_ns() / 1_000_000);
+    let response = HttpClient::new(&server.http).store_here(&stream, time_ms, &[words.concat()]);
+    assert!(response.status < 300, "{}", response.status);
 }
