@@ -1,7 +1,7 @@
 //! The segments that a start has found missing or unreadable. Queries of their time warn.
 //!
-//! Their [list](super::missing_list) outlasts the [marks](super::marks), which go once a copy has been told of the loss. An entry goes when its
-//! file is back at a start, when its samples would have expired, or when the operator gives it up.
+//! Their [list](super::missing_list) outlasts the [marks], which go once a copy has been told of the loss. An entry
+//! goes when its file is back at a start, when its samples would have expired, or when the operator gives it up.
 
 use super::marks;
 use super::missing_list::MissingSegments;
