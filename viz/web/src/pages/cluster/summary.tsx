@@ -17,6 +17,7 @@ export function DataSummary({ state: { members } }: { state: ClusterState }): VN
   const { copies, snapshot, backup } = storage;
   const upCount = members.filter((member) => member.id === null || !member.down).length;
   const since = rawFromMs === null ? "no segment yet" : `since ${moment(rawFromMs).slice(0, -3)}`;
+  const logReach = logsFromMs === null ? "" : ` for ${duration(Math.max(0, now() - logsFromMs))}`;
   const free = freeBytes === null ? "" : `, ${format(freeBytes, "bytes")} free`;
   const rollups = rollupsFromMs === null ? "before" : `for ${duration(now() - rollupsFromMs)}`;
   return (
@@ -24,14 +25,11 @@ export function DataSummary({ state: { members } }: { state: ClusterState }): VN
       <Figure name="Brokers up" tone={upCount < members.length && "alarm"}>
         {upCount} of {members.length}
       </Figure>
-      <Figure name="Disk use" note={`logs ${format(logBytes, "bytes")}${free}`}>
+      <Figure name="Disk use" note={`logs ${format(logBytes, "bytes")}${logReach}${free}`}>
         {format(sampleBytes + logBytes, "bytes")}
       </Figure>
       <Figure name="Raw samples" note={hasRollupsOnly ? `${since}, rollups ${rollups}` : since}>
         {rawFromMs !== null && duration(now() - rawFromMs)}
-      </Figure>
-      <Figure name="Logs" note={logsFromMs === null ? "no line yet" : `since ${moment(logsFromMs).slice(0, -3)}`}>
-        {logsFromMs !== null && duration(Math.max(0, now() - logsFromMs))}
       </Figure>
       <Figure name="Copies" tone={copies.isAtRisk && "warn"}>
         {copies.text}
