@@ -1,6 +1,6 @@
 # Two commands: `make run` and `make test`. Both do all their own set-up.
 # And `make cluster`: three brokers with Redis and Sentinels on this machine.
-.PHONY: run cluster test test-kubernetes web api lint compat release-check tune perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
+.PHONY: run cluster test test-kubernetes test-cross web api lint compat release-check tune perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
 
 run: ARGS ?= --logs '/var/log/**/*.log' --journal
 run: setup-run web
@@ -8,24 +8,31 @@ run: setup-run web
 	exec $${CARGO_TARGET_DIR:-target}/quick/strobe up $(ARGS)
 
 # Until Ctrl-C. ARGS=--chaos kills a broker now and then; scripts/cluster lists the rest.
+# Naming the packages, and not their programs, selects the same features as `make run`.
 cluster: setup-cluster web
-	cargo build --profile quick --bin strobe --bin strobe-agent --bin strobe-broker --bin strobe-viz
+	cargo build --profile quick --package strobe --package strobe-agent --package strobe-broker --package strobe-viz
 	exec scripts/cluster $(ARGS)
 
 # ARGS selects tests: see `scripts/test --help`.
 test: setup-test web
 	scripts/test $(ARGS)
 
-# Discovery and the Helm chart against a real API server. It needs root. ARGS selects files of tests/kubernetes.
+# Discovery and the Helm chart against a real API server. It needs root. ARGS selects files of tests/e2e/kubernetes.
 test-kubernetes: setup-kubernetes web
 	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-agent
 	scripts/test-kubernetes $(ARGS)
+
+# Other processors, under emulation. ARCHS selects them, and ARGS the parts: see scripts/test-cross.
+test-cross: web
+	scripts/setup test-cross
+	scripts/test-cross $(ARGS)
 
 lint: setup-lint web
 	cargo fmt --all --check
 	cargo deny check licenses bans sources
 	npm --prefix viz/web run lint
 	cargo clippy --workspace --all-targets -- -D warnings
+	scripts/test-cross check
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --document-private-items
 
 # Puts the agent that is shipped among the other release builds.
@@ -85,6 +92,21 @@ package: setup-package web agent-small
 	cargo build --release --package strobe-log-c
 	scripts/package
 
+# Tarballs and packages of the static programs, in target/dist. ARCHS and SERVER_ARCHS select processors: see `scripts/dist --help`.
+.PHONY: dist images test-dist setup-dist setup-images
+dist: setup-dist web
+	scripts/dist
+
+# The agent's and the server's container image, from the static programs. See `scripts/images --help`.
+images: setup-images web
+	scripts/images
+
+# Checks the files of `make dist`, and builds and runs the images from its programs. It needs root.
+test-dist:
+	scripts/setup test-dist
+	tests/e2e/dist-test
+	tests/e2e/images-test
+
 # Static agents in target/static: the default one and one for small machines.
 agent-small:
 	scripts/agent-small
@@ -116,6 +138,14 @@ setup-bench:
 
 setup-package:
 	scripts/setup package
+
+setup-dist:
+	scripts/setup cross
+	scripts/setup dist
+
+setup-images:
+	[ -z "$(ARCH)" ] || scripts/setup cross
+	scripts/setup images
 
 clean:
 	cargo clean

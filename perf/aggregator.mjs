@@ -19,7 +19,7 @@ import {
   temporaryDir,
   values,
   writeLines,
-} from "../tests/aggregator/support.mjs";
+} from "../tests/e2e/aggregator/support.mjs";
 
 const LINES_PER_HOST = 20;
 const FIELDS = 10;

@@ -7,17 +7,10 @@
 import assert from "node:assert/strict";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { blockNames, launchImport } from "../tests/prometheus3/support/blocks.mjs";
-import { instant, values } from "../tests/prometheus3/support/client.mjs";
-import { HOUR_MS, seeded, sequence } from "../tests/prometheus3/support/float-data.mjs";
-import {
-  CACHE,
-  launch,
-  outputOf,
-  prometheusPath,
-  startBroker,
-  stopAll,
-} from "../tests/prometheus3/support/servers.mjs";
+import { blockNames, launchImport } from "../tests/e2e/prometheus3/support/blocks.mjs";
+import { instant, values } from "../tests/e2e/prometheus3/support/client.mjs";
+import { HOUR_MS, seeded, sequence } from "../tests/e2e/prometheus3/support/float-data.mjs";
+import { CACHE, Program, prometheusPath, startBroker, stopAll } from "../tests/e2e/prometheus3/support/servers.mjs";
 
 const SERIES_PER_HOST = 500;
 const INTERVAL_MS = 15_000;
@@ -61,7 +54,7 @@ async function measure() {
     commandMiB = Math.max(commandMiB, peakMiB(command.child.pid));
   }, 20);
   command.child.on("exit", () => clearInterval(timer));
-  await outputOf(command);
+  await command.succeeded();
 
   const seconds = (performance.now() - startMs) / 1000;
   return {
@@ -91,9 +84,8 @@ async function generateBlocks() {
     console.log(`Writing the block from ${new Date(startMs).toISOString()}`);
     hosts.forEach((latest, host) => appendFileSync(input, hostLines({ host, latest, startMs, random })));
     appendFileSync(input, "# EOF\n");
-    await outputOf(
-      launch(prometheusPath("promtool", 3), ["tsdb", "create-blocks-from", "openmetrics", input, partial]),
-    );
+    const args = ["tsdb", "create-blocks-from", "openmetrics", input, partial];
+    await new Program(prometheusPath("promtool", 3), args).succeeded();
     rmSync(input);
   }
   renameSync(partial, dir);

@@ -8,9 +8,9 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ApiServer, KUBECONFIG } from "../tests/kubernetes/support/api-server.mjs";
-import { container, object, pod } from "../tests/kubernetes/support/objects.mjs";
-import { Scraper } from "../tests/kubernetes/support/scrapers.mjs";
+import { ApiServer, KUBECONFIG } from "../tests/e2e/kubernetes/support/api-server.mjs";
+import { container, object, pod } from "../tests/e2e/kubernetes/support/objects.mjs";
+import { Scraper } from "../tests/e2e/kubernetes/support/scrapers.mjs";
 
 const POD_COUNT = 10_000;
 const NAMESPACE_COUNT = 20;

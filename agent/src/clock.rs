@@ -4,12 +4,14 @@
 //! is due is worked out here too.
 
 use nix::time::{ClockId, clock_gettime};
-use std::time::Duration;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
 
 /// Wall time in ns since 1970-01-01 UTC.
 #[must_use]
+#[expect(clippy::disallowed_methods, reason = "on 32-bit ARM, nix's clock ends in 2038")]
 pub fn wall_ns() -> i64 {
-    i64::try_from(read(ClockId::CLOCK_REALTIME)).unwrap_or(i64::MAX)
+    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, ns)
 }
 
 /// Time since the machine started, suspended time included, in ns.
@@ -22,6 +24,18 @@ pub fn boottime_ns() -> u64 {
 #[must_use]
 pub fn monotonic_ns() -> u64 {
     read(ClockId::CLOCK_MONOTONIC)
+}
+
+/// Wall time minus the time since the machine started. It changes only when the clock is set.
+pub(crate) fn wall_offset_ns() -> i64 {
+    wall_ns().saturating_sub_unsigned(boottime_ns())
+}
+
+/// Returns the id of this start of the kernel, from which [`boottime_ns`] counts.
+pub(crate) fn kernel_boot(procfs: &Path) -> Option<u128> {
+    let text = std::fs::read(procfs.join("sys/kernel/random/boot_id")).ok()?;
+    let digits = text.iter().filter_map(|byte| char::from(*byte).to_digit(16));
+    digits.map(u128::from).reduce(|id, digit| id << 4 | digit)
 }
 
 /// The CPU time that the calling thread has used, in ns.

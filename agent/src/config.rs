@@ -18,6 +18,8 @@ use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
+use strobe_wire::limits::SEND_INTERVAL_MAX_MS;
 use strobe_wire::message::HostQuestionKind;
 use strobe_wire::schema::Labels;
 use strobe_wire::settings::{
@@ -159,6 +161,8 @@ impl AgentConfig {
         };
         let is_on = settings.parse("agent.recorder.on", boolean)?;
 
+        send_interval(settings)?;
+
         // `Self::sampler` reads these from the settings.
         #[cfg(feature = "inputs")]
         NameFilters::of(settings)?;
@@ -256,6 +260,11 @@ impl AgentConfig {
         config
     }
 
+    /// Returns how long frames are held back, if they are.
+    pub(crate) fn send_interval(&self) -> Option<Duration> {
+        send_interval(&self.settings).ok().flatten()
+    }
+
     /// Returns the spool's configuration, unless the spool is off.
     #[must_use]
     pub fn spool(&self) -> Option<SpoolConfig> {
@@ -311,6 +320,15 @@ pub fn help() -> String {
      collects.\n\n"
         .to_owned()
         + &strobe_wire::program::help(KEYS)
+}
+
+fn send_interval(settings: &Settings) -> Result<Option<Duration>, SettingsError> {
+    let has_spool = settings.parse("agent.spool.size", spool_bytes)? > 0;
+    settings.parse("agent.send_interval", |text| match text {
+        "" | "0" | "0s" => Ok(None),
+        _ if !has_spool => Err("it needs a spool, but agent.spool.size is 0".to_owned()),
+        _ => duration_within(text, 1000, SEND_INTERVAL_MAX_MS).map(Duration::from_millis).map(Some),
+    })
 }
 
 /// Parses the keys that select collectors. An error names the key that caused it.
@@ -382,6 +400,7 @@ const BROKER_ONLY_KEYS: &[&str] = &[
     "agent.recorder.on",
     "agent.recorder.interval",
     "agent.recorder.window",
+    "agent.send_interval",
     "agent.ring_slots",
     "agent.spool.size",
     "agent.spool.memory",
@@ -393,6 +412,8 @@ const BROKER_ONLY_KEYS: &[&str] = &[
     "agent.logs.files.*",
     #[cfg(feature = "logs")]
     "agent.logs.journal",
+    #[cfg(feature = "logs")]
+    "agent.logs.kmsg",
     #[cfg(feature = "logs")]
     "agent.logs.syslog",
     #[cfg(feature = "logs")]

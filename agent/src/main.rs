@@ -100,11 +100,12 @@ fn settings(args: &[String]) -> Result<Settings, SettingsError> {
 fn settings(args: &[String]) -> Result<Settings, Box<dyn std::error::Error>> {
     const NO_LOGS: &str = "this build cannot collect logs; install the full strobe-agent";
     let is_about_logs = |key: &str| {
-        ["logs", "log-socket", "journal", "syslog", "agent.logs"]
+        ["logs", "log-socket", "journal", "kmsg", "syslog", "agent.logs"]
             .iter()
             .any(|prefix| key.starts_with(prefix))
     };
-    let variables = ["STROBE_LOGS", "STROBE_LOGS_FILES", "STROBE_JOURNAL", "STROBE_SYSLOG"];
+    let variables =
+        ["STROBE_LOGS", "STROBE_LOGS_FILES", "STROBE_JOURNAL", "STROBE_KMSG", "STROBE_SYSLOG"];
     if let Some(name) = variables.iter().find(|name| std::env::var_os(name).is_some()) {
         return Err(format!("{name}: {NO_LOGS}").into());
     }

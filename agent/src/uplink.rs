@@ -23,6 +23,7 @@
 //! Unacknowledged frames are bounded by the ring's slots, and what waits for QUIC by `CHUNK_BYTES`. A
 //! full ring refuses the sampler, which counts the loss.
 
+mod batching;
 mod brokers;
 mod fleet;
 mod frames;
@@ -37,6 +38,7 @@ mod status;
 pub use fleet::BrokerQuestion;
 pub use status::UplinkStatus;
 
+use batching::FrameBatches;
 use brokers::BrokerRotation;
 use fleet::FleetMessages;
 use replay::SpoolReplay;
@@ -93,6 +95,7 @@ pub struct Uplink {
     chunks: VecDeque<Bytes>,
     schemas_sent: HashSet<SchemaId>,
     frames: FrameWriter,
+    batches: FrameBatches,
     /// Frames up to this one are stored at the broker.
     stored_seq: u64,
     /// The host's clocks, for the next greeting.
@@ -110,11 +113,12 @@ pub struct Uplink {
     status: UplinkStatus,
 }
 
-/// A frame that was read from the ring.
+/// A frame that was read from the ring, or the last one of a batch.
 #[derive(Clone, Copy, Debug)]
 struct UnackedFrame {
     seq: u64,
-    ticket: SlotTicket,
+    /// `None` if it has left the ring.
+    ticket: Option<SlotTicket>,
     at: Instant,
 }
 
@@ -164,6 +168,7 @@ impl Uplink {
             chunks: VecDeque::new(),
             schemas_sent: HashSet::new(),
             frames: FrameWriter::default(),
+            batches: FrameBatches::default(),
             stored_seq: 0,
             clocks: None,
             spooled: None,
@@ -465,13 +470,8 @@ impl Uplink {
                 ControlMessage::Welcome { stored_seq, version },
                 UplinkState::Greeting { conn, stream, .. },
             ) => {
-                log::info!(
-                    "uplink: {} (version {version}) has frames up to {stored_seq}",
-                    self.status.broker
-                );
-                self.brokers.welcomed();
-                self.stored_seq = stored_seq;
                 self.state = UplinkState::Streaming { conn, stream, progress: now };
+                self.on_welcome(now, stored_seq, &version);
 
                 // An older broker would not understand the configuration status.
                 if link.knows_fleet_config(conn) {
@@ -536,6 +536,16 @@ impl Uplink {
         }
     }
 
+    fn on_welcome(&mut self, now: Instant, stored_seq: u64, version: &str) {
+        log::info!(
+            "uplink: {} (version {version}) has frames up to {stored_seq}",
+            self.status.broker
+        );
+        self.brokers.welcomed();
+        self.stored_seq = stored_seq;
+        self.begin_batches(now);
+    }
+
     fn redirected(&mut self, now: Instant, broker: String) {
         // The address comes from the peer, so it is cut short for the log.
         let circles = format!("redirect loop, last to {broker:.100}");
@@ -578,6 +588,7 @@ impl Uplink {
         self.schemas_sent.clear();
         self.unacknowledged.clear();
         self.replay.reset();
+        self.batches.forget_connection();
 
         // The next connection sends everything again that was not acknowledged.
         ring.rewind();

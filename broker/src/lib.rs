@@ -42,13 +42,13 @@ mod alerting;
 // Outputs, plug-ins, aggregation and federation.
 mod forwarding;
 
+// Enrolment, liveness, discovery, checks.
+mod hosts;
+
 // The targets of a prometheus.yml.
 mod scraping;
 // Stored and provisioned dashboards.
 mod dashboards;
-
-// Enrolment, liveness, discovery, checks.
-mod hosts;
 
 // Log ingest, queries and the tail.
 mod logs;

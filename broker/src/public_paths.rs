@@ -27,6 +27,8 @@ pub mod dashboard {
     pub use crate::api::dashboard::*;
     #[doc(hidden)]
     pub use crate::hosts::devices;
+    #[doc(hidden)]
+    pub use crate::http::packed_answer::{PACKED_PARAM, PACKED_TYPE, PackedAnswer};
 }
 
 /// Reads dashboard files as a broker does, for `strobe dashboards`.

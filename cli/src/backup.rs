@@ -65,7 +65,11 @@ pub(crate) fn run(args: &BackupArgs) -> Result<String, String> {
     if let Some(BackupCommand::Check { from, keys }) = &args.act {
         keys.unlock(from)?;
         let manifest = backup::check(from).map_err(|why| why.to_string())?;
-        return Ok(format!("{} files, all intact: {}", manifest.files.len(), describe(&manifest)));
+        let count = manifest.files.len();
+        return Ok(match backup::describe_gaps(from) {
+            Some(gaps) => format!("{count} files, none damaged: {}. {gaps}", describe(&manifest)),
+            None => format!("{count} files, all intact: {}", describe(&manifest)),
+        });
     }
 
     // The broker writes the backup, and its working directory is not ours.
@@ -140,8 +144,9 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<String, String> {
             " If it has an alertmanager.yml, notifications are paused until you run `strobe alerts resume`."
         }
     };
+    let gaps = backup::describe_gaps(dir).map(|text| text + " ").unwrap_or_default();
     Ok(format!(
-        "Restored {} ({}). {next_step}{history}{uploads}{redis}{alerts}",
+        "Restored {} ({}). {gaps}{next_step}{history}{uploads}{redis}{alerts}",
         dir.display(),
         describe(&manifest)
     ))

@@ -26,7 +26,7 @@ pub(crate) fn with_groups(command: Command) -> Command {
 const GROUPS: [[&str; 2]; 6] = [
     ["Everyday commands", "up status top logs query targets dashboards"],
     ["Alert commands", "alerts ack silence rules"],
-    ["Host commands", "hosts token config host burst"],
+    ["Host commands", "hosts checks token config host burst"],
     ["Access commands", "user key session audit"],
     [
         "Cluster and storage commands",

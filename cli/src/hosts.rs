@@ -46,7 +46,8 @@ enum HostsCommand {
         /// A tag to filter by.
         #[arg(long = "tag", value_delimiter = ',')]
         tags: Vec<String>,
-        /// Comma-separated health checks: tcp:PORT, http:PORT/PATH, dns:PORT/NAME, quic:PORT or script:NAME.
+        /// Comma-separated health checks: tcp:PORT, http:PORT/PATH, https:PORT/PATH, tls:PORT, icmp, dns:PORT/NAME,
+        /// quic:PORT or script:NAME.
         #[arg(long = "check", value_delimiter = ',')]
         checks: Vec<String>,
     },

@@ -5,6 +5,7 @@ mod alerts;
 mod archive;
 mod ask;
 mod backup;
+mod checks;
 mod client;
 mod cluster;
 mod dashboards;
@@ -96,6 +97,8 @@ enum Command {
     Token(tokens::TokenCommand),
     /// List and manage the machines known to a running broker.
     Hosts(hosts::HostsArgs),
+    /// List and manage checks of sites and machines.
+    Checks(checks::ChecksArgs),
     /// List firing alerts, and manage notification routes and channels.
     Alerts(alerts::AlertsArgs),
     /// Check, test and apply rule files.
@@ -254,6 +257,7 @@ fn run(command: Command) -> Result<ExitCode, String> {
         Command::Targets(args) => targets::run(&args)?,
         Command::Status { to } => return status::run(&to),
         Command::Hosts(args) => output::print(&hosts::run(&args)?),
+        Command::Checks(args) => output::print(&checks::run(&args)?),
         Command::Alerts(args) => return alerts::run(&args),
         Command::Rules(command) => return rules::run(&command),
         Command::Ack(args) => output::print(&alerts::ack::run(&args)?),

@@ -322,15 +322,15 @@ mod tests {
     fn a_failure_is_known_again_without_its_numbers() {
         let said = |host: u64, seq: u64| {
             panic_message(&format!(
-                "noise\n\nthread 'main' (17) panicked at sim/src/ledger.rs:140:17:\nId {{ host: {host}, seq: \
+                "noise\n\nthread 'main' (17) panicked at tests/sim/src/ledger.rs:140:17:\nId {{ host: {host}, seq: \
                  {seq} }} was acknowledged and is nowhere\nnote: run with"
             ))
         };
-        assert!(said(1, 2).starts_with("sim/src/ledger.rs:140:17:\nId"));
+        assert!(said(1, 2).starts_with("tests/sim/src/ledger.rs:140:17:\nId"));
         assert_eq!(failure_signature(&said(1, 2)), failure_signature(&said(3, 456)));
         assert_ne!(
             failure_signature(&said(1, 2)),
-            failure_signature("sim/src/ledger.rs:9:9:\nit is stored twice")
+            failure_signature("tests/sim/src/ledger.rs:9:9:\nit is stored twice")
         );
         assert_eq!(panic_message("killed\n"), "the run exited: killed");
     }

@@ -166,6 +166,9 @@ pub(crate) struct UpArgs {
     /// Collect the systemd journal [env: STROBE_JOURNAL].
     #[arg(long)]
     journal: bool,
+    /// Collect the kernel's log from /dev/kmsg, unless the journal is collected and has it [env: STROBE_KMSG].
+    #[arg(long)]
+    kmsg: bool,
     /// Address to receive syslog on: udp://ADDR, tcp://ADDR, tls://ADDR or unix:///PATH [env: STROBE_SYSLOG].
     #[arg(long, value_name = "URL")]
     syslog: Vec<String>,
@@ -393,6 +396,7 @@ fn overrides(args: &UpArgs) -> Vec<String> {
         put(key, (!args.logs_pipelines.is_empty()).then(|| args.logs_pipelines.join(",")));
     }
     put("agent.logs.journal", args.journal.then(|| "true".to_owned()));
+    put("agent.logs.kmsg", args.kmsg.then(|| "true".to_owned()));
     put("agent.logs.syslog", (!args.syslog.is_empty()).then(|| args.syslog.join(",")));
     put("agent.logs.socket", args.log_socket.clone());
 

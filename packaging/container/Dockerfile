@@ -3,6 +3,8 @@
 #   docker build --file packaging/container/Dockerfile --target server --tag strobe .
 #   docker build --file packaging/container/Dockerfile --target agent --tag strobe-agent .
 #
+# `make images` builds smaller ones from the static programs, with static.Dockerfile.
+#
 # An agent that monitors the container's host:
 #
 #   docker run --detach --pid host --network host --read-only --cap-drop ALL --security-opt no-new-privileges \

@@ -11,6 +11,7 @@ use crate::broker::BrokerProcess;
 use crate::floor;
 use crate::http::{HttpClient, HttpRequest};
 use crate::process;
+use crate::process::OwnedProcess;
 use crate::report::{MarkdownTable, median};
 use crate::run;
 use crate::suite::Measurement;
@@ -19,7 +20,7 @@ use std::fs;
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 #[expect(deprecated, reason = "it was released at this path")]
@@ -65,7 +66,7 @@ struct AgentCost {
 /// A started agent, which is killed when this is dropped.
 struct RunningAgent {
     name: &'static str,
-    child: Child,
+    child: OwnedProcess,
     /// The port to scrape once a second, if it has to be scraped.
     scrape_port: Option<u16>,
     /// The connection that is kept open for that.
@@ -351,20 +352,12 @@ fn spawn(
         .stderr(Stdio::null())
         .spawn()
         .map_err(|why| io::Error::new(why.kind(), format!("starting {name}: {why}")))?;
-    Ok(RunningAgent { name, child, scrape_port: scrape, scraper: None })
+    Ok(RunningAgent { name, child: OwnedProcess(child), scrape_port: scrape, scraper: None })
 }
 
 /// A port that was free a moment ago.
 fn free_port() -> io::Result<u16> {
     Ok(TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port())
-}
-
-impl Drop for RunningAgent {
-    fn drop(&mut self) {
-        // It may have ended already; either way its exit is waited for.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 const WARM_UP: Duration = Duration::from_secs(3);

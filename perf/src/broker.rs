@@ -1,12 +1,14 @@
 //! Runs a real `strobe-broker` on a scratch directory, and counts what it leaves on the disk.
 
 use crate::http::url_encode;
+use crate::process::OwnedProcess;
 use crate::run;
+use nix::sys::signal::Signal;
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 use strobe_broker::control;
 use strobe_store::{
@@ -23,7 +25,7 @@ pub use crate::deprecated::names::in_broker::*;
 /// A running broker. Dropping it stops the process and removes its directory.
 #[derive(Debug)]
 pub struct BrokerProcess {
-    child: Child,
+    child: OwnedProcess,
     /// Its state directory.
     pub dir: PathBuf,
     /// Where it listens.
@@ -115,8 +117,6 @@ impl BrokerProcess {
             }
             let ended = child.try_wait().is_ok_and(|ended| ended.is_some());
             if ended || deadline < run::now() {
-                let _ = child.kill();
-                let _ = child.wait();
                 return Err(BrokerError::Start { path: program.to_owned(), said: output });
             }
             run::sleep_until(run::now() + Duration::from_millis(20));
@@ -125,8 +125,7 @@ impl BrokerProcess {
 
     /// Kills it with SIGKILL.
     pub fn kill(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.child.end_with(Signal::SIGKILL);
     }
 
     /// Starts it again on the same directory and port, without waiting for it to listen.
@@ -242,12 +241,7 @@ impl BrokerProcess {
 
     /// Stops it with SIGTERM.
     pub(crate) fn terminate(&mut self) {
-        if let Ok(pid) = i32::try_from(self.child.id()) {
-            let pid = nix::unistd::Pid::from_raw(pid);
-            // It may have ended already; either way its exit is waited for.
-            let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM);
-        }
-        let _ = self.child.wait();
+        self.child.end_with(Signal::SIGTERM);
     }
 }
 
@@ -341,13 +335,18 @@ pub fn bytes_of(dir: &Path) -> u64 {
     entries.flatten().map(of).sum()
 }
 
-fn spawn(program: &Path, dir: &Path, log: &Path, args: &[String]) -> Result<Child, BrokerError> {
+fn spawn(
+    program: &Path,
+    dir: &Path,
+    log: &Path,
+    args: &[String],
+) -> Result<OwnedProcess, BrokerError> {
     let out = fs::OpenOptions::new().create(true).append(true).open(log);
     let out = out.map_err(io("make", log))?;
     let err = out.try_clone().map_err(io("make", log))?;
     let mut command = Command::new(program);
     command.arg("--dir").arg(dir).args(args).stdin(Stdio::null()).stdout(out).stderr(err);
-    command.spawn().map_err(io("start", program))
+    command.spawn().map(OwnedProcess).map_err(io("start", program))
 }
 
 fn listen_address(output: &str) -> Option<SocketAddr> {

@@ -10,6 +10,7 @@
 
 use crate::broker::BrokerProcess;
 use crate::process;
+use crate::process::OwnedProcess;
 use crate::report::MarkdownTable;
 use crate::run;
 use crate::suite::Measurement;
@@ -72,9 +73,6 @@ struct MemorySample {
     pss_kib: u64,
 }
 
-/// An agent that is killed when this is dropped.
-struct AgentProcess(Child);
-
 /// Runs the churn and measures the agent's memory. Call it before any other thread exists, since only the
 /// calling thread enters the new namespaces.
 ///
@@ -98,7 +96,7 @@ pub fn measure_growth(options: &ChurnOptions) -> io::Result<Measurement> {
     command.args(["--broker", &broker.address.to_string(), "--token", &token]);
     let log = fs::File::create(options.dir.join("agent.log"))?;
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-    let mut agent = AgentProcess(command.spawn()?);
+    let mut agent = OwnedProcess(command.spawn()?);
     let pid = agent.0.id();
 
     let (begun, mut samples) = (run::now(), Vec::new());
@@ -274,14 +272,6 @@ impl Drop for ChurningHost {
         for top in &self.cgroup_parents {
             let _ = remove_group(top);
         }
-    }
-}
-
-impl Drop for AgentProcess {
-    fn drop(&mut self) {
-        // It may have ended; either way its exit is waited for.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }
 

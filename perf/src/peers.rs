@@ -2,12 +2,14 @@
 
 use crate::broker::bytes_of;
 use crate::http::{HttpClient, HttpRequest};
+use crate::process::OwnedProcess;
 use crate::run;
+use nix::sys::signal::Signal;
 use std::fs;
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 #[doc(hidden)]
@@ -26,7 +28,7 @@ pub enum PeerKind {
 #[derive(Debug)]
 pub struct PeerProcess {
     kind: PeerKind,
-    child: Child,
+    child: OwnedProcess,
     /// The directory of its data and its log.
     pub dir: PathBuf,
     /// Where it listens.
@@ -94,7 +96,7 @@ impl PeerProcess {
             .stderr(log)
             .spawn()?;
 
-        let mut peer = Self { kind, child, dir, port };
+        let mut peer = Self { kind, child: OwnedProcess(child), dir, port };
         let deadline = run::now() + START_TIMEOUT;
         while !peer.is_ready() {
             if deadline < run::now() || peer.child.try_wait()?.is_some() {
@@ -171,12 +173,7 @@ impl PeerProcess {
     }
 
     fn terminate(&mut self) {
-        if let Ok(pid) = i32::try_from(self.child.id()) {
-            let pid = nix::unistd::Pid::from_raw(pid);
-            // It may have ended already; either way its exit is waited for.
-            let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM);
-        }
-        let _ = self.child.wait();
+        self.child.end_with(Signal::SIGTERM);
     }
 }
 

@@ -1,6 +1,10 @@
-//! Reads the CPU time and the memory of a process from /proc.
+//! Reads the CPU time and the memory of a process from /proc, and ends the processes that a benchmark starts.
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use std::fs;
+use std::ops::{Deref, DerefMut};
+use std::process::Child;
 
 #[doc(hidden)]
 pub use crate::deprecated::names::in_process::*;
@@ -19,6 +23,41 @@ pub struct ProcessMeter {
     pub pss_kib_peak: u64,
     /// Resident set size, the largest ever (the kernel's own mark).
     pub rss_kib_peak: u64,
+}
+
+/// A child process that is killed when this is dropped.
+#[derive(Debug)]
+pub(crate) struct OwnedProcess(pub(crate) Child);
+
+impl OwnedProcess {
+    /// Sends `signal`, and waits for the process to end.
+    pub(crate) fn end_with(&mut self, signal: Signal) {
+        // Once it has been waited for, its pid may be another process's.
+        if let Ok(None) = self.0.try_wait() {
+            let _ = kill(Pid::from_raw(self.0.id().cast_signed()), signal);
+            let _ = self.0.wait();
+        }
+    }
+}
+
+impl Deref for OwnedProcess {
+    type Target = Child;
+
+    fn deref(&self) -> &Child {
+        &self.0
+    }
+}
+
+impl DerefMut for OwnedProcess {
+    fn deref_mut(&mut self) -> &mut Child {
+        &mut self.0
+    }
+}
+
+impl Drop for OwnedProcess {
+    fn drop(&mut self) {
+        self.end_with(Signal::SIGKILL);
+    }
 }
 
 impl ProcessMeter {

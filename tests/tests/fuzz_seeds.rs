@@ -38,40 +38,40 @@ macro_rules! targets {
 }
 
 targets! {
-    block "../../fuzz/fuzz_targets/block.rs",
-    credentials "../../fuzz/fuzz_targets/credentials.rs",
-    log_archive "../../fuzz/fuzz_targets/log_archive.rs",
-    frame "../../fuzz/fuzz_targets/frame.rs",
-    front "../../fuzz/fuzz_targets/front.rs",
-    inputs "../../fuzz/fuzz_targets/inputs.rs",
-    log_client "../../fuzz/fuzz_targets/log_client.rs",
-    log_push "../../fuzz/fuzz_targets/log_push.rs",
-    journal "../../fuzz/fuzz_targets/journal.rs",
-    kernel "../../fuzz/fuzz_targets/kernel.rs",
-    link_token "../../fuzz/fuzz_targets/link_token.rs",
-    log_patterns "../../fuzz/fuzz_targets/log_patterns.rs",
-    log_query "../../fuzz/fuzz_targets/log_query.rs",
-    log_block "../../fuzz/fuzz_targets/log_block.rs",
-    log_files "../../fuzz/fuzz_targets/log_files.rs",
-    log_pipeline "../../fuzz/fuzz_targets/log_pipeline.rs",
-    log_stages "../../fuzz/fuzz_targets/log_stages.rs",
-    logql "../../fuzz/fuzz_targets/logql.rs",
-    message "../../fuzz/fuzz_targets/message.rs",
-    message_template "../../fuzz/fuzz_targets/message_template.rs",
-    line_metrics "../../fuzz/fuzz_targets/line_metrics.rs",
-    metric_push "../../fuzz/fuzz_targets/metric_push.rs",
-    proc "../../fuzz/fuzz_targets/proc.rs",
-    promql "../../fuzz/fuzz_targets/promql.rs",
-    remote_write "../../fuzz/fuzz_targets/remote_write.rs",
-    replay "../../fuzz/fuzz_targets/replay.rs",
-    routing "../../fuzz/fuzz_targets/routing.rs",
-    rule_file "../../fuzz/fuzz_targets/rule_file.rs",
-    encryption "../../fuzz/fuzz_targets/encryption.rs",
-    rule_test "../../fuzz/fuzz_targets/rule_test.rs",
-    bucket "../../fuzz/fuzz_targets/bucket.rs",
-    copy_request "../../fuzz/fuzz_targets/copy_request.rs",
-    scrape "../../fuzz/fuzz_targets/scrape.rs",
-    wal "../../fuzz/fuzz_targets/wal.rs",
+    block "../fuzz/fuzz_targets/block.rs",
+    credentials "../fuzz/fuzz_targets/credentials.rs",
+    log_archive "../fuzz/fuzz_targets/log_archive.rs",
+    frame "../fuzz/fuzz_targets/frame.rs",
+    front "../fuzz/fuzz_targets/front.rs",
+    inputs "../fuzz/fuzz_targets/inputs.rs",
+    log_client "../fuzz/fuzz_targets/log_client.rs",
+    log_push "../fuzz/fuzz_targets/log_push.rs",
+    journal "../fuzz/fuzz_targets/journal.rs",
+    kernel "../fuzz/fuzz_targets/kernel.rs",
+    link_token "../fuzz/fuzz_targets/link_token.rs",
+    log_patterns "../fuzz/fuzz_targets/log_patterns.rs",
+    log_query "../fuzz/fuzz_targets/log_query.rs",
+    log_block "../fuzz/fuzz_targets/log_block.rs",
+    log_files "../fuzz/fuzz_targets/log_files.rs",
+    log_pipeline "../fuzz/fuzz_targets/log_pipeline.rs",
+    log_stages "../fuzz/fuzz_targets/log_stages.rs",
+    logql "../fuzz/fuzz_targets/logql.rs",
+    message "../fuzz/fuzz_targets/message.rs",
+    message_template "../fuzz/fuzz_targets/message_template.rs",
+    line_metrics "../fuzz/fuzz_targets/line_metrics.rs",
+    metric_push "../fuzz/fuzz_targets/metric_push.rs",
+    proc "../fuzz/fuzz_targets/proc.rs",
+    promql "../fuzz/fuzz_targets/promql.rs",
+    remote_write "../fuzz/fuzz_targets/remote_write.rs",
+    replay "../fuzz/fuzz_targets/replay.rs",
+    routing "../fuzz/fuzz_targets/routing.rs",
+    rule_file "../fuzz/fuzz_targets/rule_file.rs",
+    encryption "../fuzz/fuzz_targets/encryption.rs",
+    rule_test "../fuzz/fuzz_targets/rule_test.rs",
+    bucket "../fuzz/fuzz_targets/bucket.rs",
+    copy_request "../fuzz/fuzz_targets/copy_request.rs",
+    scrape "../fuzz/fuzz_targets/scrape.rs",
+    wal "../fuzz/fuzz_targets/wal.rs",
 }
 
 #[test]
@@ -92,13 +92,13 @@ fn every_target_takes_its_seeds_and_what_is_made_of_them() {
 /// Each fuzz target is tried here: one that is added has to be named above.
 #[test]
 fn all_targets_are_named() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fuzz/fuzz_targets");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/fuzz_targets");
     let files = std::fs::read_dir(folder).expect("it is there").count();
     assert_eq!(files, TARGETS.len());
 }
 
 fn seeds(name: &str) -> Vec<Vec<u8>> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fuzz/seeds").join(name);
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/seeds").join(name);
     let Ok(files) = std::fs::read_dir(folder) else { return vec![vec![0; 64]] };
     let mut paths: Vec<_> = files.map(|file| file.expect("readable").path()).collect();
     paths.sort();

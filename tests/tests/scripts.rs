@@ -9,7 +9,7 @@ mod installation {
 
     #[test]
     fn packages() {
-        run("scripts/package-test");
+        run("tests/e2e/package-test");
     }
 }
 
@@ -19,12 +19,12 @@ mod release {
 
     #[test]
     fn small_agent() {
-        run("scripts/small-agent-test");
+        run("tests/e2e/small-agent-test");
     }
 
     #[test]
     fn from_source() {
-        run("scripts/install-test");
+        run("tests/e2e/install-test");
     }
 }
 
@@ -67,6 +67,11 @@ mod browser {
     }
 
     #[test]
+    fn checks() {
+        run("npm --prefix viz/web run test:checks");
+    }
+
+    #[test]
     fn alerts() {
         run("npm --prefix viz/web run test:alerts");
     }
@@ -87,7 +92,16 @@ mod logs {
 
     #[test]
     fn real_senders() {
-        run("npm --prefix tests/senders test");
+        run("npm --prefix tests/e2e/senders test");
+    }
+}
+
+mod checks {
+    use super::run;
+
+    #[test]
+    fn sites() {
+        run("tests/e2e/checks/run");
     }
 }
 
@@ -96,7 +110,7 @@ mod terminal {
 
     #[test]
     fn top() {
-        run("scripts/top-test");
+        run("tests/e2e/top-test");
     }
 }
 
@@ -125,7 +139,7 @@ mod benchmarks {
 
     #[test]
     fn fleet() {
-        run("scripts/perf --quick cluster families agents busy");
+        run("scripts/perf --quick cluster families agents busy dashboards");
     }
 
     #[test]
@@ -158,16 +172,27 @@ mod metrics {
 
     #[test]
     fn prometheus3() {
-        run("npm --prefix tests/prometheus3 test");
+        run("npm --prefix tests/e2e/prometheus3 test");
+    }
+
+    /// Spare raw samples stay only while a quarter of the disk is free, so the brokers get a disk of their own.
+    #[test]
+    fn aged_store() {
+        let dir = strobe_test_support::TestDir::new("aged");
+        run(&format!(
+            "TMPDIR='{}' unshare -Urm sh -ec 'mount -t tmpfs -o size=16g aged \"$TMPDIR\"; \
+             npm --prefix tests/e2e/prometheus3 run test:aged'",
+            dir.display()
+        ));
     }
 
     #[test]
-    fn aged_store() {
-        run("npm --prefix tests/prometheus3 run test:aged");
+    fn small_devices() {
+        run("node --test tests/e2e/small-devices/*.test.mjs");
     }
 
     #[test]
     fn aggregator() {
-        run("node --test --test-concurrency=1 tests/aggregator/*.test.mjs");
+        run("node --test --test-concurrency=1 tests/e2e/aggregator/*.test.mjs");
     }
 }

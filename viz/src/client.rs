@@ -9,7 +9,8 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use tungstenite::Utf8Bytes;
 
-use crate::http_connection::{ConnectionPeer, FrontLimits, HttpConnection};
+use crate::http_connection::{AfterResponse, ConnectionPeer, FrontLimits, HttpConnection};
+use crate::streamed_body::{PIECE_BYTES, StreamedBody};
 use crate::tls::TlsSetup;
 use crate::transport::ClientTransport;
 use crate::web_socket::{BrowserSocket, WebSocketState};
@@ -39,6 +40,8 @@ pub(crate) struct ClientConnection {
     pub(crate) http: HttpConnection,
     pub(crate) protocol: ClientProtocol,
     pub(crate) out: WriteBuffer,
+    /// The rest of the response, which follows `out`.
+    pub(crate) streamed: Option<Box<StreamedBody>>,
     /// Bytes read that the HTTP parser has not taken yet.
     pending: Vec<u8>,
     /// Texts of the WebSocket not handled yet.
@@ -129,6 +132,7 @@ impl ClientConnection {
             http: HttpConnection::with_peer(now_ms, limits, peer),
             protocol: ClientProtocol::Http,
             out: WriteBuffer::default(),
+            streamed: None,
             pending: Vec::new(),
             texts: Vec::new(),
             response_due_ms: None,
@@ -182,14 +186,34 @@ impl ClientConnection {
     }
 
     pub(crate) fn held_bytes(&self) -> HeldBytes {
+        let streamed = self.streamed.as_deref().map_or(0, StreamedBody::ordinary_bytes);
         HeldBytes {
-            buffered: self.unsent() + self.http.claimed(),
+            buffered: self.unsent() + streamed + self.http.claimed(),
             unparsed: self.pending.len() + self.http.unparsed_bytes(),
         }
     }
 
     pub(crate) fn unsent(&self) -> usize {
         self.out.unsent()
+    }
+
+    /// Queues the next piece of a streamed body, if the last has mostly gone. Returns whether it did.
+    pub(crate) fn stream_piece(&mut self, now_ms: u64, limits: &FrontLimits) -> bool {
+        let Some(body) = self.streamed.as_mut().filter(|_| self.out.unsent() < PIECE_BYTES) else {
+            return false;
+        };
+        if body.write_piece(&mut self.out) {
+            self.streamed = None;
+            self.end_response(now_ms, limits);
+        }
+        true
+    }
+
+    /// Goes on to the next request, if there may be one. Call it when all of a response is queued.
+    pub(crate) fn end_response(&mut self, now_ms: u64, limits: &FrontLimits) {
+        if self.http.answered(now_ms, limits) == AfterResponse::Close {
+            self.finish(now_ms);
+        }
     }
 
     /// Stops taking requests, and closes the connection once the buffered bytes are sent.
@@ -326,14 +350,15 @@ impl ClientConnection {
         self.http.end();
 
         let is_http = matches!(self.protocol, ClientProtocol::Http);
-        let owes_response = is_http && (self.response_due_ms.is_some() || 0 < self.unsent());
+        let is_answering = self.response_due_ms.is_some() || self.streamed.is_some();
+        let owes_response = is_http && (is_answering || 0 < self.unsent());
 
         // If a worker still has the request, the connection stays open for its response. If the response is
         // only waiting to be sent, the connection closes after it.
         self.close_state = match self.close_state {
             CloseState::Linger { .. } | CloseState::Over => CloseState::Over,
             CloseState::Open if !owes_response => CloseState::Over,
-            CloseState::Open if self.response_due_ms.is_none() => {
+            CloseState::Open if !is_answering => {
                 CloseState::Finishing { until_ms: self.last_write_ms + LINGER_MS }
             }
             other => other,

@@ -25,6 +25,7 @@ pub mod remote;
 mod routes;
 mod run;
 mod session;
+mod streamed_body;
 mod tls;
 mod traffic;
 mod transport;

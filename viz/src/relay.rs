@@ -6,6 +6,7 @@
 #![deny(clippy::indexing_slicing)]
 
 use crate::http_connection::{HttpMethod, HttpRefusal, HttpRequest};
+use crate::streamed_body::StreamedBody;
 use crate::write_buffer::WriteBuffer;
 
 #[expect(deprecated, reason = "released at this path")]
@@ -20,11 +21,17 @@ pub(crate) struct HttpResponse {
     /// Header lines, each with its CR LF, besides those that every response has.
     headers: String,
     pub(crate) body: Vec<u8>,
+    /// Takes the place of `body`.
+    pub(crate) streamed: Option<Box<StreamedBody>>,
 }
 
 impl HttpResponse {
     pub(crate) fn new(status: u16, body: Vec<u8>) -> Self {
-        Self { status, headers: String::new(), body }
+        Self { status, headers: String::new(), body, streamed: None }
+    }
+
+    pub(crate) fn streaming(body: StreamedBody) -> Self {
+        Self { streamed: Some(Box::new(body)), ..Self::new(200, Vec::new()) }
     }
 
     pub(crate) fn status(&self) -> u16 {
@@ -40,8 +47,22 @@ impl HttpResponse {
         if condition { self.header(name, value) } else { self }
     }
 
-    /// Queues the response for a client that asked with `method`.
-    pub(crate) fn write_to(self, out: &mut WriteBuffer, method: HttpMethod, keep_alive: bool) {
+    /// Queues the response for a client that asked with `method`. Returns a body that is still to be written.
+    pub(crate) fn write_to(
+        self,
+        out: &mut WriteBuffer,
+        method: HttpMethod,
+        keep_alive: bool,
+    ) -> Option<Box<StreamedBody>> {
+        if let Some(mut body) = self.streamed {
+            // HTTP/1.0 has no chunks, and its connections are never kept.
+            body.is_chunked = keep_alive;
+            let framing = if keep_alive { "Transfer-Encoding: chunked\r\n" } else { "" };
+            let head = head(self.status, None, keep_alive);
+            out.append((head + framing + &self.headers + "\r\n").into_bytes());
+            return (method != HttpMethod::Head).then_some(body);
+        }
+
         // These statuses have neither body nor length. A response to HEAD has the length alone.
         let has_body = !matches!(self.status, 100..=199 | 204 | 304);
         let head = head(self.status, has_body.then_some(self.body.len()), keep_alive);
@@ -50,6 +71,7 @@ impl HttpResponse {
         if has_body && method != HttpMethod::Head {
             out.append(self.body);
         }
+        None
     }
 }
 

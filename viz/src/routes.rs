@@ -9,17 +9,18 @@ use serde::Serialize;
 use std::io::{self, Write as _};
 use std::sync::Arc;
 use strobe_broker::api::{LogRequestKind, WRITTEN_HEADERS, is_elasticsearch_path, is_sample_push};
-use strobe_broker::dashboard::GRANT_PATH;
+use strobe_broker::dashboard::{GRANT_PATH, PACKED_PARAM, PACKED_TYPE, PackedAnswer};
 use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer, ResponseHeader};
 use strobe_wire::pki;
 
 use crate::assets::{self, Asset};
-use crate::backend::{BrokerBackend, CallerHandle, get_request};
+use crate::backend::{BrokerBackend, CallerHandle, get_request, unavailable};
 use crate::clock::wall_s;
 use crate::counters::VizCounters;
 use crate::http_connection::{AttemptId, HttpMethod, OWN_PAGE, RequestHead};
 use crate::refusals::RefusedAttempts;
 use crate::relay::HttpResponse;
+use crate::streamed_body::StreamedBody;
 use crate::tls::{SharedTls, TlsSetup};
 use strobe_wire::message::RequestOrigin;
 
@@ -104,9 +105,17 @@ impl Router {
         }
     }
 
-    fn forward(&self, request: ApiRequest, context: &RequestContext) -> HttpResponse {
+    fn forward(&self, mut request: ApiRequest, context: &RequestContext) -> HttpResponse {
+        if matches!(&*request.path, "/api/v1/query" | "/api/v1/query_range") {
+            request.query.extend(["&", PACKED_PARAM, "=1"]);
+        }
+
         let answer = self.backend.api_from(request, &context.origin, &context.caller);
-        with_headers(compress(answer.response, context), &answer.headers)
+        let response = match &*answer.response.content_type {
+            PACKED_TYPE => stream(answer.response.body, context),
+            _ => compress(answer.response, context),
+        };
+        with_headers(response, &answer.headers)
             .header("Cache-Control", "no-store")
             .header("Vary", "Accept-Encoding")
     }
@@ -262,6 +271,16 @@ fn text(status: u16, body: &str) -> HttpResponse {
     HttpResponse::new(status, body.into())
         .header("Content-Type", "text/plain; charset=utf-8")
         .header("Cache-Control", "no-store")
+}
+
+fn stream(packed: Vec<u8>, context: &RequestContext) -> HttpResponse {
+    let Some(answer) = PackedAnswer::open(packed) else {
+        return compress(unavailable(502, "the broker's answer is malformed"), context);
+    };
+    let is_gzipped = accepts_gzip(&context.accept_encoding);
+    HttpResponse::streaming(StreamedBody::new(answer, is_gzipped))
+        .header("Content-Type", "application/json")
+        .header_if(is_gzipped, "Content-Encoding", "gzip")
 }
 
 /// Gzips the body if the client accepts that and it is large enough to gain.

@@ -31,6 +31,9 @@
 pub mod delta;
 mod shared;
 
+mod arithmetic;
+pub(crate) mod batch;
+
 pub use shared::SharedFrame;
 
 use crate::burst;

@@ -41,6 +41,8 @@ pub mod secret_url;
 pub mod server_trust;
 pub mod settings;
 pub mod shard;
+#[doc(hidden)]
+pub mod sync;
 pub mod text_file;
 pub mod utc;
 #[doc(hidden)]

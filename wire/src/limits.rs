@@ -12,6 +12,9 @@ pub const SECTION_COLUMNS_MAX: usize = 400;
 pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
 /// Bytes of an HTTP API response that is sent to a separate viz process.
 pub const API_ANSWER_BYTES_MAX: usize = 256 << 20;
+/// The longest time for which an agent holds its frames back.
+#[doc(hidden)]
+pub const SEND_INTERVAL_MAX_MS: u64 = 60_000;
 /// Labels of one series.
 pub const LABELS_MAX: usize = 64;
 /// Bytes of one label name or metric name.

@@ -3,7 +3,8 @@
 //! ```text
 //! length of what follows, u32 LE | tag u8 | body
 //!                                  1: frame, raw ([`crate::frame`]); 2: control, rkyv [`ControlMessage`];
-//!                                  3: a row, as an item of `frame::delta`; 4: a schema, packed
+//!                                  3: a row, as an item of `frame::delta`; 4: a schema, packed;
+//!                                  5: rows, as a `frame::batch`
 //! ```
 //!
 //! The conversations, each on one bidirectional stream:
@@ -25,7 +26,7 @@
 //! | `Configure`, `Configured`, `Ask`, `Answer` | [`ALPN_AGENT_SECOND`] |
 //! | `Clock` | `strobe-agent/3` |
 //! | tag 3 | `strobe-agent/4` |
-//! | tag 4, and deltas of more sections | [`ALPN_AGENT`] |
+//! | tags 4 and 5, and deltas of more sections | [`ALPN_AGENT`] |
 //! | `Origin`, `Headers` | [`ALPN_VIZ`] |
 
 mod frame_writer;
@@ -35,12 +36,14 @@ pub mod packed_schema;
 
 pub use http::{ClientCertificate, HttpAnswer, RequestOrigin, ResponseHeader};
 
+use crate::frame::batch::BatchDecoder;
 use crate::frame::delta::{DeltaDecoder, DeltaLimits};
 use crate::limits::MESSAGE_BYTES_MAX;
 use crate::schema::Schema;
 use bytes::{Buf, Bytes, BytesMut};
 use rkyv::rancor::Failure;
 use rkyv::{Archive, Deserialize, Serialize};
+use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
 
@@ -457,6 +460,20 @@ pub struct MessageReader {
     deltas: DeltaDecoder,
     /// The frames of one read share an allocation.
     decoded: BytesMut,
+    /// `None` until the stream has had a batch.
+    batches: Option<Box<BatchReader>>,
+}
+
+struct TaggedBody {
+    tag: u8,
+    body: Bytes,
+}
+
+#[derive(Default)]
+struct BatchReader {
+    decoder: BatchDecoder,
+    /// What is left of the last batch.
+    frames: VecDeque<Bytes>,
 }
 
 // The buffered bytes may hold a key or the secret of a token.
@@ -518,7 +535,15 @@ impl MessageReader {
             message_bytes_max,
             deltas: DeltaDecoder::new(DeltaLimits::WIDE_STREAM),
             decoded: BytesMut::new(),
+            batches: None,
         }
+    }
+
+    /// Returns whether the sender collects its frames into batches, and so may be silent for a minute.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_batches(&self) -> bool {
+        self.batches.is_some()
     }
 
     /// Appends bytes received from the stream.
@@ -531,20 +556,34 @@ impl MessageReader {
     /// # Errors
     /// The stream is malformed and cannot be read any further.
     pub fn pull(&mut self) -> Result<Option<IncomingMessage>, MessageError> {
-        Ok(match self.pull_undecoded()? {
-            Some(UndecodedMessage::Frame(frame)) => Some(IncomingMessage::Frame(frame)),
-            Some(UndecodedMessage::Control(body)) => {
-                Some(IncomingMessage::Control(Box::new(decode(&body)?)))
-            }
-            None => None,
-        })
+        let Some(TaggedBody { tag, body }) = self.take_message()? else { return Ok(None) };
+        Ok(Some(match self.open_message(tag, body)? {
+            UndecodedMessage::Frame(frame) => IncomingMessage::Frame(frame),
+            UndecodedMessage::Control(body) => IncomingMessage::Control(Box::new(decode(&body)?)),
+        }))
     }
 
-    /// Like [`Self::pull`], for a caller that may know a control message by its bytes.
+    /// Like [`Self::pull`], for a caller that may know a control message by its bytes. Only this reads batches, which
+    /// keeps their decoder out of the agent.
     ///
     /// # Errors
     /// The stream is malformed and cannot be read any further.
     pub fn pull_undecoded(&mut self) -> Result<Option<UndecodedMessage>, MessageError> {
+        loop {
+            if let Some(frame) = self.batches.as_mut().and_then(|batch| batch.frames.pop_front()) {
+                return Ok(Some(UndecodedMessage::Frame(frame)));
+            }
+            let Some(TaggedBody { tag, body }) = self.take_message()? else { return Ok(None) };
+
+            if tag != TAG_BATCH {
+                return self.open_message(tag, body).map(Some);
+            }
+            let BatchReader { decoder, frames } = &mut **self.batches.get_or_insert_default();
+            *frames = decoder.decode(&body, &mut self.deltas).ok_or(MessageError::Body)?;
+        }
+    }
+
+    fn take_message(&mut self) -> Result<Option<TaggedBody>, MessageError> {
         let Some(head) = self.buffer.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
         let length = u32::from_le_bytes([head[0], head[1], head[2], head[3]]) as usize;
         let tag = head[4];
@@ -568,14 +607,18 @@ impl MessageReader {
             self.buffer = BytesMut::new();
         }
 
+        Ok(Some(TaggedBody { tag, body }))
+    }
+
+    fn open_message(&mut self, tag: u8, body: Bytes) -> Result<UndecodedMessage, MessageError> {
         match tag {
-            TAG_FRAME => Ok(Some(UndecodedMessage::Frame(body))),
-            TAG_CONTROL => Ok(Some(UndecodedMessage::Control(body))),
-            TAG_DELTA => self.expand(&body).map(|frame| Some(UndecodedMessage::Frame(frame))),
+            TAG_FRAME => Ok(UndecodedMessage::Frame(body)),
+            TAG_CONTROL => Ok(UndecodedMessage::Control(body)),
+            TAG_DELTA => self.expand(&body).map(UndecodedMessage::Frame),
             TAG_PACKED_SCHEMA => {
                 let schema = packed_schema::unpack_body(&body, self.message_bytes_max);
                 let message = encode(&ControlMessage::Schema(schema.ok_or(MessageError::Body)?));
-                Ok(Some(UndecodedMessage::Control(message.slice(PREFIX_BYTES..))))
+                Ok(UndecodedMessage::Control(message.slice(PREFIX_BYTES..)))
             }
             other => Err(MessageError::Tag(other)),
         }
@@ -612,6 +655,7 @@ const TAG_FRAME: u8 = 1;
 const TAG_CONTROL: u8 = 2;
 const TAG_DELTA: u8 = 3;
 const TAG_PACKED_SCHEMA: u8 = 4;
+const TAG_BATCH: u8 = 5;
 
 #[cfg(test)]
 mod tests {

@@ -17,13 +17,16 @@ use rustls::{
     SignatureScheme,
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 /// Checks the certificates of servers, for rustls or after a handshake.
 #[derive(Debug)]
 pub struct ServerTrust {
     /// `None` accepts every server.
     roots: Option<Vec<CertificateDer<'static>>>,
+    /// `roots`, parsed at the first handshake that needs them.
+    anchors: OnceLock<RootCertStore>,
     provider: Arc<CryptoProvider>,
 }
 
@@ -38,7 +41,8 @@ impl ServerTrust {
     #[must_use]
     #[expect(deprecated, reason = "the other provider, aws-lc-rs, needs CMake to build")]
     pub fn accepting_all() -> Self {
-        Self { roots: None, provider: Arc::new(rustls::crypto::ring::default_provider()) }
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        Self { roots: None, anchors: OnceLock::new(), provider }
     }
 
     /// Begins the configuration of a client for TLS 1.2 and 1.3 that uses this verifier.
@@ -68,12 +72,15 @@ impl ServerTrust {
         if roots.iter().any(|root| root.as_ref() == certificate.as_ref()) {
             check_validity_and_purpose(certificate, now)?;
         } else {
-            let mut store = RootCertStore::empty();
-            store.add_parsable_certificates(roots.iter().cloned());
+            let store = self.anchors.get_or_init(|| {
+                let mut store = RootCertStore::empty();
+                store.add_parsable_certificates(roots.iter().cloned());
+                store
+            });
             let algorithms = self.provider.signature_verification_algorithms.all;
             verify_server_cert_signed_by_trust_anchor(
                 &parsed,
-                &store,
+                store,
                 intermediates,
                 now,
                 algorithms,
@@ -137,8 +144,11 @@ fn check_validity_and_purpose(
     if now_s < parsed.validity().not_before.timestamp() {
         return Err(CertificateError::NotValidYet);
     }
-    if now_s > parsed.validity().not_after.timestamp() {
-        return Err(CertificateError::Expired);
+    let end_s = parsed.validity().not_after.timestamp();
+    if now_s > end_s {
+        let end = Duration::from_secs(u64::try_from(end_s).unwrap_or(0));
+        let not_after = UnixTime::since_unix_epoch(end);
+        return Err(CertificateError::ExpiredContext { time: now, not_after });
     }
 
     // A certificate that lists no purposes is good for all.

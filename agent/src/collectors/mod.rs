@@ -50,6 +50,7 @@ mod loadavg;
 mod mdadm;
 mod meminfo;
 mod meminfo_numa;
+mod mmc;
 mod mountstats;
 mod netclass;
 pub(crate) mod netdev;
@@ -165,6 +166,7 @@ pub const CATALOG: &[Collector] = &[
     cpu_vulnerabilities::COLLECTOR,
     ksmd::COLLECTOR,
     container::COLLECTOR,
+    mmc::COLLECTOR,
 ];
 
 /// Returns the catalog sorted by [`Collector::read_order`].

@@ -48,23 +48,28 @@ fn read_values() -> Option<[Option<u64>; METRICS.len()]> {
 
     Some([
         signed_bits(i64::from(state != libc::TIME_ERROR)),
-        to_ns(time.offset).map(i64::cast_unsigned),
-        Some((1.0 + ratio(time.freq)).to_bits()),
-        signed_bits(time.maxerror),
-        signed_bits(time.esterror),
+        to_ns(widen(time.offset)).map(i64::cast_unsigned),
+        Some((1.0 + ratio(widen(time.freq))).to_bits()),
+        signed_bits(widen(time.maxerror)),
+        signed_bits(widen(time.esterror)),
         signed_bits(i64::from(time.status)),
-        signed_bits(time.constant),
-        signed_bits(time.tick),
-        Some(ratio(time.ppsfreq).to_bits()),
-        to_ns(time.jitter).map(i64::cast_unsigned),
+        signed_bits(widen(time.constant)),
+        signed_bits(widen(time.tick)),
+        Some(ratio(widen(time.ppsfreq)).to_bits()),
+        to_ns(widen(time.jitter)).map(i64::cast_unsigned),
         signed_bits(i64::from(time.shift)),
-        Some(ratio(time.stabil).to_bits()),
-        signed_bits(time.jitcnt),
-        signed_bits(time.calcnt),
-        signed_bits(time.errcnt),
-        signed_bits(time.stbcnt),
+        Some(ratio(widen(time.stabil)).to_bits()),
+        signed_bits(widen(time.jitcnt)),
+        signed_bits(widen(time.calcnt)),
+        signed_bits(widen(time.errcnt)),
+        signed_bits(widen(time.stbcnt)),
         signed_bits(i64::from(time.tai)),
     ])
+}
+
+/// The kernel's fields are C's `long`, which has 32 bits on a 32-bit processor.
+fn widen(long: impl Into<i64>) -> i64 {
+    long.into()
 }
 
 fn columns() -> Vec<Column> {

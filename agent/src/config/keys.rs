@@ -11,6 +11,13 @@ pub(super) const HOST_KEYS: &[SettingKey] = &[
         help: "Sampling interval, 100ms to 5m.",
     },
     SettingKey {
+        name: "agent.send_interval",
+        flag: "send-interval",
+        env: "STROBE_SEND_INTERVAL",
+        default: "0s",
+        help: "For metered links: collect samples for this long, 1s to 1m, and send them compressed. 0s sends at once.",
+    },
+    SettingKey {
         name: "agent.filesystem_interval",
         flag: "filesystem-interval",
         env: "STROBE_FILESYSTEM_INTERVAL",

@@ -4,6 +4,7 @@ use super::DoctorFinding;
 use crate::config::AgentConfig;
 use crate::logs::config::LogsConfig;
 use crate::logs::files::access::{check_access, check_journal_access, check_state};
+use crate::logs::kmsg::{self, config::KmsgConfig};
 use crate::logs::pipelines::config::open_files;
 use strobe_log_pipeline::deploy::parse_pipeline_file;
 use strobe_wire::text_file::WatchedText;
@@ -19,9 +20,19 @@ pub(super) fn check(config: &AgentConfig) -> Vec<DoctorFinding> {
     if let Some(journal) = &logs.journal {
         findings.extend(check_journal_access(&journal.directories));
     }
+    findings.extend(logs.kmsg.as_ref().map(check_kmsg));
     findings.extend(check_state(&config.dir));
     findings.extend(open_files(&config.settings).iter().map(check_pipelines));
     findings
+}
+
+fn check_kmsg(config: &KmsgConfig) -> DoctorFinding {
+    let finding = |found: &str| DoctorFinding::new("logs", "kmsg", found);
+    match kmsg::open(config) {
+        _ if config.is_in_journal() => finding("not read, because the journal has its messages"),
+        Ok(_) => finding("readable"),
+        Err(why) => finding("not readable").bad(why.to_string()),
+    }
 }
 
 fn check_pipelines(file: &WatchedText) -> DoctorFinding {

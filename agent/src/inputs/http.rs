@@ -223,7 +223,8 @@ impl HttpMessage {
         // Chunk extensions follow a `;` and are ignored.
         let digits = line.split(|byte| *byte == b';').next().unwrap_or(&[]).trim_ascii();
         let digits = std::str::from_utf8(digits).map_err(|_| HttpError::MalformedChunk)?;
-        let size = usize::from_str_radix(digits, 16).map_err(|_| HttpError::MalformedChunk)?;
+        let size = u64::from_str_radix(digits, 16).map_err(|_| HttpError::MalformedChunk)?;
+        let size = usize::try_from(size).map_err(|_| HttpError::BodyTooLarge)?;
         self.state = if size == 0 { HttpParseState::Trailer } else { HttpParseState::Chunk(size) };
         Ok(rest)
     }

@@ -13,8 +13,9 @@
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
+use strobe_wire::sync::lock;
 
 /// How full a file system is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -297,11 +298,6 @@ pub(crate) fn statfs_space(path: &Path) -> Result<FilesystemSpace, i32> {
         files: found.files(),
         files_free: found.files_free(),
     })
-}
-
-fn lock(state: &Mutex<StatfsQueue>) -> MutexGuard<'_, StatfsQueue> {
-    // A worker does nothing under the lock that can panic half-way.
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 const THREADS_MAX: usize = 4;

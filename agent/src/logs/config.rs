@@ -7,6 +7,7 @@ mod sources;
 pub(crate) use sources::{FileSourceConfig, FilesConfig, StartPosition};
 
 use super::journal::config::{self as journal, JournalConfig};
+use super::kmsg::config::{KMSG_KEY, KmsgConfig};
 use super::pipelines::config::PIPELINES_KEY;
 use super::socket::config::{self as socket, LogSocketConfig};
 use super::syslog::config::{self as syslog, SyslogConfig};
@@ -18,6 +19,7 @@ use strobe_wire::settings::{SettingKey, Settings, SettingsError};
 pub(crate) struct LogsConfig {
     pub(crate) files: FilesConfig,
     pub(crate) journal: Option<JournalConfig>,
+    pub(crate) kmsg: Option<KmsgConfig>,
     pub(crate) syslog: Option<SyslogConfig>,
     pub(crate) socket: Option<LogSocketConfig>,
 }
@@ -39,6 +41,7 @@ impl LogsConfig {
         Ok(Self {
             files: FilesConfig::new(settings)?,
             journal: JournalConfig::new(settings)?,
+            kmsg: KmsgConfig::new(settings)?,
             syslog: SyslogConfig::new(settings, settings.text(sources::ZONE_KEY.name))?,
             socket: LogSocketConfig::new(settings)?,
         })
@@ -48,6 +51,7 @@ impl LogsConfig {
     pub(crate) fn is_empty(&self) -> bool {
         self.files.is_empty()
             && self.journal.is_none()
+            && self.kmsg.is_none()
             && self.syslog.is_none()
             && self.socket.is_none()
     }
@@ -63,6 +67,7 @@ pub(crate) const LOG_KEYS: &[SettingKey] = &[
     journal::JOURNAL_KEY,
     journal::DIRECTORIES_KEY,
     journal::FROM_KEY,
+    KMSG_KEY,
     syslog::SYSLOG_KEY,
     syslog::CERTIFICATE_KEY,
     syslog::PRIVATE_KEY_KEY,

@@ -24,6 +24,7 @@ pub(super) enum LogInputKind {
     Journal,
     Syslog,
     Socket,
+    Kmsg,
 }
 
 /// Emits the `strobe_log_…` series.
@@ -64,7 +65,8 @@ impl LogReport {
 }
 
 impl LogInputKind {
-    pub(super) const ALL: [Self; 4] = [Self::Files, Self::Journal, Self::Syslog, Self::Socket];
+    pub(super) const ALL: [Self; 5] =
+        [Self::Files, Self::Journal, Self::Syslog, Self::Socket, Self::Kmsg];
 
     pub(super) fn name(self) -> &'static str {
         match self {
@@ -72,6 +74,7 @@ impl LogInputKind {
             Self::Journal => "journal",
             Self::Syslog => "syslog",
             Self::Socket => "socket",
+            Self::Kmsg => "kmsg",
         }
     }
 }

@@ -18,6 +18,7 @@ mod gap;
 mod queue;
 
 mod journal;
+pub(crate) mod kmsg;
 mod records;
 mod socket;
 mod syslog;

@@ -7,7 +7,7 @@ use crate::clock;
 use mio::{Events, Poll, Token, Waker};
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
-use std::process::{Child, Command};
+use std::process::Command;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -40,9 +40,6 @@ pub(super) struct RunningInput {
     thread: Option<JoinHandle<()>>,
     _poll: Poll,
 }
-
-/// A program that is killed at the end of the test.
-pub(super) struct TestProcess(pub(super) Child);
 
 impl RecordSink {
     pub(super) fn store(&mut self, batch: &LogBatch) {
@@ -138,13 +135,6 @@ impl Drop for RunningInput {
         self.queue.close();
         let result = self.thread.take().map(JoinHandle::join);
         assert!(std::thread::panicking() || result.is_some_and(|result| result.is_ok()));
-    }
-}
-
-impl Drop for TestProcess {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }
 

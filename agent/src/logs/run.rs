@@ -279,6 +279,9 @@ fn start_input(
         (LogInputKind::Socket, LogsConfig { socket: Some(socket), .. }) => {
             super::socket::start(socket, context()?).map(Some)
         }
+        (LogInputKind::Kmsg, LogsConfig { kmsg: Some(kmsg), .. }) if !kmsg.is_in_journal() => {
+            super::kmsg::start(kmsg, context()?).map(Some)
+        }
         _ => Ok(None),
     }
 }

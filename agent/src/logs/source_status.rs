@@ -1,9 +1,10 @@
 //! The state of a source, and how it gets from an input's thread to whoever asks.
 
 use std::fmt::Display;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 use strobe_wire::foreign;
+pub(super) use strobe_wire::sync::lock;
 
 /// One source. Positions and lags are in bytes for a file, and in entries otherwise.
 #[derive(Debug)]
@@ -75,10 +76,6 @@ impl SourceBoard {
             self.answered.wait_timeout_while(state, PATIENCE, |state| state.answer.is_none());
         waited.unwrap_or_else(PoisonError::into_inner).0.answer.take()
     }
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// How long an input has to answer.

@@ -71,6 +71,11 @@ impl SourceListener {
                 .as_ref()
                 .map(|it| Vec::from_iter(it.addresses.iter().map(ToString::to_string)).join(",")),
             config.socket.as_ref().map(|socket| socket.path.display().to_string()),
+            config
+                .kmsg
+                .as_ref()
+                .filter(|kmsg| !kmsg.is_in_journal())
+                .map(|kmsg| kmsg.path().display().to_string()),
         ];
         let inputs = LogInputKind::ALL
             .into_iter()
@@ -111,7 +116,7 @@ impl SourceReporter {
                     .board
                     .ask(|| self.queue.wake_inputs())
                     .unwrap_or_else(|| vec![whole("not responding")]),
-                LogInputKind::Syslog | LogInputKind::Socket => {
+                LogInputKind::Syslog | LogInputKind::Socket | LogInputKind::Kmsg => {
                     let entries = counters.entries.value();
                     vec![SourceStatus {
                         position: Some(entries),

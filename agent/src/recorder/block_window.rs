@@ -4,10 +4,11 @@ use super::second_stats::SecondStats;
 use super::trigger::BurstReason;
 use crate::sampler::TickTime;
 use crate::schemas::SchemaTableState;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use strobe_wire::burst::{BURST_BYTES_MAX, BurstPacker};
 use strobe_wire::ids::SchemaId;
 use strobe_wire::schema::{ColumnKind, Schema};
+pub(super) use strobe_wire::sync::lock;
 
 /// What the recorder's thread and the sampler's share: the blocks, the burst in progress and the
 /// statistics.
@@ -259,11 +260,6 @@ impl BlockWindow {
     fn index_of(&self, number: u64) -> usize {
         usize::try_from(number % self.count()).unwrap_or(0)
     }
-}
-
-pub(super) fn lock(window: &Mutex<BlockWindow>) -> MutexGuard<'_, BlockWindow> {
-    // Nothing under the lock leaves the window half-changed.
-    window.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// How long a burst continues after its trigger.

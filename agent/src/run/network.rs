@@ -23,7 +23,7 @@ use crate::remote_config::{ConfigAction, RemoteConfig};
 use crate::ring::RingReader;
 use crate::sampler::TickTime;
 use crate::schemas::SchemaTableState;
-use crate::spool::{Spool, SpoolConfig, SpoolCounters};
+use crate::spool::{ClockReading, Spool, SpoolConfig, SpoolCounters};
 use crate::state::{StateDirectory, StateError};
 use crate::uplink::{BrokerQuestion, RenewedCertificate, Uplink, UplinkConfig, UplinkStatus};
 use mio::{Interest, Registry, Waker};
@@ -59,6 +59,7 @@ pub(super) struct NetworkDriver {
     pub(super) blocked: bool,
     questions: QuestionWorkers,
     addresses: AddressTurns,
+    kernel_boot: Option<u128>,
 }
 
 /// What a [`NetworkDriver`] is given.
@@ -120,6 +121,7 @@ impl NetworkDriver {
         let (spool, deferred_event, blocked) = (None, None, false);
         let addresses = AddressTurns::default();
         Ok(Self {
+            kernel_boot: clock::kernel_boot(&parts.config.procfs),
             parts,
             uplink,
             registry,
@@ -186,6 +188,7 @@ impl NetworkDriver {
     ) -> Result<Option<NetworkTask>, AgentError> {
         // This comes first because the sampler fills the ring during enrolment too.
         self.spill(now, task);
+        self.note_clocks();
         let NetworkTask::Send(uplink) = task else { return self.enrol(now, task) };
 
         // An event that the sampler's thread has deferred is older than those still in the link.
@@ -218,6 +221,7 @@ impl NetworkDriver {
             && would_enrolling_help(why, &token, self.parts.identity.as_ref())
         {
             log::warn!("enrolling again with the token: {}", uplink.status().last_error);
+            self.spool.iter_mut().for_each(|spool| uplink.spool_held(spool));
             return Ok(Some(enrolment_task(token, now)));
         }
 
@@ -292,10 +296,20 @@ impl NetworkDriver {
     }
 
     /// Saves all unacknowledged frames for the next run. Called when the agent stops.
-    pub(super) fn spool_remaining(&mut self, now: Instant) {
+    pub(super) fn spool_remaining(&mut self, now: Instant, task: &mut NetworkTask) {
         if let Some(spool) = &mut self.spool {
+            if let NetworkTask::Send(uplink) = task {
+                uplink.spool_held(spool);
+            }
             spool.keep(&mut self.parts.ring, &self.parts.table, u64::MAX);
             spool.close(now);
+        }
+        self.note_clocks();
+    }
+
+    fn note_clocks(&mut self) {
+        if let (Some(spool), Some(kernel_boot)) = (&mut self.spool, self.kernel_boot) {
+            spool.note_clocks(ClockReading::now(kernel_boot));
         }
     }
 
@@ -377,6 +391,9 @@ impl NetworkDriver {
     fn sending_task(&self, now: Instant) -> NetworkTask {
         let mut uplink = Uplink::new(self.uplink.clone(), now);
         uplink.set_config_status(self.parts.remote_config.standing());
+        uplink.set_send_interval(
+            self.parts.config.send_interval().filter(|_| self.parts.spool.is_some()),
+        );
         #[cfg(feature = "logs")]
         if self.parts.logs.as_ref().is_some_and(|logs| logs.pipelines().runs_fleet()) {
             uplink.request_pipelines();

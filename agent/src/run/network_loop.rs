@@ -30,11 +30,12 @@ use std::io;
 use std::os::fd::{AsFd, AsRawFd};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{Acquire, Release};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use strobe_wire::link::{LinkEvent, ReceiveTime, SocketProgress};
 use strobe_wire::message::AGENT_STOPS;
+use strobe_wire::sync::lock;
 
 /// The network thread's loop. Create it, give the sampler its handle, attach the sampler's thread, then run
 /// it.
@@ -242,6 +243,9 @@ impl NetworkTurns {
         if ready.stop && self.drain_until.is_none() {
             stop.stop();
             self.drain_until = Some(now + DRAIN);
+            if let NetworkTask::Send(uplink) = &mut self.task {
+                uplink.stop_holding();
+            }
             #[cfg(feature = "logs")]
             if let Some(logs) = &self.network.parts.logs {
                 logs.begin_stop();
@@ -267,13 +271,13 @@ impl NetworkTurns {
         let idle = self.network.publish_status(&self.task);
         if ended && self.drain_until.is_none() {
             // The sampler ended without a stop. Joining its thread yields the error.
-            self.network.spool_remaining(now);
+            self.network.spool_remaining(now, &mut self.task);
             return Ok(LoopStep::Done);
         }
 
         // Draining is over at its deadline, or once the sampler has ended and no acknowledgement is due.
         if self.drain_until.is_some_and(|at| at <= now || (idle && ended)) {
-            self.network.spool_remaining(now);
+            self.network.spool_remaining(now, &mut self.task);
             self.network.link.close_all(now, AGENT_STOPS);
             self.network.socket.transmit(now, &mut self.network.link);
             return Ok(LoopStep::Done);
@@ -433,11 +437,6 @@ impl NetworkTurns {
     fn interval(&self) -> Duration {
         Duration::from_millis(self.network.parts.hello.interval_ms)
     }
-}
-
-fn lock(turns: &Mutex<NetworkTurns>) -> MutexGuard<'_, NetworkTurns> {
-    // A panic on the other thread ends the agent, but this one can still close the connection.
-    turns.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 const STOP: mio::Token = mio::Token(1);

@@ -15,6 +15,7 @@ use crate::collectors::common::{AttributeReader, FileRoots};
 use crate::kernel::open_file::ReadBuffer;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use strobe_wire::sync::lock;
 
 /// The sampler's handle to the thread. Call [`Self::request`], poll [`Self::status`], then
 /// [`Self::take`].
@@ -177,11 +178,6 @@ fn run_worker(shared: &WorkerShared, roots: &FileRoots, clock: fn() -> u64) {
         signal.done = true;
         shared.done.notify_all();
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A panic in a reading is a bug, and at worst leaves the previous reading's values.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The same as for statfs(2) on a mount.

@@ -26,6 +26,7 @@
 //! oldest file is removed. In memory the oldest frame is dropped. Each gap is counted ([`SpoolCounters`])
 //! and reported by a loss frame, which is sent in its place and has its last sequence number.
 
+mod clocks;
 mod config;
 mod counters;
 mod disk;
@@ -35,6 +36,7 @@ mod record;
 mod repair;
 mod thinning;
 
+pub(crate) use clocks::ClockReading;
 pub use config::SpoolConfig;
 pub use counters::{SpoolCounters, SpoolSection, SpoolStats};
 pub use item::{SpoolMark, SpooledItem};
@@ -42,6 +44,7 @@ pub use item::{SpoolMark, SpooledItem};
 use crate::ring::RingReader;
 use crate::schemas::SchemaTableState;
 use bytes::Bytes;
+use clocks::RunClocks;
 use disk::SpoolFiles;
 use item::{SpoolLocation, schema_of};
 use lost::{LossQueue, LostFrames};
@@ -77,6 +80,7 @@ pub struct Spool {
     /// The agent is stopping, so whatever stays in memory will be lost.
     is_closing: bool,
     complaint: Option<String>,
+    clocks: RunClocks,
     counters: Arc<SpoolCounters>,
 }
 
@@ -112,6 +116,7 @@ impl Spool {
         counters: Arc<SpoolCounters>,
     ) -> Self {
         let mut spool = Self {
+            clocks: RunClocks::load(&config.dir),
             config,
             host,
             boot,
@@ -155,6 +160,11 @@ impl Spool {
         self.boot_range.map(|(first, last)| first..=last)
     }
 
+    /// Notes how the host's clocks stand. Call it before [`Self::next`], and after frames may have gone to the disk.
+    pub(crate) fn note_clocks(&mut self, reading: ClockReading) {
+        self.clocks.note(self.boot, reading, self.disk.is_some());
+    }
+
     /// Takes the pending warning, for the caller to log.
     pub fn take_warning(&mut self) -> Option<String> {
         self.complaint.take()
@@ -187,6 +197,11 @@ impl Spool {
 
     /// Adds a frame to memory, from where [`Self::flush`] writes it. Frames must come in order.
     pub fn put(&mut self, frame: &[u8], table: &SchemaTableState) {
+        self.put_with(frame, &|id| table.message(id));
+    }
+
+    /// Like [`Self::put`], with another source of schemas.
+    pub(crate) fn put_with(&mut self, frame: &[u8], schema: &dyn Fn(SchemaId) -> Option<Bytes>) {
         let Ok(header) = frame::open(frame).map(|frame| frame.header) else {
             // Frames from the ring always open. One that does not could not be sent either.
             return;
@@ -195,7 +210,7 @@ impl Spool {
         // Copy the schema now: the table may evict it once the frame has left the ring.
         if let Some(id) = schema_of(&header)
             && !self.schemas.contains_key(&id)
-            && let Some(message) = table.message(id)
+            && let Some(message) = schema(id)
         {
             if SCHEMAS_MAX <= self.schemas.len() {
                 let memory = &self.memory;
@@ -271,7 +286,13 @@ impl Spool {
         }
 
         if let Some(disk) = &mut self.disk {
-            if let Some(found) = disk.next(self.host) {
+            if let Some(mut found) = disk.next(self.host) {
+                if let SpooledItem::Frame { bytes, mark, .. } = &mut found
+                    && mark.boot != self.boot
+                    && let Some(corrected) = self.clocks.correct(bytes)
+                {
+                    *bytes = corrected;
+                }
                 return Some(found);
             }
             if disk.is_done() {

@@ -29,6 +29,9 @@ impl Uplink {
         loop {
             // Frames wait for `Welcome`, which says which of them the broker already has.
             match self.state {
+                UplinkState::Streaming { .. } if self.batches.is_active() => {
+                    self.fill_batch(now, ring, table);
+                }
                 UplinkState::Streaming { .. } => self.fill(now, ring, table),
                 _ => ring.settle(),
             }
@@ -51,12 +54,13 @@ impl Uplink {
         // Acknowledgements are cumulative, so one release covers all of them.
         let mut through = None;
         while let Some(sent) = self.unacknowledged.front().filter(|sent| sent.seq <= seq) {
-            through = Some(sent.ticket);
+            through = sent.ticket;
             self.unacknowledged.pop_front();
         }
         if let Some(ticket) = through {
             ring.release(ticket);
         }
+        self.batches.acknowledge(seq);
         self.status.acknowledged_seq = self.status.acknowledged_seq.max(seq);
     }
 
@@ -66,7 +70,8 @@ impl Uplink {
         let mut chunk = Vec::new();
         while self.chunks.is_empty() && chunk.len() < CHUNK_BYTES {
             let Some(slot) = ring.next() else { break };
-            let (ticket, header) = (slot.ticket(), frame::open(&slot).map(|frame| frame.header));
+            let ticket = Some(slot.ticket());
+            let header = frame::open(&slot).map(|frame| frame.header);
             let Ok(header) = header else {
                 self.status.unsendable += 1;
 
@@ -76,13 +81,7 @@ impl Uplink {
             };
 
             let bytes = slot.bytes();
-            if self.unacknowledged.is_empty()
-                && let UplinkState::Streaming { progress, .. } = &mut self.state
-            {
-                // The wait for an acknowledgement begins with something to acknowledge.
-                *progress = now;
-            }
-            self.unacknowledged.push_back(UnackedFrame { seq: header.seq.0, ticket, at: now });
+            self.await_acknowledgement(UnackedFrame { seq: header.seq.0, ticket, at: now });
 
             // The broker stored this frame, but its acknowledgement was lost with the last connection.
             if header.seq.0 <= self.stored_seq {

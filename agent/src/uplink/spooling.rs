@@ -21,6 +21,7 @@ impl Uplink {
     ) {
         match self.conn().filter(|_| !matches!(self.state, UplinkState::Connecting { .. })) {
             None => {
+                self.spool_held(spool);
                 spool.spill(now, ring, table);
                 // A connection that is being made is about to send its greeting, which needs the new range.
                 self.note_spooled(spool);

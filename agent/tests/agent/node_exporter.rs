@@ -6,19 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
+use strobe_test_support::Process;
 
 /// A series with its labels sorted and empty ones left out, and its value.
 type Series = BTreeMap<String, f64>;
-
-struct Ended(Child);
-
-impl Drop for Ended {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 /// Upstream's defaults where Debian's build has others, and only our collectors.
 const FLAGS: &[&str] = &[
@@ -97,7 +89,8 @@ const MOVING: &[&str] = &[
     "node_nf_conntrack_entries",
 ];
 /// Our default collectors whose names node_exporter lacks: most are parts of its own, split off for their cost.
-const OUR_PARTS: [&str; 7] = [
+const OUR_PARTS: [&str; 8] = [
+    "mmc",
     "clocksource",
     "cpu_isolated",
     "device_mapper",
@@ -409,21 +402,18 @@ fn ours(args: &[String]) -> String {
     String::from_utf8(out.stdout).unwrap()
 }
 
-fn start(flags: &[String]) -> (Ended, String) {
+fn start(flags: &[String]) -> (Process, String) {
     for _ in 0..5 {
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let address = format!("127.0.0.1:{port}");
-        let started = Command::new("prometheus-node-exporter")
-            .args(flags)
-            .arg(format!("--web.listen-address={address}"))
-            .stdout(Stdio::null())
-            .stderr(Stdio::piped())
-            .spawn();
-        let Ok(child) = started else {
-            panic!("prometheus-node-exporter is not on PATH: install it (`make test` does)");
-        };
-        let mut running = Ended(child);
-        let mut lines = BufReader::new(running.0.stderr.take().unwrap()).lines();
+        let mut running = Process::spawn(
+            Command::new("prometheus-node-exporter")
+                .args(flags)
+                .arg(format!("--web.listen-address={address}"))
+                .stdout(Stdio::null())
+                .stderr(Stdio::piped()),
+        );
+        let mut lines = BufReader::new(running.take_stderr()).lines();
         if lines.any(|line| line.unwrap_or_default().contains("TLS is disabled")) {
             // Someone has to read what it says further, or it may block.
             std::thread::spawn(move || lines.count());
@@ -481,11 +471,9 @@ fn metrics_are_served_and_hostile_peers_are_closed() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         listener.local_addr().unwrap().to_string()
     };
-    let child = Command::new(env!("CARGO_BIN_EXE_strobe-agent"))
-        .args(["--listen", &address])
-        .spawn()
-        .unwrap();
-    let _running = Ended(child);
+    let _running = Process::spawn(
+        Command::new(env!("CARGO_BIN_EXE_strobe-agent")).args(["--listen", &address]),
+    );
     while TcpStream::connect(&address).is_err() {
         std::thread::yield_now();
     }

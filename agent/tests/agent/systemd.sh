@@ -1,6 +1,6 @@
 #!/bin/sh
 # A real systemd on a real bus, beside node_exporter and the agent: `systemd.sh DIR AGENT PORT`, in mount, network,
-# process and control group namespaces of its own (tests/systemd.rs). Leaves DIR/theirs and DIR/ours.
+# process and control group namespaces of its own (see systemd.rs). Leaves DIR/theirs and DIR/ours.
 # A user's manager has the same interface as the system's, and starts where the system's would not.
 set -eu
 dir=$1 agent=$2 port=$3

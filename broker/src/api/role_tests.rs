@@ -28,7 +28,7 @@ const RIGHTS: &[[&str; 2]] = &[
          /api/v2/status /api/v2/receivers GET:/api/v2/alerts /api/v2/alerts/groups
          GET:/api/v2/silences GET:/api/v2/silence/{id} /metrics
          alerts alerts/summary alerts/history GET:silences channels channels/log oncall openapi.json
-         live/grant hosts cluster history bursts rules rules/file rules/compile rules/rehearse",
+         live/grant hosts checks cluster history bursts rules rules/file rules/compile rules/rehearse",
     ],
     [
         "open viewer operator administrator",
@@ -72,6 +72,7 @@ const RIGHTS: &[[&str; 2]] = &[
     ],
     ["viewer writer operator administrator", "password sessions sessions/end"],
     ["operator administrator", "hosts/add hosts/remove hosts/retire hosts/find revoke ask"],
+    ["operator administrator", "checks/add checks/remove"],
     [
         "administrator",
         "users users/add users/set users/remove keys keys/create keys/revoke tokens tokens/revoke
@@ -162,4 +163,5 @@ fn over_http_no_link_changes_anything_and_nobody_sets_a_script() {
     let add = "POST hosts/add?host=a&address=127.0.0.1";
     assert_eq!(broker.status(&key, &format!("{add}&check=script:a")), 403);
     assert_eq!(broker.status(&key, add), 200);
+    assert_eq!(broker.status(&key, "POST checks/add?host=a&check=script:a"), 403);
 }

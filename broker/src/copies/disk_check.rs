@@ -15,8 +15,8 @@ use crate::system::soundness::BrokerFault;
 use std::collections::BTreeSet;
 use std::fs;
 use std::time::{Duration, Instant};
-use strobe_archive::RunHistory;
 use strobe_cluster::kinds::copies::{CopyStage, DataCopy, LostRange};
+use strobe_copies::RunHistory;
 
 /// Tell it of each comparison with a copy, and call [`Self::settle`] regularly.
 pub(super) struct DiskCheck<'a> {

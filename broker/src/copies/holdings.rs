@@ -8,9 +8,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use strobe_archive::{CopyRequest, HeldCopy};
 use strobe_cluster::kinds::copies::CopyTable;
 use strobe_cluster::kinds::members::MemberStage;
+use strobe_copies::{CopyRequest, HeldCopy};
 
 #[derive(Debug)]
 pub(super) struct CopyHoldings {

@@ -7,8 +7,8 @@ use crate::system::threads::lock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Instant;
-use strobe_archive::MirrorSession;
 use strobe_cluster::kinds::copies::DataCopy;
+use strobe_copies::MirrorSession;
 
 #[derive(Debug)]
 pub(super) struct CopyLink {

@@ -1,4 +1,4 @@
-//! Keeps a copy of this broker's data on a partner, and holds the copies of others. [`strobe_archive`] moves the bytes.
+//! Keeps a copy of this broker's data on a partner, and holds the copies of others. [`strobe_copies`] moves the bytes.
 //!
 //! ```text
 //!  as an origin:  partner.rs chooses a holder and opens a link ──▶ run/sending.rs writes both WALs and the history

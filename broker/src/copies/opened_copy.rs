@@ -4,7 +4,7 @@ use crate::parts::BrokerParts;
 use crate::settings::live::retune;
 use crate::system::clock::{wall_ms, wall_ns};
 use std::path::{Path, PathBuf};
-use strobe_archive::HeldCopy;
+use strobe_copies::HeldCopy;
 use strobe_log_store::{LogStore, LogStoreConfig};
 use strobe_store::encryption::DirectoryKeys;
 use strobe_store::{OpenedStore, StoreConfig};

@@ -12,9 +12,9 @@ use crate::system::threads::lock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use strobe_archive::RunHistory;
 use strobe_cluster::kinds::copies::{BrokerCopies, CopyStage, DataCopy, OrphanedCopy};
 use strobe_cluster::kinds::members::MemberStage;
+use strobe_copies::RunHistory;
 
 pub(super) struct PartnerKeeper<'a> {
     service: &'a CopyService,

@@ -1,124 +1,199 @@
-//! Drains an orphaned copy into this broker's own stores. Each step can be repeated after a crash.
+//! Drains an orphaned copy into this broker's own stores.
+//!
+//! ```text
+//! freeze the copy ─▶ clone it ─▶ receive its samples ─▶ adopt its logs ─▶ adopt the samples ─▶ record what is lost
+//! ```
+//!
+//! Each step can be repeated after a crash. The copy keeps its data until the last step is replicated.
 
 use super::opened_copy::{OpenedCopy, mark_adopted, serious_damage};
 use super::service::CopyService;
 use crate::metrics::writer::HandoverCommand;
 use crate::system::clock::wall_ms;
-use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
-use strobe_archive::HeldCopy;
 use strobe_cluster::kinds::copies::{CopyStage, LostRange, OrphanedCopy};
 use strobe_cluster::kinds::members::MemberStage;
+use strobe_copies::{CopyError, HeldCopy};
 use strobe_journal::disk;
+use strobe_log_store::LogStore;
 use strobe_store::{OpenedStore, SegmentId, Store, StoreError};
+
+/// Why the data of a broker is not recovered yet. The next attempt may succeed.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot recover the data of broker {origin}: {cause}")]
+pub(super) struct RecoveryError {
+    origin: u64,
+    cause: AdoptionError,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum AdoptionError {
+    #[error("the retention is not known yet")]
+    UnknownRetention,
+    #[error("no room for {mib} MiB: increase broker.size_max or the disk size")]
+    NoRoom { mib: u64 },
+    #[error("this broker is stopping")]
+    Stopping,
+    /// Another part of the broker has failed, with this message.
+    #[error("{0}")]
+    Service(String),
+    #[error(transparent)]
+    Copy(#[from] CopyError),
+    #[error(transparent)]
+    Samples(#[from] StoreError),
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+}
+
+/// How much of a copy could be read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum CopyCondition {
+    Whole,
+    Damaged,
+}
 
 impl CopyService {
     /// Recovers the orphans that are held here, and records as lost those that nobody holds.
-    pub(super) fn recover_orphans(&self) -> Result<(), String> {
+    pub(super) fn recover_orphans(&self) -> Result<(), RecoveryError> {
         let view = self.view();
         if view.stage(view.me) == MemberStage::Left {
             return Ok(());
         }
-        let due = view.table.orphans.iter().filter(|it| [0, view.me].contains(&it.copy.holder));
-        let outcomes = due.map(|&orphan| {
-            self.recover(orphan).map_err(|why| {
-                format!("cannot recover the data of broker {}: {why}", orphan.origin)
-            })
-        });
-        outcomes.reduce(Result::and).unwrap_or(Ok(()))
+
+        // One orphan that fails must not hold up the others, so the first error is returned only at the end.
+        let mut outcome = Ok(());
+        for &orphan in &view.table.orphans {
+            if orphan.holder().is_none_or(|holder| holder == view.me) {
+                let origin = orphan.origin;
+                let recovered =
+                    self.recover(orphan).map_err(|cause| RecoveryError { origin, cause });
+                outcome = outcome.and(recovered);
+            }
+        }
+        outcome
     }
 
-    fn recover(&self, orphan: OrphanedCopy) -> Result<(), Box<dyn Error>> {
-        let mut loss = Some(LostRange {
+    fn recover(&self, orphan: OrphanedCopy) -> Result<(), AdoptionError> {
+        let any_time = LostRange {
             origin: orphan.origin,
             start_ms: None,
             end_ms: wall_ms(),
             is_awaited: false,
-        });
-        if orphan.copy.holder != 0 {
-            let copy = self.holdings.copy(orphan.copy.id);
-            let is_whole = self.adopt(&copy, orphan)?;
-            match orphan.copy.stage() {
-                CopyStage::Synchronous if is_whole => loss = None,
-                CopyStage::Following if is_whole => {
-                    loss = loss.map(|it| LostRange {
-                        start_ms: copy.current_ms().map(|ms| ms - SENDER_DELAY_MS),
-                        ..it
-                    });
-                }
-                CopyStage::Partial => {}
-                _ if is_whole => {}
-                _ => set_aside(copy.dir())?,
-            }
-            log::warn!(
-                "this broker has recovered the data of broker {} from its copy",
-                orphan.origin
-            );
+        };
+        if orphan.holder().is_none() {
+            return self.finish_recovery(orphan, Some(any_time));
         }
-        Ok(self.change(|table| table.finish_recovery(orphan, loss)).map_err(|why| why.message)?)
+
+        let copy = self.holdings.copy(orphan.copy.id);
+        let condition = self.adopt(&copy, orphan)?;
+        let loss = match (condition, orphan.copy.stage()) {
+            // The origin acknowledged only what this copy had.
+            (CopyCondition::Whole, CopyStage::Synchronous) => None,
+            // The copy has all that arrived before its last contact with the origin.
+            (CopyCondition::Whole, CopyStage::Following) => {
+                let start_ms = copy.current_ms().map(|contact_ms| contact_ms - SENDER_DELAY_MS);
+                Some(LostRange { start_ms, ..any_time })
+            }
+            (CopyCondition::Whole, CopyStage::Behind) | (_, CopyStage::Partial) => Some(any_time),
+            // It should have had the history, so an operator may get more out of it.
+            (CopyCondition::Damaged, _) => {
+                set_aside(copy.dir())?;
+                Some(any_time)
+            }
+        };
+
+        log::warn!("this broker has recovered the data of broker {} from its copy", orphan.origin);
+        self.finish_recovery(orphan, loss)
     }
 
-    /// Returns whether everything could be read.
-    fn adopt(&self, copy: &HeldCopy, orphan: OrphanedCopy) -> Result<bool, Box<dyn Error>> {
+    /// Takes the orphan out of the replicated state, which lets its copy be removed.
+    fn finish_recovery(
+        &self,
+        orphan: OrphanedCopy,
+        loss: Option<LostRange>,
+    ) -> Result<(), AdoptionError> {
+        let changed = self.change(|table| table.finish_recovery(orphan, loss));
+        changed.map_err(|why| AdoptionError::Service(why.message))
+    }
+
+    /// Adds all that can be read of a copy to this broker's stores.
+    fn adopt(&self, copy: &HeldCopy, orphan: OrphanedCopy) -> Result<CopyCondition, AdoptionError> {
         if self.parts.store.expiry_limit().is_suspended() {
-            return Err("the retention is not known yet".into());
+            return Err(AdoptionError::UnknownRetention);
         }
+
         copy.freeze();
         let dir = lasting_clone(copy)?;
-        let OpenedCopy { mut samples, logs, keys: _keys } = OpenedCopy::open(&self.parts, &dir)?;
+        let OpenedCopy { mut samples, logs, keys: _keys } =
+            OpenedCopy::open(&self.parts, &dir).map_err(AdoptionError::Service)?;
 
+        // Opening has repaired the clone, so a later attempt would not see the damage without its mark.
         if let Some(damage) = serious_damage(&samples.recovery.damage) {
             log::error!("the copy of broker {} is damaged: {damage}", orphan.origin);
             mark_damaged(&dir)?;
         }
         self.receive_samples(&mut samples, orphan)?;
-
-        // What an earlier attempt has adopted takes room already.
-        let begun = dir.join("logs-begun");
-        if !begun.exists() {
-            self.log_adoption.check_room(logs.stats().bytes)?;
-            fs::File::create(begun)?;
-        }
-        let mut adopt = |segment| {
-            self.log_adoption.check_room(1).and_then(|()| self.log_adoption.adopt(segment))
-        };
-        if let Some(why) = logs.snapshot().send_segments(&[], &mut adopt)? {
-            log::error!("the copy of broker {} is damaged: {why}", orphan.origin);
-            mark_damaged(&dir)?;
-        }
+        self.adopt_logs(&logs, &dir, orphan)?;
 
         // This comes last, because from here on the copy cannot answer for rollups.
         mark_adopted(copy)?;
-        self.writes
-            .hand_over(HandoverCommand::Adopt(orphan.copy.id, samples.store.whole_from()))?;
-        Ok(!dir.join(DAMAGED_FILE).exists())
+        let adopt = HandoverCommand::Adopt(orphan.copy.id, samples.store.whole_from());
+        self.writes.hand_over(adopt).map_err(AdoptionError::Service)?;
+
+        let is_damaged = dir.join(DAMAGED_FILE).exists();
+        Ok(if is_damaged { CopyCondition::Damaged } else { CopyCondition::Whole })
     }
 
+    fn adopt_logs(
+        &self,
+        logs: &LogStore,
+        clone_dir: &Path,
+        orphan: OrphanedCopy,
+    ) -> Result<(), AdoptionError> {
+        // What an earlier attempt has adopted takes room already, so only the first needs room for all.
+        let begun = clone_dir.join("logs-begun");
+        if !begun.exists() {
+            self.log_adoption.check_room(logs.stats().bytes).map_err(AdoptionError::Service)?;
+            fs::File::create(begun)?;
+        }
+
+        let mut adopt = |segment| {
+            self.log_adoption.check_room(1)?;
+            self.log_adoption.adopt(segment)
+        };
+        let damage =
+            logs.snapshot().send_segments(&[], &mut adopt).map_err(AdoptionError::Service)?;
+        if let Some(damage) = damage {
+            log::error!("the copy of broker {} is damaged: {damage}", orphan.origin);
+            mark_damaged(clone_dir)?;
+        }
+        Ok(())
+    }
+
+    /// Seals the clone's samples, and copies its segments to where they wait for their adoption.
     fn receive_samples(
         &self,
         clone: &mut OpenedStore,
         orphan: OrphanedCopy,
-    ) -> Result<(), Box<dyn Error>> {
+    ) -> Result<(), AdoptionError> {
         clone.writer.complete(wall_ms())?;
 
         // The segments wait under the copy's id, which the drain loop knows to keep.
-        let own = &self.parts.store;
-        let held = &own.adopted_segments() | &own.waiting_segments(orphan.copy.id);
+        let store = &self.parts.store;
+        let held = &store.adopted_segments() | &store.waiting_segments(orphan.copy.id);
         let mut missing = clone.store.segment_listings(orphan.copy.id);
         missing.retain(|listing| !held.contains(&listing.id));
 
+        // Beyond its room, the size cap would remove this broker's own history.
         let bytes: u64 = missing.iter().map(|listing| listing.bytes).sum();
-        if bytes > own.room_bytes() {
-            return Err(format!(
-                "no room for {} MiB: increase broker.size_max or the disk size",
-                bytes.div_ceil(1 << 20)
-            )
-            .into());
+        if bytes > store.room_bytes() {
+            return Err(AdoptionError::NoRoom { mib: bytes.div_ceil(1 << 20) });
         }
+
         for listing in missing {
             if self.is_stopping() {
-                return Err("this broker is stopping".into());
+                return Err(AdoptionError::Stopping);
             }
             self.receive_segment(&clone.store, listing.id, orphan)?;
         }
@@ -134,14 +209,16 @@ impl CopyService {
         let sent = clone.sent_segment(id, orphan.copy.id)?.expect("nothing expires in a clone");
         let mut incoming = self.parts.store.incoming_segment(orphan.copy.id, id)?;
         while incoming.bytes() < sent.bytes {
-            incoming.append(&sent.read(incoming.bytes(), 1 << 20)?)?;
+            incoming.append(&sent.read(incoming.bytes(), PIECE_BYTES)?)?;
         }
         incoming.finish(sent.checksum)
     }
 }
 
+/// Returns the clone that all attempts work on, and makes it at the first.
+///
 /// A second clone might seal other rows under the numbers of segments that are adopted already.
-fn lasting_clone(copy: &HeldCopy) -> Result<PathBuf, Box<dyn Error>> {
+fn lasting_clone(copy: &HeldCopy) -> Result<PathBuf, AdoptionError> {
     let dir = copy.dir().join("recovering");
     if !dir.exists() {
         let draft = dir.with_extension("new");
@@ -155,6 +232,7 @@ fn lasting_clone(copy: &HeldCopy) -> Result<PathBuf, Box<dyn Error>> {
     Ok(dir)
 }
 
+/// Records in a clone that some of it could not be read.
 fn mark_damaged(clone: &Path) -> std::io::Result<()> {
     fs::File::create(clone.join(DAMAGED_FILE))?;
     disk::sync_dir(clone)
@@ -170,6 +248,7 @@ fn set_aside(dir: &Path) -> std::io::Result<()> {
     if aside.exists() { Ok(()) } else { fs::rename(dir, aside) }
 }
 
+const PIECE_BYTES: usize = 1 << 20;
 const DAMAGED_FILE: &str = "damaged";
 /// How much older than their arrival the lost samples and lines are taken to be.
 const SENDER_DELAY_MS: i64 = 300_000;

@@ -19,9 +19,9 @@ use crate::parts::BrokerParts;
 use crate::system::threads::{WakeSignal, lock};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex};
-use strobe_archive::{StoreKind, WalEnds, WalPosition};
 use strobe_cluster::kinds::copies::{BrokerCopies, CopyStage, CopyTable, DataCopy, LostRange};
 use strobe_cluster::{CommandRefusal, ProposalOutcome};
+use strobe_copies::{StoreKind, WalEnds, WalPosition};
 use strobe_wire::message::is_previous;
 
 #[derive(Debug)]

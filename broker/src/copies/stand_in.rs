@@ -7,13 +7,15 @@ use crate::logs::query_service::LogQueryCaller;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::routes::peer_samples;
 use crate::peers::{COPY_LOG_QUERY_PATH, PageQuestion};
+use crate::storage::deleted_series::hide_in_copy;
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
-use strobe_archive::HeldCopy;
+use strobe_cluster::kinds::deletions::DeletionRecord;
+use strobe_copies::HeldCopy;
 use strobe_log_store::LogStore;
 use strobe_logql::LogEngine;
 use strobe_promql::{CallerHandle, LabelScope};
@@ -97,6 +99,11 @@ impl CopyService {
                 .filter(|it| it.is_current())
                 .ok_or("it is still being opened")?;
             if request.path != COPY_LOG_QUERY_PATH {
+                let deletions = self.parts.plane.read(DeletionRecord::all);
+                deletions
+                    .and_then(|records| hide_in_copy(&records, stand_in.queries.local_store()))
+                    .map_err(|why| why.to_string())?;
+
                 // Samples and lines count once if they come from both the copy and its heir, but rollups are added up.
                 let reply = peer_samples::answer(&stand_in.queries, body, None, caller);
                 let is_rolled =

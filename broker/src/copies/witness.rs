@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, OnceLock};
-use strobe_archive::RunMark;
+use strobe_copies::RunMark;
 
 #[derive(Debug)]
 pub(super) struct Witness {

@@ -1,9 +1,10 @@
 //! The way to the thread that discovers and checks machines, and what that thread has published.
 
 use super::checks::{CheckOutcome, LookoutCounts};
+use super::probes::{ProbeJob, ProbeResult};
 use crate::system::threads::lock;
-use std::sync::Mutex;
 use std::sync::mpsc::Sender;
+use std::sync::{Arc, Mutex};
 use strobe_discovery::FoundMachine;
 
 /// Sends messages to the check loop, and holds its latest counts.
@@ -16,8 +17,10 @@ pub(crate) struct CheckService {
 /// A message to the check loop.
 #[derive(Debug)]
 pub(crate) enum CheckMessage {
-    /// A worker has finished a check.
-    Checked(CheckOutcome),
+    /// A worker has finished a check. With a status, the check has seen only that redirect.
+    Checked(CheckOutcome, Option<u16>),
+    /// A probe has ended.
+    Probed(Arc<ProbeJob>, Box<ProbeResult>),
     /// The named method of discovery has found these machines.
     Found(&'static str, Vec<FoundMachine>),
     /// Every method of discovery has been tried.

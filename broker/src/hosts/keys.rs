@@ -67,7 +67,7 @@ pub(crate) const HOST_KEYS: &[SettingKey] = &[
         env: "STROBE_CHECKS",
         default: "",
         help: "Comma-separated health checks for every known machine: tcp:PORT, http:PORT/PATH, \
-             dns:PORT/NAME, quic:PORT, script:NAME.",
+             https:PORT/PATH, tls:PORT, icmp, dns:PORT/NAME, quic:PORT, script:NAME.",
     },
     SettingKey {
         name: "broker.check_interval",
@@ -96,5 +96,12 @@ pub(crate) const HOST_KEYS: &[SettingKey] = &[
         env: "STROBE_CHECK_SCRIPTS",
         default: "",
         help: "Directory of the programs that script:NAME may run; empty disables script checks.",
+    },
+    SettingKey {
+        name: "broker.check_credentials",
+        flag: "check-credentials",
+        env: "STROBE_CHECK_CREDENTIALS",
+        default: "",
+        help: "YAML file with the logins, CAs and proxies that checks use, each bound to hosts.",
     },
 ];

@@ -6,17 +6,22 @@
 use super::check_service::{CheckMessage, CheckService};
 use super::host_service::{HostService, KnownHost};
 use super::version_service::{HostConfigStatus, RunningVersionService};
+use crate::cluster::feature_gate::FeatureGate;
 use crate::cluster::run::PlaneHandle;
 use crate::http::error::ServiceError;
 use crate::metrics::query_service::QueryService;
+use crate::settings::check_spec::AnyCheck;
 use crate::settings::config::BrokerConfig;
 use crate::storage::host_events::HostEvent;
 use crate::system::clock::wall_ms;
+use crate::system::threads::lock;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use strobe_cluster::kinds::EncodedCommand;
-use strobe_cluster::kinds::targets::{self, OPERATOR, TargetChange, TargetRecord};
+use strobe_cluster::kinds::targets::{
+    self, CHECK, OPERATOR, SITE_CHECKS, TargetChange, TargetRecord,
+};
 use strobe_promql::{CallerHandle, QueryOutput};
 use strobe_wire::ids::HostId;
 
@@ -25,10 +30,21 @@ use strobe_wire::ids::HostId;
 pub(crate) struct MachineService {
     pub(super) config: Arc<BrokerConfig>,
     pub(super) plane: Arc<PlaneHandle>,
+    pub(super) gate: Arc<FeatureGate>,
+    /// Held from reading a record's checks until the record is replaced.
+    pub(super) editing: Mutex<()>,
     pub(super) hosts: Arc<HostService>,
     pub(super) checks: Arc<CheckService>,
     pub(super) queries: Arc<QueryService>,
     pub(super) running_versions: Arc<RunningVersionService>,
+}
+
+/// Who describes a machine.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum MachineAuthor {
+    Operator,
+    /// Whoever has an enrolment token.
+    Itself,
 }
 
 /// Everything that is known about the fleet's machines.
@@ -108,14 +124,46 @@ impl MachineService {
         self.plane.read(move |state| targets::target(state, &name))
     }
 
-    /// Adds a machine, or replaces its description. The record's source and times are set here.
-    pub(crate) fn add(&self, described: TargetRecord) -> Result<(), ServiceError> {
+    /// Adds a machine, or replaces its description. The record's source and times are set here. Returns the labels
+    /// of the checks that it no longer has.
+    pub(crate) fn add(
+        &self,
+        mut described: TargetRecord,
+        author: MachineAuthor,
+    ) -> Result<Vec<String>, ServiceError> {
+        let given = parse_checks(&described);
+        if given.iter().any(AnyCheck::is_probe) {
+            self.gate.check(SITE_CHECKS)?;
+        }
+
+        let _editing = lock(&self.editing);
+        let before = self.target(&described.name)?.unwrap_or_default();
+        let is_same_address = before.address == described.address;
+        let stays = |check: &AnyCheck| match author {
+            // A URL check does not depend on the machine's details.
+            _ if check.url_host().is_some() => true,
+            MachineAuthor::Operator => {
+                before.is_only_checks() || given.is_empty() && check.is_probe()
+            }
+            // A machine may not aim an operator's checks at another address.
+            MachineAuthor::Itself => is_same_address,
+        };
+
+        let mut dropped = Vec::new();
+        for check in parse_checks(&before) {
+            match given.iter().any(|new| new.label() == check.label()) {
+                true => {}
+                false if stays(&check) => described.checks.push(check.to_string()),
+                false => dropped.push(check.label()),
+            }
+        }
+
         // Describing a retired machine again does not put it back into use.
-        let retired_ms = self.target(&described.name)?.map_or(0, |before| before.retired_ms);
+        let retired_ms = before.retired_ms;
         let source = OPERATOR.to_owned();
         let target =
             TargetRecord { source, first_ms: wall_ms(), retired_ms, removed_ms: 0, ..described };
-        self.change(TargetChange::put(target))
+        self.change(TargetChange::put(target)).map(|()| dropped)
     }
 
     /// Takes a machine out of all lists. Its samples stay as long as all others. Returns a sentence for the operator.
@@ -124,10 +172,19 @@ impl MachineService {
         let mut hosts = self.hosts.fleet();
         hosts.retain(|host| host.instance() == name);
 
+        // URL checks outlive their machine. If the name is no machine, removing it removes its checks.
+        let before = self.target(&name)?;
+        let machine =
+            before.as_ref().filter(|before| !before.is_only_checks() || !hosts.is_empty());
+        let remainder = machine.and_then(url_checks_of);
+
         // Without an agent, the record is all there is of the machine.
         if hosts.is_empty() {
-            self.change(TargetChange::remove(&name))?;
-            return Ok(format!("{name} is removed. It reappears if it is discovered again."));
+            self.change(remainder.map_or_else(|| TargetChange::remove(&name), TargetChange::put))?;
+            return Ok(match before.is_some_and(|before| before.is_only_checks()) {
+                true => format!("All checks of {name} are removed."),
+                false => format!("{name} is removed. It reappears if it is discovered again."),
+            });
         }
         // A connected host would be back with its next frame.
         if hosts.iter().all(|host| host.info.connected) {
@@ -137,15 +194,14 @@ impl MachineService {
         }
 
         // The registries keep the host, so a record has to stay that tells every broker to hide it.
-        let (before, now_ms) = (self.target(&name)?, wall_ms());
+        let now_ms = wall_ms();
         let target = before.unwrap_or_else(|| target_of_agent(&name));
-        let (first_ms, retired_ms, removed_ms) = (target.first_ms.min(now_ms), now_ms, now_ms);
-        self.change(TargetChange::put(TargetRecord {
-            first_ms,
-            retired_ms,
-            removed_ms,
-            ..target
-        }))?;
+        let first_ms = target.first_ms.min(now_ms);
+        let record = match remainder {
+            Some(checks) => checks,
+            None => TargetRecord { retired_ms: now_ms, ..target },
+        };
+        self.change(TargetChange::put(TargetRecord { first_ms, removed_ms: now_ms, ..record }))?;
 
         // The liveness loop reads the record only seconds later, and the operator's next list should be right.
         self.hosts.mark_removed(&name, now_ms);
@@ -190,7 +246,7 @@ impl MachineService {
         Ok(format!("{id} is removed, and its certificate is revoked."))
     }
 
-    fn change(&self, command: EncodedCommand) -> Result<(), ServiceError> {
+    pub(super) fn change(&self, command: EncodedCommand) -> Result<(), ServiceError> {
         self.plane.propose(command)?;
         // An idle check loop would take seconds to notice by itself.
         self.checks.send(CheckMessage::TargetsChanged);
@@ -218,6 +274,23 @@ impl MachineService {
         }
         checks
     }
+}
+
+/// Returns a record's checks, without any that only a later version knows.
+pub(super) fn parse_checks(target: &TargetRecord) -> Vec<AnyCheck> {
+    target.checks.iter().filter_map(|text| text.parse().ok()).collect()
+}
+
+/// Returns a record with only the URL checks of a machine, which outlive it. Returns `None` if it has none.
+fn url_checks_of(machine: &TargetRecord) -> Option<TargetRecord> {
+    let urls = parse_checks(machine).into_iter().filter(|check| check.url_host().is_some());
+    let checks = Vec::from_iter(urls.map(|check| check.to_string()));
+    (!checks.is_empty()).then(|| TargetRecord {
+        name: machine.name.clone(),
+        source: CHECK.to_owned(),
+        checks,
+        ..TargetRecord::default()
+    })
 }
 
 /// Makes the record of a machine of which nothing is known but that an agent runs there.

@@ -2,6 +2,7 @@
 
 pub(crate) mod admission;
 pub mod certificates;
+mod check_list_service;
 pub(crate) mod check_service;
 pub mod checks;
 #[doc(hidden)]
@@ -12,6 +13,7 @@ pub(crate) mod host_service;
 pub(crate) mod keys;
 pub(crate) mod liveness;
 pub(crate) mod machine_service;
+pub(crate) mod probes;
 pub(crate) mod question_service;
 pub(crate) mod routes;
 pub(crate) mod run;

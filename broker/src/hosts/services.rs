@@ -58,6 +58,8 @@ impl HostServices {
         let machines = MachineService {
             config: config.clone(),
             plane: plane.clone(),
+            gate: parts.gate.clone(),
+            editing: Mutex::default(),
             hosts: hosts.clone(),
             checks: checks.clone(),
             queries: queries.clone(),

@@ -14,10 +14,12 @@ pub(crate) mod oauth2;
 mod proxy;
 pub(crate) mod retry_after;
 pub(crate) mod tls_config;
+mod tracing;
 mod tunnel;
 
 pub(crate) use connector::{HttpRoute, TlsSettings};
 pub(crate) use proxy::{ProxyRules, ProxyServer};
+pub(crate) use tracing::{ConnectionTrace, TlsFacts, TracedConnection};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::crypto::CryptoProvider;

@@ -20,6 +20,10 @@ impl JsonBody {
         self.text.len()
     }
 
+    pub(super) fn bytes_max(&self) -> usize {
+        self.bytes_max
+    }
+
     /// Returns the whole text, or `None` if it is over its limit.
     pub(crate) fn finish(mut self) -> Option<String> {
         self.text.push('}');
@@ -85,15 +89,8 @@ impl JsonBody {
         self.text.push('}');
     }
 
-    /// Appends a sample as `[1700000000.123,"4.5"]`.
     fn sample(&mut self, sample: Sample) {
-        self.text.push('[');
-        self.time(sample.at_ms);
-
-        // The value is a string, because JSON has no numbers for NaN and infinity.
-        self.text.push_str(",\"");
-        write_value(&mut self.text, sample.value);
-        self.text.push_str("\"]");
+        write_sample(&mut self.text, sample);
     }
 
     fn histogram(&mut self, row: &TimedHistogram) {
@@ -127,15 +124,7 @@ impl JsonBody {
     }
 
     fn time(&mut self, ms: i64) {
-        // The sign is written apart, since -0.5 s has no negative whole part.
-        let sign = if ms < 0 { "-" } else { "" };
-        let (whole, fraction) = (ms.unsigned_abs() / 1000, ms.unsigned_abs() % 1000);
-        let wrote = if fraction == 0 {
-            write!(self.text, "{sign}{whole}")
-        } else {
-            write!(self.text, "{sign}{whole}.{fraction:03}")
-        };
-        wrote.expect("a String takes all");
+        write_time(&mut self.text, ms);
     }
 
     fn series(&mut self, raw: &RawSeries) {
@@ -146,7 +135,7 @@ impl JsonBody {
         self.raw("}");
     }
 
-    fn metric(&mut self, labels: &SeriesLabels) {
+    pub(super) fn metric(&mut self, labels: &SeriesLabels) {
         self.raw(r#"{"metric":"#);
         self.labels(labels.iter());
     }
@@ -230,14 +219,44 @@ pub(crate) fn error(kind: &str, why: &str) -> String {
     text
 }
 
+/// Writes a sample as `[1700000000.123,"4.5"]`.
+pub(super) fn write_sample(out: &mut String, sample: Sample) {
+    out.push('[');
+    write_time(out, sample.at_ms);
+
+    // The value is a string, because JSON has no numbers for NaN and infinity.
+    out.push_str(",\"");
+    write_value(out, sample.value);
+    out.push_str("\"]");
+}
+
+fn write_time(out: &mut String, ms: i64) {
+    // The sign is written apart, since -0.5 s has no negative whole part.
+    let sign = if ms < 0 { "-" } else { "" };
+    let (whole, fraction) = (ms.unsigned_abs() / 1000, ms.unsigned_abs() % 1000);
+    out.push_str(sign);
+    out.push_str(itoa::Buffer::new().format(whole));
+    if fraction != 0 {
+        write!(out, ".{fraction:03}").expect("a String takes all");
+    }
+}
+
 /// Writes the shortest digits that read back as the value, with an exponent below 1e-6 and from 1e21 on.
 fn write_value(out: &mut String, value: f64) {
     let size = value.abs();
+
+    // Nearly all values are within this range. There zmij writes no exponent, and takes a fifth of the time of `write!`.
+    if value == 0.0 || (1e-4..1e15).contains(&size) {
+        let mut buffer = zmij::Buffer::new();
+        let text = buffer.format_finite(value);
+        return out.push_str(text.strip_suffix(".0").unwrap_or(text));
+    }
+
     let wrote = if value.is_nan() {
         out.write_str("NaN")
     } else if value.is_infinite() {
         out.write_str(if 0.0 < value { "+Inf" } else { "-Inf" })
-    } else if size != 0.0 && !(1e-6..1e21).contains(&size) {
+    } else if !(1e-6..1e21).contains(&size) {
         // Rust writes `1e-7`. Prometheus gives the exponent a sign and at least two digits.
         let text = format!("{value:e}");
         let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));

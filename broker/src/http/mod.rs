@@ -11,6 +11,7 @@ pub(crate) mod form;
 pub(crate) mod handler;
 pub(crate) mod json;
 pub(crate) mod log_paths;
+pub(crate) mod packed_answer;
 pub(crate) mod param;
 pub(crate) mod proof;
 pub(crate) mod pushed_body;

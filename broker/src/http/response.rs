@@ -94,14 +94,16 @@ pub(crate) fn error(status: u16, kind: &str, why: &str) -> ApiResponse {
 pub(crate) fn within_limit(body: JsonBody, limits: &QueryLimits) -> Result<ApiResponse, ApiError> {
     // Writing stopped soon after the limit, so the whole answer may have been longer than this.
     let found = body.length();
+    let bytes_max = body.bytes_max();
+    let is_setting = bytes_max == limits.output_bytes_max;
 
     match body.finish() {
         Some(text) => Ok(new(200, JSON, text)),
         None => Err(ApiError::Query(QueryError::Limit {
             what: "bytes of the answer",
             found: u64::try_from(found).unwrap_or(u64::MAX),
-            name: "broker.query_answer",
-            max: u64::try_from(limits.output_bytes_max).unwrap_or(u64::MAX),
+            name: if is_setting { "broker.query_answer" } else { "half of broker.query_memory" },
+            max: u64::try_from(bytes_max).unwrap_or(u64::MAX),
             advice: "use a larger step, a shorter range or fewer series, or raise the limit",
         })),
     }

@@ -52,7 +52,7 @@ pub(crate) fn parse_duration(name: &str, text: &str) -> Result<i64, ApiError> {
 }
 
 #[expect(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "checked above")]
-fn whole_ms(ms: f64) -> Option<i64> {
+pub(crate) fn whole_ms(ms: f64) -> Option<i64> {
     (ms.is_finite() && ms.abs() <= FAR_MS as f64).then(|| ms.round() as i64)
 }
 

@@ -3,6 +3,7 @@
 pub(crate) mod adoption;
 pub(crate) mod analysis;
 pub(crate) mod compaction;
+mod doubled_pushes;
 pub(crate) mod fleet_version;
 mod follower;
 mod forwarded_push;

@@ -1,5 +1,6 @@
 //! Carries the log engine's messages to the other brokers.
 
+use super::doubled_pushes::DoubledPushes;
 use crate::peers::{LOG_QUERY_PATH, PeerQuery, PeerWatch};
 use std::ops::Range;
 use strobe_logql::{LogPeers, PeerBroker, PeerMessage, PeerReply};
@@ -13,6 +14,7 @@ pub(super) struct PeerTransport<'a> {
     pub(super) query: PeerQuery,
     /// Decides which of a broker's thread pools answers.
     pub(super) path: &'static str,
+    pub(super) doubled: Option<&'a DoubledPushes>,
 }
 
 impl LogPeers for PeerTransport<'_> {
@@ -29,6 +31,10 @@ impl LogPeers for PeerTransport<'_> {
         let range =
             TimeRange { start_ms: time_ns.start / 1_000_000, end_ms: time_ns.end / 1_000_000 };
         self.query.locations.losses_in(range).collect()
+    }
+
+    fn doubled_lines(&self, time_ns: &Range<i64>) -> Option<String> {
+        self.doubled?.warning(time_ns)
     }
 
     fn own_gap(&self) -> Option<String> {

@@ -1,6 +1,7 @@
 //! Runs log queries with the configured limits, the requester's scope and the other brokers.
 
-use super::mysql::reader::ArchiveReader;
+use super::doubled_pushes::DoubledPushes;
+use super::mysql::reader::MysqlArchiveReader;
 use super::mysql::service::MysqlArchive;
 use super::query_peers::PeerTransport;
 use super::redis::LogRedisService;
@@ -23,6 +24,7 @@ pub(crate) struct LogQueryService {
     watch: Arc<PeerWatch>,
     archive: Option<Arc<MysqlArchive>>,
     redis: Option<Arc<LogRedisService>>,
+    doubled: Option<Arc<DoubledPushes>>,
     stopping: StopFlag,
     memory: Arc<QueryMemoryPool>,
 }
@@ -52,6 +54,7 @@ impl LogQueryService {
             watch,
             archive: None,
             redis: None,
+            doubled: None,
             memory: Arc::clone(&parts.query_memory),
             stopping: parts.threads.stop_flag(),
         }
@@ -65,6 +68,11 @@ impl LogQueryService {
     /// Makes queries warn of lines that are still to be recovered from Redis.
     pub(super) fn with_redis(self, redis: Arc<LogRedisService>) -> Self {
         Self { redis: Some(redis), ..self }
+    }
+
+    /// Makes queries warn of lines that another broker has too.
+    pub(super) fn with_doubled_pushes(self, doubled: Arc<DoubledPushes>) -> Self {
+        Self { doubled: Some(doubled), ..self }
     }
 
     /// Returns a service that asks the other brokers through `peers`, and shares all else with this one.
@@ -109,8 +117,10 @@ impl LogQueryService {
             watch: &self.watch,
             query,
             path,
+            doubled: self.doubled.as_deref(),
         });
-        let archive = self.archive.as_deref().map(|archive| ArchiveReader::new(archive, wall_ns()));
+        let archive =
+            self.archive.as_deref().map(|archive| MysqlArchiveReader::new(archive, wall_ns()));
 
         let result = query(&LogEngine {
             store: &self.store,

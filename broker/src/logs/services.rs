@@ -2,6 +2,7 @@
 
 use super::analysis::state::LogAnalysis;
 use super::compaction::CompactionRequests;
+use super::doubled_pushes::DoubledPushes;
 use super::handover::LogHandover;
 use super::ingest::queue::LogIngest;
 use super::live_settings::LiveLogSettings;
@@ -49,7 +50,9 @@ impl LogServices {
         let archive = MysqlArchive::new(parts);
 
         let redis = Arc::new(LogRedisService::new(parts, settings.redis));
+        let doubled = Arc::new(DoubledPushes::load(&parts.config.dir));
         let queries = LogQueryService::new(parts, parts.logs.clone(), settings.queries)
+            .with_doubled_pushes(Arc::clone(&doubled))
             .with_archive(archive.clone())
             .with_redis(Arc::clone(&redis));
         let handover = Arc::new(LogHandover::new(parts, ingest.clone(), queries.clone()));
@@ -67,7 +70,11 @@ impl LogServices {
             state_dir: parts.config.dir.clone(),
             queries,
             settings,
-            stream_owners: Arc::new(StreamOwners::new(parts.peers.clone(), ingest.clone())),
+            stream_owners: Arc::new(StreamOwners::new(
+                parts.peers.clone(),
+                ingest.clone(),
+                doubled,
+            )),
             ingest,
             compactions: Arc::default(),
             copy_replies: Arc::new(LogReplyGate::for_peer()),

@@ -9,13 +9,14 @@
 //! | is not connected, or is of a version without this route | is stored here, so ingest needs no quorum |
 //! | is silent | 503, since it may have been stored |
 
+use super::doubled_pushes::{DoubledPushes, PushedPart};
 use super::forwarded_push::{decode_keys, encode_keys, encode_streams};
 use super::ingest::queue::{LogIngest, LogPayload, LogReply};
 use crate::cluster::ShardMap;
 use crate::peers::PeerClient;
-use crate::system::clock::{elapsed_ms, monotonic, sleep_until};
+use crate::system::clock::{elapsed_ms, monotonic, sleep_until, wall_ns};
 use crate::system::threads::lock;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -31,6 +32,7 @@ pub(crate) struct StreamOwners {
     peers: PeerClient,
     ingest: LogIngest,
     ownership: Mutex<OwnershipState>,
+    pub(super) doubled: Arc<DoubledPushes>,
 }
 
 #[derive(Clone, Debug)]
@@ -48,13 +50,17 @@ struct OwnershipState {
 struct PushOutcome {
     reply: LogReply,
     known_keys: Vec<u64>,
+    /// The brokers that may have some of it already, and could not be asked.
+    absent: BTreeSet<u64>,
+    /// Its streams, if any broker is absent.
+    parts: Vec<PushedPart>,
 }
 
 impl StreamOwners {
-    pub(super) fn new(peers: PeerClient, ingest: LogIngest) -> Self {
+    pub(super) fn new(peers: PeerClient, ingest: LogIngest, doubled: Arc<DoubledPushes>) -> Self {
         let now = monotonic();
         let state = OwnershipState { map: None, changed_at: now, turned_at: now, resumed_at: None };
-        Self { peers, ingest, ownership: Mutex::new(state) }
+        Self { peers, ingest, ownership: Mutex::new(state), doubled }
     }
 
     pub(crate) fn follow(&self, map: &Arc<ShardMap>, now: Instant) {
@@ -100,15 +106,34 @@ impl StreamOwners {
         streams.retain(|stream| !stream.entries.is_empty());
         let (keyed, mut kept): (Vec<_>, Vec<_>) = streams.into_iter().partition(has_all_keys);
 
-        let mut outcome = PushOutcome { reply: LogReply::Stored, known_keys: Vec::new() };
-        kept.extend(self.forward(self.divide(keyed, map, &state), map.me, &mut outcome));
+        let mut outcome = PushOutcome {
+            reply: LogReply::Stored,
+            known_keys: Vec::new(),
+            absent: BTreeSet::new(),
+            parts: Vec::new(),
+        };
+        let parts = self.divide(keyed, map, &state, &mut outcome);
+        kept.extend(self.forward(parts, map.me, &mut outcome));
         if outcome.reply == LogReply::Stored {
             self.store_here(kept, &mut outcome);
+        }
+
+        if outcome.reply == LogReply::Stored {
+            for broker in &outcome.absent {
+                self.doubled.note(*broker, &outcome.parts, wall_ns());
+            }
         }
 
         // A request that has timed out no longer listens.
         drop(known_keys.map(|sender| sender.try_send(outcome.known_keys)));
         outcome.reply
+    }
+
+    /// Asks the brokers that are back whether they have what was stored in their absence.
+    pub(super) fn find_doubled(&self) {
+        self.doubled.settle(wall_ns(), |broker, keys| {
+            self.peers.ask_one(broker, PEER_PUSH_KEYS_PATH, keys).ok()
+        });
     }
 
     /// Returns the streams by the broker that is to store them.
@@ -117,11 +142,20 @@ impl StreamOwners {
         streams: Vec<PushedStream>,
         map: &ShardMap,
         state: &OwnershipState,
+        outcome: &mut PushOutcome,
     ) -> BTreeMap<u64, Vec<PushedStream>> {
         let may_have_moved =
             state.has_just_resumed() || elapsed_ms(state.changed_at) < RESEND_MS_MAX;
         let known =
             if may_have_moved { self.find_keys(&streams, map.me, state) } else { BTreeMap::new() };
+        if may_have_moved {
+            outcome
+                .absent
+                .extend(self.peers.members().into_keys().filter(|id| !known.contains_key(id)));
+        }
+        if !outcome.absent.is_empty() {
+            outcome.parts.extend(streams.iter().filter_map(PushedPart::of));
+        }
 
         let mut parts: BTreeMap<u64, Vec<PushedStream>> = BTreeMap::new();
         for stream in streams {
@@ -148,7 +182,8 @@ impl StreamOwners {
         let keys: Vec<u64> =
             streams.iter().flat_map(|stream| &stream.keys).copied().take(LOOKUP_KEYS_MAX).collect();
         let body = encode_keys(&keys);
-        let mut known = BTreeMap::from([(me, HashSet::from_iter(self.ingest.find_pushed(keys)))]);
+        let own = self.ingest.find_pushed(keys).unwrap_or_default();
+        let mut known = BTreeMap::from([(me, HashSet::from_iter(own))]);
 
         // A broker that was paused finds pushes whose senders have gone to the others, and has to connect again first.
         let retry_until =
@@ -167,8 +202,12 @@ impl StreamOwners {
             for (id, response) in
                 answers.into_iter().filter_map(|(id, response)| Some((id, response?)))
             {
-                let keys =
-                    if response.status == 200 { decode_keys(&response.body) } else { Vec::new() };
+                let keys = match response.status {
+                    200 => decode_keys(&response.body),
+                    // It may have them, so it counts as absent, and is asked again later.
+                    500.. => continue,
+                    _ => Vec::new(),
+                };
                 known.insert(id, HashSet::from_iter(keys));
             }
 
@@ -223,7 +262,13 @@ impl StreamOwners {
                         text(&body)
                     )));
                 }
-                Some(_) => left_over.extend(streams),
+                Some(Some(_)) => left_over.extend(streams),
+                Some(None) => {
+                    if outcome.absent.insert(broker) {
+                        outcome.parts.extend(streams.iter().filter_map(PushedPart::of));
+                    }
+                    left_over.extend(streams);
+                }
                 None => outcome.add(LogReply::Retry(format!(
                     "broker {broker} is not responding; retry later"
                 ))),

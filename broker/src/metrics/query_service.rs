@@ -32,6 +32,8 @@ pub(crate) struct QueryContext<'a> {
     /// This query's own engine, which collects its warnings.
     pub(crate) engine: QueryEngine,
     pub(crate) limits: &'a QueryLimits,
+    /// Whether the limit on answers was chosen, and so holds for streamed ones too.
+    pub(crate) is_answer_limited: bool,
     /// The default evaluation time.
     pub(crate) now_ms: i64,
     pub(crate) deadline: Deadline<'a>,
@@ -77,7 +79,10 @@ impl QueryService {
         let check_memory = || lease.check(&|| false);
         let deadline = Deadline::new(&clock, limits.time_ms_max)
             .with_memory_check(&check_memory, &forget_refusal);
-        let result = query(&QueryContext::new(&self.engine, &limits, wall_ms(), deadline));
+        let result = query(&QueryContext {
+            is_answer_limited: self.settings.is_answer_limited(),
+            ..QueryContext::new(&self.engine, &limits, wall_ms(), deadline)
+        });
 
         // The allocator would keep the memory of a large query, and other programs would miss it.
         if GIVE_BACK_BYTES_MIN < self.engine.take_peak_bytes() {
@@ -119,6 +124,11 @@ impl QueryService {
         self.engine.standing_bytes()
     }
 
+    /// About how many bytes the cached results of range queries take.
+    pub(crate) fn cached_bytes(&self) -> usize {
+        self.engine.cached_bytes()
+    }
+
     /// How many queries lost their caller before they were answered.
     pub(crate) fn abandoned_count(&self) -> u64 {
         self.abandoned.load(Ordering::Relaxed)
@@ -133,7 +143,7 @@ impl<'a> QueryContext<'a> {
         now_ms: i64,
         deadline: Deadline<'a>,
     ) -> Self {
-        Self { engine: engine.for_query(), limits, now_ms, deadline }
+        Self { engine: engine.for_query(), limits, is_answer_limited: true, now_ms, deadline }
     }
 
     /// Returns the same query, able to select only the series in `scope`.

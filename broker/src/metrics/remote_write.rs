@@ -185,7 +185,7 @@ pub fn encode(series: &[RemoteSeries]) -> Vec<u8> {
 /// One decoded request may take the available memory divided by this. Series take up to 14 times their size in
 /// the message, and several requests are decoded at once.
 const REQUEST_MEMORY_DIVISOR: u64 = 32;
-const EXPANDED_BYTES_MAX: u64 = 256 << 20;
+pub(super) const EXPANDED_BYTES_MAX: u64 = 256 << 20;
 const DECODED_SERIES_BYTES: usize = 96;
 const DECODED_LABEL_BYTES: usize = 96;
 

@@ -4,6 +4,7 @@ use super::aggregation_windows::AggregationWindows;
 use super::delta_totals::{DeltaTotals, find_stored, read_deltas};
 use super::ha_pairs::HaPairs;
 use super::line_counts::LineCounts;
+use super::point_claims::PointClaims;
 use super::remote_write::{RemoteWriteError, WriteTally, partial_refusal, time_bounds};
 use super::scrape_buffer::ScrapeBuffer;
 use super::series_intake::{AdmittedWrite, IntakeError, SeriesIntake, WriteOrigin};
@@ -20,10 +21,9 @@ use crate::system::clock::{monotonic, sleep_until, wall_ms};
 use crate::system::request_memory::REQUEST_MEMORY;
 use crate::system::soundness::Soundness;
 use crate::system::threads::{StopFlag, lock};
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, Mutex};
 use strobe_aggregator::rule::AggregationRule;
 use strobe_formats::line_metrics::DecodedLines;
-use strobe_formats::otlp_metrics::LastPoints;
 use strobe_wire::message::ApiResponse;
 
 use std::path::PathBuf;
@@ -45,7 +45,7 @@ pub(crate) struct WriteService {
     pub(super) soundness: Soundness,
     /// OpenTelemetry's points that were rejected. Relaxed: it is only a count.
     pub(crate) otlp_rejected: AtomicU64,
-    pub(super) otlp_last_points: LazyLock<LastPoints>,
+    pub(super) point_claims: PointClaims,
     delta_totals: Mutex<DeltaTotals>,
     started_ms: i64,
     pub(crate) lines: LineCounts,
@@ -80,7 +80,7 @@ impl WriteService {
             aggregation: AggregationWindows::new(aggregations),
             output_agent: Mutex::default(),
             otlp_rejected: AtomicU64::new(0),
-            otlp_last_points: LazyLock::new(|| LastPoints::new(OTLP_LAST_POINTS_MAX)),
+            point_claims: PointClaims::new(parts.peers.clone()),
             delta_totals: Mutex::new(DeltaTotals::new()),
         }
     }
@@ -319,7 +319,6 @@ pub(super) fn join_responses(responses: impl Iterator<Item = ApiResponse>) -> Ap
 
 /// Calls of [`WriteService::store`] that may wait at once. One more is refused.
 pub(crate) const WRITES_MAX: usize = 64;
-const OTLP_LAST_POINTS_MAX: usize = 1 << 18;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 const LINK_TIMEOUT: Duration = Duration::from_secs(60);
 const BACKFILL_WAIT: Duration = Duration::from_secs(3);

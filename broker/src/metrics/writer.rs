@@ -22,9 +22,12 @@
 
 mod admin_tasks;
 mod checkpoints;
+mod deferred;
 mod group_commit;
 mod messages;
 mod write_loop;
+
+pub(crate) use write_loop::deferral_for;
 
 pub use checkpoints::HOSTS_AT_ONCE;
 pub(crate) use messages::WriterInput;

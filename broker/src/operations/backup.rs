@@ -327,6 +327,18 @@ pub fn check(from: &Path) -> Result<BackupManifest, BackupError> {
     if damage.is_empty() { Ok(manifest) } else { Err(BackupError::Damaged(damage)) }
 }
 
+/// Returns a sentence about the samples that a backup, or what was restored from it, lacks because its broker did.
+#[doc(hidden)]
+#[must_use]
+pub fn describe_gaps(dir: &Path) -> Option<String> {
+    let names = strobe_store::segments_lost_before_backup(&dir.join("store"));
+    let first = names.first()?;
+    Some(format!(
+        "Warning: the history is incomplete. Segments that the broker had lost before the backup: {}, such as {first}.",
+        names.len()
+    ))
+}
+
 /// Restores a state directory from a backup. A cluster's member becomes a cluster of one, at `address` or
 /// else at its old address; other brokers have to join it anew.
 ///

@@ -4,6 +4,7 @@ use super::health_service::HealthService;
 use super::vitals::VitalsReport;
 use crate::http::error::ServiceError;
 use crate::parts::BrokerParts;
+use crate::storage::deleted_series::parse;
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::threads::lock;
 use std::collections::BTreeMap;
@@ -12,7 +13,7 @@ use std::time::Duration;
 use strobe_cluster::kinds::copies::CopyTable;
 use strobe_cluster::kinds::deletions::DeletionRecord;
 use strobe_cluster::{CommandRefusal, ProposalOutcome};
-use strobe_store::{CompiledMatcher, SeriesDeletion, TimeRange};
+use strobe_store::{CompiledMatcher, TimeRange};
 
 #[derive(Debug)]
 pub(crate) struct DeletionService {
@@ -175,16 +176,6 @@ fn lagging(
         .filter(|(_, report)| !report.as_ref().is_some_and(&is_done))
         .map(|(id, _)| *id)
         .collect()
-}
-
-fn parse(record: &DeletionRecord) -> Result<SeriesDeletion, ServiceError> {
-    let selectors = record.selectors.iter().map(|text| strobe_promql::selector(text));
-    let selectors = selectors.collect::<Result<_, _>>().map_err(ServiceError::invalid)?;
-    Ok(SeriesDeletion {
-        id: record.id,
-        selectors,
-        range: TimeRange { start_ms: record.start_ms, end_ms: record.end_ms },
-    })
 }
 
 const CLEAN_WAIT: Duration = Duration::from_secs(15);

@@ -88,7 +88,7 @@ pub const CODES: [&str; 21] = [
 pub(crate) const BROKER_CODES: [&str; 5] =
     [STORE_REFUSES, ACKS_SLOW, REDIS_AWAY, REDIS_BEHIND, REDIS_FENCED];
 
-/// The codes that [`of_stored_data`] gives to a log archive. They have headings too.
+/// The codes that [`of_stored_data`] gives to a MySQL archive. They have headings too.
 pub(crate) const LOG_ARCHIVE_CODES: [&str; 2] = [LOG_OUTPUT_BEHIND, LOG_ARCHIVE_GAP];
 
 /// Like [`of_cluster`], with what only the full reports tell.
@@ -104,7 +104,7 @@ pub(crate) fn of_reports(
     found
 }
 
-/// Adds the findings of one broker's soundness, copies, retention and log archive.
+/// Adds the findings of one broker's soundness, copies, retention and MySQL archive.
 pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<ClusterFinding>) {
     for ReportedFault { phrase, is_routine } in &report.faults {
         let kind = if *is_routine { FindingSeverity::Note } else { FindingSeverity::Bad };
@@ -125,7 +125,7 @@ pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<
     }
     if report.log_archive_lag_s > LOG_OUTPUT_LAG_S_MAX {
         let minutes = report.log_archive_lag_s / 60;
-        let why = format!("the log archive lacks lines that {name} has had for {minutes} min");
+        let why = format!("the MySQL archive lacks lines that {name} has had for {minutes} min");
         push_bad(found, LOG_OUTPUT_BEHIND, &why);
     }
     if report.has_unarchived_logs {

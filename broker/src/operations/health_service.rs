@@ -86,6 +86,7 @@ pub(crate) struct BrokerMetrics {
     /// Queries whose caller hung up before their answer.
     pub(crate) queries_abandoned: u64,
     pub(crate) rule_cache_bytes: usize,
+    pub(crate) result_cache_bytes: usize,
     pub(crate) query_memory: QueryMemoryCounts,
     /// How often a member of the cluster did not answer a query.
     pub(crate) members_silent: u64,
@@ -104,6 +105,7 @@ impl HealthService {
             mirror: self.redis.counts(),
             queries_abandoned: self.queries.abandoned_count(),
             rule_cache_bytes: self.queries.standing_bytes(),
+            result_cache_bytes: self.queries.cached_bytes(),
             query_memory: self.queries.memory.counts(),
             members_silent: self.peers.silent(),
             checks: self.checks.counts(),

@@ -9,7 +9,9 @@ use crate::logs::settings::LogSettings;
 use crate::settings::config::{BrokerConfig, HotSettings};
 use crate::settings::desired::{Canary, ConfigTrial, DesiredConfig, VersionValues};
 use crate::settings::durability::DurabilityClasses;
-use crate::settings::live::{LiveSettings, durability_classes, is_retention_minimum, retune};
+use crate::settings::live::{
+    LiveSettings, durability_classes, is_answer_limited, is_retention_minimum, retune,
+};
 use crate::settings::running::RunningConfig;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
@@ -132,6 +134,7 @@ impl SettingsApplier {
                     ..RunningConfig::default()
                 };
                 inner.hot = hot;
+                inner.is_answer_limited = is_answer_limited(&self.config, &values);
                 None
             }
             Err(why) => {

@@ -86,7 +86,7 @@ pub(crate) struct VitalsReport {
     pub(crate) archive_trouble: Option<String>,
     /// The deletions of series that are in force, and whose samples are in none of its files.
     pub(crate) purged_deletions: Vec<u64>,
-    /// How long the oldest line that the log archive lacks has waited.
+    /// How long the oldest line that the MySQL archive lacks has waited.
     pub(crate) log_archive_lag_s: u64,
     /// Whether it has removed lines before they were archived, within the last hour.
     pub(crate) has_unarchived_logs: bool,

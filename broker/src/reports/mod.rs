@@ -1,4 +1,4 @@
-//! Tables for reporting, in the database of the log archive: hourly rollups, alert history, rules and settings.
+//! Tables for reporting, in the database of the MySQL archive: hourly rollups, alert history, rules and settings.
 //!
 //! The broker that does the alerting writes them. Every write is idempotent, so a failover may repeat it.
 

@@ -104,7 +104,7 @@ impl BrokerConfig {
             locked: split_list(settings.text("broker.locked")),
             settings: settings.clone(),
             commit_ms: settings
-                .parse("broker.commit_interval", |text| duration_within(text, 1, 50))?,
+                .parse("broker.commit_interval", |text| duration_within(text, 1, 30_000))?,
             certificate_life_s: settings.parse("broker.certificate_life", |text| {
                 duration_within(text, 2_000, 365 * 86_400_000).map(|ms| ms / 1000)
             })?,

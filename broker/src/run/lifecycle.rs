@@ -147,6 +147,7 @@ impl RunningBroker {
         let session_parts =
             SessionParts { link, ingest, registry, hub: live_feed.clone(), certificates };
         let mut sessions = SessionServer::new(session_parts, monotonic());
+        sessions.set_commit_interval(parts.config.commit_ms);
         sessions.begin_at(store_writer.synced());
         sessions.set_admissions(admissions::start(&parts, &services.hosts)?);
         sessions.follow_token_claims(token_claims::start(&parts)?);

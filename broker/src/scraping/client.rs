@@ -120,17 +120,34 @@ impl ConfiguredClient {
         kept: &mut Option<KeptConnection>,
     ) -> Result<Response<Body>, String> {
         let config = self.http.settings();
-        let mut secret_headers = credentials::custom_headers(self, config)?;
-        let login = credentials::authorization(self, config, || self.token(request.deadline))?;
-        secret_headers.extend(
-            login
-                .or_else(|| credentials::login_in(request.url))
-                .map(|it| ("authorization".to_owned(), it)),
-        );
+        let secret_headers = self.secret_headers(request.url, request.deadline)?;
         self.follow(
             RequestHop { config, request, uri: parse_url(request.url)?, secret_headers },
             kept,
         )
+    }
+
+    pub(crate) fn settings(&self) -> ChannelSettings<'_> {
+        self.http.settings()
+    }
+
+    /// Returns the configured headers, and the configured login or else that in `url`.
+    pub(crate) fn secret_headers(
+        &self,
+        url: &str,
+        deadline: Instant,
+    ) -> Result<BTreeMap<String, String>, String> {
+        let config = self.http.settings();
+        let mut headers = credentials::custom_headers(self, config)?;
+        let login = credentials::authorization(self, config, || self.token(deadline))?;
+        let login = login.or_else(|| credentials::login_in(url));
+        headers.extend(login.map(|login| ("authorization".to_owned(), login)));
+        Ok(headers)
+    }
+
+    /// Returns what `tls_config` says now.
+    pub(crate) fn tls_settings(&self) -> Result<TlsSettings, String> {
+        Ok(self.tls(self.settings().section("tls_config"))?.settings)
     }
 
     fn follow(

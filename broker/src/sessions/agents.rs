@@ -38,6 +38,8 @@ pub(super) struct AgentSessions {
     replays: BTreeSet<SessionId>,
     /// The streams of both kinds. Every acknowledgement looks here, and a tree would cost more cache misses.
     addresses: HashMap<SessionId, StreamAddress>,
+    /// The live sessions whose agents hold their frames back.
+    batching: BTreeSet<SessionId>,
     next_session: u64,
     pub(super) wrong_clocks: WrongClocks,
     acks_sent: u64,
@@ -62,6 +64,7 @@ impl AgentSessions {
             live: BTreeMap::new(),
             replays: BTreeSet::new(),
             addresses: HashMap::default(),
+            batching: BTreeSet::new(),
             next_session: 1,
             wrong_clocks: WrongClocks::default(),
             acks_sent: 0,
@@ -216,6 +219,10 @@ impl AgentSessions {
         now_ms: i64,
     ) -> Result<(), String> {
         let session = stream.session()?;
+        if stream.reader.has_batches() && !stream.is_replay() && self.batching.insert(session) {
+            self.ingest.expect_batches(session);
+        }
+
         let frame = self.ingest.open_frame(bytes).map_err(|refusal| refusal.to_string())?;
         let verdict = self
             .ingest
@@ -251,6 +258,20 @@ impl AgentSessions {
         }
         pipeline.push(item);
         Ok(())
+    }
+
+    /// Counts a host that holds its frames back as heard for as long as it is connected, unless those are overdue.
+    /// Keep-alives end the connection of one that is gone.
+    pub(super) fn confirm_batching_hosts(&mut self, now_ms: i64) {
+        self.batching.retain(|session| self.live.contains_key(session));
+        let alive = self.batching.iter().filter(|session| self.ingest.is_alive(**session, now_ms));
+        let hosts: Vec<HostId> = alive.filter_map(|session| self.host(*session)).collect();
+        self.registry.all_seen(hosts.iter().copied(), now_ms);
+
+        if self.live_feed.is_heard() {
+            let infos = hosts.iter().filter_map(|host| self.registry.host(*host));
+            self.live_feed.publish(&Vec::from_iter(infos.map(FeedUpdate::Host)));
+        }
     }
 
     /// Passes on the new names of hosts that were renamed. Call it before the turn's batch is taken.

@@ -164,6 +164,17 @@ impl SessionServer {
             .for_each(|progress| self.acknowledge(progress));
     }
 
+    /// Tells how long the writer may take to commit.
+    pub(crate) fn set_commit_interval(&mut self, commit_ms: u64) {
+        let commit_every = std::time::Duration::from_millis(commit_ms);
+        self.pipeline.deferral = crate::metrics::writer::deferral_for(commit_every);
+    }
+
+    /// Counts the hosts that hold their frames back as heard. Call it at least once a second.
+    pub(crate) fn confirm_batching_hosts(&mut self, now_ms: i64) {
+        self.agents.confirm_batching_hosts(now_ms);
+    }
+
     /// Returns when the next turn is due if nothing arrives before.
     #[must_use]
     pub fn timeout(&self) -> Instant {

@@ -47,6 +47,10 @@ pub(super) struct WritePipeline {
     /// The writer's count of checkpoints that it did not save, as last reported.
     unsaved_checkpoints: u64,
     checkpoint_at: Instant,
+    /// How long the writer holds frames back on purpose. It is zero unless commits are rare.
+    pub(super) deferral: Duration,
+    /// Until when no checkpoint is made, if commits are rare. A host that connects ends this: a crash would lose its record.
+    checkpoint_paused_until: Option<Instant>,
 }
 
 /// What is remembered of a batch while the writer has it.
@@ -98,11 +102,16 @@ impl WritePipeline {
             changed_hosts,
             unsaved_checkpoints: 0,
             checkpoint_at: now + CHECKPOINT_EVERY,
+            deferral: Duration::ZERO,
+            checkpoint_paused_until: None,
         }
     }
 
     /// Adds an item to the next batch.
     pub(super) fn push(&mut self, item: WriteItem) {
+        if matches!(item, WriteItem::Host(_)) {
+            self.checkpoint_paused_until = None;
+        }
         self.items.push(item);
     }
 
@@ -197,7 +206,10 @@ impl WritePipeline {
         let mut newest = BTreeMap::new();
         while let Some(stored) = self.submitted.front().filter(|oldest| oldest.number <= turn) {
             self.frames_in_flight -= stored.frames;
-            self.latencies.add(stored.submitted_at, now, stored.frames);
+
+            // A wait that was asked for is no sign of a slow disk.
+            let due_at = (stored.submitted_at + self.deferral).min(now);
+            self.latencies.add(due_at, now, stored.frames);
             newest.extend(
                 stored
                     .progress
@@ -246,7 +258,13 @@ impl WritePipeline {
         let pause =
             (CHECKPOINT_PAUSE_PER_HOST * hosts).clamp(CHECKPOINT_EVERY, CHECKPOINT_EVERY_MAX);
         self.checkpoint_at = now + pause;
-        self.take_checkpoint(ingest)
+        if self.checkpoint_paused_until.is_some_and(|until| now < until) {
+            return None;
+        }
+
+        let checkpoint = self.take_checkpoint(ingest)?;
+        self.checkpoint_paused_until = Some(now + self.deferral * RARE_COMMITS_PER_CHECKPOINT);
+        Some(checkpoint)
     }
 
     pub(super) fn take_checkpoint(&mut self, ingest: &Ingest) -> Option<WindowCheckpoint> {
@@ -345,6 +363,8 @@ const CHECKPOINT_EVERY: Duration = Duration::from_secs(10);
 const CHECKPOINT_PAUSE_PER_HOST: Duration = Duration::from_millis(3);
 /// The log that a checkpoint covers cannot be deleted before it.
 const CHECKPOINT_EVERY_MAX: Duration = Duration::from_secs(30);
+/// A checkpoint takes as many writes as two commits.
+const RARE_COMMITS_PER_CHECKPOINT: u32 = 20;
 
 #[cfg(test)]
 mod tests {

@@ -325,8 +325,8 @@ mod tests {
             assert!(said.contains(wanted), "{said}");
         };
         check(
-            &["--commit-interval", "1s"],
-            "--commit-interval: `broker.commit_interval` is \"1s\"",
+            &["--commit-interval", "1m"],
+            "--commit-interval: `broker.commit_interval` is \"1m\"",
         );
         check(&["--store", "mysql://x"], "redis://HOST:PORT");
         check(&["--retention", "1m"], "1h or more");

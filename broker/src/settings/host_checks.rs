@@ -1,5 +1,6 @@
 //! The settings of machine discovery and health checks. By default both are off.
 
+use super::check_spec::AnyCheck;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -74,8 +75,10 @@ impl HostChecksConfig {
                 plan.map(Some).map_err(error_text)
             })?,
             find_every: time("broker.discover_interval", 1_000, DAY_MS)?,
-            checks: settings
-                .parse("broker.checks", |text| list(text, |one| one.parse().map_err(error_text)))?,
+            checks: checks_for_all(settings)?
+                .into_iter()
+                .filter_map(AnyCheck::into_basic)
+                .collect(),
             check_every: time("broker.check_interval", 1_000, DAY_MS)?,
             patience: time("broker.check_timeout", 10, 60_000)?,
             strikes_max: settings.parse("broker.check_strikes", |text| match number(text)? {
@@ -94,6 +97,18 @@ impl HostChecksConfig {
         let lists = [self.named.is_empty(), self.srv.is_empty(), self.mdns.is_empty()];
         lists != [true; 3] || self.scan.is_some()
     }
+}
+
+/// Returns the checks that every machine gets.
+pub(crate) fn checks_for_all(settings: &Settings) -> Result<Vec<AnyCheck>, SettingsError> {
+    let check = |text: &str| match text.parse::<AnyCheck>().map_err(error_text)? {
+        check if check.url_host().is_some() => {
+            Err("a URL is not a check for every machine; add it with `strobe checks add`"
+                .to_owned())
+        }
+        check => Ok(check),
+    };
+    settings.parse("broker.checks", |text| list(text, check))
 }
 
 /// Parses a comma-separated list.

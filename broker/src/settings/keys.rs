@@ -201,7 +201,8 @@ pub(crate) const GENERAL_KEYS: &[SettingKey] = &[
         flag: "query-answer",
         env: "STROBE_QUERY_ANSWER",
         default: "15MiB",
-        help: "Maximum response size before compression (64KiB to 256MiB).",
+        help: "Maximum response size before compression (64KiB to 256MiB). Unless it is set, it does not \
+             apply to PromQL results over HTTP, which are streamed.",
     },
     SettingKey {
         name: "broker.audit_size",
@@ -223,7 +224,8 @@ pub(crate) const GENERAL_KEYS: &[SettingKey] = &[
         flag: "commit-interval",
         env: "STROBE_COMMIT_INTERVAL",
         default: "20ms",
-        help: "Maximum batching delay before a frame's fdatasync (1ms to 50ms).",
+        help: "Maximum batching delay before a frame's fdatasync (1ms to 30s). Pushed samples wait at most 50ms. On an SD card, \
+             use 15s.",
     },
     SettingKey {
         name: "broker.certificate_life",

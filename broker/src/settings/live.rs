@@ -23,6 +23,8 @@ pub struct LiveSettings {
 pub(crate) struct LiveSettingsState {
     pub(crate) running: RunningConfig,
     pub(crate) hot: HotSettings,
+    /// See [`is_answer_limited`].
+    pub(crate) is_answer_limited: bool,
     pub(crate) classes: Arc<DurabilityClasses>,
     pub(crate) desired: Arc<DesiredConfig>,
     pub(crate) me: u64,
@@ -34,8 +36,14 @@ impl LiveSettings {
     pub fn new(config: &BrokerConfig) -> Self {
         let running = RunningConfig { managed: true, proven: true, ..RunningConfig::default() };
         let classes = Arc::new(DurabilityClasses::all(config.hot.durability));
-        let inner =
-            LiveSettingsState { running, hot: config.hot, classes, desired: Arc::default(), me: 0 };
+        let inner = LiveSettingsState {
+            running,
+            hot: config.hot,
+            is_answer_limited: is_answer_limited(config, &[]),
+            classes,
+            desired: Arc::default(),
+            me: 0,
+        };
         Self { inner: Arc::new(Mutex::new(inner)) }
     }
 
@@ -94,9 +102,19 @@ impl LiveSettings {
         }
     }
 
+    pub(crate) fn is_answer_limited(&self) -> bool {
+        self.lock().is_answer_limited
+    }
+
     pub(crate) fn lock(&self) -> MutexGuard<'_, LiveSettingsState> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Returns whether `broker.query_answer` is set, locally or among a version's `values`.
+pub(crate) fn is_answer_limited(config: &BrokerConfig, values: &[(String, String)]) -> bool {
+    let settings = config.settings.overlay_fleet(0, values, &config.locked).settings;
+    *settings.source("broker.query_answer") != SettingSource::Default
 }
 
 /// Builds the durability classes from the broker's own and the fleet's rules for particular hosts.

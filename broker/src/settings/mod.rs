@@ -1,5 +1,6 @@
 //! The broker's typed settings, and the values that are in force while it runs.
 
+pub(crate) mod check_spec;
 pub(crate) mod config;
 pub(crate) mod desired;
 pub mod durability;

@@ -54,9 +54,9 @@ impl StateDir {
         let path = dir.join("version");
         match std::fs::read_to_string(&path) {
             Ok(text) if [EARLIER_VERSION, VERSION].contains(&without_encryption(&text)) => {}
-            // A mere prefix is left by a first start that ran out of disk or lost power, and is written
-            // again.
-            Ok(text) if !EARLIER_VERSION.starts_with(&text) => {
+            // A mere prefix or zeros are left by a first start that ran out of disk or lost power, and are
+            // written again.
+            Ok(text) if !EARLIER_VERSION.starts_with(text.trim_end_matches('\0')) => {
                 let found = text.trim_end().chars().take(80).collect();
                 return Err(DirError::Version { path: dir.into(), found });
             }

@@ -5,9 +5,10 @@ use super::error::BrokerError;
 use mio::Waker;
 use std::os::unix::net::UnixListener;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
+pub(crate) use strobe_wire::sync::lock;
 
 /// The threads that a stopping broker waits for.
 #[derive(Debug, Default)]
@@ -130,9 +131,4 @@ pub(crate) fn wake(waker: &Waker) {
     if let Err(error) = waker.wake() {
         log::error!("cannot wake the network loop: {error}");
     }
-}
-
-/// Locks a mutex, even if a thread has panicked while holding it.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! The screens and keys, on ratatui's test backend. `scripts/top-test` runs the program in a real terminal.
+//! The screens and keys, on ratatui's test backend. `tests/e2e/top-test` runs the program in a real terminal.
 
 use super::model::{
     AlertRow, DataRequest, DataSnapshot, FigureUnit, FleetRow, HostDetails, HostListing, HostTrend,

@@ -16,6 +16,7 @@ pub use go_value::structure_of;
 #[doc(hidden)]
 pub use node::{YamlEntry, YamlNode};
 pub use problem::FileProblem;
-pub(crate) use problem::{printable, suggestion};
+#[doc(hidden)]
+pub use problem::{printable, suggestion};
 #[doc(hidden)]
 pub use tree_builder::parse;

@@ -40,11 +40,21 @@ impl ProbeTarget<'_> {
         let until = (self.clock)() + self.patience;
         match check {
             HealthCheck::Tcp { port } => self.connect(*port).map(drop),
-            HealthCheck::Http { port, path } => self.check_http(*port, path, until),
+            HealthCheck::Http { port, path } => self.check_http(*port, path, until).map(drop),
             HealthCheck::Dns { port, name } => self.check_dns(*port, name, until),
             HealthCheck::Quic { port } => self.check_quic(*port, until),
             HealthCheck::Script { name } => self.check_script(name),
         }
+    }
+
+    /// Runs `check` as [`Self::try_check`] does, and returns the status of an HTTP check that saw only a redirect.
+    #[doc(hidden)]
+    pub fn try_noting_redirect(&self, check: &HealthCheck) -> Result<Option<u16>, String> {
+        let HealthCheck::Http { port, path } = check else {
+            return self.try_check(check).map(|()| None);
+        };
+        let status = self.check_http(*port, path, (self.clock)() + self.patience)?;
+        Ok(matches!(status, 301..=303 | 307 | 308).then_some(status))
     }
 
     fn connect(&self, port: u16) -> Result<TcpStream, String> {
@@ -60,7 +70,7 @@ impl ProbeTarget<'_> {
         Ok(left)
     }
 
-    fn check_http(&self, port: u16, path: &str, until: Instant) -> Result<(), String> {
+    fn check_http(&self, port: u16, path: &str, until: Instant) -> Result<u16, String> {
         let mut stream = self.connect(port)?;
         let socket = stream.try_clone().map_err(|why| why.to_string())?;
 
@@ -70,7 +80,7 @@ impl ProbeTarget<'_> {
             self.http_host(port)
         );
         match request_status(&mut stream, &socket, &request, until, self.clock)? {
-            200..=399 => Ok(()),
+            status @ 200..=399 => Ok(status),
             status => Err(format!("GET {path} returned status {status}")),
         }
     }

@@ -9,12 +9,11 @@
 
 // What passes from one stage to the next.
 pub mod alert;
-pub mod labels;
+pub use strobe_config::labels;
 pub mod notification;
 
 // What all configuration files are read with.
-pub mod duration;
-pub mod yaml;
+pub use strobe_config::{duration, yaml};
 
 // What the templates of rules and of notifications share.
 mod go_template;

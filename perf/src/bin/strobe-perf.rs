@@ -13,6 +13,7 @@ use strobe_perf::rows::SectionLayout;
 use strobe_perf::suite::access::AccessScenario;
 use strobe_perf::suite::alerts::AlertScenario;
 use strobe_perf::suite::busy::{self, BusyOptions};
+use strobe_perf::suite::dashboards::{self, DashboardOptions};
 use strobe_perf::suite::dense::{self, DenseOptions, cgroups::CgroupOptions};
 use strobe_perf::suite::encryption::{self, EncryptionOptions};
 use strobe_perf::suite::load::{self, SealTiming};
@@ -84,6 +85,8 @@ enum PerfCommand {
     Churn(ChurnArguments),
     /// The same data and questions to Strobe, victoria-metrics and prometheus (those installed).
     Queries(QueriesArguments),
+    /// An application's dashboard, beside the victoria-metrics and the Prometheus 3 on PATH.
+    Dashboards(DashboardOptions),
     /// Many simulated agents against a cluster, whose brokers may be hurt; fails if a row is lost.
     Cluster(ClusterArguments),
     /// What three brokers agree on in a second.
@@ -336,6 +339,9 @@ fn run_command(bench: &BenchPaths, command: &PerfCommand) -> Result<(), String> 
         PerfCommand::Families(arguments) => measure_families(bench, arguments)?,
         PerfCommand::Churn(arguments) => measure_churn(bench, arguments)?,
         PerfCommand::Queries(arguments) => queries::measure(bench, &query_options(arguments)?)?,
+        PerfCommand::Dashboards(options) => {
+            dashboards::measure(bench, options).map_err(|why| why.to_string())?
+        }
         PerfCommand::Access(scenario) => scenario.measure(bench)?,
         PerfCommand::Alerts { scenario, alone } => scenario.measure(bench, !alone)?,
         PerfCommand::Logs(options) => {

@@ -8,13 +8,14 @@ use super::{BenchPaths, Measurement, format_number, row};
 use crate::broker::{BrokerProcess, DiskUsage, WINDOW_MS, sealed};
 use crate::http::HttpClient;
 use crate::peers::{PeerKind, PeerProcess};
+use crate::process::OwnedProcess;
 use crate::report::MarkdownTable;
 use crate::run;
 use serde_json::json;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 use strobe_broker::remote_write;
 use strobe_store::{OpenedStore, RemoteSeries, ScanBuffers, ScanLimits, StoreConfig, TimeRange};
@@ -81,7 +82,7 @@ fn record(bench: &BenchPaths, scratch: &Path, log: &Path, lasting: Duration) -> 
         .stderr(Stdio::null())
         .spawn()
         .map_err(|e| text(&e))?;
-    let mut agent = ChildGuard(agent);
+    let mut agent = OwnedProcess(agent);
 
     let wal = broker.dir.join("store/wal");
     let deadline = run::now() + lasting;
@@ -230,17 +231,6 @@ fn report(stored: &DiskUsage, peers: &[PeerDiskUsage]) -> Measurement {
     let failed = (!stored.damage.is_empty()).then(|| format!("{:?}", stored.damage));
     let table = MarkdownTable { head: vec!["bytes".into(), "found".into()], rows };
     Measurement { name: "bytes".into(), value, table, failed }
-}
-
-/// A process that is killed when this is dropped.
-struct ChildGuard(Child);
-
-impl Drop for ChildGuard {
-    fn drop(&mut self) {
-        // It may have ended already; either way its exit is waited for.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }
 
 const LINK_EVERY: Duration = Duration::from_secs(5);

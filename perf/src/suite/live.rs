@@ -8,6 +8,7 @@
 
 use super::{BenchPaths, Measurement, format_number, row};
 use crate::broker::BrokerProcess;
+use crate::process::OwnedProcess;
 use crate::process::ProcessMeter;
 use crate::report::MarkdownTable;
 use crate::rows::SectionLayout;
@@ -18,7 +19,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -267,7 +268,7 @@ impl BrowserLatencies {
 
 /// A dashboard server, which is killed when this is dropped.
 pub(super) struct VizProcess {
-    child: Child,
+    child: OwnedProcess,
     pub(super) address: SocketAddr,
 }
 
@@ -294,7 +295,8 @@ impl VizProcess {
             .stderr(err)
             .spawn()
             .map_err(|why| format!("starting {}: {why}", program.display()))?;
-        let mut viz = Self { child, address: SocketAddr::from(([127, 0, 0, 1], 0)) };
+        let mut viz =
+            Self { child: OwnedProcess(child), address: SocketAddr::from(([127, 0, 0, 1], 0)) };
 
         let deadline = run::now() + Duration::from_secs(20);
         loop {
@@ -311,14 +313,6 @@ impl VizProcess {
             }
             run::sleep_until(run::now() + Duration::from_millis(50));
         }
-    }
-}
-
-impl Drop for VizProcess {
-    fn drop(&mut self) {
-        // It may have ended already; either way its exit is waited for.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -6,6 +6,8 @@ pub mod busy;
 pub mod bytes;
 pub mod cluster;
 #[doc(hidden)]
+pub mod dashboards;
+#[doc(hidden)]
 pub mod dense;
 pub mod encryption;
 pub mod live;

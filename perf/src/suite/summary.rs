@@ -1,4 +1,4 @@
-//! Writes one page of all results: the targets, the measured figures, and how each was measured.
+//! Writes the index of all results: the targets with their figures, and where and how each result was measured.
 
 mod builds;
 
@@ -43,25 +43,28 @@ pub fn write(dir: &Path) -> io::Result<()> {
 
 fn page(results: &[(String, Value)], dir: &Path) -> String {
     let mut out = String::from(
-        "# Results\n\nMade by `make perf`; a part alone by `scripts/perf PART`. Each number is of one \
-         run on one machine, and peers were measured in the same run: ratios travel, absolute \
-         numbers do not.\n\n",
+        "# Results\n\n`scripts/perf` writes this page. Each figure is from one run on one machine, with the peers \
+         in the same run. Ratios carry over to other machines; absolute figures do not.\n\n",
     );
     out += &target_table(results).markdown();
     out += &builds::section(&dir.join("builds"));
+    out += "\n## All results\n\n";
+    out + &index_table(results).markdown()
+}
 
+fn index_table(results: &[(String, Value)]) -> MarkdownTable {
+    let head = ["result", "command", "machine and versions"].map(String::from).to_vec();
+    let mut rows = Vec::new();
     for (name, value) in results {
-        out += &format!("\n## {name}\n\n");
-        if let Some(command) = value["command"].as_str() {
-            out += &format!("`{command}`\n\n");
-        }
-        out += &format!("{}\n\n", describe_machine(value));
-        if let Some(why) = value["failed"].as_str() {
-            out += &format!("**Failed:** {why}\n\n");
-        }
-        out += &fs::read_to_string(dir.join(format!("{name}.md"))).unwrap_or_default();
+        let failure = value["failed"].as_str().map(|why| format!(" **Failed:** {why}"));
+        let command = value["command"].as_str().map(|command| format!("`{command}`"));
+        rows.push(vec![
+            format!("[{name}]({name}.md){}", failure.unwrap_or_default()),
+            command.unwrap_or_default(),
+            describe_machine(value),
+        ]);
     }
-    out
+    MarkdownTable { head, rows }
 }
 
 fn target_table(results: &[(String, Value)]) -> MarkdownTable {

@@ -7,8 +7,8 @@ import {
   doctor,
   eventually,
   fileWith,
-  launch,
   lines,
+  Program,
   programPath,
   QUICK,
   sequence,
@@ -93,7 +93,7 @@ test("config check reads the file by itself, and through the settings", async ()
     [[], { STROBE_AGGREGATOR_CONFIG: path }],
   ]) {
     assert.match(
-      (await launch(programPath("strobe"), ["config", "check", ...args], env).ended).output,
+      (await new Program(programPath("strobe"), ["config", "check", ...args], { env }).ended).output,
       /`outputs` is missing/,
     );
   }

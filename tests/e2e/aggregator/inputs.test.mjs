@@ -4,16 +4,15 @@ import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { afterEach, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { startSeparateDashboard } from "../../viz/web/test/strobe-kit.mjs";
+import { startSeparateDashboard } from "../../../viz/web/test/strobe-kit.mjs";
 import {
   eventually,
   fileWith,
   freeAddress,
   get,
-  launch,
   lines,
-  outputOf,
   ownMetric,
+  Program,
   post,
   sequence,
   startBroker,
@@ -32,7 +31,8 @@ test("InfluxDB's client imports a file through a separate strobe-viz", async (t)
   const file = fileWith(
     `# DDL\nCREATE DATABASE home\n# DML\n# CONTEXT-DATABASE: home\nair,room=a\\ b degrees=21.5,open=t,note="x" ${Math.floor(Date.now() / 1000)}\n`,
   );
-  await outputOf(launch("influx", ["-host=127.0.0.1", `-port=${port}`, "-import", "-precision=s", `-path=${file}`]));
+  const args = ["-host=127.0.0.1", `-port=${port}`, "-import", "-precision=s", `-path=${file}`];
+  await new Program("influx", args).succeeded();
   assert.deepEqual(await lines(strobe, '{db="home"}'), [
     "air_degrees{db=home,room=a b} 21.5",
     "air_open{db=home,room=a b} 1",
@@ -80,7 +80,7 @@ test("collectd writes Graphite over TCP and UDP", async () => {
     `<Node "${protocol}">\nHost "127.0.0.1"\nPort "${port}"\nProtocol "${protocol}"\nPrefix "${protocol}."\n</Node>\n`;
   const config = `Hostname "web"\nFQDNLookup false\nBaseDir "${temporaryDir()}"\nInterval 0.1\nLoadPlugin memory\nLoadPlugin write_graphite
     <Plugin write_graphite>\n${node("tcp")}${node("udp")}</Plugin>\n`;
-  launch("/usr/sbin/collectd", ["-f", "-C", fileWith(config)]);
+  new Program("/usr/sbin/collectd", ["-f", "-C", fileWith(config)]);
   await eventually(() => values(strobe, 'count({__name__=~"(tcp|udp).web.memory.memory-used"} > 0)'), [2]);
 
   connect(port, "127.0.0.1").end(`broken\n${"x".repeat(200_000)} 1\na.b;dc=1;team=x 1 -1\na.b;dc=1 2 -1\ncut;dc=1 12`);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, test } from "node:test";
-import { startStrobe } from "../../viz/web/test/strobe-kit.mjs";
+import { startStrobe } from "../../../viz/web/test/strobe-kit.mjs";
 import {
   aggregatorFlag,
   doctor,

@@ -19,7 +19,7 @@ import {
 
 afterEach(stopAll);
 
-const EXAMPLE = fileURLToPath(new URL("../../packaging/config/fahrenheit.py", import.meta.url));
+const EXAMPLE = fileURLToPath(new URL("../../../packaging/config/fahrenheit.py", import.meta.url));
 
 test("a processor's lines are stored, and reach no processor again", async () => {
   const strobe = await startBroker([

@@ -7,14 +7,12 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { isDeepStrictEqual } from "node:util";
-import { freeAddress } from "../../viz/web/test/process-kit.mjs";
+import { freeAddress, Program, temporaryDir, until } from "../../../viz/web/test/process-kit.mjs";
 import { post, postForm } from "../prometheus3/support/client.mjs";
-import { launch, temporaryDir, until } from "../prometheus3/support/servers.mjs";
 
 export * from "../prometheus3/support/client.mjs";
 export { seeded, sequence } from "../prometheus3/support/float-data.mjs";
 export * from "../prometheus3/support/servers.mjs";
-export { freeAddress };
 
 export const QUICK = { batch_send_deadline: "50ms", max_backoff: "200ms" };
 
@@ -100,13 +98,10 @@ export async function startServer(address, readyPath, path, args) {
   const server = {
     url: `http://${address}`,
     pid: () => program.child.pid,
-    kill: () => program.stop(),
+    kill: () => program.kill(),
     async restart() {
-      program = launch(path, args);
-      await until(`${path} is ready`, async () => {
-        assert.equal(program.child.exitCode, null, program.output());
-        return (await get(server, readyPath).catch(() => null))?.ok;
-      });
+      program = new Program(path, args);
+      await program.waitUntil(`${path} is ready`, async () => (await get(server, readyPath).catch(() => null))?.ok);
     },
   };
   await server.restart();

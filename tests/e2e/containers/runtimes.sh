@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs containers with Podman and containerd beside a broker and an agent, and checks their series. It needs root.
 #
-#   tests/containers/runtimes.sh PROGRAMS FOLDER
+#   tests/e2e/containers/runtimes.sh PROGRAMS FOLDER
 set -euo pipefail
 programs=$1 folder=$2
 

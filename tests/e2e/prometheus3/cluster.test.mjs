@@ -6,7 +6,7 @@ import { instant, result, values } from "./support/client.mjs";
 import { assertSameData } from "./support/compare.mjs";
 import { floatSeries, minute, sequence } from "./support/float-data.mjs";
 import { CASES, HISTOGRAM_TIMES, histogramQueries, histogramSeries } from "./support/histogram-data.mjs";
-import { deltaQueries, deltas, exportMetrics, service } from "./support/otlp.mjs";
+import { deltaQueries, deltas, exportMetrics, gauge, point, service, tryExport } from "./support/otlp.mjs";
 import { write } from "./support/remote-write.mjs";
 import { startCluster, startPrometheus, stopAll } from "./support/servers.mjs";
 
@@ -30,6 +30,18 @@ test("deltas that reach the brokers in turns make one total", async () => {
     for (const total of deltaQueries("turns"))
       assert.deepEqual(await values(broker, total, instant(minute(5))), Array(INSTANCE_COUNT).fill(12), total);
   }
+});
+
+test("points that collide at different brokers are rejected", async () => {
+  const level = (asDouble) => [gauge("level", [point(minute(1), { asDouble })])];
+  for (const at of sequence(INSTANCE_COUNT, (at) => at)) {
+    const resource = service("collide", `web-${at}`);
+    for (const broker of brokers) await exportMetrics(broker, resource, level(5));
+    const other = service("collide", `db-${at}`);
+    await exportMetrics(brokers[0], other, level(5));
+    assert.match((await tryExport(brokers[1], other, level(100))).errorMessage, /same series and time/);
+  }
+  assert.deepEqual(await values(brokers[1], "sum(level)", instant(minute(1))), [2 * INSTANCE_COUNT * 5]);
 });
 
 test("histograms that reach both brokers equal those of Prometheus", async () => {

@@ -9,7 +9,7 @@ import { afterEach, before, test } from "node:test";
 import { BLOCK_SAMPLES, blockNames, launchImport, writeBlocks } from "./support/blocks.mjs";
 import { instant, values } from "./support/client.mjs";
 import { HOUR_MS, START_MS, sequence } from "./support/float-data.mjs";
-import { outputOf, startBroker, stopAll, temporaryDir } from "./support/servers.mjs";
+import { startBroker, stopAll, temporaryDir } from "./support/servers.mjs";
 
 const DAMAGES = [
   ["meta.json", (path) => writeFileSync(path, "{")],
@@ -31,7 +31,7 @@ test("a killed import resumes with the blocks that are missing", async (t) => {
   const strobe = await startBroker();
   let writeCount = 0;
   const proxy = createServer((incoming, response) => {
-    if (incoming.url.startsWith("/api/v1/write") && ++writeCount === 4) return first.stop();
+    if (incoming.url.startsWith("/api/v1/write") && ++writeCount === 4) return first.kill();
     const options = { method: incoming.method, headers: incoming.headers, agent: false };
     incoming.pipe(
       request(strobe.url + incoming.url, options, (it) => it.pipe(response.writeHead(it.statusCode, it.headers))),
@@ -45,7 +45,7 @@ test("a killed import resumes with the blocks that are missing", async (t) => {
   const { output } = await first.ended;
   assert.equal(await sampleCount(strobe), 3 * BLOCK_SAMPLES, output);
 
-  assert.match(await outputOf(launchImport(target, dir)), /Resuming/);
+  assert.match(await launchImport(target, dir).succeeded(), /Resuming/);
   assert.equal(writeCount, BLOCK_COUNT + 1);
   assert.equal(await sampleCount(strobe), BLOCK_COUNT * BLOCK_SAMPLES);
 });
@@ -64,7 +64,7 @@ test("damaged blocks are named, and can be imported after a repair", async () =>
   assert.equal(Math.floor((await sampleCount(strobe)) / BLOCK_SAMPLES), 2);
 
   cpSync(dir, copy, { recursive: true });
-  await outputOf(launchImport(strobe, copy));
+  await launchImport(strobe, copy).succeeded();
   assert.equal(await sampleCount(strobe), BLOCK_COUNT * BLOCK_SAMPLES);
 });
 

@@ -7,7 +7,7 @@ import { afterEach, before, test } from "node:test";
 import { BLOCK_SAMPLES, launchImport, writeBlocks } from "./support/blocks.mjs";
 import { instant, values } from "./support/client.mjs";
 import { HOUR_MS, START_MS } from "./support/float-data.mjs";
-import { outputOf, startBroker, stopAll, until } from "./support/servers.mjs";
+import { startBroker, stopAll, until } from "./support/servers.mjs";
 
 const RETENTION = ["retention=1d", "minute_retention=3d", "hour_retention=6d"].map((it) => `--set=broker.${it}`);
 /** One hour each that is dropped, rolled up to an hour, rolled up to minutes, and kept. */
@@ -21,7 +21,7 @@ afterEach(stopAll);
 
 test("without --yes, it prints the plan and imports nothing", async () => {
   const strobe = await startBroker(RETENTION);
-  const plan = await outputOf(launchImport(strobe, dir, "--dry-run", "--yes"));
+  const plan = await launchImport(strobe, dir, "--dry-run", "--yes").succeeded();
   for (const fate of ["dropped", "rolled up to 1 hour", "rolled up to 1 minute", "kept as they are"]) {
     assert.match(plan, new RegExp(` ${BLOCK_SAMPLES} +${fate}`));
   }
@@ -42,7 +42,7 @@ test("samples beyond the raw retention count once, however often they are import
   // The second import reaches the hours only when a day is due, which depends on the time of day.
   for (const level of ["hour", "min"]) {
     const earlier = segments(strobe, level);
-    await outputOf(launchImport(strobe, dir, "--yes"));
+    await launchImport(strobe, dir, "--yes").succeeded();
     await assertStoredOnce();
     await strobe.kill("SIGTERM");
     await strobe.restart();
@@ -53,7 +53,7 @@ test("samples beyond the raw retention count once, however often they are import
 
 test("--end leaves out the later samples", async () => {
   const strobe = await startBroker(["--set=broker.retention=30d"]);
-  await outputOf(launchImport(strobe, dir, "--end", new Date(HOURS_MS[1] + HOUR_MS / 2).toISOString()));
+  await launchImport(strobe, dir, "--end", new Date(HOURS_MS[1] + HOUR_MS / 2).toISOString()).succeeded();
   assert.deepEqual(await byBlock(strobe, "count"), [BLOCK_SAMPLES, BLOCK_SAMPLES / 2, 0, 0]);
 });
 

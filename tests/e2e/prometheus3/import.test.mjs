@@ -10,7 +10,7 @@ import { assertSameData } from "./support/compare.mjs";
 import { floatSeries, HOUR_MS, minute, START_MS } from "./support/float-data.mjs";
 import { CASES, CUSTOM_CASES, histogramSeries, REMOTE_WRITE_CASES } from "./support/histogram-data.mjs";
 import { write } from "./support/remote-write.mjs";
-import { outputOf, startBroker, startPrometheus, stopAll, temporaryDir } from "./support/servers.mjs";
+import { startBroker, startPrometheus, stopAll, temporaryDir } from "./support/servers.mjs";
 
 const FLOATS = '{__name__=~"node_.*|odd|temperature|stepped|irregular"}';
 const NEWER_CASES = { ...CASES, ...REMOTE_WRITE_CASES, ...CUSTOM_CASES };
@@ -28,7 +28,7 @@ for (const [version, cases] of [
     const [strobe, prometheus] = await Promise.all([startBroker(), startPrometheus({ data: copyOf(dir) })]);
 
     for (const target of [strobe, { url: strobe.url }]) {
-      assert.match(await outputOf(launchImport(target, dir)), /Imported \d+ samples/);
+      assert.match(await launchImport(target, dir).succeeded(), /Imported \d+ samples/);
       const when = instant(minute(55));
       assert.deepEqual(await rawSamples(strobe, when), await rawSamples(prometheus, when));
       const queries = [
@@ -47,7 +47,7 @@ for (const [version, cases] of [
       version,
     );
     const [strobe, prometheus] = await Promise.all([startBroker(), startPrometheus({ version, data: dir })]);
-    assert.match(await outputOf(launchImport(strobe, dir)), /import a snapshot/);
+    assert.match(await launchImport(strobe, dir).succeeded(), /import a snapshot/);
     await assertSameData({ strobe, prometheus }, ["level[2d]"], [instant(START_MS)]);
   });
 }

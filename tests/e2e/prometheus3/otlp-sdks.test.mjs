@@ -8,7 +8,7 @@ import { instant, lines, postForm, values } from "./support/client.mjs";
 import { assertSameData } from "./support/compare.mjs";
 import { histogramOf } from "./support/histogram-data.mjs";
 import { write } from "./support/remote-write.mjs";
-import { CACHE, launch, outputOf, startBroker, startPrometheus, stopAll, until } from "./support/servers.mjs";
+import { CACHE, Program, startBroker, startPrometheus, stopAll, until } from "./support/servers.mjs";
 
 const SDKS = [
   {
@@ -78,5 +78,5 @@ function runShop({ program, script, compression }, { job, endpoint, temporality 
     OTEL_RESOURCE_ATTRIBUTES: `service.name=${job},service.instance.id=web-1,host.name=rack-7`,
     no_proxy: "127.0.0.1",
   };
-  return outputOf(launch(program, [fileURLToPath(new URL(`support/${script}`, import.meta.url))], env));
+  return new Program(program, [fileURLToPath(new URL(`support/${script}`, import.meta.url))], { env }).succeeded();
 }

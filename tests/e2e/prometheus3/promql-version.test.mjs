@@ -7,7 +7,7 @@ import { afterEach, test } from "node:test";
 import { instant, query, values } from "./support/client.mjs";
 import { minute, sequence } from "./support/float-data.mjs";
 import { write } from "./support/remote-write.mjs";
-import { launch, programPath, prometheusPath, startBroker, stopAll, temporaryDir } from "./support/servers.mjs";
+import { Program, programPath, prometheusPath, startBroker, stopAll, temporaryDir } from "./support/servers.mjs";
 
 // The sample at the start of the window counts only in version 2.
 const EDGE_QUERY = "count_over_time(level[2m])";
@@ -33,8 +33,8 @@ for (const { name, flags, version, count } of [
   test(`rule tests agree with promtool ${version} ${name}`, async () => {
     for (const expected of [2, 3]) {
       const file = writeRuleTest(expected);
-      const theirs = launch(prometheusPath("promtool", version), ["test", "rules", file]);
-      const ours = launch(programPath("strobe"), ["rules", "test", ...flags, file]);
+      const theirs = new Program(prometheusPath("promtool", version), ["test", "rules", file]);
+      const ours = new Program(programPath("strobe"), ["rules", "test", ...flags, file]);
       for (const { code, output } of [await theirs.ended, await ours.ended]) {
         assert.equal(code, expected === count ? 0 : 1, output);
       }

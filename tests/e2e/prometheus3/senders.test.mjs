@@ -57,6 +57,14 @@ test("8,192 points with 30 attributes are an ordinary batch", async () => {
   ];
   assert.equal((await send([{ resource: named("wide"), scopeMetrics: [{ metrics }] }])).body, "{}");
   assert.deepEqual(await values(strobe, "sum(wide)", instant(minute(1))), [8192]);
+
+  // A collision has the batch decoded again, and stored piece by piece.
+  const later = sequence(8191, (at) => point(minute(2), { asDouble: 2 }, attributes(at)));
+  const changed = point(minute(1), { asDouble: 7 }, attributes(8191));
+  const second = [gauge("wide", [...later, changed])];
+  const { body } = await send([{ resource: named("wide"), scopeMetrics: [{ metrics: second }] }]);
+  assert.equal(JSON.parse(body).partialSuccess.rejectedDataPoints, "1");
+  assert.deepEqual(await values(strobe, "sum(wide)", instant(minute(2))), [2 * 8191 + 1]);
 });
 
 test("Influx 3 tells the unit of a time by its size, and a line with endless tags costs only itself", async () => {

@@ -2,21 +2,20 @@
 // `scripts/setup test` installs them.
 
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { homedir, machine, tmpdir } from "node:os";
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { homedir, machine } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { OTLPLogExporter } from "@opentelemetry/exporter-logs-otlp-http";
 import { resourceFromAttributes } from "@opentelemetry/resources";
 import { BatchLogRecordProcessor, LoggerProvider } from "@opentelemetry/sdk-logs";
 import winston from "winston";
 import LokiTransport from "winston-loki";
-import { startStrobe } from "../../viz/web/test/strobe-kit.mjs";
+import { Program, temporaryDir } from "../../../viz/web/test/process-kit.mjs";
+import { startStrobe } from "../../../viz/web/test/strobe-kit.mjs";
 
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const SYSLOG_NG = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "strobe/syslog-ng");
@@ -24,7 +23,7 @@ const LINES_MAX = 50_000;
 const ARRIVAL_TIMEOUT_MS = 20_000;
 const DUPLICATE_WAIT_MS = 3_000;
 
-const dir = mkdtempSync(join(tmpdir(), "strobe-senders-"));
+const dir = temporaryDir();
 let strobe;
 
 before(async () => {
@@ -35,10 +34,7 @@ before(async () => {
   });
 });
 
-after(async () => {
-  await strobe?.stop();
-  rmSync(dir, { recursive: true, force: true });
-});
+after(() => strobe?.stop());
 
 test("log4j: lines that are rolled and compressed are stored once", async (t) => {
   const count = 10_000;
@@ -49,7 +45,7 @@ test("log4j: lines that are rolled and compressed are stored once", async (t) =>
     `-Dlog4j.configurationFile=${HERE}log4j2.xml`,
     `${HERE}Orders.java`,
     String(count),
-  ]);
+  ]).succeeded();
   for (const folder of ["beside", "moved/archive"]) assert.ok(existsSync(join(dir, "logs", folder, "app-2.log.gz")));
 
   await t.test("in the same folder", () => assertOrdersStoredOnce("beside", count));
@@ -171,13 +167,11 @@ test("OpenTelemetry: equal records are all stored", async () => {
   assert.equal((await exportRecords("equal", Array(500).fill(record))).length, 500);
 });
 
-/** Runs a program, which ends with the test at the latest. The promise has the process in `child`. */
-function run(t, program, args, env = {}) {
-  const result = promisify(execFile)(program, args, { cwd: dir, env: { ...process.env, ...env } });
-  const kill = () => result.child.kill("SIGKILL");
-  process.on("exit", kill);
-  t.after(kill);
-  return result;
+/** Starts a program, which ends with the test at the latest. */
+function run(t, path, args, env = {}) {
+  const program = new Program(path, args, { cwd: dir, env, stdin: "pipe" });
+  t.after(() => program.kill());
+  return program;
 }
 
 /** Starts a syslog-ng that forwards its standard input. */
@@ -197,11 +191,11 @@ log {
 
   const files = ["cfgfile", "persist-file", "pidfile", "control"].map((flag) => `--${flag}=${dir}/syslog-ng.${flag}`);
   const args = ["--foreground", "--no-caps", `--module-path=${modules}/${version}`, ...files];
-  const result = run(t, join(SYSLOG_NG, "usr/sbin/syslog-ng"), args, {
+  const { child, ended } = run(t, join(SYSLOG_NG, "usr/sbin/syslog-ng"), args, {
     LD_LIBRARY_PATH: [modules, ...libraries].join(":"),
   });
-  result.catch((error) => assert.ok(error.killed, error));
-  return result.child;
+  ended.then(({ code, output }) => assert.ok(code === 0 || child.killed, output));
+  return child;
 }
 
 /** Sends the records in one OTLP/HTTP JSON request, and returns what is stored. */

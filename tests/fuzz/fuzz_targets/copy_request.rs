@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use strobe_archive::CopyRequest;
+use strobe_copies::CopyRequest;
 
 fuzz_target!(|data: &[u8]| {
     if let Ok(request) = CopyRequest::decode(data) {

@@ -1,4 +1,4 @@
-//! The columns that a broker reads from the log archive: positions, labels and metadata.
+//! The columns that a broker reads from the MySQL archive: positions, labels and metadata.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -21,7 +21,7 @@ fuzz_target!(|data: &[u8]| {
     match kind % 5 {
         0 | 1 => {
             let decode = [otlp_metrics::decode_protobuf, otlp_metrics::decode_json];
-            let policy = OtlpPolicy { times, promoted: &[], expanded_bytes_max: 1 << 20, last_points: None };
+            let policy = OtlpPolicy::new(times, 1 << 20);
             let Ok(decoded) = decode[usize::from(kind % 5)](body, policy) else { return };
             assert!(decoded.rejected == 0 || decoded.first_rejection.is_some());
             out = decoded.cumulative;

@@ -51,6 +51,8 @@ pub(crate) struct StoreEvidence<'a> {
     pub(crate) expired: &'a ExpiredSamples,
     /// These were handed over by brokers that left, and must be there.
     pub(crate) adopted: &'a BTreeSet<SeriesSample>,
+    /// These may be there, from a handover that a crash has interrupted.
+    pub(crate) offered: &'a BTreeSet<SeriesSample>,
 }
 
 /// The frames found in the brokers' logs.
@@ -128,7 +130,7 @@ impl FrameLedger {
     ) {
         let mut samples = self.read_logs(evidence.dir, evidence.removed_logs, found);
         samples.extend(evidence.adopted.iter().cloned());
-        compare(store, &samples, evidence.expired);
+        compare(store, &samples, evidence);
     }
 
     /// Checks and records the logs of a broker that has left, before its machine is removed.
@@ -278,7 +280,8 @@ impl FrameLedger {
 }
 
 /// Checks that queries return exactly the `samples` of a broker's logs, apart from retention and rollups.
-fn compare(store: &Store, samples: &BTreeSet<SeriesSample>, expired: &ExpiredSamples) {
+fn compare(store: &Store, samples: &BTreeSet<SeriesSample>, evidence: &StoreEvidence<'_>) {
+    let StoreEvidence { expired, offered, .. } = *evidence;
     let seen = visible_with_markers(store);
     let last_ms = expired.samples.iter().map(|sample| sample.time_ms).max();
     let rolled =
@@ -302,7 +305,7 @@ fn compare(store: &Store, samples: &BTreeSet<SeriesSample>, expired: &ExpiredSam
     // The store may add only staleness markers, and rollups where raw samples have expired.
     for extra in seen.difference(samples).filter(|sample| sample.bits != STALE) {
         let is_rollup = rolled(extra) && extra.time_ms % STEP_MS == 0;
-        assert!(is_rollup, "{extra:?} is seen, and nobody said it");
+        assert!(is_rollup || offered.contains(extra), "{extra:?} is seen, and nobody said it");
     }
 }
 

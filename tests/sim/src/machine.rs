@@ -35,6 +35,8 @@ pub(crate) struct BrokerMachine {
     pub(crate) restart_at: Option<u64>,
     /// The samples that departing brokers handed over to this one.
     pub(crate) adopted: BTreeSet<SeriesSample>,
+    /// Those too that it began to adopt. After a crash it may have some of them, although another broker took over.
+    pub(crate) offered: BTreeSet<SeriesSample>,
     /// The broker that took this one's samples when it was drained.
     pub(crate) adopted_by: Option<u64>,
     /// The operators' requests that wait for a response.

@@ -22,7 +22,7 @@ fn a_dense_host_loses_nothing_while_containers_are_replaced_and_the_broker_is_aw
 #[test]
 fn podman_and_containerd_are_named_and_measured() {
     let folder = Folder::new("runtimes");
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/containers/runtimes.sh");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/containers/runtimes.sh");
     let output =
         Command::new("bash").arg(script).arg(binary("")).arg(folder.path()).output().unwrap();
     let printed = [output.stdout, output.stderr].concat();
@@ -31,8 +31,10 @@ fn podman_and_containerd_are_named_and_measured() {
 
 #[test]
 fn the_default_alerts_fire_for_containers() {
-    let cases =
-        concat!(env!("CARGO_MANIFEST_DIR"), "/../rules/src/default_rules/tests/containers.yml");
+    let cases = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../crates/rules/src/default_rules/tests/containers.yml"
+    );
     let (is_ok, printed, error) = run("strobe", &["rules", "test", cases]);
     assert!(is_ok, "{printed}{error}");
 }

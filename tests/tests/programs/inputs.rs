@@ -4,7 +4,7 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::os::unix::net::{UnixDatagram, UnixStream};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 use strobe_broker::remote_write::encode;
@@ -12,23 +12,11 @@ use strobe_store::RemoteSeries;
 use strobe_tests::{Folder, Process, free_address, http, query, run, wait};
 use strobe_wire::schema::Labels;
 
-/// node_exporter, ended by its own pid.
-struct Exporter(Child);
-
-impl Exporter {
-    fn start(address: &str) -> Self {
-        let listen = format!("--web.listen-address={address}");
-        let mut command = Command::new("prometheus-node-exporter");
-        command.arg(listen).stdout(Stdio::null()).stderr(Stdio::null());
-        Self(command.spawn().expect("prometheus-node-exporter is installed (scripts/setup test)"))
-    }
-}
-
-impl Drop for Exporter {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+fn start_node_exporter(address: &str) -> Process {
+    let listen = format!("--web.listen-address={address}");
+    let mut command = Command::new("prometheus-node-exporter");
+    command.arg(listen).stdout(Stdio::null()).stderr(Stdio::null());
+    Process::spawn(&mut command)
 }
 
 /// The value of the only series of an instant query.
@@ -134,7 +122,7 @@ fn every_input_is_stored_with_labels_of_its_own() {
     assert!(ok, "{error}");
 
     let (exporter_at, statsd_at, write_at) = (free_address(), free_address(), free_address());
-    let exporter = Exporter::start(&exporter_at);
+    let exporter = start_node_exporter(&exporter_at);
     let path = |name: &str| dir.path().join(name).display().to_string();
     let (own, socket, door) = (path("agent"), path("socket"), path("statsd"));
     let scrape = format!("http://{exporter_at}/metrics interval=1s timeout=900ms label.site=b");

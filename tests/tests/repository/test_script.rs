@@ -7,7 +7,9 @@ use strobe_test_support::TestDir;
 
 #[test]
 fn a_crate_is_built_alone_however_it_is_named() {
-    for arguments in ["store/", "-p strobe-store", "-pstrobe-store", "--package=strobe-store"] {
+    for arguments in
+        ["crates/storage/store/", "-p strobe-store", "-pstrobe-store", "--package=strobe-store"]
+    {
         let commands = cargo_commands(arguments);
         assert!(commands.contains("--package strobe-store"), "{arguments}: {commands}");
         assert!(!commands.contains("--workspace"), "{arguments}: {commands}");
@@ -17,7 +19,7 @@ fn a_crate_is_built_alone_however_it_is_named() {
 #[test]
 fn the_value_of_an_option_is_not_taken_for_a_crate() {
     for option in ["--config-file a/b.toml", "--partition count:1/2", "--target-dir wire/"] {
-        let commands = cargo_commands(&format!("store/ {option}"));
+        let commands = cargo_commands(&format!("crates/storage/store/ {option}"));
         assert!(commands.contains(option), "{commands}");
     }
 }
@@ -25,7 +27,7 @@ fn the_value_of_an_option_is_not_taken_for_a_crate() {
 /// nextest runs the union of its filtersets, so a second one would undo the selection.
 #[test]
 fn filtersets_are_merged_into_one() {
-    let commands = cargo_commands("store/ -E test(a) -Etest(b) --filterset=test(c)");
+    let commands = cargo_commands("crates/storage/store/ -E test(a) -Etest(b) --filterset=test(c)");
     let run = commands.lines().next().unwrap();
     assert!(run.contains("--filterset ((test(a))|(test(b))|(test(c))) and "), "{run}");
     assert_eq!(run.matches("--filterset").count(), 1, "{run}");

@@ -151,6 +151,9 @@ impl EventLoop {
         if let ClientProtocol::WebSocket(_) = client.protocol {
             return self.handle_texts(slot);
         }
+        if client.streamed.is_some() {
+            return client.stream_piece(now, &self.config.front);
+        }
 
         let Some(event) = client.http.advance(now, &self.config.front, &self.policy) else {
             if client.http.is_reading_chunks() {

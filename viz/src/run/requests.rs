@@ -1,12 +1,16 @@
 //! The event loop's handling of requests that are with the workers: history requests, responses, time-outs.
 
 use strobe_broker::api::HISTORY;
+use strobe_wire::message::HttpAnswer;
 
 use super::EventLoop;
+use crate::backend::unavailable;
 use crate::counters::VizCounters;
-use crate::http_connection::{AfterResponse, HttpRefusal, HttpRequest};
+use crate::http_connection::{HttpRefusal, HttpRequest};
 use crate::live::{HistoryRequest, WatcherId};
 use crate::relay::HttpResponse;
+use crate::routes::broker_refusal;
+use crate::streamed_body::StreamedBody;
 use crate::workers::{FinishedRequest, ResponseTarget, WorkerPool, WorkerShare};
 
 impl EventLoop {
@@ -59,6 +63,7 @@ impl EventLoop {
                 let Some(response) = response else {
                     return self.fail_request(slot, 502, WORKER_FAILED);
                 };
+                let response = self.limit_streamed(response);
                 let now = self.now_ms();
                 let Some(Some(client)) = self.clients.get_mut(slot) else { return };
                 if let Some(handshake) =
@@ -67,10 +72,10 @@ impl EventLoop {
                     return self.open_tail(slot, handshake, &response);
                 }
 
-                response.write_to(&mut client.out, method, keep_alive);
+                client.streamed = response.write_to(&mut client.out, method, keep_alive);
                 client.response_due_ms = None;
-                if client.http.answered(now, &self.config.front) == AfterResponse::Close {
-                    client.finish(now);
+                if client.streamed.is_none() {
+                    client.end_response(now, &self.config.front);
                 }
                 let is_stranger = client.is_stranger;
                 self.drive_client(slot);
@@ -85,6 +90,23 @@ impl EventLoop {
                 self.deliver_live();
             }
         }
+    }
+
+    /// Replaces a large streamed response by a refusal if others have used up their budget. One by itself may exceed it.
+    fn limit_streamed(&self, response: HttpResponse) -> HttpResponse {
+        let wanted_bytes = response.streamed.as_deref().map_or(0, StreamedBody::large_bytes);
+        if wanted_bytes == 0 {
+            return response;
+        }
+        let others = self.clients.iter().flatten().filter_map(|client| client.streamed.as_deref());
+        let held_bytes: usize = others.map(StreamedBody::large_bytes).sum();
+        if held_bytes == 0 || held_bytes + wanted_bytes <= self.config.memory_bytes_max {
+            return response;
+        }
+        broker_refusal(HttpAnswer {
+            response: unavailable(503, TOO_MANY_STREAMED),
+            headers: Vec::new(),
+        })
     }
 
     /// Cancels the request of the client in `slot`, answers it with an error and closes the connection.
@@ -109,4 +131,5 @@ impl EventLoop {
 }
 
 const RESPONSES_PER_TURN_MAX: usize = 256;
+const TOO_MANY_STREAMED: &str = "too many large results are being sent; retry later";
 const WORKER_FAILED: &str = "the worker failed while handling this request";

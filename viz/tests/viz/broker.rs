@@ -176,8 +176,8 @@ fn the_broker_stops_working_for_a_caller_that_hung_up() {
     let caller = CallerHandle::default();
     let call = std::thread::spawn({
         let caller = caller.clone();
-        // A billion additions, on an empty store: seconds.
-        let query = "query=sum_over_time(vector(1)[25h:1s])&start=1&end=11000&step=1";
+        // Each step reads its whole window: a billion samples, which take seconds on an empty store.
+        let query = "query=deriv(vector(1)[25h:1s])&start=1&end=11000&step=1";
         let path = "/api/v1/query_range".to_owned();
         let request = ApiRequest { path, query: query.to_owned(), ..ApiRequest::default() };
         let request = ApiRequest { method: "GET".to_owned(), ..request };

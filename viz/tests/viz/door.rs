@@ -126,7 +126,9 @@ fn pages_and_api_are_answered_with_the_policy() {
     assert!(door.get("/-/healthy").ends_with("Strobe viz is healthy.\n"));
     assert!(door.get("/-/ready").starts_with("HTTP/1.1 200 "));
     assert!(door.get("/metrics").contains("\nstrobe_viz_requests_total "));
-    assert!(door.get("/api/v1/query?query=up").ends_with("\r\n\r\nGET /api/v1/query query=up 0"));
+    assert!(door.get("/api/v1/labels?limit=1").ends_with("\r\n\r\nGET /api/v1/labels limit=1 0"));
+    let query = door.get("/api/v1/query?query=up");
+    assert!(query.ends_with("\r\n\r\nGET /api/v1/query query=up&strobe_packed=1 0"), "{query}");
     let post = "POST /api/v1/write HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nhello";
     assert!(door.ask(post.as_bytes()).ends_with("POST /api/v1/write  5"));
     let head = door.ask(b"HEAD /-/healthy HTTP/1.1\r\nHost: localhost\r\n\r\n");

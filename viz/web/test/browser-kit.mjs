@@ -3,12 +3,12 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { chromium } from "playwright-core";
 import { LOCAL_BUNDLE_FLAGS, serveLocalBundle } from "./local-bundle.mjs";
+import { temporaryDir } from "./process-kit.mjs";
 import { clientOf, PATIENCE_MS } from "./strobe-kit.mjs";
 
 const DISABLED_FEATURES = [
@@ -53,7 +53,7 @@ export async function launch({ authority, full = Boolean(authority) } = {}) {
     "/usr/bin/google-chrome",
   ].find((path) => path && existsSync(path));
   if (!executablePath) throw new Error("Chromium is not installed: install it, or name it in CHROMIUM.");
-  const dir = mkdtempSync(join(tmpdir(), "strobe-chromium-"));
+  const dir = temporaryDir();
   if (authority) {
     const store = join(dir, ".pki/nssdb");
     mkdirSync(store, { recursive: true });
@@ -68,13 +68,7 @@ export async function launch({ authority, full = Boolean(authority) } = {}) {
     env: { ...process.env, HOME: dir, XDG_CONFIG_HOME: dir, XDG_CACHE_HOME: dir },
   });
   if (process.env.STROBE_DIST) await serveLocalBundle(browser, resolve(process.env.STROBE_DIST));
-  return {
-    browser,
-    close: async () => {
-      await browser.close();
-      rmSync(dir, { recursive: true, force: true, maxRetries: 5, retryDelay: 200 });
-    },
-  };
+  return { browser, close: () => browser.close() };
 }
 
 /** The page of the host named `instance`. */

@@ -5,7 +5,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startProcTree } from "./proc-tree.mjs";
-import { startProgram } from "./process-kit.mjs";
+import { Program, programPath } from "./process-kit.mjs";
 import { startStrobe, until } from "./strobe-kit.mjs";
 
 const HOSTS = {
@@ -34,10 +34,7 @@ export async function startFleet() {
   try {
     for (const [name, host] of Object.entries(HOSTS)) agents[name] = await startAgent(strobe, name, host);
     for (const [name, agent] of Object.entries(agents))
-      await until(`${name} reports`, async () => {
-        agent.assertRunning();
-        return (await findHost(name))?.state === "fresh";
-      });
+      await agent.waitUntil(`${name} reports`, async () => (await findHost(name))?.state === "fresh");
     await agents[LOST_HOST].kill("SIGTERM");
   } catch (error) {
     await stop();
@@ -73,8 +70,8 @@ async function startAgent(strobe, name, host) {
   mkdirSync(join(dir, "etc"), { recursive: true });
   writeFileSync(join(dir, "etc/os-release"), 'PRETTY_NAME="Debian GNU/Linux 12 (bookworm)"\n');
   const stopTree = startProcTree(flags.procfs, host);
-  const agent = startProgram("strobe-agent", args, { env });
-  return { ...agent, stop: () => agent.kill().finally(stopTree) };
+  const agent = new Program(programPath("strobe-agent"), args, { env });
+  return Object.assign(agent, { stop: () => agent.kill().finally(stopTree) });
 }
 
 /** The `faketime` command would stand between the agent and its signals, so it is only asked for its library. */

@@ -20,7 +20,7 @@ import {
 import { checkAccessibility, launch, visitPage } from "./browser-kit.mjs";
 import { withExtraHosts } from "./large-fleet-kit.mjs";
 import { startProcTree } from "./proc-tree.mjs";
-import { programPath, startProgram } from "./process-kit.mjs";
+import { Program, programPath } from "./process-kit.mjs";
 import { startStrobe, startWebhook, until } from "./strobe-kit.mjs";
 
 const PHONE = { viewport: { width: 360, height: 740 }, isMobile: true, hasTouch: true };
@@ -76,7 +76,7 @@ test("30 hosts fit on a laptop and 8 on a phone, as does the whole menu", async 
       .evaluateAll((links) =>
         links.filter((it) => it.getBoundingClientRect().right <= innerWidth).map((it) => it.firstChild.data),
       );
-    assert.deepEqual(menu, ["Fleet", "Dashboards", "Explore", "Logs", "Alerts", "Targets", "Cluster"]);
+    assert.deepEqual(menu, ["Fleet", "Dashboards", "Explore", "Logs", "Alerts", "Checks", "Targets", "Cluster"]);
     await checkAccessibility(page, ".host");
   };
   await strobe.fire([{ labels: { alertname: "Busy", instance: "node-1" } }]);
@@ -196,7 +196,7 @@ test("a host is added with the copied command, compared with another, and retire
 
     const dir = join(strobe.state, "../new");
     t.after(startProcTree(join(dir, "proc"), { cores: 2, busy: 0.5, memory: 0.42 }));
-    const agent = startProgram(program, [
+    const agent = new Program(programPath(program), [
       ...args,
       "--instance",
       "new",

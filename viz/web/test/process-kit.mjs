@@ -1,65 +1,116 @@
-// Runs Strobe's programs for the browser tests, so that a test can pause, kill and restart them.
-// STROBE_PROGRAMS names the folder of the programs, if that is not the debug build's.
+// Processes, waiting, free ports and temporary directories for all tests and benchmarks in JavaScript.
+// STROBE_PROGRAMS names the folder of Strobe's programs, if that is not the debug build's.
 
+import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { mkdtempSync, openSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
+import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
+export const PATIENCE_MS = 60_000;
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const PROGRAMS = resolve(ROOT, process.env.STROBE_PROGRAMS ?? join(process.env.CARGO_TARGET_DIR ?? "target", "debug"));
 
-// A test that is cut short must not leave a program behind.
+// A test that is cut short must leave nothing behind.
 const running = new Set();
-process.on("exit", () => running.forEach((child) => child.kill("SIGKILL")));
+const directories = [];
+process.on("exit", () => {
+  for (const { child } of running) child.kill("SIGKILL");
+  for (const dir of directories) rmSync(dir, { recursive: true, force: true, maxRetries: 5, retryDelay: 200 });
+});
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(130));
 
-export const programPath = (name) => join(PROGRAMS, name);
+/** A child process, which is signalled only by its own pid. `ended` resolves to its exit code and output. */
+export class Program {
+  #chunks = [];
 
-/** `output` returns what the program has printed since its last start. */
-export function startProgram(name, args, { cwd, env } = {}) {
-  let child;
-  let ended;
-  let log;
-  const start = () => {
-    child = spawn(programPath(name), args, { cwd, env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "pipe"] });
-    log = [];
-    for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk) => log.push(chunk));
-    running.add(child);
-    ended = once(child, "close").then(() => running.delete(child));
-  };
-  const output = () => log.join("");
+  /**
+   * @param {string} path
+   * @param {string[]} args
+   * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, stdin?: "pipe", logFile?: string }} [options]
+   *   `env` adds to the environment. With `logFile`, the output goes there instead of to `output`.
+   */
+  constructor(path, args, { cwd, env, stdin = "ignore", logFile } = {}) {
+    const sink = logFile ? openSync(logFile, "a") : "pipe";
+    this.child = spawn(path, args, { cwd, env: { ...process.env, ...env }, stdio: [stdin, sink, sink] });
+    for (const stream of [this.child.stdout, this.child.stderr]) stream?.on("data", (data) => this.#chunks.push(data));
+    running.add(this);
+    this.ended = once(this.child, "close")
+      .then(([code]) => ({ code, output: this.output() }))
+      .finally(() => running.delete(this));
+  }
 
-  start();
-  return {
-    start,
-    output,
-    assertRunning() {
-      if (child.exitCode !== null) throw new Error(`${name} has ended: ${output()}`);
-    },
-    async kill(signal = "SIGKILL") {
-      child.kill(signal);
-      await ended;
-    },
-    /** Freezes the program while `act` runs. */
-    async pauseDuring(act) {
-      child.kill("SIGSTOP");
-      try {
-        await act();
-      } finally {
-        child.kill("SIGCONT");
-      }
-    },
-  };
+  get isRunning() {
+    return this.child.exitCode === null && this.child.signalCode === null;
+  }
+
+  output() {
+    return this.#chunks.join("");
+  }
+
+  /** Waits for the program to succeed, and returns its output. */
+  async succeeded() {
+    const { code, output } = await this.ended;
+    assert.equal(code, 0, output);
+    return output;
+  }
+
+  /** As `until`, but fails with the program's output if it ends first. @type {typeof until} */
+  waitUntil = (what, probe) =>
+    until(what, async () => {
+      if (!this.isRunning) throw new Error(`${this.child.spawnfile} has ended: ${(await this.ended).output}`);
+      return probe();
+    });
+
+  /** Sends the signal, and waits for the program to end. @param {NodeJS.Signals} [signal] */
+  async kill(signal = "SIGKILL") {
+    // Node.js would not wait for a child that has been unreferenced.
+    this.child.ref();
+    this.child.kill(signal);
+    await this.ended;
+  }
+
+  /** Freezes the program while `act` runs. @param {() => Promise<unknown>} act */
+  async pauseDuring(act) {
+    this.child.kill("SIGSTOP");
+    try {
+      await act();
+    } finally {
+      this.child.kill("SIGCONT");
+    }
+  }
 }
 
-/** Returns a loopback address with a port that is free now. `protocol` is "tcp" or "udp". */
+export const killAll = () => Promise.allSettled([...running].map((program) => program.kill()));
+
+/** @param {string} name One of Strobe's programs. */
+export const programPath = (name) => join(PROGRAMS, name);
+
+/** Returns what `probe` gives once that is truthy. @type {<T>(what: string, probe: () => T) => Promise<Awaited<T>>} */
+export async function until(what, probe) {
+  for (const end = Date.now() + PATIENCE_MS; Date.now() < end; await sleep(100)) {
+    const found = await probe();
+    if (found) return found;
+  }
+  throw new Error(`timed out waiting until ${what}`);
+}
+
+/** Returns a loopback address with a port that is free now. @param {"tcp" | "udp"} protocol */
 export async function freeAddress(protocol) {
   const socket = protocol === "tcp" ? createServer().listen(0, "127.0.0.1") : createSocket("udp4").bind(0, "127.0.0.1");
   await once(socket, "listening");
   const { port } = socket.address();
   await once(socket.close(), "close");
   return `127.0.0.1:${port}`;
+}
+
+/** Creates a directory that is removed when this process exits. @returns {string} */
+export function temporaryDir() {
+  directories.push(mkdtempSync(join(tmpdir(), "strobe-")));
+  return directories.at(-1);
 }

@@ -4,14 +4,14 @@
 // The host here has all that makes definitions differ. Its agent scrapes it from this file. Build the program first.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import WebSocket from "ws";
 import { launch, visitPage } from "./browser-kit.mjs";
 import { load } from "./load.mjs";
+import { temporaryDir } from "./process-kit.mjs";
 import { PATIENCE_MS, startStrobe, until } from "./strobe-kit.mjs";
 
 const [{ PRESETS }, quantities, charts, terms] = await Promise.all(
@@ -81,8 +81,7 @@ async function startHost(t, host) {
   await once(exporter.listen(0, "127.0.0.1"), "listening");
   t.after(() => exporter.close().closeAllConnections());
 
-  const tree = mkdtempSync(join(tmpdir(), "strobe-tree-"));
-  t.after(() => rmSync(tree, { recursive: true, force: true }));
+  const tree = temporaryDir();
   for (const path of (host.sysfs ?? []).map((it) => join(tree, "class", it))) {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, "");
@@ -142,8 +141,8 @@ async function historyValue(strobe, host, [id, line]) {
 }
 
 async function legendValue(page, [id, line]) {
-  // A chart is drawn only while it is in view.
-  await page.locator(`#chart-${id}`).scrollIntoViewIfNeeded();
+  // A chart is drawn only while it is in view. Playwright's own scrolling fails if the page replaces the chart meanwhile.
+  await page.locator(`#chart-${id}`).evaluate((chart) => chart.scrollIntoView());
   const entries = await page.locator(`#chart-${id} .legend li`).allTextContents();
   const [, number, unit] =
     /([\d.]+) (\S+?)(\/s)?$/.exec(entries.find((it) => it.startsWith(line))?.slice(line.length)) ?? [];

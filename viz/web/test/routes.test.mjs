@@ -21,6 +21,7 @@ test("each URL opens its page", () => {
     ["#/host/a%2Fb%20c?range=1m", "Host", { id: "a/b c" }, "range=1m"],
     ["#/host/%E0%A4%A", "Host", { id: "%E0%A4%A" }, ""],
     ["#/cluster", "Cluster", {}, ""],
+    ["#/checks?state=down", "Checks", {}, "state=down"],
     ["#/alerts", "Alerts", { section: "" }, ""],
     ["#/alerts/?receiver=ops", "Alerts", { section: "" }, "receiver=ops"],
     ["#/alerts/new-rule?rule=a?b", "Alerts", { section: "new-rule" }, "rule=a%3Fb"],

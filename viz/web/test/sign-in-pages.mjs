@@ -3,8 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import {
@@ -20,6 +19,7 @@ import {
 } from "./access-kit.mjs";
 import { checkAccessibility, launch, visitPage } from "./browser-kit.mjs";
 import { startProvider } from "./identity-provider.mjs";
+import { temporaryDir } from "./process-kit.mjs";
 
 const NARROW_AND_DARK = { viewport: { width: 360, height: 800 }, colorScheme: "dark" };
 
@@ -40,17 +40,11 @@ function visit(strobe, path, act, { browser = kit.browser, ...options } = {}) {
   return visitPage(browser, path, act, { at: strobe.url, tolerate: BEFORE_SIGN_IN, ...options });
 }
 
-function temporaryFolder(t) {
-  const dir = mkdtempSync(join(tmpdir(), "strobe-"));
-  t.after(() => rmSync(dir, { recursive: true, force: true }));
-  return dir;
-}
-
 const isLive = (page) => page.locator("#connection[data-state=open]").waitFor();
 
 test("a newcomer trusts the authority, and the printed link makes the first administrator once", async (t) => {
   const strobe = await start(t, "--https", "always");
-  const authority = join(temporaryFolder(t), "authority.crt");
+  const authority = join(temporaryDir(), "authority.crt");
   await assert.rejects(
     visit(strobe, "", () => undefined),
     /ERR_CERT_AUTHORITY_INVALID/,
@@ -99,7 +93,7 @@ test("a newcomer trusts the authority, and the printed link makes the first admi
 });
 
 test("a certificate that ends within a day is told on the page", async (t) => {
-  const cwd = temporaryFolder(t);
+  const cwd = temporaryDir();
   const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=localhost";
   execFileSync("openssl", [...request.split(" "), "-keyout", "key", "-out", "cert"], { cwd, stdio: "pipe" });
   const strobe = await start(t, "--https", "always", "--tls-cert", join(cwd, "cert"), "--tls-key", join(cwd, "key"));

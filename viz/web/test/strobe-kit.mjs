@@ -2,25 +2,14 @@
 
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { freeAddress, programPath, startProgram } from "./process-kit.mjs";
+import { freeAddress, Program, programPath, temporaryDir } from "./process-kit.mjs";
 
-export const PATIENCE_MS = 60_000;
-
-/** Returns what `probe` gives once that is truthy. */
-export async function until(what, probe) {
-  for (const end = Date.now() + PATIENCE_MS; Date.now() < end; await sleep(100)) {
-    const found = await probe();
-    if (found) return found;
-  }
-  throw new Error(`waited in vain until ${what}`);
-}
+export { PATIENCE_MS, until } from "./process-kit.mjs";
 
 /** It refuses what is sent to /broken. */
 export async function startWebhook() {
@@ -37,7 +26,7 @@ export async function startWebhook() {
 
 /** `rules`, `routing` and `scraping` are objects, since JSON is YAML too. */
 export async function startStrobe({ rules, routing, scraping, args = [], env }) {
-  const dir = mkdtempSync(join(tmpdir(), "strobe-"));
+  const dir = temporaryDir();
   const http = await freeAddress("tcp");
   const quic = await freeAddress("udp");
   const url = `${args.includes("--https") ? "https" : "http"}://${http}`;
@@ -50,20 +39,18 @@ export async function startStrobe({ rules, routing, scraping, args = [], env }) 
     words.push(`--${name}`, `${name}.yml`);
   }
 
-  const program = startProgram("strobe", [...words, ...args], { cwd: dir, env });
-  const { output, kill, pauseDuring } = program;
+  let program;
+  const output = () => program.output();
+  const kill = (signal) => program.kill(signal);
+  const pauseDuring = (act) => program.pauseDuring(act);
   const command = async (...words) =>
     (await promisify(execFile)(programPath("strobe"), [...words, "--dir", state])).stdout;
-  const ready = () =>
-    until("Strobe does the alerting", async () => {
-      program.assertRunning();
-
+  const start = () => {
+    program = new Program(programPath("strobe"), [...words, ...args], { cwd: dir, env });
+    return program.waitUntil("Strobe does the alerting", async () => {
       // The owner's socket answers whether or not the port asks for sign-in.
       return output().includes("Strobe is ready") && (await command("alerts", "list").catch(() => null)) !== null;
     });
-  const restart = () => {
-    program.start();
-    return ready();
   };
   const stop = async () => {
     await kill();
@@ -71,7 +58,7 @@ export async function startStrobe({ rules, routing, scraping, args = [], env }) 
   };
 
   try {
-    await ready();
+    await start();
   } catch (error) {
     await stop();
 
@@ -79,25 +66,21 @@ export async function startStrobe({ rules, routing, scraping, args = [], env }) 
     if (/in use/.test(error.message)) return startStrobe({ rules, routing, scraping, args, env });
     throw error;
   }
-  return { url, quic, state, stop, kill, restart, pauseDuring, output, command, ...clientOf(url) };
+  return { url, quic, state, stop, kill, restart: start, pauseDuring, output, command, ...clientOf(url) };
 }
 
 /** Starts a `strobe-viz` for the broker of `strobe`, which ends with the test. Returns its URL. */
 export async function startSeparateDashboard(t, strobe) {
-  const dir = mkdtempSync(join(tmpdir(), "strobe-viz-"));
+  const dir = temporaryDir();
   const listen = await freeAddress("tcp");
   const token = (await strobe.command("token", "create")).trim();
-  const viz = startProgram("strobe-viz", ["--broker", strobe.quic, "--token", token, "--dir", dir, "--listen", listen]);
-  t.after(async () => {
-    await viz.kill();
-    rmSync(dir, { recursive: true, force: true });
-  });
+  const args = ["--broker", strobe.quic, "--token", token, "--dir", dir, "--listen", listen];
+  const viz = new Program(programPath("strobe-viz"), args);
+  t.after(() => viz.kill());
 
   const url = `http://${listen}`;
-  await until("the dashboard reaches the broker", async () => {
-    viz.assertRunning();
-    return (await fetch(`${url}/-/ready`).catch(() => null))?.ok;
-  });
+  const isReady = async () => (await fetch(`${url}/-/ready`).catch(() => null))?.ok;
+  await viz.waitUntil("the dashboard reaches the broker", isReady);
   return url;
 }
 

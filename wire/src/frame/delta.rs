@@ -207,9 +207,9 @@ fn read_word(bytes: &[u8]) -> i64 {
 
 /// The parts of a header that a delta cannot change: kind and length, and host and boot.
 const FIXED: [Range<usize>; 2] = [0..CRC.start, CRC.end..WORDS_START];
-const CRC: Range<usize> = 12..16;
+pub(super) const CRC: Range<usize> = 12..16;
 const WORDS_START: usize = 48;
-const GROUP_BYTES: usize = 64;
+pub(super) const GROUP_BYTES: usize = 64;
 const CANDIDATES: usize = 4;
 /// A section that is sampled once a minute keeps its slot.
 const IDLE_NS: u64 = 65_000_000_000;

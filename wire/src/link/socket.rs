@@ -141,8 +141,11 @@ impl LinkSocket {
         let mut control = [0; ERROR_CONTROL_BYTES];
         let flags = MsgFlags::MSG_ERRQUEUE | MsgFlags::MSG_DONTWAIT;
         for _ in 0..TURN_CALLS * BATCH_SIZE {
-            let error =
-                recvmsg::<SockaddrStorage>(self.io.as_raw_fd(), &mut [], Some(&mut control), flags);
+            // The datagram is not wanted, but without a buffer qemu-user reports an empty message instead of EAGAIN.
+            let mut first_byte = [0];
+            let mut buffers = [IoSliceMut::new(&mut first_byte)];
+            let fd = self.io.as_raw_fd();
+            let error = recvmsg::<SockaddrStorage>(fd, &mut buffers, Some(&mut control), flags);
             let Ok(error) = error else {
                 self.errors = ErrorQueue::Empty;
                 return;

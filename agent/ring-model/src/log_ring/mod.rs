@@ -1,6 +1,6 @@
 //! The ring of the client library. `queue.rs` is the library's own file.
 
-#[path = "../../../../logs/client/src/ring/queue.rs"]
+#[path = "../../../../crates/logs/client/src/ring/queue.rs"]
 mod queue;
 mod sync;
 mod tests;

@@ -1,7 +1,7 @@
 //! In place of the client library's `ring/sync.rs`: its orderings, each of which a test can weaken.
 
 #[expect(unused_imports, reason = "the library's file also names the atomic replaced here")]
-#[path = "../../../../logs/client/src/ring/sync.rs"]
+#[path = "../../../../crates/logs/client/src/ring/sync.rs"]
 mod library;
 
 pub(super) use crate::sync::AtomicU64;

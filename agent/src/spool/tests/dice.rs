@@ -9,7 +9,7 @@ impl Dice {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
-        usize::try_from(self.0 >> 11).unwrap() % bound.max(1)
+        usize::try_from((self.0 >> 11) % bound.max(1) as u64).unwrap()
     }
 
     /// Cuts a file off, flips some bits or fills some blocks; which bytes that were.

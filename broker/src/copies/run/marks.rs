@@ -7,7 +7,7 @@ use crate::system::threads::lock;
 use std::collections::BTreeMap;
 use std::fs;
 use std::time::Instant;
-use strobe_archive::RunMark;
+use strobe_copies::RunMark;
 
 /// What the thread that reports has done last.
 pub(super) struct MarkReporter {

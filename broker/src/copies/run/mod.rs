@@ -18,7 +18,7 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread::{Builder, Scope, Thread, park_timeout};
 use std::time::Duration;
-use strobe_archive::{RunHistory, StartReport, StoreKind};
+use strobe_copies::{RunHistory, StartReport, StoreKind};
 use strobe_promql::CallerHandle;
 use strobe_wire::fleet_config::DURABILITY;
 
@@ -173,7 +173,10 @@ fn tend_holdings(service: &CopyService) {
         // Each attempt replays the WAL, so one that fails may take only a small share of the time.
         let started_at = monotonic();
         if is_due && started_at >= retry_at || problem.is_none() {
-            let earlier = std::mem::replace(&mut problem, service.recover_orphans().err());
+            let earlier = std::mem::replace(
+                &mut problem,
+                service.recover_orphans().err().map(|why| why.to_string()),
+            );
             problem.iter().filter(|_| earlier != problem).for_each(|why| log::warn!("{why}"));
             lock(&service.progress).recovery_problem.clone_from(&problem);
             retry_at = monotonic() + (5 * (monotonic() - started_at)).min(RETRY_PAUSE_MAX);

@@ -6,7 +6,7 @@ use crate::system::clock::{elapsed_ms, monotonic, sleep_until, wall_ms};
 use crate::system::threads::{lock, wake};
 use std::io;
 use std::time::{Duration, Instant};
-use strobe_archive::{HistoryMirror, MirrorSource, ScrubOutcome, StoreKind, WalFollower};
+use strobe_copies::{HistoryMirror, MirrorSource, ScrubOutcome, StoreKind, WalMirror};
 
 /// A pass over all files. It goes on from link to link.
 struct ScrubPass {
@@ -18,7 +18,7 @@ struct ScrubPass {
 /// With `wal+peer` each commit wakes it. Otherwise it sends a second's commits together.
 pub(super) fn follow_wal(service: &CopyService, store: StoreKind) {
     let gate = &service.parts.copy_gate;
-    let mut follower = WalFollower::new(store);
+    let mut follower = WalMirror::new(store);
     let mut current_at = monotonic();
     while !service.is_stopping() {
         match store {

@@ -7,11 +7,12 @@
 //!
 //! This is a state machine; the threads are in `run`. Only one broker does the work: the leader, or one
 //! outside any cluster. Results are stored as ordinary series, so that rules, dashboards and all brokers
-//! see them: `strobe_check_up`, `strobe_check_down`, `strobe_check_strikes` and `strobe_check_duration_seconds`
-//! by `instance` and `check`, and `strobe_target_info` with a machine's group and tags.
+//! see them: `strobe_check_up`, `strobe_check_down`, `strobe_check_strikes`, `strobe_check_duration_seconds` and
+//! `strobe_check_reason` by `instance` and `check`, and `strobe_target_info` with a machine's group and tags.
 
 pub use crate::settings::host_checks::HostChecksConfig;
 
+use super::probes::{DOWN, REASON};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use strobe_cluster::kinds::targets::TargetRecord;
 use strobe_discovery::FoundMachine;
@@ -36,6 +37,8 @@ pub struct HostChecks {
     samples: Vec<RemoteSeries>,
     /// The series being written, each of which needs a stale marker when it ends.
     live: BTreeMap<Labels, SeriesSource>,
+    /// The series of each check's present reason, if it has one.
+    reasons: BTreeMap<MachineCheck, Labels>,
     counts: LookoutCounts,
 }
 
@@ -118,6 +121,7 @@ impl HostChecks {
             actions: VecDeque::new(),
             samples: Vec::new(),
             live: BTreeMap::new(),
+            reasons: BTreeMap::new(),
             counts: LookoutCounts::default(),
         }
     }
@@ -131,17 +135,17 @@ impl HostChecks {
         for target in active {
             // A check that another version wrote and this one cannot parse is skipped.
             let own = target.checks.iter().filter_map(|text| text.parse().ok());
-            let all = self.config.checks.iter().cloned().chain(own);
-            wanted.extend(all.map(|check| (target.name.clone(), check)));
+            let for_all = self.config.checks.iter().filter(|_| !target.is_only_checks());
+            wanted.extend(for_all.cloned().chain(own).map(|check| (target.name.clone(), check)));
         }
+        self.clear_verdicts(&wanted, wall_ms);
         self.schedule.set(wanted, now_ms);
 
         // New or changed machines get their info series at once.
         self.info_at_ms = self.info_at_ms.min(now_ms);
 
         // Stale markers end series now. Without them they would linger for a query's whole look-back.
-        let active = self.targets.values().filter(|target| target.retired_ms == 0);
-        let described: BTreeSet<Labels> = active.map(info_labels).collect();
+        let described: BTreeSet<Labels> = self.info_series().collect();
         let schedule = &self.schedule;
         let stays = |labels: &Labels, source: &SeriesSource| match source {
             SeriesSource::Check { target, check } => schedule.standing(target, check).is_some(),
@@ -151,16 +155,26 @@ impl HostChecks {
         let (live, ended): (BTreeMap<_, _>, _) =
             all.into_iter().partition(|(labels, source)| stays(labels, source));
         self.live = live;
+        self.reasons.retain(|_, labels| self.live.contains_key(labels));
 
         let stale = (wall_ms, f64::from_bits(STALE));
         self.samples
             .extend(ended.into_keys().map(|labels| RemoteSeries { labels, samples: vec![stale] }));
     }
 
+    /// Forgets all machines, because another broker checks them. Their series go on there, so they get no stale markers:
+    /// the last verdict has to stand while that broker counts its strikes.
+    pub(crate) fn hand_over(&mut self, now_ms: u64) {
+        self.targets.clear();
+        self.schedule.set([], now_ms);
+        self.live.clear();
+        self.reasons.clear();
+    }
+
     /// Handles the machines that one source of discovery has found.
     pub fn found(&mut self, source: &'static str, found: Vec<FoundMachine>) {
         for machine in found {
-            let known = self.targets.get(&machine.name);
+            let known = self.targets.get(&machine.name).filter(|known| !known.is_only_checks());
             let address = machine.address.map(|address| address.to_string()).unwrap_or_default();
 
             // Only the source that made a record may update it, so an operator's entry is never
@@ -219,11 +233,38 @@ impl HostChecks {
         // Strikes begin anew after a restart or at another leader. While they are counted the last verdict
         // stands, so that a machine that stays down is not reported as recovered in between.
         let has_verdict = matches!(status, Some(CheckStatus::Up | CheckStatus::Down));
-        let verdict = has_verdict.then_some(("strobe_check_down", 1.0 - up));
+        let verdict = has_verdict.then_some((DOWN, 1.0 - up));
         for (metric, value) in measured.into_iter().chain(verdict) {
             let labels = labels(metric, &[("check", &text), ("instance", name)]);
             let source = SeriesSource::Check { target: name.clone(), check: check.clone() };
             self.push_sample(labels, source, *at_ms, value);
+        }
+    }
+
+    /// Records why a check has failed, or that it has seen only a redirect with this status.
+    pub(crate) fn explain(&mut self, outcome: &CheckOutcome, redirect: Option<u16>) {
+        let CheckOutcome { job: CheckJob { name, check, .. }, at_ms, result, .. } = outcome;
+        if self.schedule.standing(name, check).is_none() {
+            return;
+        }
+
+        let caveat = redirect
+            .map(|status| format!("{ONLY_REDIRECT} (status {status}); check a URL to follow it"));
+        let series = result.as_ref().err().or(caveat.as_ref()).map(|reason| {
+            let (check, reason) = (check.to_string(), reason_label(reason));
+            labels(REASON, &[("check", &check), ("instance", name), ("reason", &reason)])
+        });
+
+        let key = MachineCheck { name: name.clone(), check: check.clone() };
+        if let Some(ended) = self.reasons.remove(&key).filter(|old| Some(old) != series.as_ref()) {
+            self.live.remove(&ended);
+            let samples = vec![(*at_ms, f64::from_bits(STALE))];
+            self.samples.push(RemoteSeries { labels: ended, samples });
+        }
+        if let Some(series) = series {
+            self.reasons.insert(key, series.clone());
+            let source = SeriesSource::Check { target: name.clone(), check: check.clone() };
+            self.push_sample(series, source, *at_ms, 1.0);
         }
     }
 
@@ -244,8 +285,7 @@ impl HostChecks {
 
         if self.info_at_ms <= now_ms {
             self.info_at_ms = now_ms + INFO_EVERY_MS;
-            let active = self.targets.values().filter(|target| target.retired_ms == 0);
-            let described: Vec<Labels> = active.map(info_labels).collect();
+            let described: Vec<Labels> = self.info_series().collect();
             for labels in described {
                 self.push_sample(labels, SeriesSource::TargetInfo, wall_ms, 1.0);
             }
@@ -295,10 +335,28 @@ impl HostChecks {
         LookoutCounts {
             refused: self.schedule.refused(),
             passed_over: self.schedule.skipped_count(),
-            targets: u64::try_from(self.targets.len()).unwrap_or(u64::MAX),
+            targets: self.targets.values().filter(|target| !target.is_only_checks()).count() as u64,
             down: u64::try_from(down).unwrap_or(u64::MAX),
             ..self.counts
         }
+    }
+
+    /// Ends each failing check that is no longer wanted with a verdict of 0. Its alert would wait for a series that
+    /// only disappears.
+    fn clear_verdicts(&mut self, wanted: &BTreeSet<(String, HealthCheck)>, wall_ms: i64) {
+        for (name, check, status) in self.schedule.standings() {
+            let is_failing = matches!(status, CheckStatus::Failing(_) | CheckStatus::Down);
+            if is_failing && !wanted.contains(&(name.to_owned(), check.clone())) {
+                let labels = labels(DOWN, &[("check", &check.to_string()), ("instance", name)]);
+                self.live.remove(&labels);
+                self.samples.push(RemoteSeries { labels, samples: vec![(wall_ms, 0.0)] });
+            }
+        }
+    }
+
+    fn info_series(&self) -> impl Iterator<Item = Labels> {
+        let active = self.targets.values().filter(|target| target.retired_ms == 0);
+        active.filter(|target| !target.is_only_checks()).map(info_labels)
     }
 
     fn push_sample(&mut self, labels: Labels, source: SeriesSource, at_ms: i64, value: f64) {
@@ -321,7 +379,12 @@ fn info_labels(target: &TargetRecord) -> Labels {
     )
 }
 
-fn labels(metric: &str, more: &[(&str, &str)]) -> Labels {
+/// Makes a reason fit for a label, and for the one line of an alert's summary.
+pub(super) fn reason_label(reason: &str) -> String {
+    reason.chars().filter(|letter| !letter.is_control()).take(REASON_CHARS_MAX).collect()
+}
+
+pub(super) fn labels(metric: &str, more: &[(&str, &str)]) -> Labels {
     // As in Prometheus, a label with an empty value is the same as no label.
     let present = more.iter().filter(|(_, value)| !value.is_empty());
     let named = [("__name__", metric), ("job", JOB)];
@@ -338,6 +401,9 @@ const STALE: u64 = 0x7ff0_0000_0000_0002;
 pub const JOB: &str = "strobe-check";
 /// How often `strobe_target_info` is written: well within a query's look-back.
 const INFO_EVERY_MS: u64 = 30_000;
+/// How the reason of a check begins that has succeeded, but proves little.
+pub(super) const ONLY_REDIRECT: &str = "saw only a redirect";
+const REASON_CHARS_MAX: usize = 300;
 /// Proposals that may wait. Further machines are found again by the next run of discovery.
 const ACTIONS_MAX: usize = 20_000;
 
@@ -440,6 +506,35 @@ mod tests {
         assert_eq!(drain(&mut host_checks).len(), 1, "what is known is told");
         host_checks.on_timeout(300_007, 0, 9);
         assert_eq!(drain(&mut host_checks)[0], CheckAction::Find);
+    }
+
+    #[test]
+    fn the_verdict_of_a_dead_machine_outlasts_a_handover_and_ends_with_its_check() {
+        for (is_handover, wanted) in [(true, None), (false, Some(0.0))] {
+            let settings = config(&["--checks", "tcp:22", "--check-strikes", "1"]).unwrap();
+            let mut host_checks = HostChecks::new(settings, 0);
+            host_checks.set_targets(vec![target("a")], 0, 0);
+            let job = CheckJob {
+                name: "a".into(),
+                address: String::new(),
+                check: "tcp:22".parse().unwrap(),
+            };
+            host_checks.checked(&CheckOutcome {
+                job,
+                at_ms: 9,
+                seconds: 0.5,
+                result: Err("why".into()),
+            });
+            host_checks.samples.clear();
+
+            match is_handover {
+                true => host_checks.hand_over(0),
+                false => host_checks.set_targets(Vec::new(), 0, 10),
+            }
+            let last =
+                host_checks.samples.iter().rfind(|one| one.labels.value("__name__") == Some(DOWN));
+            assert_eq!(last.map(|one| one.samples[0].1), wanted);
+        }
     }
 
     #[test]

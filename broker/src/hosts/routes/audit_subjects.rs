@@ -1,5 +1,6 @@
 //! What the audit log records of a machine before and after a change.
 
+use super::checks::host_of;
 use crate::hosts::HostServices;
 use crate::http::audit_subject::AuditSubject;
 use crate::http::call::ServiceCall;
@@ -8,9 +9,20 @@ use serde_json::{Value, json};
 pub(super) const HOST: AuditSubject<HostServices> =
     AuditSubject::new(host).named_by_request(host_name);
 
+pub(super) const CHECKED_HOST: AuditSubject<HostServices> =
+    AuditSubject::new(host).named_by_request(checked_host_name);
+
 fn host_name(call: &ServiceCall<'_, HostServices>) -> Option<String> {
-    // A host may be named by its id, while its record is kept under its name.
-    let asked = call.form.optional("host")?;
+    record_name(call, call.form.optional("host")?)
+}
+
+fn checked_host_name(call: &ServiceCall<'_, HostServices>) -> Option<String> {
+    let check = call.form.optional("check")?.parse().ok()?;
+    record_name(call, host_of(call.form.optional("host"), &check).ok()?)
+}
+
+/// A host may be named by its id, while its record is kept under its name.
+fn record_name(call: &ServiceCall<'_, HostServices>, asked: &str) -> Option<String> {
     Some(call.services.machines.resolve_name(asked).ok()?.unwrap_or_else(|| asked.to_owned()))
 }
 

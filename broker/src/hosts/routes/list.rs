@@ -126,7 +126,9 @@ fn rows(machines: &MachineListing, scope: &LabelScope, now_ms: i64) -> Vec<Liste
             _ => None,
         })
     });
-    for target in targets.into_values().filter(|target| !target.is_removed()) {
+    for target in
+        targets.into_values().filter(|target| !target.is_removed() && !target.is_only_checks())
+    {
         rows.push(ListedMachine {
             state: if target.retired_ms == 0 { "known" } else { "retired" },
             first_seen_ms: Some(target.first_ms),

@@ -1,11 +1,13 @@
 //! `strobe hosts …`: adds, removes, retires and revokes machines, and puts questions to their agents.
 
 use crate::hosts::HostServices;
+use crate::hosts::machine_service::MachineAuthor;
 use crate::http::audit_event::AuditEvent;
 use crate::http::body::{Form, PlainText};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::requester::RequesterRole;
+use crate::settings::check_spec::AnyCheck;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::net::IpAddr;
@@ -90,7 +92,7 @@ pub(crate) fn register(
 
     let name = check_name(form.machine.host.as_deref().unwrap_or_default())?;
     let before = call.services.machines.target(name)?;
-    let answer = add_machine(call, &form.machine, &[])?;
+    let answer = add_machine(call, &form.machine, &[], MachineAuthor::Itself)?;
 
     // A machine may register at each of its starts, so only a change is audited.
     if call.services.machines.target(name)? != before {
@@ -108,24 +110,30 @@ pub(crate) fn add(
     call: &ServiceCall<'_, HostServices>,
     Form(form): Form<NewMachine>,
 ) -> Result<PlainText, ServiceError> {
-    // No role over HTTP may choose what is run on the broker's machine.
-    let is_script = |check: &str| matches!(check.parse(), Ok(HealthCheck::Script { .. }));
-    if call.requester.role() != RequesterRole::Owner
-        && form.check.iter().any(|check| is_script(check))
-    {
+    add_machine(call, &form.machine, &form.check, MachineAuthor::Operator)
+}
+
+/// No role over HTTP may choose what is run on the broker's machine.
+pub(super) fn refuse_script(
+    call: &ServiceCall<'_, HostServices>,
+    check: &AnyCheck,
+) -> Result<(), ServiceError> {
+    let is_script = matches!(check, AnyCheck::Basic(HealthCheck::Script { .. }));
+    if is_script && call.requester.role() != RequesterRole::Owner {
         return Err(ServiceError::forbidden(
             "a check that runs a script can only be set with `strobe hosts add` on a broker's machine",
         ));
     }
-
-    add_machine(call, &form.machine, &form.check)
+    Ok(())
 }
 
 fn add_machine(
     call: &ServiceCall<'_, HostServices>,
     machine: &MachineDescription,
     checks: &[String],
+    author: MachineAuthor,
 ) -> Result<PlainText, ServiceError> {
+    let checks = checks.iter().map(|check| parse_check(call, check)).collect::<Result<_, _>>()?;
     let address = machine.address.clone().unwrap_or_default();
     if !address.is_empty() && !is_address_or_name(&address) {
         return Err(ServiceError::invalid(format!(
@@ -145,17 +153,26 @@ fn add_machine(
         }
     };
 
-    // Tags and checks are brought into one form, so that equal descriptions make equal records.
+    // Tags are brought into one form, so that equal descriptions make equal records.
     let group = parse_tag(machine.group.as_deref().unwrap_or_default())?;
     let mut tags = machine.tag.iter().map(|tag| parse_tag(tag)).collect::<Result<Vec<_>, _>>()?;
     tags.sort();
     tags.dedup();
-    let checks = checks.iter().map(|check| parse_check(check)).collect::<Result<_, _>>()?;
 
-    let answer = PlainText(format!("{name} is known."));
+    let answer = format!("{name} is known.");
     let described = TargetRecord { name, address, tags, group, checks, ..TargetRecord::default() };
-    call.services.machines.add(described)?;
-    Ok(answer)
+    let dropped = call.services.machines.add(described, author)?;
+
+    // Whoever only has a token may not read checks.
+    Ok(PlainText(match author {
+        MachineAuthor::Operator if !dropped.is_empty() => {
+            format!(
+                "{answer} These checks were not given, and are removed: {}.",
+                dropped.join(", ")
+            )
+        }
+        _ => answer,
+    }))
 }
 
 pub(crate) fn remove(
@@ -229,7 +246,7 @@ pub(crate) fn ask(
     }
 }
 
-fn check_name(name: &str) -> Result<&str, ServiceError> {
+pub(super) fn check_name(name: &str) -> Result<&str, ServiceError> {
     if name.is_empty() {
         return Err(ServiceError::invalid("expected host=NAME"));
     }
@@ -244,7 +261,7 @@ fn check_name(name: &str) -> Result<&str, ServiceError> {
 }
 
 /// Whether the text is an IP address, or a name that DNS may know.
-fn is_address_or_name(text: &str) -> bool {
+pub(super) fn is_address_or_name(text: &str) -> bool {
     // No top-level domain is a number, so `999.1.1.1` is a mistyped address rather than a name.
     let last = text.trim_end_matches('.').rsplit('.').next().unwrap_or_default();
     let is_number = last.bytes().all(|byte| byte.is_ascii_digit());
@@ -261,9 +278,10 @@ fn parse_tag(text: &str) -> Result<String, ServiceError> {
     )))
 }
 
-fn parse_check(text: &str) -> Result<String, ServiceError> {
-    match text.parse::<HealthCheck>() {
-        Ok(check) => Ok(check.to_string()),
+/// Returns the one form in which a check is stored.
+fn parse_check(call: &ServiceCall<'_, HostServices>, text: &str) -> Result<String, ServiceError> {
+    match text.parse::<AnyCheck>() {
+        Ok(check) => refuse_script(call, &check).map(|()| check.to_string()),
         Err(why) => Err(ServiceError::invalid(format!("--check {why}"))),
     }
 }

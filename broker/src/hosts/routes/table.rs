@@ -1,7 +1,7 @@
 //! This feature's routes, in the order of the documentation.
 
-use super::audit_subjects::HOST;
-use super::{history, list, machines, reusable_tokens, tokens};
+use super::audit_subjects::{CHECKED_HOST, HOST};
+use super::{checks, history, list, machines, reusable_tokens, tokens};
 use crate::hosts::HostServices;
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::route_entry::RouteAccess::{Administer, Anybody, Operate, Owner, Read};
@@ -34,6 +34,14 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<HostServices>>> {
         route(LaxPost, "/api/strobe/v1/hosts/find", Operate, Refused, machines::discover)
             .summary("Starts a discovery round.")
             .form(&[]),
+        route(Get, "/api/strobe/v1/checks", Read, Filtered, checks::list)
+            .summary("Lists all checks with their latest results."),
+        route(Post, "/api/strobe/v1/checks/add", Operate, Refused, checks::add)
+            .summary("Adds a check, or replaces its options.")
+            .audit_change(CHECKED_HOST),
+        route(Post, "/api/strobe/v1/checks/remove", Operate, Refused, checks::remove)
+            .summary("Removes a check.")
+            .audit_change(CHECKED_HOST),
         route(LaxPost, "/api/strobe/v1/revoke", Operate, Refused, machines::revoke)
             .summary("Revokes the certificates of a host.")
             .audit(Always),

@@ -4,13 +4,14 @@
 //!   strobe-lookout: the check loop
 //!        | CheckJob (bounded)       ^ CheckMessage: outcomes, machines found, changes, stop
 //!        v                          |
-//!   strobe-check × 0…64        strobe-find, during a round of discovery
+//!   strobe-check × 0…64        strobe-find, during a round of discovery        strobe-probe, for each probe that runs
 //! ```
 //!
 //! With nothing to check, the loop wakes once in [`IDLE_REFRESH_EVERY`], and none of the other threads exists. The
 //! loop also learns the names of other brokers' hosts.
 
 use super::discovery::discover;
+use super::probes::ProbeRunner;
 use crate::cluster::run::PlaneHandle;
 use crate::hosts::HostServices;
 use crate::hosts::check_service::{CheckMessage, CheckService};
@@ -41,6 +42,7 @@ struct CheckLoop {
     stopping: StopFlag,
     /// Decides what is due. It does no I/O itself.
     checks: HostChecks,
+    probes: ProbeRunner,
     /// The origin of the times that `checks` is given.
     started_at: Instant,
     jobs: SyncSender<CheckJob>,
@@ -49,6 +51,7 @@ struct CheckLoop {
     jobs_in_flight: usize,
     /// Identifies the state of the agreed targets that `checks` has. `None` while checking is not this broker's task.
     targets_mark: Option<u128>,
+    has_targets: bool,
     refresh_at: Instant,
     learn_names_at: Instant,
     /// Whether this round of discovery has already logged a machine that could not be kept.
@@ -71,12 +74,14 @@ pub(crate) fn start(
         writes: Arc::clone(&services.writes),
         stopping: parts.threads.stop_flag(),
         checks: HostChecks::new(parts.config.lookout.clone(), 0),
+        probes: ProbeRunner::new(&parts.config, Arc::clone(&services.checks))?,
         started_at: now,
         jobs,
         job_queue: Arc::new(Mutex::new(job_queue)),
         worker_count: 0,
         jobs_in_flight: 0,
         targets_mark: None,
+        has_targets: false,
         refresh_at: now,
         learn_names_at: now,
         has_warned: false,
@@ -110,14 +115,20 @@ impl CheckLoop {
             while let Some(action) = self.checks.poll() {
                 self.perform(action);
             }
-            self.service.publish_counts(self.checks.counts());
+
+            self.probes.start_due(self.now_ms());
+            if let Some(samples) = self.probes.schedule.take_samples(self.now_ms()) {
+                self.perform(CheckAction::Store(samples));
+            }
+            self.service.publish_counts(self.probes.schedule.add_counts(self.checks.counts()));
         }
     }
 
     fn time_to_wait(&self) -> Duration {
-        let due = self.checks.timeout_ms().map(|ms| self.started_at + Duration::from_millis(ms));
         // Without a free worker nothing can begin before a check ends, and that sends a message.
-        let due = due.filter(|_| self.jobs_in_flight < WORKERS_MAX);
+        let due_ms = self.checks.timeout_ms().filter(|_| self.jobs_in_flight < WORKERS_MAX);
+        let due_ms = due_ms.into_iter().chain(self.probes.schedule.timeout_ms()).min();
+        let due = due_ms.map(|ms| self.started_at + Duration::from_millis(ms));
         let wake_at = due.map_or(self.refresh_at, |due| due.min(self.refresh_at));
         wake_at.saturating_duration_since(monotonic())
     }
@@ -128,9 +139,13 @@ impl CheckLoop {
 
     fn on_message(&mut self, message: CheckMessage) {
         match message {
-            CheckMessage::Checked(outcome) => {
+            CheckMessage::Checked(outcome, redirect) => {
                 self.jobs_in_flight = self.jobs_in_flight.saturating_sub(1);
                 self.checks.checked(&outcome);
+                self.checks.explain(&outcome, redirect);
+            }
+            CheckMessage::Probed(job, result) => {
+                self.probes.schedule.finish(&job, Some(&result), self.now_ms(), wall_ms());
             }
             CheckMessage::Found(method, machines) => self.checks.found(method, machines),
             CheckMessage::DiscoveryDone => {
@@ -153,13 +168,14 @@ impl CheckLoop {
         let is_clustered = self.plane.is_clustered();
         let is_leader = self.plane.report().is_ok_and(|report| report.role == NodeRole::Leader);
         self.load_targets(mark.filter(|_| !is_clustered || is_leader));
+        self.probes.reload_credentials();
 
         if self.learn_names_at <= monotonic() {
             self.hosts.learn_names();
             self.learn_names_at = monotonic() + LEARN_NAMES_EVERY;
         }
 
-        let is_busy = 0 < self.checks.counts().targets || self.checks.config().finds();
+        let is_busy = self.has_targets || self.checks.config().finds();
         self.refresh_at = monotonic() + if is_busy { REFRESH_EVERY } else { IDLE_REFRESH_EVERY };
     }
 
@@ -168,14 +184,18 @@ impl CheckLoop {
             return;
         }
 
-        let loaded = match mark {
-            Some(_) => self.plane.read(targets::targets),
-            // An empty list ends the checks of a broker that has lost the leadership.
-            None => Ok(Vec::new()),
-        };
-        match loaded {
+        if mark.is_none() {
+            self.targets_mark = None;
+            self.has_targets = false;
+            self.probes.schedule.hand_over();
+            return self.checks.hand_over(self.now_ms());
+        }
+
+        match self.plane.read(targets::targets) {
             Ok(targets) => {
                 self.targets_mark = mark;
+                self.has_targets = !targets.is_empty();
+                self.probes.schedule.set_targets(&targets, self.now_ms(), wall_ms());
                 self.checks.set_targets(targets, self.now_ms(), wall_ms());
             }
             // The old mark stays, so the next refresh tries again.
@@ -262,15 +282,16 @@ fn run_worker(
         let started_at = monotonic();
         let result = run_check(&job, config);
         let seconds = monotonic().saturating_duration_since(started_at).as_secs_f64();
-        let outcome = CheckOutcome { job, at_ms: wall_ms(), seconds, result };
-        if !service.send(CheckMessage::Checked(outcome)) {
+        let redirect = result.as_ref().ok().copied().flatten();
+        let outcome = CheckOutcome { job, at_ms: wall_ms(), seconds, result: result.map(drop) };
+        if !service.send(CheckMessage::Checked(outcome, redirect)) {
             return;
         }
     }
 }
 
-/// Tries the check at each address of the machine, until it succeeds at one.
-fn run_check(job: &CheckJob, config: &HostChecksConfig) -> Result<(), String> {
+/// Tries the check at each address of the machine, until it succeeds at one. Returns the status of a redirect.
+fn run_check(job: &CheckJob, config: &HostChecksConfig) -> Result<Option<u16>, String> {
     let addresses: Vec<IpAddr> = match job.address.parse() {
         Ok(address) => vec![address],
         Err(_) => {
@@ -289,8 +310,8 @@ fn run_check(job: &CheckJob, config: &HostChecksConfig) -> Result<(), String> {
     for address in addresses.into_iter().take(count) {
         let scripts = config.scripts.as_deref();
         let probe = ProbeTarget { name: &job.name, address, patience, scripts, clock: monotonic };
-        match probe.try_check(&job.check) {
-            Ok(()) => return Ok(()),
+        match probe.try_noting_redirect(&job.check) {
+            Ok(redirect) => return Ok(redirect),
             Err(why) => failed = why,
         }
     }

@@ -263,8 +263,10 @@ impl RetiredHosts {
 
         let removed = all.iter().filter(|target| target.removed_ms != 0);
         hosts.set_removed(removed.map(|target| (target.name.clone(), target.removed_ms)).collect());
-        let retired = all.into_iter().filter(|target| target.retired_ms != 0);
-        self.since_ms = retired.map(|target| (target.name, target.retired_ms)).collect();
+        // A removed host stays retired even if its name is in use again, for a check or by discovery.
+        let ended =
+            all.into_iter().map(|target| (target.name, target.retired_ms.max(target.removed_ms)));
+        self.since_ms = ended.filter(|(_, since_ms)| *since_ms != 0).collect();
         self.targets_mark = Some(mark);
     }
 

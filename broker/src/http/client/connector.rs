@@ -3,9 +3,11 @@
 //! One thread sets and reads `is_connected`, so its ordering carries nothing.
 
 use super::proxy::{ProxyProtocol, ProxyServer, bare_host, is_https, port_of};
+use super::tracing::{TlsFacts, TracedConnection};
 use super::tunnel;
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
+use rustls::client::Resumption;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use std::io::{self, Read, Write};
@@ -33,6 +35,7 @@ pub(crate) struct HttpRoute {
     tls: Option<TlsSettings>,
     /// Set once the request can be sent. Until then it has certainly not arrived.
     pub(crate) is_connected: Arc<AtomicBool>,
+    traced: Option<TracedConnection>,
 }
 
 /// Whom the client trusts, and how it identifies itself.
@@ -50,6 +53,8 @@ struct FirstHopResolver {
     /// ureq resolves before every request, on a new thread, even if it has a connection.
     last: Mutex<Option<ResolvedServer>>,
     is_remembering: bool,
+    /// The server's addresses, if the caller has resolved them.
+    given: Vec<SocketAddr>,
 }
 
 #[derive(Debug)]
@@ -82,7 +87,17 @@ struct ForwardingTransport {
 
 impl HttpRoute {
     pub(crate) fn new(proxy: Option<ProxyServer>, tls: Option<TlsSettings>) -> Self {
-        Self { proxy, tls, is_connected: Arc::default() }
+        Self { proxy, tls, is_connected: Arc::default(), traced: None }
+    }
+
+    pub(crate) fn traced(self, traced: TracedConnection) -> Self {
+        // A resumed session would show the certificate of an earlier handshake, and not verify it again.
+        let tls = self.tls.map(|tls| {
+            let mut config = ClientConfig::clone(&tls.config);
+            config.resumption = Resumption::disabled();
+            TlsSettings { config: Arc::new(config), ..tls }
+        });
+        Self { tls, traced: Some(traced), ..self }
     }
 
     /// Returns whether a request to `target` needs [`TlsSettings`].
@@ -108,6 +123,7 @@ impl HttpRoute {
             proxy: self.proxy.as_ref().map(|proxy| proxy.address.clone()),
             last: Mutex::default(),
             is_remembering: config.max_idle_connections() > 0,
+            given: self.traced.as_ref().map(|traced| traced.addresses.clone()).unwrap_or_default(),
         };
         Agent::with_parts(config, self, resolver)
     }
@@ -121,7 +137,8 @@ impl HttpRoute {
         let target = pending.details.uri;
         let mut transport = pending.open_tcp()?;
         if proxy.protocol == ProxyProtocol::Https {
-            transport = pending.start_tls(transport, self.tls()?, bare_host(&proxy.address))?;
+            let name = bare_host(&proxy.address);
+            transport = Box::new(pending.start_tls(transport, self.tls()?, name)?);
         }
 
         // Proxies commonly allow CONNECT only to port 443, as Squid does by default.
@@ -158,10 +175,23 @@ impl Connector for HttpRoute {
             None => pending.open_tcp()?,
         };
 
+        let connected_at = monotonic();
+        if let Some(traced) = &self.traced {
+            lock(&traced.trace).connect_time = Some(connected_at - pending.started_at);
+        }
+
         if details.needs_tls() {
             let tls = self.tls()?;
             let name = tls.server_name.as_deref().unwrap_or_else(|| bare_host(details.uri));
-            transport = pending.start_tls(transport, tls, name)?;
+            let secured = pending.start_tls(transport, tls, name)?;
+            if let Some(traced) = &self.traced {
+                let facts = TlsFacts::of(&secured.stream.conn, monotonic() - connected_at);
+                lock(&traced.trace).tls = Some(facts);
+            }
+            transport = Box::new(secured);
+        }
+        if self.traced.as_ref().is_some_and(|traced| traced.sends_nothing) {
+            return Ok(None);
         }
         self.is_connected.store(true, Ordering::Relaxed);
         Ok(Some(transport))
@@ -198,6 +228,12 @@ impl Resolver for FirstHopResolver {
         config: &Config,
         timeout: NextTimeout,
     ) -> Result<ResolvedSocketAddrs, Error> {
+        if self.proxy.is_none() && !self.given.is_empty() {
+            let mut addresses = self.empty();
+            self.given.iter().take(ADDRESSES_MAX).for_each(|address| addresses.push(*address));
+            return Ok(addresses);
+        }
+
         let is_current =
             |last: &&ResolvedServer| last.uri == *target && elapsed_ms(last.at) < RESOLVE_EVERY_MS;
         if let Some(last) = lock(&self.last).as_ref().filter(is_current) {
@@ -236,7 +272,7 @@ impl PendingConnection<'_> {
         transport: Box<dyn Transport>,
         tls: &TlsSettings,
         name: &str,
-    ) -> Result<Box<dyn Transport>, Error> {
+    ) -> Result<TlsTransport, Error> {
         let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
         let connection =
             ClientConnection::new(Arc::clone(&tls.config), name).map_err(io::Error::other)?;
@@ -245,7 +281,7 @@ impl PendingConnection<'_> {
 
         let config = self.details.config;
         let buffers = LazyBuffers::new(config.input_buffer_size(), config.output_buffer_size());
-        Ok(Box::new(TlsTransport { stream, buffers }))
+        Ok(TlsTransport { stream, buffers })
     }
 
     /// Makes a transport readable and writable for the time that earlier steps have left.
@@ -364,3 +400,5 @@ fn blame(proxy: &Uri, error: Error) -> Error {
 }
 
 const RESOLVE_EVERY_MS: u64 = 60_000;
+/// As many as ureq has room for.
+const ADDRESSES_MAX: usize = 16;

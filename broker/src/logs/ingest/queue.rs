@@ -107,13 +107,14 @@ impl LogIngest {
     }
 
     /// Returns those of the keys that were pushed here lately, whether or not their entries are durable yet.
-    pub(crate) fn find_pushed(&self, keys: Vec<u64>) -> Vec<u64> {
+    /// Returns `None` if the writer does not answer.
+    pub(crate) fn find_pushed(&self, keys: Vec<u64>) -> Option<Vec<u64>> {
         let (sender, known) = sync_channel(1);
         let streams =
             vec![PushedStream { labels: Vec::new(), entries: EntryBuffer::default(), keys }];
         let payload = LogPayload::Pushed { streams, known_keys: Some(sender) };
         self.submit(LogJob { payload, reply: Box::new(drop) });
-        known.recv_timeout(LOOKUP_TIMEOUT).unwrap_or_default()
+        known.recv_timeout(LOOKUP_TIMEOUT).ok()
     }
 
     /// Ends the writer, which first finishes the jobs that it has begun.
@@ -161,8 +162,7 @@ impl LogIngest {
 
     fn submit(&self, job: LogJob) {
         let mut state = lock(&self.0.state);
-        let refusal =
-            self.0.soundness.refusal().filter(|_| !matches!(job.payload, LogPayload::Seal));
+        let refusal = self.0.soundness.refusal().filter(|_| job.payload.adds_lines());
         if let Some(why) = state.is_stopped.then(|| STOPPING.to_owned()).or(refusal) {
             drop(state);
             return (job.reply)(LogReply::Retry(why));
@@ -180,6 +180,15 @@ impl LogIngest {
 }
 
 impl LogPayload {
+    /// A broker that refuses writes, as it does just after a start, still seals and looks up keys.
+    fn adds_lines(&self) -> bool {
+        match self {
+            Self::Seal => false,
+            Self::Pushed { streams, .. } => streams.iter().any(|stream| !stream.entries.is_empty()),
+            _ => true,
+        }
+    }
+
     fn queued_bytes(&self) -> usize {
         match self {
             Self::AgentBatch { compressed, .. } => compressed.len() + JOB_OVERHEAD_BYTES,

@@ -16,7 +16,7 @@ use strobe_wire::logs::{
 
 /// The entries of one transaction.
 #[derive(Debug, Default)]
-pub(super) struct ArchiveBatch {
+pub(super) struct MysqlArchiveBatch {
     runs: Vec<PendingRun>,
     entries: usize,
     bytes: usize,
@@ -63,7 +63,7 @@ struct StreamTotals {
     bytes: u64,
 }
 
-impl ArchiveBatch {
+impl MysqlArchiveBatch {
     pub(super) fn add(&mut self, scanned: &ScannedEntry<'_>) {
         let ScannedEntry { stream, source, unit, placed } = *scanned;
         let continues = self.runs.last().is_some_and(|run| {

@@ -3,7 +3,7 @@
 //! It scans the store for all positions that the database lacks, and then follows new commits. If it falls further
 //! behind than the store's tail reaches, it scans again.
 
-use super::batch::{ArchiveBatch, load_positions};
+use super::batch::{MysqlArchiveBatch, load_positions};
 use super::database::MysqlError;
 use super::service::MysqlArchive;
 use crate::logs::follower::LogFollower;
@@ -13,12 +13,12 @@ use std::ops::ControlFlow;
 use strobe_log_store::{ArrivalCursor, LineFilter, ScanRequest, ScannedEntry};
 
 /// One turn of copying.
-pub(super) struct ArchiveCopier<'a> {
+pub(super) struct MysqlArchiveCopier<'a> {
     archive: &'a MysqlArchive,
     connection: &'a mut Conn,
     /// Asked after each transaction.
     is_turn_over: &'a dyn Fn() -> bool,
-    batch: ArchiveBatch,
+    batch: MysqlArchiveBatch,
     /// Set when the reading was broken off.
     interruption: Option<Result<(), MysqlError>>,
 }
@@ -32,13 +32,13 @@ pub(super) enum CopyStage {
     Following(ArrivalCursor),
 }
 
-impl<'a> ArchiveCopier<'a> {
+impl<'a> MysqlArchiveCopier<'a> {
     pub(super) fn new(
         archive: &'a MysqlArchive,
         connection: &'a mut Conn,
         is_turn_over: &'a dyn Fn() -> bool,
     ) -> Self {
-        let batch = ArchiveBatch::default();
+        let batch = MysqlArchiveBatch::default();
         Self { archive, connection, is_turn_over, batch, interruption: None }
     }
 

@@ -18,7 +18,7 @@ use strobe_wire::logs::EntryKey;
 
 /// The deletions of one connection.
 #[derive(Debug, Default)]
-pub(super) struct ArchiveDeletions {
+pub(super) struct MysqlArchiveDeletions {
     /// The ids of those that every broker has carried out.
     finished: HashSet<String>,
     running: Option<RunningDeletion>,
@@ -47,7 +47,7 @@ struct DeletedTotals {
     bytes: u64,
 }
 
-impl ArchiveDeletions {
+impl MysqlArchiveDeletions {
     /// Works until the turn is over. Returns whether this broker has more to do.
     pub(super) fn work(
         &mut self,

@@ -11,7 +11,7 @@ use strobe_store::LabelMatcher;
 
 /// The file `log-archive/progress.json`. Backups leave it out, since a restored broker lacks the lines after them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(super) struct ArchiveProgress {
+pub(super) struct MysqlArchiveProgress {
     /// Identifies this state directory in the database.
     pub(super) writer_id: u64,
     pub(super) began_ns: i64,
@@ -31,7 +31,7 @@ pub(super) struct ExpiredLines {
     pub(super) before_ns: i64,
 }
 
-impl ArchiveProgress {
+impl MysqlArchiveProgress {
     /// Reads the file, or begins anew if it is missing or damaged.
     pub(super) fn load(state_dir: &Path, now_ns: i64) -> Self {
         let saved = std::fs::read(state_dir.join(FOLDER).join(FILE)).ok();

@@ -22,7 +22,7 @@ use strobe_wire::logs::LogEntry;
 
 /// The archive for one request. It connects only if the request reaches back far enough.
 #[derive(Debug)]
-pub(crate) struct ArchiveReader<'a> {
+pub(crate) struct MysqlArchiveReader<'a> {
     archive: &'a MysqlArchive,
     time_ns: Range<i64>,
     /// Before this time, it answers for every stream. Later, only for those with a shorter retention.
@@ -65,14 +65,14 @@ struct DayStreams {
 
 /// Why a reading ended early.
 #[derive(Debug, thiserror::Error)]
-enum ArchiveReadError {
+enum MysqlArchiveReadError {
     #[error(transparent)]
     Database(#[from] MysqlError),
     #[error(transparent)]
     Deadline(#[from] strobe_promql::QueryError),
 }
 
-impl<'a> ArchiveReader<'a> {
+impl<'a> MysqlArchiveReader<'a> {
     pub(crate) fn new(archive: &'a MysqlArchive, now_ns: i64) -> Self {
         let own = &archive.own_record(&archive.store.snapshot(), now_ns);
         let members = &archive.members();
@@ -98,7 +98,7 @@ impl<'a> ArchiveReader<'a> {
         &self,
         time_ns: &Range<i64>,
         deadline: Deadline<'_>,
-        read: impl FnOnce(&mut ReadSession, Range<i64>) -> Result<T, ArchiveReadError>,
+        read: impl FnOnce(&mut ReadSession, Range<i64>) -> Result<T, MysqlArchiveReadError>,
     ) -> Result<T, LogQueryError> {
         let time_ns = intersection(time_ns, &self.time_ns);
         if time_ns.is_empty() {
@@ -118,7 +118,7 @@ impl<'a> ArchiveReader<'a> {
         outcome.map_err(|why| self.explain(why, deadline))
     }
 
-    fn open(&self, deadline: Deadline<'_>) -> Result<ReadSession, ArchiveReadError> {
+    fn open(&self, deadline: Deadline<'_>) -> Result<ReadSession, MysqlArchiveReadError> {
         let archive = self.archive;
         let finished = lock(&archive.state).finished_deletions.clone();
         let mut deletions = Vec::new();
@@ -162,21 +162,23 @@ impl<'a> ArchiveReader<'a> {
     }
 
     /// The database's own words name its users and tables, so they go to the log and not to the requester.
-    fn explain(&self, error: ArchiveReadError, deadline: Deadline<'_>) -> LogQueryError {
+    fn explain(&self, error: MysqlArchiveReadError, deadline: Deadline<'_>) -> LogQueryError {
         let mut state = lock(&self.archive.state);
         state.counts.failed_reads += 1;
         match error {
-            ArchiveReadError::Deadline(why) => why.into(),
-            ArchiveReadError::Database(MysqlError::Refused(why)) => LogQueryError::Archive(why),
-            ArchiveReadError::Database(why)
+            MysqlArchiveReadError::Deadline(why) => why.into(),
+            MysqlArchiveReadError::Database(MysqlError::Refused(why)) => {
+                LogQueryError::Archive(why)
+            }
+            MysqlArchiveReadError::Database(why)
                 if why.is_timeout() || deadline.elapsed_ms().is_err() =>
             {
                 LogQueryError::Timeout { ms_max: deadline.ms_max() }
             }
-            ArchiveReadError::Database(why) => {
+            MysqlArchiveReadError::Database(why) => {
                 if state.read_error != why.to_string() {
                     state.read_error = why.to_string();
-                    log::warn!("cannot read the log archive: {why}");
+                    log::warn!("cannot read the MySQL archive: {why}");
                 }
                 LogQueryError::Archive("the broker's log says why".to_owned())
             }
@@ -184,7 +186,7 @@ impl<'a> ArchiveReader<'a> {
     }
 }
 
-impl LogArchive for ArchiveReader<'_> {
+impl LogArchive for MysqlArchiveReader<'_> {
     fn time_ns(&self) -> Range<i64> {
         self.time_ns.clone()
     }
@@ -266,7 +268,7 @@ impl ReadSession {
         matchers: &[LabelMatcher],
         time_ns: &Range<i64>,
         deadline: Deadline<'_>,
-    ) -> Result<Vec<StreamVolume>, ArchiveReadError> {
+    ) -> Result<Vec<StreamVolume>, MysqlArchiveReadError> {
         let selection = StreamSelection::new(matchers)?;
         let days = match UtcDay::of(time_ns.start) {
             day if time_ns.end <= day.time_ns().end => vec![day],
@@ -307,7 +309,7 @@ impl ReadSession {
         request: &ScanRequest<'_>,
         deadline: Deadline<'_>,
         visit: &mut dyn FnMut(&ScannedEntry<'_>) -> ControlFlow<()>,
-    ) -> Result<ControlFlow<()>, ArchiveReadError> {
+    ) -> Result<ControlFlow<()>, MysqlArchiveReadError> {
         let has_filter = !request.filter.is_empty() || !self.deletions.is_empty();
         let mut lines = LineSelection {
             streams,
@@ -375,7 +377,7 @@ fn intersection(a: &Range<i64>, b: &Range<i64>) -> Range<i64> {
     a.start.max(b.start)..a.end.min(b.end)
 }
 
-fn remaining_ms(deadline: Deadline<'_>) -> Result<u64, ArchiveReadError> {
+fn remaining_ms(deadline: Deadline<'_>) -> Result<u64, MysqlArchiveReadError> {
     Ok(deadline.ms_max().saturating_sub(deadline.elapsed_ms()?).max(1))
 }
 

@@ -1,8 +1,8 @@
 //! The archive's two threads. One writes to the database. The other keeps count, also while the first one waits.
 
-use super::copier::{ArchiveCopier, CopyStage};
+use super::copier::{CopyStage, MysqlArchiveCopier};
 use super::database::{MysqlError, connect};
-use super::deletions::ArchiveDeletions;
+use super::deletions::MysqlArchiveDeletions;
 use super::loss::LossCheck;
 use super::schema;
 use super::service::MysqlArchive;
@@ -22,7 +22,7 @@ use std::time::Duration;
 use strobe_log_store::LogSnapshot;
 use strobe_wire::logs::LogLabel;
 
-struct ArchiveWriteLoop {
+struct MysqlArchiveWriteLoop {
     archive: Arc<MysqlArchive>,
     handover: Arc<LogHandover>,
     stopping: StopFlag,
@@ -34,7 +34,7 @@ struct ArchiveWriteLoop {
 struct WriteSession {
     connection: Conn,
     stage: CopyStage,
-    deletions: ArchiveDeletions,
+    deletions: MysqlArchiveDeletions,
     maintained_ns: i64,
     /// The store's count of adopted entries at the last comparison.
     adopted: u64,
@@ -66,7 +66,7 @@ pub(in crate::logs) fn start(
     // Nobody waits for this one: a database that hangs must not keep the broker from stopping.
     let stopping = parts.threads.stop_flag();
     let writer =
-        ArchiveWriteLoop { archive: Arc::clone(archive), handover, stopping, logged: None };
+        MysqlArchiveWriteLoop { archive: Arc::clone(archive), handover, stopping, logged: None };
     spawn("strobe-mysql", move || writer.run())?;
 
     let archive = Arc::clone(archive);
@@ -74,7 +74,7 @@ pub(in crate::logs) fn start(
     parts.threads.spawn("strobe-mysql-lag", move || watch(&archive, &state_dir, &stopping))
 }
 
-impl ArchiveWriteLoop {
+impl MysqlArchiveWriteLoop {
     fn run(mut self) {
         let mut pause = FIRST_RETRY;
         while !self.stopping.is_set() {
@@ -109,7 +109,7 @@ impl ArchiveWriteLoop {
         let mut session = WriteSession {
             connection,
             stage: CopyStage::Comparing,
-            deletions: ArchiveDeletions::default(),
+            deletions: MysqlArchiveDeletions::default(),
             maintained_ns: 0,
             adopted: 0,
             saved: None,
@@ -158,7 +158,7 @@ impl ArchiveWriteLoop {
         }
 
         let is_turn_over = &self.time_slice();
-        let copier = ArchiveCopier::new(archive, connection, is_turn_over);
+        let copier = MysqlArchiveCopier::new(archive, connection, is_turn_over);
         session.stage = copier.copy(session.stage, wall_ns())?;
         Ok(is_deleting || session.stage == CopyStage::Scanning)
     }
@@ -180,7 +180,7 @@ impl WriteSession {
         let agreed_ns = server_s.map_or(now_ns, |it| it.saturating_mul(SECOND_NS).min(now_ns));
         if now_ns - agreed_ns > HOUR_NS {
             log::warn!(
-                "this broker's clock is {} h ahead of the database's; the log archive expires by the earlier one",
+                "this broker's clock is {} h ahead of the database's; the MySQL archive expires by the earlier one",
                 (now_ns - agreed_ns) / HOUR_NS
             );
         }
@@ -189,7 +189,9 @@ impl WriteSession {
         match schema::expire(&mut self.connection, kept) {
             // Somebody's long query holds the table, or a privilege is missing. Lines can still be written.
             Err(why) if why.is_refusal() => {
-                log::warn!("cannot apply the log archive's retention, until the next hour: {why}");
+                log::warn!(
+                    "cannot apply the MySQL archive's retention, until the next hour: {why}"
+                );
                 Ok(())
             }
             outcome => outcome,
@@ -282,14 +284,14 @@ fn count_losses(archive: &MysqlArchive, earlier: &LossWatch, later: &LossWatch) 
             }
             counts.lost_lines += lost;
         }
-        Err(why) => log::warn!("cannot count the lines that the log archive has missed: {why}"),
+        Err(why) => log::warn!("cannot count the lines that the MySQL archive has missed: {why}"),
     }
 }
 
 fn save_progress(archive: &MysqlArchive, state_dir: &Path) {
     let progress = lock(&archive.state).progress.clone();
     if let Err(why) = progress.save(state_dir) {
-        log::warn!("cannot save the log archive's progress in {}: {why}", state_dir.display());
+        log::warn!("cannot save the MySQL archive's progress in {}: {why}", state_dir.display());
     }
 }
 

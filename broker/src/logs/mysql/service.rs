@@ -1,7 +1,7 @@
 //! What the archive's threads, queries and metrics share. No lock is held while the database is awaited.
 
 use super::boundary::{removed_through_ns, retention_hash, shortest_retention_ms};
-use super::progress::ArchiveProgress;
+use super::progress::MysqlArchiveProgress;
 use super::settings::MysqlSettings;
 use super::writers::WriterRecord;
 use crate::parts::BrokerParts;
@@ -20,14 +20,14 @@ pub(crate) struct MysqlArchive {
     pub(super) store: LogStore,
     pub(super) peers: PeerClient,
     pub(super) started_ns: i64,
-    pub(super) state: Mutex<ArchiveState>,
+    pub(super) state: Mutex<MysqlArchiveState>,
     /// What the database is known to have of the local sources. `None` until it was first reached.
     pub(super) positions: Mutex<Option<BTreeMap<LogSourceId, PositionSet>>>,
 }
 
 #[derive(Debug)]
-pub(super) struct ArchiveState {
-    pub(super) progress: ArchiveProgress,
+pub(super) struct MysqlArchiveState {
+    pub(super) progress: MysqlArchiveProgress,
     /// All entries before it are archived.
     pub(super) cursor: Option<ArrivalCursor>,
     /// `None` until the database was first reached.
@@ -38,12 +38,12 @@ pub(super) struct ArchiveState {
     pub(super) is_unreachable: bool,
     /// The last error of a query that was logged.
     pub(super) read_error: String,
-    pub(super) counts: ArchiveCounts,
+    pub(super) counts: MysqlArchiveCounts,
 }
 
 /// The archive's figures. Counts begin at the broker's start.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ArchiveCounts {
+pub(crate) struct MysqlArchiveCounts {
     /// Whether the last attempt to write succeeded.
     pub(crate) is_up: bool,
     /// How long the oldest line that the database lacks has waited.
@@ -63,14 +63,14 @@ impl MysqlArchive {
         let settings =
             MysqlSettings::of(&parts.config.settings).expect("checked with the config")?;
         let started_ns = wall_ns();
-        let state = ArchiveState {
-            progress: ArchiveProgress::load(&parts.config.dir, started_ns),
+        let state = MysqlArchiveState {
+            progress: MysqlArchiveProgress::load(&parts.config.dir, started_ns),
             cursor: None,
             writers: None,
             finished_deletions: HashSet::new(),
             is_unreachable: false,
             read_error: String::new(),
-            counts: ArchiveCounts::default(),
+            counts: MysqlArchiveCounts::default(),
         };
         Some(Arc::new(Self {
             settings,
@@ -82,11 +82,11 @@ impl MysqlArchive {
         }))
     }
 
-    pub(crate) fn counts(&self) -> ArchiveCounts {
+    pub(crate) fn counts(&self) -> MysqlArchiveCounts {
         let cursor = self.store.snapshot().cursor();
         let state = lock(&self.state);
         let lag_s = if state.cursor == Some(cursor) { 0 } else { state.progress.lag_s(wall_ns()) };
-        ArchiveCounts { lag_s, ..state.counts }
+        MysqlArchiveCounts { lag_s, ..state.counts }
     }
 
     /// Returns the wall clock's time, or an earlier one if the clock has jumped.
@@ -118,7 +118,7 @@ impl MysqlArchive {
 
     pub(super) fn own_record(&self, snapshot: &LogSnapshot, now_ns: i64) -> WriterRecord {
         let removed_ns = removed_through_ns(&self.store, snapshot);
-        let ArchiveProgress { writer_id, began_ns, removed_through_ns: earlier_ns, .. } =
+        let MysqlArchiveProgress { writer_id, began_ns, removed_through_ns: earlier_ns, .. } =
             lock(&self.state).progress;
         WriterRecord {
             writer_id,

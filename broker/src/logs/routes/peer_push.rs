@@ -29,8 +29,9 @@ pub(super) fn store(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, 
     }))
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "the signature of a handler")]
 pub(super) fn find_keys(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, ServiceError> {
     let known = call.services.ingest.find_pushed(decode_keys(&call.request.body));
+    let known =
+        known.ok_or_else(|| ServiceError::unavailable("the log writer is not responding"))?;
     Ok(response::bytes(200, encode_keys(&known)))
 }

@@ -1,11 +1,19 @@
-//! The thread that fetches the deletions that this broker has missed while it was down or cut off.
+//! The thread that fetches the deletions that this broker has missed while it was down or cut off. It also
+//! looks for pushes that were stored twice while another broker was.
 
 use crate::logs::query_service::LogQueryService;
+use crate::logs::stream_owners::StreamOwners;
 use crate::parts::BrokerParts;
+use crate::system::clock::{monotonic, wall_ns};
 use crate::system::error::BrokerError;
+use std::sync::Arc;
 use std::time::Duration;
 
-pub(super) fn start(parts: &BrokerParts, queries: LogQueryService) -> Result<(), BrokerError> {
+pub(super) fn start(
+    parts: &BrokerParts,
+    queries: LogQueryService,
+    owners: Arc<StreamOwners>,
+) -> Result<(), BrokerError> {
     let stopping = parts.threads.stop_flag();
     let peers = parts.peers.clone();
     let store = parts.logs.clone();
@@ -16,11 +24,18 @@ pub(super) fn start(parts: &BrokerParts, queries: LogQueryService) -> Result<(),
             let is_member = peers.reach().is_some() && !peers.awaits_join();
             if is_member {
                 fetch(&queries);
+                owners.doubled.expire(wall_ns().saturating_sub(store.retention_ns(&[])));
             }
             if !is_member || store.awaits_deletions() {
                 pause = FIRST_PAUSE;
             }
-            std::thread::park_timeout(if is_member { pause } else { STANDALONE_PAUSE });
+
+            // Doubled lines show from the moment that their broker is back, so that is checked for all the time.
+            let due_at = monotonic() + if is_member { pause } else { STANDALONE_PAUSE };
+            while monotonic() < due_at && !stopping.is_set() {
+                owners.find_doubled();
+                std::thread::park_timeout(FIRST_PAUSE);
+            }
             pause = pause.mul_f32(1.5).min(PAUSE_MAX);
         }
     })

@@ -39,7 +39,7 @@ pub(crate) fn start(
     labeler: Option<RunLabeler>,
 ) -> Result<(), BrokerError> {
     analysis::start(parts, services)?;
-    deletions::start(parts, services.queries.clone())?;
+    deletions::start(parts, services.queries.clone(), Arc::clone(&services.stream_owners))?;
     configuration::start(
         parts,
         Arc::clone(&services.live_settings),

@@ -53,7 +53,7 @@ pub use crate::deprecated::names::in_ingest::*;
 pub struct SessionId(pub u64);
 
 /// One run of the agent of one host. Sequence numbers count within it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct HostBoot {
     /// The host that the agent runs on.
     pub host: HostId,
@@ -329,6 +329,18 @@ impl Ingest {
         }
     }
 
+    /// Lets a session be silent for as long as an agent may hold its frames back.
+    pub(crate) fn expect_batches(&mut self, session: SessionId) {
+        if let Some(known) = self.sessions.get_mut(&session) {
+            known.interval_ms =
+                known.interval_ms.max(strobe_wire::limits::SEND_INTERVAL_MAX_MS.cast_signed());
+        }
+    }
+
+    pub(crate) fn is_alive(&self, session: SessionId, now_ms: i64) -> bool {
+        self.sessions.get(&session).is_some_and(|known| known.is_alive(now_ms))
+    }
+
     /// Records that every frame of this boot up to `seq` is on disk.
     pub fn stored(&mut self, host: HostId, boot: BootId, seq: u64) {
         if let Some(boot) = self.boot_mut(host, boot) {
@@ -424,9 +436,7 @@ impl Ingest {
             // A later boot with the same certificate is a restart, and need not wait for the old session to
             // time out. If it is really a copy, the original reconnects as the earlier boot and is refused.
             let restarted = other.boot <= boot_id && other.certificate == credentials.certificate;
-            let silent_ms = now_ms.saturating_sub(other.heard_ms);
-            let alive = silent_ms < ALIVE_MS.max(3 * other.interval_ms);
-            if other.boot != boot_id && !restarted && alive {
+            if other.boot != boot_id && !restarted && other.is_alive(now_ms) {
                 return Err(SessionRefusal::Forked { host: host_id });
             }
         }
@@ -614,8 +624,6 @@ impl HostWindows {
 const BOOTS_MAX: usize = 16;
 /// Schemas remembered of one session.
 const SESSION_SCHEMAS_MAX: usize = 4096;
-/// A session that has sent a frame this recently, or within three of its intervals, counts as alive.
-const ALIVE_MS: i64 = 3_000;
 
 #[cfg(test)]
 mod tests;

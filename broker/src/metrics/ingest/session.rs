@@ -57,6 +57,11 @@ impl FrameOrigin {
 }
 
 impl IngestSession {
+    /// Returns whether its frames still come.
+    pub(super) fn is_alive(&self, now_ms: i64) -> bool {
+        now_ms.saturating_sub(self.heard_ms) < ALIVE_MS.max(3 * self.interval_ms)
+    }
+
     /// Checks that a frame is of this session's host and boot.
     pub(super) fn check_sender(&mut self, header: &FrameHeader) -> Result<(), SessionRefusal> {
         if header.host != self.host {
@@ -90,3 +95,5 @@ impl IngestSession {
         }
     }
 }
+/// A session that has sent a frame this recently, or within three of its intervals, counts as alive.
+const ALIVE_MS: i64 = 3_000;

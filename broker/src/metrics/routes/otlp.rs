@@ -7,20 +7,38 @@ use crate::http::error::ServiceError;
 use crate::http::pushed_body::{decompress, expand_within, is_json, refusal};
 use crate::http::response::{self, JSON, text_with_status};
 use crate::metrics::MetricServices;
-use crate::metrics::remote_write::{WriteTally, expanded_bytes_max, time_bounds};
-use crate::metrics::write_service::join_responses;
+use crate::metrics::remote_write::{
+    EXPANDED_BYTES_MAX, WriteTally, expanded_bytes_max, time_bounds,
+};
+use crate::metrics::series_intake::WriteOrigin;
+use crate::metrics::write_service::{WriteService, join_responses};
 use crate::system::clock::wall_ms;
 use crate::system::request_memory::REQUEST_MEMORY;
 use serde_json::json;
+use std::cell::{Cell, RefCell};
 use std::sync::atomic::Ordering;
 use strobe_formats::log_push::PushError;
 use strobe_formats::log_push::otlp::{partial_success, status};
 use strobe_formats::otlp_metrics::{OtlpMetrics, OtlpPolicy, decode_json, decode_protobuf};
+use strobe_formats::remote_write::builder::MessageBuilder;
+use strobe_promql::NAME;
 use strobe_wire::message::ApiResponse;
 
 struct RejectedPoints {
     count: u64,
     why: String,
+}
+
+/// A decompressed request, which may be decoded several times.
+struct OtlpRequest<'b> {
+    body: &'b [u8],
+    is_json: bool,
+}
+
+/// The remote-write messages for some of a request's points.
+struct OtlpMessages {
+    cumulative: Vec<Vec<u8>>,
+    deltas: Vec<Vec<u8>>,
 }
 
 pub(super) fn receive(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
@@ -56,44 +74,139 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
 
     let mut memory = REQUEST_MEMORY.lease();
     let body = decompress(call.request, &mut memory)?;
-    let times = time_bounds(&writes.intake.store, wall_ms());
-    let decode = if is_json(call.request) { decode_json } else { decode_protobuf };
+    let request = OtlpRequest { body: &body, is_json: is_json(call.request) };
     let origin = origin_of(call.requester);
-    let last_points = Some(writes.otlp_last_points.of_sender(origin.sender.name()));
-    let decoded = expand_within(&mut memory, &body, expanded_bytes_max(), |expanded_bytes_max| {
-        let decoded = decode(
-            &body,
-            OtlpPolicy { times, promoted: promoted_attributes, expanded_bytes_max, last_points },
-        );
-        Some(decoded).filter(|it| !matches!(it, Err(PushError::TooLarge)))
+    let policy = OtlpPolicy {
+        promoted: promoted_attributes,
+        may_write: &|metric, labels| {
+            origin.scope.allows(|name| {
+                if name == NAME { Some(metric) } else { labels.get(name).map(String::as_str) }
+            })
+        },
+        ..OtlpPolicy::new(time_bounds(&writes.intake.store, wall_ms()), expanded_bytes_max())
+    };
+    let whole = expand_within(&mut memory, &body, expanded_bytes_max(), |expanded_bytes_max| {
+        let decoded = request.decode(OtlpPolicy { expanded_bytes_max, ..policy });
+        Some(decoded).filter(|decoded| !matches!(decoded, Err(PushError::TooLarge)))
     })?;
-    let OtlpMetrics { cumulative, deltas, accepted, rejected, first_rejection } =
-        decoded.ok_or_else(too_large)?.map_err(|why| refusal(&why))?;
-    drop(body);
 
-    let cumulative = cumulative.finish().into_iter().map(|it| writes.route_message(&it, &origin));
-    let stored = join_responses(
-        cumulative.chain(deltas.finish().into_iter().map(|it| writes.route_deltas(&it, &origin))),
-    );
+    // A request that is too large to expand at once is checked first, so that a malformed one stores nothing.
+    let is_whole = whole.is_some();
+    let checked = whole.unwrap_or_else(|| request.check(policy));
+    let mut decoded = checked.map_err(|why| failure_of(&why))?;
+    let collided = &writes.point_claims.find_collided(&decoded.claims, &writes.owners);
+
+    let responses = RefCell::new(Vec::new());
+    let store_piece = |decoded: &mut OtlpMetrics| {
+        let response = store_messages(take_messages(decoded), writes, &origin);
+        let is_stored = matches!(response.status, 204 | 400);
+        responses.borrow_mut().push(response);
+        if is_stored { Ok(()) } else { Err(PushError::TooLarge) }
+    };
+    if !is_whole || !collided.is_empty() {
+        drop(decoded);
+        let drain = |decoded: &mut OtlpMetrics| {
+            if pending_bytes(decoded) < PIECE_BYTES { Ok(()) } else { store_piece(decoded) }
+        };
+
+        // It has been decoded before, so it only fails at a piece that was not stored.
+        let again = request.decode(OtlpPolicy { collided, drain: &drain, ..policy });
+        decoded =
+            again.map_err(|why| responses.take().pop().unwrap_or_else(|| failure_of(&why)))?;
+    }
+    drop(body);
+    drop(store_piece(&mut decoded));
+
+    let stored = join_responses(responses.take().into_iter());
     if !matches!(stored.status, 204 | 400) {
         return Err(stored);
     }
 
     // The store counts samples, of which a histogram's point has several.
     let refusal = String::from_utf8_lossy(stored.body.trim_ascii());
-    let count = rejected + WriteTally::refused_in(&refusal).min(accepted);
-    let refusal = (stored.status == 400).then(|| refusal.replace("remote-write: ", ""));
-    let why = first_rejection
+    let refused_samples = WriteTally::refused_in(&refusal);
+    let count = decoded.rejected + decoded.points_with(refused_samples);
+    let refusal = (stored.status == 400).then(|| summarise(&refusal, refused_samples));
+    let why = decoded
+        .first_rejection
         .into_iter()
         .chain(refusal)
         .reduce(|first, second| format!("{first}; {second}"));
     Ok(why.map(|why| RejectedPoints { count, why }))
 }
 
-fn too_large() -> ApiResponse {
-    let limit_mib = expanded_bytes_max() >> 20;
-    let why = format!("the request expands to more than {limit_mib} MiB; send smaller batches");
-    text_with_status(413, &why)
+impl OtlpRequest<'_> {
+    fn decode(&self, policy: OtlpPolicy<'_>) -> Result<OtlpMetrics, PushError> {
+        let decode = if self.is_json { decode_json } else { decode_protobuf };
+        decode(self.body, policy)
+    }
+
+    /// Decodes it within the limits of any request, and drops its messages on the way.
+    fn check(&self, policy: OtlpPolicy<'_>) -> Result<OtlpMetrics, PushError> {
+        let points_max = 2 * expanded_bytes_max() as u64 / BYTES_PER_POINT;
+        let expanded_bytes = Cell::new(0);
+        let drain = |decoded: &mut OtlpMetrics| {
+            expanded_bytes.set(expanded_bytes.get() + pending_bytes(decoded) as u64);
+            drop(take_messages(decoded));
+            let fits = expanded_bytes.get() <= EXPANDED_BYTES_MAX && decoded.accepted <= points_max;
+            if fits { Ok(()) } else { Err(PushError::TooLarge) }
+        };
+        self.decode(OtlpPolicy { drain: &drain, ..policy })
+    }
 }
 
+/// Returns the size of the messages that have not been taken out, if they began with all the room of a request.
+fn pending_bytes(decoded: &OtlpMetrics) -> usize {
+    2 * expanded_bytes_max() - decoded.cumulative.room_bytes() - decoded.deltas.room_bytes()
+}
+
+fn take_messages(decoded: &mut OtlpMetrics) -> OtlpMessages {
+    let take =
+        |builder| std::mem::replace(builder, MessageBuilder::new(expanded_bytes_max())).finish();
+    OtlpMessages { cumulative: take(&mut decoded.cumulative), deltas: take(&mut decoded.deltas) }
+}
+
+fn store_messages(
+    messages: OtlpMessages,
+    writes: &WriteService,
+    origin: &WriteOrigin,
+) -> ApiResponse {
+    let OtlpMessages { cumulative, deltas } = messages;
+    let cumulative = cumulative.into_iter().map(|message| writes.route_message(&message, origin));
+    let deltas = deltas.into_iter().map(|message| writes.route_deltas(&message, origin));
+    join_responses(cumulative.chain(deltas))
+}
+
+/// Shortens the refusals of a request's messages, of which there may be hundreds, to their total and the first.
+fn summarise(refusals: &str, refused_samples: u64) -> String {
+    let refusals = refusals.replace("remote-write: ", "");
+    match refusals.split_once("; rejected ") {
+        Some((first, _)) => format!(
+            "rejected {refused_samples} samples in all; of one part of the request, {first}"
+        ),
+        None => refusals,
+    }
+}
+
+fn failure_of(error: &PushError) -> ApiResponse {
+    match error {
+        PushError::TooLarge => text_with_status(
+            413,
+            "the request expands to too many series and labels; send smaller batches",
+        ),
+        other => refusal(other),
+    }
+}
+
+/// Checks the points that another broker has received.
+#[expect(clippy::unnecessary_wraps, reason = "the signature of a handler")]
+pub(super) fn check_points(
+    call: &ServiceCall<'_, MetricServices>,
+) -> Result<ApiResponse, ServiceError> {
+    Ok(response::bytes(200, call.services.writes.point_claims.answer(&call.request.body)))
+}
+
+const PIECE_BYTES: usize = 1 << 20;
+/// What finds collisions stays in memory for each point: hash tables and a list, up to twice the size of their contents.
+const BYTES_PER_POINT: u64 = 256;
 pub(super) const PROTOBUF: &str = "application/x-protobuf";

@@ -3,11 +3,14 @@
 use super::limit::{LIMIT, ResultLimit};
 use crate::http::form::FormParams;
 use crate::http::json::{self, JsonBody};
+use crate::http::packed_answer::{PACKED_PARAM, PointRuns};
 use crate::http::param::RouteParam;
 use crate::http::query_error::ApiError;
 use crate::http::time;
 use crate::metrics::routes::store_handler::QueryCall;
-use strobe_promql::{Deadline, QueryError, QueryOutput, RawSeries, prettify, regroup_histograms};
+use strobe_promql::{
+    Deadline, QueryError, QueryLimits, QueryOutput, RawSeries, prettify, regroup_histograms,
+};
 use strobe_store::TimeRange;
 use strobe_wire::message::ApiResponse;
 
@@ -43,6 +46,7 @@ pub(crate) const RANGE_PARAMS: &[RouteParam] = &[
     TIMEOUT,
     LIMIT,
     COUNT_SAMPLES,
+    RouteParam::text("nocache", "With `1`, every step is computed, and the result is not cached."),
 ];
 
 pub(crate) fn range(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
@@ -55,13 +59,9 @@ pub(crate) fn range(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
 
     // The engine checks the range and the step against each other and against the limits.
     let (promql, range) = (form.required("query")?, TimeRange { start_ms, end_ms });
-    let output = query.engine.returning_histograms().range(
-        promql,
-        range,
-        step_ms,
-        query.limits,
-        deadline,
-    )?;
+    let is_cached = !counts_samples(form) && !form.has_flag("nocache");
+    let engine = query.engine.returning_histograms().with_result_cache(is_cached);
+    let output = engine.range(promql, range, step_ms, query.limits, deadline)?;
     respond(call, output, limit)
 }
 
@@ -79,7 +79,12 @@ fn respond(
     mut output: QueryOutput,
     limit: ResultLimit,
 ) -> Result<ApiResponse, ApiError> {
-    let bytes_max = call.query.limits.output_bytes_max;
+    // Unless the operator has set a limit, an answer that viz can stream is bounded only by memory.
+    let QueryLimits { output_bytes_max, memory_max, .. } = *call.query.limits;
+    let may_stream = !call.query.is_answer_limited && call.form.has_flag(PACKED_PARAM);
+    let bytes_max = output_bytes_max.max(if may_stream { memory_max / 2 } else { 0 });
+
+    let mut runs = None;
     let found_count;
     let mut body;
     if call.query.engine.has_returned_histograms() {
@@ -92,12 +97,29 @@ fn respond(
             QueryOutput::Matrix(series) => truncate(series, limit),
             QueryOutput::Scalar(_) | QueryOutput::Text(..) => 1,
         };
-        body = json::output(&output, bytes_max);
+        body = match output {
+            QueryOutput::Matrix(series) if may_stream && is_large(&series) => {
+                runs.insert(PointRuns::default()).pack(series, bytes_max)
+            }
+            _ => json::output(&output, bytes_max),
+        };
     }
-    if call.form.optional("count_samples") == Some("true") {
+    if counts_samples(&call.form) {
         body.raw(&format!(r#","samplesRead":{}"#, call.query.engine.samples_read()));
     }
-    limit.respond(call, body, found_count)
+    let response = limit.respond(call, body, found_count)?;
+    Ok(match runs {
+        Some(runs) => runs.finish(&response),
+        None => response,
+    })
+}
+
+fn is_large(matrix: &[RawSeries]) -> bool {
+    matrix.iter().map(|series| series.times.len()).sum::<usize>() > UNPACKED_POINTS_MAX
+}
+
+fn counts_samples(form: &FormParams) -> bool {
+    form.optional("count_samples") == Some("true")
 }
 
 fn take_series(output: &mut QueryOutput) -> Vec<RawSeries> {
@@ -134,6 +156,8 @@ fn refuse_unsupported(form: &FormParams) -> Result<(), ApiError> {
     }
 }
 
+/// About 8 MB of JSON.
+const UNPACKED_POINTS_MAX: usize = 250_000;
 const QUERY: RouteParam = RouteParam::text("query", "The PromQL expression.").required();
 const TIMEOUT: RouteParam = RouteParam::text(
     "timeout",

@@ -51,7 +51,7 @@ fn run(
             Ok(command) => {
                 writer.take_input(command);
                 // Until something is due, further commands wait in the queue instead of each waking this thread.
-                sleep_until(writer.timeout());
+                sleep_until(writer.gather_until(monotonic()));
                 commands
                     .try_iter()
                     .take(COMMANDS_AT_ONCE)

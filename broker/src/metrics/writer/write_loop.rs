@@ -2,6 +2,7 @@
 
 use super::admin_tasks::AdminTasks;
 use super::checkpoints::CheckpointSaver;
+use super::deferred::DeferredWrites;
 use super::group_commit::GroupCommit;
 use super::messages::{HandoverCommand, WriteCommand, WriteEvent, WriterInput};
 use crate::metrics::redis_ack_gate::RedisAckGate;
@@ -19,6 +20,7 @@ use strobe_store::{StoreError, StoreWriter};
 pub struct WriteLoop {
     store: StoreWriter,
     registry: HostRegistry,
+    deferred: DeferredWrites,
     group: GroupCommit,
     checkpoints: CheckpointSaver,
     admin_tasks: AdminTasks,
@@ -43,7 +45,12 @@ impl WriteLoop {
         hosts_at_once: usize,
         now: Instant,
     ) -> Self {
+        let mut deferred = DeferredWrites::default();
+        deferred.wait = deferral_for(commit_every);
+        let commit_every = commit_every.min(SENDERS_WAIT_MAX);
+
         Self {
+            deferred,
             redis_gate: RedisAckGate::new(ConfirmedPosition::default(), writer.synced()),
             store: writer,
             registry,
@@ -69,6 +76,17 @@ impl WriteLoop {
 
     /// Appends a command's data to the log, or queues its task. [`Self::on_timeout`] completes it.
     pub fn take(&mut self, command: WriteCommand) {
+        if let Some(command) = self.deferred.defer(command) {
+            self.take_deferred();
+            self.append(command);
+        }
+    }
+
+    fn take_deferred(&mut self) {
+        self.deferred.take().into_iter().for_each(|command| self.append(command));
+    }
+
+    fn append(&mut self, command: WriteCommand) {
         match command {
             WriteCommand::Batch(batch) => self.group.append_batch(&mut self.store, batch),
             WriteCommand::Samples(_, _, reply) if self.is_leaving => {
@@ -99,6 +117,7 @@ impl WriteLoop {
         match input {
             WriterInput::Command(command) => self.take(command),
             WriterInput::Samples(batch, class, reply) => {
+                self.take_deferred();
                 let appended = match self.is_leaving {
                     true => Err(StoreError::Visitor(LEAVING.to_owned())),
                     false => self.store.append_batch(batch, class),
@@ -122,8 +141,18 @@ impl WriteLoop {
 
         // Redis's progress does not arrive as a command, so it has to be polled.
         let redis_poll_at = self.redis_gate.is_waiting().then_some(self.redis_poll_at);
-        let timeouts = [commit_at, self.checkpoints.timeout(), redis_poll_at];
+        let timeouts = [
+            commit_at,
+            self.deferred.timeout(self.committed_at),
+            self.checkpoints.timeout(),
+            redis_poll_at,
+        ];
         timeouts.into_iter().flatten().fold(self.maintenance_at, Instant::min)
+    }
+
+    /// Returns until when further commands may stay in their queue, once one has been taken.
+    pub(crate) fn gather_until(&self, now: Instant) -> Instant {
+        self.timeout().min(now + self.commit_every)
     }
 
     /// Returns whether the writer has been told to stop, and has written everything.
@@ -135,6 +164,9 @@ impl WriteLoop {
     /// Does what is due: one fdatasync for everything appended, the reports, a slice of a checkpoint, and a
     /// small step of the store's maintenance.
     pub fn on_timeout(&mut self, now: Instant, now_ms: i64, report: &mut dyn FnMut(WriteEvent)) {
+        if self.deferred.timeout(self.committed_at).is_some_and(|at| at <= now) {
+            self.take_deferred();
+        }
         self.group.append_recovered(&mut self.store, &self.redis_gate);
 
         if self.is_commit_due(now) {
@@ -192,6 +224,12 @@ impl WriteLoop {
     }
 }
 
+/// Returns how long agents' frames are held back. Other senders cannot wait that long.
+pub(crate) fn deferral_for(commit_every: Duration) -> Duration {
+    if commit_every > SENDERS_WAIT_MAX { commit_every } else { Duration::ZERO }
+}
+
+const SENDERS_WAIT_MAX: Duration = Duration::from_millis(50);
 /// How often a store that refuses writes is tried again.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
 const MAINTENANCE_EVERY: Duration = Duration::from_millis(250);

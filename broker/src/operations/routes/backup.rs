@@ -5,6 +5,7 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::time::moment;
 use crate::operations::OperationServices;
+use crate::operations::backup::describe_gaps;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::path::Path;
@@ -31,10 +32,11 @@ pub(crate) fn create(
     };
     let manifest = call.services.backup.create(to)?;
 
+    let gaps = describe_gaps(to).map(|text| format!(" {text}")).unwrap_or_default();
     let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
     Ok(PlainText(format!(
         "Backed up {} files ({} MiB) to {}, with all data acknowledged before {}. {caution}. \
-         Verify it with `strobe backup check`.",
+         Verify it with `strobe backup check`.{gaps}",
         manifest.files.len(),
         bytes.div_ceil(1 << 20),
         to.display(),

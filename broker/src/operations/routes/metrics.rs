@@ -13,7 +13,7 @@ use crate::http::error::ServiceError;
 use crate::http::response;
 use crate::logs::analysis::state::AnalysisCounts;
 use crate::logs::ingest::counts::{LogIngestCounts, LogIngestEvent};
-use crate::logs::mysql::service::ArchiveCounts;
+use crate::logs::mysql::service::MysqlArchiveCounts;
 use crate::logs::redis::LogRedisService;
 use crate::logs::redis::counts::LogRedisFigure;
 use crate::metrics::remote_write::RefusalReason;
@@ -83,6 +83,7 @@ fn render(metrics: &BrokerMetrics, hosts: &[KnownHost], now_ms: i64) -> ApiRespo
         mirror,
         queries_abandoned,
         rule_cache_bytes,
+        result_cache_bytes,
         query_memory,
         members_silent,
         checks,
@@ -143,6 +144,8 @@ fn render(metrics: &BrokerMetrics, hosts: &[KnownHost], now_ms: i64) -> ApiRespo
     out.counter("queries_abandoned_total", help, *queries_abandoned);
     let help = "Memory cached between rule evaluations; at most twice broker.query_memory.";
     out.gauge("rule_cache_bytes", help, count(*rule_cache_bytes));
+    let help = "Memory of cached range query results; at most an eighth of broker.query_memory.";
+    out.gauge("result_cache_bytes", help, count(*result_cache_bytes));
     out.gauge(
         "query_memory_bytes",
         "Memory that running queries hold.",
@@ -421,8 +424,8 @@ impl MetricsText {
         );
     }
 
-    fn log_archive(&mut self, counts: &ArchiveCounts) {
-        let help = "1 if the last attempt to write to the log archive succeeded.";
+    fn log_archive(&mut self, counts: &MysqlArchiveCounts) {
+        let help = "1 if the last attempt to write to the MySQL archive succeeded.";
         self.gauge("mysql_up", help, counts.is_up.into());
         let help = "How long the oldest log line that the archive lacks has waited.";
         self.gauge("mysql_lag_seconds", help, counts.lag_s);

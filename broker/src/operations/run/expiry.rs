@@ -8,6 +8,9 @@ use std::time::Duration;
 
 pub(super) fn start(parts: &BrokerParts, guard: Arc<ExpiryGuard>) -> Result<(), BrokerError> {
     let stopping = parts.threads.stop_flag();
+
+    // Where commits are rare, to spare a flash card, this is too.
+    let save_interval_ms = SAVE_INTERVAL_MS.max(COMMITS_PER_SAVE * parts.config.commit_ms);
     parts.threads.spawn("strobe-expiry", move || {
         let mut logged = None;
         let mut saved_ms = 0;
@@ -16,7 +19,7 @@ pub(super) fn start(parts: &BrokerParts, guard: Arc<ExpiryGuard>) -> Result<(), 
         loop {
             let is_last_turn = stopping.is_set();
             let trusted_ms = guard.update();
-            if trusted_ms.abs_diff(saved_ms) >= SAVE_INTERVAL_MS {
+            if trusted_ms.abs_diff(saved_ms) >= save_interval_ms {
                 saved_ms = trusted_ms;
                 if let Err(why) = guard.save() {
                     log::warn!("cannot save the time, so the next start may delay expiry: {why}");
@@ -43,3 +46,5 @@ pub(super) fn start(parts: &BrokerParts, guard: Arc<ExpiryGuard>) -> Result<(), 
 const FIRST_PAUSE: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 const SAVE_INTERVAL_MS: u64 = 60_000;
+/// With the longest commit interval, it is still saved within the least `broker.clock_jump_max`.
+const COMMITS_PER_SAVE: u64 = 8;

@@ -125,6 +125,7 @@ impl NetworkLoop {
                 self.settings.on_timeout(now, counts.storing);
                 self.health.publish_net_counts(counts);
                 self.stream_owners.note_turn(now);
+                self.sessions.confirm_batching_hosts(wall_ms());
             }
 
             // The poll is edge-triggered, and would not report work that this turn has left over.

@@ -13,6 +13,7 @@ use crate::http::log_paths::LogRequestKind;
 use crate::http::requester::Requester;
 use crate::http::response;
 use crate::logs::stream_owners::{PEER_PUSH_KEYS_PATH, PEER_PUSH_PATH};
+use crate::metrics::point_claims::PEER_POINTS_PATH;
 use crate::metrics::routes::write::is_sample_push;
 use crate::metrics::series_owners::{PEER_DELTAS_PATH, PEER_WRITE_PATH};
 use crate::parts::BrokerParts;
@@ -150,7 +151,9 @@ impl RequestPools {
                 // Behind slow queries, this broker would lose its scrape targets.
                 TARGET_IDS_PATH | WINDOW_PATH | COPY_PATH | ROOM_PATH | SHORTFALL_PATH
                 | MARKS_PATH => (&self.copies, *stream),
-                PEER_WRITE_PATH | PEER_DELTAS_PATH => (&self.writes_of_brokers, *stream),
+                PEER_WRITE_PATH | PEER_DELTAS_PATH | PEER_POINTS_PATH => {
+                    (&self.writes_of_brokers, *stream)
+                }
                 PEER_PUSH_PATH | PEER_PUSH_KEYS_PATH => (&self.logs.pushes_of_brokers, *stream),
                 FORWARD_PATH => (&self.forwarded, *stream),
                 LOG_QUERY_PATH | COPY_LOG_QUERY_PATH => (&self.logs.queries_of_brokers, *stream),

@@ -2,36 +2,33 @@
 
 use serde_json::Value;
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
+use strobe_test_support::{Process, free_port};
 
 #[derive(Debug)]
 pub(crate) struct Prometheus {
-    child: Child,
+    process: Process,
     address: String,
 }
 
 impl Prometheus {
     pub(crate) fn start(dir: &Path) -> Self {
-        let port = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr());
-        let port = port.expect("a free loopback port").port();
-        let address = format!("127.0.0.1:{port}");
+        let address = format!("127.0.0.1:{}", free_port());
         std::fs::write(dir.join("prometheus.yml"), "global: {}\n").expect("a temporary file");
-        let child = Command::new("prometheus")
-            .arg(format!("--config.file={}", dir.join("prometheus.yml").display()))
-            .arg(format!("--storage.tsdb.path={}", dir.join("theirs").display()))
-            .arg(format!("--web.listen-address={address}"))
-            .arg("--web.enable-remote-write-receiver")
-            .arg("--log.level=error")
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .spawn();
-        let child = child.unwrap_or_else(|error| {
-            panic!("cannot start `prometheus` ({error}): install it, `apt-get install prometheus`")
-        });
-        let mut started = Self { child, address };
+        let process = Process::spawn(
+            Command::new("prometheus")
+                .arg(format!("--config.file={}", dir.join("prometheus.yml").display()))
+                .arg(format!("--storage.tsdb.path={}", dir.join("theirs").display()))
+                .arg(format!("--web.listen-address={address}"))
+                .arg("--web.enable-remote-write-receiver")
+                .arg("--log.level=error")
+                .stdin(Stdio::null())
+                .stdout(Stdio::null()),
+        );
+        let mut started = Self { process, address };
         started.wait();
         started
     }
@@ -69,19 +66,9 @@ impl Prometheus {
             if let Ok((200, _)) = self.exchange(b"GET /-/ready HTTP/1.0\r\n\r\n") {
                 return;
             }
-            if let Ok(Some(status)) = self.child.try_wait() {
-                panic!("prometheus ended at once: {status}");
-            }
+            assert!(self.process.is_running(), "prometheus has ended at once");
             std::thread::sleep(Duration::from_millis(100));
         }
         panic!("prometheus was not ready within a minute");
-    }
-}
-
-impl Drop for Prometheus {
-    fn drop(&mut self) {
-        // `kill` and `wait` name the child by its id; nothing is left behind.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

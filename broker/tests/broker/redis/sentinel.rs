@@ -5,35 +5,30 @@ use crate::redis::support::{
     query, uninterrupted, until, wall_ms, whole_hour_ms, within, write_copied_rows,
 };
 use nix::sys::signal::Signal;
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use strobe_store::RecoveryReport;
 use strobe_store::redis::{ConfirmedPosition, RedisConfig, restore};
-use strobe_test_support::TestDir;
+use strobe_test_support::RedisProcess;
 
 /// Who is watched, and three who watch.
 struct Watched {
     servers: Vec<Server>,
-    sentinels: Vec<(Child, u16)>,
-    _files: TestDir,
+    sentinels: Vec<RedisProcess>,
 }
 
 impl Watched {
-    fn start(name: &str, down_after_ms: u64) -> Self {
-        let files = dir(&format!("{name}-sentinels"));
-        std::fs::create_dir_all(&files).unwrap();
+    fn start(down_after_ms: u64) -> Self {
         let primary = Server::start(free_port(), &[]);
         let of = ["--replicaof", "127.0.0.1", &primary.port.to_string()].map(str::to_owned);
         let of: Vec<&str> = of.iter().map(String::as_str).collect();
         let replica = Server::start(free_port(), &of);
         until("the replica", || replica.info("replication").contains("master_link_status:up"));
-        let watch = |n| sentinel(&files, n, primary.port, down_after_ms);
+        let watch = |_| RedisProcess::sentinel(primary.port, down_after_ms);
         let sentinels = (0..3).map(watch).collect();
-        let watched = Self { servers: vec![primary, replica], sentinels, _files: files };
+        let watched = Self { servers: vec![primary, replica], sentinels };
         until("the Sentinels", || {
-            watched.sentinels.iter().all(|(_, port)| {
-                let text = Server::info_of(*port, "sentinel");
+            watched.sentinels.iter().all(|sentinel| {
+                let text = Server::info_of(sentinel.port(), "sentinel");
                 text.contains("slaves=1,sentinels=3")
             })
         });
@@ -41,37 +36,9 @@ impl Watched {
     }
 
     fn url(&self) -> String {
-        let ports = self.sentinels.iter().map(|(_, port)| format!("127.0.0.1:{port}"));
+        let ports = self.sentinels.iter().map(|sentinel| format!("127.0.0.1:{}", sentinel.port()));
         format!("redis+sentinel://{}/main", ports.collect::<Vec<_>>().join(","))
     }
-}
-
-impl Drop for Watched {
-    fn drop(&mut self) {
-        for (child, _) in &mut self.sentinels {
-            drop(child.kill());
-            drop(child.wait());
-        }
-    }
-}
-
-fn sentinel(files: &Path, number: usize, primary: u16, down_after_ms: u64) -> (Child, u16) {
-    let (port, file) = (free_port(), files.join(format!("{number}.conf")));
-    let text = format!(
-        "port {port}\nbind 127.0.0.1\nsentinel monitor main 127.0.0.1 {primary} 2\n\
-         sentinel down-after-milliseconds main {down_after_ms}\n\
-         sentinel failover-timeout main 3000\n"
-    );
-    std::fs::write(&file, text).unwrap();
-    let child = Command::new("redis-server")
-        .arg(&file)
-        .arg("--sentinel")
-        .current_dir(files)
-        .stdout(Stdio::null())
-        .spawn()
-        .unwrap();
-    until("a Sentinel", || std::net::TcpStream::connect(("127.0.0.1", port)).is_ok());
-    (child, port)
 }
 
 /// What an empty store reads of the Redis that a store was mirrored to.
@@ -100,7 +67,7 @@ fn read_anew(
 #[test]
 fn a_primary_that_hangs_or_dies_is_replaced_and_nothing_is_lost() {
     let (dir, base) = (dir("failover"), whole_hour_ms());
-    let mut watched = Watched::start("failover", 700);
+    let mut watched = Watched::start(700);
     let url = watched.url();
     let (store, mut writer) = open(&dir, base);
     let mut mirror = mirror(&store, &url, base);
@@ -154,7 +121,7 @@ fn a_primary_that_hangs_or_dies_is_replaced_and_nothing_is_lost() {
 #[test]
 fn a_primary_that_restarts_empty_is_filled_again() {
     let (dir, base) = (dir("emptied"), whole_hour_ms());
-    let mut watched = Watched::start("emptied", 5000);
+    let mut watched = Watched::start(5000);
     let (store, mut writer) = open(&dir, base);
     let mut mirror = mirror(&store, &watched.url(), base);
     fill(&mut writer, base);
@@ -177,7 +144,7 @@ fn a_primary_that_restarts_empty_is_filled_again() {
 #[test]
 fn a_log_outlives_its_primary_and_then_its_disk() {
     let (lost, found, base) = (dir("log-lost"), dir("log-found"), wall_ms() - 60_000);
-    let mut watched = Watched::start("log", 700);
+    let mut watched = Watched::start(700);
     let url = watched.url();
     {
         let (store, mut writer) = open(&lost, base);
@@ -209,7 +176,7 @@ fn a_log_outlives_its_primary_and_then_its_disk() {
 fn a_primary_and_the_disk_die_at_once() {
     for copied in [true, false] {
         let (lost, found, base) = (dir("once-lost"), dir("once-found"), wall_ms() - 60_000);
-        let mut watched = Watched::start("once", 700);
+        let mut watched = Watched::start(700);
         let url = watched.url();
         {
             let (store, mut writer) = open(&lost, base);
@@ -256,9 +223,9 @@ fn a_primary_and_the_disk_die_at_once() {
 #[test]
 fn a_sentinel_is_recognised() {
     let (dir, base) = (dir("probe-sentinel"), whole_hour_ms());
-    let watched = Watched::start("probe", 5000);
+    let watched = Watched::start(5000);
     let (store, _writer) = open(&dir, base);
-    let url = format!("redis://127.0.0.1:{}", watched.sentinels[0].1);
+    let url = format!("redis://127.0.0.1:{}", watched.sentinels[0].port());
     let mut mirror = mirror(&store, &url, base);
     mirror.pass(base);
     assert!(counts(&mirror).connected, "{:?}", counts(&mirror));

@@ -3,9 +3,7 @@
 pub(crate) use crate::peer::{now, wall_ms};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 use strobe_broker::config::{Durability, KEYS};
@@ -13,7 +11,8 @@ use strobe_broker::{Broker, BrokerConfig};
 use strobe_promql::{Deadline, QueryEngine, QueryLimits, QueryOutput};
 use strobe_store::redis::{MirrorCounts, MirrorParts, RedisConfig, RedisMirror};
 use strobe_store::{OpenedStore, RemoteSeries, Store, StoreConfig, StoreWriter};
-use strobe_test_support::TestDir;
+pub(crate) use strobe_test_support::free_port;
+use strobe_test_support::{RedisProcess, TestDir};
 use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
@@ -37,39 +36,21 @@ pub(crate) fn within(seconds: u64, what: &str, mut done: impl FnMut() -> bool) {
 
 /// A server without a file, ended with the test.
 pub(crate) struct Server {
-    pub(crate) child: Child,
+    process: RedisProcess,
     pub(crate) port: u16,
 }
 
 impl Server {
     pub(crate) fn start(port: u16, more: &[&str]) -> Self {
-        let port_text = port.to_string();
-        let args =
-            ["--port", &port_text, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
-        // What a replica is sent lies there for a moment: another server would begin with it.
-        let file = format!("strobe-redis-{port}.rdb");
-        let child = Command::new("redis-server")
-            .args(args)
-            .args(["--dbfilename", &file])
-            .args(more)
-            .current_dir(std::env::temp_dir())
-            .stdout(Stdio::null())
-            .spawn()
-            .expect(
-                "redis-server does not start: install it (Debian: apt-get install redis-server)",
-            );
-        let server = Self { child, port };
-        until("redis-server's port", || std::net::TcpStream::connect(("127.0.0.1", port)).is_ok());
-        server
+        Self { process: RedisProcess::start(port, more), port }
     }
 
     pub(crate) fn url(&self) -> String {
-        format!("redis://127.0.0.1:{}/0", self.port)
+        self.process.url()
     }
 
     pub(crate) fn signal(&self, signal: nix::sys::signal::Signal) {
-        let pid = nix::unistd::Pid::from_raw(self.child.id().try_into().unwrap());
-        nix::sys::signal::kill(pid, signal).unwrap();
+        self.process.signal(signal);
     }
 
     pub(crate) fn connect(&self) -> redis::Connection {
@@ -170,16 +151,6 @@ impl Server {
     }
 }
 
-impl Drop for Server {
-    fn drop(&mut self) {
-        // By its id; it may have ended by itself.
-        drop(self.child.kill());
-        drop(self.child.wait());
-        let file = format!("strobe-redis-{}.rdb", self.port);
-        drop(std::fs::remove_file(std::env::temp_dir().join(file)));
-    }
-}
-
 /// A ring of a log that was dropped may interrupt a call of the thread that used it, which has one a thread outside
 /// of tests: whoever was interrupted asks again. Sentinels hear of a new primary one after the other, and the last one sends
 /// whoever asks it to the old one until then.
@@ -197,10 +168,6 @@ pub(crate) fn uninterrupted<E: std::fmt::Display>(mut work: impl FnMut() -> Resu
             assert!(why.contains("Interrupted system call"), "{why}");
         }
     }
-}
-
-pub(crate) fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
 pub(crate) fn dir(name: &str) -> TestDir {

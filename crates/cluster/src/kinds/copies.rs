@@ -91,6 +91,15 @@ pub struct OrphanedCopy {
     pub is_best: bool,
 }
 
+impl OrphanedCopy {
+    /// Returns the broker that holds the copy, unless that is gone too.
+    #[must_use]
+    pub fn holder(&self) -> Option<u64> {
+        // The replicated state has 0 for nobody.
+        (self.copy.holder != 0).then_some(self.copy.holder)
+    }
+}
+
 /// A time of which samples and lines may be missing.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct LostRange {

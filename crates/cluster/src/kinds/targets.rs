@@ -3,7 +3,9 @@
 //! Discovery never undoes what an operator set. A known machine keeps its tags, its group, its retirement,
 //! and its address if an operator gave it.
 
-use crate::records::{AgreedKind, EncodedCommand, decode_command, key, load, load_all, save};
+use crate::records::{
+    AgreedKind, ClusterFeature, EncodedCommand, decode_command, key, load, load_all, save,
+};
 use crate::refusal::CommandRefusal;
 use crate::state::AgreedState;
 use bytes::Bytes;
@@ -69,6 +71,21 @@ impl TargetRecord {
     pub fn is_removed(&self) -> bool {
         self.removed_ms != 0 && self.first_ms <= self.removed_ms
     }
+
+    /// Returns whether the record only holds checks, and describes no machine.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_only_checks(&self) -> bool {
+        self.source == CHECK
+    }
+
+    /// Returns whether the record is small enough to be kept.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fits(&self) -> bool {
+        self.encoded_len() <= TARGET_BYTES_MAX
+            && self.tags.len() + self.checks.len() <= TAGS_AND_CHECKS_MAX
+    }
 }
 
 impl TargetChange {
@@ -127,9 +144,7 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
     if target.name.is_empty() {
         return Err(CommandRefusal::Malformed);
     }
-    if TARGET_BYTES_MAX < target.encoded_len()
-        || TAGS_AND_CHECKS_MAX < target.tags.len() + target.checks.len()
-    {
+    if !target.fits() {
         return Err(CommandRefusal::TooMuch);
     }
 
@@ -142,6 +157,11 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
         }
         (_, None) if TARGETS_MAX <= state.scan(&[KIND]).count() => {
             return Err(CommandRefusal::TooMuch);
+        }
+        // A name that only had checks becomes a machine, and keeps them.
+        (TargetVerb::Found, Some(before)) if before.is_only_checks() => {
+            target =
+                TargetRecord { checks: before.checks, removed_ms: before.removed_ms, ..target };
         }
         // The machine is back, but the removed host stays removed.
         (TargetVerb::Found, Some(before)) if before.is_removed() => {
@@ -163,6 +183,20 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
 
 /// The [`TargetRecord::source`] of a record that an operator set.
 pub const OPERATOR: &str = "operator";
+/// The [`TargetRecord::source`] of a record that only holds checks.
+#[doc(hidden)]
+pub const CHECK: &str = "check";
+/// Checks by TLS, ICMP or URL, and checks without a machine. A leader that lacks it would skip them.
+#[doc(hidden)]
+pub const SITE_CHECKS: ClusterFeature = ClusterFeature {
+    name: "site-checks",
+    is_in_use: |state| {
+        let is_new = |check: &String| {
+            ["https:", "http://", "tls:", "icmp"].iter().any(|start| check.starts_with(start))
+        };
+        targets(state).iter().any(|one| one.is_only_checks() || one.checks.iter().any(is_new))
+    },
+};
 pub(super) const ENTRY: AgreedKind =
     AgreedKind { number: KIND, feature: None, apply, is_kept_from_standalone: true };
 const KIND: u8 = super::numbers::TARGETS;

@@ -9,7 +9,7 @@ use strobe_cluster::{AgreedState, ClusterNode, NodeConfig, NodeIdentity, NodeRol
 /// Made once, by `image()` of this very state; an image of another version is refused in words.
 #[test]
 fn the_image_of_a_state_is_what_it_was() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/golden/v1/state-image.bin");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden/v1/state-image.bin");
     let golden = fs::read(path).expect("a golden file");
     let state = members::first_state(1, "10.0.0.1:7801", 0xd15c);
     assert_eq!(
@@ -32,7 +32,7 @@ fn the_image_of_a_state_is_what_it_was() {
 /// goes on with it. It lies here without its empty pages; what redb itself writes is not compared.
 #[test]
 fn a_brokers_store_is_read_as_it_was() {
-    let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/golden/v1/cluster-redb.pages");
+    let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden/v1/cluster-redb.pages");
     let dir = std::env::temp_dir().join(format!("strobe-golden-{}", std::process::id()));
     fs::create_dir_all(&dir).expect("writable");
     let identity = NodeIdentity { cluster: 0xc0ffee, broker: 3, disk: 0xd15c };

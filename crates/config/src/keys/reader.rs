@@ -1,11 +1,12 @@
 //! Checks YAML against the description of its keys. No error quotes a value, which may be a secret.
 
-use super::mail_address::check_literal;
 use super::schema::{KeyGroup, KeyType};
 use crate::yaml::{FileProblem, YamlNode};
 use serde_json::{Map, Value};
 
-pub(super) struct SettingsReader<'a> {
+/// Reads sections, and collects what is noticed on the way.
+#[derive(Debug)]
+pub struct SettingsReader<'a> {
     pub warnings: &'a mut Vec<FileProblem>,
     /// The templates that were met. They can be checked only once the template files are read.
     pub templates: Vec<YamlNode>,
@@ -13,7 +14,7 @@ pub(super) struct SettingsReader<'a> {
 
 impl SettingsReader<'_> {
     /// Reads the map under the key `name`.
-    pub(super) fn read_section(
+    pub fn read_section(
         &mut self,
         name: &str,
         node: &YamlNode,
@@ -67,7 +68,7 @@ impl SettingsReader<'_> {
                 self.note_templates(node);
                 Ok(node.text()?.into())
             }
-            KeyType::MailAddresses => self.read_mail_addresses(key, node),
+            KeyType::CheckedTemplate(check) => self.read_checked_template(key, node, check),
             KeyType::Tree => {
                 self.note_templates(node);
                 Ok(node.to_json())
@@ -112,12 +113,17 @@ impl SettingsReader<'_> {
         }
     }
 
-    fn read_mail_addresses(&mut self, key: &str, node: &YamlNode) -> Result<Value, FileProblem> {
+    fn read_checked_template(
+        &mut self,
+        key: &str,
+        node: &YamlNode,
+        check: fn(&str, &str) -> Result<(), String>,
+    ) -> Result<Value, FileProblem> {
         self.note_templates(node);
         let text = node.text()?;
 
-        // The file still loads, as it does in Alertmanager: one bad address must not stop the other channels.
-        if let Err(why) = check_literal(key, text) {
+        // The file still loads, as it does in Alertmanager: one bad value must not stop the other channels.
+        if let Err(why) = check(key, text) {
             self.warnings.push(node.problem(why));
         }
         Ok(text.into())
@@ -157,7 +163,7 @@ impl SettingsReader<'_> {
 }
 
 /// Returns the host and port of a web address. Its user, path and query may all be secrets.
-pub(super) fn host_of(url: &str) -> Option<&str> {
+pub fn host_of(url: &str) -> Option<&str> {
     let (scheme, rest) = url.split_once("://")?;
     let host = rest.split(['/', '?', '#']).next()?.rsplit('@').next()?;
 

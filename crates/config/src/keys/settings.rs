@@ -1,14 +1,22 @@
 //! The checked keys of a channel, for whoever sends through it.
 
-use crate::message_template::TemplateField;
 use serde_json::Value;
 use std::fmt;
 
 /// The keys of a channel, or of one section in it. An absent key has its default, or is empty.
 #[derive(Clone, Copy)]
 pub struct ChannelSettings<'a> {
-    pub(super) values: &'a Value,
-    pub(super) defaults: &'static [(&'static str, &'static str)],
+    values: &'a Value,
+    defaults: &'static [(&'static str, &'static str)],
+}
+
+/// A key of a channel whose value is a template.
+#[derive(Clone, Copy)]
+pub struct TemplateField<'a> {
+    pub key: &'a str,
+    pub text: &'a str,
+    /// What is rendered if `text` fails.
+    pub default: &'a str,
 }
 
 impl<'a> ChannelSettings<'a> {
@@ -65,8 +73,18 @@ impl<'a> ChannelSettings<'a> {
         self.values.as_object().into_iter().flatten().map(move |(key, _)| self.template(key))
     }
 
-    pub(super) fn of(values: &'a Value) -> Self {
+    /// Returns the keys of a section that [`super::SettingsReader`] has read.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of(values: &'a Value) -> Self {
         Self { values, defaults: &[] }
+    }
+
+    /// Gives the texts that absent keys have.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_defaults(self, defaults: &'static [(&'static str, &'static str)]) -> Self {
+        Self { defaults, ..self }
     }
 
     fn default_of(self, key: &str) -> &'static str {
@@ -78,5 +96,12 @@ impl fmt::Debug for ChannelSettings<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Only the keys: the values may be secrets.
         out.debug_set().entries(self.templates().map(|field| field.key)).finish()
+    }
+}
+
+impl fmt::Debug for TemplateField<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The text may be a secret.
+        write!(out, "TemplateField({})", self.key)
     }
 }

@@ -46,7 +46,8 @@ impl YamlNode {
         self.line
     }
 
-    pub(crate) fn column(&self) -> usize {
+    #[doc(hidden)]
+    pub fn column(&self) -> usize {
         self.column
     }
 
@@ -63,11 +64,13 @@ impl YamlNode {
         matches!(self.content, NodeContent::Null)
     }
 
-    pub(crate) fn is_list(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_list(&self) -> bool {
         matches!(self.content, NodeContent::List(_))
     }
 
-    pub(crate) fn is_map(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_map(&self) -> bool {
         matches!(self.content, NodeContent::Map(_))
     }
 
@@ -101,7 +104,8 @@ impl YamlNode {
         self.text()?.replace('_', "").parse().map_err(|_| self.problem("expected an integer"))
     }
 
-    pub(crate) fn number(&self) -> Result<f64, FileProblem> {
+    #[doc(hidden)]
+    pub fn number(&self) -> Result<f64, FileProblem> {
         // YAML writes infinity as `.inf`.
         let text = self.text()?.to_ascii_lowercase().replace('_', "");
         let text = text.replace(".inf", "inf").replace(".nan", "nan");
@@ -117,7 +121,8 @@ impl YamlNode {
     }
 
     /// Reads a map of texts. Empty values are kept.
-    pub(crate) fn labels(&self) -> Result<LabelSet, FileProblem> {
+    #[doc(hidden)]
+    pub fn labels(&self) -> Result<LabelSet, FileProblem> {
         self.entries()?.iter().map(|entry| Ok((entry.name(), entry.value.text()?))).collect()
     }
 
@@ -185,12 +190,14 @@ impl YamlNode {
     }
 
     /// Returns a copy of a map without its other keys.
-    pub(crate) fn with_only(&self, keys: &[&str]) -> Result<Self, FileProblem> {
+    #[doc(hidden)]
+    pub fn with_only(&self, keys: &[&str]) -> Result<Self, FileProblem> {
         let entries = self.entries()?.iter().filter(|entry| keys.contains(&entry.name()));
         Ok(Self { content: NodeContent::Map(entries.cloned().collect()), ..self.clone() })
     }
 
-    pub(crate) fn to_json(&self) -> Value {
+    #[doc(hidden)]
+    pub fn to_json(&self) -> Value {
         match &self.content {
             NodeContent::Null => Value::Null,
             NodeContent::Scalar { text, is_plain } => {

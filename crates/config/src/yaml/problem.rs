@@ -31,7 +31,8 @@ impl fmt::Display for FileProblem {
 }
 
 /// Escapes control characters, which a terminal would obey.
-pub(crate) fn printable(text: &str) -> String {
+#[doc(hidden)]
+pub fn printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.chars() {
         if letter.is_control() {
@@ -45,7 +46,8 @@ pub(crate) fn printable(text: &str) -> String {
 
 /// Returns "; did you mean …?" if one of `known` is close to `name`, and otherwise the empty text.
 #[expect(single_use_lifetimes, reason = "`impl Trait` cannot elide it")]
-pub(crate) fn suggestion<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+#[doc(hidden)]
+pub fn suggestion<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     // The distance costs the product of two lengths.
     if NAME_BYTES_MAX < name.len() {
         return String::new();

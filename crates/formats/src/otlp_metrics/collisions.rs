@@ -22,11 +22,15 @@ pub(super) struct PointTrace {
 #[derive(Debug)]
 pub struct LastPoints(Vec<AtomicU64>);
 
-/// One sender's view of [`LastPoints`]. A sender must not get the points of another one rejected.
-#[derive(Clone, Copy, Debug)]
-pub struct SenderPoints<'a> {
-    table: &'a LastPoints,
-    sender: u64,
+/// What a point has to be checked for against those of earlier requests.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct PointClaim {
+    /// A hash of its `job` and `instance`, which chooses the broker that checks it.
+    pub source: u64,
+    /// A hash of its labels.
+    pub series: u64,
+    /// Hashes of its series and time, and of its value.
+    pub entry: u64,
 }
 
 #[derive(Default)]
@@ -46,28 +50,25 @@ impl LastPoints {
         Self((0..series_max.max(1)).map(|_| AtomicU64::new(0)).collect())
     }
 
-    /// Returns the view of the sender with this name.
-    #[must_use]
-    pub fn of_sender(&self, name: &str) -> SenderPoints<'_> {
-        SenderPoints { table: self, sender: hash_texts(0, [name]) }
+    /// Remembers a point, and returns `false` if its series had another one at the same time.
+    pub fn claim(&self, claim: PointClaim) -> bool {
+        let index = usize::try_from(claim.series >> 32).unwrap_or(0) % self.0.len();
+        let Some(slot) = self.0.get(index) else { return true };
+
+        let replace = |last: u64| {
+            let is_same_point = last & !VALUE_MASK == claim.entry & !VALUE_MASK;
+            (!is_same_point || last == claim.entry).then_some(claim.entry)
+        };
+        slot.fetch_update(Ordering::Relaxed, Ordering::Relaxed, replace).is_ok()
     }
 }
 
-impl SenderPoints<'_> {
-    /// Remembers the point, or fails if its series had another one at the same time.
-    pub(super) fn check(self, point: PointTrace) -> Result<(), &'static str> {
-        let series = hash_numbers(self.sender, [point.series]);
-        let index = usize::try_from(series >> 32).unwrap_or(0) % self.table.0.len();
-        let Some(slot) = self.table.0.get(index) else { return Ok(()) };
-
+impl PointTrace {
+    pub(super) fn claim(self, source: u64) -> PointClaim {
         // Deltas may differ in all but their buckets.
-        let identity = hash_numbers(series, [point.at_ms.cast_unsigned()]) & !VALUE_MASK;
-        let entry = identity | point.delta_bounds.unwrap_or(point.values) & VALUE_MASK;
-        let replace =
-            |last: u64| (last & !VALUE_MASK != identity || last == entry).then_some(entry);
-        slot.fetch_update(Ordering::Relaxed, Ordering::Relaxed, replace)
-            .map(drop)
-            .map_err(|_| SAME_TIME)
+        let identity = hash_numbers(self.series, [self.at_ms.cast_unsigned()]) & !VALUE_MASK;
+        let entry = identity | self.delta_bounds.unwrap_or(self.values) & VALUE_MASK;
+        PointClaim { source, series: self.series, entry }
     }
 }
 
@@ -117,7 +118,7 @@ pub(super) fn hash_numbers(seed: u64, numbers: impl IntoIterator<Item = u64>) ->
     })
 }
 
-const SAME_TIME: &str =
+pub(super) const SAME_TIME: &str =
     "another point has the same series and time; give each process its own service.instance.id";
 /// The other 48 bits of an entry tell its series and time, so that a point is hardly ever rejected by chance.
 const VALUE_MASK: u64 = 0xffff;

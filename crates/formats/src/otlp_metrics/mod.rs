@@ -15,23 +15,49 @@ use crate::native_histogram::{NativeHistogram, PART_LABEL, TimedHistogram};
 use crate::protobuf::MessageFields;
 use crate::remote_write::builder::{ExpansionError, MessageBuilder};
 use crate::remote_write::{METRIC_NAME, RefusalReason, TimeBounds, WrittenLabel, WrittenSample};
-use collisions::{CollisionTable, PointTrace, hash_numbers, hash_texts};
+use collisions::{CollisionTable, PointTrace, SAME_TIME, hash_numbers, hash_texts};
 use names::{labels_of, metric_name};
 use points::{KINDS, NO_RECORDED_VALUE, PointKind, PointSample, PointValues};
 use std::collections::{BTreeMap, BTreeSet};
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 
-pub use collisions::{LastPoints, SenderPoints};
+pub use collisions::{LastPoints, PointClaim};
 
 /// What a receiver accepts.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct OtlpPolicy<'a> {
     pub times: TimeBounds,
     /// The resource attributes that become labels of every series.
     pub promoted: &'a [String],
     pub expanded_bytes_max: usize,
-    /// Without them, only points of one request can collide.
-    pub last_points: Option<SenderPoints<'a>>,
+    /// The entries of the claims that have failed, in ascending order. Their points are rejected.
+    pub collided: &'a [u64],
+    /// Whether the sender may write the series with this name and these other labels. If not, it makes no claim, which
+    /// could get the points of others rejected.
+    pub may_write: &'a dyn Fn(&str, &BTreeMap<String, String>) -> bool,
+    /// It is called after each point, and may take out the messages so far. An error ends the decoding.
+    pub drain: &'a dyn Fn(&mut OtlpMetrics) -> Result<(), PushError>,
+}
+
+impl OtlpPolicy<'_> {
+    /// Returns one that promotes nothing, allows all series, and keeps all messages.
+    #[must_use]
+    pub fn new(times: TimeBounds, expanded_bytes_max: usize) -> Self {
+        Self {
+            times,
+            promoted: &[],
+            expanded_bytes_max,
+            collided: &[],
+            may_write: &|_, _| true,
+            drain: &|_| Ok(()),
+        }
+    }
+}
+
+impl std::fmt::Debug for OtlpPolicy<'_> {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.debug_struct("OtlpPolicy").field("times", &self.times).finish_non_exhaustive()
+    }
 }
 
 /// What has become of a request.
@@ -40,14 +66,18 @@ pub struct OtlpMetrics {
     pub cumulative: MessageBuilder,
     /// Each point is a series of its own, with its value at its end. At its start is a number that tells it from others.
     pub deltas: MessageBuilder,
+    /// One for each accepted point that the sender may write.
+    pub claims: Vec<PointClaim>,
     pub accepted: u64,
+    /// How many of the accepted points have each number of samples.
+    pub point_sizes: BTreeMap<u64, u64>,
     pub rejected: u64,
     pub first_rejection: Option<String>,
 }
 
 /// One resource while its points are read.
 struct ResourceReader<'a> {
-    times: TimeBounds,
+    policy: OtlpPolicy<'a>,
     out: &'a mut OtlpMetrics,
     /// `job` and `instance`, which replace a point's own.
     identity: BTreeMap<String, String>,
@@ -56,7 +86,6 @@ struct ResourceReader<'a> {
     /// Of all its attributes.
     hash: u64,
     collisions: &'a mut CollisionTable,
-    last_points: Option<SenderPoints<'a>>,
 }
 
 struct MetricHead<'a> {
@@ -92,7 +121,9 @@ fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetri
     let mut out = OtlpMetrics {
         cumulative: builder(),
         deltas: builder(),
+        claims: Vec::new(),
         accepted: 0,
+        point_sizes: BTreeMap::new(),
         rejected: 0,
         first_rejection: None,
     };
@@ -108,14 +139,13 @@ fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetri
         collisions.begin_resource();
         let identity = take_identity(&mut attributes);
         let mut reader = ResourceReader {
-            times: policy.times,
+            policy,
             out: &mut out,
             identity,
             promoted,
             point_times: BTreeSet::new(),
             hash,
             collisions: &mut collisions,
-            last_points: policy.last_points,
         };
 
         // Before OTLP 0.15, scopes had another name. For some versions they could have another number too.
@@ -140,6 +170,18 @@ fn take_identity(attributes: &mut BTreeMap<String, String>) -> BTreeMap<String, 
 }
 
 impl OtlpMetrics {
+    /// Returns the most points that so many of their samples can belong to, if only one point has lost a part.
+    #[must_use]
+    pub fn points_with(&self, mut samples: u64) -> u64 {
+        let mut points = 0;
+        for (&size, &count) in &self.point_sizes {
+            let taken = samples.div_ceil(size.max(1)).min(count);
+            samples = samples.saturating_sub(taken * size);
+            points += taken;
+        }
+        points
+    }
+
     /// Keeps the first rejection. Returns whether this is none.
     fn note(&mut self, outcome: Result<(), PushError>, metric: &str) -> Result<bool, PushError> {
         let Err(PushError::Malformed(why)) = outcome else { return outcome.map(|()| true) };
@@ -206,7 +248,7 @@ impl ResourceReader<'_> {
                     &mut self.out.rejected
                 };
                 *count += 1;
-                Ok(())
+                (self.policy.drain)(self.out)
             })?;
         }
         Ok(())
@@ -218,8 +260,8 @@ impl ResourceReader<'_> {
         let attributes = point.attributes(head.kind.attributes_number)?;
         let instrument = hash_pairs(head.hash, &attributes);
         let mut labels = labels_of(attributes)?;
-        let fault = match self.times.fault(at_ms) {
-            Some(reason) => Some(format!("its time is {}", reason.explain(self.times))),
+        let fault = match self.policy.times.fault(at_ms) {
+            Some(reason) => Some(format!("its time is {}", reason.explain(self.policy.times))),
             None if head.name.is_empty() => {
                 Some("its name has no ASCII letter or digit".to_owned())
             }
@@ -249,11 +291,14 @@ impl ResourceReader<'_> {
 
         let is_delta = head.temporality == DELTA;
         let trace = trace_of(&labels, &values, instrument, at_ms, is_delta);
-        self.collisions
-            .check(trace)
-            .and_then(|()| self.last_points.map_or(Ok(()), |last| last.check(trace)))
+        self.check_collisions(&labels, &values, trace)
             .map_err(|why| PushError::Malformed(why.to_owned()))?;
         self.point_times.insert(at_ms);
+        let sample_count = match &values {
+            PointValues::Histogram(histogram) => histogram.parts().count(),
+            PointValues::Floats(samples) => samples.len(),
+        };
+        *self.out.point_sizes.entry(sample_count as u64).or_default() += 1;
 
         let start = is_delta.then(|| WrittenSample {
             at_ms: if (1..at_ms).contains(&start_ms) { start_ms } else { at_ms },
@@ -264,6 +309,32 @@ impl ResourceReader<'_> {
         });
         let out = if is_delta { &mut self.out.deltas } else { &mut self.out.cumulative };
         Ok(add_point(out, labels, values, start, at_ms)?)
+    }
+
+    fn check_collisions(
+        &mut self,
+        labels: &BTreeMap<String, String>,
+        values: &PointValues,
+        trace: PointTrace,
+    ) -> Result<(), &'static str> {
+        self.collisions.check(trace)?;
+
+        let source = ["job", "instance"].map(|name| labels.get(name).map_or("", String::as_str));
+        let claim = trace.claim(hash_texts(0, source));
+        if self.policy.collided.binary_search(&claim.entry).is_ok() {
+            return Err(SAME_TIME);
+        }
+
+        // A point stands for its first series, which for a histogram is its count.
+        let suffix = match values {
+            PointValues::Floats(samples) => samples.first().map_or("", |first| first.suffix),
+            PointValues::Histogram(_) => "",
+        };
+        let name = labels[METRIC_NAME].clone() + suffix;
+        if (self.policy.may_write)(&name, labels) {
+            self.out.claims.push(claim);
+        }
+        Ok(())
     }
 
     /// The store checks these too, but for each series of a point.
@@ -284,7 +355,7 @@ impl ResourceReader<'_> {
         };
         // A long name or resource has been copied for each of its points.
         self.out.cumulative.spend(labels.values().map(String::len).sum())?;
-        Err(PushError::Malformed(format!("it comes {}", reason.explain(self.times))))
+        Err(PushError::Malformed(format!("it comes {}", reason.explain(self.policy.times))))
     }
 
     fn target_info(self, attributes: BTreeMap<String, String>) -> Result<(), PushError> {

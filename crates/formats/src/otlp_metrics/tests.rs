@@ -6,11 +6,7 @@ use serde_json::{Value, json};
 fn decoded(resources: &Value) -> OtlpMetrics {
     let times = TimeBounds { now_ms: 0, behind_max_ms: i64::MAX, ahead_max_ms: i64::MAX };
     let body = json!({ "resourceMetrics": resources }).to_string();
-    decode_json(
-        body.as_bytes(),
-        OtlpPolicy { times, promoted: &[], expanded_bytes_max: 1 << 20, last_points: None },
-    )
-    .unwrap()
+    decode_json(body.as_bytes(), OtlpPolicy::new(times, 1 << 20)).unwrap()
 }
 
 fn counts(resources: &Value) -> [u64; 2] {
@@ -66,4 +62,14 @@ fn nothing_is_invented_or_passed_over() {
         counts(&json!([{"instrumentationLibraryMetrics": [{"metrics": [gauge("a", 1, 0.0)]}]}])),
         [1, 0]
     );
+}
+
+#[test]
+fn refused_samples_are_counted_as_points() {
+    let histogram = |name: &str| {
+        let point = json!({"timeUnixNano": 1, "count": 1, "sum": 1, "explicitBounds": [1], "bucketCounts": [1, 0]});
+        json!({"name": name, "histogram": {"aggregationTemporality": 2, "dataPoints": [point]}})
+    };
+    let decoded = decoded(&json!([scopes(&[gauge("a", 1, 1.0), histogram("b"), histogram("c")])]));
+    assert_eq!([0, 1, 2, 5, 6, 99].map(|samples| decoded.points_with(samples)), [0, 1, 2, 2, 3, 3]);
 }

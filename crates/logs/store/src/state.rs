@@ -14,8 +14,9 @@ use crate::transfer::portable::PendingAdoption;
 use crate::write::wal::Wal;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use strobe_store::ExpiryLimit;
+pub(crate) use strobe_wire::sync::lock;
 
 /// The open store.
 #[derive(Debug)]
@@ -153,8 +154,4 @@ impl TailRing {
             self.memory_bytes -= oldest.chunk.memory_bytes();
         }
     }
-}
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,7 +2,7 @@
 
 use crate::rule::{AggregationRule, SeriesSelectors};
 use std::sync::Arc;
-use strobe_rules::yaml::{self, FileProblem, YamlNode};
+use strobe_config::yaml::{self, FileProblem, YamlNode};
 use strobe_scrape::config::ReceiverConfig;
 
 /// A checked file.

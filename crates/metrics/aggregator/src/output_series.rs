@@ -2,10 +2,10 @@
 
 use foldhash::HashMap;
 use std::ops::Range;
+use strobe_config::labels::LabelSet;
 use strobe_formats::line_metrics::influx_writer;
 use strobe_formats::remote_write::builder::put_single_sample;
 use strobe_formats::remote_write::{METRIC_NAME, WrittenSample, compress, put_labels};
-use strobe_rules::labels::LabelSet;
 use strobe_store::FollowedSample;
 use strobe_wire::schema::STALE;
 use xxhash_rust::xxh3::xxh3_64;

@@ -1,8 +1,8 @@
 //! An item of `aggregations`. Its keys, and the names of its results, are those of vmagent's stream aggregation.
 
+use strobe_config::yaml::{FileProblem, YamlNode};
 use strobe_formats::native_histogram::PART_LABEL;
 use strobe_formats::remote_write::METRIC_NAME;
-use strobe_rules::yaml::{FileProblem, YamlNode};
 use strobe_store::CompiledMatcher;
 use strobe_wire::schema::Labels;
 use xxhash_rust::xxh3::xxh3_64;

@@ -11,15 +11,21 @@ use crate::aggregate::{Aggregation, aggregate, fold, group_labels};
 use crate::call_arguments::range_argument;
 use crate::context::Evaluation;
 use crate::error::QueryError;
+use crate::fold::RunningFold;
+use crate::group_folds::GroupFolds;
 use crate::memory::HeldBytes;
 use crate::pieces::LeafPiece;
+use crate::pushdown::PartialAggregation;
 use crate::range_functions::RangeOutput;
+use crate::read_plan::ScannedColumn;
 use crate::reduce::{LeafReduction, StepReducer};
+use crate::selector::ScanPosition;
 use crate::syntax::{matchers, millis, without_parens};
 use crate::value::{NAME, SeriesLabels, StepGrid, StepSeries, Vector, drop_names};
 use promql_parser::parser::{AggregateExpr, Expr, LabelModifier, VectorSelector};
 use std::collections::{HashMap, HashSet};
-use strobe_store::{MatchOp, SelectedPart};
+use strobe_store::scan_threads::ScanThreads;
+use strobe_store::{LabelMatcher, MatchOp, SelectedPart};
 
 /// The groups of an aggregation, and which series belongs to which.
 struct ScanGroups {
@@ -36,12 +42,19 @@ struct SeriesClasses {
     representatives: Vec<usize>,
 }
 
+/// One series of the operand.
+struct GroupMember {
+    /// An index into [`ScanGroups::labels`].
+    group: usize,
+    values: Vec<f64>,
+}
+
 /// What is done with the series of the operand.
 #[derive(Clone, Copy)]
-struct ScanAggregation<'a> {
-    aggregation: Aggregation,
-    modifier: Option<&'a LabelModifier>,
-    keeps_name: bool,
+pub(crate) struct ScanAggregation<'a> {
+    pub(crate) aggregation: Aggregation,
+    pub(crate) modifier: Option<&'a LabelModifier>,
+    pub(crate) keeps_name: bool,
 }
 
 /// The operand of an aggregation, if it is a selector or a range function over one.
@@ -74,16 +87,25 @@ impl Evaluation<'_> {
         }
         let operation =
             ScanAggregation { aggregation, modifier: expr.modifier.as_ref(), keeps_name };
-        let aggregated = self.join_pieces(&matchers(selector)?, &leaf, |piece| {
-            // Only labels are saved here. The values of every series are held until the fold, so the same limit
-            // applies as on the general path.
-            self.check_piece_size(piece, &leaf)?;
+        let matchers = matchers(selector)?;
+        if self.may_push_down(&leaf) {
+            // For the others, the general path has each broker compute its series.
+            if !aggregation.has_partial_results() {
+                return Ok(None);
+            }
+            if let Some(vector) = self.push_down(&matchers, &leaf, Some(operation.to_partial()))? {
+                if let Some(name) =
+                    matchers.iter().find(|m| is_name(m)).filter(|_| !vector.is_empty())
+                {
+                    self.annotate_window(&leaf.reducer, &name.value);
+                }
+                return Ok(Some(vector));
+            }
+        }
 
+        let aggregated = self.join_pieces(&matchers, &leaf, |piece| {
             let parameter = parameter.get(piece.steps.clone()).unwrap_or_default();
-            let mut vector = match all_series_differ(&piece.parts) {
-                true => self.fold_piece(piece, operation, parameter)?,
-                false => self.aggregate_merged(piece, operation, parameter)?,
-            };
+            let mut vector = self.aggregate_piece(piece, &leaf, operation, parameter)?;
             if let Some(part) = piece.parts.first().filter(|_| !vector.is_empty()) {
                 self.annotate_window(&leaf.reducer, part.label(0, NAME).unwrap_or_default());
             }
@@ -95,14 +117,30 @@ impl Evaluation<'_> {
         Ok(Some(aggregated))
     }
 
+    /// Returns the groups of one piece of `leaf`, in any order.
+    pub(crate) fn aggregate_piece(
+        &self,
+        piece: &LeafPiece,
+        leaf: &LeafReduction,
+        operation: ScanAggregation<'_>,
+        parameter: &[f64],
+    ) -> Result<Vector, QueryError> {
+        match all_series_differ(&piece.parts) {
+            true => self.fold_piece(piece, leaf, operation, parameter),
+            false => self.aggregate_merged(piece, leaf, operation, parameter),
+        }
+    }
+
     /// Takes the general path for one piece, because series with equal labels have to be merged first.
     fn aggregate_merged(
         &self,
         piece: &LeafPiece,
+        leaf: &LeafReduction,
         operation: ScanAggregation<'_>,
         parameter: &[f64],
     ) -> Result<Vector, QueryError> {
         let ScanAggregation { aggregation, modifier, keeps_name } = operation;
+        self.check_piece_size(piece, leaf)?;
         let series = self.scan_piece(piece)?;
         let series = if keeps_name { series } else { drop_names(series) };
         aggregate(aggregation, series, modifier, parameter, &self.meter)
@@ -111,42 +149,54 @@ impl Evaluation<'_> {
     fn fold_piece(
         &self,
         piece: &LeafPiece,
+        leaf: &LeafReduction,
         operation: ScanAggregation<'_>,
         parameter: &[f64],
     ) -> Result<Vector, QueryError> {
         let ScanAggregation { aggregation, modifier, keeps_name } = operation;
         let groups = find_groups(&piece.parts, modifier, keeps_name);
-        let found = self.scan_parts(&piece.parts, &piece.plan, |position, column| {
-            let group = groups
-                .group_of
-                .get(position.part_index)
-                .and_then(|of| of.get(position.series_index))
-                .copied();
+        let reduce = |position: ScanPosition<'_>, column: ScannedColumn<'_>| {
+            let of_part = groups.group_of.get(position.part_index);
+            let group = of_part.and_then(|groups| groups.get(position.series_index)).copied();
             let group = group.ok_or(QueryError::Internal("a series without a group"))?;
-            let Some(values) = column.reduce(&piece.leaf, &self.meter)? else { return Ok(None) };
+            let Some(values) = column.reduce(&piece.leaf, &self.meter, position.bounds)? else {
+                return Ok(None);
+            };
             self.meter.memory.charge(size_of_val(&values[..]))?;
-            Ok(Some((group, values)))
-        })?;
+            Ok(Some(GroupMember { group, values }))
+        };
 
-        let mut members: Vec<Vec<&[f64]>> = vec![Vec::new(); groups.labels.len()];
-        for (group, values) in &found {
-            if let Some(members) = members.get_mut(*group) {
-                members.push(values);
-            }
-        }
+        // A group exists as soon as a series is selected, but that series may have no value at any step.
+        let group_count = groups.labels.len();
+        let steps = piece.steps.len();
+        let folded: Vec<Option<Vec<f64>>> = if RunningFold::new(aggregation, 0).is_some() {
+            // Each series is added to its group and freed, so memory follows the groups.
+            self.meter.check_vector_size(group_count, leaf.timing.steps.count)?;
+            let folds = GroupFolds::new(aggregation, group_count, steps, &self.meter.memory);
+            let take = |members: Vec<GroupMember>| {
+                members.into_iter().try_for_each(|member| folds.queue(member.group, member.values))
+            };
+            self.scan_parts_into(&piece.parts, &piece.plan, reduce, take, &|| folds.add_queued())?;
+            folds.finish()
+        } else {
+            self.check_piece_size(piece, leaf)?;
+            let found = self.scan_parts(&piece.parts, &piece.plan, reduce)?;
+            let mut members: Vec<Vec<&[f64]>> = vec![Vec::new(); group_count];
+            found.iter().for_each(|member| members[member.group].push(&member.values));
 
-        let mut out = Vec::with_capacity(members.len());
-        for (labels, members) in groups.labels.into_iter().zip(&members) {
-            // A group exists as soon as a series is selected, but that series may have no value at any
-            // step.
-            if !members.is_empty() {
-                self.meter.spend(members.len())?;
-                let values = fold(aggregation, members, parameter, &self.meter)?;
-                let series = StepSeries { labels, values };
-                self.meter.memory.charge(series.bytes())?;
-                out.push(series);
-            }
-        }
+            let fold_group = |members: &Vec<&[f64]>| {
+                (!members.is_empty())
+                    .then(|| fold(aggregation, members, parameter, &self.meter))
+                    .transpose()
+            };
+            members.iter().map(fold_group).collect::<Result<_, _>>()?
+        };
+
+        let series = groups.labels.into_iter().zip(folded);
+        let out: Vector = series
+            .filter_map(|(labels, values)| Some(StepSeries { labels, values: values? }))
+            .collect();
+        self.meter.memory.charge(out.iter().map(|series| series.labels.bytes()).sum())?;
         Ok(out)
     }
 
@@ -183,13 +233,40 @@ impl Evaluation<'_> {
 
         // With several metric names, dropping the name could make two series equal, which has to be noticed.
         let matchers = matchers(operand.selector)?;
-        let has_one_name = matchers.iter().any(|m| m.name == NAME && m.op == MatchOp::Equal);
+        let has_one_name = matchers.iter().any(is_name);
         Ok(has_one_name.then_some(operand))
     }
 }
 
+impl ScanAggregation<'_> {
+    fn to_partial(self) -> PartialAggregation {
+        let Self { aggregation, modifier, keeps_name } = self;
+        let is_without = matches!(modifier, Some(LabelModifier::Exclude(_)));
+        let labels = modifier.map(|modifier| modifier.labels().labels.clone()).unwrap_or_default();
+        PartialAggregation { aggregation, is_without, labels, keeps_name }
+    }
+}
+
+impl ScanGroups {
+    /// Returns the index of the group with these labels, which is added if it is new.
+    fn number(
+        &mut self,
+        labels: SeriesLabels,
+        indices: &mut HashMap<SeriesLabels, usize>,
+    ) -> usize {
+        *indices.entry(labels).or_insert_with_key(|labels| {
+            self.labels.push(labels.clone());
+            self.labels.len() - 1
+        })
+    }
+}
+
+fn is_name(matcher: &LabelMatcher) -> bool {
+    matcher.name == NAME && matcher.op == MatchOp::Equal
+}
+
 /// Returns whether it is certain that no two series of `parts` have the same labels.
-fn all_series_differ(parts: &[SelectedPart]) -> bool {
+pub(crate) fn all_series_differ(parts: &[SelectedPart]) -> bool {
     let mut lists = HashSet::new();
     let mut owners = HashSet::with_capacity(parts.len());
 
@@ -215,6 +292,29 @@ fn find_groups(
         return ScanGroups { group_of: of, labels: vec![SeriesLabels::default()] };
     };
 
+    // Each thread numbers the groups of its parts in its own way.
+    let find = |parts: &[SelectedPart]| find_groups_in(parts, modifier, keeps_name);
+    let mut shares = ScanThreads::map_chunks(parts, PARTS_PER_THREAD_MIN, find);
+    if let [_] = shares[..] {
+        return shares.remove(0);
+    }
+
+    let mut indices: HashMap<SeriesLabels, usize> = HashMap::new();
+    let mut groups = ScanGroups { group_of: Vec::with_capacity(parts.len()), labels: Vec::new() };
+    for ScanGroups { mut group_of, labels } in shares {
+        let numbers =
+            Vec::from_iter(labels.into_iter().map(|labels| groups.number(labels, &mut indices)));
+        group_of.iter_mut().flatten().for_each(|group| *group = numbers[*group]);
+        groups.group_of.extend(group_of);
+    }
+    groups
+}
+
+fn find_groups_in(
+    parts: &[SelectedPart],
+    modifier: &LabelModifier,
+    keeps_name: bool,
+) -> ScanGroups {
     let mut classes_by_list: HashMap<usize, SeriesClasses> = HashMap::new();
     let mut indices: HashMap<SeriesLabels, usize> = HashMap::new();
     let mut groups = ScanGroups { group_of: Vec::with_capacity(parts.len()), labels: Vec::new() };
@@ -230,11 +330,7 @@ fn find_groups(
             if !keeps_name {
                 labels.set(NAME, String::new());
             }
-            let group = indices.entry(group_labels(&labels, Some(modifier)));
-            group_of_class.push(*group.or_insert_with_key(|labels| {
-                groups.labels.push(labels.clone());
-                groups.labels.len() - 1
-            }));
+            group_of_class.push(groups.number(group_labels(&labels, Some(modifier)), &mut indices));
         }
 
         let of_series = classes.class_of.iter().filter_map(|class| group_of_class.get(*class));
@@ -258,3 +354,6 @@ fn classify(part: &SelectedPart, modifier: &LabelModifier) -> SeriesClasses {
     });
     SeriesClasses { class_of: class_of.collect(), representatives }
 }
+
+/// Starting a thread takes about as long as grouping so many parts.
+const PARTS_PER_THREAD_MIN: usize = 64;

@@ -10,6 +10,7 @@ use crate::range_functions::{RangeFunction, RangeOutput};
 use crate::reduce::{LeafReduction, StepReducer};
 use crate::syntax::millis;
 use crate::value::{ABSENT, ExpressionValue, NAME, StepGrid, StepSeries, Vector, drop_names};
+use crate::windows::WindowBounds;
 use promql_parser::parser::value::ValueType;
 use promql_parser::parser::{Call, Expr, SubqueryExpr};
 
@@ -121,8 +122,9 @@ impl Evaluation<'_> {
 
         // The subquery's points take the place of stored samples. They have no stale markers among them.
         let mut reduced = Vec::with_capacity(inner.len());
+        let mut bounds = WindowBounds::default();
         for raw in inner {
-            if let Some(values) = leaf.reduce(&raw.times, &raw.values, &self.meter)? {
+            if let Some(values) = leaf.reduce(&raw.times, &raw.values, &self.meter, &mut bounds)? {
                 let series = StepSeries { labels: raw.labels, values };
                 self.meter.memory.charge(series.bytes())?;
                 reduced.push(series);

@@ -79,6 +79,11 @@ impl HistogramUse {
     pub(crate) fn new(may_be_result: bool) -> Self {
         Self { may_be_result, is_in_function: false.into(), was_refused: false.into() }
     }
+
+    /// Call it before the query is evaluated once more.
+    pub(crate) fn forget_refusal(&self) {
+        self.was_refused.store(false, Ordering::Relaxed);
+    }
 }
 
 impl Evaluation<'_> {
@@ -97,6 +102,7 @@ impl Evaluation<'_> {
         Ok(LeafTiming {
             steps,
             version: self.version,
+            may_share_sums: self.range.start_ms < self.range.end_ms,
             at_ms: self.at_ms(at)?,
             offset_ms: syntax::offset_ms(offset)?,
         })
@@ -119,6 +125,11 @@ impl Evaluation<'_> {
 
     pub(crate) fn samples_scanned(&self) -> u64 {
         self.samples_scanned.load(Ordering::Relaxed)
+    }
+
+    /// Takes back the charge for samples that will be read again in another way.
+    pub(crate) fn uncount_samples(&self, samples: u64) {
+        self.samples_scanned.fetch_sub(samples, Ordering::Relaxed);
     }
 
     /// Charges scanned samples against the limit of the whole query.

@@ -12,13 +12,13 @@ use crate::notes::QueryNotes;
 use crate::options::ReadOptions;
 use crate::parse::{parse, parse_for_step};
 use crate::peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores};
+use crate::pushdown::{self, StepsQuestion};
 use crate::read_plan::ReadBudget;
+use crate::result_cache::{CacheableQuery, ChangesQuestion, ResultCache, look_ahead_ms};
 use crate::scope::LabelScope;
 use crate::standing::{SharedWork, StandingQuery, StandingRound, answer_peer};
 use crate::syntax::{matchers, millis, without_parens};
-use crate::value::{
-    ExpressionValue, RawSeries, Sample, SeriesLabels, StepGrid, StepSeries, drop_empty,
-};
+use crate::value::{ExpressionValue, RawSeries, Sample, SeriesLabels, StepGrid, drop_empty};
 use crate::version::PromQlVersion;
 use promql_parser::parser::Expr;
 use promql_parser::parser::value::ValueType;
@@ -36,6 +36,8 @@ pub struct QueryEngine {
     options: ReadOptions,
     scope: LabelScope,
     standing: Arc<SharedWork>,
+    results: Arc<ResultCache>,
+    is_caching: bool,
     notes: QueryNotes,
     audience: QueryAudience,
     version: PromQlVersion,
@@ -80,6 +82,8 @@ impl QueryEngine {
             scope: LabelScope::default(),
             version: PromQlVersion::default(),
             returns_histograms: false,
+            results: Arc::default(),
+            is_caching: false,
             standing,
             notes,
             audience,
@@ -118,6 +122,20 @@ impl QueryEngine {
     #[must_use]
     pub fn returning_histograms(&self) -> Self {
         Self { returns_histograms: true, ..self.clone() }
+    }
+
+    /// Lets a range query reuse the steps of earlier ones. Each query then needs its own [`Self::for_query`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_result_cache(self, is_caching: bool) -> Self {
+        Self { is_caching, ..self }
+    }
+
+    /// Returns about how many bytes the cached results take.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn cached_bytes(&self) -> usize {
+        self.results.bytes()
     }
 
     /// Returns whether this query's result consists of such parts.
@@ -170,6 +188,8 @@ impl QueryEngine {
             scope: self.scope.clone(),
             version: self.version,
             returns_histograms: self.returns_histograms,
+            results: Arc::clone(&self.results),
+            is_caching: self.is_caching,
             standing,
             notes,
             audience,
@@ -365,9 +385,17 @@ impl QueryEngine {
         limits: &QueryLimits,
         deadline: Deadline<'_>,
     ) -> Vec<u8> {
+        if let Ok(question) = serde_json::from_str::<ChangesQuestion>(question) {
+            return question.answer(&self.store);
+        }
+
         // The question has its own times.
         let evaluation = self.evaluation(TimeRange { start_ms: 0, end_ms: 0 }, limits, deadline);
-        evaluation.map(|it| answer_peer(&self.standing, question, &it)).unwrap_or_default()
+        let Ok(evaluation) = evaluation else { return Vec::new() };
+        match serde_json::from_str::<StepsQuestion>(question) {
+            Ok(question) => pushdown::answer_peer(&question, evaluation),
+            Err(_) => answer_peer(&self.standing, question, &evaluation),
+        }
     }
 
     /// Returns about how many bytes are kept for standing queries: at most twice [`QueryLimits::memory_max`].
@@ -425,7 +453,7 @@ impl QueryEngine {
         limits: &QueryLimits,
         deadline: Deadline<'_>,
     ) -> Result<QueryOutput, QueryError> {
-        let expr = parse_for_step(text, step_ms)?;
+        let mut expr = parse_for_step(text, step_ms)?;
         let steps = range_steps(range, step_ms, limits)?;
         if !matches!(expr.value_type(), ValueType::Scalar | ValueType::Vector) {
             let wanted = "must be Scalar or instant Vector";
@@ -435,31 +463,18 @@ impl QueryEngine {
             )));
         }
 
+        let ahead_ms = look_ahead_ms(&mut expr).filter(|_| self.is_caching && steps.count > 1);
+
         self.evaluate(range, limits, deadline, |evaluation| {
-            Self::range_parsed(&expr, steps, evaluation)
+            let vector = match ahead_ms.filter(|_| evaluation.budget.is_raw(&self.options)) {
+                Some(ahead_ms) => {
+                    let query = CacheableQuery { text, expr: &expr, steps, ahead_ms };
+                    evaluation.eval_cached(&self.results, &query)?
+                }
+                None => evaluation.eval_range(&expr, steps)?,
+            };
+            evaluation.matrix(steps, vector).map(QueryOutput::Matrix)
         })
-    }
-
-    fn range_parsed(
-        expr: &Expr,
-        steps: StepGrid,
-        evaluation: &Evaluation<'_>,
-    ) -> Result<QueryOutput, QueryError> {
-        let vector = match evaluation.eval_result(expr, steps)? {
-            ExpressionValue::Scalar(values) => {
-                // The result is always a matrix, so a scalar becomes one series without labels.
-                vec![StepSeries { labels: SeriesLabels::default(), values }]
-            }
-            ExpressionValue::Vector(vector) => vector,
-            ExpressionValue::Text(_) => {
-                return Err(QueryError::Internal("a text from a vector expression"));
-            }
-        };
-
-        // Prometheus sorts the result of a range query by labels, whatever `sort` or `topk` did.
-        let mut series = evaluation.matrix(steps, vector)?;
-        series.sort_by(|a, b| a.labels.cmp(&b.labels));
-        Ok(QueryOutput::Matrix(series))
     }
 }
 

@@ -10,6 +10,7 @@ use crate::pieces::LeafPiece;
 use crate::read_plan::{ReadPlan, ScannedColumn};
 use crate::reduce::without_stale;
 use crate::value::{RawSeries, SeriesLabels, StepSeries, Vector, is_absent};
+use crate::windows::WindowBounds;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use strobe_store::{RollupRow, SelectedPart};
 
@@ -21,8 +22,11 @@ impl Evaluation<'_> {
         wanted: &BTreeSet<SeriesLabels>,
     ) -> Result<Vector, QueryError> {
         let mut found = Vector::new();
+        let mut bounds = WindowBounds::default();
         let mut reduce = |labels, column: ScannedColumn<'_>| {
-            let Some(values) = column.reduce(&piece.leaf, &self.meter)? else { return Ok(()) };
+            let Some(values) = column.reduce(&piece.leaf, &self.meter, &mut bounds)? else {
+                return Ok(());
+            };
             let series = StepSeries { labels, values };
             self.meter.memory.charge(series.bytes())?;
             found.push(series);

@@ -10,8 +10,8 @@ use crate::operators::combine;
 use crate::reduce::StepReducer;
 use crate::syntax::{millis, without_parens};
 use crate::value::{
-    ExpressionValue, RawSeries, StepGrid, StepSeries, Vector, drop_empty, drop_names, is_absent,
-    map_samples,
+    ExpressionValue, RawSeries, SeriesLabels, StepGrid, StepSeries, Vector, drop_empty, drop_names,
+    is_absent, map_samples,
 };
 use crate::version::PromQlVersion;
 use promql_parser::parser::token::{T_ATAN2, T_COUNT_VALUES, T_LIMIT_RATIO, T_LIMITK};
@@ -27,6 +27,24 @@ impl Evaluation<'_> {
         self.meter.memory.settle(before, value.bytes())?;
         self.meter.spend(0)?;
         Ok(value)
+    }
+
+    /// Evaluates a whole range query.
+    pub(crate) fn eval_range(&self, expr: &Expr, steps: StepGrid) -> Result<Vector, QueryError> {
+        let mut vector = match self.eval_result(expr, steps)? {
+            ExpressionValue::Scalar(values) => {
+                // The result is always a matrix, so a scalar becomes one series without labels.
+                vec![StepSeries { labels: SeriesLabels::default(), values }]
+            }
+            ExpressionValue::Vector(vector) => vector,
+            ExpressionValue::Text(_) => {
+                return Err(QueryError::Internal("a text from a vector expression"));
+            }
+        };
+
+        // Prometheus sorts the result by labels, whatever `sort` or `topk` did.
+        vector.sort_by(|a, b| a.labels.cmp(&b.labels));
+        Ok(vector)
     }
 
     fn value_of(&self, expr: &Expr, steps: StepGrid) -> Result<ExpressionValue, QueryError> {

@@ -114,6 +114,11 @@ fn group_histograms(vector: &Vector) -> Vec<ClassicHistogram<'_>> {
             None => histograms.push(ClassicHistogram { labels, buckets: vec![bucket] }),
         }
     }
+
+    // The buckets of each step are sorted again, which costs little if they are in order already.
+    for histogram in &mut histograms {
+        histogram.buckets.sort_by(|a, b| a.upper_bound.total_cmp(&b.upper_bound));
+    }
     histograms
 }
 
@@ -122,7 +127,9 @@ fn buckets_at(histogram: &ClassicHistogram<'_>, step: usize) -> Vec<CumulativeBu
         let count = *series.counts_by_step.get(step)?;
         (!is_absent(count)).then_some(CumulativeBucket { upper_bound: series.upper_bound, count })
     });
-    present.collect()
+    let mut buckets = Vec::with_capacity(histogram.buckets.len());
+    buckets.extend(present);
+    buckets
 }
 
 /// Computes the φ-quantile of buckets in any order.

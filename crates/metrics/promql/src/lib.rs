@@ -43,6 +43,8 @@ mod call_arguments;
 mod context;
 mod dry_run;
 mod eval;
+mod fold;
+mod group_folds;
 #[doc(hidden)]
 pub mod operators;
 
@@ -55,7 +57,9 @@ mod info;
 mod label_order;
 mod native_histograms;
 mod range_functions;
+mod sliding;
 mod statistics;
+mod stretch;
 mod summaries;
 mod windows;
 
@@ -64,6 +68,7 @@ mod aggregate_scan;
 mod equal_series;
 mod overlay_scan;
 mod pieces;
+mod pushdown;
 mod read_plan;
 mod reduce;
 mod rollups;
@@ -71,6 +76,7 @@ mod selector;
 mod shortage;
 
 // Queries that are asked repeatedly.
+mod result_cache;
 mod standing;
 
 // What is tracked while a query runs.

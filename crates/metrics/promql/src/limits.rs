@@ -42,6 +42,11 @@ impl QueryLimits {
         self.memory_max.saturating_mul(2)
     }
 
+    /// Returns what the cached results of range queries may take together.
+    pub(crate) fn cache_bytes_max(&self) -> usize {
+        self.memory_max / 8
+    }
+
     /// Returns the limits that the store enforces itself.
     pub fn store(&self) -> ScanLimits {
         ScanLimits { series_max: self.series_max, samples_max: self.samples_max }

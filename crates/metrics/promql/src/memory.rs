@@ -46,6 +46,11 @@ impl QueryMemory {
         self.check(held)
     }
 
+    /// Takes back a charge for bytes that have been freed.
+    pub(crate) fn release(&self, bytes: usize) {
+        self.held.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
     /// Returns the bytes that are charged now.
     pub(crate) fn held(&self) -> usize {
         self.held.load(Ordering::Relaxed)

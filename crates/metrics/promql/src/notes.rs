@@ -12,6 +12,7 @@ pub(crate) struct QueryNotes {
     /// Accessed with relaxed ordering, since no other data is published through it.
     samples_read: Arc<AtomicU64>,
     returns_histograms: Arc<AtomicBool>,
+    is_uncacheable: Arc<AtomicBool>,
 }
 
 /// Returns whether one of an engine's notes says that rollups have answered in place of raw samples.
@@ -49,6 +50,10 @@ impl QueryNotes {
         self.lock().retain(|note| !is_approximation(note));
     }
 
+    pub(crate) fn forget_all(&self) {
+        self.lock().clear();
+    }
+
     pub(crate) fn all(&self) -> Vec<String> {
         self.lock().iter().cloned().collect()
     }
@@ -59,6 +64,16 @@ impl QueryNotes {
 
     pub(crate) fn returns_histograms(&self) -> bool {
         self.returns_histograms.load(Ordering::Relaxed)
+    }
+
+    /// Says that a step's value depends on more than the stored samples of its windows.
+    pub(crate) fn forbid_caching(&self) {
+        self.is_uncacheable.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn allow_caching(&self) -> bool {
+        !self.is_uncacheable.load(Ordering::Relaxed)
+            && !self.lock().iter().any(|note| is_approximation(note))
     }
 
     pub(crate) fn add_samples_read(&self, samples: u64) {

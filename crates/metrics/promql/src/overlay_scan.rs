@@ -7,6 +7,7 @@ use crate::overlay::SeriesOverlay;
 use crate::reduce::{CleanColumn, LeafReduction, without_stale};
 use crate::syntax;
 use crate::value::{NAME, RawSeries, StepSeries, Vector};
+use crate::windows::WindowBounds;
 use promql_parser::label::MatchOp;
 use promql_parser::parser::VectorSelector;
 use strobe_store::TimeRange;
@@ -35,10 +36,14 @@ impl Evaluation<'_> {
     ) -> Result<Option<Vector>, QueryError> {
         let range = leaf.time_range();
         let Some(overlay) = self.overlay_for(selector, range) else { return Ok(None) };
+        self.notes.forbid_caching();
 
         let mut found = Vector::new();
+        let mut bounds = WindowBounds::default();
         overlay.scan(&syntax::matchers(selector)?, range, |slice| {
-            if let Some(values) = leaf.reduce_stored(slice.times, slice.values, &self.meter)? {
+            if let Some(values) =
+                leaf.reduce_stored(slice.times, slice.values, &self.meter, &mut bounds)?
+            {
                 let series = StepSeries { labels: slice.labels.clone(), values };
                 self.meter.memory.charge(series.bytes())?;
                 found.push(series);

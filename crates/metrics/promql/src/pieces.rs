@@ -119,6 +119,18 @@ impl Evaluation<'_> {
         Ok(())
     }
 
+    /// Returns whether all steps of a leaf are one piece of raw samples, as far as this store can tell.
+    pub(crate) fn is_one_raw_piece(&self, leaf: &LeafReduction) -> bool {
+        let range = leaf.time_range();
+        let whole_from = self.store.levels_from(range, None);
+        let choice = self.budget.choice_for(leaf, self.options);
+        let is_raw = |start_ms| choice.tier_at(start_ms, whole_from) == Tier::Raw;
+
+        let last_start_ms = range.end_ms.saturating_sub(leaf.back_ms());
+        let is_short = last_start_ms.saturating_sub(range.start_ms) <= raw_span_ms(leaf);
+        is_short && is_raw(range.start_ms) && is_raw(last_start_ms)
+    }
+
     /// Returns how many samples the first of so many pieces may have. Beyond that, the others would most likely exceed
     /// the query's limit, and the attempt ends before it has done all that work in vain.
     fn samples_for_piece(&self, pieces: usize) -> u64 {

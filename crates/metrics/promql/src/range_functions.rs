@@ -7,9 +7,11 @@
 use crate::absent::absent;
 use crate::error::QueryError;
 use crate::rollups::RollupWindow;
+use crate::sliding::ChangeFunction;
 use crate::statistics::{
     CompensatedSum, differ, direct_mean, largest, mean, quantile, smallest, sum, variance,
 };
+use crate::stretch::{WindowCoverage, WindowStretch, range_seconds};
 use crate::summaries::MetricKind::{self, Counter, Gauge};
 use crate::summaries::SummaryUse::{self, Change, Extremes, Jumps, Moments, Tail, Total};
 use crate::summaries::{ChangeSummary, MomentsSummary, TailSummary};
@@ -33,15 +35,17 @@ pub(crate) const RANGE_FUNCTIONS: &[RangeFunction] = &[
         PromQlVersion::V2 => windows.map_values(mean),
         PromQlVersion::V3 => windows.map_values(direct_mean),
     })
-    .with_summary(Total(|total, _| Some(total.sum.value() / count(total.count.get())))),
+    .with_sliding_summary(Total(|total, _| Some(total.mean()))),
     entry("changes", Rough(|rows| Some(rows.changes())), |windows| windows.map_values(changes))
-        .with_summary(Jumps(|jumps, _| Some(count(jumps.changes)))),
+        .with_sliding_summary(Jumps(|jumps, _| Some(count(jumps.changes)))),
     entry("count_over_time", Close(|rows| Some(rows.count())), |windows| {
         windows.map_values(|values| count(values.len()))
     })
     .with_summary(Total(|total, _| Some(count(total.count.get())))),
-    entry("delta", Close(|rows| change_of_rows(rows, Gauge)), |windows| windows.map(delta))
-        .with_summary(Change(|change, window| extrapolated(change, window, Gauge))),
+    entry("delta", Close(|rows| change_of_rows(rows, Gauge)), |windows| {
+        windows.map_changes(ChangeFunction::Delta)
+    })
+    .with_summary(Change(|change, window| extrapolated(change, window, Gauge))),
     entry("deriv", Close(|rows| slope(&rows.moments()?)), |windows| windows.map(deriv))
         .with_summary(Moments(|moments, _| slope(moments))),
     entry("double_exponential_smoothing", Rough(smoothing_of_rows), |windows| {
@@ -58,8 +62,10 @@ pub(crate) const RANGE_FUNCTIONS: &[RangeFunction] = &[
         .with_signature(&[ValueType::Matrix, ValueType::Scalar, ValueType::Scalar]),
     entry("idelta", Rough(|rows| rows.over_last_two(Gauge, idelta)), |windows| windows.map(idelta))
         .with_summary(Tail(|tail, window| of_last_two(tail, window, idelta))),
-    entry("increase", Close(|rows| change_of_rows(rows, Counter)), |windows| windows.map(increase))
-        .with_summary(Change(|change, window| extrapolated(change, window, Counter))),
+    entry("increase", Close(|rows| change_of_rows(rows, Counter)), |windows| {
+        windows.map_changes(ChangeFunction::Increase)
+    })
+    .with_summary(Change(|change, window| extrapolated(change, window, Counter))),
     entry("irate", Rough(|rows| rows.over_last_two(Counter, irate)), |windows| windows.map(irate))
         .with_summary(Tail(|tail, window| of_last_two(tail, window, irate))),
     entry("last_over_time", Close(|rows| Some(rows.last().value)), |windows| windows.map(last))
@@ -71,11 +77,11 @@ pub(crate) const RANGE_FUNCTIONS: &[RangeFunction] = &[
     entry("max_over_time", Close(|rows| Some(rows.extremes().max)), |windows| {
         windows.map_values(largest)
     })
-    .with_summary(Extremes(|extremes, _| Some(extremes.max))),
+    .with_sliding_summary(Extremes(|extremes, _| Some(extremes.max))),
     entry("min_over_time", Close(|rows| Some(rows.extremes().min)), |windows| {
         windows.map_values(smallest)
     })
-    .with_summary(Extremes(|extremes, _| Some(extremes.min))),
+    .with_sliding_summary(Extremes(|extremes, _| Some(extremes.min))),
     entry("predict_linear", Close(prediction_of_rows), |windows| windows.map(predict_linear))
         .with_summary(Moments(predict_from_moments)),
     entry("present_over_time", Close(|_| Some(1.0)), |windows| windows.map_values(|_| 1.0))
@@ -85,21 +91,23 @@ pub(crate) const RANGE_FUNCTIONS: &[RangeFunction] = &[
         Rough(|rows| rows.over_last_values(quantile_over_time)),
         |windows| windows.map(quantile_over_time),
     ),
-    entry("rate", Close(rate_of_rows), |windows| windows.map(rate))
+    entry("rate", Close(rate_of_rows), |windows| windows.map_changes(ChangeFunction::Rate))
         .with_summary(Change(rate_of_change))
         .with_chart_variant(Close(covered_rate_of_rows), |windows| windows.map(covered_rate)),
     entry("resets", Rough(|rows| Some(rows.resets())), |windows| windows.map_values(resets))
-        .with_summary(Jumps(|jumps, _| Some(count(jumps.resets)))),
+        .with_sliding_summary(Jumps(|jumps, _| Some(count(jumps.resets)))),
     entry("stddev_over_time", Rough(|rows| rows.variance().map(f64::sqrt)), |windows| {
         windows.map_values(|values| variance(values).sqrt())
     })
-    .with_summary(Moments(|moments, _| Some((moments.value_squares / moments.count).sqrt()))),
+    .with_sliding_summary(Moments(|moments, _| {
+        Some((moments.value_squares / moments.count).sqrt())
+    })),
     entry("stdvar_over_time", Rough(|rows| rows.variance()), |windows| {
         windows.map_values(variance)
     })
-    .with_summary(Moments(|moments, _| Some(moments.value_squares / moments.count))),
+    .with_sliding_summary(Moments(|moments, _| Some(moments.value_squares / moments.count))),
     entry("sum_over_time", Close(|rows| Some(rows.sum())), |windows| windows.map_values(sum))
-        .with_summary(Total(|total, _| Some(total.sum.value()))),
+        .with_sliding_summary(Total(|total, _| Some(total.sum.value()))),
     entry("ts_of_first_over_time", Rough(|rows| Some(seconds(rows.first().at_ms))), |windows| {
         windows.map(|it| it.times.first().copied().map(seconds))
     }),
@@ -124,11 +132,13 @@ pub(crate) struct RangeFunction {
     pub(crate) name: &'static str,
     pub(crate) rollups: RollupUse,
     /// Computes one series' value at every step.
-    pub(crate) compute: fn(&SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
-    compute_for_charts: fn(&SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
+    pub(crate) compute: fn(&mut SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
+    compute_for_charts: fn(&mut SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
     rollups_for_charts: RollupUse,
     /// `None` if a rule has to read all samples of the window in every round.
     pub(crate) summary: Option<SummaryUse>,
+    /// Whether a query uses the summary too, where its windows overlap.
+    pub(crate) slides: bool,
     pub(crate) output: RangeOutput,
     pub(crate) check_parameter: fn(f64) -> Result<(), QueryError>,
     /// The types of the arguments, if promql-parser does not know the function.
@@ -170,7 +180,7 @@ struct FittedLine {
 const fn entry(
     name: &'static str,
     rollups: RollupUse,
-    compute: fn(&SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
+    compute: fn(&mut SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
 ) -> RangeFunction {
     RangeFunction {
         name,
@@ -179,6 +189,7 @@ const fn entry(
         compute_for_charts: compute,
         rollups_for_charts: rollups,
         summary: None,
+        slides: false,
         output: RangeOutput::DropsName,
         check_parameter: |_| Ok(()),
         signature: None,
@@ -195,6 +206,11 @@ impl RangeFunction {
         Self { summary: Some(summary), ..self }
     }
 
+    /// Like [`Self::with_summary`], for a function that would otherwise read every sample of every window of a query.
+    const fn with_sliding_summary(self, summary: SummaryUse) -> Self {
+        Self { summary: Some(summary), slides: true, ..self }
+    }
+
     /// Has every value of every scalar argument checked before any sample is read.
     const fn with_parameter_check(self, check: fn(f64) -> Result<(), QueryError>) -> Self {
         Self { check_parameter: check, ..self }
@@ -204,7 +220,7 @@ impl RangeFunction {
     const fn with_chart_variant(
         self,
         rollups: RollupUse,
-        compute: fn(&SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
+        compute: fn(&mut SeriesWindows<'_>) -> Result<Vec<f64>, QueryError>,
     ) -> Self {
         Self { compute_for_charts: compute, rollups_for_charts: rollups, ..self }
     }
@@ -235,25 +251,9 @@ impl RollupUse {
     }
 }
 
-fn rate(window: &SampleWindow<'_>) -> Option<f64> {
-    rate_of_change(&change_in(window)?, window)
-}
-
 fn rate_of_change(samples: &ChangeSummary, window: &SampleWindow<'_>) -> Option<f64> {
     let Extrapolation { change, factor } = extrapolation(samples, window, Counter)?;
-
-    // Go adds the whole seconds of a duration to their fraction, which rounds twice.
-    let range_ms = window.end_ms - window.start_ms;
-    let range_seconds = seconds(range_ms - range_ms % 1000) + seconds(range_ms % 1000);
-    Some(change * (factor / range_seconds))
-}
-
-fn increase(window: &SampleWindow<'_>) -> Option<f64> {
-    extrapolated(&change_in(window)?, window, Counter)
-}
-
-fn delta(window: &SampleWindow<'_>) -> Option<f64> {
-    extrapolated(&change_in(window)?, window, Gauge)
+    Some(change * (factor / range_seconds(window.end_ms - window.start_ms)))
 }
 
 /// Computes the rate over the time that the samples cover. Unlike `rate`, it does not treat a host that
@@ -263,17 +263,6 @@ fn covered_rate(window: &SampleWindow<'_>) -> Option<f64> {
         return None;
     };
     Some(plus_resets(last - first, window.values) / seconds(last_ms - first_ms))
-}
-
-/// Summarises the ends of a window. Its resets are left to [`extrapolation`], which has the samples.
-fn change_in(window: &SampleWindow<'_>) -> Option<ChangeSummary> {
-    let SampleWindow { times, values, .. } = *window;
-    Some(ChangeSummary {
-        count: NonZeroUsize::new(values.len())?,
-        first: Sample { at_ms: *times.first()?, value: *values.first()? },
-        last: Sample { at_ms: *times.last()?, value: *values.last()? },
-        lost_in_resets: 0.0,
-    })
 }
 
 /// Computes the change over the whole window.
@@ -286,7 +275,6 @@ fn extrapolated(
 }
 
 /// Samples rarely lie on the ends of a window, so the change between the first and the last is extrapolated.
-/// The arithmetic is in the order of Prometheus, since unit tests of rules compare every bit.
 pub(crate) fn extrapolation(
     samples: &ChangeSummary,
     window: &SampleWindow<'_>,
@@ -296,32 +284,21 @@ pub(crate) fn extrapolation(
     let Sample { at_ms: first_ms, value: first } = samples.first;
     let Sample { at_ms: last_ms, value: last } = samples.last;
 
-    let is_counter = matches!(kind, Counter);
-    let mut change = last - first;
-    if is_counter {
-        // The resets are either in the summary or among the window's samples, never in both.
-        change = plus_resets(change + samples.lost_in_resets, window.values);
-    }
+    let stretch = WindowStretch::new(WindowCoverage {
+        to_start_ms: first_ms - window.start_ms,
+        covered_ms: last_ms - first_ms,
+        to_end_ms: window.end_ms - last_ms,
+        gap_count: gaps.get(),
+    });
 
-    let covered = seconds(last_ms - first_ms);
-    let distance = covered / count(gaps.get());
-    let to_start = seconds(first_ms - window.start_ms);
-    let to_end = seconds(window.end_ms - last_ms);
-
-    // A counter is never extrapolated back beyond the time at which it would have been zero.
-    let reaches_zero = is_counter && 0.0 < change && 0.0 <= first;
-    let to_zero = if reaches_zero { covered * (first / change) } else { f64::INFINITY };
-
-    // A gap of about one sample distance means that the series goes on beyond the window. A longer one
-    // means that it begins or ends inside, which is taken to be half a distance from the outermost sample.
-    let near = distance * 1.1;
-    let stretch = |gap: f64| if gap < near { gap } else { distance / 2.0 };
-    let before = match window.version {
-        PromQlVersion::V2 => stretch(to_start.min(to_zero)),
-        PromQlVersion::V3 => stretch(to_start).min(to_zero),
-    };
-    let factor = (covered + before + stretch(to_end)) / covered;
-    Some(Extrapolation { change, factor })
+    Some(match kind {
+        Gauge => Extrapolation { change: last - first, factor: stretch.factor },
+        Counter => {
+            // The resets are either in the summary or among the window's samples, never in both.
+            let change = plus_resets(last - first + samples.lost_in_resets, window.values);
+            Extrapolation { change, factor: stretch.counter_factor(first, change, window.version) }
+        }
+    })
 }
 
 /// Adds to `change`, one by one, the values that a counter had reached before its resets.
@@ -495,7 +472,7 @@ mod tests {
     use super::*;
     use crate::deadline::{Deadline, WorkMeter};
     use crate::value::{StepGrid, is_absent};
-    use crate::windows::LeafTiming;
+    use crate::windows::{LeafTiming, WindowBounds};
 
     fn named(name: &str) -> RangeFunction {
         RangeFunction::named(name).unwrap()
@@ -504,20 +481,27 @@ mod tests {
     fn check(function: RangeFunction, samples: &[(i64, f64)], wanted: Option<f64>) {
         let times: Vec<i64> = samples.iter().map(|sample| sample.0 * 1000).collect();
         let values: Vec<f64> = samples.iter().map(|sample| sample.1).collect();
-        let windows = SeriesWindows {
+        let steps = StepGrid::once(60_000);
+        let timing = LeafTiming {
+            steps,
+            at_ms: None,
+            offset_ms: 0,
+            version: PromQlVersion::V2,
+            may_share_sums: false,
+        };
+        let bounds = &mut WindowBounds::default();
+        bounds.find(&times, timing, 60_000);
+        let mut windows = SeriesWindows {
             times: &times,
             values: &values,
-            timing: LeafTiming {
-                steps: StepGrid::once(60_000),
-                at_ms: None,
-                offset_ms: 0,
-                version: PromQlVersion::V2,
-            },
+            timing,
             range_ms: 60_000,
             parameters: &[vec![0.5], vec![0.5]],
             meter: &WorkMeter::new(Deadline::never(), 10),
+            bounds,
         };
-        let got = Some((function.compute)(&windows).unwrap()[0]).filter(|value| !is_absent(*value));
+        let got =
+            Some((function.compute)(&mut windows).unwrap()[0]).filter(|value| !is_absent(*value));
         let close = match (got, wanted) {
             (Some(a), Some(b)) => (a - b).abs() <= 1e-12 * b.abs() || a.is_nan() && b.is_nan(),
             (a, b) => a == b,

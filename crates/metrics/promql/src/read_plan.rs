@@ -12,6 +12,7 @@ use crate::reduce::{LeafReduction, StepReducer, unless_all_absent};
 use crate::rollups::{RollupWindow, RowTimeline};
 use crate::summaries::SummaryUse;
 use crate::value::{ABSENT, seconds};
+use crate::windows::WindowBounds;
 use std::sync::atomic::{AtomicBool, Ordering};
 use strobe_store::{PageDepth, RollupRow, StoreError, TimeRange, WholeFrom};
 
@@ -122,9 +123,10 @@ impl ScannedColumn<'_> {
         self,
         leaf: &LeafReduction,
         meter: &WorkMeter<'_>,
+        bounds: &mut WindowBounds,
     ) -> Result<Option<Vec<f64>>, QueryError> {
         match self {
-            Self::Samples(times, values) => leaf.reduce_stored(times, values, meter),
+            Self::Samples(times, values) => leaf.reduce_stored(times, values, meter, bounds),
             Self::RollupRows(rows, step_ms) => {
                 reduce_rows(&RowTimeline::new(rows, step_ms), leaf, meter).map(unless_all_absent)
             }
@@ -146,6 +148,11 @@ impl ReadBudget {
 
         let prefers_minutes = options.prefers_minutes && lies_on_minutes(leaf);
         TierChoice { finest: self.finest.min(coarsest), coarsest, prefers_minutes }
+    }
+
+    /// Returns whether this attempt reads raw samples wherever there are any.
+    pub(crate) fn is_raw(&self, options: &ReadOptions) -> bool {
+        self.finest == Tier::Raw && !options.prefers_minutes
     }
 
     /// Returns the budget for another attempt, if this one has failed by reading too much and a coarser one may not.

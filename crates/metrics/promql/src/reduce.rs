@@ -6,8 +6,8 @@
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::range_functions::RangeFunction;
-use crate::value::{ABSENT, Sample, StepGrid, is_absent, seconds};
-use crate::windows::{LeafTiming, SampleWindow, SeriesWindows, advance};
+use crate::value::{ABSENT, StepGrid, is_absent, seconds};
+use crate::windows::{LeafTiming, SampleWindow, SeriesWindows, WindowBounds};
 use std::ops::Range;
 use strobe_store::TimeRange;
 
@@ -98,16 +98,17 @@ impl LeafReduction {
         times: &[i64],
         values: &[f64],
         meter: &WorkMeter<'_>,
+        bounds: &mut WindowBounds,
     ) -> Result<Option<Vec<f64>>, QueryError> {
         // An instant selector has to see the markers, since they end a series, but a window must not.
         // Most columns have none, and are not copied.
         let is_window = matches!(self.reducer, StepReducer::Window { .. });
-        if is_window && values.iter().copied().any(is_absent) {
+        if is_window && values.iter().fold(false, |any, value| any | is_absent(*value)) {
             let clean = without_stale(times, values);
-            return self.reduce(&clean.times, &clean.values, meter);
+            return self.reduce(&clean.times, &clean.values, meter, bounds);
         }
 
-        self.reduce(times, values, meter)
+        self.reduce(times, values, meter, bounds)
     }
 
     /// Returns one value for each step, or `None` if no step has one. `times` must ascend.
@@ -119,31 +120,33 @@ impl LeafReduction {
         times: &[i64],
         values: &[f64],
         meter: &WorkMeter<'_>,
+        bounds: &mut WindowBounds,
     ) -> Result<Option<Vec<f64>>, QueryError> {
         let timing = self.timing;
         meter.spend(times.len() + timing.steps.count)?;
 
+        bounds.find(times, timing, self.back_ms());
+
+        // A stale marker says that the series has ended, so the samples before it do not count either.
+        let newest = bounds.by_step.iter().map(|indices| indices.clone().next_back());
         Ok(unless_all_absent(match self.reducer {
-            StepReducer::Newest => self.map_newest(times, values, |sample| sample.value),
+            StepReducer::Newest => {
+                newest.map(|index| index.map_or(ABSENT, |index| values[index])).collect()
+            }
             StepReducer::NewestTime => {
-                self.map_newest(times, values, |sample| seconds(sample.at_ms))
+                let present = newest.map(|index| index.filter(|&index| !is_absent(values[index])));
+                present.map(|index| index.map_or(ABSENT, |index| seconds(times[index]))).collect()
             }
             StepReducer::Window { ref function, range_ms, ref parameters } => {
-                let windows = SeriesWindows { times, values, timing, range_ms, parameters, meter };
-                (function.compute)(&windows)?
+                let mut windows =
+                    SeriesWindows { times, values, timing, range_ms, parameters, meter, bounds };
+                let summary = function.summary.filter(|_| function.slides);
+                match summary.map_or(Ok(None), |summary| windows.slide(summary))? {
+                    Some(values) => values,
+                    None => (function.compute)(&mut windows)?,
+                }
             }
         }))
-    }
-
-    fn map_newest(&self, times: &[i64], values: &[f64], pick: impl Fn(Sample) -> f64) -> Vec<f64> {
-        let mut end = 0;
-        let by_step = (0..self.timing.steps.count).map(|step| {
-            let reference_ms = self.timing.reference_ms(step);
-            end += advance(times.get(end..).unwrap_or(&[]), |time| time <= reference_ms);
-            let first_ms = self.timing.version.first_ms(reference_ms.saturating_sub(LOOKBACK_MS));
-            newest_sample(times, values, end, first_ms).map_or(ABSENT, &pick)
-        });
-        by_step.collect()
     }
 }
 
@@ -155,16 +158,6 @@ pub(crate) fn without_stale(times: &[i64], values: &[f64]) -> CleanColumn {
     let samples = times.iter().copied().zip(values.iter().copied());
     let (times, values) = samples.filter(|(_, value)| !is_absent(*value)).unzip();
     CleanColumn { times, values }
-}
-
-/// Returns the sample before index `end`, unless it is older than `first_ms`.
-fn newest_sample(times: &[i64], values: &[f64], end: usize, first_ms: i64) -> Option<Sample> {
-    let last = end.checked_sub(1)?;
-    let (at_ms, value) = (*times.get(last)?, *values.get(last)?);
-
-    // A stale marker says that the series has ended, so the samples before it do not count either.
-    let fresh = at_ms >= first_ms;
-    (fresh && !is_absent(value)).then_some(Sample { at_ms, value })
 }
 
 /// How far an instant selector looks back.
@@ -183,6 +176,7 @@ mod tests {
                 at_ms: None,
                 offset_ms: 0,
                 version: crate::PromQlVersion::V2,
+                may_share_sums: false,
             },
             reducer,
         }
@@ -192,7 +186,9 @@ mod tests {
     fn newest_looks_back_five_minutes_and_stops_at_stale_markers() {
         let got = |times: &[i64], values: &[f64]| {
             let meter = WorkMeter::new(Deadline::never(), 10);
-            let values = leaf(StepReducer::Newest).reduce(times, values, &meter).unwrap()?;
+            let values = leaf(StepReducer::Newest)
+                .reduce(times, values, &meter, &mut WindowBounds::default())
+                .unwrap()?;
             Some(values.into_iter().map(|v| (!is_absent(v)).then_some(v)).collect::<Vec<_>>())
         };
         assert_eq!(got(&[], &[]), None);
@@ -204,7 +200,10 @@ mod tests {
         assert_eq!(got(&times, &values), Some(vec![one, None, None, two, two]));
         // `timestamp` sees them too: the marker's own time is nobody's.
         let meter = WorkMeter::new(Deadline::never(), 10);
-        let shown = leaf(StepReducer::NewestTime).reduce(&times, &values, &meter).unwrap().unwrap();
+        let shown = leaf(StepReducer::NewestTime)
+            .reduce(&times, &values, &meter, &mut WindowBounds::default())
+            .unwrap()
+            .unwrap();
         let shown: Vec<_> = shown.into_iter().map(|v| (!is_absent(v)).then_some(v)).collect();
         assert_eq!(shown, [Some(100.0), None, None, Some(350.0), Some(350.0)]);
     }
@@ -217,8 +216,14 @@ mod tests {
             parameters: Vec::new(),
         };
         let times = [0, 50_000, 100_000, 200_000];
-        let got =
-            leaf(reduce).reduce(&times, &[1.0; 4], &WorkMeter::new(Deadline::never(), 10)).unwrap();
+        let got = leaf(reduce)
+            .reduce(
+                &times,
+                &[1.0; 4],
+                &WorkMeter::new(Deadline::never(), 10),
+                &mut WindowBounds::default(),
+            )
+            .unwrap();
         let [a, b, c, d, e] = got.unwrap()[..] else { panic!("five steps") };
         assert_eq!([a, b, c].map(f64::to_bits), [3.0, 2.0, 1.0].map(f64::to_bits));
         assert!(is_absent(d) && is_absent(e));

@@ -1,7 +1,7 @@
 //! Reads the selectors of an expression: samples stream from the store straight into the values of steps.
 //!
 //! [`Evaluation::read_leaf`] selects the series here and at the peers, and scans them, one piece of the steps at a time
-//! ([`crate::pieces`]). Only one value for each step is kept. Many sources are spread over two threads.
+//! ([`crate::pieces`]). Only one value for each step is kept. Many sources are spread over threads.
 
 use crate::context::Evaluation;
 use crate::error::QueryError;
@@ -12,14 +12,17 @@ use crate::read_plan::{ReadPlan, ScannedColumn, Tier};
 use crate::reduce::{CleanColumn, LeafReduction, StepReducer, without_stale};
 use crate::syntax;
 use crate::value::{NAME, RawSeries, SeriesLabels, StepGrid, StepSeries, Vector};
-use hugepage_config::heap;
+use crate::windows::WindowBounds;
 use promql_parser::parser::VectorSelector;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use strobe_store::scan_threads::ScanThreads;
 use strobe_store::{
     LabelMatcher, PeerParts, ScanBuffers, ScanLimits, SelectedPart, StoreError, TimeRange,
     WholeFrom,
 };
+use strobe_wire::sync::lock;
 
 /// The series that match, here and at the peers.
 pub(crate) struct Selection {
@@ -36,13 +39,41 @@ pub(crate) enum HistogramParts {
 }
 
 /// Identifies the series that a scan is visiting.
-#[derive(Clone, Copy)]
 pub(crate) struct ScanPosition<'a> {
     part: &'a SelectedPart,
     /// The index of its part among the scanned ones.
     pub(crate) part_index: usize,
     /// The index of the series within its part.
     pub(crate) series_index: usize,
+    /// Those of the series that this thread has visited before.
+    pub(crate) bounds: &'a mut WindowBounds,
+}
+
+/// What one thread of a scan keeps from part to part.
+struct ScanWorker {
+    buffers: ScanBuffers,
+    bounds: WindowBounds,
+    /// The memory that is left is divided by this.
+    memory_shares: usize,
+    error: Option<QueryError>,
+}
+
+/// Passes the results of parts on in their order, whichever thread finishes first.
+struct OrderedResults<T, F> {
+    waiting: BTreeMap<usize, Vec<T>>,
+    next_index: usize,
+    take: F,
+}
+
+impl<T, F: FnMut(Vec<T>) -> Result<(), QueryError>> OrderedResults<T, F> {
+    fn add(&mut self, part_index: usize, results: Vec<T>) -> Result<(), QueryError> {
+        self.waiting.insert(part_index, results);
+        while let Some(results) = self.waiting.remove(&self.next_index) {
+            self.next_index += 1;
+            (self.take)(results)?;
+        }
+        Ok(())
+    }
 }
 
 impl ScanPosition<'_> {
@@ -79,10 +110,13 @@ impl Evaluation<'_> {
         matchers: &[LabelMatcher],
         leaf: &LeafReduction,
     ) -> Result<Vector, QueryError> {
-        let found = self.join_pieces(matchers, leaf, |piece| {
-            self.check_piece_size(piece, leaf)?;
-            self.scan_piece(piece)
-        })?;
+        let found = match self.push_down(matchers, leaf, None)? {
+            Some(found) => found,
+            None => self.join_pieces(matchers, leaf, |piece| {
+                self.check_piece_size(piece, leaf)?;
+                self.scan_piece(piece)
+            })?,
+        };
         if let Some(first) = found.first() {
             self.annotate_window(&leaf.reducer, first.labels.value(NAME));
         }
@@ -183,7 +217,7 @@ impl Evaluation<'_> {
     pub(crate) fn scan_piece(&self, piece: &LeafPiece) -> Result<Vector, QueryError> {
         let mut found: Vector =
             self.scan_parts(&piece.parts, &piece.plan, |position, column| {
-                let Some(values) = column.reduce(&piece.leaf, &self.meter)? else {
+                let Some(values) = column.reduce(&piece.leaf, &self.meter, position.bounds)? else {
                     return Ok(None);
                 };
                 let series = StepSeries { labels: position.labels(), values };
@@ -211,49 +245,64 @@ impl Evaluation<'_> {
         plan: &ReadPlan,
         visit: impl Fn(ScanPosition<'_>, ScannedColumn<'_>) -> Result<Option<T>, QueryError> + Sync,
     ) -> Result<Vec<T>, QueryError> {
-        // Threads take one part at a time from a shared counter, so that both stay busy when parts differ
-        // in size.
+        let mut found = Vec::new();
+        let take = |results| {
+            found.extend(results);
+            Ok(())
+        };
+        self.scan_parts_into(parts, plan, visit, take, &|| {})?;
+        Ok(found)
+    }
+
+    /// Like [`Self::scan_parts`], but gives the results of each part to `take` as soon as those before it are done.
+    ///
+    /// The order decides which source wins a merge and how sums round, so it does not depend on the threads. Only one
+    /// thread at a time runs `take`. Each then runs `after_take`, beside the others.
+    pub(crate) fn scan_parts_into<T: Send>(
+        &self,
+        parts: &[SelectedPart],
+        plan: &ReadPlan,
+        visit: impl Fn(ScanPosition<'_>, ScannedColumn<'_>) -> Result<Option<T>, QueryError> + Sync,
+        take: impl FnMut(Vec<T>) -> Result<(), QueryError> + Send,
+        after_take: &(dyn Fn() + Sync),
+    ) -> Result<(), QueryError> {
+        let affordable = (self.meter.memory.remaining() / THREAD_BYTES_MIN).max(2);
+        let threads = ScanThreads::take((parts.len() / PARTS_PER_THREAD_MIN).min(affordable));
+        let new_worker = |_| ScanWorker {
+            buffers: ScanBuffers::new(&self.scan_limits(plan)),
+            bounds: WindowBounds::default(),
+            memory_shares: threads.count().max(2),
+            error: None,
+        };
+        let mut workers: Vec<ScanWorker> = (0..threads.count()).map(new_worker).collect();
+        let ordered = Mutex::new(OrderedResults { waiting: BTreeMap::new(), next_index: 0, take });
+
+        // Threads take one part at a time, so that all stay busy when parts differ in size. Relaxed: the counter only
+        // hands out indices.
         let next = AtomicUsize::new(0);
-        let work = || -> Result<Vec<(usize, T)>, QueryError> {
-            let mut buffers = ScanBuffers::new(&self.scan_limits(plan));
-            let mut found = Vec::new();
-
-            // Relaxed ordering is enough: the counter only hands out indices, it publishes nothing.
-            while let index = next.fetch_add(1, Ordering::Relaxed)
-                && let Some(part) = parts.get(index)
+        threads.run(&mut workers, |worker| {
+            while let part_index = next.fetch_add(1, Ordering::Relaxed)
+                && let Some(part) = parts.get(part_index)
             {
-                self.scan_part(part, plan, &mut buffers, |at, column| {
-                    let item =
-                        visit(ScanPosition { part, part_index: index, series_index: at }, column)?;
-                    found.extend(item.map(|item| (index, item)));
-                    Ok(())
-                })?;
+                let mut results = Vec::new();
+                let ScanWorker { buffers, bounds, memory_shares, error } = worker;
+                let scanned =
+                    self.scan_part(part, plan, buffers, *memory_shares, |series_index, column| {
+                        results.extend(visit(
+                            ScanPosition { part, part_index, series_index, bounds },
+                            column,
+                        )?);
+                        Ok(())
+                    });
+
+                *error = scanned.and_then(|()| lock(&ordered).add(part_index, results)).err();
+                after_take();
+                if error.is_some() {
+                    next.store(parts.len(), Ordering::Relaxed);
+                }
             }
-            Ok(found)
-        };
-
-        let mut found = if parts.len() < PARTS_FOR_THREADS {
-            work()?
-        } else {
-            let (mine, other) = std::thread::scope(|scope| {
-                let other = scope.spawn(|| (work(), heap::take_growth()));
-                (
-                    work(),
-                    other.join().map(|(found, growth)| {
-                        heap::add_growth(growth);
-                        found
-                    }),
-                )
-            });
-            let mut found = mine?;
-            found.extend(other.map_err(|_| QueryError::Internal("a scan thread panicked"))??);
-            found
-        };
-
-        // The order decides which source wins a merge and how sums round, so it must not depend on which
-        // thread took which part. The sort is stable, and keeps the order within a part.
-        found.sort_by_key(|(index, _)| *index);
-        Ok(found.into_iter().map(|(_, item)| item).collect())
+        });
+        workers.into_iter().find_map(|worker| worker.error).map_or(Ok(()), Err)
     }
 
     /// Calls `visit` with the index and the column of each series of `part`, and charges the query for it.
@@ -262,11 +311,12 @@ impl Evaluation<'_> {
         part: &SelectedPart,
         plan: &ReadPlan,
         buffers: &mut ScanBuffers,
+        memory_shares: usize,
         mut visit: impl FnMut(usize, ScannedColumn<'_>) -> Result<(), QueryError>,
     ) -> Result<(), QueryError> {
         // The buffers of all threads may grow at once, so each gets only its share of the memory left.
         let (samples_before, bytes_before) = (buffers.samples(), buffers.bytes());
-        buffers.allow(bytes_before.saturating_add(self.meter.memory.remaining() / THREADS));
+        buffers.allow(bytes_before.saturating_add(self.meter.memory.remaining() / memory_shares));
 
         // The store can only be stopped with an error of its own type, so the real one is kept aside.
         let mut visit_error = None;
@@ -307,7 +357,7 @@ impl Evaluation<'_> {
 
 /// Work units charged for scanning one part, besides those for its samples.
 const PART_WORK: usize = 1000;
-/// Threads that a large scan uses.
-const THREADS: usize = 2;
-/// A scan of fewer parts stays on the calling thread.
-const PARTS_FOR_THREADS: usize = 8;
+/// A scan starts no more threads than can each have so many parts.
+const PARTS_PER_THREAD_MIN: usize = 4;
+/// A thread's share of the query's memory has to hold its buffers.
+const THREAD_BYTES_MIN: usize = 32 << 20;

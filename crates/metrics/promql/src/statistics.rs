@@ -109,8 +109,8 @@ pub(crate) fn differ(a: f64, b: f64) -> bool {
 /// A sum that keeps track of what rounding loses.
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct CompensatedSum {
-    sum: f64,
-    lost: f64,
+    pub(crate) sum: f64,
+    pub(crate) lost: f64,
 }
 
 impl CompensatedSum {
@@ -130,18 +130,16 @@ impl CompensatedSum {
         self
     }
 
+    #[inline]
     pub(crate) fn add(&mut self, value: f64) {
         let total = self.sum + value;
 
         // Rounding drops low bits of the smaller operand, and subtracting from the larger one recovers
         // them. With an infinite total that subtraction would give NaN.
-        if total.is_infinite() {
-            self.lost = 0.0;
-        } else if value.abs() <= self.sum.abs() {
-            self.lost += (self.sum - total) + value;
-        } else {
-            self.lost += (value - total) + self.sum;
-        }
+        let is_sum_larger = value.abs() <= self.sum.abs();
+        let [larger, smaller] = if is_sum_larger { [self.sum, value] } else { [value, self.sum] };
+        let lost = self.lost + ((larger - total) + smaller);
+        self.lost = if total.is_infinite() { 0.0 } else { lost };
         self.sum = total;
     }
 

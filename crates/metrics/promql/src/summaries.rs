@@ -4,7 +4,7 @@
 //! a few summaries ([`crate::standing`]), and its samples are not read again in every round.
 
 use crate::statistics::{CompensatedSum, differ, largest, smallest};
-use crate::value::{Sample, seconds};
+use crate::value::{Sample, count, seconds};
 use crate::windows::SampleWindow;
 use std::any::Any;
 use std::fmt::Debug;
@@ -20,6 +20,11 @@ pub(crate) trait SampleSummary: Copy + Debug + Send + 'static {
     /// Returns `false` if an infinity or a NaN has made the result depend on the order of the arithmetic.
     fn is_reliable(&self) -> bool {
         true
+    }
+
+    /// Returns `false` if reading the samples one by one, as Prometheus does, may give other leading digits.
+    fn rounds_as_its_samples(&self) -> bool {
+        self.is_reliable()
     }
 }
 
@@ -133,6 +138,18 @@ impl SampleSummary for TailSummary {
     }
 }
 
+impl TotalSummary {
+    /// The mean of equal values is exactly that value, and none lies outside the extremes.
+    pub(crate) fn mean(&self) -> f64 {
+        let n = count(self.count.get());
+        let rounded = self.sum.sum / n;
+
+        // A fused multiplication gives exactly what the division has left over.
+        let remainder = (-rounded).mul_add(n, self.sum.sum) + self.sum.lost;
+        if remainder.is_finite() { rounded + remainder / n } else { rounded }
+    }
+}
+
 impl SampleSummary for TotalSummary {
     fn of(sample: Sample) -> Self {
         Self { count: NonZeroUsize::MIN, sum: CompensatedSum::of(sample.value) }
@@ -198,5 +215,13 @@ impl SampleSummary for MomentsSummary {
 
     fn is_reliable(&self) -> bool {
         (self.first.value * self.first.value + self.value_squares).is_finite()
+    }
+
+    /// Prometheus' variance loses a digit for each power of ten by which the level exceeds the spread.
+    fn rounds_as_its_samples(&self) -> bool {
+        const SPREADS_MAX: f64 = 1000.0;
+        let level = self.first.value / SPREADS_MAX;
+        let is_constant = self.value_squares == 0.0;
+        self.is_reliable() && (is_constant || level * level * self.count <= self.value_squares)
     }
 }

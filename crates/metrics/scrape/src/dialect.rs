@@ -1,6 +1,6 @@
 //! Which version of Prometheus a configuration is read as.
 
-use strobe_rules::yaml::{FileProblem, YamlNode};
+use strobe_config::yaml::{FileProblem, YamlNode};
 
 /// Where Prometheus 2.42 and 3 differ.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

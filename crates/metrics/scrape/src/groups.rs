@@ -3,8 +3,8 @@
 use crate::dialect::ScrapeDialect;
 use crate::kubernetes::labels::PackedLabels;
 use serde_json::Value;
-use strobe_rules::labels::LabelSet;
-use strobe_rules::yaml::{self, FileProblem, YamlNode};
+use strobe_config::labels::LabelSet;
+use strobe_config::yaml::{self, FileProblem, YamlNode};
 
 #[derive(PartialEq, Eq, Hash, Debug, Default)]
 pub struct TargetGroup {

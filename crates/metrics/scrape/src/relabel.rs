@@ -5,8 +5,8 @@ use md5::{Digest, Md5};
 use regex::{Captures, Regex};
 use std::fmt;
 use std::num::NonZeroU64;
-use strobe_rules::labels::LabelSet;
-use strobe_rules::yaml::{FileProblem, YamlNode};
+use strobe_config::labels::LabelSet;
+use strobe_config::yaml::{FileProblem, YamlNode};
 
 /// Prints as it was written, on one line.
 #[derive(Debug)]

@@ -4,9 +4,9 @@ use crate::config::ScrapeJob;
 use crate::exposition::ResponseError;
 use crate::relabel::relabel;
 use crate::target::ScrapeTarget;
+use strobe_config::labels::LabelSet;
 use strobe_formats::native_histogram::PART_LABEL;
 use strobe_formats::prometheus_text::{BoundLabel, parse_written_series};
-use strobe_rules::labels::LabelSet;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 use strobe_wire::schema::Labels;
 

@@ -5,8 +5,8 @@ use crate::relabel::relabel;
 use crate::series_labels::fits_the_store;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::net::IpAddr;
-use strobe_rules::duration::{format_ms, parse_ms};
-use strobe_rules::labels::LabelSet;
+use strobe_config::duration::{format_ms, parse_ms};
+use strobe_config::labels::LabelSet;
 use strobe_wire::schema::Labels;
 
 #[derive(Clone, PartialEq, Eq, Debug)]

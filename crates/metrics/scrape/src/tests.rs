@@ -8,7 +8,7 @@ use crate::groups::TargetGroup;
 use crate::sharing::{PeerTargets, ScraperRoster, TargetId};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
-use strobe_rules::labels::LabelSet;
+use strobe_config::labels::LabelSet;
 
 fn parse(text: &str) -> Result<PrometheusConfig, String> {
     PrometheusConfig::parse("p.yml", text.as_bytes()).map_err(|why| why.to_string())

@@ -1,12 +1,13 @@
 //! One channel: its keys joined with those of `global`, and what the dispatcher must know of it.
 
 use super::mail_address::check_literal;
-use super::reader::host_of;
 use super::schema::KindSchema;
-use super::settings::ChannelSettings;
 use crate::notification::ChannelId;
 use serde_json::Value;
 use std::fmt;
+use strobe_config::http_settings::{check_at_most_one, check_http, check_tls};
+use strobe_config::keys::ChannelSettings;
+use strobe_config::keys::host_of;
 
 /// One entry in a receiver's list of `email_configs`, `webhook_configs` and so on.
 #[derive(Clone)]
@@ -68,7 +69,7 @@ impl ChannelConfig {
     /// Returns the channel's keys.
     #[must_use]
     pub fn settings(&self) -> ChannelSettings<'_> {
-        ChannelSettings { values: &self.values, defaults: self.schema.defaults }
+        ChannelSettings::of(&self.values).with_defaults(self.schema.defaults)
     }
 
     /// Checks the sender and the recipients of a mail channel. Loading only warns of them.
@@ -129,7 +130,8 @@ fn inherit(values: &mut Value, schema: &KindSchema, global: ChannelSettings<'_>)
             continue;
         }
         for key in [key.to_owned(), format!("{key}_file")] {
-            if let Some(value) = global.values.get(format!("{prefix}{key}")) {
+            let value = global.json(&format!("{prefix}{key}"));
+            if !value.is_null() {
                 values[key] = value.clone();
             }
         }
@@ -149,31 +151,10 @@ fn check_required(settings: ChannelSettings<'_>, schema: &KindSchema) -> Result<
     }
 }
 
-pub(super) fn check_combinations(settings: ChannelSettings<'_>) -> Result<(), String> {
-    let http = settings.section("http_config");
-    for (section, keys) in
-        [(http, "basic_auth authorization bearer_token oauth2"), (settings, "json form body")]
-    {
-        if let [first, second, ..] =
-            keys.split(' ').filter(|key| section.has(key)).collect::<Vec<_>>()[..]
-        {
-            return Err(format!("set `{first}` or `{second}`, not both"));
-        }
-    }
-
-    let oauth2 = http.section("oauth2");
-    if http.has("oauth2") && !(oauth2.has("client_id") && oauth2.has("token_url")) {
-        return Err("`oauth2` needs `client_id` and `token_url`".to_owned());
-    }
-    if oauth2.text("grant_type") == "urn:ietf:params:oauth:grant-type:jwt-bearer"
-        && !oauth2.has("client_certificate_key")
-    {
-        return Err("the JWT-bearer grant needs `client_certificate_key_file`".to_owned());
-    }
-    let tls_sections = [settings, http, oauth2].map(|section| section.section("tls_config"));
-    if tls_sections.iter().any(|tls| tls.has("cert") != tls.has("key")) {
-        return Err("`tls_config` needs both `cert_file` and `key_file`, or neither".to_owned());
-    }
+fn check_combinations(settings: ChannelSettings<'_>) -> Result<(), String> {
+    check_http(settings.section("http_config"))?;
+    check_at_most_one(settings, "json form body")?;
+    check_tls(settings)?;
     if settings.text("method") == "GET"
         && ["json", "form", "body"].iter().any(|key| settings.has(key))
     {

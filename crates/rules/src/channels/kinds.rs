@@ -2,10 +2,12 @@
 
 use super::more_kinds::{INCIDENTIO, MATTERMOST, ROCKETCHAT, VICTOROPS, WEBEX, WECHAT};
 use super::schema::KeyType::{
-    Choice, Count, Duration, Flag, HostPort, List, MailAddresses, Map, Secret, SecretUrl, Section,
-    Template, Text, Texts, Tree, Unsupported, Url,
+    Choice, Count, Duration, Flag, HostPort, List, Map, Secret, SecretUrl, Section, Template, Text,
+    Texts, Tree, Unsupported, Url,
 };
-use super::schema::{ATTACHMENT_FIELDS, BASE, HTTP_CONFIG, KeyGroup, KindSchema, NO_CRAM_MD5, TLS};
+use super::schema::{
+    ATTACHMENT_FIELDS, BASE, HTTP_CONFIG, KeyGroup, KindSchema, MAIL_ADDRESSES, NO_CRAM_MD5, TLS,
+};
 
 pub(super) const KINDS: &[KindSchema] = &[
     EMAIL,
@@ -38,7 +40,7 @@ const EMAIL: KindSchema = KindSchema {
     name: "email",
     sends_resolved: false,
     keys: &[
-        KeyGroup(MailAddresses, "to from"),
+        KeyGroup(MAIL_ADDRESSES, "to from"),
         KeyGroup(Template, "html text"),
         KeyGroup(HostPort, "smarthost"),
         KeyGroup(Text, "hello auth_username auth_identity"),

@@ -6,21 +6,18 @@
 mod set;
 
 mod config;
-mod http_settings;
 mod kinds;
 mod mail_address;
 mod more_kinds;
-mod reader;
 mod schema;
-mod settings;
 
 #[cfg(test)]
 mod tests;
 
 pub use config::{ChannelConfig, RateLimit};
 #[doc(hidden)]
-pub use http_settings::HttpSettings;
-#[doc(hidden)]
 pub use mail_address::{MailAddress, MailAddressError};
 pub use set::ChannelSet;
-pub use settings::ChannelSettings;
+#[doc(hidden)]
+pub use strobe_config::http_settings::HttpSettings;
+pub use strobe_config::keys::ChannelSettings;

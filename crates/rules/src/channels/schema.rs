@@ -1,6 +1,11 @@
 //! How the keys of a channel are described, and the sections that several kinds share.
 
-use KeyType::{Count, Duration, Flag, Map, Secret, Section, Text, Texts, Unsupported, Url};
+use super::mail_address::check_literal;
+use KeyType::{Count, Duration, Flag, Secret, Section, Text, Unsupported, Url};
+use strobe_config::http_settings::HTTP_KEYS;
+
+pub(super) use strobe_config::http_settings::TLS;
+pub(super) use strobe_config::keys::{KeyGroup, KeyType};
 
 /// A kind of channel: what stands under `NAME_configs`.
 pub(super) struct KindSchema {
@@ -13,37 +18,6 @@ pub(super) struct KindSchema {
     pub inherited: &'static str,
     pub global_prefix: &'static str,
     pub defaults: &'static [(&'static str, &'static str)],
-}
-
-/// Keys of one type, separated by spaces.
-#[derive(Clone, Copy)]
-pub(super) struct KeyGroup(pub KeyType, pub &'static str);
-
-#[derive(Clone, Copy)]
-pub(super) enum KeyType {
-    Text,
-    Texts,
-    Template,
-    /// A template that gives a list of mail addresses.
-    MailAddresses,
-    /// Text that may also come from the file that `KEY_file` names.
-    Secret,
-    Url,
-    SecretUrl,
-    ProxyUrl,
-    HostPort,
-    Choice(&'static [&'static str]),
-    Flag,
-    Count,
-    Duration,
-    /// Any YAML, whose texts are templates.
-    Tree,
-    Section(&'static [KeyGroup]),
-    List(&'static Self),
-    /// A map whose keys the user chooses.
-    Map(&'static Self),
-    /// Alertmanager's, but without effect here. The warning ends with this text.
-    Unsupported(&'static str),
 }
 
 impl KindSchema {
@@ -76,7 +50,7 @@ pub(super) const GLOBAL_KEYS: &[KeyGroup] = &[
     HTTP_CONFIG,
     KeyGroup(Duration, "resolve_timeout"),
     KeyGroup(KeyType::HostPort, "smtp_smarthost"),
-    KeyGroup(KeyType::MailAddresses, "smtp_from"),
+    KeyGroup(MAIL_ADDRESSES, "smtp_from"),
     KeyGroup(Text, "smtp_hello smtp_auth_username smtp_auth_identity"),
     KeyGroup(Flag, "smtp_require_tls smtp_force_implicit_tls"),
     KeyGroup(TLS, "smtp_tls_config"),
@@ -99,43 +73,8 @@ pub(super) const ATTACHMENT_FIELDS: KeyGroup = KeyGroup(
 
 pub(super) const HTTP_CONFIG: KeyGroup = KeyGroup(Section(HTTP_KEYS), "http_config");
 
-pub(super) const HTTP_KEYS: &[KeyGroup] = &[
-    KeyGroup(Section(&[KeyGroup(Secret, "username password")]), "basic_auth"),
-    KeyGroup(Section(&[KeyGroup(Text, "type"), KeyGroup(Secret, "credentials")]), "authorization"),
-    KeyGroup(Secret, "bearer_token"),
-    KeyGroup(OAUTH2, "oauth2"),
-    KeyGroup(Map(&Section(&[KeyGroup(Texts, "values secrets files")])), "http_headers"),
-    KeyGroup(Flag, "follow_redirects enable_http2 proxy_from_environment"),
-    KeyGroup(KeyType::ProxyUrl, "proxy_url"),
-    KeyGroup(Text, "no_proxy"),
-    PROXY_HEADERS,
-    KeyGroup(TLS, "tls_config"),
-];
-
-pub(super) const TLS: KeyType = Section(&[
-    KeyGroup(Secret, "ca cert key"),
-    KeyGroup(Flag, "insecure_skip_verify"),
-    KeyGroup(Text, "server_name"),
-    TLS_VERSIONS,
-]);
-
 pub(super) const NO_CRAM_MD5: KeyType =
     Unsupported("Strobe authenticates with PLAIN or LOGIN, not CRAM-MD5; set a password");
 
-const OAUTH2: KeyType = Section(&[
-    KeyGroup(Text, "client_id no_proxy grant_type client_certificate_key_id iss audience"),
-    KeyGroup(Secret, "client_secret client_certificate_key"),
-    KeyGroup(KeyType::Choice(&["RS256", "RS384", "RS512", ""]), "signature_algorithm"),
-    KeyGroup(Map(&KeyType::Tree), "claims"),
-    KeyGroup(Url, "token_url"),
-    KeyGroup(KeyType::ProxyUrl, "proxy_url"),
-    KeyGroup(Texts, "scopes"),
-    KeyGroup(Map(&Text), "endpoint_params"),
-    KeyGroup(Flag, "proxy_from_environment"),
-    PROXY_HEADERS,
-    KeyGroup(TLS, "tls_config"),
-]);
-
-const TLS_VERSIONS: KeyGroup =
-    KeyGroup(Unsupported("Strobe supports TLS 1.2 and 1.3"), "min_version max_version");
-const PROXY_HEADERS: KeyGroup = KeyGroup(Map(&Texts), "proxy_connect_header");
+/// A template that gives a list of mail addresses.
+pub(super) const MAIL_ADDRESSES: KeyType = KeyType::CheckedTemplate(check_literal);

@@ -2,9 +2,7 @@
 
 use super::config::ChannelConfig;
 use super::kinds::{KINDS, UNSUPPORTED_KINDS};
-use super::reader::SettingsReader;
 use super::schema::{BASE, COMMON_KEYS, GLOBAL_KEYS};
-use super::settings::ChannelSettings;
 use crate::message_template::{MessageInput, MessageRenderer, TemplateLibrary, TemplateSource};
 use crate::notification::ChannelId;
 use crate::yaml::{FileProblem, YamlNode, suggestion};
@@ -12,6 +10,8 @@ use gotmpl::TemplateError;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use strobe_config::keys::ChannelSettings;
+use strobe_config::keys::SettingsReader;
 use strobe_wire::text_file;
 
 /// The receivers of an `alertmanager.yml`.

@@ -126,7 +126,7 @@ fn every_default_names_templates_that_exist() {
 #[test]
 fn the_examples_of_the_manual_load() {
     let examples: Vec<_> =
-        include_str!("../../../docs/reference/channels.md").split("```yaml\n").skip(1).collect();
+        include_str!("../../../../docs/reference/channels.md").split("```yaml\n").skip(1).collect();
     assert!(!examples.is_empty());
     for example in examples {
         let mut warnings = Vec::new();

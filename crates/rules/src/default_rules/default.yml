@@ -1,6 +1,7 @@
 # The rules that are on from the start. Each means that a person has to do something.
 # No window over a host's series is longer than three minutes: the past is read with `offset`, which costs
 # the same however far back it looks.
+# With agent.send_interval the last minute may be missing, which lowers a rate. So rates end a minute ago.
 # `keep_unknown_for` makes the alerts of a lost host wait for it, so that it raises only HostLost.
 groups:
   - name: strobe-reachability
@@ -21,13 +22,30 @@ groups:
       - alert: CheckFailing
         # Without its own job, a check belongs to the host of its name, and is held back while that is lost. With
         # the strikes before it, the minute outlasts a reboot.
-        expr: max without (job) (strobe_check_down) == 1
+        # The latest reason is joined for the message. It is no label of the alert, so one outage stays one alert.
+        expr: |-
+          (
+            sgn(topk without (reason) (1, max without (job) (timestamp(strobe_check_reason))))
+              * ignoring (reason) group_left () max without (job) (strobe_check_down)
+            or ignoring (reason) max without (job) (strobe_check_down)
+          ) == 1
         for: 1m
+        labels: {severity: critical, reason: ''}
+        annotations:
+          summary: 'Check {{ $labels.check }} on {{ $labels.instance }} is failing{{ with $labels.reason }}: {{ . }}{{ end }}'
+          description: 'Check the service. The Checks page has its history.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CheckFailing'
+
+      - alert: ProbeFailing
+        # The value is the HTTP status, or 0 without one. Strobe's own checks raise CheckFailing instead.
+        expr: (probe_success{job!="strobe-check"} == 0) + (probe_http_status_code{job!="strobe-check"} or probe_success{job!="strobe-check"})
+        for: 2m
+        keep_firing_for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'Check {{ $labels.check }} on {{ $labels.instance }} is failing'
-          description: 'Check the service. The reason is in the log of the cluster leader.'
-          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CheckFailing'
+          summary: 'The probe of {{ $labels.instance }} is failing: {{ if gt $value 0.0 }}status {{ $value }}{{ else }}no valid response{{ end }}'
+          description: 'Check the service. The page of blackbox_exporter has the log of each failed probe.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ProbeFailing'
 
       - alert: CommandFailing
         # A Nagios plugin exits with 2 for critical and 3 for unknown.
@@ -108,7 +126,11 @@ groups:
         # A container at its own limit stalls and is killed too, while the host has memory to spare.
         expr: |-
           min_over_time(node_memory_MemAvailable_bytes[3m]) / node_memory_MemTotal_bytes < 0.1
-          and (rate(node_pressure_memory_stalled_seconds_total[3m]) > 0.2 or increase(node_vmstat_oom_kill[3m]) > 0)
+          and (
+            rate(node_pressure_memory_stalled_seconds_total[3m]) > 0.2
+            or rate(node_pressure_memory_stalled_seconds_total[3m] offset 1m) > 0.2
+            or increase(node_vmstat_oom_kill[3m]) > 0
+          )
         keep_firing_for: 30m
         labels: {severity: critical}
         annotations:
@@ -140,8 +162,8 @@ groups:
       - alert: SwapStorm
         # Pages that only go out are housekeeping, and swap that nobody waits for (zram) does no harm.
         expr: |-
-          rate(node_vmstat_pswpin[2m]) > 250 and rate(node_vmstat_pswpout[2m]) > 250
-          unless rate(node_pressure_memory_waiting_seconds_total[2m]) < 0.1
+          rate(node_vmstat_pswpin[2m] offset 1m) > 250 and rate(node_vmstat_pswpout[2m] offset 1m) > 250
+          unless rate(node_pressure_memory_waiting_seconds_total[2m] offset 1m) < 0.1
         for: 10m
         keep_firing_for: 30m
         labels: {severity: warning}
@@ -167,10 +189,10 @@ groups:
         # counts where an exporter or a text file provides it.
         expr: |-
           (
-            rate(node_disk_io_time_seconds_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m]) > 0.9
-            and rate(node_disk_reads_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m])
-              + rate(node_disk_writes_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m]) < 1
-            unless rate(node_disk_discards_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m]) > 0
+            rate(node_disk_io_time_seconds_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m) > 0.9
+            and rate(node_disk_reads_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m)
+              + rate(node_disk_writes_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m) < 1
+            unless rate(node_disk_discards_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m) > 0
           )
           or node_nvme_info{state="dead"}
           or smartctl_device_smart_status == 0
@@ -183,13 +205,22 @@ groups:
           description: 'Check dmesg and smartctl, verify your backups, and replace the disk.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFailing'
 
+      - alert: FlashWornOut
+        # An eMMC reports its wear in tenths, and warns when it has used 80 % of its spare blocks.
+        expr: max without (type) (strobe_mmc_life_used_ratio) >= 0.8 or strobe_mmc_pre_eol_level > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'The eMMC {{ $labels.device }} of {{ $labels.instance }} is nearly worn out'
+          description: 'Back it up and plan its replacement. Until then, reduce what is written to it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FlashWornOut'
+
       - alert: LinkErrors
         # Drops are ordinary, errors are not. The 100 keeps a few errors on an idle link from counting.
         expr: |-
-          rate(node_network_receive_errs_total{device=~"(en|eth|em|ib).*"}[2m])
-            / (rate(node_network_receive_packets_total{device=~"(en|eth|em|ib).*"}[2m]) + 100) > 0.01
-          or rate(node_network_transmit_errs_total{device=~"(en|eth|em|ib).*"}[2m])
-            / (rate(node_network_transmit_packets_total{device=~"(en|eth|em|ib).*"}[2m]) + 100) > 0.01
+          rate(node_network_receive_errs_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m)
+            / (rate(node_network_receive_packets_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m) + 100) > 0.01
+          or rate(node_network_transmit_errs_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m)
+            / (rate(node_network_transmit_packets_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m) + 100) > 0.01
         for: 10m
         keep_firing_for: 30m
         labels: {severity: warning}
@@ -256,8 +287,8 @@ groups:
         # the short bursts of an idle one from counting. A pod's own cgroup has no name.
         expr: |-
           max by (instance, namespace, pod, container, name) (label_replace(
-            (rate(container_cpu_cfs_throttled_periods_total{name!=""}[3m]) > 2)
-              / rate(container_cpu_cfs_periods_total{name!=""}[3m]),
+            (rate(container_cpu_cfs_throttled_periods_total{name!=""}[3m] offset 1m) > 2)
+              / rate(container_cpu_cfs_periods_total{name!=""}[3m] offset 1m),
             "name", "", "pod", ".+"
           )) > 0.5
         for: 1h
@@ -269,7 +300,7 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ContainerThrottled'
 
   - name: strobe-kernel-logs
-    # The journal and syslog call the kernel `kernel`. Its files are kern.log on Debian, and messages on Red Hat.
+    # The journal, kmsg and syslog call the kernel `kernel`. Its files are kern.log on Debian, and messages on Red Hat.
     interval: 30s
     keep_unknown_for: auto
     rules:

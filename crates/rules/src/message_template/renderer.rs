@@ -20,6 +20,7 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+pub use strobe_config::keys::TemplateField;
 
 /// Turns the templates of a channel into the texts of one message.
 pub struct MessageRenderer<'a> {
@@ -32,15 +33,6 @@ pub struct MessageRenderer<'a> {
     summary: OnceCell<MessageSummary>,
     data: RefCell<BTreeMap<MarkupKind, Value>>,
     problems: RefCell<Vec<String>>,
-}
-
-/// A key of a channel whose value is a template.
-#[derive(Clone, Copy)]
-pub struct TemplateField<'a> {
-    pub key: &'a str,
-    pub text: &'a str,
-    /// What is rendered if `text` fails.
-    pub default: &'a str,
 }
 
 impl<'a> MessageRenderer<'a> {
@@ -270,13 +262,6 @@ impl<'a> MessageRenderer<'a> {
 impl fmt::Debug for MessageRenderer<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "MessageRenderer({})", self.input.notification.id)
-    }
-}
-
-impl fmt::Debug for TemplateField<'_> {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The text may be a secret.
-        write!(out, "TemplateField({})", self.key)
     }
 }
 

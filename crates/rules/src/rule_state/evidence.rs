@@ -7,7 +7,7 @@ use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause, ENDED_SERIES
 use super::round::{EvaluationRound, INSTANCE, SourceLiveness, UP, labels_agree};
 use super::source::RecordedSample;
 use crate::rule_file::{AlertHolding, RuleDefinition};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use strobe_promql::SeriesLabels;
 
 /// Gathers evidence about the alerts of one rule in one round.
@@ -48,6 +48,10 @@ struct SeriesIndex {
     /// Keyed without the metric's name, which a comparison keeps and `bool` drops.
     by_labels: HashMap<SeriesLabels, f64>,
     largest_by_instance: HashMap<String, f64>,
+    /// The labels that the rule sets to nothing. They may change while the alert stays the same.
+    erased_names: Vec<String>,
+    /// The keys of `by_labels` without those, if there are any.
+    without_erased: HashSet<SeriesLabels>,
 }
 
 impl<'a> EvidenceGatherer<'a> {
@@ -261,12 +265,11 @@ impl<'a> EvidenceGatherer<'a> {
             });
         };
         let (present, series) = (self.ask(query, round)?, alert.series.without_name());
-        if present.by_labels.contains_key(&series) {
+        if present.contains(&series) {
             // Data that was missing may have arrived only after the rule's own query.
             let was_missing =
                 alert.doubt.is_some() || alert.provenance == AlertProvenance::Restored;
-            let holds =
-                was_missing && self.ask(rule.query(), round)?.by_labels.contains_key(&series);
+            let holds = was_missing && self.ask(rule.query(), round)?.contains(&series);
             return Ok(if holds {
                 Unknown(DoubtCause::EndedSeries, "its data has only just resumed".to_owned())
             } else {
@@ -383,22 +386,34 @@ impl<'a> EvidenceGatherer<'a> {
         query: &str,
         round: &mut EvaluationRound<'_>,
     ) -> Result<&SeriesIndex, String> {
-        let read = || round.query(query).map(|answer| SeriesIndex::new(answer.samples));
+        let rule = self.rule;
+        let read = || round.query(query).map(|answer| SeriesIndex::new(answer.samples, rule));
         self.answers.entry(query.to_owned()).or_insert_with(read).as_ref().map_err(String::clone)
     }
 }
 
 impl SeriesIndex {
-    fn new(samples: Vec<RecordedSample>) -> Self {
-        let mut index = Self::default();
+    fn new(samples: Vec<RecordedSample>, rule: &RuleDefinition) -> Self {
+        let erased = rule.labels.0.iter().filter(|(_, template)| template.is_empty());
+        let erased_names = erased.map(|(name, _)| name.clone()).collect();
+        let mut index = Self { erased_names, ..Self::default() };
         for RecordedSample { mut labels, value } in samples {
             let largest =
                 index.largest_by_instance.entry(labels.value(INSTANCE).to_owned()).or_insert(value);
             *largest = largest.max(value);
             labels.set(strobe_promql::NAME, String::new());
+            if !index.erased_names.is_empty() {
+                index.without_erased.insert(labels.without(&index.erased_names));
+            }
             index.by_labels.insert(labels, value);
         }
         index
+    }
+
+    /// Returns whether it has a series that makes the same alert as `series`.
+    fn contains(&self, series: &SeriesLabels) -> bool {
+        self.by_labels.contains_key(series)
+            || self.without_erased.contains(&series.without(&self.erased_names))
     }
 }
 

@@ -164,7 +164,7 @@ fn a_typing_error_anywhere_gives_a_configuration_or_a_line() {
 
 /// The YAML blocks of the page form one file.
 fn manual_example() -> String {
-    include_str!("../../../docs/alerts/routing.md")
+    include_str!("../../../../docs/alerts/routing.md")
         .split("```")
         .filter_map(|block| block.strip_prefix("yaml\n"))
         .collect()

@@ -1,4 +1,13 @@
 //! Single requests to an S3 server, and what its errors mean.
+//!
+//! Nothing is retried here. The kind of an error tells the caller what to do:
+//!
+//! | error | meaning |
+//! |---|---|
+//! | `Unavailable` | the same request may succeed later |
+//! | `Refused` | it will not, until somebody changes a setting or a policy |
+//! | `Missing` | the server says that there is no such object; nothing else is taken to mean that |
+//! | `Damaged` | the object is known to end before the range; callers check the contents |
 
 use crate::credentials::{CredentialCache, CredentialSources, xml_text};
 use crate::error::BucketError;
@@ -13,7 +22,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 use ureq::http::{Response, Uri};
-use ureq::{Agent, Body};
+use ureq::{Agent, Body, RequestBuilder};
 use url::{Host, Url};
 
 /// How to reach a bucket.
@@ -33,7 +42,7 @@ pub struct S3Options {
 pub(crate) struct S3Client {
     bucket: Bucket,
     prefix: String,
-    /// For messages.
+    /// The scheme, host and port, for error messages.
     server: String,
     agent: Agent,
     credentials: CredentialCache,
@@ -43,56 +52,29 @@ pub(crate) struct S3Client {
 
 impl S3Client {
     pub(crate) fn new(name: &str, prefix: &str, options: S3Options) -> Result<Self, BucketError> {
-        let S3Options { endpoint, region, is_path_style, credentials } = options;
-        let invalid = || {
-            BucketError::Refused(
-                "the archive's endpoint is not an http:// or https:// URL".to_owned(),
-            )
-        };
-        let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
-        let sts = endpoint
-            .clone()
-            .filter(|it| !it.contains(domain))
-            .unwrap_or_else(|| format!("https://sts.{region}.{domain}"));
-
-        // AWS's certificate does not cover a bucket with a dot in its name.
-        let is_path_style =
-            is_path_style.unwrap_or_else(|| endpoint.is_some() || name.contains('.'));
-        let url = Url::parse(&endpoint.unwrap_or_else(|| format!("https://s3.{region}.{domain}")))
-            .map_err(|_| invalid())?;
-        let has_name = matches!(url.host(), Some(Host::Domain(_)));
-        let style = if is_path_style || !has_name { UrlStyle::Path } else { UrlStyle::VirtualHost };
-        let bucket = Bucket::new(url, style, name.to_owned(), region).map_err(|_| invalid())?;
-
+        let bucket = options.bucket(name).ok_or_else(invalid_endpoint)?;
         let server = bucket.base_url().origin().ascii_serialization();
-        let agent = (credentials.connect)(Some(&server.parse::<Uri>().map_err(|_| invalid())?))
-            .map_err(BucketError::Refused)?;
-        let credentials = CredentialCache::new(credentials, sts);
-        Ok(Self {
-            bucket,
-            prefix: prefix.to_owned(),
-            server,
-            agent,
-            credentials,
-            skew_s: AtomicI64::new(0),
-        })
+        let uri: Uri = server.parse().map_err(|_| invalid_endpoint())?;
+        let agent = (options.credentials.connect)(Some(&uri)).map_err(BucketError::Refused)?;
+
+        let sts_url = options.sts_url();
+        let credentials = CredentialCache::new(options.credentials, sts_url);
+        let prefix = prefix.to_owned();
+        Ok(Self { bucket, prefix, server, agent, credentials, skew_s: AtomicI64::new(0) })
     }
 
     pub(crate) fn put(&self, key: &str, body: &[u8]) -> Result<(), BucketError> {
-        let (keys, object) = (self.keys()?, self.prefix.clone() + key);
-        // The server refuses a body that does not match. Of all checksums, only this one is known everywhere.
-        let sum = STANDARD.encode(Md5::digest(body));
-        let mut action = self.bucket.put_object(Some(&keys), &object);
-        action.headers_mut().insert("content-md5", sum.as_str());
+        let credentials = self.current_credentials()?;
+        let object = self.object_name(key);
 
-        let request = self.agent.put(self.sign(&action)).header("content-md5", &sum);
-        let response = request
-            .content_type("application/octet-stream")
-            .config()
-            .timeout_global(Some(PIECE_TIMEOUT))
-            .build()
-            .send(body);
-        self.read_text(key, response).map(drop)
+        // The server refuses a body that does not match. Of all checksums, only this one is known everywhere.
+        let checksum = STANDARD.encode(Md5::digest(body));
+        let mut action = self.bucket.put_object(Some(&credentials), &object);
+        action.headers_mut().insert("content-md5", checksum.as_str());
+
+        let request = self.agent.put(self.sign(&action)).header("content-md5", &checksum);
+        let request = request.content_type("application/octet-stream");
+        self.read_text(key, with_timeout(request, PIECE_TIMEOUT).send(body)).map(drop)
     }
 
     pub(crate) fn get(
@@ -100,157 +82,168 @@ impl S3Client {
         key: &str,
         range: Option<&Range<u64>>,
     ) -> Result<Vec<u8>, BucketError> {
-        let (keys, object) = (self.keys()?, self.prefix.clone() + key);
-        let request = self.agent.get(self.sign(&self.bucket.get_object(Some(&keys), &object)));
+        let credentials = self.current_credentials()?;
+        let object = self.object_name(key);
+        let request =
+            self.agent.get(self.sign(&self.bucket.get_object(Some(&credentials), &object)));
         let Some(&Range { start, end }) = range else {
-            return self.read_body(
-                key,
-                request.config().timeout_global(Some(PIECE_TIMEOUT)).build().call(),
-            );
+            return self.read_body(key, with_timeout(request, PIECE_TIMEOUT).call());
         };
 
         let request = request.header("range", format!("bytes={start}-{}", end - 1));
-        let response = request.config().timeout_global(Some(RANGE_TIMEOUT)).build().call();
-        // A proxy may ignore the range (RFC 9110, 14.2).
-        let is_whole = response.as_ref().is_ok_and(|it| it.status() == 200);
+        let response = with_timeout(request, RANGE_TIMEOUT).call();
+        let is_whole = response.as_ref().is_ok_and(|response| response.status() == 200);
         let body = self.read_body(key, response)?;
-        let [start, end] = [start, end].map(|at| usize::try_from(at).unwrap_or(usize::MAX));
-        Ok(if is_whole { body.get(start..end).unwrap_or_default().to_vec() } else { body })
+        if !is_whole {
+            return Ok(body);
+        }
+
+        // A proxy may ignore the range (RFC 9110, 14.2).
+        let index = |offset: u64| usize::try_from(offset).unwrap_or(usize::MAX);
+        let part = body.get(index(start)..index(end));
+        part.map(<[u8]>::to_vec).ok_or_else(|| BucketError::Damaged(key.to_owned()))
     }
 
     pub(crate) fn delete(&self, key: &str) -> Result<(), BucketError> {
-        let (keys, object) = (self.keys()?, self.prefix.clone() + key);
-        let request =
-            self.agent.delete(self.sign(&self.bucket.delete_object(Some(&keys), &object)));
-        self.read_text(key, request.config().timeout_global(Some(SMALL_TIMEOUT)).build().call())
-            .map(drop)
+        let credentials = self.current_credentials()?;
+        let object = self.object_name(key);
+        let action = self.bucket.delete_object(Some(&credentials), &object);
+
+        let request = self.agent.delete(self.sign(&action));
+        self.read_text(key, with_timeout(request, SMALL_TIMEOUT).call()).map(drop)
     }
 
+    /// Returns one page of a folder's objects and subfolders. `token` is from the page before.
     pub(crate) fn list(
         &self,
         folder: &str,
         token: Option<&str>,
     ) -> Result<ListingPage, BucketError> {
-        let (keys, prefix) = (self.keys()?, self.prefix.clone() + folder);
-        let mut action = self.bucket.list_objects_v2(Some(&keys));
-        action.with_prefix(prefix.as_str());
+        let credentials = self.current_credentials()?;
+        let mut action = self.bucket.list_objects_v2(Some(&credentials));
+        action.with_prefix(self.object_name(folder));
         action.with_delimiter("/");
-        token.into_iter().for_each(|token| action.with_continuation_token(token));
-        let request =
-            self.agent.get(self.sign(&action)).config().timeout_global(Some(SMALL_TIMEOUT)).build();
+        if let Some(token) = token {
+            action.with_continuation_token(token);
+        }
 
-        let text = self.read_text(folder, request.call()).map_err(|why| match why {
-            BucketError::Missing(_) => BucketError::Refused(format!(
-                "{} has no such bucket; the endpoint must not contain the bucket's name",
-                self.server
-            )),
-            why => why,
-        })?;
-        let listed = ListObjectsV2::parse_response(&in_aws_namespace(&text)).map_err(|_| {
+        let request = with_timeout(self.agent.get(self.sign(&action)), SMALL_TIMEOUT);
+        let text = match self.read_text(folder, request.call()) {
+            // The server has taken the bucket's name for that of an object. An empty folder would be no error.
+            Err(BucketError::Missing(_)) => {
+                return Err(BucketError::Refused(format!(
+                    "{} has no such bucket; the endpoint must not contain the bucket's name",
+                    self.server
+                )));
+            }
+            outcome => outcome?,
+        };
+        parse_listing(&text).ok_or_else(|| {
             BucketError::Unavailable(format!("{} returned no valid S3 listing", self.server))
-        })?;
-        let name =
-            |key: &str| key.trim_end_matches('/').rsplit('/').next().unwrap_or_default().to_owned();
-        let objects = listed
-            .contents
-            .iter()
-            .filter(|it| !it.key.ends_with('/'))
-            .map(|it| (name(&it.key), it.size.unwrap_or(0)));
-        let folders = listed.common_prefixes.iter().map(|it| (name(&it.prefix), 0));
-        Ok(ListingPage {
-            names: objects.chain(folders).collect(),
-            next: listed.next_continuation_token,
         })
     }
 
-    fn server_time(&self) -> Timestamp {
-        let now = Timestamp::now();
-        now.checked_add(SignedDuration::from_secs(self.skew_s.load(Ordering::Relaxed)))
-            .unwrap_or(now)
+    fn object_name(&self, key: &str) -> String {
+        format!("{}{key}", self.prefix)
     }
 
-    fn keys(&self) -> Result<Credentials, BucketError> {
+    /// Returns the time on the server's clock, by which signatures and temporary keys expire.
+    fn server_time(&self) -> Timestamp {
+        let now = Timestamp::now();
+        let skew = SignedDuration::from_secs(self.skew_s.load(Ordering::Relaxed));
+        now.checked_add(skew).unwrap_or(now)
+    }
+
+    fn current_credentials(&self) -> Result<Credentials, BucketError> {
         self.credentials.current(self.server_time())
     }
 
+    /// Returns the signed URL of a request.
     fn sign<'a>(&'a self, action: &impl S3Action<'a>) -> String {
         // Some servers refuse a signature from their future, however near.
         let now = self.server_time();
-        action
-            .sign_with_time(
-                SIGNATURE_LIFE,
-                &now.checked_sub(SignedDuration::from_secs(SKEW_S_MAX)).unwrap_or(now),
-            )
-            .into()
+        let signed_at = now.checked_sub(SignedDuration::from_secs(SKEW_S_MAX)).unwrap_or(now);
+        action.sign_with_time(SIGNATURE_LIFE, &signed_at).into()
     }
 
-    /// S3 may report an error in the body of a 200, because it sends the status before it is done.
+    /// Like [`Self::read_body`], for a response that is XML or empty.
     fn read_text(
         &self,
         key: &str,
         response: Result<Response<Body>, ureq::Error>,
     ) -> Result<String, BucketError> {
         let text = String::from_utf8_lossy(&self.read_body(key, response)?).into_owned();
+
+        // S3 may report an error in the body of a 200, because it sends the status before it is done.
         if xml_text(&text, "Code").is_some() {
-            Err(self.explain(key, 200, &text))
-        } else {
-            Ok(text)
+            return Err(self.classify(key, 200, &text));
         }
+        Ok(text)
     }
 
+    /// Returns the body of a successful response.
     fn read_body(
         &self,
         key: &str,
         response: Result<Response<Body>, ureq::Error>,
     ) -> Result<Vec<u8>, BucketError> {
-        let unreachable = |why: ureq::Error| {
+        let no_answer = |why: ureq::Error| {
             BucketError::Unavailable(format!("no answer from {}: {}", self.server, why.into_io()))
         };
-        let mut response = response.map_err(unreachable)?;
-        let was_skewed = self.follow_clock(&response).is_some();
-        let body = response
-            .body_mut()
-            .with_config()
-            .limit(OBJECT_BYTES_MAX)
-            .read_to_vec()
-            .map_err(unreachable)?;
+        let mut response = response.map_err(no_answer)?;
+        let was_skewed = self.follow_clock(&response);
+        let reader = response.body_mut().with_config().limit(OBJECT_BYTES_MAX);
+        let body = reader.read_to_vec().map_err(no_answer)?;
         if response.status().is_success() {
             return Ok(body);
         }
 
-        let region = response.headers().get("x-amz-bucket-region").and_then(|it| it.to_str().ok());
         let text = String::from_utf8_lossy(&body);
-        let code = xml_text(&text, "Code").unwrap_or_default();
-        match (self.explain(key, response.status().as_u16(), &text), region) {
-            (BucketError::Refused(why), Some(region)) if region != self.bucket.region() => {
-                Err(BucketError::Refused(format!("{why}; the bucket's region is {region}")))
-            }
-            (BucketError::Refused(why), _)
-                if was_skewed || self.credentials.renew(code, self.server_time()) =>
-            {
-                Err(BucketError::Unavailable(why))
-            }
-            (error, _) => Err(error),
+        let why = match self.classify(key, response.status().as_u16(), &text) {
+            BucketError::Refused(why) => why,
+            other => return Err(other),
+        };
+
+        // A wrong region looks like a wrong key, unless the message names it.
+        let region =
+            response.headers().get("x-amz-bucket-region").and_then(|value| value.to_str().ok());
+        if let Some(region) = region.filter(|region| *region != self.bucket.region()) {
+            return Err(BucketError::Refused(format!("{why}; the bucket's region is {region}")));
         }
+
+        // A refusal is not final if the next request will be signed for another time, or with other keys.
+        let code = xml_text(&text, "Code").unwrap_or_default();
+        if was_skewed || self.credentials.renew(code, self.server_time()) {
+            return Err(BucketError::Unavailable(why));
+        }
+        Err(BucketError::Refused(why))
     }
 
-    /// Takes over the server's time. Returns `Some` if requests were signed for another.
-    fn follow_clock(&self, response: &Response<Body>) -> Option<()> {
-        let date = jiff::fmt::rfc2822::DateTimeParser::new()
-            .parse_timestamp(response.headers().get("date")?)
-            .ok()?;
+    /// Takes over the server's time from a response. Returns whether requests were signed for another time.
+    fn follow_clock(&self, response: &Response<Body>) -> bool {
+        let parser = jiff::fmt::rfc2822::DateTimeParser::new();
+        let date =
+            response.headers().get("date").and_then(|date| parser.parse_timestamp(date).ok());
+        let Some(date) = date else { return false };
+
         let skew_s = date.as_second() - Timestamp::now().as_second();
-        ((skew_s - self.skew_s.swap(skew_s, Ordering::Relaxed)).abs() >= SKEW_S_MAX).then_some(())
+        let earlier_skew_s = self.skew_s.swap(skew_s, Ordering::Relaxed);
+        (skew_s - earlier_skew_s).abs() >= SKEW_S_MAX
     }
 
-    fn explain(&self, key: &str, status: u16, body: &str) -> BucketError {
+    /// Returns the error that a response's status and body stand for.
+    fn classify(&self, key: &str, status: u16, body: &str) -> BucketError {
         let code = xml_text(body, "Code").unwrap_or_default();
-        let said = format!("{code} {}", xml_text(body, "Message").unwrap_or_default());
-        let said: String =
-            said.chars().filter(|it| !it.is_control()).take(MESSAGE_CHARS_MAX).collect();
-        let text = format!("{} returned {status} {said}", self.server)
-            .trim_end_matches([' ', '.'])
-            .to_owned();
+        let message = xml_text(body, "Message").unwrap_or_default();
+
+        // The server's words end up in logs and on terminals.
+        let quoted = format!("{code} {message}");
+        let printable = quoted.chars().filter(|character| !character.is_control());
+        let quoted: String = printable.take(MESSAGE_CHARS_MAX).collect();
+        let text = format!("{} returned {status} {quoted}", self.server);
+        let text = text.trim_end_matches([' ', '.']).to_owned();
+
+        // A bare 404 may come from a proxy, so only the code proves that an object is missing.
         match (status, code) {
             (_, "NoSuchKey") => BucketError::Missing(key.to_owned()),
             (416, _) => BucketError::Damaged(key.to_owned()),
@@ -261,6 +254,58 @@ impl S3Client {
             _ => BucketError::Refused(text),
         }
     }
+}
+
+impl S3Options {
+    /// Returns the address of the bucket with this name, or `None` if the endpoint is no web address.
+    fn bucket(&self, name: &str) -> Option<Bucket> {
+        let aws_endpoint = || format!("https://s3.{}.{}", self.region, self.aws_domain());
+        let url = Url::parse(&self.endpoint.clone().unwrap_or_else(aws_endpoint)).ok()?;
+
+        // AWS's certificate does not cover a bucket with a dot in its name, and an IP address has no subdomains.
+        let prefers_path =
+            self.is_path_style.unwrap_or_else(|| self.endpoint.is_some() || name.contains('.'));
+        let has_domain = matches!(url.host(), Some(Host::Domain(_)));
+        let style =
+            if prefers_path || !has_domain { UrlStyle::Path } else { UrlStyle::VirtualHost };
+        Bucket::new(url, style, name.to_owned(), self.region.clone()).ok()
+    }
+
+    /// Returns where a web identity is traded for keys. Servers other than AWS's do that at their own endpoint.
+    fn sts_url(&self) -> String {
+        match &self.endpoint {
+            Some(endpoint) if !endpoint.contains(self.aws_domain()) => endpoint.clone(),
+            _ => format!("https://sts.{}.{}", self.region, self.aws_domain()),
+        }
+    }
+
+    fn aws_domain(&self) -> &'static str {
+        if self.region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" }
+    }
+}
+
+fn with_timeout<B>(request: RequestBuilder<B>, timeout: Duration) -> RequestBuilder<B> {
+    request.config().timeout_global(Some(timeout)).build()
+}
+
+fn invalid_endpoint() -> BucketError {
+    BucketError::Refused("the archive's endpoint is not an http:// or https:// URL".to_owned())
+}
+
+/// Reads the response to `ListObjectsV2`. A subfolder has the size 0.
+fn parse_listing(text: &str) -> Option<ListingPage> {
+    let listing = ListObjectsV2::parse_response(&in_aws_namespace(text)).ok()?;
+    let last_part =
+        |key: &str| key.trim_end_matches('/').rsplit('/').next().unwrap_or_default().to_owned();
+
+    // Some consoles make an empty object for each folder, with a slash at its end.
+    let objects = listing.contents.iter().filter(|object| !object.key.ends_with('/'));
+    let objects = objects.map(|object| (last_part(&object.key), object.size.unwrap_or(0)));
+    let folders = listing.common_prefixes.iter().map(|folder| (last_part(&folder.prefix), 0));
+    Some(ListingPage {
+        names: objects.chain(folders).collect(),
+        next: listing.next_continuation_token,
+    })
 }
 
 /// Replaces a listing's XML namespace by AWS's, the only one that the parser accepts. Google Cloud Storage has another,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// A failure at the origin or at the holder.
 #[derive(Debug, thiserror::Error)]
-pub enum ArchiveError {
+pub enum CopyError {
     /// A file operation failed.
     #[error("cannot {doing} {}: {source}", path.display())]
     Io {
@@ -33,6 +33,6 @@ pub enum ArchiveError {
     Mismatch(String),
 }
 
-pub(crate) fn io_error(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> ArchiveError {
-    move |source| ArchiveError::Io { doing, path: path.to_owned(), source }
+pub(crate) fn io_error(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> CopyError {
+    move |source| CopyError::Io { doing, path: path.to_owned(), source }
 }

@@ -7,7 +7,7 @@
 //! store/wal/, logs/wal/    as at the origin, and so are the keyring and logs/deletions
 //! ```
 
-use crate::error::{ArchiveError, io_error};
+use crate::error::{CopyError, io_error};
 use crate::files::{self, OpenFile, file_bytes, lock};
 use crate::layout::{COMPANIONS, StoreKind, WalFile, WalPrefix};
 use crate::manifest::{CopyManifest, OBJECTS_DIR, StoredObject};
@@ -84,7 +84,7 @@ impl HeldCopy {
     ///
     /// # Errors
     /// A directory cannot be read.
-    pub fn bytes(&self) -> Result<u64, ArchiveError> {
+    pub fn bytes(&self) -> Result<u64, CopyError> {
         let mut bytes = self.objects()?.iter().map(|object| object.bytes).sum();
         for path in WalFile::list(&self.dir)?
             .iter()
@@ -100,7 +100,7 @@ impl HeldCopy {
     ///
     /// # Errors
     /// The request does not fit what is here, or a file operation failed.
-    pub fn answer(&self, request: CopyRequest<'_>) -> Result<Vec<u8>, ArchiveError> {
+    pub fn answer(&self, request: CopyRequest<'_>) -> Result<Vec<u8>, CopyError> {
         let CopyRequest { head, payload } = request;
         if matches!(head.operation, CopyOperation::Begin) {
             let mut session = self.session.write().unwrap_or_else(PoisonError::into_inner);
@@ -110,7 +110,7 @@ impl HeldCopy {
         }
         let session = self.session.read().unwrap_or_else(PoisonError::into_inner);
         if *session != SessionState::Open(head.session) {
-            return Err(ArchiveError::SessionEnded);
+            return Err(CopyError::SessionEnded);
         }
 
         self.changes.fetch_add(u64::from(!payload.is_empty()), Ordering::SeqCst);
@@ -120,7 +120,7 @@ impl HeldCopy {
             CopyOperation::Heartbeat { current_ms } => self.heartbeat(current_ms)?,
             CopyOperation::WriteCompanion { index } => {
                 files::replace(
-                    &self.dir.join(COMPANIONS.get(index).ok_or(ArchiveError::Malformed)?),
+                    &self.dir.join(COMPANIONS.get(index).ok_or(CopyError::Malformed)?),
                     payload,
                 )?;
             }
@@ -154,7 +154,7 @@ impl HeldCopy {
     ///
     /// # Errors
     /// A file operation failed.
-    pub fn link_to(&self, to: &Path) -> Result<CloneReport, ArchiveError> {
+    pub fn link_to(&self, to: &Path) -> Result<CloneReport, CopyError> {
         let _no_requests = self.session.write().unwrap_or_else(PoisonError::into_inner);
         let manifest: Option<CopyManifest> = files::load(&self.dir.join(MANIFEST))?;
         let is_whole = manifest.as_ref().is_some_and(|manifest| self.check(manifest).is_ok());
@@ -183,7 +183,7 @@ impl HeldCopy {
         Ok(CloneReport { is_whole, changes: self.changes() })
     }
 
-    fn inventory(&self) -> Result<CopyInventory, ArchiveError> {
+    fn inventory(&self) -> Result<CopyInventory, CopyError> {
         let manifest: Option<CopyManifest> = files::load(&self.dir.join(MANIFEST))?;
         *lock(&self.manifest) = Arc::new(manifest.clone().unwrap_or_default());
 
@@ -205,8 +205,8 @@ impl HeldCopy {
         })
     }
 
-    fn heartbeat(&self, current_ms: Option<i64>) -> Result<(), ArchiveError> {
-        files::metadata(&self.dir.join(RUN))?.ok_or(ArchiveError::SessionEnded)?;
+    fn heartbeat(&self, current_ms: Option<i64>) -> Result<(), CopyError> {
+        files::metadata(&self.dir.join(RUN))?.ok_or(CopyError::SessionEnded)?;
 
         // An older time only widens a warning, so a full disk is no reason to fail.
         if let Some(current_ms) = current_ms {
@@ -222,7 +222,7 @@ impl HeldCopy {
         offset: u64,
         piece: &[u8],
         finishes: Option<StoredObject>,
-    ) -> Result<(), ArchiveError> {
+    ) -> Result<(), CopyError> {
         let path = self.dir.join(UNFINISHED);
         if offset == 0 {
             files::remove(&path)?;
@@ -231,7 +231,7 @@ impl HeldCopy {
         finishes.map_or(Ok(()), |object| files::rename(&path, &object.path(&self.dir)))
     }
 
-    fn commit(&self, manifest: CopyManifest) -> Result<(), ArchiveError> {
+    fn commit(&self, manifest: CopyManifest) -> Result<(), CopyError> {
         self.check(&manifest)?;
         self.changes.fetch_add(1, Ordering::SeqCst);
         files::save(&self.dir.join(MANIFEST), &manifest)?;
@@ -244,13 +244,13 @@ impl HeldCopy {
     }
 
     /// Fails unless every listed file is here, and has its size.
-    fn check(&self, manifest: &CopyManifest) -> Result<(), ArchiveError> {
+    fn check(&self, manifest: &CopyManifest) -> Result<(), CopyError> {
         if let Some(object) = manifest.objects.iter().find(|object| !self.has(object)) {
-            return Err(ArchiveError::Mismatch(object.version.name.as_str().to_owned()));
+            return Err(CopyError::Mismatch(object.version.name.as_str().to_owned()));
         }
         for WalPrefix { file, bytes } in &manifest.wal {
             if file_bytes(&file.path(&self.dir))?.unwrap_or(0) < *bytes {
-                return Err(ArchiveError::Mismatch(file.path(Path::new("")).display().to_string()));
+                return Err(CopyError::Mismatch(file.path(Path::new("")).display().to_string()));
             }
         }
         Ok(())
@@ -259,7 +259,7 @@ impl HeldCopy {
     fn remove_unlisted(
         &self,
         is_selected: impl Fn(&StoredObject) -> bool,
-    ) -> Result<(), ArchiveError> {
+    ) -> Result<(), CopyError> {
         let listed: BTreeSet<_> =
             self.manifest().objects.iter().map(|object| object.path(&self.dir)).collect();
         let selected =
@@ -267,9 +267,9 @@ impl HeldCopy {
         selected.filter(|path| !listed.contains(path)).try_for_each(|path| files::remove(&path))
     }
 
-    fn read(&self, object: &StoredObject, offset: u64) -> Result<Vec<u8>, ArchiveError> {
+    fn read(&self, object: &StoredObject, offset: u64) -> Result<Vec<u8>, CopyError> {
         let file = OpenFile::open(object.path(&self.dir))?.filter(|_| self.has(object));
-        file.ok_or_else(|| ArchiveError::Mismatch(object.version.name.as_str().to_owned()))?
+        file.ok_or_else(|| CopyError::Mismatch(object.version.name.as_str().to_owned()))?
             .read_piece(offset, object.bytes)
     }
 
@@ -277,7 +277,7 @@ impl HeldCopy {
         file_bytes(&object.path(&self.dir)).is_ok_and(|bytes| bytes == Some(object.bytes))
     }
 
-    fn objects(&self) -> Result<Vec<StoredObject>, ArchiveError> {
+    fn objects(&self) -> Result<Vec<StoredObject>, CopyError> {
         Ok(files::list_dir(&self.dir.join(OBJECTS_DIR))?
             .iter()
             .filter_map(|name| StoredObject::parse(name))

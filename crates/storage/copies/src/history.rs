@@ -1,6 +1,6 @@
 //! Brings a copy's files and manifest up to date. The first copy, a catch-up and a repair are all the same round.
 
-use crate::error::{ArchiveError, io_error};
+use crate::error::{CopyError, io_error};
 use crate::files::{OpenFile, lock, piece_offsets};
 use crate::layout::{PIECE_BYTES, WalEnds, WalFile, WalPrefix};
 use crate::listing::SourceListing;
@@ -58,7 +58,7 @@ impl<'a> HistoryMirror<'a> {
     ///
     /// # Errors
     /// The session has failed, or a local file cannot be read.
-    pub fn round(&mut self) -> Result<bool, ArchiveError> {
+    pub fn round(&mut self) -> Result<bool, CopyError> {
         // Records before these ends are in the listed files. Those of the listed segments are before the later ends.
         let covered = (self.source.wal_ends)();
         let listing = self.list()?;
@@ -101,7 +101,7 @@ impl<'a> HistoryMirror<'a> {
         version: &FileVersion,
         open: &OpenFile,
         bytes: u64,
-    ) -> Result<StoredObject, ArchiveError> {
+    ) -> Result<StoredObject, CopyError> {
         let mut object = StoredObject { version: version.clone(), bytes, checksum: 0 };
         for offset in piece_offsets(bytes) {
             let piece = open.read_piece(offset, bytes)?;
@@ -113,7 +113,7 @@ impl<'a> HistoryMirror<'a> {
         Ok(object)
     }
 
-    fn list(&self) -> Result<SourceListing, ArchiveError> {
+    fn list(&self) -> Result<SourceListing, CopyError> {
         let root = &self.session.root;
         SourceListing::read(
             root,
@@ -122,7 +122,7 @@ impl<'a> HistoryMirror<'a> {
     }
 
     /// Fetches the segments that have vanished from under a store. Returns whether there was one.
-    fn restore_missing(&self, listing: &SourceListing) -> Result<bool, ArchiveError> {
+    fn restore_missing(&self, listing: &SourceListing) -> Result<bool, CopyError> {
         let mut has_restored = false;
         for object in &self.manifest.objects {
             if listing.missing.contains(&object.version.name) && self.is_copy_intact(object)? {
@@ -134,7 +134,7 @@ impl<'a> HistoryMirror<'a> {
     }
 
     /// Without this, rounds that never reach their commit would fill the holder's disk.
-    fn discard_outdated(&mut self, listing: &SourceListing) -> Result<(), ArchiveError> {
+    fn discard_outdated(&mut self, listing: &SourceListing) -> Result<(), CopyError> {
         let listed: BTreeSet<_> =
             self.manifest.objects.iter().map(|object| &object.version).collect();
         let outdated = self.objects.extract_if(.., |version, _| {
@@ -153,7 +153,7 @@ impl<'a> HistoryMirror<'a> {
         files: &[WalFile],
         open: Vec<OpenFile>,
         ends: WalEnds,
-    ) -> Result<Vec<WalPrefix>, ArchiveError> {
+    ) -> Result<Vec<WalPrefix>, CopyError> {
         self.session.send_companions()?;
         let mut sent = Vec::new();
         for (&file, open) in files.iter().zip(open) {
@@ -172,7 +172,7 @@ impl<'a> HistoryMirror<'a> {
         listing: SourceListing,
         wal: Vec<WalPrefix>,
         covered: WalEnds,
-    ) -> Result<(), ArchiveError> {
+    ) -> Result<(), CopyError> {
         self.objects.retain(|version, _| listing.files.contains_key(version));
         let manifest =
             CopyManifest { objects: self.objects.values().cloned().collect(), wal, covered };
@@ -188,7 +188,7 @@ impl<'a> HistoryMirror<'a> {
 }
 
 /// Returns `None` if one of the files is gone.
-fn open_all(paths: impl Iterator<Item = PathBuf>) -> Result<Option<Vec<OpenFile>>, ArchiveError> {
+fn open_all(paths: impl Iterator<Item = PathBuf>) -> Result<Option<Vec<OpenFile>>, CopyError> {
     paths.map(OpenFile::open).collect()
 }
 

@@ -1,6 +1,6 @@
 //! Where the WALs are, in a state directory and in a copy alike.
 
-use crate::ArchiveError;
+use crate::CopyError;
 use crate::files::{file_bytes, list_dir};
 use serde::{Deserialize, Serialize};
 use std::ops::Index;
@@ -45,7 +45,7 @@ impl StoreKind {
     pub const ALL: [Self; 2] = [Self::Samples, Self::Logs];
 
     /// Reads its WAL, and returns each file with the size of its undamaged beginning.
-    pub(crate) fn intact_wal(self, root: &Path) -> Result<Vec<WalPrefix>, ArchiveError> {
+    pub(crate) fn intact_wal(self, root: &Path) -> Result<Vec<WalPrefix>, CopyError> {
         let dir = self.wal_dir(root);
         let damage = if dir.exists() { Journal::verify(&dir)?.damage } else { Vec::new() };
         let intact = |file: WalFile| {
@@ -108,7 +108,7 @@ impl Index<StoreKind> for WalEnds {
 
 impl WalFile {
     /// Lists the files of both WALs, sorted.
-    pub(crate) fn list(root: &Path) -> Result<Vec<Self>, ArchiveError> {
+    pub(crate) fn list(root: &Path) -> Result<Vec<Self>, CopyError> {
         let mut all = Vec::new();
         for store in StoreKind::ALL {
             let number = |name: &String| u64::from_str_radix(name.strip_suffix(".log")?, 16).ok();

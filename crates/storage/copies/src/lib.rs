@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  origin                                                  holder
-//!  WalFollower ── committed WAL bytes ──┐
+//!  WalMirror ──── committed WAL bytes ──┐
 //!                                       ├─ MirrorSession ─▶ HeldCopy ── link_to ──▶ a directory that opens as a store
 //!  HistoryMirror ── files, manifest ────┘
 //! ```
@@ -17,7 +17,6 @@
 
 mod error;
 mod files;
-mod follower;
 mod held_copy;
 mod history;
 mod layout;
@@ -27,9 +26,9 @@ mod manifest;
 mod protocol;
 mod scrub;
 mod session;
+mod wal_mirror;
 
-pub use error::ArchiveError;
-pub use follower::WalFollower;
+pub use error::CopyError;
 pub use held_copy::{CloneReport, HeldCopy};
 pub use history::{HistoryMirror, MirrorSource};
 pub use layout::{StoreKind, WalEnds, WalPosition};
@@ -37,6 +36,7 @@ pub use lineage::{RunHistory, RunMark, StartReport};
 pub use protocol::CopyRequest;
 pub use scrub::ScrubOutcome;
 pub use session::MirrorSession;
+pub use wal_mirror::WalMirror;
 
 #[cfg(test)]
 mod tests;

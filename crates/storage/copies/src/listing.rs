@@ -1,6 +1,6 @@
 //! The files of a running broker. Two equal listings in a row show a state that really existed.
 
-use crate::error::{ArchiveError, io_error};
+use crate::error::{CopyError, io_error};
 use crate::files;
 use crate::layout::WalFile;
 use crate::lineage::RUNS_FILE;
@@ -21,7 +21,7 @@ pub(crate) struct SourceListing {
 }
 
 impl SourceListing {
-    pub(crate) fn read(root: &Path, paths: &[PathBuf]) -> Result<Self, ArchiveError> {
+    pub(crate) fn read(root: &Path, paths: &[PathBuf]) -> Result<Self, CopyError> {
         let mut listing = Self { wal: WalFile::list(root)?, ..Self::default() };
         for path in paths {
             // No store makes a name that is refused here.

@@ -2,7 +2,7 @@
 
 #![deny(clippy::indexing_slicing)]
 
-use crate::ArchiveError;
+use crate::CopyError;
 use crate::layout::{WalFile, WalPrefix};
 use crate::manifest::{CopyManifest, FileVersion, StoredObject};
 use serde::{Deserialize, Serialize};
@@ -80,14 +80,14 @@ impl<'a> CopyRequest<'a> {
     ///
     /// # Errors
     /// It is malformed or damaged.
-    pub fn decode(bytes: &'a [u8]) -> Result<Self, ArchiveError> {
+    pub fn decode(bytes: &'a [u8]) -> Result<Self, CopyError> {
         let mut parts = bytes.splitn(2, |byte| *byte == b'\n');
         let head: Option<RequestHead> =
             parts.next().and_then(|json| serde_json::from_slice(json).ok());
         let request = head.zip(parts.next()).map(|(head, payload)| Self { head, payload });
         request
             .filter(|it| crc32c::crc32c(it.payload) == it.head.checksum)
-            .ok_or(ArchiveError::Malformed)
+            .ok_or(CopyError::Malformed)
     }
 
     /// Returns the id of the copy that it is about.

@@ -3,7 +3,7 @@
 use crate::files::{self, OpenFile, piece_offsets};
 use crate::manifest::{FileVersion, StoredObject};
 use crate::protocol::CopyOperation;
-use crate::{ArchiveError, HistoryMirror};
+use crate::{CopyError, HistoryMirror};
 
 /// What was found of one file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,7 +21,7 @@ impl HistoryMirror<'_> {
     ///
     /// # Errors
     /// The session has failed, or a repair cannot be written.
-    pub fn scrub_next(&self, after: &mut String) -> Result<Option<ScrubOutcome>, ArchiveError> {
+    pub fn scrub_next(&self, after: &mut String) -> Result<Option<ScrubOutcome>, CopyError> {
         let next = self
             .manifest
             .objects
@@ -51,7 +51,7 @@ impl HistoryMirror<'_> {
     }
 
     /// Fetches a file that is missing here.
-    pub(crate) fn restore(&self, object: &StoredObject) -> Result<(), ArchiveError> {
+    pub(crate) fn restore(&self, object: &StoredObject) -> Result<(), CopyError> {
         let path = self.session.root.join(object.version.name.as_str());
         let draft = self.session.root.join("store/restored.part");
         self.download(object, &OpenFile::edit(draft.clone())?)?;
@@ -60,13 +60,13 @@ impl HistoryMirror<'_> {
         Ok(())
     }
 
-    pub(crate) fn is_copy_intact(&self, object: &StoredObject) -> Result<bool, ArchiveError> {
+    pub(crate) fn is_copy_intact(&self, object: &StoredObject) -> Result<bool, CopyError> {
         let mut checksum = 0;
         for offset in piece_offsets(object.bytes) {
             let reply = self
                 .session
                 .call(CopyOperation::Checksum { object: object.clone(), offset, checksum }, &[])?;
-            match serde_json::from_slice(&reply).map_err(|_| ArchiveError::Malformed)? {
+            match serde_json::from_slice(&reply).map_err(|_| CopyError::Malformed)? {
                 Some(continued) => checksum = continued,
                 None => return Ok(false),
             }
@@ -76,7 +76,7 @@ impl HistoryMirror<'_> {
     }
 
     /// Returns `None` if the store has replaced or removed it.
-    fn open_original(&self, object: &StoredObject) -> Result<Option<OpenFile>, ArchiveError> {
+    fn open_original(&self, object: &StoredObject) -> Result<Option<OpenFile>, CopyError> {
         let name = &object.version.name;
         let Some(open) = OpenFile::open(self.session.root.join(name.as_str()))? else {
             return Ok(None);
@@ -94,7 +94,7 @@ impl HistoryMirror<'_> {
             && open.metadata().is_ok_and(|found| found.len() == object.bytes)
     }
 
-    fn download(&self, object: &StoredObject, to: &OpenFile) -> Result<(), ArchiveError> {
+    fn download(&self, object: &StoredObject, to: &OpenFile) -> Result<(), CopyError> {
         for offset in piece_offsets(object.bytes) {
             let piece =
                 self.session.call(CopyOperation::Read { object: object.clone(), offset }, &[])?;
@@ -105,7 +105,7 @@ impl HistoryMirror<'_> {
         if self.is_intact(to, object) {
             Ok(())
         } else {
-            Err(ArchiveError::Mismatch(object.version.name.as_str().to_owned()))
+            Err(CopyError::Mismatch(object.version.name.as_str().to_owned()))
         }
     }
 }

@@ -14,7 +14,7 @@ struct Pair {
     root: PathBuf,
     journal: Option<Journal>,
     runs: RunHistory,
-    follower: WalFollower,
+    follower: WalMirror,
     copy: Arc<HeldCopy>,
     /// The link loses the reply to the last of these calls, and all later requests.
     calls_left: Arc<Mutex<usize>>,
@@ -30,7 +30,7 @@ impl Pair {
         let mut pair = Self {
             runs: RunHistory::begin(&root, 0, &StartReport::default()).unwrap(),
             copy: Arc::new(HeldCopy::new(dir.join("copy"))),
-            follower: WalFollower::new(StoreKind::Samples),
+            follower: WalMirror::new(StoreKind::Samples),
             calls_left: Arc::default(),
             journal: None,
             next: 0,
@@ -61,7 +61,7 @@ impl Pair {
             &StartReport { starts: self.ends(), damaged, has_lost_files: false },
         )
         .unwrap();
-        self.follower = WalFollower::new(StoreKind::Samples);
+        self.follower = WalMirror::new(StoreKind::Samples);
     }
 
     fn ends(&self) -> WalEnds {
@@ -139,7 +139,7 @@ impl Pair {
         self.follow(&session).unwrap();
     }
 
-    fn follow(&mut self, session: &MirrorSession) -> Result<(), ArchiveError> {
+    fn follow(&mut self, session: &MirrorSession) -> Result<(), CopyError> {
         self.follower.send(session, self.ends()[StoreKind::Samples])
     }
 
@@ -187,7 +187,7 @@ proptest! {
 
     #[test]
     fn a_copy_has_each_confirmed_record_once(steps in prop::collection::vec((0..9, 0..7_usize), 25)) {
-        let mut pair = Pair::new("archive-model");
+        let mut pair = Pair::new("copies-model");
         let mut confirmed = None;
         for (step, calls) in steps {
             match step {
@@ -216,8 +216,12 @@ proptest! {
     }
 
     #[test]
-    fn no_name_leaves_its_directory(names in prop::collection::vec("[a./+@]{0,6}", 100)) {
-        for name in names.into_iter().flat_map(manifest::FileName::try_from) {
+    fn no_name_leaves_its_directory(
+        plain in "[a-z]{1,3}(/[a-z]{1,3}){0,2}[.]seg",
+        others in prop::collection::vec("[a./+@]{0,6}", 100),
+    ) {
+        let plain = manifest::FileName::try_from(plain).expect("an ordinary name is accepted");
+        for name in others.into_iter().flat_map(manifest::FileName::try_from).chain([plain]) {
             prop_assert!(Path::new(name.as_str()).components().all(|it| matches!(it, std::path::Component::Normal(_))));
             let version = manifest::FileVersion { name, inode: 1, time_ns: 2 };
             let object = manifest::StoredObject { version, bytes: 3, checksum: 4 };
@@ -229,7 +233,7 @@ proptest! {
 
 #[test]
 fn a_new_holder_confirms_records_before_it_has_the_history() {
-    let mut pair = Pair::new("archive-switch");
+    let mut pair = Pair::new("copies-switch");
     pair.seal();
     pair.mirror();
     pair.copy = Arc::new(HeldCopy::new(pair.dir.join("second")));
@@ -244,7 +248,7 @@ fn a_new_holder_confirms_records_before_it_has_the_history() {
 #[test]
 fn an_emptied_or_outdated_disk_is_recognised_however_often_it_has_run_since() {
     for fault in ["emptied", "outdated", "outdated before a seal", "damaged", "torn"] {
-        let mut pair = Pair::new("archive-outdated");
+        let mut pair = Pair::new("copies-outdated");
         pair.write();
         let wal = pair.root.join("store/wal/0000000000000001.log");
         let snapshot = fs::read(&wal).unwrap();
@@ -277,7 +281,7 @@ fn an_emptied_or_outdated_disk_is_recognised_however_often_it_has_run_since() {
 
 #[test]
 fn a_disk_that_is_emptied_while_running_leaves_the_copy_alone() {
-    let mut pair = Pair::new("archive-emptied");
+    let mut pair = Pair::new("copies-emptied");
     pair.seal();
     pair.mirror();
     fs::remove_dir_all(&pair.root).unwrap();
@@ -289,7 +293,7 @@ fn a_disk_that_is_emptied_while_running_leaves_the_copy_alone() {
 
 #[test]
 fn a_damaged_file_is_repaired_from_the_other_side() {
-    let mut pair = Pair::new("archive-scrub");
+    let mut pair = Pair::new("copies-scrub");
     pair.unsealed = vec![7; 2 << 20];
     let original = pair.seal();
     let intact = fs::read(&original).unwrap();
@@ -316,7 +320,7 @@ fn a_damaged_file_is_repaired_from_the_other_side() {
 
 #[test]
 fn a_segment_that_the_store_still_needs_is_restored() {
-    let mut pair = Pair::new("archive-restore");
+    let mut pair = Pair::new("copies-restore");
     let needed = [pair.seal()];
     pair.mirror();
     fs::remove_file(&needed[0]).unwrap();
@@ -329,7 +333,7 @@ fn a_segment_that_the_store_still_needs_is_restored() {
 
 #[test]
 fn a_new_session_repairs_the_wal_and_ends_the_old_one() {
-    let mut pair = Pair::new("archive-session");
+    let mut pair = Pair::new("copies-session");
     (0..130).for_each(|_| drop(pair.seal()));
     pair.write();
     pair.mirror();

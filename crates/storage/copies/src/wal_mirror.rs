@@ -5,20 +5,20 @@
 
 use crate::files::{OpenFile, lock};
 use crate::layout::{StoreKind, WalFile, WalPosition};
-use crate::{ArchiveError, MirrorSession};
+use crate::{CopyError, MirrorSession};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 /// The progress of one WAL.
 #[derive(Debug)]
-pub struct WalFollower {
+pub struct WalMirror {
     store: StoreKind,
     confirmed: Option<WalPosition>,
     /// The next files to send, which stay open in case the store removes them meanwhile.
     pinned: BTreeMap<u64, OpenFile>,
 }
 
-impl WalFollower {
+impl WalMirror {
     /// Returns a follower that knows of no copied record.
     #[must_use]
     pub fn new(store: StoreKind) -> Self {
@@ -40,7 +40,7 @@ impl WalFollower {
     ///
     /// # Errors
     /// The session has failed.
-    pub fn send(&mut self, session: &MirrorSession, end: WalPosition) -> Result<(), ArchiveError> {
+    pub fn send(&mut self, session: &MirrorSession, end: WalPosition) -> Result<(), CopyError> {
         self.confirmed =
             self.confirmed.max(lock(&session.covered).map(|covered| covered[self.store]));
         let Some(from) = self.confirmed else { return Ok(()) };

@@ -40,21 +40,27 @@ pub(crate) fn ensure_version(dir: &Path) -> Result<(), JournalError> {
     let path = dir.join("version");
     match fs::read(&path) {
         Ok(found) if found == VERSION.as_bytes() => Ok(()),
-        // A prefix of our version is left by a crash or a full disk, and is written again below.
-        Ok(found) if !VERSION.as_bytes().starts_with(&found) => Err(JournalError::Version {
+        Ok(found) if !is_torn_version(dir, &found) => Err(JournalError::Version {
             path,
             found: String::from_utf8_lossy(&found).trim().chars().take(80).collect(),
             wanted: VERSION.trim().to_owned(),
         }),
         Err(error) if error.kind() != ErrorKind::NotFound => Err(io_error("read", &path)(error)),
         _ => {
-            let mut file = OutputFile::create(&path).map_err(io_error("make", &path))?;
-            file.write_all(VERSION.as_bytes())
-                .and_then(|()| file.sync_data())
-                .map_err(io_error("write", &path))?;
+            let draft = path.with_extension(UNFINISHED);
+            disk::replace(&path, &draft, VERSION.as_bytes()).map_err(io_error("write", &path))?;
             sync_dir(dir)
         }
     }
+}
+
+/// Returns whether a version file is what a crash or a full disk has left of ours. Released versions write it in place,
+/// before the first log file.
+fn is_torn_version(dir: &Path, found: &[u8]) -> bool {
+    let number = found.strip_prefix(b"strobe journal ").and_then(|rest| rest.strip_suffix(b"\n"));
+    let is_whole = number.is_some_and(|digits| digits.iter().all(u8::is_ascii_digit));
+    VERSION.as_bytes().starts_with(found)
+        || !is_whole && file_numbers(dir).is_ok_and(|numbers| numbers.is_empty())
 }
 
 /// Lists the numbers of the log files in `dir`, in ascending order.

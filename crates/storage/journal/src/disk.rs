@@ -235,8 +235,8 @@ pub fn free_bytes(path: &Path) -> io::Result<u64> {
         CallOutcome::Fail(kind) => return Err(kind.into()),
         CallOutcome::Short(bytes) => return Ok(bytes),
     }
-    let stat = nix::sys::statvfs::statvfs(path)?;
-    Ok(stat.blocks_available().saturating_mul(stat.fragment_size()))
+    let stat = rustix::fs::statvfs(path)?;
+    Ok(stat.f_bavail.saturating_mul(stat.f_frsize))
 }
 
 /// Returns how many more bytes would have to be free for a quarter of the file system of `path` to be.
@@ -246,9 +246,8 @@ pub fn free_bytes(path: &Path) -> io::Result<u64> {
 #[doc(hidden)]
 pub fn quarter_shortfall_bytes(path: &Path) -> io::Result<u64> {
     // As in `df`, blocks that are reserved count neither as used nor as free.
-    let stat = nix::sys::statvfs::statvfs(path)?;
-    let used_bytes =
-        stat.blocks().saturating_sub(stat.blocks_free()).saturating_mul(stat.fragment_size());
+    let stat = rustix::fs::statvfs(path)?;
+    let used_bytes = stat.f_blocks.saturating_sub(stat.f_bfree).saturating_mul(stat.f_frsize);
     let free_bytes = free_bytes(path)?;
     Ok((used_bytes.saturating_add(free_bytes) / 4).saturating_sub(free_bytes))
 }

@@ -526,6 +526,18 @@ mod tests {
         assert!(other.to_string().contains("strobe journal 9"), "{other}");
     }
 
+    /// A crash during the first start left a zero in the version, and the broker never started again.
+    #[test]
+    fn a_version_file_that_a_crash_has_torn_is_written_again() {
+        for torn in ["strobe journa\0 1", "\0\0\0", "strobe jourNal 1\n"] {
+            let place = Place::new("torn-version");
+            fs::create_dir_all(&place.0).unwrap();
+            fs::write(place.0.join("version"), torn).unwrap();
+            drop(Journal::recover(&place.0, &mut |_, _| ()).unwrap());
+            assert_eq!(fs::read_to_string(place.0.join("version")).unwrap(), "strobe journal 1\n");
+        }
+    }
+
     /// A crash leaves the file cut at any byte: every whole record before the cut is kept.
     #[test]
     fn cut_at_every_byte_all_whole_records_are_kept() {

@@ -29,9 +29,14 @@ mod failpoint;
 mod file;
 mod record;
 mod rewrite;
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64", target_arch = "riscv64"))]
+#[expect(unsafe_code, reason = "what is handed to the kernel is not borrowed by it")]
+mod ring;
+#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64", target_arch = "riscv64")))]
+#[path = "no_ring.rs"]
+mod ring;
 mod scan;
 mod tail;
-#[expect(unsafe_code, reason = "what is handed to the kernel is not borrowed by it")]
 mod uring;
 
 mod deprecated;

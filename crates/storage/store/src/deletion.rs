@@ -73,7 +73,8 @@ impl Store {
     /// A pattern is invalid, or the list holds but could not be saved.
     #[doc(hidden)]
     pub fn set_deletions(&self, requests: &[SeriesDeletion]) -> Result<(), StoreError> {
-        self.shared.deletions.change(|old| {
+        let former_revision = self.shared.deletions.list().revision;
+        let saved = self.shared.deletions.change(|old| {
             if old.entries.iter().map(|entry| &entry.request).eq(requests) {
                 return Ok(None);
             }
@@ -87,7 +88,12 @@ impl Store {
                 revision: old.revision + 1,
                 entries: entries.collect::<Result<_, _>>()?,
             }))
-        })
+        });
+
+        if self.shared.deletions.list().revision != former_revision {
+            self.shared.changes.note_all();
+        }
+        saved
     }
 
     /// Returns whether that list has any.

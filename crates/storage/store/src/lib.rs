@@ -31,6 +31,7 @@
 //! - When free space is below its minimum, [`StoreWriter::commit`] returns [`StoreError::Full`]; reads
 //!   still work.
 
+mod change_log;
 mod config;
 mod counts;
 mod deletion;
@@ -50,6 +51,8 @@ mod compact;
 pub mod encryption;
 mod read;
 pub mod redis;
+#[doc(hidden)]
+pub mod scan_threads;
 mod segment;
 mod wal;
 mod write;
@@ -58,6 +61,8 @@ mod deprecated;
 #[cfg(any(fuzzing, feature = "fuzz"))]
 pub mod fuzz;
 
+#[doc(hidden)]
+pub use change_log::ChangeMark;
 pub use compact::limit_changes::RemovalEstimate;
 #[doc(hidden)]
 pub use compact::spare::RawHistory;
@@ -98,6 +103,8 @@ pub use segment::evicted::segment_outline;
 pub use segment::handover::{
     HiddenSegments, IncomingSegment, SegmentId, SegmentListing, SentSegment, WholeFrom,
 };
+#[doc(hidden)]
+pub use segment::missing::segments_lost_before_backup;
 #[doc(hidden)]
 pub use segment::repeats::find_repeated_rollups;
 pub use time_range::TimeRange;

@@ -49,7 +49,8 @@ impl OpenedStore {
     ) -> Result<Self, StoreError> {
         let dir = config.dir.join(SEGMENTS_DIR);
         fs::create_dir_all(&dir).map_err(io_error("create the directory", &dir))?;
-        let mut shared = StoreState::new(config, RetentionHorizon::read(&dir));
+        let horizon = RetentionHorizon::load(&config.dir);
+        let mut shared = StoreState::new(config, horizon);
         shared.memory = MemoryShares::of(memory_bytes);
         let shared = Arc::new(shared);
         shared.note_free_space(free_bytes(&shared.config().dir)?);

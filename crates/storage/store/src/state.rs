@@ -1,5 +1,6 @@
 //! What the writer and the readers of a store have in common.
 
+use crate::change_log::ChangeLog;
 use crate::compact::horizon::RetentionHorizon;
 use crate::compact::level::{HOURS, MINUTES, RollupLevel};
 use crate::config::DEFAULT_HEAD_BYTES;
@@ -10,7 +11,7 @@ use crate::labels::INSTANCE;
 use crate::names::{NameInterner, SectionSchema};
 use crate::read::block_cache::BlockCache;
 use crate::read::snapshot::{OpenSnapshots, StoreSnapshot};
-use crate::redis::RedisArchive;
+use crate::redis::RedisHistory;
 use crate::segment::marks;
 use crate::segment::missing_list::MissingSegments;
 use crate::segment::schema_catalog::SchemaCatalog;
@@ -29,6 +30,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use strobe_journal::JournalPosition;
 use strobe_wire::schema::{Labels, Schema};
 use strobe_wire::score::ScoreSection;
+use strobe_wire::sync::lock;
 
 /// The sources, segments, caches and counters of an open store.
 #[derive(Debug)]
@@ -63,7 +65,7 @@ pub(crate) struct StoreState {
     pub(crate) schemas: SchemaCatalog,
     pub(crate) block_cache: BlockCache,
     /// Reads blocks that only Redis has. Set when a mirror is created.
-    pub(crate) archive: OnceLock<RedisArchive>,
+    pub(crate) redis_history: OnceLock<RedisHistory>,
     /// The end of the newest segment that retention removed. Relaxed: it guards no other data.
     pub(crate) removed_ms: AtomicI64,
     /// The end of the last committed WAL record.
@@ -89,6 +91,7 @@ pub(crate) struct StoreState {
     /// reader who acquires the new count finds them.
     pub(crate) handovers: AtomicU64,
     pub(crate) metric_writes: MetricWrites,
+    pub(crate) changes: ChangeLog,
     pub(crate) memory: MemoryShares,
     /// The times of which the WAL has lost samples. Set by the replay.
     pub(crate) wal_losses: OnceLock<Vec<TimeRange>>,
@@ -129,7 +132,7 @@ impl StoreState {
             counts: Mutex::default(),
             horizon: Mutex::new(horizon),
             rolled_ms: [const { AtomicI64::new(i64::MIN) }; 2],
-            archive: OnceLock::new(),
+            redis_history: OnceLock::new(),
             removed_ms: AtomicI64::new(horizon.raw_ms.max(horizon.minutes_ms)),
             synced: Mutex::default(),
             copied: CopiedRange::default(),
@@ -143,6 +146,7 @@ impl StoreState {
             seals: AtomicU64::new(0),
             handovers: AtomicU64::new(0),
             metric_writes: MetricWrites::new(),
+            changes: ChangeLog::new(),
             memory: MemoryShares::of(u64::MAX),
             wal_losses: OnceLock::new(),
             names: Mutex::default(),
@@ -223,6 +227,11 @@ impl StoreState {
         let mut state = source.write();
         state.filter.add_source_labels(&labels);
         (state.labels, state.layout) = (Arc::new(labels), Revision::next());
+
+        // A host takes its history along to its new labels.
+        if !state.is_empty() {
+            self.changes.note_all();
+        }
         drop(state);
 
         let old = before.value(INSTANCE).unwrap_or_default();
@@ -282,11 +291,14 @@ impl StoreState {
 
     /// Fixes what a query will read.
     pub(crate) fn take_snapshot(&self) -> Arc<StoreSnapshot> {
+        let change_mark = self.changes.mark();
+
         // With this lock no segment comes or goes. A rollup is added before its level's progress is published, and
         // the horizon is raised after that and before a removal. So neither claims more than these segments have.
         let segments = self.segments.read().unwrap_or_else(PoisonError::into_inner);
         let hidden = self.hidden.lock().unwrap_or_else(PoisonError::into_inner).clone();
         self.snapshots.register(StoreSnapshot {
+            change_mark,
             handovers: self.handovers.load(Ordering::Acquire),
             horizon: self.horizon(),
             rolled_ms: [MINUTES, HOURS].map(|level| self.rolled_ms(level)),
@@ -301,7 +313,7 @@ impl StoreState {
         let mut shared = self.segments.write().unwrap_or_else(PoisonError::into_inner);
         let former = std::mem::take(&mut *shared);
         *self.hidden.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(&former));
-        self.handovers.fetch_add(1, Ordering::Release);
+        self.note_handover();
         former
     }
 
@@ -310,7 +322,13 @@ impl StoreState {
         *shared = segments;
         *self.hidden.lock().unwrap_or_else(PoisonError::into_inner) = None;
         self.is_handing_over.store(false, Ordering::Release);
+        self.note_handover();
+    }
+
+    /// Call it after segments were adopted, hidden or shown again.
+    pub(crate) fn note_handover(&self) {
         self.handovers.fetch_add(1, Ordering::Release);
+        self.changes.note_all();
     }
 
     pub(crate) fn add_segment(&self, segment: Segment) {
@@ -340,6 +358,8 @@ impl StoreState {
             return false;
         }
 
+        // The new one may lack the samples of a deletion that has been taken back meanwhile.
+        old.iter().for_each(|segment| self.changes.note(segment.first_ms));
         marks::mark(&self.config().dir, &new);
         segments.push(Arc::new(new));
         sort_segments(&mut segments);
@@ -360,6 +380,7 @@ impl StoreState {
 
         // Queries must ask Redis for this time from now on, and the number must never be used again.
         for segment in segments.iter().filter(|segment| segment.path == path) {
+            self.changes.note(segment.first_ms);
             self.removed_ms.fetch_max(segment.last_ms, Ordering::Relaxed);
             self.last_number.fetch_max(segment.number().unwrap_or(0), Ordering::Relaxed);
         }
@@ -376,11 +397,11 @@ impl StoreState {
 
     /// Sets the horizon and saves it, ahead of a removal. Readers see it even if saving fails.
     pub(crate) fn raise_horizon(&self, horizon: RetentionHorizon) -> Result<(), StoreError> {
-        *self.horizon.lock().unwrap_or_else(PoisonError::into_inner) = horizon;
-
-        // Retention calls this every few seconds, so an unchanged horizon is not written and synced again.
-        let dir = self.config().dir.join(SEGMENTS_DIR);
-        if RetentionHorizon::read(&dir) == horizon { Ok(()) } else { horizon.write(&dir) }
+        let former = std::mem::replace(&mut *lock(&self.horizon), horizon);
+        if former != horizon {
+            self.changes.note_all();
+        }
+        horizon.save(&self.config().dir)
     }
 
     pub(crate) fn rolled_ms(&self, level: RollupLevel) -> i64 {

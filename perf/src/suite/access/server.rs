@@ -55,14 +55,19 @@ impl MeasuredServer {
         Ok(answer["secret"].as_str().unwrap_or_default().to_owned())
     }
 
-    /// Posts to the owner's socket.
+    /// Like [`Self::post`], for a route that answers with JSON.
     pub(crate) fn change(&self, route: &str, query: String) -> io::Result<Value> {
+        Ok(serde_json::from_slice(&self.post(route, query)?)?)
+    }
+
+    /// Posts to the owner's socket.
+    pub(crate) fn post(&self, route: &str, query: String) -> io::Result<Vec<u8>> {
         let (method, path) = ("POST".to_owned(), format!("/api/strobe/v1/{route}"));
         let request = ApiRequest { method, path, query, ..ApiRequest::default() };
         let answer = control::ask(&self.dir, request, Duration::from_mins(1))?;
         if answer.status != 200 {
             return Err(Error::other(String::from_utf8_lossy(&answer.body)));
         }
-        Ok(serde_json::from_slice(&answer.body)?)
+        Ok(answer.body)
     }
 }

@@ -2,14 +2,16 @@
 
 use crate::http::{HttpClient, HttpRequest};
 use crate::peers::free_port;
+use crate::process::OwnedProcess;
 use crate::run;
 use crate::suite::BenchPaths;
 use crate::suite::cluster::site::ClusterSite;
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::io::{self, Error};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 /// A directory with `rules.yml` and `alertmanager.yml`. Both are written as JSON, which is YAML too.
@@ -20,7 +22,7 @@ pub(super) struct AlertingFiles {
 /// A program that is killed when this is dropped.
 pub(crate) struct ChildProgram {
     command: Command,
-    child: Child,
+    child: OwnedProcess,
     /// Where it serves HTTP, if it does.
     pub(crate) port: u16,
 }
@@ -123,7 +125,7 @@ impl ChildProgram {
             let program = command.get_program().display();
             Error::other(format!("{program}: {why}; `scripts/setup test` installs the peers, and --alone does without"))
         })?;
-        Ok(Self { command, child, port: 0 })
+        Ok(Self { command, child: OwnedProcess(child), port: 0 })
     }
 
     /// Starts a program of the Prometheus family, and waits until it answers.
@@ -145,20 +147,12 @@ impl ChildProgram {
     }
 
     pub(super) fn kill(&mut self) {
-        // It may have ended already.
-        drop(self.child.kill());
-        drop(self.child.wait());
+        self.child.end_with(Signal::SIGKILL);
     }
 
     pub(super) fn restart(&mut self) -> io::Result<()> {
-        self.child = self.command.spawn()?;
+        self.child = OwnedProcess(self.command.spawn()?);
         Ok(())
-    }
-}
-
-impl Drop for ChildProgram {
-    fn drop(&mut self) {
-        self.kill();
     }
 }
 

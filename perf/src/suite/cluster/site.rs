@@ -2,6 +2,7 @@
 
 use super::{ClusterOptions, DRAIN, READY_TIMEOUT};
 use crate::broker::{BrokerProcess, sealed};
+use crate::process::OwnedProcess;
 use crate::process::{cpu_ns, pss_kib};
 use crate::rows::{HostModel, SectionLayout};
 use crate::run;
@@ -10,7 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use strobe_broker::control;
 use strobe_wire::message::ApiRequest;
@@ -27,7 +28,7 @@ pub(crate) struct ClusterSite {
 
 /// A Redis server without persistence.
 struct RedisProcess {
-    child: Child,
+    child: OwnedProcess,
     port: u16,
     dir: PathBuf,
 }
@@ -99,7 +100,7 @@ impl ClusterSite {
     /// Waits until all brokers are voters, are up, and have their share of the shards.
     pub(super) fn wait_until_balanced(&self) -> Result<(), String> {
         let deadline = run::now() + READY_TIMEOUT;
-        while !self.is_balanced() {
+        while !is_balanced(&self.brokers[0].dir, self.brokers.len()) {
             if deadline < run::now() {
                 return Err("the brokers did not become a cluster within a minute".into());
             }
@@ -111,17 +112,6 @@ impl ClusterSite {
     /// Returns the index of the leader, according to the broker at `index`.
     pub(crate) fn leader(&self, index: usize) -> Option<usize> {
         leader_of(&self.brokers[index].dir)
-    }
-
-    fn is_balanced(&self) -> bool {
-        let status = status(&self.brokers[0].dir);
-        let members = status["members"].as_array().cloned().unwrap_or_default();
-        let fair = 256_u64.div_ceil(self.brokers.len() as u64) * 21 / 20 + 1;
-        let shards = |member: &Value| member["shards"].as_u64().unwrap_or(u64::MAX);
-        let fits = |member: &Value| member["stage"] == "voter" && member["down"] == false;
-        members.len() == self.brokers.len()
-            && members.iter().all(|one| fits(one) && shards(one) <= fair)
-            && members.iter().map(shards).sum::<u64>() == 256
     }
 
     pub(super) fn cpu_ns(&self) -> u64 {
@@ -259,19 +249,11 @@ impl RedisProcess {
     }
 
     fn kill(&mut self) {
-        // It may have ended already.
-        drop(self.child.kill());
-        drop(self.child.wait());
+        self.child.end_with(Signal::SIGKILL);
     }
 }
 
-impl Drop for RedisProcess {
-    fn drop(&mut self) {
-        self.kill();
-    }
-}
-
-fn spawn(port: u16, dir: &Path) -> Result<Child, String> {
+fn spawn(port: u16, dir: &Path) -> Result<OwnedProcess, String> {
     let port = port.to_string();
     Command::new("redis-server")
         .args(["--port", &port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"])
@@ -280,7 +262,20 @@ fn spawn(port: u16, dir: &Path) -> Result<Child, String> {
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .spawn()
+        .map(OwnedProcess)
         .map_err(|why| format!("redis-server cannot be started: {why}"))
+}
+
+/// Returns whether a broker sees `count` voters that are up, each with its share of the shards.
+pub(crate) fn is_balanced(dir: &Path, count: usize) -> bool {
+    let status = status(dir);
+    let members = status["members"].as_array().cloned().unwrap_or_default();
+    let fair = 256_u64.div_ceil(count as u64) * 21 / 20 + 1;
+    let shards = |member: &Value| member["shards"].as_u64().unwrap_or(u64::MAX);
+    let fits = |member: &Value| member["stage"] == "voter" && member["down"] == false;
+    members.len() == count
+        && members.iter().all(|one| fits(one) && shards(one) <= fair)
+        && members.iter().map(shards).sum::<u64>() == 256
 }
 
 /// Returns a broker's cluster status, or null if it is not running.

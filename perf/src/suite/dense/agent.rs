@@ -7,18 +7,7 @@ use std::fs::File;
 use std::io::{self, Error};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
-
-/// A process that is killed when this is dropped.
-#[derive(Debug)]
-pub(super) struct OwnedProcess(pub(super) Child);
-
-impl Drop for OwnedProcess {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
+use std::process::Command;
 
 /// Returns a command that runs `program` in these control groups, from its first page on.
 pub(super) fn in_groups(groups: &[PathBuf], program: &Path) -> Command {

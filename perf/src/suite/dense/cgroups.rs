@@ -2,8 +2,9 @@
 //!
 //! Each has a process in a network namespace of its own, with one interface. One is replaced every second.
 
-use super::agent::{OwnedProcess, agent_command, in_groups, number};
+use super::agent::{agent_command, in_groups, number};
 use crate::broker::BrokerProcess;
+use crate::process::OwnedProcess;
 use crate::process::ProcessMeter;
 use crate::report::MarkdownTable;
 use crate::run;

@@ -13,10 +13,11 @@ mod relay;
 
 use super::{BenchPaths, Measurement, row};
 use crate::broker::{BrokerProcess, bytes_of};
+use crate::process::OwnedProcess;
 use crate::process::{anonymous_kib, cpu_ns};
 use crate::report::MarkdownTable;
 use crate::run;
-use agent::{OwnedProcess, agent_command, number};
+use agent::{agent_command, number};
 use host::{DenseHost, HostSize};
 use relay::CountingRelay;
 use serde_json::json;

@@ -10,16 +10,18 @@ pub mod fleet;
 use crate::broker::sealed;
 use crate::http::{HttpClient, HttpRequest, url_encode};
 use crate::peers::{PeerKind, PeerProcess, free_port};
+use crate::process::OwnedProcess;
 use crate::process::ProcessMeter;
 use crate::report::MarkdownTable;
 use crate::run;
 use crate::suite::{BenchPaths, Measurement, format_number, version_of};
 use fleet::{QueriedFleet, SampleSpan, instance};
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use std::fs;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 use strobe_store::TimeRange;
 use strobe_wire::pki::CertificateAuthority;
@@ -73,7 +75,7 @@ enum SystemProcess {
 
 /// `strobe up --no-agent`, which is stopped when this is dropped.
 struct StrobeProcess {
-    child: Child,
+    child: OwnedProcess,
     dir: PathBuf,
     port: u16,
     quic: SocketAddr,
@@ -312,7 +314,7 @@ impl StrobeProcess {
             .stderr(log)
             .spawn()
             .map_err(|why| format!("starting {}: {why}", program.display()))?;
-        let strobe = Self { child, dir, port, quic };
+        let strobe = Self { child: OwnedProcess(child), dir, port, quic };
 
         let ready = HttpRequest { method: "GET", path: "/-/ready", head: "", body: &[] };
         for _ in 0..200 {
@@ -332,12 +334,7 @@ impl StrobeProcess {
     }
 
     fn terminate(&mut self) {
-        if let Ok(pid) = i32::try_from(self.child.id()) {
-            let pid = nix::unistd::Pid::from_raw(pid);
-            // It may have ended already; either way its exit is waited for.
-            let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM);
-        }
-        let _ = self.child.wait();
+        self.child.end_with(Signal::SIGTERM);
     }
 }
 

@@ -2,8 +2,8 @@
 
 pub mod history;
 mod history_stores;
-mod receiver;
-mod workload;
+pub(super) mod receiver;
+pub(super) mod workload;
 
 use super::alerts::programs::get;
 use super::logs::meters::{check_count, memory_mb, pause, time_request, version_of};
@@ -46,6 +46,13 @@ struct LoadedReceiver {
     names_query_ms: f64,
 }
 
+/// Waits until the moment at which brokers begin to seal.
+pub(super) fn pause_until_seal() {
+    pause(Duration::from_secs(
+        SEAL_EVERY_S + 5 - (wall_us() / 1_000_000 - SEAL_DELAY_S) % SEAL_EVERY_S,
+    ));
+}
+
 /// Runs the comparisons.
 ///
 /// # Errors
@@ -60,10 +67,8 @@ pub fn measure(bench: &BenchPaths, options: &RemoteWriteOptions) -> io::Result<M
 
     // Strobe seals by the clock, so all programs stay for one wait.
     if !options.no_seal {
-        pause(Duration::from_secs(
-            SEAL_EVERY_S + 5 - (wall_us() / 1_000_000 - SEAL_DELAY_S) % SEAL_EVERY_S,
-        ));
-        loaded.iter().try_for_each(|(_, [strobe, _])| await_seal(&strobe.receiver))?;
+        pause_until_seal();
+        loaded.iter().try_for_each(|(_, [strobe, _])| await_seal(strobe.receiver.program.port))?;
     }
 
     let mut head = vec![format!("Strobe ÷ {version}")];
@@ -181,10 +186,10 @@ fn query(
     })
 }
 
-fn await_seal(strobe: &WriteReceiver) -> io::Result<()> {
+pub(super) fn await_seal(port: u16) -> io::Result<()> {
     let is_sealed = || {
         pause(Duration::from_secs(1));
-        let page = get(strobe.program.port, "/metrics").unwrap_or_default();
+        let page = get(port, "/metrics").unwrap_or_default();
         let bytes =
             |line: &str| line.strip_prefix("strobe_broker_head_bytes ")?.parse::<u64>().ok();
         // The broker's own series are still written.

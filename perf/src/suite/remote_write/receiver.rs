@@ -11,8 +11,8 @@ use serde_json::Value;
 use std::io::{self, Error};
 
 /// Strobe or VictoriaMetrics, on loopback. It is killed when this is dropped.
-pub(super) struct WriteReceiver {
-    pub(super) program: ChildProgram,
+pub(in crate::suite) struct WriteReceiver {
+    pub(in crate::suite) program: ChildProgram,
 }
 
 /// Totals since a program's start.
@@ -30,7 +30,7 @@ impl WriteReceiver {
         })
     }
 
-    pub(super) fn victoria(bench: &BenchPaths) -> io::Result<Self> {
+    pub(in crate::suite) fn victoria(bench: &BenchPaths) -> io::Result<Self> {
         let port = free_port()?;
         let dir = bench.scratch(&format!("victoria-{port}")).map_err(Error::other)?;
         let mut command = require_program(VICTORIA)?;
@@ -72,4 +72,4 @@ impl WriteReceiver {
     }
 }
 
-pub(super) const VICTORIA: &str = "victoria-metrics";
+pub(in crate::suite) const VICTORIA: &str = "victoria-metrics";

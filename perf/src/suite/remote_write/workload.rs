@@ -183,7 +183,7 @@ fn put_series(message: &mut Vec<u8>, labels: &[u8], sample: &[u8]) {
     message.extend_from_slice(sample);
 }
 
-fn random(seed: u64) -> u32 {
+pub(in crate::suite) fn random(seed: u64) -> u32 {
     let mixed = (0..3).fold(seed, |it, _| (it ^ it >> 29).wrapping_mul(0x9E37_79B9_7F4A_7C15));
     (mixed >> 32) as u32
 }

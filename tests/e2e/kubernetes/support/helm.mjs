@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { run, WORK, write } from "./system.mjs";
 
 export const NAMESPACE = "monitoring";
-export const CHART = fileURLToPath(new URL("../../../packaging/helm/strobe", import.meta.url));
+export const CHART = fileURLToPath(new URL("../../../../packaging/helm/strobe", import.meta.url));
 export const IMAGES = "--set=broker.image.repository=images.test/strobe,agent.image.repository=images.test/agent";
 
 /** `verb` is "install" or "upgrade". */

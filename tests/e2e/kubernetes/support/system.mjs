@@ -1,13 +1,14 @@
 // Processes, files, HTTP requests and waiting, inside the namespaces of scripts/test-kubernetes.
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, openSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import { dirname } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Program } from "../../../../viz/web/test/process-kit.mjs";
 
 export const WORK = "/run/test";
 assert.equal(process.env.HOME, WORK, "this changes mounts and networks: run it with scripts/test-kubernetes");
@@ -18,20 +19,10 @@ export function run(program, ...args) {
 }
 
 /** A background process that logs to NAME.log. If it is not stopped, it ends with the PID namespace. */
-export class Daemon {
+export class Daemon extends Program {
   constructor(name, [program, ...args], env = {}) {
-    const log = openSync(`${process.env.LOG_DIR}/${name}.log`, "a");
-    this.child = spawn(program, args, { cwd: WORK, env: { ...process.env, ...env }, stdio: ["ignore", log, log] });
+    super(program, args, { cwd: WORK, env, logFile: `${process.env.LOG_DIR}/${name}.log` });
     this.child.unref();
-  }
-
-  get isRunning() {
-    return this.child.exitCode === null && this.child.signalCode === null;
-  }
-
-  async kill() {
-    this.child.kill("SIGKILL");
-    await eventually(() => assert.ok(!this.isRunning));
   }
 }
 

@@ -3,7 +3,7 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sequence } from "./float-data.mjs";
-import { launch, outputOf, programPath, prometheusPath, temporaryDir } from "./servers.mjs";
+import { Program, programPath, prometheusPath, temporaryDir } from "./servers.mjs";
 
 export const BLOCK_SAMPLES = 240;
 
@@ -15,9 +15,8 @@ export async function writeBlocks(hoursMs, version = 3) {
     sequence(BLOCK_SAMPLES, (at) => `level{job="tank"} ${at} ${hourMs / 1000 + at * 15 + 1}\n`),
   );
   writeFileSync(input, `${lines.join("")}# EOF\n`);
-  await outputOf(
-    launch(prometheusPath("promtool", version), ["tsdb", "create-blocks-from", "openmetrics", input, dir]),
-  );
+  const args = ["tsdb", "create-blocks-from", "openmetrics", input, dir];
+  await new Program(prometheusPath("promtool", version), args).succeeded();
   return dir;
 }
 
@@ -32,7 +31,7 @@ const resumeCache = temporaryDir();
 /** Imports through the state directory if the broker has one, and otherwise over HTTP. */
 export function launchImport(broker, dir, ...flags) {
   const target = broker.state ? ["--dir", broker.state] : ["--url", broker.url];
-  return launch(programPath("strobe"), ["import", "prometheus", dir, ...target, ...flags], {
-    XDG_CACHE_HOME: resumeCache,
+  return new Program(programPath("strobe"), ["import", "prometheus", dir, ...target, ...flags], {
+    env: { XDG_CACHE_HOME: resumeCache },
   });
 }

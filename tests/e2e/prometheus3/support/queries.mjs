@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { START_MS } from "./float-data.mjs";
 
-const RUST_QUERIES = new URL("../../../broker/tests/broker/prometheus/queries.rs", import.meta.url);
+const RUST_QUERIES = new URL("../../../../broker/tests/broker/prometheus/queries.rs", import.meta.url);
 const RUST_START_SECONDS = 1_699_999_800;
 
 /** Reads the Rust test's list, and moves its `@` times to this test's data. */

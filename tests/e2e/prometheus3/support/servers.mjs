@@ -1,15 +1,13 @@
 // Starts Strobe and Prometheus on loopback. `scripts/setup test` unpacks Prometheus 3; version 2 is on the PATH.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { homedir, tmpdir } from "node:os";
+import { existsSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
-import { freeAddress, programPath } from "../../../viz/web/test/process-kit.mjs";
-import { startStrobe, until } from "../../../viz/web/test/strobe-kit.mjs";
+import { freeAddress, killAll, Program, temporaryDir, until } from "../../../../viz/web/test/process-kit.mjs";
+import { startStrobe } from "../../../../viz/web/test/strobe-kit.mjs";
 
-export { programPath, until };
+export * from "../../../../viz/web/test/process-kit.mjs";
 export const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "strobe");
 
 const FEATURES = {
@@ -21,41 +19,11 @@ const CLUSTER_TIMING = ["--set=broker.cluster_heartbeat=1s", "--set=broker.clust
 /** Rebalancing ends when each broker is within 5 % of its share of the 256 shards. */
 const fairShardsMax = (brokerCount) => Math.ceil((256 / brokerCount) * 1.05);
 
-const root = mkdtempSync(join(tmpdir(), "strobe-prometheus3-"));
 const brokers = [];
-const programs = [];
-process.on("exit", () => {
-  for (const { child } of programs) child.kill("SIGKILL");
-  rmSync(root, { recursive: true, force: true, maxRetries: 5 });
-});
 
-export const temporaryDir = () => mkdtempSync(join(root, "dir-"));
-
-/** Stops everything that this module has started, including brokers that are not ready yet. */
+/** Stops every program, including brokers that are not ready yet. */
 export const stopAll = () =>
-  Promise.allSettled([...brokers.splice(0), ...programs.splice(0)].map(async (it) => (await it).stop()));
-
-/** Starts a program. `ended` resolves to its exit code and all its output. */
-export function launch(path, args, env = {}) {
-  const child = spawn(path, args, { env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "pipe"] });
-  const chunks = [];
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk) => chunks.push(chunk));
-  const output = () => chunks.join("");
-  const ended = once(child, "close").then(([code]) => ({ code, output: output() }));
-  const stop = () => {
-    child.kill("SIGKILL");
-    return ended;
-  };
-  programs.push({ child, stop });
-  return { child, output, ended, stop };
-}
-
-/** Waits for a launched program to succeed, and returns its output. */
-export async function outputOf(program) {
-  const { code, output } = await program.ended;
-  assert.equal(code, 0, output);
-  return output;
-}
+  Promise.allSettled(brokers.splice(0).map(async (broker) => (await broker).stop())).then(killAll);
 
 /** Starts `strobe up`, with PromQL 3 unless `options` has its own `env`. */
 export function startBroker(args = [], options = {}) {
@@ -105,7 +73,7 @@ export async function startPrometheus({ version = 3, data = temporaryDir(), conf
   const address = await freeAddress("tcp");
   const file = join(temporaryDir(), "prometheus.yml");
   writeFileSync(file, JSON.stringify(config(address)));
-  const { child, output, ended, stop } = launch(prometheusPath("prometheus", version), [
+  const program = new Program(prometheusPath("prometheus", version), [
     `--config.file=${file}`,
     `--storage.tsdb.path=${data}`,
     `--web.listen-address=${address}`,
@@ -117,10 +85,12 @@ export async function startPrometheus({ version = 3, data = temporaryDir(), conf
     "--web.enable-admin-api",
     "--web.enable-remote-write-receiver",
   ]);
-  await until("Prometheus is ready", () => child.exitCode !== null || output().includes("Server is ready"));
-  if (child.exitCode === null) return { url: `http://${address}`, data, output, stop };
-
-  // A test beside this one may have taken the port meanwhile.
-  assert.match((await ended).output, /in use/);
-  return startPrometheus({ version, data, config, span });
+  try {
+    await program.waitUntil("Prometheus is ready", () => program.output().includes("Server is ready"));
+  } catch (error) {
+    // A test beside this one may have taken the port meanwhile.
+    if (/in use/.test(error.message)) return startPrometheus({ version, data, config, span });
+    throw error;
+  }
+  return { url: `http://${address}`, data, output: () => program.output(), stop: () => program.kill() };
 }

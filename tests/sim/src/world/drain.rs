@@ -97,6 +97,7 @@ impl World<'_> {
         }
 
         let (samples, whole_from) = (visible_samples(&from.store), from.store.whole_from());
+        self.machines.get_mut(&to).expect("it is there").offered.extend(samples.iter().cloned());
         if !self.hand_over(to, HandoverCommand::Adopt(id, whole_from)) {
             return false;
         }

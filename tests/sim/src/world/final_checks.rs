@@ -167,6 +167,7 @@ impl World<'_> {
                 removed_logs: &removed,
                 expired: &expired,
                 adopted: &machine.adopted,
+                offered: &machine.offered,
             };
             self.ledger.check_store(&broker.store, &evidence, &mut found);
             drop(broker);

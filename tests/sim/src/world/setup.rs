@@ -131,6 +131,7 @@ impl<'a> World<'a> {
             skewed_until: 0,
             restart_at: None,
             adopted: BTreeSet::new(),
+            offered: BTreeSet::new(),
             adopted_by: None,
             pending_requests: VecDeque::new(),
         };

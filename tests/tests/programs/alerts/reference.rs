@@ -1,13 +1,13 @@
 //! The distribution's Prometheus, Alertmanager and `amtool`, on loopback.
 
 use crate::alerts::support::{HttpClient, reserve_address, until_available};
-use std::process::{Child, Command, Stdio};
-use strobe_tests::Folder;
+use std::process::{Command, Stdio};
+use strobe_tests::{Folder, Process};
 
 /// A Prometheus or an Alertmanager, which ends when it is dropped.
 pub(crate) struct ReferenceServer {
     pub(crate) http: HttpClient,
-    child: Child,
+    _process: Process,
     _folder: Folder,
 }
 
@@ -51,32 +51,23 @@ impl ReferenceServer {
 
     fn start(program: &str, folder: Folder, args: &[&str]) -> Self {
         let address = reserve_address();
-        let child = Command::new(program)
-            .args([
-                "--config.file=config.yml",
-                "--log.level=error",
-                "--web.listen-address",
-                &address,
-            ])
-            .args(args)
-            .env("TZ", "UTC")
-            .current_dir(folder.path())
-            .stdin(Stdio::null())
-            .spawn()
-            .unwrap_or_else(|why| {
-                panic!("cannot start {program} ({why}); scripts/setup installs it")
-            });
+        let process = Process::spawn(
+            Command::new(program)
+                .args([
+                    "--config.file=config.yml",
+                    "--log.level=error",
+                    "--web.listen-address",
+                    &address,
+                ])
+                .args(args)
+                .env("TZ", "UTC")
+                .current_dir(folder.path())
+                .stdin(Stdio::null()),
+        );
 
-        let server = Self { http: HttpClient(address), child, _folder: folder };
+        let server = Self { http: HttpClient(address), _process: process, _folder: folder };
         until_available(|| server.http.get("/-/ready"));
         server
-    }
-}
-
-impl Drop for ReferenceServer {
-    fn drop(&mut self) {
-        drop(self.child.kill());
-        drop(self.child.wait());
     }
 }
 

@@ -95,7 +95,10 @@ fn a_failing_check_raises_an_alert_with_its_runbook() {
     let found =
         strobe.http.wait_for("/api/v1/alerts", |found| found["data"]["alerts"][0].is_object());
     let annotations = &found["data"]["alerts"][0]["annotations"];
-    assert_eq!(annotations["summary"], format!("Check {check} on ns1 is failing"));
+    assert_eq!(
+        annotations["summary"],
+        format!("Check {check} on ns1 is failing: no response within 500 ms")
+    );
     let link = annotations["runbook_url"].as_str().unwrap();
     assert!(
         link.starts_with("http://") && link.ends_with("/#/alerts/runbook?name=CheckFailing"),

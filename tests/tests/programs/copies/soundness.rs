@@ -164,6 +164,37 @@ fn a_push_that_timed_out_at_a_paused_broker_is_stored_once() {
     lines.compare(&LineAnswer::ask(&site.http[1], &range).unwrap(), &range, "a broker");
 }
 
+/// To the other brokers, a push whose reply was lost with its owner looks like this.
+#[test]
+fn a_push_that_is_repeated_while_its_owner_is_down_is_warned_of() {
+    let mut site = CopySite::start("doubled", ["copies=1"; 3]);
+    let (stream, time_ms) = (site.stream_of(0), now_ms() - 600_000);
+    let [repeated, new] = [1, 2]
+        .map(|batch| LineMap::batch(batch, time_ms + 300_000 * batch.cast_signed() - 300_000));
+    assert_eq!(repeated.push_as(&site.http[0], stream), 204);
+
+    site.cluster.kill(0);
+    for lines in [&repeated, &new] {
+        wait("another broker takes it", PATIENCE_S, || lines.push_as(&site.http[1], stream) == 204);
+    }
+    site.cluster.restart(0);
+
+    let answer = |address: &str, end_ms: i64| {
+        let range = format!("start={}000000&end={end_ms}000001", end_ms - 60_000);
+        let query =
+            format!("/loki/api/v1/query_range?query=%7Bservice_name%3D~%22.%2B%22%7D&{range}");
+        http_get(address, &query).map(|(_, text)| text).unwrap_or_default()
+    };
+    wait("all brokers warn", PATIENCE_S, || {
+        site.http.iter().all(|address| answer(address, time_ms).contains("may be stored twice"))
+    });
+    assert!(!answer(&site.http[2], time_ms + 300_000).contains("twice"));
+
+    site.cluster.kill(1);
+    site.cluster.restart(1);
+    wait("it is remembered", PATIENCE_S, || answer(&site.http[2], time_ms).contains("twice"));
+}
+
 #[test]
 fn a_partner_that_failed_earlier_is_taken_again_when_no_other_is_left() {
     let mut site = CopySite::start("earlier-partner", [PEER; 3]);
@@ -238,6 +269,11 @@ fn a_missing_segment_is_shown_until_it_is_back_or_given_up() {
 
     fs::remove_file(&segment).unwrap();
     site.cluster.restart(0);
+    let work = Folder::new("incomplete");
+    let backup = format!("{}/backup", work.text());
+    assert!(site.command(0, &format!("backup {backup}")).contains("history is incomplete"));
+    let (is_good, out, _) = run("strobe", &["backup", "check", &backup]);
+    assert!(is_good && out.contains("history is incomplete") && !out.contains("intact"), "{out}");
     assert!(site.command(0, "store forget-losses").contains(": 1."));
     assert_eq!(warnings(&site), "");
 }

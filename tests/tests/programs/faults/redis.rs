@@ -6,10 +6,10 @@ use crate::support::redis::{Server, fill, tell, whole_hour_ms};
 use crate::support::{Agents, Cluster, now};
 use nix::sys::signal::Signal;
 use std::collections::BTreeMap;
-use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use strobe_broker::{FeedUpdate, Subscription};
+use strobe_test_support::RedisProcess;
 use strobe_tests::{Folder, free_address, pause, wait};
 use strobe_wire::ids::HostId;
 
@@ -142,15 +142,13 @@ fn longest(view: &Subscription, hosts: &[HostId], over: &AtomicBool) -> Duration
 /// A primary, two replicas and three Sentinels.
 struct Watched {
     servers: Vec<Server>,
-    sentinels: Vec<(Child, u16)>,
-    _files: Folder,
+    sentinels: Vec<RedisProcess>,
     /// Who was hurt.
     victim: usize,
 }
 
 impl Watched {
     fn start() -> Self {
-        let files = Folder::new("faults-sentinels");
         let primary = Server::start();
         let port = primary.port();
         let of = ["--replicaof", "127.0.0.1", &port.to_string()];
@@ -160,16 +158,16 @@ impl Watched {
             text.contains("role:master") || text.contains("master_link_status:up")
         };
         wait("the replicas follow", 20, || servers.iter().all(linked));
-        let sentinels: Vec<_> = (0..3).map(|number| sentinel(&files, number, port)).collect();
+        let sentinels: Vec<_> = (0..3).map(|_| RedisProcess::sentinel(port, 1000)).collect();
         wait("the Sentinels know each other", 30, || {
             let known = |port: u16| tell(port, &["info", "sentinel"]);
-            sentinels.iter().all(|(_, port)| known(*port).contains("slaves=2,sentinels=3"))
+            sentinels.iter().all(|sentinel| known(sentinel.port()).contains("slaves=2,sentinels=3"))
         });
-        Self { servers, sentinels, _files: files, victim: 0 }
+        Self { servers, sentinels, victim: 0 }
     }
 
     fn url(&self) -> String {
-        let ports = self.sentinels.iter().map(|(_, port)| format!("127.0.0.1:{port}"));
+        let ports = self.sentinels.iter().map(|sentinel| format!("127.0.0.1:{}", sentinel.port()));
         format!("redis+sentinel://{}/main", ports.collect::<Vec<_>>().join(","))
     }
 
@@ -178,7 +176,7 @@ impl Watched {
         let ask = ["sentinel", "get-master-addr-by-name", "main"];
         let mut found = None;
         wait("a primary that answers", 20, || {
-            let named = tell(self.sentinels[0].1, &ask);
+            let named = tell(self.sentinels[0].port(), &ask);
             let port = named.lines().nth(1).and_then(|port| port.parse().ok());
             found = self.servers.iter().position(|server| Some(server.port()) == port);
             found.is_some_and(|at| self.servers[at].tell(&["role"]).starts_with("master"))
@@ -222,16 +220,6 @@ impl Watched {
             }
             "full" => drop(server.tell(&["config", "set", "maxmemory", "0"])),
             _ => {}
-        }
-    }
-}
-
-impl Drop for Watched {
-    fn drop(&mut self) {
-        for (child, _) in &mut self.sentinels {
-            // By its id; it may have ended by itself.
-            drop(child.kill());
-            drop(child.wait());
         }
     }
 }
@@ -324,27 +312,6 @@ impl Sharded {
     fn blocks(&self) -> usize {
         (0..6).filter(|at| self.is_primary(*at)).map(|at| self.blocks_of(at)).sum()
     }
-}
-
-fn sentinel(files: &Folder, number: usize, primary: u16) -> (Child, u16) {
-    let address = free_address();
-    let port = address.rsplit(':').next().and_then(|port| port.parse().ok()).expect("a port");
-    let file = files.path().join(format!("{number}.conf"));
-    let text = format!(
-        "port {port}\nbind 127.0.0.1\nsentinel monitor main 127.0.0.1 {primary} 2\n\
-         sentinel down-after-milliseconds main 1000\n\
-         sentinel failover-timeout main 3000\n"
-    );
-    std::fs::write(&file, text).expect("writable");
-    let child = Command::new("redis-server")
-        .arg(&file)
-        .arg("--sentinel")
-        .current_dir(files.path())
-        .stdout(Stdio::null())
-        .spawn()
-        .expect("redis-server is installed (Debian: apt-get install redis-server)");
-    wait("a Sentinel", 15, || tell(port, &["ping"]).starts_with("PONG"));
-    (child, port)
 }
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -54,7 +54,7 @@ const SECTIONS: [(&str, &str); 6] = [
     (
         BROKER,
         "These are served at `/metrics` on the dashboard's port. Strobe does not store them unless you scrape that URL.\n\
-         The `cluster_`, `redis_` and `mysql_` metrics exist only with a cluster, Redis or a log archive. Only the broker that does the alerting\n\
+         The `cluster_`, `redis_` and `mysql_` metrics exist only with a cluster, Redis or a MySQL archive. Only the broker that does the alerting\n\
          reports the counts of alerts and notifications.",
     ),
     (

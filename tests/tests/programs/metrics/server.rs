@@ -59,7 +59,8 @@ pub(crate) fn assert_stored_series_are_listed(families: &MetricFamilies) {
     let (_, port) = strobe.address.split_once(':').unwrap();
     let check = format!("tcp:{port}");
     let details = ["--address", "127.0.0.1", "--group", "db", "--tag", "eu", "--check", &check];
-    strobe.command(&[&["hosts", "add", "db1"], &details[..]].concat());
+    // The second check fails, and so has a reason.
+    strobe.command(&[&["hosts", "add", "db1"], &details[..], &["--check", "tcp:1"]].concat());
 
     for (name, family) in families.iter().filter(|(_, family)| family.source == GENERATED) {
         let what = format!("{name} appears with the labels {:?}", family.labels);
@@ -75,7 +76,7 @@ pub(crate) fn assert_stored_series_are_listed(families: &MetricFamilies) {
     }
 }
 
-/// The log archive has its metrics even while its database is down.
+/// The MySQL archive has its metrics even while its database is down.
 fn archive_flag() -> String {
     format!("--set=broker.mysql.url=mysql://strobe@{}/logs", reserve_address())
 }

@@ -200,16 +200,25 @@ fn copies_survive_lost_emptied_and_outdated_disks() {
     run::check("copies", &Plan { seed: 12, setup: Setup { retention_days: 7, ..CLUSTER }, steps });
 }
 
-/// Each of these lost or doubled acknowledged data, or left it out of an answer without a warning.
+/// A load balancer sent the resend to another broker, which stored the lines again.
 #[test]
-fn a_repeated_push_a_join_after_a_deletion_and_an_old_snapshot_change_nothing() {
-    let steps = vec![
-        Step::Write { age_ms: HOUR_MS },
-        Step::Logs(LogStep::PushEverywhere),
-        Step::JoinAfterDeletion,
-        Step::Disk(DiskFault::Snapshot),
-    ];
-    run::check("soundness", &Plan { seed: 13, setup: CLUSTER, steps });
+fn a_push_that_is_repeated_at_each_broker_counts_once() {
+    let steps = vec![Step::Logs(LogStep::PushEverywhere)];
+    run::check("repeated", &Plan { seed: 13, setup: CLUSTER, steps });
+}
+
+/// The cluster's earlier deletion removed the samples that the new broker had brought.
+#[test]
+fn a_join_after_a_deletion_keeps_the_new_brokers_samples() {
+    let steps = vec![Step::Write { age_ms: HOUR_MS }, Step::JoinAfterDeletion];
+    run::check("joined", &Plan { seed: 14, setup: CLUSTER, steps });
+}
+
+/// The broker acknowledged writes that the cluster never saw, and answered without its lost samples.
+#[test]
+fn an_old_snapshot_of_a_disk_loses_nothing() {
+    let steps = vec![Step::Write { age_ms: HOUR_MS }, Step::Disk(DiskFault::Snapshot)];
+    run::check("snapshot", &Plan { seed: 15, setup: CLUSTER, steps });
 }
 
 const CLUSTER: Setup = Setup { brokers: 3, has_redis: false, retention_days: 90 };

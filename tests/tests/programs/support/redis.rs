@@ -1,24 +1,18 @@
 //! A redis-server of a test, and history that was sealed before a broker starts.
 
 use bytes::Bytes;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
-use std::net::{TcpListener, TcpStream};
+use nix::sys::signal::Signal;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use strobe_store::{OpenedStore, StoreConfig};
-use strobe_tests::{Folder, wait};
+use strobe_test_support::{RedisProcess, free_port};
 use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 /// A server without a file, ended with the test.
-pub(crate) struct Server {
-    child: Child,
-    port: u16,
-    _folder: Folder,
-}
+pub(crate) struct Server(RedisProcess);
 
 impl Server {
     pub(crate) fn start() -> Self {
@@ -27,44 +21,30 @@ impl Server {
 
     /// With more arguments.
     pub(crate) fn start_with(more: &[&str]) -> Self {
-        let free = TcpListener::bind("127.0.0.1:0").expect("loopback has a free port");
-        let port = free.local_addr().expect("bound").port();
-        drop(free);
-        Self::start_at(port, more)
+        Self::start_at(free_port(), more)
     }
 
     /// At a port that another one had.
     pub(crate) fn start_at(port: u16, more: &[&str]) -> Self {
-        let folder = Folder::new(&format!("redis-{port}"));
-        let child = Command::new("redis-server")
-            .args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""])
-            .args(["--dir", folder.text()])
-            .args(more)
-            .stdout(Stdio::null())
-            .spawn()
-            .expect("redis-server is installed (Debian: apt-get install redis-server)");
-        let server = Self { child, port, _folder: folder };
-        wait("redis-server's port", 15, || TcpStream::connect(("127.0.0.1", port)).is_ok());
-        server
+        Self(RedisProcess::start(port, more))
     }
 
     pub(crate) fn url(&self) -> String {
-        format!("redis://127.0.0.1:{}/0", self.port())
+        self.0.url()
     }
 
     pub(crate) fn port(&self) -> u16 {
-        self.port
+        self.0.port()
     }
 
     /// Sends its process this signal.
     pub(crate) fn signal(&self, signal: Signal) {
-        let pid = i32::try_from(self.child.id()).expect("a pid fits i32");
-        kill(Pid::from_raw(pid), signal).expect("our own child can be signalled");
+        self.0.signal(signal);
     }
 
     /// What it answers.
     pub(crate) fn tell(&self, command: &[&str]) -> String {
-        tell(self.port, command)
+        tell(self.port(), command)
     }
 
     /// How often it was given a command.
@@ -80,13 +60,6 @@ pub(crate) fn tell(port: u16, command: &[&str]) -> String {
     let port = port.to_string();
     let out = Command::new("timeout").args(["1", "redis-cli", "-p", &port]).args(command).output();
     String::from_utf8(out.expect("redis-cli is installed").stdout).expect("text")
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        self.signal(Signal::SIGKILL);
-        drop(self.child.wait());
-    }
 }
 
 /// The last whole hour that is over for half an hour at least: nothing before it is still to be sealed.

@@ -115,7 +115,8 @@ fn modules(files: &[SourceFile]) -> BTreeMap<String, &str> {
     let root = if has_library { "lib" } else { "main" };
 
     let modules = files.iter().map(|file| {
-        let parts = file.path.trim_end_matches(".rs").split('/').skip(2);
+        let parts = file.path.trim_end_matches(".rs").split('/');
+        let parts = parts.skip_while(|part| *part != "src").skip(1);
         let parts = parts.filter(|part| !["mod", root].contains(part));
         (parts.fold("crate".to_owned(), |path, part| path + "::" + part), file.code.as_str())
     });
@@ -169,24 +170,24 @@ const TUPLE_STARTS: [&str; 6] = [": (", ": &(", "-> (", "Option<(", "Result<(", 
 const ITEM_STARTS: [&str; 6] = ["fn ", "struct ", "enum ", "trait ", "const ", "static "];
 const CRATES: [&str; 21] = [
     "agent",
-    "archive",
     "broker",
-    "bucket",
     "cli",
-    "cluster",
-    "discovery",
-    "formats",
-    "go-template",
+    "crates/cluster",
+    "crates/discovery",
+    "crates/formats",
+    "crates/go-template",
+    "crates/logs/logql",
+    "crates/logs/patterns",
+    "crates/logs/pipeline",
+    "crates/logs/store",
+    "crates/metrics/promql",
+    "crates/storage/bucket",
+    "crates/storage/copies",
+    "crates/storage/journal",
+    "crates/storage/store",
     "hugepage-config",
-    "journal",
-    "logs/logql",
-    "logs/patterns",
-    "logs/pipeline",
-    "logs/store",
     "perf",
-    "promql",
-    "sim",
-    "store",
+    "tests/sim",
     "viz",
     "wire",
 ];

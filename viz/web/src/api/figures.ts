@@ -77,7 +77,7 @@ function joinQueries(queries: string[]): string[] {
   return joined;
 }
 
-/** It counts as promql/src/parse.rs does. */
+/** It counts as crates/metrics/promql/src/parse.rs does. */
 function isWithinLimits(query: string): boolean {
   const operators = query.replace(/"(\\.|[^"\\])*"/g, "").match(/[-([+*/%^<>=!@]|\b(or|and|unless|offset)\b/g) ?? [];
   return query.length <= QUERY_LENGTH_MAX && operators.length <= OPERATORS_MAX;

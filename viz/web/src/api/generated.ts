@@ -250,6 +250,63 @@ export interface ApiRoutes {
     body: never;
     response: ChannelTestResult;
   };
+  "GET /api/strobe/v1/checks": {
+    params: {};
+    body: never;
+    response: ListedCheck[];
+  };
+  "POST /api/strobe/v1/checks/add": {
+    params: {
+      /**
+       * A URL, or a check of a machine, such as `https:443/health`, `tls:993`, `icmp` or `tcp:22`.
+       */
+      check: string;
+      /**
+       * A machine, a DNS name or an IP address. For a URL it is only a name, by default the URL's host.
+       */
+      host?: string;
+      /**
+       * How often it runs, such as `5m`. By default, `broker.check_interval`.
+       */
+      interval?: string;
+      /**
+       * How many redirects are followed: 0 to 10, the default.
+       */
+      redirects?: string;
+      /**
+       * Another check of the same host, which this one takes the place of.
+       */
+      replaces?: string;
+      /**
+       * The statuses that count as success, such as `200-299,401`. By default, 2xx.
+       */
+      status?: string;
+      /**
+       * Text that the body must contain.
+       */
+      text?: string;
+      /**
+       * How long an attempt may take, such as `10s`. By default, `broker.check_timeout`.
+       */
+      timeout?: string;
+    };
+    body: never;
+    response: unknown;
+  };
+  "POST /api/strobe/v1/checks/remove": {
+    params: {
+      /**
+       * A URL, or a check of a machine, such as `https:443/health`, `tls:993`, `icmp` or `tcp:22`.
+       */
+      check: string;
+      /**
+       * A machine, a DNS name or an IP address. For a URL it is only a name, by default the URL's host.
+       */
+      host?: string;
+    };
+    body: never;
+    response: unknown;
+  };
   "GET /api/strobe/v1/cluster": {
     params: {};
     body: never;
@@ -1560,6 +1617,42 @@ export interface ChannelTestResult {
    * Whether a notification has arrived, and whether trying again can help.
    */
   status: "delivered" | "deferred" | "unanswered" | "rejected";
+}
+export interface ListedCheck {
+  /**
+   * When the first certificate of the server's chain expires, as a Unix time.
+   */
+  certificate_expires_s: number | null;
+  /**
+   * The check without its options.
+   */
+  check: string;
+  /**
+   * How long the last attempt took.
+   */
+  duration_s: number | null;
+  /**
+   * The name of the machine or site.
+   */
+  instance: string;
+  /**
+   * Whether it comes from the setting `broker.checks`, and so cannot be removed here.
+   */
+  is_for_all: boolean;
+  /**
+   * The options that are set, as `checks/add` takes them.
+   */
+  options: {
+    [k: string]: string;
+  };
+  /**
+   * Why the last attempt has failed, or what it has left unchecked.
+   */
+  reason: string | null;
+  /**
+   * `unknown` has no result in the last 5 minutes, and the machine of `paused` is retired.
+   */
+  state: "unknown" | "up" | "failing" | "down" | "paused";
 }
 /**
  * The control plane's state, as one broker sees it.

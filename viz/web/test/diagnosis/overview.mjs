@@ -125,7 +125,8 @@ test("the fleet leads with the checks, probes and targets that are down, and wit
     await checkLayouts(page, "fleet-problems", ".fleet tbody tr");
 
     await link(problems, `${checksDown} check down`).click();
-    await page.locator(".machine-list", { hasText: "switch-1" }).waitFor();
+    await page.locator(".checks tr", { hasText: "switch-1" }).waitFor();
+    await page.goBack();
     await link(problems, `${targetsDown} target down`).click();
     await page.locator(".target[data-state=down]").waitFor();
   };

@@ -1,19 +1,19 @@
 //! A real systemd-journald, in namespaces of its own: the flush, rotation and vacuuming.
 
 use super::*;
-use crate::logs::record_sink::{RunningInput, TestProcess, wait_until};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use crate::logs::record_sink::{RunningInput, wait_until};
+use nix::sys::signal::Signal;
 use std::fs;
 use std::io::Write;
 use std::ops::Range;
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::process::Stdio;
+use strobe_test_support::Process;
 use strobe_test_support::TestDir;
 
 struct Journald {
-    process: TestProcess,
+    process: Process,
     dir: TestDir,
     runtime: PathBuf,
     persistent: PathBuf,
@@ -35,7 +35,7 @@ impl Journald {
                       && { ! test -e /dev/kmsg || mount --bind /dev/null /dev/kmsg; } && exec /lib/systemd/systemd-journald";
         let mut command = Command::new("unshare");
         command.args(["-Urmn", "sh", "-c", script]).current_dir(&*dir).stdin(Stdio::null());
-        let process = TestProcess(command.spawn().unwrap());
+        let process = Process::spawn(&mut command);
         Self {
             process,
             runtime: dir.join("run/log/journal"),
@@ -80,7 +80,7 @@ impl Journald {
     }
 
     fn signal(&self, signal: Signal) {
-        kill(Pid::from_raw(self.process.0.id().cast_signed()), signal).unwrap();
+        self.process.signal(signal);
     }
 
     fn shown(&self) -> String {

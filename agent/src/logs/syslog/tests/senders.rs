@@ -2,10 +2,11 @@
 
 use super::*;
 use crate::clock;
-use crate::logs::record_sink::{TestProcess, output_of};
+use crate::logs::record_sink::output_of;
 use std::fs;
 use std::os::unix::net::UnixDatagram;
 use std::process::{Command, Stdio};
+use strobe_test_support::Process;
 use strobe_wire::logs::LogLevel;
 
 #[test]
@@ -94,9 +95,8 @@ fn rsyslog_forwards_over_udp_tcp_and_tls_with_a_client_certificate() {
     ];
     fs::write(dir.join("rsyslog.conf"), settings.concat()).unwrap();
     let mut rsyslogd = Command::new("/usr/sbin/rsyslogd");
-    let _rsyslogd = TestProcess(
-        rsyslogd.args(["-n", "-iNONE", "-f"]).arg(dir.join("rsyslog.conf")).spawn().unwrap(),
-    );
+    let _rsyslogd =
+        Process::spawn(rsyslogd.args(["-n", "-iNONE", "-f"]).arg(dir.join("rsyslog.conf")));
 
     let socket = UnixDatagram::unbound().unwrap();
     wait_until(|| socket.connect(dir.join("in")).is_ok());

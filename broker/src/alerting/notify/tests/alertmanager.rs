@@ -5,12 +5,11 @@ use super::mock_service::MockService;
 use crate::system::clock::{elapsed_ms, monotonic, sleep_until, wall_ms};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::process::{Child, Command};
+use std::process::Command;
 use std::time::Duration;
 use strobe_rules::notification::DeliveryStatus::Delivered;
 use strobe_rules::routing::RoutingConfig;
-
-struct AlertmanagerProcess(Child);
+use strobe_test_support::Process;
 
 #[test]
 fn services_get_the_same_from_strobe_as_from_alertmanager() {
@@ -18,7 +17,7 @@ fn services_get_the_same_from_strobe_as_from_alertmanager() {
     let mut fixture = SendFixture::new();
     fixture.write("alertmanager.yml", CONFIG.replace("MOCK", &theirs.url));
     fixture.write("compared.tmpl", TEMPLATES);
-    let _process = AlertmanagerProcess::start(&fixture);
+    let _process = start_alertmanager(&fixture);
     let forward_keys = format!("url: http://{}", listening_address(&fixture));
 
     let config =
@@ -99,26 +98,18 @@ fn listening_address(fixture: &SendFixture) -> String {
     }
 }
 
-impl AlertmanagerProcess {
-    fn start(fixture: &SendFixture) -> Self {
-        let mut command = Command::new("prometheus-alertmanager");
-        command
-            .args([
-                "--config.file=alertmanager.yml",
-                "--storage.path=data",
-                "--cluster.listen-address=",
-            ])
-            .args(["--web.listen-address=127.0.0.1:0", "--web.external-url", EXTERNAL_URL])
-            .current_dir(&fixture.dir)
-            .stderr(std::fs::File::create(fixture.dir.join("log")).unwrap());
-        Self(command.spawn().expect("Alertmanager is installed: run scripts/setup test"))
-    }
-}
-
-impl Drop for AlertmanagerProcess {
-    fn drop(&mut self) {
-        let _ = self.0.kill().and_then(|()| self.0.wait());
-    }
+fn start_alertmanager(fixture: &SendFixture) -> Process {
+    let mut command = Command::new("prometheus-alertmanager");
+    command
+        .args([
+            "--config.file=alertmanager.yml",
+            "--storage.path=data",
+            "--cluster.listen-address=",
+        ])
+        .args(["--web.listen-address=127.0.0.1:0", "--web.external-url", EXTERNAL_URL])
+        .current_dir(&fixture.dir)
+        .stderr(std::fs::File::create(fixture.dir.join("log")).unwrap());
+    Process::spawn(&mut command)
 }
 
 const NEWER_KEYS: [&str; 6] =

@@ -87,7 +87,7 @@ fn a_trusted_certificate_must_still_be_valid_for_the_server() {
         write_self_signed(&fixture, change);
         check(&mut fixture, "ca_file: ca.pem", refusal);
     };
-    check_with(|params| params.not_after = date_time_ymd(2001, 1, 1), "Expired");
+    check_with(|params| params.not_after = date_time_ymd(2001, 1, 1), "certificate expired");
     check_with(|params| params.not_before = date_time_ymd(3001, 1, 1), "NotValidYet");
     check_with(|params| params.subject_alt_names.clear(), "list the host in its subjectAltName");
     check_with(

@@ -1,7 +1,7 @@
 /* Logs two records. The arguments are options, such as socket=/tmp/log.sock or spool=/tmp/spool.
  *
  *   make install-c
- *   cc logs/client/c/examples/hello.c $(pkg-config --cflags --libs strobe-log) -o hello
+ *   cc crates/logs/client/c/examples/hello.c $(pkg-config --cflags --libs strobe-log) -o hello
  */
 #include <strobe_log.h>
 

@@ -134,6 +134,7 @@ impl<'a> QueryRun<'a> {
         let reserved_ms = ms_max.saturating_sub(self.engine.elapsed_ms()?) / 3;
         let deadline = self.engine.deadline.within(ms_max - reserved_ms);
         let mut local = LocalScan {
+            cluster: None,
             engine: LogEngine { deadline, ..self.engine },
             snapshot: &self.snapshot,
             archive: Some(scan),
@@ -153,7 +154,7 @@ impl<'a> QueryRun<'a> {
             Err(other) => return Err(other),
         };
         self.engine.archive = None;
-        let warning = format!("the log archive {why}: lines that only it has are missing");
+        let warning = format!("the MySQL archive {why}: lines that only it has are missing");
         self.notes.warnings.push(warning);
         Ok(None)
     }
@@ -216,8 +217,14 @@ impl<'a> QueryRun<'a> {
         let mut run_own = || {
             let Some(TaskAssignment { task, excluded, .. }) = own.take() else { return };
             let notes = ScanNotes::default();
-            let mut local =
-                LocalScan { engine, snapshot: &self.snapshot, archive: None, excluded, notes };
+            let mut local = LocalScan {
+                engine,
+                snapshot: &self.snapshot,
+                archive: None,
+                cluster: engine.peers,
+                excluded,
+                notes,
+            };
             own_reply =
                 Some(task.run(&mut local).map(|answer| TaskReply { notes: local.notes, answer }));
         };

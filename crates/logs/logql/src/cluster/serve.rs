@@ -102,6 +102,7 @@ impl LogEngine<'_> {
             engine,
             snapshot: &snapshot,
             archive: None,
+            cluster: self.peers,
             excluded,
             notes: ScanNotes::default(),
         };

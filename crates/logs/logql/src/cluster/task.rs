@@ -55,6 +55,8 @@ pub(crate) struct LocalScan<'a> {
     pub(crate) snapshot: &'a LogSnapshot,
     /// If set, it is read in place of the snapshot.
     pub(crate) archive: Option<&'a ArchiveScan<'a>>,
+    /// It is asked only about this broker's own lines. The engine of a task for another broker has no peers.
+    pub(crate) cluster: Option<&'a dyn crate::LogPeers>,
     /// The positions that other brokers answer for.
     pub(crate) excluded: Vec<SourceCoverage>,
     pub(crate) notes: ScanNotes,
@@ -205,7 +207,8 @@ impl LocalScan<'_> {
     }
 
     fn note_recovery(&mut self, time_ns: &Range<i64>) {
-        let warnings = self.engine.peers.map(|peers| peers.losses(time_ns)).unwrap_or_default();
+        let mut warnings = self.engine.peers.map(|peers| peers.losses(time_ns)).unwrap_or_default();
+        warnings.extend(self.cluster.and_then(|cluster| cluster.doubled_lines(time_ns)));
         self.notes.add(ScanNotes { warnings, ..ScanNotes::default() });
         if self.engine.recovering_through_ns.is_some_and(|newest_ns| time_ns.start <= newest_ns) {
             let warnings = vec![RECOVERY_WARNING.to_owned()];

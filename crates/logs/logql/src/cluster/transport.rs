@@ -17,6 +17,12 @@ pub trait LogPeers {
         Vec::new()
     }
 
+    /// Returns a warning if this broker knows of lines within a time range that are stored twice.
+    #[doc(hidden)]
+    fn doubled_lines(&self, _time_ns: &std::ops::Range<i64>) -> Option<String> {
+        None
+    }
+
     /// Returns what this broker's own lines may lack, for the answers that it gives to the others.
     #[doc(hidden)]
     fn own_gap(&self) -> Option<String> {

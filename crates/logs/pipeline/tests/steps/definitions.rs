@@ -138,8 +138,8 @@ fn joined_sets_keep_their_names_apart() {
 #[test]
 fn the_examples_of_the_manual_are_valid() {
     let manual = concat!(
-        include_str!("../../../../docs/logs/pipelines.md"),
-        include_str!("../../../../docs/reference/pipeline-steps.md")
+        include_str!("../../../../../docs/logs/pipelines.md"),
+        include_str!("../../../../../docs/reference/pipeline-steps.md")
     );
     let examples: Vec<_> =
         manual.split("```toml\n").skip(1).filter_map(|it| it.split("```").next()).collect();

@@ -12,12 +12,11 @@ use super::selector::ChunkSelector;
 use super::unit::{EntryQuery, ScanUnit, UnitReader};
 use crate::error::LogStoreError;
 use crate::state::{SharedState, StoreView};
-use hugepage_config::{available, heap};
-use std::num::NonZero;
+use hugepage_config::available;
 use std::ops::ControlFlow;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{LazyLock, OnceLock};
-use std::thread;
+use strobe_store::scan_threads::ScanThreads;
 
 /// A scan under way.
 #[derive(Debug)]
@@ -120,13 +119,17 @@ impl ScanRun<'_> {
             // A batch takes as long as its busiest thread, so all get the same number of units.
             let is_full = units.len() as u64 >= units_max.min(BATCH_UNITS_MAX)
                 || raw_bytes >= BATCH_BYTES_MAX.min(memory_share(128) as u64);
-            let is_even = units_max == 0 || units.len().is_multiple_of(*THREADS);
+            let is_even = units_max == 0 || units.len().is_multiple_of(ScanThreads::count_max());
             if units.is_empty() || is_full && is_even {
                 break;
             }
         }
 
-        let threads = if raw_bytes < PARALLEL_BYTES_MIN { 1 } else { units.len().min(*THREADS) };
+        let threads = if raw_bytes < PARALLEL_BYTES_MIN {
+            1
+        } else {
+            units.len().min(ScanThreads::count_max())
+        };
         let results = self.read_units(&units, window, threads);
         let mut decoded = Vec::new();
         for result in results {
@@ -162,24 +165,9 @@ impl ScanRun<'_> {
             }
         };
 
-        self.readers.resize_with(self.readers.len().max(threads), UnitReader::default);
-        let (first, others) = self.readers[..threads].split_first_mut().expect("there is a thread");
-        thread::scope(|scope| {
-            // If no thread can be started, this one does its share.
-            let helpers = others.iter_mut().flat_map(|reader| {
-                thread::Builder::new().spawn_scoped(scope, || {
-                    work(reader);
-                    heap::take_growth()
-                })
-            });
-            let helpers: Vec<_> = helpers.collect();
-            work(first);
-            for helper in helpers {
-                heap::add_growth(
-                    helper.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
-                );
-            }
-        });
+        let threads = ScanThreads::take(threads);
+        self.readers.resize_with(self.readers.len().max(threads.count()), UnitReader::default);
+        threads.run(&mut self.readers, work);
         results
     }
 }
@@ -188,13 +176,6 @@ impl ScanRun<'_> {
 fn memory_share(divisor: u64) -> usize {
     usize::try_from(available::memory_bytes() / divisor).unwrap_or(usize::MAX)
 }
-
-static THREADS: LazyLock<usize> = LazyLock::new(|| {
-    thread::available_parallelism()
-        .map_or(1, NonZero::get)
-        .min(4)
-        .min(memory_share(256 << 20).max(1))
-});
 
 /// Half of it stays after a trim, which is enough for Grafana's default limit of 1000 lines.
 const FIRST_PASS_ROWS: usize = 2048;

@@ -142,7 +142,7 @@ impl Evaluation<'_> {
             PART_LABEL,
             pattern,
         ));
-        self.histograms.was_refused.store(false, Ordering::Relaxed);
+        self.histograms.forget_refusal();
 
         let mut vector = self.vector(&expr, steps)?;
         vector.iter_mut().for_each(|series| series.labels.set(PART_LABEL, String::new()));
@@ -164,6 +164,9 @@ impl Evaluation<'_> {
             part.label((0..part.len()).find(|at| part.label(*at, PART_LABEL).is_some())?, NAME)
         });
         let Some(metric) = metric else { return Ok(None) };
+
+        // A histogram at any time changes how the other series are read at all steps.
+        self.notes.forbid_caching();
 
         let is_named = matchers.iter().any(|it| it.name == NAME && it.op == MatchOp::Equal);
         if is_named || self.histograms.is_in_function.load(Ordering::Relaxed) {

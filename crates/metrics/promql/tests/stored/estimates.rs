@@ -213,9 +213,12 @@ fn no_point_is_missing_and_those_of_raw_days_are_exact() {
                 let found =
                     aged.points.get(point).unwrap_or_else(|| panic!("{text} lacks {point:?}"));
                 assert!(found.is_finite(), "{text} at {point:?}: {found}");
+                // Overlapping windows share partial sums, which are cut elsewhere once older samples are gone.
+                let adds_up = ["sum_", "avg_", "stddev_"].iter().any(|name| text.starts_with(name));
+                let is_close = adds_up && (found - wanted).abs() <= 1e-12 * wanted.abs();
                 assert!(
-                    point.1 < IN_RAW || found.to_bits() == wanted.to_bits(),
-                    "{text} at {point:?}"
+                    point.1 < IN_RAW || found.to_bits() == wanted.to_bits() || is_close,
+                    "{text} at {point:?}: {found}, not {wanted}"
                 );
             }
         }

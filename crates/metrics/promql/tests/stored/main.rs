@@ -4,9 +4,11 @@
 
 mod estimates;
 #[expect(dead_code, reason = "the store's own tests use the rest")]
-#[path = "../../../store/src/test_fixtures.rs"]
+#[path = "../../../../storage/store/src/test_fixtures.rs"]
 mod fixtures;
 mod handover;
+mod pushdown;
+mod result_cache;
 mod rollups;
 mod scopes;
 mod standing;

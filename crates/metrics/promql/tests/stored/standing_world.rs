@@ -51,14 +51,23 @@ pub(super) struct LocalPeer {
     pub(super) is_silent: Arc<AtomicBool>,
     /// Whether it cuts its answers to standing queries short.
     pub(super) is_garbled: Arc<AtomicBool>,
+    /// How often it was asked for samples, and how often to compute.
+    pub(super) selections: Arc<AtomicU64>,
+    pub(super) questions: Arc<AtomicU64>,
 }
 
 impl TwoStores {
     pub(super) fn new(name: &str, seed: u64) -> Self {
         let places = [0, 1].map(|broker| Place::new(&format!("standing-{name}-{broker}")));
         let [(here, first, _), (there, second, _)] = places.each_ref().map(Place::open);
-        let (is_silent, is_garbled) = Default::default();
-        let peer = LocalPeer { engine: QueryEngine::new(there), is_silent, is_garbled };
+        let (is_silent, is_garbled, selections, questions) = Default::default();
+        let peer = LocalPeer {
+            engine: QueryEngine::new(there),
+            is_silent,
+            is_garbled,
+            selections,
+            questions,
+        };
         let host = |number: usize| TestHost {
             id: number as u128 + 1,
             number,
@@ -226,6 +235,7 @@ impl PeerSelector for LocalPeer {
         let request =
             PageRequest { matchers, range, depth, limits, next: None, version, shares: false };
 
+        self.selections.fetch_add(1, Relaxed);
         let parts = PeerParts::new(range, false);
         if self.is_silent.load(Relaxed) {
             store.note("silent".into());
@@ -249,6 +259,8 @@ impl PeerSelector for LocalPeer {
 
         let mut next = Some(question.to_owned());
         while let Some(question) = next {
+            self.questions.fetch_add(1, Relaxed);
+
             // Time is up as soon as the work looks at the clock.
             let readings = AtomicU64::new(0);
             let clock = || ClockReading::Elapsed(readings.fetch_add(1, Relaxed));

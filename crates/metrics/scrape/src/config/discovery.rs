@@ -6,8 +6,8 @@ use crate::dialect::ScrapeDialect;
 use crate::groups::TargetGroup;
 use crate::kubernetes::config::KubeDiscovery;
 use std::sync::Arc;
-use strobe_rules::channels::HttpSettings;
-use strobe_rules::yaml::{FileProblem, YamlNode};
+use strobe_config::http_settings::HttpSettings;
+use strobe_config::yaml::{FileProblem, YamlNode};
 use strobe_wire::secret_url::SecretUrl;
 
 /// One source of targets.

@@ -7,9 +7,9 @@ use crate::dialect::ScrapeDialect;
 use crate::relabel::RelabelRule;
 use crate::target::is_loopback;
 use std::collections::BTreeMap;
+use strobe_config::http_settings::HttpSettings;
+use strobe_config::yaml::{FileProblem, YamlNode};
 use strobe_formats::prometheus_proto::HistogramForms;
-use strobe_rules::channels::HttpSettings;
-use strobe_rules::yaml::{FileProblem, YamlNode};
 
 #[derive(Debug)]
 pub struct ScrapeJob {

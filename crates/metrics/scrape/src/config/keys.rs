@@ -1,8 +1,8 @@
 //! The keys of each section, up to Prometheus 3, and what Strobe says about those that it does not act on.
 
 use crate::dialect::ScrapeDialect;
-use strobe_rules::channels::HttpSettings;
-use strobe_rules::yaml::{FileProblem, YamlNode};
+use strobe_config::http_settings::HttpSettings;
+use strobe_config::yaml::{FileProblem, YamlNode};
 
 pub(super) struct SectionKeys {
     name: &'static str,

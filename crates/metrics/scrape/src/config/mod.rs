@@ -17,8 +17,8 @@ use crate::relabel::RelabelRule;
 use printer::{Secrets, print};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use strobe_rules::labels::LabelSet;
-use strobe_rules::yaml::{self, FileProblem, YamlNode};
+use strobe_config::labels::LabelSet;
+use strobe_config::yaml::{self, FileProblem, YamlNode};
 
 /// A checked file. The caller passes each match of `job_patterns` to [`Self::add_job_file`].
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! Prints checked parts of a configuration as YAML, in their order and without comments.
 
 use super::keys::is_other_discovery;
-use strobe_rules::yaml::YamlNode;
+use strobe_config::yaml::YamlNode;
 use strobe_wire::secret_url::without_secrets;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

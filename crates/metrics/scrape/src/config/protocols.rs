@@ -1,7 +1,7 @@
 //! Which formats a job asks its targets for.
 
 use crate::dialect::ScrapeDialect;
-use strobe_rules::yaml::{FileProblem, YamlNode};
+use strobe_config::yaml::{FileProblem, YamlNode};
 
 /// What a job's settings say about formats.
 pub(super) struct ProtocolWishes<'a> {

@@ -5,8 +5,8 @@ use super::{duration_ms, folder_of, keys};
 use crate::dialect::ScrapeDialect;
 use crate::relabel::RelabelRule;
 use std::sync::Arc;
-use strobe_rules::channels::HttpSettings;
-use strobe_rules::yaml::{FileProblem, YamlNode};
+use strobe_config::http_settings::HttpSettings;
+use strobe_config::yaml::{FileProblem, YamlNode};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A server to which samples are posted.

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use strobe_rules::channels::HttpSettings;
-use strobe_rules::yaml::{FileProblem, YamlNode};
+use strobe_config::http_settings::HttpSettings;
+use strobe_config::yaml::{FileProblem, YamlNode};
 use strobe_wire::secret_url::SecretUrl;
 
 #[derive(Clone, Debug)]

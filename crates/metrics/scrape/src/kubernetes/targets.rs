@@ -6,7 +6,7 @@ use super::object::{KubeObject, OBJECT_TARGETS_MAX, ObjectTarget};
 use crate::groups::TargetGroup;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use strobe_rules::labels::LabelSet;
+use strobe_config::labels::LabelSet;
 
 /// All objects of one source, by kind and key.
 #[derive(Debug, Default)]

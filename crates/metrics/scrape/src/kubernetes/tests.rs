@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 fn read(text: &str) -> Result<KubeDiscovery, String> {
-    let node = strobe_rules::yaml::parse("p.yml", text.as_bytes()).unwrap();
+    let node = strobe_config::yaml::parse("p.yml", text.as_bytes()).unwrap();
     KubeDiscovery::read(&node, "/etc".as_ref(), &mut Vec::new()).map_err(|why| why.to_string())
 }
 

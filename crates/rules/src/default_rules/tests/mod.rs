@@ -8,6 +8,7 @@ use crate::rehearsal::test_store::{DAY_MS, MINUTE_MS, START_MS, TestStore, file_
 use crate::rehearsal::{RehearsalRequest, RehearsedRule, rehearse};
 use crate::rule_file::{AlertHolding, RuleFile};
 use server::{ServerMinute, store_server};
+use strobe_promql::{Deadline, QueryLimits, QueryOutput};
 use strobe_store::TimeRange;
 use week::{DAY, PlantedFault, SERVERS, WEEK, ordinary_work, planted_faults};
 
@@ -130,6 +131,43 @@ fn a_services_certificate_fires_from_its_last_week_until_it_is_renewed() {
     assert_eq!(Vec::from_iter(spans), [[24, 48]; 3]);
 }
 
+#[test]
+fn an_outage_is_one_alert_while_its_reason_changes_and_ends_with_it() {
+    let mut store = TestStore::new("outages", 30 * DAY_MS);
+    let mut put = |series: &str, value: fn(u32) -> Option<f64>| {
+        store.put(series, MINUTE_MS, (0..120).map(value));
+    };
+    let own = "job='strobe-check',instance='shop',check='https:443/'";
+    put(&format!("strobe_check_down{{{own}}}"), |minute| Some((10..30).contains(&minute).into()));
+    put(&format!("probe_success{{{own}}}"), |minute| Some((!(10..30).contains(&minute)).into()));
+    put(&format!("strobe_check_reason{{{own},reason='status 503'}}"), |minute| {
+        (10..20).contains(&minute).then_some(1.0)
+    });
+    put(&format!("strobe_check_reason{{{own},reason='connection refused'}}"), |minute| {
+        (20..25).contains(&minute).then_some(1.0)
+    });
+    put("probe_success{job='blackbox',instance='blog'}", |minute| {
+        Some((!(50..64).contains(&minute)).into())
+    });
+    put("probe_http_status_code{job='blackbox',instance='blog'}", |minute| match minute {
+        50..57 => Some(503.0),
+        57..64 => Some(0.0),
+        _ => Some(200.0),
+    });
+
+    let minute = |at_ms: i64| (at_ms - START_MS) / MINUTE_MS;
+    let mut others = Vec::from_iter(default_rule_names().into_iter().map(str::to_owned));
+    others.retain(|name| name != "CheckFailing" && name != "ProbeFailing");
+    let rules = run_week(&parsed(&default_rule_file(&others)), &store);
+    let spans = rules.iter().flat_map(|rule| &rule.firings).map(|firing| {
+        (firing.labels.value("alertname"), minute(firing.starts_ms), firing.ends_ms.map(minute))
+    });
+    assert_eq!(
+        Vec::from_iter(spans),
+        [("CheckFailing", 11, Some(30)), ("ProbeFailing", 52, Some(65))]
+    );
+}
+
 /// A file system with many reserved blocks was called full while `df` and the fleet page said 25 %.
 #[test]
 fn a_file_system_is_as_full_as_df_says() {
@@ -155,9 +193,65 @@ fn a_file_system_is_as_full_as_df_says() {
     assert_eq!(hosts, ["full", "no free bytes"]);
 }
 
+/// Returns the hosts for which a rule's expression holds after ten minutes.
+fn hosts_in_trouble(store: &TestStore, alert: &str) -> Vec<String> {
+    let file = parsed(DEFAULT_RULES);
+    let text = &file.rules().find(|rule| rule.name == alert).unwrap().expression;
+    let at_ms = START_MS + 10 * MINUTE_MS;
+    let output = store.engine.instant(text, at_ms, &QueryLimits::usual(), Deadline::never());
+    let QueryOutput::Vector(series) = output.unwrap() else { panic!("{alert}") };
+    series.iter().map(|(labels, _)| labels.value("instance").to_owned()).collect()
+}
+
+#[test]
+fn rates_just_over_their_thresholds_are_seen_on_a_host_that_sends_once_a_minute() {
+    let mut store = TestStore::new("metered", 30 * DAY_MS);
+    for (name, per_second) in [
+        ("node_vmstat_pswpin", 260.0),
+        ("node_vmstat_pswpout", 260.0),
+        ("node_disk_io_time_seconds_total", 0.95),
+        ("node_disk_reads_completed_total", 0.0),
+        ("node_disk_writes_completed_total", 0.0),
+        ("node_pressure_memory_stalled_seconds_total", 0.21),
+        ("node_memory_MemAvailable_bytes", 1.0),
+        ("node_memory_MemTotal_bytes", 100.0),
+        ("container_cpu_cfs_throttled_periods_total", 2.1),
+        ("container_cpu_cfs_periods_total", 4.0),
+    ] {
+        let values = (0..9 * 60).map(|second| Some(f64::from(second) * per_second));
+        store.put(&format!("{name}{{instance='a',device='sda',name='shop'}}"), 1000, values);
+    }
+    for alert in ["SwapStorm", "DiskFailing", "MemoryExhausted", "ContainerThrottled"] {
+        assert_eq!(hosts_in_trouble(&store, alert), ["a"], "{alert}");
+    }
+}
+
+#[test]
+fn an_emmc_is_worn_out_by_either_estimate_and_has_one_alert() {
+    let mut store = TestStore::new("emmc", 30 * DAY_MS);
+    for (host, used, level) in
+        [("both", 1.0, 2.0), ("good", 0.7, 0.0), ("old", 0.8, 0.0), ("spares", 0.1, 1.0)]
+    {
+        for (series, value) in [
+            ("life_used_ratio{type='a',", used),
+            ("life_used_ratio{type='b',", used / 1.1),
+            ("pre_eol_level{", level),
+        ] {
+            store.put(
+                &format!("strobe_mmc_{series}instance='{host}'}}"),
+                MINUTE_MS,
+                [Some(value); 10],
+            );
+        }
+    }
+    let mut hosts = hosts_in_trouble(&store, "FlashWornOut");
+    hosts.sort();
+    assert_eq!(hosts, ["both", "old", "spares"]);
+}
+
 #[test]
 fn every_rule_is_documented_and_links_to_a_runbook_that_says_what_to_do() {
-    let runbooks = include_str!("../../../../docs/runbooks.md");
+    let runbooks = include_str!("../../../../../docs/runbooks.md");
     let groups =
         [DEFAULT_RULES, heartbeat_rule_file()].into_iter().flat_map(|text| parsed(text).groups);
     for rule in groups.flat_map(|group| group.rules) {
@@ -195,6 +289,6 @@ fn any_rules_can_be_left_out() {
 }
 
 fn assert_documented(text: &str) {
-    let page = include_str!("../../../../docs/reference/default-rules.md");
+    let page = include_str!("../../../../../docs/reference/default-rules.md");
     assert!(page.contains(text), "docs/reference/default-rules.md lacks:\n{text}");
 }

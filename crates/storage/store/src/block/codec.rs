@@ -329,6 +329,31 @@ pub(crate) fn take_values<'a>(
     other: impl Fn(u8) -> Option<ColumnBytes<'a>>,
     each: &mut impl FnMut(u64),
 ) -> Result<(), String> {
+    // Decimals were floats, and the caller expects their bits back. Integer columns stay raw.
+    let decimal = decimal_scale(read).map(|scale| ColumnKind::Gauge { scale });
+    take_stored(read, count, upto, other, |stored| {
+        each(decimal.map_or(stored, |kind| kind.value(stored).to_bits()));
+    })
+}
+
+/// Returns the number of decimal places, if the column has floats that are stored as integers.
+pub(crate) fn decimal_scale(read: ColumnBytes<'_>) -> Option<u8> {
+    match *read.bytes {
+        [codec, scale, ..] if codec != XOR && scale != PLAIN => Some(scale),
+        _ => None,
+    }
+}
+
+/// Like [`take_values`], but leaves decimals as integers.
+#[expect(clippy::inline_always, reason = "see `wide.rs`")]
+#[inline(always)]
+pub(crate) fn take_stored<'a>(
+    read: ColumnBytes<'a>,
+    count: usize,
+    upto: usize,
+    other: impl Fn(u8) -> Option<ColumnBytes<'a>>,
+    mut emit: impl FnMut(u64),
+) -> Result<(), String> {
     let mut cursor = ByteCursor(read.bytes);
     let upto = upto.min(count);
     if cursor.0.first() == Some(&XOR) {
@@ -338,19 +363,15 @@ pub(crate) fn take_values<'a>(
         for index in 0..upto {
             let plane = |n: usize| planes.get(1 + n * count + index).copied().unwrap_or(0);
             last ^= u64::from_be_bytes([0, 1, 2, 3, 4, 5, 6, 7].map(plane));
-            each(last);
+            emit(last);
         }
         return Ok(());
     }
 
-    // Decimals were floats, and the caller expects their bits back. Integer columns stay raw.
     let head = ColumnHeader::take(&mut cursor)?;
-    let (base, kind) = (head.base, ColumnKind::Gauge { scale: head.scale });
-    let mut emit = |int| {
-        each(if head.scale == PLAIN { int } else { kind.value(int).to_bits() });
-    };
+    let base = head.base;
     let Some((place, shift)) = head.reference else {
-        let each = |step: i64| emit(base.wrapping_add_signed(step));
+        let each = move |step: i64| emit(base.wrapping_add_signed(step));
         return head.steps(cursor, read.bits, upto, each);
     };
 
@@ -368,7 +389,7 @@ pub(crate) fn take_values<'a>(
         steps.push(step.wrapping_shl(shift));
     })?;
     let mut steps = steps.into_iter();
-    head.steps(cursor, read.bits, upto, |step| {
+    head.steps(cursor, read.bits, upto, move |step| {
         let reference = steps.next().unwrap_or(0);
         emit(base.wrapping_add_signed(reference).wrapping_add_signed(step));
     })
@@ -377,7 +398,6 @@ pub(crate) fn take_values<'a>(
 /// The start of an integer column.
 struct ColumnHeader {
     codec: u8,
-    scale: u8,
     base: u64,
     reference: Option<(u8, u32)>,
 }
@@ -397,10 +417,12 @@ impl ColumnHeader {
             let [index, shift] = cursor.array()?;
             reference = Some((index, u32::from(shift)));
         }
-        Ok(Self { codec: codec & !HAS_REFERENCE, scale, base, reference })
+        Ok(Self { codec: codec & !HAS_REFERENCE, base, reference })
     }
 
     /// Calls `each` with `count` steps from the base, the first 0.
+    #[expect(clippy::inline_always, reason = "see `wide.rs`")]
+    #[inline(always)]
     fn steps(
         &self,
         mut cursor: ByteCursor<'_>,
@@ -416,7 +438,7 @@ impl ColumnHeader {
         // The predictor worked on steps without their common zero bits, which are shifted back in.
         let [unit, predictor] = cursor.array()?;
         let predictor = Predictor::of_code(predictor).ok_or("unknown predictor")?;
-        let each = |sample: i64| each(sample.wrapping_shl(unit.into()));
+        let each = move |sample: i64| each(sample.wrapping_shl(unit.into()));
         if self.codec == VARINT {
             return predictor.reconstruct(count, || cursor.varint(), each);
         }

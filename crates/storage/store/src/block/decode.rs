@@ -4,11 +4,13 @@
 //! [`Block::column`], or take a [`DecodedGroup`], which holds all three. Damaged bytes give an error, never
 //! a panic.
 
-use super::codec::{ByteCursor, ColumnBytes, take_times, take_values};
+use super::codec::{ByteCursor, ColumnBytes, decimal_scale, take_stored, take_times, take_values};
 use super::format::{
     BlockMeta, DIRECTORY_ENTRY_BYTES, GROUP_COLUMNS, HEADER_BYTES, MAGIC, ROWS_MAX, RegionContent,
 };
+use super::gathered::GatheredSeries;
 use super::rows::{RowTable, Sample};
+use super::wide::with_wide_instructions;
 use crate::TimeRange;
 use crate::encryption::pages::{ByteRun, PagedFile};
 use std::borrow::Cow;
@@ -66,6 +68,8 @@ pub(crate) struct DecodedGroup {
     group: ColumnGroup,
     rows: usize,
     has_own_times: bool,
+    /// Whether every row is later than the one before.
+    is_ascending: bool,
 }
 
 /// The rows to which one column's values belong.
@@ -311,8 +315,10 @@ impl<'a> Block<'a> {
     pub(crate) fn decode_group(&self, index: usize) -> Result<DecodedGroup, String> {
         let group = self.group(index)?;
         let valid = self.validity()?.into_iter().skip(group.first).take(GROUP_COLUMNS).collect();
+        let times = self.times()?;
         Ok(DecodedGroup {
-            times: self.times()?,
+            is_ascending: times.is_sorted_by(|a, b| a < b),
+            times,
             valid,
             group,
             rows: self.rows,
@@ -428,13 +434,13 @@ impl DecodedGroup {
         column: usize,
         kind: ColumnKind,
         bounds: TimeRange,
-        out: &mut Vec<Sample>,
+        out: &mut GatheredSeries,
     ) -> Result<(), String> {
         let place = column.checked_sub(self.group.first).ok_or(NOT_HERE)?;
         let valid = self.valid.get(place).and_then(Option::as_deref);
         let sample = |time_ms, raw| Sample { time_ms, value: kind.value(raw) };
 
-        if self.has_own_times || valid.is_some() {
+        if self.has_own_times || valid.is_some() || !self.is_ascending {
             let own_rows = self.has_own_times.then_some(self.rows);
             let rows = RowTimes { times: &self.times, valid };
             return self.group.column(column, own_rows, rows, &mut |time_ms, raw| {
@@ -448,25 +454,35 @@ impl DecodedGroup {
 
         // Each value depends on the one before. A loop that does nothing else keeps its state in registers.
         RAW_VALUES.with_borrow_mut(|raws| {
-            raws.clear();
+            raws.resize(end.max(raws.len()), 0);
             let read = self.group.read(place).ok_or(NOT_HERE)?;
             let other = |place: u8| self.group.read(place.into());
-            take_values(read, self.times.len(), end, other, &mut |raw| raws.push(raw))?;
+            let mut slots = raws.iter_mut();
+            let emit = move |raw| slots.next().into_iter().for_each(|slot| *slot = raw);
+            with_wide_instructions(
+                #[inline(always)]
+                || take_stored(read, self.times.len(), end, other, emit),
+            )?;
 
-            let wanted = times.iter().zip(raws.get(first..).unwrap_or(&[]));
-            out.extend(wanted.map(|(&time_ms, &raw)| sample(time_ms, raw)));
+            out.append_times(times);
+            append_values(
+                raws.get(first..end).unwrap_or(&[]),
+                decimal_scale(read),
+                kind,
+                &mut out.values,
+            );
             Ok(())
         })
     }
 
     fn rows_within(&self, bounds: TimeRange) -> Range<usize> {
         // Usually the whole block is wanted. A search would miss the processor's cache at every step.
-        let rows_before = |is_before: &dyn Fn(&i64) -> bool| match self.times.as_slice() {
-            [first, ..] if !is_before(first) => 0,
-            [.., last] if is_before(last) => self.times.len(),
-            times => times.partition_point(is_before),
-        };
-        rows_before(&|time| *time < bounds.start_ms)..rows_before(&|time| *time <= bounds.end_ms)
+        let times = self.times.as_slice();
+        if matches!(*times, [first, .., last] if bounds.contains(first) && bounds.contains(last)) {
+            return 0..times.len();
+        }
+        times.partition_point(|time| *time < bounds.start_ms)
+            ..times.partition_point(|time| *time <= bounds.end_ms)
     }
 
     /// Estimates its size in memory.
@@ -484,7 +500,29 @@ impl DecodedGroup {
             first: 0,
             column_ranges: Vec::new(),
         };
-        Self { times: Vec::new(), valid: Vec::new(), group, rows: 0, has_own_times: false }
+        Self {
+            times: Vec::new(),
+            valid: Vec::new(),
+            group,
+            rows: 0,
+            has_own_times: false,
+            is_ascending: true,
+        }
+    }
+}
+
+/// Converts what a column has stored. Each usual case has a loop of its own, without branches.
+#[expect(clippy::cast_precision_loss, reason = "decimals are stored only if they are below 2^53")]
+fn append_values(stored: &[u64], scale: Option<u8>, kind: ColumnKind, out: &mut Vec<f64>) {
+    let stored = stored.iter().copied();
+    match (scale, kind) {
+        (None, ColumnKind::Float) => out.extend(stored.map(f64::from_bits)),
+        (None, _) => out.extend(stored.map(|raw| kind.value(raw))),
+        (Some(0), ColumnKind::Float) => out.extend(stored.map(|int| int.cast_signed() as f64)),
+        (Some(scale), _) => {
+            let decimal = ColumnKind::Gauge { scale };
+            out.extend(stored.map(|int| kind.value(decimal.value(int).to_bits())));
+        }
     }
 }
 
@@ -641,7 +679,7 @@ mod tests {
             let group = Block::open(BlockData::Memory(&bytes)).unwrap().decode_group(1).unwrap();
             let bounds = TimeRange::new(ends[0].get(&table).0, ends[1].get(&table).0);
 
-            let mut found = Vec::new();
+            let mut found = GatheredSeries::default();
             group.push_samples(17, kinds[17], bounds, &mut found).unwrap();
 
             let found: Vec<_> = found.iter().map(|it| (it.time_ms, it.value.to_bits())).collect();

@@ -20,11 +20,15 @@ pub(crate) mod codec;
 mod decode;
 pub(crate) mod encode;
 mod format;
+mod gathered;
 mod predict;
 mod rice;
 mod rows;
+#[expect(unsafe_code, reason = "a function for newer processors may be called only on those")]
+mod wide;
 
 pub(crate) use decode::{Block, BlockData, ColumnGroup, DecodedGroup};
 pub(crate) use format::{BlockMeta, GROUP_COLUMNS, ROWS_MAX};
+pub(crate) use gathered::GatheredSeries;
 pub(crate) use predict::{unzigzag, zigzag};
 pub(crate) use rows::{RowTable, Sample, TimedColumn};

@@ -97,7 +97,8 @@ impl Predictor {
     }
 
     /// The inverse of [`Self::residuals`]: calls `each` with `count` samples, the first of them 0.
-    #[inline]
+    #[expect(clippy::inline_always, reason = "see `wide.rs`")]
+    #[inline(always)]
     pub(crate) fn reconstruct(
         self,
         count: usize,

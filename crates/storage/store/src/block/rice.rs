@@ -78,7 +78,8 @@ impl<'a> RiceReader<'a> {
     }
 
     /// Returns the next number. Past the end it is arbitrary, so ask [`Self::is_cut_off`] after the last.
-    #[inline]
+    #[expect(clippy::inline_always, reason = "see `wide.rs`")]
+    #[inline(always)]
     pub(crate) fn take(&mut self) -> u64 {
         let (low, window) = (self.mean.low_bits(), self.peek());
         let ones = window.trailing_ones();

@@ -548,7 +548,7 @@ fn start_late_rollup_for_redis(
     writer: &mut StoreWriter,
     now_ms: i64,
 ) -> Result<Option<MaintenanceTask>, StoreError> {
-    if writer.shared.archive.get().is_none() {
+    if writer.shared.redis_history.get().is_none() {
         return Ok(None);
     }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// Returns the inputs of the next merge, in the order in which queries read them.
 pub(super) fn next(shared: &StoreState, now_ms: i64) -> Option<Vec<Arc<Segment>>> {
     // Redis knows blocks by the numbers of their segments.
-    if shared.archive.get().is_some() {
+    if shared.redis_history.get().is_some() {
         return None;
     }
     [MINUTES, HOURS].into_iter().find_map(|level| among_inputs_of(level, shared, now_ms))

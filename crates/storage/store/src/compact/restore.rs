@@ -24,7 +24,7 @@ pub(super) fn due_windows(shared: &StoreState, now_ms: i64) -> Option<TimeRange>
 /// Returns the newest windows that lack minutes, if those can be made and would be kept. The range excludes its start.
 pub(super) fn next_windows(shared: &StoreState, now_ms: i64) -> Option<TimeRange> {
     let (config, horizon) = (shared.config(), shared.horizon());
-    if horizon.raw_ms >= horizon.minutes_ms || shared.archive.get().is_some() {
+    if horizon.raw_ms >= horizon.minutes_ms || shared.redis_history.get().is_some() {
         return None;
     }
 

@@ -337,8 +337,11 @@ fn forget_expired_sections(shared: &StoreState, now_ms: i64) {
     let segments = shared.segments();
     // A rollup's row has the time of its step's end, which is later than the samples in it.
     let oldest = segments.iter().map(|segment| segment.first_ms - i64::from(segment.step_ms));
-    let archived = shared.archive.get().map(|archive| archive.oldest_ms(&shared.config(), now_ms));
-    let oldest = oldest.chain(archived).min();
+    let from_redis = shared
+        .redis_history
+        .get()
+        .map(|redis_history| redis_history.oldest_ms(&shared.config(), now_ms));
+    let oldest = oldest.chain(from_redis).min();
 
     let mut used = HashSet::new();
     for source in shared.sources() {

@@ -70,7 +70,7 @@ impl Store {
         if from_ms != i64::MIN {
             let oldest_ms = segments.iter().map(|segment| segment.first_ms).min();
             let rollups_from_ms =
-                oldest_ms.filter(|ms| *ms < from_ms && self.shared.archive.get().is_none());
+                oldest_ms.filter(|ms| *ms < from_ms && self.shared.redis_history.get().is_none());
             return Some(RawHistory { from_ms, has_expired: true, rollups_from_ms });
         }
         let first = segments.iter().find(|segment| segment.step_ms == 0)?;
@@ -84,7 +84,7 @@ impl RetentionLimits {
         let is_minimum = shared.spare.is_retention_minimum.load(Ordering::Relaxed);
 
         // A Redis can be attached at run time, and its space costs money.
-        let keeps_spare = is_minimum && shared.archive.get().is_none();
+        let keeps_spare = is_minimum && shared.redis_history.get().is_none();
         Self { config: Arc::clone(&config), keeps_spare }
     }
 

@@ -7,9 +7,10 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use strobe_wire::at_rest::{self, CipherHooks};
 use strobe_wire::pki::write_private;
+use strobe_wire::sync::lock;
 
 /// The keys for everything below one directory.
 #[derive(Debug)]
@@ -243,10 +244,6 @@ fn convert(path: &Path, plain: &[u8]) {
     {
         log::warn!("a file is not encrypted yet: {why}");
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// It has no path, because files are renamed, backed up and restored as they are.

@@ -127,6 +127,10 @@ impl SampleBatch {
         })
     }
 
+    pub(crate) fn first_ms(&self) -> Option<i64> {
+        self.samples.iter().map(|sample| sample.0).min()
+    }
+
     pub(crate) fn last_ms(&self) -> Option<i64> {
         self.samples.iter().map(|sample| sample.0).max()
     }

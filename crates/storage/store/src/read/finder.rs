@@ -314,6 +314,11 @@ impl<'a> SeriesFinder<'a> {
         Ok(())
     }
 
+    /// Returns how many series it has found.
+    pub(crate) fn counted(&self) -> usize {
+        self.counted
+    }
+
     fn check_limit(&self, more: usize) -> Result<(), StoreError> {
         let max = self.series_max;
         if max - self.counted < more { Err(StoreError::SeriesMax { max }) } else { Ok(()) }

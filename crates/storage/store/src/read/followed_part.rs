@@ -233,8 +233,7 @@ impl FollowedPart {
             return Ok(false);
         }
 
-        buffers.gathered.resize_with(SHORT_BATCH_SERIES, Vec::new);
-        buffers.gathered.iter_mut().take(part.len()).for_each(Vec::clear);
+        buffers.begin_series(part.len());
         let staged = if self.staged.is_empty() { &[] } else { &part.locations[..] };
         gather_memory(&part.source, staged, columns, range, buffers, &store.shared.block_cache)?;
 

@@ -8,6 +8,7 @@ use super::rollup_merge::RollupMerge;
 use super::scan::SampleSink;
 use super::scan_buffers::ScanBuffers;
 use super::selected_part::SelectedPart;
+use crate::block::GatheredSeries;
 use crate::block::{Block, BlockData, GROUP_COLUMNS};
 use crate::compact::horizon::ResolutionFloors;
 use crate::compact::level::{HOURS, MINUTES};
@@ -62,7 +63,7 @@ impl Store {
                     self.note(LATE_AFTER_BACKUP.to_owned());
                 }
                 let sink = SampleSink { room: buffers.room(), out: &mut buffers.gathered };
-                self.gather_archived(&part.source, locations, &blocks, range_of_step, sink)?;
+                self.gather_from_redis(&part.source, locations, &blocks, range_of_step, sink)?;
             }
         }
         Ok(())
@@ -167,12 +168,12 @@ impl Store {
         needed.sort_by_key(|block| block.segment);
         let mut samples = BTreeMap::new();
         self.read_foreign(source, 0, needed.into_iter().copied(), &mut |address, block| {
-            let mut decoded = Vec::new();
+            let mut decoded = GatheredSeries::default();
             let group = block.decode_group(column / GROUP_COLUMNS)?;
             group.push_samples(column, kind, range, &mut decoded)?;
 
             decoded.retain(|sample| is_needed(address, MINUTES.window_start(sample.time_ms)));
-            for sample in decoded {
+            for sample in decoded.iter() {
                 let known = samples.entry(sample.time_ms).or_insert(sample.value);
                 if sample.value.to_bits() != STALE {
                     *known = sample.value;
@@ -197,7 +198,7 @@ impl Store {
         addresses: impl Iterator<Item = BlockAddress>,
         read: &mut ReadBlock<'_>,
     ) -> Result<(), StoreError> {
-        self.fetch_archived(source, step_ms, addresses, &mut |address, bytes| {
+        self.fetch_from_redis(source, step_ms, addresses, &mut |address, bytes| {
             let done = Block::open(BlockData::Memory(bytes)).and_then(|block| {
                 // Checksums show that a block is intact, but not that Redis had it under the right key.
                 if (block.meta.source, block.meta.schema) != (source, address.schema) {

@@ -7,10 +7,10 @@ use crate::compact::horizon::{ResolutionFloors, RetentionHorizon};
 use crate::compact::level::{HOURS, MINUTES, RollupLevel};
 use crate::counts::SegmentSummary;
 use crate::labels::host_labels;
-use crate::redis::{ArchiveListing, QueryStats};
+use crate::redis::{QueryStats, RedisListing};
 use crate::segment::{OpenSegment, Segment};
 use crate::state::StoreState;
-use crate::{StoreConfig, StoreCounts, StoreError, TimeRange};
+use crate::{ChangeMark, StoreConfig, StoreCounts, StoreError, TimeRange};
 use std::cmp::Reverse;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -95,6 +95,20 @@ impl Store {
         }
     }
 
+    /// Returns a mark that is no later than what this handle reads from now on.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn change_mark(&self) -> ChangeMark {
+        self.snapshot().map_or_else(|| self.shared.changes.mark(), |snapshot| snapshot.change_mark)
+    }
+
+    /// Returns the time before which no sample has changed since this store's mark among `marks`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unchanged_before_ms(&self, marks: &[ChangeMark]) -> i64 {
+        self.shared.changes.unchanged_before_ms(marks)
+    }
+
     /// Returns whether another broker answers for this store's rollups.
     pub(crate) fn is_handed_over(&self) -> bool {
         self.snapshot().is_some_and(|snapshot| snapshot.is_handed_over)
@@ -112,13 +126,13 @@ impl Store {
     }
 
     /// Returns from when a source has raw samples and minutes, locally or in Redis.
-    pub(crate) fn floors(&self, archived: Option<&ArchiveListing>) -> ResolutionFloors {
+    pub(crate) fn floors(&self, redis_listing: Option<&RedisListing>) -> ResolutionFloors {
         let segments = self.segments();
         let first = |step: u32| {
             let of_step = segments.iter().filter(|segment| segment.step_ms == step);
             of_step.map(|segment| segment.first_ms).min().unwrap_or(i64::MAX)
         };
-        let in_redis = archived
+        let in_redis = redis_listing
             .map_or(ResolutionFloors { raw_ms: i64::MAX, minutes_ms: i64::MAX }, |f| f.floors);
 
         // Until retention has set a horizon, a level reaches back to its oldest segment.

@@ -96,9 +96,9 @@ impl Store {
         // Repeats are known by the raw samples that were rolled up, or where those are gone, by the rollups' times.
         let CountedTimes { mut times, unknown } = self.counted_times(scan, span);
         let rolled = self.own_raw_slices(span, &|segment| segment.number <= through);
-        buffers.gathered.iter_mut().for_each(Vec::clear);
+        buffers.begin_series(1);
         self.gather_segments(part, std::slice::from_ref(location), rolled, buffers)?;
-        times.extend(buffers.gathered.iter().flatten().map(|sample| sample.time_ms));
+        times.extend(buffers.gathered[0].iter().map(|sample| sample.time_ms));
         times.sort();
         late.retain(|(time_ms, _)| times.binary_search(time_ms).is_err());
 
@@ -123,8 +123,7 @@ impl Store {
         is_wanted: &dyn Fn(&Segment) -> bool,
         buffers: &mut ScanBuffers,
     ) -> Result<bool, StoreError> {
-        buffers.gathered.resize_with(1, Vec::new);
-        buffers.gathered.iter_mut().for_each(Vec::clear);
+        buffers.begin_series(1);
         let locations = self.gather_head(part, std::slice::from_ref(location), bounds, buffers)?;
         self.gather_segments(part, &locations, self.own_raw_slices(bounds, is_wanted), buffers)?;
         buffers.finish_series(0)

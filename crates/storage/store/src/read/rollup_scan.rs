@@ -13,7 +13,7 @@ use super::selected_part::SelectedPart;
 use crate::block::{Block, BlockData};
 use crate::compact::bucket::{RollupBucket, encode_plain_tag, encode_step};
 use crate::compact::level::{HOURS, MINUTES, MergedWindows, RollupLevel, step_end};
-use crate::redis::ArchiveListing;
+use crate::redis::RedisListing;
 use crate::segment::evicted::prefetch;
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::{Store, StoreError, TimeRange};
@@ -218,8 +218,7 @@ impl Store {
 
         // The newest samples are in no rollup yet.
         if from_ms <= local.end_ms {
-            buffers.gathered.resize_with(1, Vec::new);
-            buffers.gathered.iter_mut().for_each(Vec::clear);
+            buffers.begin_series(1);
             let tail = TimeRange { start_ms: from_ms, end_ms: range.end_ms };
             self.gather_local(part, std::slice::from_ref(location), tail, buffers)?;
             if buffers.finish_series(0)? {
@@ -298,14 +297,16 @@ impl Store {
         }
 
         // A store's blocks in Redis share `windows` with its segments, so that no window is added twice.
-        let archived = self.list_archived(part, bounds);
-        for (store, archived) in archived.iter().flat_map(|archived| archived.by_store()) {
+        let redis_listing = self.list_in_redis(part, bounds);
+        for (store, redis_listing) in
+            redis_listing.iter().flat_map(|redis_listing| redis_listing.by_store())
+        {
             if self.redis_store_id() == Some(store) {
-                self.add_archived_rows(scan, &archived, &mut windows, own)?;
+                self.add_redis_rows(scan, &redis_listing, &mut windows, own)?;
             } else {
                 let new = || (MergedWindows::default(), RollupMerge::new(own.asked_ms()));
                 let (windows, rows) = adopted.entry(store).or_insert_with(new);
-                self.add_archived_rows(scan, &archived, windows, rows)?;
+                self.add_redis_rows(scan, &redis_listing, windows, rows)?;
             }
         }
         others.extend(adopted.into_values().map(|(_, rows)| rows));
@@ -313,10 +314,10 @@ impl Store {
     }
 
     /// Adds one store's rollup rows from Redis, skipping windows that were read already.
-    fn add_archived_rows(
+    fn add_redis_rows(
         &self,
         scan: LevelScan<'_>,
-        archived: &ArchiveListing,
+        redis_listing: &RedisListing,
         windows: &mut MergedWindows,
         merged: &mut RollupMerge,
     ) -> Result<(), StoreError> {
@@ -325,19 +326,25 @@ impl Store {
         let ranges = |step| if step == level.step_ms { bounds } else { TimeRange::EMPTY };
 
         let source = &part.source;
-        self.visit_archived(source.id, archived, &wanted, &ranges, &mut |schema, bytes, bounds| {
-            let columns = columns_of(source, schema);
-            let occurrence = location.sections.iter().find(|section| section.0 == schema);
-            let read = Block::open(BlockData::Memory(bytes)).and_then(|block| {
-                let Some(&(_, column)) = occurrence else { return Ok(()) };
-                let is_new = windows.insert(schema, level.window_start(block.first_ms));
-                if is_new { merged.add_block(&block, column, columns, bounds) } else { Ok(()) }
-            });
-            if let Err(why) = read {
-                self.report_corrupt(std::path::Path::new("a block in Redis"), 0, &why);
-            }
-            Ok(())
-        })
+        self.visit_in_redis(
+            source.id,
+            redis_listing,
+            &wanted,
+            &ranges,
+            &mut |schema, bytes, bounds| {
+                let columns = columns_of(source, schema);
+                let occurrence = location.sections.iter().find(|section| section.0 == schema);
+                let read = Block::open(BlockData::Memory(bytes)).and_then(|block| {
+                    let Some(&(_, column)) = occurrence else { return Ok(()) };
+                    let is_new = windows.insert(schema, level.window_start(block.first_ms));
+                    if is_new { merged.add_block(&block, column, columns, bounds) } else { Ok(()) }
+                });
+                if let Err(why) = read {
+                    self.report_corrupt(std::path::Path::new("a block in Redis"), 0, &why);
+                }
+                Ok(())
+            },
+        )
     }
 
     /// Merges in the rollup rows that peers sent for one series.

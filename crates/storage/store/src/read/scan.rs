@@ -6,10 +6,10 @@ use super::handle::SegmentSlice;
 use super::relocation::relocate;
 use super::scan_buffers::ScanBuffers;
 use super::selected_part::SelectedPart;
-use crate::block::{Block, BlockData, DecodedGroup, GROUP_COLUMNS, Sample};
+use crate::block::{Block, BlockData, DecodedGroup, GROUP_COLUMNS, GatheredSeries, Sample};
 use crate::compact::bucket::{LAST, ROLLUP_FIELDS};
 use crate::names::SectionSchema;
-use crate::redis::ArchiveListing;
+use crate::redis::RedisListing;
 use crate::segment::evicted::prefetch;
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::write::section::{HeadSection, YoungBlock};
@@ -28,7 +28,7 @@ pub(crate) struct WantedColumn {
 
 /// One buffer for each series, and how many samples they may hold together.
 pub(crate) struct SampleSink<'a> {
-    pub(crate) out: &'a mut [Vec<Sample>],
+    pub(crate) out: &'a mut [GatheredSeries],
     pub(crate) room: usize,
 }
 
@@ -86,13 +86,14 @@ impl Store {
             while let Some(locations) = rest.split_off(..at_once.min(rest.len()))
                 && !locations.is_empty()
             {
-                buffers.gathered.resize_with(at_once, Vec::new);
-                buffers.gathered.iter_mut().for_each(Vec::clear);
+                buffers.begin_series(locations.len());
                 self.gather(part, locations, range, buffers)?;
 
                 // The series of a source are sampled about equally often, so these tell how many fit next.
                 if !is_short {
-                    at_once = fitting(buffers.gathered.iter().map(Vec::len).max().unwrap_or(0));
+                    at_once = fitting(
+                        buffers.gathered.iter().map(GatheredSeries::len).max().unwrap_or(0),
+                    );
                 }
 
                 for series in 0..locations.len() {
@@ -148,7 +149,7 @@ impl Store {
         if let Err(why) = read {
             self.note(format!("cannot read samples from another broker: {why}"));
         }
-        buffers.check_room(buffers.gathered.iter().map(Vec::len).sum())
+        buffers.check_room(buffers.held())
     }
 
     /// Fills `scratch.gathered` from the head, the segments and Redis. The samples may be unsorted.
@@ -166,17 +167,17 @@ impl Store {
         let locations = &*self.gather_head(part, locations, bounds, buffers)?;
 
         // Redis may still have raw samples where only rollups are left here, which lowers the floors.
-        let archived = self.list_archived(part, bounds);
-        let floors = self.floors(archived.as_deref());
+        let redis_listing = self.list_in_redis(part, bounds);
+        let floors = self.floors(redis_listing.as_deref());
         self.gather_segments(part, locations, self.segments_for(bounds, floors), buffers)?;
 
-        let Some(archived) = archived else { return Ok(()) };
+        let Some(redis_listing) = redis_listing else { return Ok(()) };
         let range_of_step = |step| floors.clip(step, bounds);
         let room = buffers.room();
-        self.gather_archived(
+        self.gather_from_redis(
             source,
             locations,
-            &archived,
+            &redis_listing,
             &range_of_step,
             SampleSink { out: &mut buffers.gathered, room },
         )
@@ -247,7 +248,7 @@ impl Store {
                         self.report_corrupt(&segment.path, entry.offset, &why);
                     }
                 }
-                let held = buffers.gathered.iter().map(Vec::len).sum();
+                let held = buffers.held();
                 buffers.check_room(held)?;
             }
         }
@@ -255,19 +256,19 @@ impl Store {
     }
 
     /// Gathers samples from Redis. `range_of_step` gives the range that blocks of each step answer.
-    pub(crate) fn gather_archived(
+    pub(crate) fn gather_from_redis(
         &self,
         source: &SeriesSource,
         locations: &[SeriesLocation],
-        archived: &ArchiveListing,
+        redis_listing: &RedisListing,
         range_of_step: &dyn Fn(u32) -> TimeRange,
         SampleSink { out, room }: SampleSink<'_>,
     ) -> Result<(), StoreError> {
         let by_schema = by_schema(locations);
         let wanted = |schema| by_schema.contains_key(&schema);
-        self.visit_archived(
+        self.visit_in_redis(
             source.id,
-            archived,
+            redis_listing,
             &wanted,
             range_of_step,
             &mut |schema, bytes, bounds| {
@@ -296,7 +297,7 @@ impl Store {
                 }
 
                 // Checked after each block, so that a query that is too large stops fetching early.
-                let held: usize = out.iter().map(Vec::len).sum();
+                let held: usize = out.iter().map(GatheredSeries::len).sum();
                 let max = u64::try_from(room).unwrap_or(u64::MAX);
                 if room < held { Err(StoreError::SamplesMax { max }) } else { Ok(()) }
             },
@@ -380,7 +381,7 @@ fn push_packed(
     section: &HeadSection,
     wanted: &[WantedColumn],
     bounds: TimeRange,
-    out: &mut [Vec<Sample>],
+    out: &mut [GatheredSeries],
 ) {
     let (rows, schema) = (&section.rows, &section.schema);
     if !rows.may_have_rows_in(bounds) {
@@ -417,7 +418,7 @@ fn push_block(
     schema: Option<&SectionSchema>,
     wanted: &[WantedColumn],
     bounds: TimeRange,
-    out: &mut [Vec<Sample>],
+    out: &mut [GatheredSeries],
     load_group: &mut dyn FnMut(usize) -> Result<Arc<DecodedGroup>, String>,
 ) -> Result<(), String> {
     let Some(schema) = schema else { return Ok(()) };
@@ -440,7 +441,7 @@ fn push_block(
     Ok(())
 }
 
-fn push_remote(staged: &[Sample<u64>], bounds: TimeRange, pairs: &mut Vec<Sample>) {
+fn push_remote(staged: &[Sample<u64>], bounds: TimeRange, pairs: &mut GatheredSeries) {
     let within = staged.iter().filter(|sample| bounds.contains(sample.time_ms));
     pairs.extend(within.map(|it| Sample { time_ms: it.time_ms, value: f64::from_bits(it.value) }));
 }

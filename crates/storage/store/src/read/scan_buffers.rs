@@ -2,9 +2,8 @@
 
 use super::block_cache::CacheAdmission;
 use crate::StoreError;
-use crate::block::Sample;
+use crate::block::{GatheredSeries, Sample};
 use serde::{Deserialize, Serialize};
-use strobe_wire::schema::STALE;
 
 /// What one query may touch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -26,7 +25,9 @@ pub struct ScanBuffers {
     pub(crate) times: Vec<i64>,
     pub(crate) values: Vec<f64>,
     /// One buffer for each of the series that are read together.
-    pub(crate) gathered: Vec<Vec<Sample>>,
+    pub(crate) gathered: Vec<GatheredSeries>,
+    /// How many of them are in use. The others are empty.
+    used_count: usize,
 }
 
 impl ScanBuffers {
@@ -42,6 +43,7 @@ impl ScanBuffers {
             times: Vec::new(),
             values: Vec::new(),
             gathered: Vec::new(),
+            used_count: 0,
         }
     }
 
@@ -63,7 +65,7 @@ impl ScanBuffers {
 
     /// Returns the allocated bytes, which are kept for the next scan.
     pub fn bytes(&self) -> usize {
-        let gathered: usize = self.gathered.iter().map(Vec::capacity).sum();
+        let gathered: usize = self.gathered.iter().map(GatheredSeries::capacity).sum();
         (gathered + self.times.capacity()) * size_of::<Sample>()
     }
 
@@ -73,30 +75,23 @@ impl ScanBuffers {
         self.samples
     }
 
+    /// Empties the buffers of so many series.
+    pub(crate) fn begin_series(&mut self, count: usize) {
+        self.gathered.resize_with(count.max(self.gathered.len()), GatheredSeries::default);
+        self.gathered.iter_mut().take(count.max(self.used_count)).for_each(GatheredSeries::clear);
+        self.used_count = count;
+    }
+
+    /// Returns the number of samples that are gathered.
+    pub(crate) fn held(&self) -> usize {
+        self.gathered.iter().take(self.used_count).map(GatheredSeries::len).sum()
+    }
+
     /// Fills `times` and `values` from one gathered series. Returns whether it has any samples.
     pub(crate) fn finish_series(&mut self, series: usize) -> Result<bool, StoreError> {
         let Some(gathered) = self.gathered.get_mut(series) else { return Ok(false) };
 
-        // Usually all that is out of order is the head, which is read first.
-        let ascends = |a: &Sample, b: &Sample| a.time_ms < b.time_ms;
-        let first_run = gathered.chunk_by(ascends).next().map_or(0, <[_]>::len);
-        let (head, rest) = gathered.split_at(first_run);
-        let is_rotated = rest.is_sorted_by(ascends)
-            && rest.last().zip(head.first()).is_none_or(|(a, b)| ascends(a, b));
-
-        // The head, segments and peers may overlap. The sort is stable, so the first gathered sample wins,
-        // unless it is a stale marker: a row that comes late may have the very time of one.
-        if is_rotated {
-            gathered.rotate_left(first_run);
-        } else {
-            gathered.sort_by_key(|sample| (sample.time_ms, sample.value.to_bits() == STALE));
-            gathered.dedup_by_key(|sample| sample.time_ms);
-        }
-
-        self.times.clear();
-        self.values.clear();
-        self.times.extend(gathered.iter().map(|sample| sample.time_ms));
-        self.values.extend(gathered.iter().map(|sample| sample.value));
+        gathered.drain_sorted(&mut self.times, &mut self.values);
         self.count_samples(self.times.len())?;
         Ok(!self.times.is_empty())
     }

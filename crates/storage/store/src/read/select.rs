@@ -4,11 +4,30 @@ use super::finder::{SeriesFinder, SeriesLocation, SourceMatch};
 use super::matching::CompiledMatcher;
 use super::peer_parts::PeerParts;
 use super::selected_part::SelectedPart;
+use crate::scan_threads::ScanThreads;
 use crate::write::head::SeriesSource;
 use crate::write::revision::Revision;
 use crate::{LabelMatcher, ScanLimits, Store, StoreError, TimeRange};
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+use strobe_wire::sync::lock;
+
+/// What one thread has found among its share of the sources.
+struct FoundSources<'a> {
+    finder: Mutex<SeriesFinder<'a>>,
+    matches: Vec<SourceMatch>,
+}
+
+impl FoundSources<'_> {
+    fn list(&self, selected_at: Revision) -> Vec<SelectedPart> {
+        let mut finder = lock(&self.finder);
+        let part = |found: &SourceMatch| SelectedPart {
+            selected_at,
+            ..SelectedPart::new(&found.source, &found.source_labels, finder.list(found))
+        };
+        self.matches.iter().map(part).collect()
+    }
+}
 
 impl Store {
     /// Returns the series that satisfy all matchers and may have samples in `range`.
@@ -27,19 +46,31 @@ impl Store {
         let selected_at = Revision::next();
 
         // Everything is counted first, so that too wide a selection is refused before its lists are built.
-        let mut finder =
-            SeriesFinder::new(&self.shared.schemas, &compiled, range, limits.series_max);
-        let here = finder.find_and_count(self.sources_for(&compiled))?;
-        let sent = finder.find_and_count(self.peer_sources())?;
+        let find = |sources: &[Arc<SeriesSource>]| -> Result<FoundSources<'_>, StoreError> {
+            let mut finder =
+                SeriesFinder::new(&self.shared.schemas, &compiled, range, limits.series_max);
+            let matches = finder.find_and_count(sources.to_vec())?;
+            Ok(FoundSources { finder: Mutex::new(finder), matches })
+        };
+        let here =
+            ScanThreads::map_chunks(&self.sources_for(&compiled), SOURCES_PER_THREAD_MIN, find);
+        let here = here.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let sent = find(&self.peer_sources())?;
+        let series_count: usize =
+            here.iter().chain([&sent]).map(|found| lock(&found.finder).counted()).sum();
+        if series_count > limits.series_max {
+            return Err(StoreError::SeriesMax { max: limits.series_max });
+        }
 
         self.warn_if_handed_over(range.start_ms < self.shared.horizon().raw_ms);
 
-        let mut list = |found: &SourceMatch| SelectedPart {
-            selected_at,
-            ..SelectedPart::new(&found.source, &found.source_labels, finder.list(found))
+        let list = |chunks: &[FoundSources<'_>]| {
+            Vec::from_iter(chunks.iter().flat_map(|found| found.list(selected_at)))
         };
-        let mut parts: Vec<SelectedPart> = here.iter().map(&mut list).collect();
-        self.join_peer_parts(&mut parts, sent.iter().map(list).collect());
+        let chunks_min = if series_count < SERIES_TO_SHARE_MIN { usize::MAX } else { 1 };
+        let mut parts =
+            ScanThreads::map_chunks(&here, chunks_min, list).into_iter().flatten().collect();
+        self.join_peer_parts(&mut parts, sent.list(selected_at));
         Ok(parts)
     }
 
@@ -120,3 +151,7 @@ fn union(here: &[SeriesLocation], sent: &[SeriesLocation]) -> Vec<SeriesLocation
     }
     all
 }
+
+/// Starting a thread takes about as long as searching so many sources, or listing so many series.
+const SOURCES_PER_THREAD_MIN: usize = 64;
+const SERIES_TO_SHARE_MIN: usize = 2000;

@@ -4,13 +4,17 @@
 //! later join the snapshot, since their rows leave the head, and none ever leaves it. So every sample is in the head
 //! or in the snapshot, and at the level that the plan has chosen. Maintenance never waits for a query.
 
+use crate::ChangeMark;
 use crate::compact::horizon::RetentionHorizon;
 use crate::segment::Segment;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
+use strobe_wire::sync::lock;
 
 /// What one query reads, besides the head.
 #[derive(Debug)]
 pub(crate) struct StoreSnapshot {
+    /// Taken before all else.
+    pub(crate) change_mark: ChangeMark,
     pub(crate) horizon: RetentionHorizon,
     /// Up to which time minutes and hours are rolled up.
     pub(crate) rolled_ms: [i64; 2],
@@ -50,9 +54,4 @@ impl OpenSnapshots {
     pub(crate) fn is_empty(&self) -> bool {
         lock(&self.0).iter().all(|snapshot| snapshot.strong_count() == 0)
     }
-}
-
-// A panic while a lock was held leaves a whole list.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -29,7 +29,7 @@ impl RedisMirror {
         // After a real stop, readers count from the wall clock, and so must this.
         let is_confirmed = self
             .shared
-            .archive
+            .redis_history
             .get()
             .is_some_and(|it| it.is_jump_confirmed.load(Ordering::Relaxed));
         let trusted_ms = if is_confirmed { now_ms } else { self.shared.expiry.clamp_ms(now_ms) };
@@ -119,8 +119,8 @@ impl RedisMirror {
             self.marks.stores.announce(&self.keys, self.store_id.id, written, gone_ms, ttl_s);
         self.fence.send(link, writes)?;
 
-        if let Some(archive) = self.shared.archive.get() {
-            archive.set_stores(&self.marks.stores);
+        if let Some(redis_history) = self.shared.redis_history.get() {
+            redis_history.set_stores(&self.marks.stores);
         }
         Ok(())
     }

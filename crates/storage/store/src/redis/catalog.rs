@@ -296,10 +296,10 @@ impl RedisCatalog {
         for &source in sources {
             let (Some(fields), Some(sections)) = (answers.next(), answers.next()) else { break };
             let sections: Vec<(String, i64)> = ::redis::from_redis_value(sections)?;
-            if let (Some((_, last_ms)), Some(archive)) =
-                (sections.get(SECTIONS_MAX - 1), self.shared.archive.get())
+            if let (Some((_, last_ms)), Some(redis_history)) =
+                (sections.get(SECTIONS_MAX - 1), self.shared.redis_history.get())
             {
-                archive.catalog_cut_ms.fetch_max(*last_ms, Ordering::Relaxed);
+                redis_history.catalog_cut_ms.fetch_max(*last_ms, Ordering::Relaxed);
             }
 
             let id = |text: &str| u64::from_str_radix(text, 16).ok();

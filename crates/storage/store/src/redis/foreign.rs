@@ -11,7 +11,7 @@
 //! ```
 
 use super::keys::BlockAddress;
-use super::listing::ArchiveListing;
+use super::listing::RedisListing;
 use super::stores::LineageKey;
 use super::visibility::ForeignRollups;
 use crate::TimeRange;
@@ -57,18 +57,18 @@ impl ForeignStore {
     }
 
     /// Lists the blocks that have not been replaced.
-    pub(crate) fn current_blocks(&self) -> ArchiveListing {
+    pub(crate) fn current_blocks(&self) -> RedisListing {
         let mut addresses = Vec::new();
         for section in self.sections.values() {
             addresses.extend(section.raw.iter().map(|address| (0, *address)));
             addresses.extend(section.minutes.values().map(|address| (MINUTES.step_ms, *address)));
             addresses.extend(section.hours.values().map(|address| (HOURS.step_ms, *address)));
         }
-        self.without_copies(ArchiveListing { floors: self.floors, addresses })
+        self.without_copies(RedisListing { floors: self.floors, addresses })
     }
 
     /// Lists the blocks before their level's floor that the next level lacks.
-    pub(crate) fn unrolled_blocks(&self, bounds: TimeRange) -> ArchiveListing {
+    pub(crate) fn unrolled_blocks(&self, bounds: TimeRange) -> RedisListing {
         let mut addresses = Vec::new();
         for section in self.sections.values() {
             let is_unrolled = |raw: &&BlockAddress| {
@@ -84,11 +84,11 @@ impl ForeignStore {
             let minutes = section.minutes.values().filter(is_unrolled);
             addresses.extend(minutes.map(|minutes| (MINUTES.step_ms, *minutes)));
         }
-        self.without_copies(ArchiveListing { floors: self.floors, addresses })
+        self.without_copies(RedisListing { floors: self.floors, addresses })
     }
 
     /// Leaves out the rollups whose samples this directory has itself.
-    fn without_copies(&self, mut blocks: ArchiveListing) -> ArchiveListing {
+    fn without_copies(&self, mut blocks: RedisListing) -> RedisListing {
         let is_new = |(step_ms, at): &(u32, BlockAddress)| match self.rollups {
             ForeignRollups::AfterSegment(copied) => *step_ms == 0 || copied < at.segment,
             ForeignRollups::Needed => true,

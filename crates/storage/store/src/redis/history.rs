@@ -3,20 +3,20 @@
 //! A query first lists addresses in the index, and then fetches the blocks in batches, through a bounded
 //! cache. A failure never fails the query: it becomes a warning, and Redis is left alone for a while.
 
-use super::archive_cache::{ArchiveCache, ArchiveCacheKey};
 use super::batch::CommandBatch;
 use super::cipher::ValueCipher;
 use super::config::RedisConfig;
 use super::error::RedisError;
 use super::extent::{ExpiryTimes, StoreExtent};
 use super::failure::RedisFailure;
+use super::history_cache::{HistoryCache, HistoryCacheKey};
 use super::keys::{BlockAddress, RedisKeys, span_ms};
 use super::lineage::LineageFile;
 use super::link::{ReadPreference, RedisLink};
 use super::query_stats::QueryStats;
 use super::stores::{KnownStores, LineageKey};
 use super::target::RedisTarget;
-use super::visibility::ArchiveView;
+use super::visibility::RedisView;
 use crate::compact::level::{HOURS, MINUTES};
 use crate::{StoreConfig, StoreError, TimeRange};
 use redis::RedisResult;
@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 
 /// The readers' side of Redis.
 #[derive(Debug)]
-pub(crate) struct RedisArchive {
+pub(crate) struct RedisHistory {
     pub(super) target: Arc<RedisTarget>,
     reads: ReadPreference,
     keys: RedisKeys,
@@ -37,7 +37,7 @@ pub(crate) struct RedisArchive {
     clock: fn() -> Instant,
     idle: Mutex<Vec<RedisLink>>,
     outage: Mutex<Option<RedisOutage>>,
-    cache: Mutex<ArchiveCache>,
+    cache: Mutex<HistoryCache>,
     stores: Mutex<Arc<KnownStores>>,
     // All atomics here are relaxed: none of them guards other data.
     /// Blocks that Redis has and this directory never had end before this time.
@@ -73,7 +73,7 @@ struct RedisOutage {
     why: String,
 }
 
-impl RedisArchive {
+impl RedisHistory {
     pub(super) fn new(
         config: &RedisConfig,
         cipher: ValueCipher,
@@ -138,13 +138,13 @@ impl RedisArchive {
     }
 
     /// Returns what the mirror has read so far.
-    pub(super) fn view(&self, store: &StoreConfig) -> ArchiveView {
+    pub(super) fn view(&self, store: &StoreConfig) -> RedisView {
         // The mirror publishes the stores before it has read their hosts, so they are taken in the other order.
         let elsewhere_ms = self.elsewhere_ms();
         let has_catalog = self.has_catalog.load(Ordering::Relaxed);
         let catalog_stores =
             self.catalog_stores.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        ArchiveView {
+        RedisView {
             store_id: self.store_id,
             lineage: LineageKey::new(self.lineage.id, self.broker.load(Ordering::Relaxed)),
             copies: self.lineage.copies.clone(),
@@ -314,7 +314,7 @@ impl RedisArchive {
         visit: &mut dyn FnMut(&BlockAddress, &[u8], u32) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         for chunk in addresses.chunks(BLOCKS_PER_BATCH) {
-            let key_of = |&(step_ms, address): &(u32, BlockAddress)| ArchiveCacheKey {
+            let key_of = |&(step_ms, address): &(u32, BlockAddress)| HistoryCacheKey {
                 source,
                 step_ms,
                 address,
@@ -382,7 +382,7 @@ impl RedisArchive {
         None
     }
 
-    fn with_cache<T>(&self, act: impl FnOnce(&mut ArchiveCache) -> T) -> T {
+    fn with_cache<T>(&self, act: impl FnOnce(&mut HistoryCache) -> T) -> T {
         act(&mut self.cache.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }

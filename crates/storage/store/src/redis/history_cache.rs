@@ -6,21 +6,21 @@ use std::sync::Arc;
 
 /// Two generations of blocks. One that is not used while the young generation fills is dropped.
 #[derive(Debug, Default)]
-pub(super) struct ArchiveCache {
-    young: HashMap<ArchiveCacheKey, Arc<Vec<u8>>>,
-    old: HashMap<ArchiveCacheKey, Arc<Vec<u8>>>,
+pub(super) struct HistoryCache {
+    young: HashMap<HistoryCacheKey, Arc<Vec<u8>>>,
+    old: HashMap<HistoryCacheKey, Arc<Vec<u8>>>,
     young_bytes: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(super) struct ArchiveCacheKey {
+pub(super) struct HistoryCacheKey {
     pub(super) source: u128,
     pub(super) step_ms: u32,
     pub(super) address: BlockAddress,
 }
 
-impl ArchiveCache {
-    pub(super) fn find(&mut self, key: &ArchiveCacheKey) -> Option<Arc<Vec<u8>>> {
+impl HistoryCache {
+    pub(super) fn find(&mut self, key: &HistoryCacheKey) -> Option<Arc<Vec<u8>>> {
         if let Some(block) = self.young.get(key) {
             return Some(Arc::clone(block));
         }
@@ -29,7 +29,7 @@ impl ArchiveCache {
         Some(block)
     }
 
-    pub(super) fn keep(&mut self, key: ArchiveCacheKey, block: &Arc<Vec<u8>>) {
+    pub(super) fn keep(&mut self, key: HistoryCacheKey, block: &Arc<Vec<u8>>) {
         if CACHE_BYTES / 2 < self.young_bytes {
             self.old = std::mem::take(&mut self.young);
             self.young_bytes = 0;
@@ -49,7 +49,7 @@ mod tests {
 
     #[test]
     fn the_cache_is_bounded_and_keeps_what_is_used() {
-        let mut cache = ArchiveCache::default();
+        let mut cache = HistoryCache::default();
         let place = |n| BlockAddress {
             first_ms: n,
             last_ms: n,
@@ -58,7 +58,7 @@ mod tests {
             segment: 1,
             offset: 1,
         };
-        let key = |n| ArchiveCacheKey { source: 1, step_ms: 0, address: place(n) };
+        let key = |n| HistoryCacheKey { source: 1, step_ms: 0, address: place(n) };
         let block = Arc::new(vec![0; 1 << 20]);
         cache.keep(key(0), &block);
         for n in 1..500 {

@@ -1,7 +1,7 @@
 //! How far back the levels of the stores that a query reads are complete, here or in Redis.
 
-use super::archive::RedisArchive;
-use super::visibility::{ArchiveView, ForeignRollups, OtherReaders, VisibleStores};
+use super::history::RedisHistory;
+use super::visibility::{ForeignRollups, OtherReaders, RedisView, VisibleStores};
 use crate::compact::horizon::RetentionHorizon;
 use crate::{Store, TimeRange};
 use std::collections::BTreeSet;
@@ -11,12 +11,12 @@ use std::sync::atomic::Ordering;
 impl Store {
     /// Returns `None` without a Redis.
     pub(super) fn visible_stores(&self, others: &OtherReaders) -> Option<Arc<VisibleStores>> {
-        let archive = self.shared.archive.get()?;
-        let view = || archive.view(&self.shared.config());
+        let redis_history = self.shared.redis_history.get()?;
+        let view = || redis_history.view(&self.shared.config());
         let mut is_doubtful = false;
-        let mut new = |view: ArchiveView| {
+        let mut new = |view: RedisView| {
             is_doubtful = self.shared.expiry.is_after_jump(view.expiry.now_ms)
-                && !archive.is_jump_confirmed.load(Ordering::Relaxed);
+                && !redis_history.is_jump_confirmed.load(Ordering::Relaxed);
             let visible = VisibleStores::new(view, &self.segments(), self.is_handed_over(), others);
             is_doubtful &= visible.foreign_last_ms() != i64::MIN;
             visible
@@ -38,8 +38,9 @@ impl Store {
 
     /// Returns who else answers this handle's query, as far as that is known before any peer is asked.
     pub(crate) fn expected_readers(&self) -> OtherReaders {
-        let is_clustered = |archive: &RedisArchive| archive.broker.load(Ordering::Relaxed) != 0;
-        if self.shared.archive.get().is_some_and(is_clustered) {
+        let is_clustered =
+            |redis_history: &RedisHistory| redis_history.broker.load(Ordering::Relaxed) != 0;
+        if self.shared.redis_history.get().is_some_and(is_clustered) {
             OtherReaders::AllOthers
         } else {
             self.other_readers(Arc::default())

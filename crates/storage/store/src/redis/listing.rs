@@ -12,21 +12,21 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(crate) struct SourceListing {
     /// Those of this store and of the stores that it has adopted.
-    pub(super) held: Arc<ArchiveListing>,
+    pub(super) held: Arc<RedisListing>,
     /// Those of each other store that the query reads.
     pub(crate) foreign: Vec<ForeignStore>,
 }
 
 /// Blocks in Redis that are read together.
 #[derive(Debug)]
-pub(crate) struct ArchiveListing {
+pub(crate) struct RedisListing {
     /// From when raw samples and minutes are complete in Redis.
     pub(crate) floors: ResolutionFloors,
     /// Each block's step and address.
     pub(super) addresses: Vec<(u32, BlockAddress)>,
 }
 
-impl ArchiveListing {
+impl RedisListing {
     /// Returns whether a rollup overlaps the range that its step answers.
     pub(crate) fn has_rollups_in(&self, range_of_step: &dyn Fn(u32) -> TimeRange) -> bool {
         self.addresses.iter().any(|(step_ms, at)| {
@@ -46,7 +46,7 @@ impl ArchiveListing {
         // The newest segment goes first, since its rollup of a window replaces older ones.
         by_store
             .values_mut()
-            .for_each(|archived| archived.addresses.sort_by_key(|(_, p)| Reverse(p.segment)));
+            .for_each(|from_redis| from_redis.addresses.sort_by_key(|(_, p)| Reverse(p.segment)));
         by_store
     }
 }

@@ -12,7 +12,6 @@
 //! Entries are marked as recovered only when Redis has them under this store's id too, so there is always a
 //! second copy. Recovering twice is harmless, and so is the return of the dead broker with its own copy.
 
-use super::archive::RedisArchive;
 use super::batch::{CommandBatch, ShardWrites};
 use super::catalog::RedisCatalog;
 use super::cipher::ENCRYPTED_FIELD;
@@ -21,6 +20,7 @@ use super::confirmed::ConfirmedPosition;
 use super::error::RedisError;
 use super::failure::RedisFailure;
 use super::fence::EpochFence;
+use super::history::RedisHistory;
 use super::keys::{RedisKeys, SHARDS};
 use super::lineage::{self, LineageFile};
 use super::link::{ANSWER_MAX, ReadPreference, RedisLink};
@@ -183,7 +183,7 @@ impl LogRecovery {
 
         // Recovering what a drained broker hands over anyway would count its remote-write twice in rollups.
         let stores =
-            self.catalog.shared.archive.get().map(RedisArchive::stores).unwrap_or_default();
+            self.catalog.shared.redis_history.get().map(RedisHistory::stores).unwrap_or_default();
 
         // A broker may only be restarting, so it gets a grace period before its log is taken.
         let after_ms = now_ms.saturating_sub(TAKE_AFTER_MS);

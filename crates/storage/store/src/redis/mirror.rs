@@ -2,7 +2,6 @@
 
 use super::ack_log::{AckLog, LogParts};
 use super::activity::{HEARTBEAT_EVERY_MS, HeartbeatWatch, write_heartbeat};
-use super::archive::RedisArchive;
 use super::batch::ShardWrites;
 use super::catalog::{HostScope, RedisCatalog};
 use super::clock::confirms_jump;
@@ -15,6 +14,7 @@ use super::error::RedisError;
 use super::failpoint::{PlantedBug, has};
 use super::failure::RedisFailure;
 use super::fence::EpochFence;
+use super::history::RedisHistory;
 use super::host_directory::HostDirectory;
 use super::import::SegmentImport;
 use super::keys::{RedisKeys, SHARDS, jittered};
@@ -110,7 +110,7 @@ impl RedisMirror {
         let lineage = LineageFile::load_or_create(&shared.config().dir, lineage)?;
 
         let catalog = RedisCatalog::new(&shared, registry, &config);
-        let archive = RedisArchive::new(
+        let redis_history = RedisHistory::new(
             &config,
             catalog.cipher.clone(),
             store_id.id,
@@ -128,7 +128,7 @@ impl RedisMirror {
         }
 
         // If the store has had a mirror before, queries keep that one's archive.
-        drop(shared.archive.set(archive));
+        drop(shared.redis_history.set(redis_history));
         Ok(Self {
             catalog,
             conversion: ValueConversion::default(),
@@ -248,8 +248,8 @@ impl RedisMirror {
             None => self.connect()?,
         };
 
-        let archive = self.shared.archive.get();
-        let member_left_ms = archive.map(|it| it.member_left_ms.load(Ordering::Relaxed));
+        let redis_history = self.shared.redis_history.get();
+        let member_left_ms = redis_history.map(|it| it.member_left_ms.load(Ordering::Relaxed));
 
         // The marks are read on every pass: that is how a flushed or replaced Redis is noticed.
         if !(has(PlantedBug::NoRefill) && self.has_catalog) {
@@ -260,8 +260,9 @@ impl RedisMirror {
         let is_converting = self.maintain_encryption(&mut link, now_ms)?;
         self.reconcile(&mut link, now_ms)?;
         self.read_foreign_hosts(&mut link)?;
-        if let Some((archive, left_ms)) = self.shared.archive.get().zip(member_left_ms) {
-            archive.forget_member_left(left_ms);
+        if let Some((redis_history, left_ms)) = self.shared.redis_history.get().zip(member_left_ms)
+        {
+            redis_history.forget_member_left(left_ms);
         }
         self.announce_changes(&mut link, now_ms)?;
         self.keep_unrolled(&mut link, now_ms)?;
@@ -337,8 +338,8 @@ impl RedisMirror {
         // A clock that was set back must not silence the heartbeat.
         let is_fresh = |seen_ms| (0..HEARTBEAT_EVERY_MS).contains(&now_ms.saturating_sub(seen_ms));
         if !self.heartbeat_ms.is_some_and(is_fresh) {
-            let archive = self.shared.archive.get();
-            let is_leaving = archive.is_some_and(|it| it.is_leaving.load(Ordering::Relaxed));
+            let redis_history = self.shared.redis_history.get();
+            let is_leaving = redis_history.is_some_and(|it| it.is_leaving.load(Ordering::Relaxed));
             write_heartbeat(link, &self.keys, self.store_id.id, is_leaving, now_ms)?;
             self.heartbeat_ms = Some(now_ms);
         }
@@ -405,7 +406,7 @@ impl RedisMirror {
         // This reads the whole catalog, so it is done only after an announcement, and with a pause unless a
         // caller is waiting for it.
         let others = self.marks.stores.of_others(self.store_id.id);
-        let is_awaited = self.shared.archive.get().is_some_and(RedisArchive::is_awaited);
+        let is_awaited = self.shared.redis_history.get().is_some_and(RedisHistory::is_awaited);
         if self.catalog_stores != others && (self.catalog_pause.is_zero() || is_awaited) {
             self.read_catalog(link, HostScope::OfOthers)?;
             self.catalog_pause = CATALOG_EVERY;
@@ -416,15 +417,17 @@ impl RedisMirror {
     /// Reads all hosts, and records up to which announcements they are known. Returns their number.
     fn read_catalog(&mut self, link: &mut RedisLink, scope: HostScope) -> RedisResult<usize> {
         let others = self.marks.stores.of_others(self.store_id.id);
-        let Some(archive) = self.shared.archive.get() else { return Ok(0) };
+        let Some(redis_history) = self.shared.redis_history.get() else { return Ok(0) };
 
         // Stores of an older version do not publish how far back they reach.
         if others.ids().any(|store| others.details(store).is_none()) {
-            archive.first_rollup_ms.store(self.catalog.first_rollup_ms(link)?, Ordering::Relaxed);
+            redis_history
+                .first_rollup_ms
+                .store(self.catalog.first_rollup_ms(link)?, Ordering::Relaxed);
         }
 
         let hosts = self.catalog.read(link, scope)?;
-        archive.set_catalog_stores(&others);
+        redis_history.set_catalog_stores(&others);
         self.catalog_stores = others;
         Ok(hosts)
     }
@@ -462,17 +465,17 @@ impl RedisMirror {
         });
     }
 
-    /// Brings the archive and the fence up to date with the marks. After a start, and whenever Redis has
+    /// Brings Redis and the fence up to date with the marks. After a start, and whenever Redis has
     /// lost the marks, it also reads the catalog.
     fn reconcile(&mut self, link: &mut RedisLink, now_ms: i64) -> RedisResult<()> {
         let shared = Arc::clone(&self.shared);
-        let Some(archive) = shared.archive.get() else { return Ok(()) };
-        archive.set_seen(now_ms);
-        archive
+        let Some(redis_history) = shared.redis_history.get() else { return Ok(()) };
+        redis_history.set_seen(now_ms);
+        redis_history
             .is_jump_confirmed
             .store(confirms_jump(link, &shared.expiry, now_ms)?, Ordering::Relaxed);
-        archive.set_stores(&self.marks.stores);
-        archive.set_broker(self.broker());
+        redis_history.set_stores(&self.marks.stores);
+        redis_history.set_broker(self.broker());
 
         // A Redis that has lost the marks may have lost the epochs too.
         self.fence.retry(!self.marks.are_ours);
@@ -490,13 +493,15 @@ impl RedisMirror {
         } else if 0 < hosts {
             // These blocks were never announced: they are an earlier directory's, or Redis was filled
             // before.
-            archive.first_rollup_ms.store(self.catalog.first_rollup_ms(link)?, Ordering::Relaxed);
+            redis_history
+                .first_rollup_ms
+                .store(self.catalog.first_rollup_ms(link)?, Ordering::Relaxed);
             let before = if self.has_catalog { now_ms } else { i64::MIN };
-            archive.elsewhere_ms().max(before)
+            redis_history.elsewhere_ms().max(before)
         } else {
             i64::MIN
         };
-        archive.set_elsewhere(elsewhere_ms);
+        redis_history.set_elsewhere(elsewhere_ms);
 
         // With marks of zero the next pass finds them ours, and every segment counts as missing.
         if !self.marks.are_ours {
@@ -543,8 +548,8 @@ impl RedisMirror {
         fields: &[(MarkField, u64)],
     ) -> RedisResult<()> {
         let mut writes = ShardWrites::default();
-        let archive = self.shared.archive.get();
-        let elsewhere_ms = archive.map_or(i64::MIN, RedisArchive::elsewhere_ms);
+        let redis_history = self.shared.redis_history.get();
+        let elsewhere_ms = redis_history.map_or(i64::MIN, RedisHistory::elsewhere_ms);
         let elsewhere_ms = elsewhere_ms.max(self.shared.removed_ms());
         let ttl_s = u64::try_from(self.config.metadata_ms / 1000).unwrap_or(1);
         let store = format!("{:016x}", self.store_id.id);

@@ -5,7 +5,7 @@
 //! WAL ───────────committed rows──▶ RowStream ──────────────────────────▶ Redis ──▶ mark
 //! segment files ──one at a time──▶ RedisMirror ──pipelines of ≤ 4 MiB──▶ Redis ──▶ mark
 //!                                  at start ◀── hosts, schemas ────────────┤
-//! query ──────what is not local──▶ RedisArchive ◀── addresses, blocks ─────┘
+//! query ──────what is not local──▶ RedisHistory ◀── addresses, blocks ─────┘
 //! ```
 //!
 //! It needs Redis 7 or later: one server, the primary that Sentinels name, or a Cluster. Below, `P` is the
@@ -59,8 +59,6 @@
 mod ack_log;
 mod activity;
 mod announcement;
-mod archive;
-mod archive_cache;
 mod batch;
 mod blocks;
 mod catalog;
@@ -79,6 +77,8 @@ mod failpoint;
 mod failure;
 mod fence;
 pub(crate) mod foreign;
+mod history;
+mod history_cache;
 mod horizons;
 mod host_directory;
 mod import;
@@ -127,9 +127,9 @@ pub use reclaim::reclaim;
 pub use recovered::RecoveredRecords;
 pub use required::check_commands;
 
-pub(crate) use archive::RedisArchive;
+pub(crate) use history::RedisHistory;
 pub(crate) use keys::BlockAddress;
-pub(crate) use listing::ArchiveListing;
+pub(crate) use listing::RedisListing;
 pub(crate) use query_stats::QueryStats;
 pub(crate) use stores::LineageKey;
 pub(crate) use visibility::ForeignRollups;

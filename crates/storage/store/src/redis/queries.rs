@@ -1,9 +1,9 @@
-//! Decides whether a query needs Redis, and which blocks it fetches through [`super::archive`].
+//! Decides whether a query needs Redis, and which blocks it fetches through [`super::history`].
 
-use super::archive::IndexListing;
 use super::foreign::ForeignStore;
+use super::history::IndexListing;
 use super::keys::{BlockAddress, SegmentName};
-use super::listing::{ArchiveListing, SourceListing};
+use super::listing::{RedisListing, SourceListing};
 use super::query_stats::ListingKey;
 use super::stores::KnownStores;
 use super::visibility::{VisibleStores, adopted_stores};
@@ -45,8 +45,8 @@ impl Store {
     #[doc(hidden)]
     #[must_use]
     pub fn announced_in_redis(&self) -> Option<AnnouncedStore> {
-        let archive = self.shared.archive.get()?;
-        let (store, stores) = (archive.store_id, archive.stores());
+        let redis_history = self.shared.redis_history.get()?;
+        let (store, stores) = (redis_history.store_id, redis_history.stores());
         let named =
             stores.details(store).map(|details| details.adopted.clone()).unwrap_or_default();
         Some(AnnouncedStore {
@@ -60,24 +60,24 @@ impl Store {
     /// recover its log from Redis.
     #[doc(hidden)]
     pub fn set_leaving(&self, is_leaving: bool) {
-        if let Some(archive) = self.shared.archive.get() {
-            archive.is_leaving.store(is_leaving, Ordering::Relaxed);
+        if let Some(redis_history) = self.shared.redis_history.get() {
+            redis_history.is_leaving.store(is_leaving, Ordering::Relaxed);
         }
     }
 
     /// Names the cluster's members, so that the mirror looks after the blocks of a removed one at once.
     #[doc(hidden)]
     pub fn note_members(&self, ids: Vec<u64>) {
-        if let Some(archive) = self.shared.archive.get() {
-            *archive.members.lock().unwrap_or_else(PoisonError::into_inner) = ids;
+        if let Some(redis_history) = self.shared.redis_history.get() {
+            *redis_history.members.lock().unwrap_or_else(PoisonError::into_inner) = ids;
         }
     }
 
     /// Makes queries warn until the mirror has read what a member, which nobody asks any more, wrote last.
     #[doc(hidden)]
     pub fn note_member_left(&self, now_ms: i64) {
-        if let Some(archive) = self.shared.archive.get() {
-            archive.member_left_ms.store(now_ms, Ordering::Relaxed);
+        if let Some(redis_history) = self.shared.redis_history.get() {
+            redis_history.member_left_ms.store(now_ms, Ordering::Relaxed);
         }
     }
 
@@ -85,37 +85,39 @@ impl Store {
     /// but only once a second, and only while it reaches Redis' primary.
     #[doc(hidden)]
     pub fn note_wall_time(&self, now_ms: i64) {
-        if let Some(archive) = self.shared.archive.get() {
-            archive.set_seen(now_ms);
+        if let Some(redis_history) = self.shared.redis_history.get() {
+            redis_history.set_seen(now_ms);
         }
     }
 
     /// Returns this store's id in Redis, if it uses one.
     #[must_use]
     pub fn redis_store_id(&self) -> Option<u64> {
-        self.shared.archive.get().map(|archive| archive.store_id)
+        self.shared.redis_history.get().map(|redis_history| redis_history.store_id)
     }
 
     /// Returns how often this store has announced new blocks in Redis.
     #[must_use]
     pub fn redis_announcements(&self) -> u64 {
-        let Some(archive) = self.shared.archive.get() else { return 0 };
-        archive.stores().of(archive.store_id).map_or(0, |written| written.segments)
+        let Some(redis_history) = self.shared.redis_history.get() else { return 0 };
+        redis_history.stores().of(redis_history.store_id).map_or(0, |written| written.segments)
     }
 
     /// Returns whether queries here find another store's blocks, up to that count of its announcements.
     #[must_use]
     pub fn reads_store(&self, store: u64, announcements: u64) -> ArchiveVisibility {
-        let Some(archive) = self.shared.archive.get() else { return ArchiveVisibility::Never };
+        let Some(redis_history) = self.shared.redis_history.get() else {
+            return ArchiveVisibility::Never;
+        };
         let has =
             |stores: &KnownStores| stores.of(store).is_some_and(|of| announcements <= of.segments);
-        if has(&archive.catalog_stores.lock().unwrap_or_else(PoisonError::into_inner)) {
+        if has(&redis_history.catalog_stores.lock().unwrap_or_else(PoisonError::into_inner)) {
             return ArchiveVisibility::Now;
         }
 
         // This makes the mirror read the catalog at its next pass, without the usual pause.
-        archive.awaited.store(true, Ordering::Relaxed);
-        if archive.stores().of(store).is_some() {
+        redis_history.awaited.store(true, Ordering::Relaxed);
+        if redis_history.stores().of(store).is_some() {
             ArchiveVisibility::Soon
         } else {
             ArchiveVisibility::Never
@@ -125,8 +127,8 @@ impl Store {
     /// Describes what an answer lacks when this broker does not respond.
     #[must_use]
     pub fn missing_of(&self, broker: u64) -> String {
-        let there = self.shared.archive.get();
-        match there.and_then(|archive| archive.stores().of_broker(broker)) {
+        let there = self.shared.redis_history.get();
+        match there.and_then(|redis_history| redis_history.stores().of_broker(broker)) {
             None => "data stored only on it is missing".to_owned(),
             Some(last_ms) => format!(
                 "data that it has not written to Redis (latest write: {}) is missing",
@@ -141,24 +143,28 @@ impl Store {
     #[must_use]
     pub fn has_all_from(&self, start_ms: i64, answered: BTreeSet<u64>) -> bool {
         let visible = self.visible_stores(&self.other_readers(Arc::new(answered)));
-        let archived_ms =
-            self.shared.archive.get().zip(visible).map_or(i64::MIN, |(archive, visible)| {
-                archive.elsewhere_ms().max(visible.foreign_last_ms())
-            });
-        archived_ms.max(self.shared.removed_ms()).max(self.shared.horizon().raw_ms) < start_ms
+        let in_redis_ms =
+            self.shared.redis_history.get().zip(visible).map_or(
+                i64::MIN,
+                |(redis_history, visible)| {
+                    redis_history.elsewhere_ms().max(visible.foreign_last_ms())
+                },
+            );
+        in_redis_ms.max(self.shared.removed_ms()).max(self.shared.horizon().raw_ms) < start_ms
     }
 
     /// Warns if a query from `start_ms` on may miss hosts and series that only Redis knows.
     pub(crate) fn warn_if_catalog_unread(&self, start_ms: i64) {
-        let (Some(archive), Some(query)) = (self.shared.archive.get(), &self.query) else {
+        let (Some(redis_history), Some(query)) = (self.shared.redis_history.get(), &self.query)
+        else {
             return;
         };
-        let member_left_ms = archive.member_left_ms.load(Ordering::Relaxed);
+        let member_left_ms = redis_history.member_left_ms.load(Ordering::Relaxed);
         if start_ms < member_left_ms {
             query.warn(format!(
                 "a broker has left the cluster, and Redis at {} has not been read since: the last samples \
                  that it wrote there may be missing",
-                archive.target.address
+                redis_history.target.address
             ));
         }
 
@@ -170,36 +176,37 @@ impl Store {
             query.warn(format!(
                 "Redis at {} has not been read since startup: hosts and samples stored only there are \
                  missing",
-                archive.target.address
+                redis_history.target.address
             ));
         } else if visible.has_unread_hosts(start_ms) {
-            archive.awaited.store(true, Ordering::Relaxed);
+            redis_history.awaited.store(true, Ordering::Relaxed);
             query.warn(format!(
                 "another store's newest series are being read from Redis at {}, and may be missing",
-                archive.target.address
+                redis_history.target.address
             ));
         }
 
-        let cut_ms = archive.catalog_cut_ms.load(Ordering::Relaxed).min(visible.foreign_last_ms());
+        let cut_ms =
+            redis_history.catalog_cut_ms.load(Ordering::Relaxed).min(visible.foreign_last_ms());
         if cut_ms != i64::MIN && start_ms <= cut_ms {
             query.warn(format!(
                 "a host has more series sets in Redis at {} than can be loaded: series that ended long \
                  ago may be missing",
-                archive.target.address
+                redis_history.target.address
             ));
         }
     }
 
     /// Lists the blocks of this store and of adopted ones that only Redis has. Returns `None` if there can
     /// be none, or if Redis is unavailable.
-    pub(crate) fn list_archived(
+    pub(crate) fn list_in_redis(
         &self,
         part: &SelectedPart,
         bounds: TimeRange,
-    ) -> Option<Arc<ArchiveListing>> {
+    ) -> Option<Arc<RedisListing>> {
         // The horizon also covers what a broker had removed before it handed its segments over.
         let removed_ms = self.shared.removed_ms().max(self.shared.horizon().raw_ms);
-        if self.shared.archive.get()?.elsewhere_ms().max(removed_ms) < bounds.start_ms {
+        if self.shared.redis_history.get()?.elsewhere_ms().max(removed_ms) < bounds.start_ms {
             return None;
         }
         self.list_source(part, bounds).map(|listed| Arc::clone(&listed.held))
@@ -213,7 +220,7 @@ impl Store {
         bounds: TimeRange,
     ) -> Option<Arc<SourceListing>> {
         let last_ms = self.stores_for(part)?.foreign_last_ms();
-        if self.shared.archive.get()?.elsewhere_ms().max(last_ms) < bounds.start_ms {
+        if self.shared.redis_history.get()?.elsewhere_ms().max(last_ms) < bounds.start_ms {
             return None;
         }
         self.list_source(part, bounds)
@@ -221,12 +228,12 @@ impl Store {
 
     fn stores_for(&self, part: &SelectedPart) -> Option<Arc<VisibleStores>> {
         // Every scan comes through here, also without a Redis.
-        self.shared.archive.get()?;
+        self.shared.redis_history.get()?;
         self.visible_stores(&self.other_readers(Arc::clone(&part.answered)))
     }
 
     fn list_source(&self, part: &SelectedPart, bounds: TimeRange) -> Option<Arc<SourceListing>> {
-        let (archive, query) = (self.shared.archive.get()?, self.query.as_deref()?);
+        let (redis_history, query) = (self.shared.redis_history.get()?, self.query.as_deref()?);
         let source = part.source.id;
 
         // A source's series are scanned in batches, which all need the same listing.
@@ -236,7 +243,9 @@ impl Store {
         }
 
         let mut addresses = Vec::new();
-        for IndexListing { step_ms, addresses: found } in archive.list(query, source, bounds)? {
+        for IndexListing { step_ms, addresses: found } in
+            redis_history.list(query, source, bounds)?
+        {
             let found = found.into_iter().filter(|at| bounds.overlaps(at.first_ms, at.last_ms));
             addresses.extend(found.map(|address| (step_ms, address)));
         }
@@ -254,7 +263,7 @@ impl Store {
 
         // A block whose segment is still here is read from the disk instead. Of two rollups of a window, the
         // newer one has to come first.
-        let here = self.segments_in_redis(archive.store_id);
+        let here = self.segments_in_redis(redis_history.store_id);
         addresses.retain(|(_, at)| {
             visible.is_held(at.store)
                 && !here.contains(&SegmentName { store: at.store, number: at.segment })
@@ -269,7 +278,7 @@ impl Store {
             minutes_ms: floor(local.minutes_ms, there.minutes_ms),
         };
 
-        let held = Arc::new(ArchiveListing { floors, addresses });
+        let held = Arc::new(RedisListing { floors, addresses });
         let listed = Arc::new(SourceListing { held, foreign: foreign.into_values().collect() });
         query.cache_listing(key, &listed);
         Some(listed)
@@ -313,20 +322,21 @@ impl Store {
     }
 
     /// Calls `visit` with each of these blocks of one step that can be fetched.
-    pub(crate) fn fetch_archived(
+    pub(crate) fn fetch_from_redis(
         &self,
         source: u128,
         step_ms: u32,
         addresses: impl Iterator<Item = BlockAddress>,
         visit: &mut dyn FnMut(&BlockAddress, &[u8]),
     ) -> Result<(), StoreError> {
-        let (Some(archive), Some(query)) = (self.shared.archive.get(), &self.query) else {
+        let (Some(redis_history), Some(query)) = (self.shared.redis_history.get(), &self.query)
+        else {
             return Ok(());
         };
 
         let addresses: Vec<_> = addresses.map(|address| (step_ms, address)).collect();
-        let expiry = archive.expiry_times(&self.shared.config());
-        archive.blocks(query, source, &addresses, expiry, &mut |address, bytes, _| {
+        let expiry = redis_history.expiry_times(&self.shared.config());
+        redis_history.blocks(query, source, &addresses, expiry, &mut |address, bytes, _| {
             visit(address, bytes);
             Ok(())
         })
@@ -334,15 +344,16 @@ impl Store {
 
     /// Calls `visit` with the schema id and bytes of each wanted block, and the range that it answers.
     #[expect(clippy::type_complexity, reason = "a visitor: read once, here")]
-    pub(crate) fn visit_archived(
+    pub(crate) fn visit_in_redis(
         &self,
         source: u128,
-        archived: &ArchiveListing,
+        from_redis: &RedisListing,
         wanted: &dyn Fn(u64) -> bool,
         range_of_step: &dyn Fn(u32) -> TimeRange,
         visit: &mut dyn FnMut(u64, &[u8], TimeRange) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
-        let (Some(archive), Some(query)) = (self.shared.archive.get(), &self.query) else {
+        let (Some(redis_history), Some(query)) = (self.shared.redis_history.get(), &self.query)
+        else {
             return Ok(());
         };
 
@@ -353,9 +364,9 @@ impl Store {
                 && part.overlaps(address.first_ms, address.last_ms)
         };
         let addresses: Vec<(u32, BlockAddress)> =
-            archived.addresses.iter().filter(needed).copied().collect();
-        let expiry = archive.expiry_times(&self.shared.config());
-        archive.blocks(query, source, &addresses, expiry, &mut |address, bytes, step| {
+            from_redis.addresses.iter().filter(needed).copied().collect();
+        let expiry = redis_history.expiry_times(&self.shared.config());
+        redis_history.blocks(query, source, &addresses, expiry, &mut |address, bytes, step| {
             visit(address.schema, bytes, range_of_step(step))
         })
     }
@@ -363,7 +374,7 @@ impl Store {
     /// Returns whether this store is mirrored to Redis.
     #[must_use]
     pub fn has_redis(&self) -> bool {
-        self.shared.archive.get().is_some()
+        self.shared.redis_history.get().is_some()
     }
 }
 

@@ -1,7 +1,7 @@
 //! The state of one query: its warnings, its time spent on Redis, and its recent index listings.
 
 use super::listing::SourceListing;
-use super::visibility::{ArchiveView, OtherReaders, VisibleStores};
+use super::visibility::{OtherReaders, RedisView, VisibleStores};
 use crate::TimeRange;
 use crate::read::snapshot::StoreSnapshot;
 use std::collections::{BTreeSet, VecDeque};
@@ -15,7 +15,7 @@ pub(crate) struct QueryStats {
     /// The query is from another broker, which reads other stores' blocks itself.
     is_for_peer: bool,
     /// Fixed at its first use, so that the plan and the scan agree.
-    pub(super) view: OnceLock<ArchiveView>,
+    pub(super) view: OnceLock<RedisView>,
     inner: Mutex<QueryStatsState>,
 }
 
@@ -75,12 +75,12 @@ impl QueryStats {
         self.with(|inner| inner.listings.iter().find(|f| f.0 == *key).map(|f| Arc::clone(&f.1)))
     }
 
-    pub(super) fn cache_listing(&self, key: ListingKey, archived: &Arc<SourceListing>) {
+    pub(super) fn cache_listing(&self, key: ListingKey, from_redis: &Arc<SourceListing>) {
         self.with(|inner| {
             if FOUND_MAX <= inner.listings.len() {
                 inner.listings.pop_front();
             }
-            inner.listings.push_back((key, Arc::clone(archived)));
+            inner.listings.push_back((key, Arc::clone(from_redis)));
         });
     }
 

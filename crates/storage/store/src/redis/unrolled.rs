@@ -82,7 +82,8 @@ impl RedisMirror {
             let is_predecessor = written.broker == 0 && self.broker() == 0;
             let is_quiet = has_watched && QUIET_MS < written.last_ms.abs_diff(now_ms);
             let is_done = self.unrolled.done.get(&store) == Some(&written.segments);
-            let has_left = self.shared.archive.get().is_some_and(|it| it.has_left(written.broker));
+            let has_left =
+                self.shared.redis_history.get().is_some_and(|it| it.has_left(written.broker));
             let is_silent = (is_predecessor || is_quiet) && !stores.running.contains(&store);
             if is_done || !(has_left || is_silent) {
                 continue;

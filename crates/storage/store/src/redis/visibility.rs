@@ -21,7 +21,7 @@ pub(crate) enum OtherReaders {
 
 /// What the mirror had read from Redis at one moment.
 #[derive(Clone, Debug)]
-pub(super) struct ArchiveView {
+pub(super) struct RedisView {
     pub(super) store_id: u64,
     pub(super) lineage: LineageKey,
     pub(super) copies: BTreeMap<u64, CopyPoint>,
@@ -54,13 +54,13 @@ pub(super) struct VisibleStores {
     family: BTreeSet<u64>,
     /// The stores that others answer for; `None` for all.
     skipped: Option<BTreeSet<u64>>,
-    view: ArchiveView,
+    view: RedisView,
 }
 
 impl VisibleStores {
     /// `segments` are this directory's. Once they are handed over, another broker answers for them.
     pub(super) fn new(
-        view: ArchiveView,
+        view: RedisView,
         segments: &[Arc<Segment>],
         is_handed_over: bool,
         others: &OtherReaders,

@@ -339,7 +339,7 @@ impl StoreWriter {
         self.labels.extend(footer.sources.iter().cloned());
         self.shared.register_segment(&footer);
         self.shared.add_segment(segment);
-        self.shared.handovers.fetch_add(1, Ordering::Release);
+        self.shared.note_handover();
         Ok(())
     }
 

@@ -98,6 +98,14 @@ impl StoreState {
     }
 }
 
+/// Returns the names of the segments that the store in a backup lacked when the backup was made.
+#[doc(hidden)]
+#[must_use]
+pub fn segments_lost_before_backup(store_dir: &Path) -> Vec<String> {
+    let names = MissingSegments::load(store_dir).0.into_keys();
+    names.filter(|name| !is_present(store_dir, name)).collect()
+}
+
 /// Returns the names of the segments that a store's directory should have and lacks.
 pub(super) fn names_in(store_dir: &Path) -> Vec<String> {
     // A backup is whole if it has all that its broker had. Its list only makes the restored broker go on warning.

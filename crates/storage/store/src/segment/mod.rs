@@ -18,7 +18,7 @@ pub(crate) mod handover;
 mod hard_links;
 pub(crate) mod marks;
 mod mirrored;
-mod missing;
+pub(crate) mod missing;
 pub(crate) mod missing_list;
 mod portable;
 mod reader;

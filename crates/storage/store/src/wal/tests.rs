@@ -104,6 +104,28 @@ fn a_disk_that_is_full_lets_go_of_what_is_too_much() {
     assert!(segments.join("horizon").is_file(), "what is gone is written down all the same");
 }
 
+/// The disk stayed full after a removal, and the broker was killed. It then looked for raw samples where only
+/// minutes were left, and answered without them.
+#[test]
+fn what_was_removed_from_a_full_disk_is_known_after_a_restart() {
+    let place = Place::new("full-horizon");
+    let (store, mut writer, _) = place.open();
+    write(&mut writer, HOST, 0..700);
+    settle(&mut writer, T0 + 2 * 3_600_000);
+    watch(|call| match call {
+        DiskCall::Create(_) | DiskCall::Write(..) => CallOutcome::Fail(ErrorKind::StorageFull),
+        _ => CallOutcome::Pass,
+    });
+    store.retune(|config| config.bytes_max = 1);
+    drop(writer.tick(T0 + 3 * 3_600_000));
+    let horizon = store.whole_from();
+    assert!(horizon.raw_ms > T0);
+    drop((store, writer));
+
+    watch(|_| CallOutcome::Pass);
+    assert_eq!(place.open().0.whole_from(), horizon);
+}
+
 /// The directory's sync failed behind the rename: the segment had its name, its rows were sealed
 /// anew into another, and a restart found both.
 #[test]

@@ -92,6 +92,9 @@ impl StoreState {
         let incoming = IncomingSamples { key: &key, slot: 0, samples: &samples, seals };
         remote_staging::push(source.id, &mut state, incoming, &self.spill);
         self.metric_writes.counter(&record.name).fetch_add(1, Ordering::Release);
+        if let Some(first_ms) = samples.iter().map(|sample| sample.0).min() {
+            self.changes.note(first_ms);
+        }
         samples.len() as u64
     }
 
@@ -112,6 +115,10 @@ impl StoreState {
                 self.metric_writes.at(series.metric_slot).fetch_add(1, Ordering::Release);
                 count += samples.len() as u64;
             }
+        }
+
+        if let Some(first_ms) = batch.first_ms() {
+            self.changes.note(first_ms);
         }
 
         // A backfill can fill the head several times between two measurements.
@@ -141,7 +148,10 @@ impl StoreState {
         let (source_id, schemas) = (source.id, &self.schemas);
         let mut marking =
             StaleMarking { source: source_id, state: &mut state, seals, spill, schemas };
-        marking.follow_boot(frame.header.boot, time_ms);
+        let boot_end_ms = marking.follow_boot(frame.header.boot, time_ms);
+
+        // No other marker lies more than 1 ms before the row. Readers wait for the lock, so they find all of this.
+        self.changes.note(boot_end_ms.unwrap_or(time_ms - 1));
 
         // A row without any value is how an agent says that the section has ceased to exist.
         if row.valid().iter().all(|bits| *bits == 0) {
@@ -200,15 +210,18 @@ impl StoreState {
         section.boundary.note(seals, section.rows.len());
 
         let mut samples = 0_u64;
+        let mut first_ms = i64::MAX;
         burst.each(|wall_ns, values, valid| {
             let time_ms = wall_ns.div_euclid(1_000_000);
             if from_ms <= time_ms {
                 section.rows.push(time_ms, values, valid);
                 section.widen(time_ms, time_ms);
+                first_ms = first_ms.min(time_ms);
                 samples = samples.saturating_add(u64::try_from(values.len()).unwrap_or(0));
             }
         });
 
+        self.changes.note(first_ms);
         encode_young_if_due(source.id, id, section, &self.spill, seals);
         samples
     }

@@ -66,7 +66,7 @@ fn name_bytes(name: NameRef<'_>) -> usize {
     NAME_BYTES + name.metric().len() + labels.sum::<usize>()
 }
 
-// These include glibc's overhead, some 24 bytes for a short string. `store/tests/series_memory.rs` checks them.
+// These include glibc's overhead, some 24 bytes for a short string. `crates/storage/store/tests/series_memory.rs` checks them.
 const NAME_BYTES: usize = 112;
 const LABEL_BYTES: usize = 96;
 const INTERNED_LABEL_BYTES: usize = 160;

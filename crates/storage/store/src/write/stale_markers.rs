@@ -39,17 +39,21 @@ pub(crate) struct StaleMarking<'s> {
 }
 
 impl StaleMarking<'_> {
-    /// Ends all sections if the agent has restarted. Call it for each row, before [`Self::follow_schema`].
-    pub(crate) fn follow_boot(&mut self, boot: BootId, time_ms: i64) {
+    /// Ends all sections if the agent has restarted, and returns at which time. Call it for each row, before
+    /// [`Self::follow_schema`].
+    pub(crate) fn follow_boot(&mut self, boot: BootId, time_ms: i64) -> Option<i64> {
         // Spooled rows of earlier boots arrive between the current ones, and must end nothing.
         if self.state.boot < boot {
             let former = std::mem::replace(&mut self.state.boot, boot);
             // The first row since the broker's start does not show that the agent has restarted.
             if former != BootId::default() {
                 let began_ms = Some(began_ms(boot)).filter(|ms| (1..time_ms).contains(ms));
-                self.end(began_ms.unwrap_or(time_ms) - 1, |_, _| true);
+                let end_ms = began_ms.unwrap_or(time_ms) - 1;
+                self.end(end_ms, |_, _| true);
+                return Some(end_ms);
             }
         }
+        None
     }
 
     /// Makes this schema the current one of its section name, and ends the others. Call it before adding

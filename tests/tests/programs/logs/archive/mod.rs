@@ -1,4 +1,4 @@
-//! The log archive and the reporting tables, in a real MariaDB.
+//! The MySQL archive and the reporting tables, in a real MariaDB.
 
 mod clocks;
 mod database;

@@ -103,7 +103,7 @@ fn only_the_first_query_waits_for_a_database_that_hangs() {
     database.wait_for_lines(1);
     wait_for("the archive is read again", || {
         let text = http.get(&path).text;
-        text.contains("meanwhile 0") && !text.contains("the log archive")
+        text.contains("meanwhile 0") && !text.contains("the MySQL archive")
     });
 }
 
@@ -111,7 +111,10 @@ fn only_the_first_query_waits_for_a_database_that_hangs() {
 fn assert_lacks_the_archive(http: &HttpClient) {
     let answer = loki(http, "query_range", &[("query", &format!("{SHOP} |~ `old|new`"))]);
     assert_eq!(entries_of(&answer).len(), 10);
-    assert!(answer["warnings"].to_string().contains("the log archive cannot be read"), "{answer}");
+    assert!(
+        answer["warnings"].to_string().contains("the MySQL archive cannot be read"),
+        "{answer}"
+    );
 
     let query = strobe_tests::escape(SHOP);
     let recent = http.json(&format!("/loki/api/v1/query_range?query={query}&since=30m"));

@@ -11,7 +11,7 @@ fn the_example_works_with_the_static_library() {
     let fleet = SocketFleet::start("log-c-example");
     let program = compile(
         &fleet,
-        &["cc", "-std=c99", "../logs/client/c/examples/hello.c"],
+        &["cc", "-std=c99", "../crates/logs/client/c/examples/hello.c"],
         "libstrobe_log_c.a",
     );
     run(&fleet, &program, &[]);
@@ -118,7 +118,14 @@ fn compile(fleet: &SocketFleet, compiler: &[&str], library: &str) -> PathBuf {
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .args(&compiler[1..])
         .arg(libraries.join(library));
-    command.args(["-I../logs/client/c/include", "-Wall", "-Wextra", "-Werror", "-pedantic", "-s"]);
+    command.args([
+        "-I../crates/logs/client/c/include",
+        "-Wall",
+        "-Wextra",
+        "-Werror",
+        "-pedantic",
+        "-s",
+    ]);
     command.args([
         "-lpthread",
         "-ldl",

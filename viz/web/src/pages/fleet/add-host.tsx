@@ -8,6 +8,7 @@ import { account } from "../../api/account";
 import { postForText } from "../../api/client";
 import type { ListedMachine } from "../../api/generated";
 import { refreshQueries } from "../../api/query";
+import { link } from "../../app/links";
 import { Actions, Button, Switch } from "../../ui/button";
 import { Copyable, shellCommand } from "../../ui/copyable";
 import { InfoDialog, openDialog } from "../../ui/dialog";
@@ -125,13 +126,21 @@ function MachineForm({ hosts }: { hosts: ListedMachine[] }): VNode {
 
   return (
     <Form submission={submission}>
-      <Hint>For a switch, a printer or another machine that Strobe only checks over the network.</Hint>
+      <Hint>
+        For a switch, a printer or another machine that Strobe only checks over the network. For a website, or for a
+        check with options, use the <a href={link("/checks")}>Checks page</a>.
+      </Hint>
       <FieldRow>
         <TextField label="Name" required {...bind("host")} />
         <TextField label="Address" placeholder="IP address or DNS name" {...bind("address")} />
       </FieldRow>
       <TextField label="Group" {...bind("group")} />
-      <TextField label="Checks" help="Space-separated, such as tcp:22 http:80/health" code {...bind("checks")} />
+      <TextField
+        label="Checks"
+        help="Space-separated, such as icmp tcp:22 https:443/health tls:993"
+        code
+        {...bind("checks")}
+      />
       <FormError submission={submission} />
       {outcome && (
         <Notice tone="good" role="status">

@@ -1,7 +1,7 @@
 // Collects what is wrong in the fleet, most urgent first: one entry for each kind of problem, with a few examples.
 
 import { toneOf } from "../../api/alert-summary";
-import type { AlertSummary, ListedMachine, ScrapeTargetList } from "../../api/generated";
+import type { AlertSummary, ListedCheck, ListedMachine, ScrapeTargetList } from "../../api/generated";
 import type { LiveHost } from "../../api/types/live";
 import type { Labels } from "../../api/types/prometheus";
 import { alertsLink, hostLink, link } from "../../app/links";
@@ -27,9 +27,13 @@ interface ProblemExample {
   href: string;
 }
 
+interface CheckFacts extends Pick<ListedCheck, "instance" | "check" | "state"> {}
+
 export interface FleetFacts {
   hosts: LiveHost[];
   machines: ListedMachine[];
+  /** Includes those that have no machine. Until they are loaded, the checks of `machines` stand in. */
+  checks: ListedCheck[] | undefined;
   /** Asked for those that are down. */
   targets: ScrapeTargetList | undefined;
   /** The labels of the blackbox_exporter probes that fail. Their targets are up, since the exporter answers. */
@@ -40,19 +44,21 @@ export interface FleetFacts {
 export const EXAMPLES_MAX = 3;
 const PROBES_PATH = "/d/built-in:probes";
 
-export function listProblems({ hosts, machines, targets, failedProbes, alerts }: FleetFacts): Problem[] {
+export function listProblems({ hosts, machines, checks, targets, failedProbes, alerts }: FleetFacts): Problem[] {
   const lost = hosts.filter(({ state }) => state === "lost");
   const late = hosts.filter(({ state }) => state === "late");
   const reporting = hosts.filter(({ state }) => state !== "lost");
   const full = reporting.filter(({ fs }) => (fs ?? 0) >= ALARM);
   const short = reporting.filter(({ mem }) => (mem ?? 0) >= ALARM);
+  const allChecks = checks ?? checksOfMachines(machines);
 
   const all = [
     hostProblem(lost, { kind: "lost", tone: "alarm", href: link("/", { sort: "state" }) }),
-    checkProblem(machines),
+    checkProblem(allChecks, "down", "alarm"),
     probeProblem(failedProbes),
     targets && targetProblem(targets),
     alerts && alertProblem(alerts),
+    checkProblem(allChecks, "failing", "warn"),
     hostProblem(late, { kind: "late", tone: "warn", href: link("/", { sort: "state" }) }),
     hostProblem(full, { kind: "low on disk space", tone: "warn", href: link("/filesystems") }),
     hostProblem(short, { kind: "low on memory", tone: "warn", href: link("/", { sort: "memory" }) }),
@@ -67,20 +73,22 @@ function hostProblem(hosts: LiveHost[], problem: Pick<Problem, "kind" | "tone" |
   return { ...problem, title: `${counted(hosts.length, "host")} ${problem.kind}`, count: hosts.length, examples };
 }
 
-function checkProblem(machines: ListedMachine[]): Problem {
-  const down = machines.flatMap(({ instance, state, checks }) =>
-    (state === "retired" ? [] : (checks ?? []))
-      .filter((check) => check.state === "down")
-      .map(({ check }) => ({ text: `${instance} ${check}`, href: link("/", { q: instance }) })),
-  );
-  return {
-    kind: "checks",
-    title: `${counted(down.length, "check")} down`,
-    href: link("/", { q: "down" }),
-    tone: "alarm",
-    count: down.length,
-    examples: down.slice(0, EXAMPLES_MAX),
-  };
+function checkProblem(checks: CheckFacts[], state: "down" | "failing", tone: Tone): Problem {
+  const affected = checks.filter((check) => check.state === state);
+  const examples = affected.slice(0, EXAMPLES_MAX).map(({ instance, check }) => ({
+    // A URL usually has the name in it.
+    text: check.includes(`://${instance}`) ? check : `${instance} ${check}`,
+    href: link("/checks", { q: instance }),
+  }));
+  const count = affected.length;
+  const title = `${counted(count, "check")} ${state}`;
+  return { kind: `checks ${state}`, title, href: link("/checks", { state }), tone, count, examples };
+}
+
+function checksOfMachines(machines: ListedMachine[]): CheckFacts[] {
+  return machines
+    .filter(({ state }) => state !== "retired")
+    .flatMap(({ instance, checks }) => (checks ?? []).map((check) => ({ instance, ...check })));
 }
 
 function probeProblem(failed: Labels[]): Problem {

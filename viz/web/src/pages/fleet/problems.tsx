@@ -25,6 +25,9 @@ export function Problems({ store, inventory, machines }: ProblemsProps): VNode |
   const load = (signal: AbortSignal) => get("/api/strobe/v1/targets", { state: ["down"], limit: EXAMPLES_MAX }, signal);
   const { data: targets } = useQuery(load, [], { everyMs: TARGETS_REFRESH_MS });
   const { data: probes } = useQuery(loadFailedProbes, [], { everyMs: TARGETS_REFRESH_MS });
+  const { data: checks } = useQuery((signal) => get("/api/strobe/v1/checks", {}, signal), [], {
+    everyMs: TARGETS_REFRESH_MS,
+  });
 
   // It changes only when the order of the rows may, so that it does not move them under the pointer.
   const hosts = useMemo(
@@ -36,11 +39,12 @@ export function Problems({ store, inventory, machines }: ProblemsProps): VNode |
       listProblems({
         hosts,
         machines: machines ?? [],
+        checks,
         targets,
         failedProbes: probes ?? [],
         alerts: alertSummary.value,
       }),
-    [hosts, machines, targets, probes, alertSummary.value],
+    [hosts, machines, checks, targets, probes, alertSummary.value],
   );
   if (problems.length === 0) return null;
 
@@ -64,7 +68,8 @@ export function Problems({ store, inventory, machines }: ProblemsProps): VNode |
 }
 
 async function loadFailedProbes(signal: AbortSignal): Promise<Labels[]> {
-  const failed = "max by (instance) (probe_success == 0)";
+  // Strobe's own checks also write this metric, and are listed as checks.
+  const failed = 'max by (instance) (probe_success{job!="strobe-check"} == 0)';
   const { series } = await queryFiguresAt({ failed }, Math.round(now()), signal);
   return series.failed.map(({ labels }) => labels);
 }

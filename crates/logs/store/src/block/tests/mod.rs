@@ -82,7 +82,8 @@ fn released_blocks_stay_readable() {
     let filter = LineFilter::default();
     let query = everything(&filter);
     for name in ["plain", "compact"] {
-        let path = format!("{}/../../fuzz/seeds/log_block/{name}", env!("CARGO_MANIFEST_DIR"));
+        let path =
+            format!("{}/../../../tests/fuzz/seeds/log_block/{name}", env!("CARGO_MANIFEST_DIR"));
         let found = scan(&mut BlockDecoder::default(), &std::fs::read(path).unwrap(), &query);
         assert!(found.unwrap() == expected(&samples::fixture(), &query), "{name}");
     }

@@ -14,7 +14,9 @@ const TOP_COUNT = 10;
 
 export function probesDashboard(): Dashboard {
   const chosen = '{job=~"$job", instance=~"$instance"}';
-  const legend = "{{instance}} ({{job}})";
+
+  // Strobe's own checks appear here too, and one instance may have several.
+  const legend = "{{instance}} ({{job}}) {{check}}";
   const variables = [labelVariable("job", "probe_success"), labelVariable("instance", 'probe_success{job=~"$job"}')];
   return dashboardOf("Probes", variables, [
     ...commonRows({ success: `probe_success${chosen}`, duration: `probe_duration_seconds${chosen}`, legend }),
@@ -35,14 +37,18 @@ export function probesDashboard(): Dashboard {
 }
 
 export function checksDashboard(): Dashboard {
-  const chosen = '{instance=~"$instance"}';
+  const chosen = '{instance=~"$instance", check=~"$check"}';
   const legend = "{{instance}} {{check}}";
   const rows = commonRows({
     success: `strobe_check_up${chosen}`,
     duration: `strobe_check_duration_seconds${chosen}`,
     legend,
   });
-  return dashboardOf("Checks", [labelVariable("instance", "strobe_check_up")], rows);
+  const variables = [
+    labelVariable("instance", "strobe_check_up"),
+    labelVariable("check", 'strobe_check_up{instance=~"$instance"}'),
+  ];
+  return dashboardOf("Checks", variables, rows);
 }
 
 function commonRows({ success, duration, legend }: ProbeSeries): UnplacedPanel[][] {

@@ -1,0 +1,187 @@
+//! Sends the frames of many ticks together, and compressed, for `agent.send_interval`.
+//!
+//! ```text
+//! ring ──▶ held ──┬─ compressed at once ── sent when due ── acknowledged: dropped
+//!                 └─ the connection ends: spooled
+//! ```
+//!
+//! The ring has room for only seconds, so frames leave it before they are acknowledged. Held frames are newer than those in
+//! the spool and older than those in the ring. When they reach [`HELD_BYTES_MAX`], the ring fills as with a slow broker.
+
+use super::sent_schemas::mark_schema_sent;
+use super::{UnackedFrame, Uplink, UplinkState};
+use crate::ring::RingReader;
+use crate::schemas::SchemaTableState;
+use crate::spool::{self, Spool};
+use bytes::Bytes;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::{Duration, Instant};
+use strobe_wire::frame::{self, FrameHeader, FrameKind};
+use strobe_wire::ids::SchemaId;
+
+/// The frames that have left the ring, and are not acknowledged.
+#[derive(Debug, Default)]
+pub(super) struct FrameBatches {
+    /// `None` if every frame is sent at once.
+    interval: Option<Duration>,
+    /// When the next batch is sent. `None` unless this connection has batches.
+    due: Option<Instant>,
+    is_stopping: bool,
+    held: VecDeque<BatchedFrame>,
+    held_bytes: usize,
+    /// Those of the held rows. The table may forget them once their rows have left the ring.
+    schemas: BTreeMap<SchemaId, Bytes>,
+    /// The messages that wait for the next batch.
+    encoded: Vec<u8>,
+    /// The last frame in them, and how long the frames are.
+    unsent_seq: Option<u64>,
+    unsent_bytes: usize,
+}
+
+#[derive(Debug)]
+struct BatchedFrame {
+    seq: u64,
+    bytes: Box<[u8]>,
+}
+
+impl FrameBatches {
+    pub(super) fn is_active(&self) -> bool {
+        self.due.is_some()
+    }
+
+    pub(super) fn acknowledge(&mut self, seq: u64) {
+        while let Some(frame) = self.held.pop_front_if(|frame| frame.seq <= seq) {
+            self.held_bytes -= frame.bytes.len();
+        }
+        if self.held.is_empty() || self.schemas.len() > SCHEMAS_MAX {
+            let headers = self.held.iter().filter_map(|frame| frame::open(&frame.bytes).ok());
+            let used: Vec<SchemaId> = headers.map(|frame| frame.header.schema).collect();
+            self.schemas.retain(|id, _| used.contains(id));
+        }
+    }
+
+    pub(super) fn forget_connection(&mut self) {
+        self.due = None;
+        self.encoded = Vec::new();
+        self.unsent_seq = None;
+        self.unsent_bytes = 0;
+    }
+}
+
+impl Uplink {
+    /// Makes future connections send only so often. The agent needs a spool for that.
+    pub(crate) fn set_send_interval(&mut self, interval: Option<Duration>) {
+        self.batches.interval = interval;
+    }
+
+    /// Sends what is held, and all that follows, at once.
+    pub(crate) fn stop_holding(&mut self) {
+        self.batches.is_stopping = true;
+    }
+
+    /// Moves the held frames to the spool. Call it only without a session, and before the ring's frames go there.
+    pub(crate) fn spool_held(&mut self, spool: &mut Spool) {
+        let FrameBatches { held, held_bytes, schemas, .. } = &mut self.batches;
+        for frame in held.drain(..) {
+            spool.put_with(&frame.bytes, &|id| schemas.get(&id).cloned());
+        }
+        schemas.clear();
+        *held_bytes = 0;
+    }
+
+    /// Begins the batches of a session, if they are wanted.
+    pub(super) fn begin_batches(&mut self, now: Instant) {
+        if self.batches.interval.is_none() {
+            return;
+        }
+        if !self.frames.announce_batches(&mut self.batches.encoded) {
+            self.complaint = Some(
+                "the broker is too old for agent.send_interval: sending every sample at once"
+                    .to_owned(),
+            );
+            return;
+        }
+        self.batches.due = Some(now);
+    }
+
+    /// Takes all frames from the ring, and queues them if that is due.
+    pub(super) fn fill_batch(
+        &mut self,
+        now: Instant,
+        ring: &mut RingReader,
+        table: &SchemaTableState,
+    ) {
+        let mut is_urgent = self.batches.is_stopping;
+        ring.settle();
+        while self.batches.held_bytes < HELD_BYTES_MAX
+            && let Some(slot) = ring.next()
+        {
+            match frame::open(&slot).map(|frame| frame.header) {
+                // The broker stored this frame, but its acknowledgement was lost with the last connection.
+                Ok(header) if header.seq.0 <= self.stored_seq => {}
+                Ok(header) => {
+                    // Somebody may be waiting for a burst.
+                    is_urgent |= header.kind == FrameKind::Burst;
+                    self.hold(&header, &slot, table);
+                }
+                Err(_) => self.status.unsendable += 1,
+            }
+            let ticket = slot.ticket();
+            ring.release(ticket);
+        }
+
+        let batches = &mut self.batches;
+        let is_due = batches.due.is_some_and(|due| due <= now + TICK_JITTER);
+        if (is_due || is_urgent || batches.unsent_bytes >= HELD_BYTES_MAX / 2)
+            && let Some(seq) = batches.unsent_seq.take()
+        {
+            self.frames.end_batch(&mut batches.encoded);
+            self.chunks.push_back(std::mem::take(&mut batches.encoded).into());
+            batches.unsent_bytes = 0;
+            batches.due = batches.interval.map(|interval| now + interval);
+            self.await_acknowledgement(UnackedFrame { seq, ticket: None, at: now });
+        }
+    }
+
+    fn hold(&mut self, header: &FrameHeader, bytes: &[u8], table: &SchemaTableState) {
+        let batches = &mut self.batches;
+        batches.held.push_back(BatchedFrame { seq: header.seq.0, bytes: bytes.into() });
+        batches.held_bytes += bytes.len();
+        batches.unsent_seq = Some(header.seq.0);
+        batches.unsent_bytes += bytes.len();
+
+        if matches!(header.kind, FrameKind::Row | FrameKind::Burst) {
+            let id = header.schema;
+            let Some(message) = batches.schemas.get(&id).cloned().or_else(|| table.message(id))
+            else {
+                // A loss frame takes its place, because the broker never acknowledges frames after a gap.
+                self.status.unsendable += 1;
+                return self.frames.put_batched(&spool::no_schema(header), &mut batches.encoded);
+            };
+            if mark_schema_sent(&mut self.schemas_sent, id) {
+                self.frames.end_batch(&mut batches.encoded);
+                batches.encoded.extend_from_slice(&self.frames.schema_message(message.clone()));
+            }
+            batches.schemas.insert(id, message);
+        }
+        self.frames.put_batched(bytes, &mut batches.encoded);
+        self.status.frames_sent += 1;
+    }
+
+    pub(super) fn await_acknowledgement(&mut self, sent: UnackedFrame) {
+        // The wait for an acknowledgement begins with something to acknowledge.
+        if self.unacknowledged.is_empty()
+            && let UplinkState::Streaming { progress, .. } = &mut self.state
+        {
+            *progress = sent.at;
+        }
+        self.unacknowledged.push_back(sent);
+    }
+}
+
+/// A batch is sent early at half of this, which a host with about 2,000 series reaches in a minute.
+const HELD_BYTES_MAX: usize = 2 << 20;
+/// With more, those that no held row needs are dropped.
+const SCHEMAS_MAX: usize = 512;
+/// A tick that comes so much before a batch is due sends it.
+const TICK_JITTER: Duration = Duration::from_millis(50);

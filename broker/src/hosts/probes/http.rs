@@ -1,0 +1,250 @@
+//! The probes that use the HTTP client: a GET with its redirects, or only a TLS handshake.
+//!
+//! Each request has a connection of its own, so that every attempt sees the current certificate.
+
+use super::attempt::{ProbeAttempt, ResponseFacts};
+use super::credentials::Destination;
+use super::failure::ProbeError;
+use crate::http::client::{ConnectionTrace, HttpRoute, TracedConnection, parse_url};
+use crate::settings::check_spec::bare_host;
+use crate::system::clock::monotonic;
+use crate::system::threads::lock;
+use flate2::read::MultiGzDecoder;
+use percent_encoding::{CONTROLS, percent_encode};
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex};
+use ureq::http::{Request, Response, Version};
+use ureq::{Agent, Body};
+use url::Url;
+
+/// A request on its way through redirects.
+struct ProbeRequest {
+    url: Url,
+    address: Option<IpAddr>,
+    is_foreign: bool,
+    /// Those that the present host has set. Some sites redirect until a cookie comes back.
+    cookies: BTreeMap<String, String>,
+    sends_nothing: bool,
+}
+
+struct PreparedRequest {
+    agent: Agent,
+    request: Request<()>,
+}
+
+/// Gets `url`, from `address` if that is given, and judges the response.
+pub(super) fn get(
+    attempt: &mut ProbeAttempt<'_>,
+    url: Url,
+    address: Option<IpAddr>,
+) -> Result<(), ProbeError> {
+    let first_origin = url.origin();
+    let mut request = ProbeRequest::new(url, address);
+    follow(attempt, &mut request).map_err(|failure| match request.url.origin() {
+        origin if origin == first_origin => failure,
+        origin => ProbeError::AfterRedirect {
+            origin: origin.ascii_serialization(),
+            failure: Box::new(failure),
+        },
+    })
+}
+
+/// Completes a TLS handshake with the server of `url`.
+pub(super) fn handshake(
+    attempt: &mut ProbeAttempt<'_>,
+    url: &Url,
+    address: Option<IpAddr>,
+) -> Result<(), ProbeError> {
+    let request = ProbeRequest { sends_nothing: true, ..ProbeRequest::new(url.clone(), address) };
+    let outcome = request.send(attempt);
+    if attempt.result.tls.is_some() { Ok(()) } else { outcome.map(drop) }
+}
+
+fn follow(attempt: &mut ProbeAttempt<'_>, request: &mut ProbeRequest) -> Result<(), ProbeError> {
+    let redirects_max = attempt.spec.redirects_max();
+    loop {
+        let response = request.send(attempt)?;
+        let status = response.status().as_u16();
+        let is_redirect = matches!(status, 301..=303 | 307 | 308) && redirects_max > 0;
+
+        match response.headers().get("location").filter(|_| is_redirect) {
+            Some(_) if attempt.result.redirect_count == redirects_max => {
+                return Err(ProbeError::Redirects(redirects_max));
+            }
+            Some(location) => {
+                request.keep_cookies(&response);
+                // Bytes of any encoding go back to the server as they came.
+                request.redirect_to(&percent_encode(location.as_bytes(), CONTROLS).to_string())?;
+                attempt.result.redirect_count += 1;
+            }
+            None if attempt.spec.expects_status(status) => return read_body(attempt, response),
+            None => return Err(ProbeError::Status(status)),
+        }
+    }
+}
+
+impl ProbeRequest {
+    fn new(url: Url, address: Option<IpAddr>) -> Self {
+        Self { url, address, is_foreign: false, cookies: BTreeMap::new(), sends_nothing: false }
+    }
+
+    /// Sends the request, and notes in the attempt's result how far it came.
+    fn send(&self, attempt: &mut ProbeAttempt<'_>) -> Result<Response<Body>, ProbeError> {
+        attempt.result.tls = None;
+        attempt.result.response = None;
+        let trace: Arc<Mutex<ConnectionTrace>> = Arc::default();
+        let PreparedRequest { agent, request } = self.prepare(attempt, Arc::clone(&trace))?;
+
+        let started_at = monotonic();
+        let outcome = agent.run(request);
+        let elapsed = monotonic() - started_at;
+
+        let trace = *lock(&trace);
+        let connect_time = trace.connect_time.unwrap_or(elapsed);
+        let phases = &mut attempt.result.phases;
+        phases.connect += connect_time;
+        let rest = elapsed.saturating_sub(connect_time);
+        let doing = match trace.tls {
+            None if trace.connect_time.is_none() => "connecting",
+            None if self.url.scheme() == "https" => {
+                phases.tls += rest;
+                "in the TLS handshake"
+            }
+            tls => {
+                let handshake_time = tls.map(|tls| tls.handshake_time).unwrap_or_default();
+                phases.tls += handshake_time;
+                phases.processing += rest.saturating_sub(handshake_time);
+                "waiting for the response"
+            }
+        };
+        attempt.result.tls = trace.tls;
+
+        let response = outcome.map_err(|why| ProbeError::from_client(why, doing))?;
+        attempt.result.response = Some(ResponseFacts {
+            status: response.status().as_u16(),
+            version: if response.version() == Version::HTTP_10 { 1.0 } else { 1.1 },
+            content_length: response.body().content_length(),
+            body_bytes: 0,
+        });
+        Ok(response)
+    }
+
+    fn prepare(
+        &self,
+        attempt: &mut ProbeAttempt<'_>,
+        trace: Arc<Mutex<ConnectionTrace>>,
+    ) -> Result<PreparedRequest, ProbeError> {
+        let uri = parse_url(self.url.as_str()).map_err(ProbeError::Other)?;
+        let Self { url, address, is_foreign, .. } = self;
+        let to = Destination { url, uri: &uri, address: *address, is_foreign: *is_foreign };
+        let mut access = attempt.credentials.access_to(&to, attempt.deadline)?;
+
+        // A proxy resolves the name itself, and this machine may not know it.
+        let port = url.port_or_known_default().unwrap_or_default();
+        let addresses = match address {
+            _ if access.proxy.is_some() => Vec::new(),
+            Some(ip) => vec![SocketAddr::new(*ip, port)],
+            None => attempt.resolve(bare_host(url), port)?,
+        };
+
+        if !self.cookies.is_empty() {
+            let pairs = self.cookies.iter().map(|(name, value)| format!("{name}={value}"));
+            let all = pairs.chain(access.headers.remove("cookie")).collect::<Vec<_>>().join("; ");
+            access.headers.insert("cookie".to_owned(), all);
+        }
+        let headers = access.headers.iter();
+        let request =
+            headers.fold(Request::get(&uri), |head, (name, value)| head.header(name, value.trim()));
+        let request = request.body(()).map_err(|why| ProbeError::Credentials(why.to_string()))?;
+
+        // ureq's default buffers would take 512 KiB for each connection. One line has to fit the output.
+        let line_bytes =
+            access.headers.values().map(String::len).sum::<usize>() + 3 * url.as_str().len();
+        let options = Agent::config_builder()
+            .input_buffer_size(HEAD_BYTES_MAX)
+            .max_response_header_size(HEAD_BYTES_MAX - 1)
+            .output_buffer_size(line_bytes + 4096)
+            .timeout_global(Some(attempt.time_left("connecting")?));
+        let traced = TracedConnection { addresses, sends_nothing: self.sends_nothing, trace };
+        let route = HttpRoute::new(access.proxy, Some(access.tls)).traced(traced);
+        Ok(PreparedRequest { agent: route.into_agent(options), request })
+    }
+
+    fn keep_cookies(&mut self, response: &Response<Body>) {
+        let lines = response.headers().get_all("set-cookie").iter();
+        let pairs = lines.filter_map(|line| line.to_str().ok()?.split(';').next()?.split_once('='));
+        for (name, value) in pairs.take(COOKIES_MAX) {
+            self.cookies.insert(name.trim().to_owned(), value.trim().to_owned());
+        }
+    }
+
+    fn redirect_to(&mut self, location: &str) -> Result<(), ProbeError> {
+        let is_http = |url: &Url| matches!(url.scheme(), "http" | "https");
+        let mut next =
+            self.url.join(location).ok().filter(is_http).ok_or(ProbeError::BadRedirect)?;
+        next.set_fragment(None);
+
+        // The other host chooses every later URL, so secrets stay away even if it redirects back.
+        if next.host() != self.url.host() {
+            self.is_foreign = true;
+            self.address = None;
+            self.cookies.clear();
+        }
+        self.url = next;
+        Ok(())
+    }
+}
+
+/// Reads the body to its end, in constant memory: a page that breaks off is not up.
+fn read_body(attempt: &mut ProbeAttempt<'_>, response: Response<Body>) -> Result<(), ProbeError> {
+    const DOING: &str = "reading the body";
+    let started_at = monotonic();
+    let text = attempt.spec.text.as_bytes();
+    let mut has_text = text.is_empty();
+
+    // Compression is not asked for, but object stores send a file as it was uploaded.
+    let encoding = response.headers().get("content-encoding");
+    let is_gzip = encoding.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"gzip"));
+    let mut reader: Box<dyn Read> = match response.into_body().into_reader() {
+        compressed if is_gzip && !has_text => Box::new(MultiGzDecoder::new(compressed)),
+        plain => Box::new(plain),
+    };
+    let mut buffer = vec![0; text.len() + READ_BYTES];
+    let mut kept_bytes = 0;
+    let mut body_bytes = 0;
+
+    let outcome = loop {
+        let filled_bytes = match reader.read(&mut buffer[kept_bytes..]) {
+            Ok(0) if has_text => break Ok(()),
+            Ok(0) => break Err(ProbeError::TextMissing),
+            Ok(read_bytes) => kept_bytes + read_bytes,
+            Err(why) => break Err(ProbeError::from_client(why.into(), DOING)),
+        };
+        body_bytes += (filled_bytes - kept_bytes) as u64;
+        if body_bytes > BODY_BYTES_MAX {
+            break Err(ProbeError::LargeBody(BODY_BYTES_MAX));
+        }
+        if let Err(why) = attempt.time_left(DOING) {
+            break Err(why);
+        }
+
+        // The text may lie across two reads, so the end of this one is kept for the next.
+        has_text = has_text || memchr::memmem::find(&buffer[..filled_bytes], text).is_some();
+        kept_bytes = text.len().min(filled_bytes);
+        buffer.copy_within(filled_bytes - kept_bytes..filled_bytes, 0);
+    };
+
+    attempt.result.phases.transfer = monotonic() - started_at;
+    if let Some(response) = &mut attempt.result.response {
+        response.body_bytes = body_bytes;
+    }
+    outcome
+}
+
+const HEAD_BYTES_MAX: usize = 64 << 10;
+const BODY_BYTES_MAX: u64 = 64 << 20;
+const READ_BYTES: usize = 16 << 10;
+/// Of one response.
+const COOKIES_MAX: usize = 32;

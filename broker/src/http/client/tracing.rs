@@ -1,0 +1,46 @@
+//! What a check fixes about its connection, and what it learns from it.
+
+use rustls::{ClientConnection, ProtocolVersion};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use strobe_wire::pki::expires_s;
+
+/// Makes an [`HttpRoute`](super::HttpRoute) report on its connection.
+#[derive(Debug)]
+pub(crate) struct TracedConnection {
+    /// The server's addresses, which the caller has resolved. They are not used with a proxy.
+    pub(crate) addresses: Vec<SocketAddr>,
+    /// Closes the connection once it is open, so that the request fails without being sent.
+    pub(crate) sends_nothing: bool,
+    pub(crate) trace: Arc<Mutex<ConnectionTrace>>,
+}
+
+/// The steps of opening a connection that have succeeded.
+#[derive(Clone, Copy, Default, Debug)]
+pub(crate) struct ConnectionTrace {
+    pub(crate) connect_time: Option<Duration>,
+    pub(crate) tls: Option<TlsFacts>,
+}
+
+/// A completed handshake.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TlsFacts {
+    pub(crate) handshake_time: Duration,
+    /// As Go names it.
+    pub(crate) version: &'static str,
+    /// The earliest expiry among the certificates that the server sent.
+    pub(crate) expires_s: Option<u64>,
+}
+
+impl TlsFacts {
+    pub(super) fn of(connection: &ClientConnection, handshake_time: Duration) -> Self {
+        let chain = connection.peer_certificates().unwrap_or_default();
+        let is_newest = connection.protocol_version() == Some(ProtocolVersion::TLSv1_3);
+        Self {
+            handshake_time,
+            version: if is_newest { "TLS 1.3" } else { "TLS 1.2" },
+            expires_s: chain.iter().filter_map(|certificate| expires_s(certificate).ok()).min(),
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! `strobe checks`: lists, adds and removes checks of sites and machines.
+
+use crate::ask::{BrokerTarget, LocalBroker, call, percent_encode};
+use crate::output::table;
+use clap::Subcommand;
+use serde_json::Value;
+use strobe_wire::utc;
+
+#[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub(crate) struct ChecksArgs {
+    #[command(flatten)]
+    to: BrokerTarget,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    #[command(subcommand)]
+    command: Option<ChecksCommand>,
+}
+
+#[derive(Debug, Subcommand)]
+enum ChecksCommand {
+    /// Add a check, or replace its options.
+    Add {
+        #[command(flatten)]
+        check: CheckArgs,
+        #[command(flatten)]
+        options: CheckOptions,
+    },
+    /// Remove a check; its samples are kept for the normal retention period.
+    Remove(CheckArgs),
+}
+
+#[derive(Debug, clap::Args)]
+struct CheckArgs {
+    #[command(flatten)]
+    to: LocalBroker,
+    /// A URL; or, with --host, https:PORT/PATH, tls:PORT, icmp, tcp:PORT, http:PORT/PATH, dns:PORT/NAME, quic:PORT or
+    /// script:NAME.
+    check: String,
+    /// The machine, DNS name or IP address to check; for a URL, the name to list it under.
+    #[arg(long)]
+    host: Option<String>,
+}
+
+#[derive(Debug, clap::Args)]
+struct CheckOptions {
+    /// Statuses that count as success, such as 200-299,401; by default 2xx.
+    #[arg(long)]
+    status: Option<String>,
+    /// Text that the body must contain.
+    #[arg(long)]
+    text: Option<String>,
+    /// How many redirects to follow: 0 to 10, the default.
+    #[arg(long)]
+    redirects: Option<String>,
+    /// Timeout, up to 60s; by default broker.check_timeout.
+    #[arg(long)]
+    timeout: Option<String>,
+    /// Interval, 1s to 1d; by default broker.check_interval.
+    #[arg(long)]
+    interval: Option<String>,
+}
+
+/// Runs the command. Returns the text to print.
+pub(crate) fn run(args: &ChecksArgs) -> Result<String, String> {
+    match &args.command {
+        None => list(args),
+        Some(ChecksCommand::Remove(check)) => post("remove", check, &[]),
+        Some(ChecksCommand::Add { check, options }) => {
+            let options = [
+                ("status", options.status.as_ref()),
+                ("text", options.text.as_ref()),
+                ("redirects", options.redirects.as_ref()),
+                ("timeout", options.timeout.as_ref()),
+                ("interval", options.interval.as_ref()),
+            ];
+            post("add", check, &options)
+        }
+    }
+}
+
+fn post(
+    verb: &str,
+    args: &CheckArgs,
+    options: &[(&str, Option<&String>)],
+) -> Result<String, String> {
+    let address = [("check", Some(&args.check)), ("host", args.host.as_ref())];
+    let fields = address.iter().chain(options);
+    let form =
+        fields.filter_map(|(name, value)| Some(format!("{name}={}", percent_encode((*value)?))));
+    args.to.call("POST", &format!("{PATH}/{verb}"), &form.collect::<Vec<_>>().join("&"))
+}
+
+fn list(args: &ChecksArgs) -> Result<String, String> {
+    let body = call(&args.to, "GET", PATH, "")?;
+    let checks: Vec<Value> = serde_json::from_str(&body).map_err(|why| why.to_string())?;
+    if args.json {
+        return Ok(Value::Array(checks).to_string());
+    }
+    if checks.is_empty() {
+        return Ok("No checks. Add one with `strobe checks add URL`.".to_owned());
+    }
+
+    let head = ["HOST", "CHECK", "STATE", "TIME", "EXPIRES", "REASON"];
+    Ok(table(&head, &checks.iter().map(row).collect::<Vec<_>>()))
+}
+
+fn row(check: &Value) -> Vec<String> {
+    let text = |key: &str| check[key].as_str().unwrap_or_default().to_owned();
+    let time = check["duration_s"].as_f64().map(|seconds| format!("{:.0} ms", seconds * 1000.0));
+    let expiry = check["certificate_expires_s"].as_i64().map(|end_s| {
+        utc::moment(end_s.saturating_mul(1000)).split(' ').next().unwrap_or_default().to_owned()
+    });
+    let [time, expiry] = [time, expiry].map(Option::unwrap_or_default);
+    vec![text("instance"), text("check"), text("state"), time, expiry, text("reason")]
+}
+
+const PATH: &str = "/api/strobe/v1/checks";

@@ -1,0 +1,11 @@
+//! Checks a section of YAML against a description of its keys, and gives access to the result.
+
+mod reader;
+mod schema;
+mod settings;
+
+#[doc(hidden)]
+pub use reader::{SettingsReader, host_of};
+#[doc(hidden)]
+pub use schema::{KeyGroup, KeyType};
+pub use settings::{ChannelSettings, TemplateField};

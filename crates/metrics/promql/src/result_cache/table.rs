@@ -1,0 +1,125 @@
+//! The cached results. When they take too much memory, those that were used longest ago go.
+
+use super::CacheableQuery;
+use crate::context::{Evaluation, QueryAudience};
+use crate::value::{StepGrid, Vector};
+use crate::version::PromQlVersion;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex};
+use strobe_store::ChangeMark;
+use strobe_wire::sync::lock;
+
+/// The results of one engine and its clones.
+#[derive(Debug, Default)]
+pub(crate) struct ResultCache(Mutex<CacheTable>);
+
+/// All that a step's value depends on, besides its time and the samples.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct ResultKey {
+    text: String,
+    scope: String,
+    is_version_3: bool,
+    is_for_chart: bool,
+    subquery_step_ms: Option<i64>,
+    step_ms: i64,
+    /// How far the steps lie after multiples of the step.
+    phase_ms: i64,
+    /// Keeps a short range from displacing a long one.
+    count_log2: u32,
+}
+
+#[derive(Debug)]
+pub(super) struct CachedResult {
+    pub(super) steps: StepGrid,
+    pub(super) vector: Vector,
+    pub(super) notes: Vec<String>,
+    /// One for each store, taken before it was read.
+    pub(super) marks: Vec<ChangeMark>,
+}
+
+#[derive(Debug, Default)]
+struct CacheTable {
+    entries: HashMap<Arc<ResultKey>, CacheEntry>,
+    /// The keys by their entries' numbers. An entry that is used is replaced, so this is the order of use.
+    order: BTreeMap<u64, Arc<ResultKey>>,
+    last_number: u64,
+    bytes: usize,
+}
+
+#[derive(Debug)]
+struct CacheEntry {
+    result: Arc<CachedResult>,
+    number: u64,
+    bytes: usize,
+}
+
+impl ResultKey {
+    pub(super) fn new(query: &CacheableQuery<'_>, evaluation: &Evaluation<'_>) -> Self {
+        let StepGrid { start_ms, step_ms, count } = query.steps;
+        Self {
+            text: query.text.to_owned(),
+            scope: evaluation.scope.as_str().to_owned(),
+            is_version_3: evaluation.version == PromQlVersion::V3,
+            is_for_chart: evaluation.audience == QueryAudience::Chart,
+            subquery_step_ms: evaluation.options.subquery_step_ms,
+            step_ms,
+            phase_ms: start_ms.rem_euclid(step_ms),
+            count_log2: count.ilog2(),
+        }
+    }
+}
+
+impl ResultCache {
+    pub(super) fn find(&self, key: &ResultKey) -> Option<Arc<CachedResult>> {
+        lock(&self.0).entries.get(key).map(|entry| Arc::clone(&entry.result))
+    }
+
+    /// Keeps what `make` returns, unless its series, of `series_bytes`, would displace too many others.
+    pub(super) fn insert(
+        &self,
+        key: ResultKey,
+        series_bytes: usize,
+        bytes_max: usize,
+        make: impl FnOnce() -> CachedResult,
+    ) {
+        let bytes = series_bytes + key.text.len() + key.scope.len() + ENTRY_BYTES;
+        if bytes > bytes_max / ENTRY_SHARE_MAX {
+            return;
+        }
+        let result = Arc::new(make());
+
+        let mut table = lock(&self.0);
+        table.remove(&key);
+        while table.bytes + bytes > bytes_max
+            && let Some(oldest) = table.order.values().next().cloned()
+        {
+            table.remove(&oldest);
+        }
+
+        table.last_number += 1;
+        table.bytes += bytes;
+        let number = table.last_number;
+        let key = Arc::new(key);
+        table.order.insert(number, Arc::clone(&key));
+        table.entries.insert(key, CacheEntry { result, number, bytes });
+    }
+
+    /// Returns about how much memory the results take.
+    pub(crate) fn bytes(&self) -> usize {
+        lock(&self.0).bytes
+    }
+}
+
+impl CacheTable {
+    fn remove(&mut self, key: &ResultKey) {
+        if let Some(entry) = self.entries.remove(key) {
+            self.order.remove(&entry.number);
+            self.bytes -= entry.bytes;
+        }
+    }
+}
+
+/// An entry without its series and texts, with its notes and marks.
+const ENTRY_BYTES: usize = 1024;
+/// One entry takes at most the cache's size divided by this.
+const ENTRY_SHARE_MAX: usize = 2;

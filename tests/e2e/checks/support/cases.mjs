@@ -1,0 +1,143 @@
+// The sites on which Strobe and blackbox_exporter are compared, and what both must find.
+
+import { execFileSync } from "node:child_process";
+import { issue } from "./certificates.mjs";
+import { CLOSED_PORT, drip, redirectTo, startRawSite, startSite } from "./sites.mjs";
+
+/** The namespace's firewall drops every packet to it. */
+const DROPPED_ADDRESS = "127.0.0.99";
+/** For sites that never finish. Only the kernel has to answer within it, or else the first bytes of plain HTTP. */
+const SHORT = { timeout: "3s" };
+const UNTRUSTED = /^certificate is not trusted/;
+
+/**
+ * Starts the sites, and returns the cases by name. A case has a `check` with its `options`, and a `host` unless it is a
+ * URL. It must fail if it has a `reason`. `status` and `expiresS` are the values of their series, if those exist.
+ */
+export async function startCases({ root, intermediate, leaf }) {
+  const rules = `table ip checks { chain input { type filter hook input priority 0; ip daddr ${DROPPED_ADDRESS} drop; }; }`;
+  execFileSync("nft", [rules]);
+
+  const ending = issue("authority", "Ending", { issuer: root, days: 3 });
+  const old = issue("server", "Old", { issuer: intermediate, days: -2 });
+  const oldDate = new Date(old.expiresS * 1000).toISOString().slice(0, 10);
+  const sites = {
+    plain: await startSite(),
+    secure: await startSite(leaf),
+    tls12: await startSite({ ...leaf, maxVersion: "TLSv1.2" }),
+    expired: await startSite(old),
+    ending: await startSite(issue("server", "Shop", { issuer: ending })),
+    untrusted: await startSite(issue("server", "Shop", { issuer: issue("authority", "Stranger") })),
+    selfSigned: await startSite(issue("server", "Shop")),
+    silent: await startRawSite(),
+    // A handshake record of 16 KiB, which arrives a byte at a time.
+    slow: await startRawSite((socket) => socket.write(Buffer.of(22, 3, 3, 64, 0), () => drip(socket, "\0"))),
+  };
+  const { plain, secure } = sites;
+  const page = (path, status, more) => ({ check: secure.url(path), status, expiresS: leaf.expiresS, ...more });
+  const unanswered = (check, reason, options) => ({ check, status: 0, reason, options });
+  const handshake = ({ port }, more) => ({ host: "www.shop.test", check: `tls:${port}`, ...more });
+  const text = { text: "Welcome back" };
+  const expired = new RegExp(`^certificate expired on ${oldDate} `);
+
+  return {
+    "status 200": page("/", 200),
+    "status 204": page("/status/204", 204),
+    "status 404": page("/status/404", 404, { reason: "status 404" }),
+    "status 503": page("/status/503", 503, { reason: "status 503" }),
+    "an expected 401": page("/status/401", 401, { options: { status: "401" } }),
+    "200 where 401 is expected": page("/status/200", 200, { options: { status: "401" }, reason: "status 200" }),
+    "103 before 200": page("/hints", 200),
+    "plain HTTP": { check: plain.url(), status: 200 },
+    "https: of a machine": { ...page("/", 200), host: "www.shop.test", check: `https:${secure.port}/` },
+
+    "text that is present": page("/present", 200, { options: text }),
+    "text that is absent": page("/absent", 200, {
+      options: { text: "Goodbye" },
+      reason: "the body lacks the expected text",
+    }),
+    "text across two chunks": page("/split", 200, { options: text }),
+    "a truncated body": page("/truncated", 200, { reason: "connection closed by the server" }),
+    "a slow endless body": {
+      check: plain.url("/drip"),
+      options: SHORT,
+      status: 200,
+      reason: "timed out reading the body",
+    },
+    "a fast endless body": {
+      check: plain.url("/flood"),
+      options: { interval: "1h" },
+      status: 200,
+      reason: "the body is larger than 64 MiB",
+    },
+
+    "a redirect": page(redirectTo("/"), 200),
+    "a redirect to HTTPS": { ...page("/", 200), check: plain.url(redirectTo(secure.url())) },
+    "a redirect to another host": page(redirectTo(secure.url("/", "other.shop.test")), 200),
+    "a redirect that is not followed": page(redirectTo("/off"), 302, {
+      options: { redirects: 0 },
+      reason: "status 302",
+    }),
+    "an expected redirect": page(redirectTo("/expected"), 302, { options: { redirects: 0, status: "302" } }),
+    "a redirect loop": page("/loop", 302, { reason: "more than 10 redirects" }),
+    "a redirect that needs a cookie": page("/cookie", 200),
+    "a redirect to a dead HTTPS port": unanswered(
+      plain.url(redirectTo(`https://www.shop.test:${CLOSED_PORT}/`)),
+      `connection refused, after a redirect to https://www.shop.test:${CLOSED_PORT}`,
+    ),
+
+    "TLS 1.2": { ...page("/", 200), check: sites.tls12.url() },
+    "an intermediate that expires first": { check: sites.ending.url(), status: 200, expiresS: ending.expiresS },
+    "an expired certificate": unanswered(sites.expired.url(), expired),
+    "a certificate for another name": unanswered(secure.url("/", "misnamed.test"), "certificate is for another name"),
+    "an untrusted certificate": unanswered(sites.untrusted.url(), UNTRUSTED),
+    "a self-signed certificate": unanswered(sites.selfSigned.url(), UNTRUSTED),
+    "plain HTTP on the TLS port": unanswered(
+      `https://www.shop.test:${plain.port}/`,
+      "the server does not speak TLS on this port",
+    ),
+
+    "a refused connection": unanswered(`https://www.shop.test:${CLOSED_PORT}/`, "connection refused"),
+    "dropped packets": unanswered(`http://${DROPPED_ADDRESS}/`, "timed out connecting", SHORT),
+    "a silent site": unanswered(`http://127.0.0.1:${sites.silent.port}/`, "timed out waiting for the response", SHORT),
+    "a slow handshake": unanswered(`https://127.0.0.1:${sites.slow.port}/`, "timed out in the TLS handshake", SHORT),
+
+    "tls: with a valid certificate": handshake(secure, { expiresS: leaf.expiresS }),
+    "tls: with an intermediate that expires first": handshake(sites.ending, { expiresS: ending.expiresS }),
+    "tls: with an expired certificate": handshake(sites.expired, { reason: expired }),
+    "tls: on a closed port": handshake({ port: CLOSED_PORT }, { reason: "connection refused" }),
+
+    "icmp with a reply": { host: "127.0.0.1", check: "icmp" },
+    "icmp without a reply": {
+      host: DROPPED_ADDRESS,
+      check: "icmp",
+      options: SHORT,
+      reason: "timed out waiting for an echo reply",
+    },
+  };
+}
+
+/** Returns the module and the target with which blackbox_exporter does the same as a case's check. */
+export function blackboxProbeOf({ host, check, options = {} }, caFile) {
+  const timeout = options.timeout ?? "30s";
+  const common = { preferred_ip_protocol: "ip4", tls_config: { ca_file: caFile } };
+  if (check === "icmp") {
+    return { target: host, module: { prober: "icmp", timeout, icmp: { preferred_ip_protocol: "ip4" } } };
+  }
+  if (check.startsWith("tls:")) {
+    return { target: check.replace("tls", host), module: { prober: "tcp", timeout, tcp: { ...common, tls: true } } };
+  }
+
+  const http = {
+    ...common,
+    valid_status_codes: options.status && [Number(options.status)],
+    fail_if_body_not_matches_regexp: options.text && [options.text],
+    follow_redirects: options.redirects !== 0,
+    // It has no limit by default, and would read until its timeout.
+    body_size_limit: "1MB",
+  };
+  return {
+    target: host ? check.replace("https:", `https://${host}:`) : check,
+    module: { prober: "http", timeout, http },
+  };
+}

@@ -1,0 +1,134 @@
+// The fields of the form for a check, and how they map to and from the broker's text form, such as `tls:993`.
+
+import type { ListedCheck } from "../../api/generated";
+
+export type CheckDraft = Record<"kind" | "url" | "name" | "host" | "port" | "path" | "lookup" | OptionName, string>;
+
+/** A check as `checks/add` takes it. */
+export interface CheckRequest {
+  host: string;
+  check: string;
+  options: Partial<Record<OptionName, string>>;
+}
+
+interface CheckKind {
+  title: string;
+  /** The port of an empty field. A kind without one has no such field. */
+  port?: string;
+  /** The field whose value follows the port. */
+  suffix?: "path" | "lookup";
+  /** The options that the broker accepts for it. */
+  options: OptionName[];
+}
+
+type OptionName = "status" | "text" | "redirects" | "timeout" | "interval";
+
+const TIMING: OptionName[] = ["timeout", "interval"];
+const ALL_OPTIONS: OptionName[] = ["status", "text", "redirects", ...TIMING];
+
+/** By the word that their text begins with, except for `url`. Scripts cannot be set over HTTP. */
+export const KINDS: Record<string, CheckKind> = {
+  url: { title: "Website or API (URL)", options: ALL_OPTIONS },
+  tls: { title: "TLS port", port: "443", options: TIMING },
+  icmp: { title: "Ping", options: TIMING },
+  tcp: { title: "TCP port", port: "22", options: [] },
+  dns: { title: "DNS server", port: "53", suffix: "lookup", options: [] },
+  quic: { title: "QUIC port", port: "443", options: [] },
+  https: { title: "HTTPS on a machine", port: "443", suffix: "path", options: ALL_OPTIONS },
+  http: { title: "HTTP on a machine", port: "80", suffix: "path", options: [] },
+};
+
+export const NEW_DRAFT: CheckDraft = {
+  kind: "url",
+  url: "",
+  name: "",
+  host: "",
+  port: "",
+  path: "",
+  lookup: "",
+  status: "",
+  text: "",
+  redirects: "",
+  timeout: "",
+  interval: "",
+};
+
+/** Returns null for a check that the form cannot express. */
+export function draftOf({ instance, check, options }: ListedCheck): CheckDraft | null {
+  const common = { ...NEW_DRAFT, ...options, host: instance };
+  const url = parseListedUrl(check);
+
+  // A name that is only the URL's host follows the URL when that is edited.
+  if (url) return { ...common, url: check, name: instance === bareHost(url) ? "" : instance };
+
+  const [, kind = "", port = "", rest = ""] = /^(\w+)(?::(\d+)(.*))?$/.exec(check) ?? [];
+  if (!Object.hasOwn(KINDS, kind)) return null;
+  return { ...common, kind, port, ...(kind === "dns" ? { lookup: rest.slice(1) } : { path: rest }) };
+}
+
+/** Throws if the URL or the port is malformed. The broker validates the rest. */
+export function requestOf(draft: CheckDraft, edited?: ListedCheck): CheckRequest {
+  const kind = KINDS[draft.kind]!;
+
+  // Spaces around the expected text are part of it.
+  const entries = kind.options.map((name) => [name, name === "text" ? draft.text : draft[name].trim()]);
+  const options = Object.fromEntries(entries.filter(([, value]) => value !== ""));
+  if (draft.kind !== "url") return { host: draft.host.trim(), check: machineCheck(draft, kind), options };
+
+  // A browser escapes a few more characters than the broker does, and another spelling would start new series.
+  const url = parseTypedUrl(draft.url.trim());
+  const check = edited && isSameCheck(edited.check, url.href) ? edited.check : url.href;
+  return { host: draft.name.trim() || bareHost(url), check, options };
+}
+
+/** Returns the listed check that a request would overwrite, unless that is the one being edited. */
+export function findDuplicate(
+  checks: ListedCheck[],
+  request: CheckRequest,
+  edited?: ListedCheck,
+): ListedCheck | undefined {
+  if (edited?.instance === request.host && edited.check === request.check) return undefined;
+  return checks.find(({ instance, check }) => instance === request.host && isSameCheck(check, request.check));
+}
+
+function machineCheck(draft: CheckDraft, kind: CheckKind): string {
+  if (!kind.port) return draft.kind;
+
+  const port = draft.port.trim() || kind.port;
+  if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > 65_535) throw new Error("The port must be 1 to 65535.");
+  const start = `${draft.kind}:${Number(port)}`;
+  if (!kind.suffix) return start;
+
+  // The broker would read what follows a space as an option.
+  const suffix = draft[kind.suffix].trim().replace(/^\//, "");
+  return `${start}/${suffix.replace(/[^!-~]+/g, encodeURIComponent)}`;
+}
+
+function parseTypedUrl(text: string): URL {
+  // These would otherwise pass for a host with a port.
+  if (/^((tcp|tls|dns|quic|https?):\d|icmp$)/.test(text))
+    throw new Error(`${text} is not a URL. Choose another kind of check.`);
+
+  const url = parseListedUrl(/^[a-z][\w+.-]*:\//i.test(text) ? text : `https://${text}`);
+  if (!url) throw new Error("Enter an http:// or https:// URL, such as https://example.com/health.");
+  url.hash = "";
+  return url;
+}
+
+/** Returns null for any other check, such as `https:443/`. */
+function parseListedUrl(check: string): URL | null {
+  try {
+    return /^https?:\/\//i.test(check) ? new URL(check) : null;
+  } catch {
+    return null;
+  }
+}
+
+function isSameCheck(a: string, b: string): boolean {
+  return (parseListedUrl(a)?.href ?? a) === (parseListedUrl(b)?.href ?? b);
+}
+
+/** Returns the host without the brackets of an IPv6 address. */
+function bareHost(url: URL): string {
+  return url.hostname.replace(/^\[|\]$/g, "");
+}
