@@ -29,7 +29,7 @@ pub struct PeerClient {
     silent: Arc<AtomicU64>,
     pub(crate) soundness: Soundness,
     /// Whether its queries take data for complete that lacks only what a lost broker stored last.
-    is_for_rules: bool,
+    pub(super) is_for_rules: bool,
 }
 
 /// What a [`PeerClient`] wants the network loop to do.

@@ -5,8 +5,10 @@ use super::protocol::STORED_DATA_PATHS;
 use super::protocol::{PATH, PageQuestion};
 use super::round::{MemberReply, RequestRound, SILENCE_MS};
 use super::stand_ins::DataLocations;
+use super::watched::PeerWatch;
 use crate::system::soundness::BrokerFault;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use strobe_promql::{
@@ -36,6 +38,14 @@ struct SelectionAttempt {
     result: PeerSelectionResult,
     /// Whether a member sent some of its pages and then fell silent.
     has_partial_member: bool,
+}
+
+/// How long a member's answer is waited for.
+enum MemberPatience {
+    /// For [`SILENCE_MS`].
+    Brief,
+    /// While the member answers pings, until this time of the query. A busy member's data is then not left out.
+    WhileAlive { watch: PeerWatch, until_ms: u64 },
 }
 
 impl PeerSelector for PeerQuery {
@@ -212,6 +222,7 @@ impl PeerQuery {
             }
         }
 
+        let patience = self.patience(path, deadline);
         while !round.is_done() {
             // The wait is short, so that a passed deadline or a caller who hung up is noticed soon.
             let reply = round.receive(CHECK_DEADLINE_EVERY);
@@ -236,15 +247,43 @@ impl PeerQuery {
                 }
             }
 
-            for id in round.expire(now_ms) {
-                fail(id, &format!("did not respond within {} s", SILENCE_MS / 1000));
+            for (id, asked_ms) in round.asked_ms_by_member() {
+                if let Some(why) = patience.reason_to_give_up(round.answerer(id), asked_ms..now_ms)
+                {
+                    round.give_up(id);
+                    fail(id, &why);
+                }
             }
         }
         Ok(())
     }
 
+    fn patience(&self, path: &str, deadline: Deadline<'_>) -> MemberPatience {
+        // Rules run one after another, so a member with a stalled disk must not hold up each of them for long.
+        if path != PATH || self.client.is_for_rules {
+            return MemberPatience::Brief;
+        }
+        // The rest of the time is for answering without that member.
+        let until_ms = deadline.ms_max() / 4 * 3;
+        MemberPatience::WhileAlive { watch: PeerWatch::new(self.client.clone()), until_ms }
+    }
+
     fn silent(&self) -> MutexGuard<'_, BTreeSet<u64>> {
         self.silent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl MemberPatience {
+    /// `waited` is the time since the request, in milliseconds of the query.
+    fn reason_to_give_up(&self, broker: u64, waited: Range<u64>) -> Option<String> {
+        let waited_ms = waited.end.saturating_sub(waited.start);
+        let is_silent = match self {
+            Self::WhileAlive { watch, until_ms } if waited.end < *until_ms => {
+                waited_ms >= PING_AFTER_MS && watch.is_hanging(broker)
+            }
+            _ => waited_ms >= SILENCE_MS,
+        };
+        is_silent.then(|| format!("did not respond within {} s", waited_ms / 1000))
     }
 }
 
@@ -273,3 +312,75 @@ const CATCHING_UP: &str = "this broker has not caught up with its cluster yet: d
 /// More than one series has in 90 days at 1 s, which is the least that a page holds.
 const PAGE_SAMPLES_MIN: u64 = 10_000_000;
 const CHECK_DEADLINE_EVERY: Duration = Duration::from_millis(50);
+/// Most answers come sooner, and cost no ping.
+const PING_AFTER_MS: u64 = 100;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::http::response;
+    use crate::peers::{PING_PATH, PeerRequest};
+    use std::sync::atomic::{AtomicU64, Ordering};
+    use std::sync::mpsc::sync_channel;
+    use strobe_promql::ClockReading;
+
+    /// Asks a member that answers its pings, each of which advances the query's clock by a second. Its page comes
+    /// after `page_ms`. Returns the warnings.
+    fn ask_busy_member(page_ms: u64) -> Vec<String> {
+        let poll = mio::Poll::new().unwrap();
+        let waker = Arc::new(mio::Waker::new(poll.registry(), mio::Token(0)).unwrap());
+        let (requests, queue) = sync_channel(1000);
+        let client = PeerClient::new(requests, waker);
+        client.set_members(1, &[(1, "a".to_owned()), (2, "b".to_owned())]);
+        let now_ms = AtomicU64::new(0);
+        let clock = || ClockReading::Elapsed(now_ms.load(Ordering::Relaxed));
+        let answer = |ticket| client.deliver(ticket, Some(response::bytes(200, [])));
+
+        std::thread::scope(|scope| {
+            let asker = scope.spawn(|| {
+                let mut warnings = Vec::new();
+                let mut warn = |_, why| warnings.push(why);
+                let query = client.reach().unwrap();
+                query
+                    .ask_members(
+                        PATH,
+                        &[],
+                        Deadline::new(&clock, 12_000),
+                        &mut warn,
+                        &mut |_, _| Ok(None),
+                    )
+                    .unwrap();
+                warnings
+            });
+
+            let mut page_ticket = None;
+            while !asker.is_finished() {
+                let Ok(PeerRequest::Ask { ticket, request, .. }) =
+                    queue.recv_timeout(CHECK_DEADLINE_EVERY)
+                else {
+                    continue;
+                };
+                if now_ms.fetch_add(1_000, Ordering::Relaxed) >= page_ms {
+                    answer(page_ticket.unwrap());
+                } else if request.path == PING_PATH {
+                    answer(ticket);
+                } else {
+                    page_ticket = Some(ticket);
+                }
+            }
+            asker.join().unwrap()
+        })
+    }
+
+    /// A member that took over 2 s for a page was left out of the result, although it was only busy.
+    #[test]
+    fn a_busy_member_is_waited_for() {
+        assert_eq!(ask_busy_member(5_000), [""; 0]);
+    }
+
+    #[test]
+    fn a_member_that_never_finishes_is_left_out_before_the_query_times_out() {
+        let warnings = ask_busy_member(u64::MAX);
+        assert!(warnings[0].starts_with("broker 2 (b) did not respond within"), "{warnings:?}");
+    }
+}

@@ -130,18 +130,14 @@ impl<'a> RequestRound<'a> {
         Some(MemberReply { broker, response })
     }
 
-    /// Gives up the requests that have been open for [`SILENCE_MS`]. Returns the brokers that they went to.
-    pub(super) fn expire(&mut self, now_ms: u64) -> Vec<u64> {
-        let mut silent = Vec::new();
-        self.open.retain(|ticket, request| {
-            let is_late = request.asked_ms + SILENCE_MS <= now_ms;
-            if is_late {
-                self.client.forget(*ticket);
-                silent.push(request.broker);
-            }
-            !is_late
-        });
-        silent
+    /// Returns when each member that has not answered yet was asked.
+    pub(super) fn asked_ms_by_member(&self) -> BTreeMap<u64, u64> {
+        self.open.values().map(|request| (request.broker, request.asked_ms)).collect()
+    }
+
+    pub(super) fn give_up(&mut self, member: u64) {
+        let requests = self.open.extract_if(.., |_, request| request.broker == member);
+        requests.for_each(|(ticket, _)| self.client.forget(ticket));
     }
 }
 
@@ -151,5 +147,5 @@ impl Drop for RequestRound<'_> {
     }
 }
 
-/// How long a member may take for one page.
+/// How long a member may take for a sign of life.
 pub(super) const SILENCE_MS: u64 = 2_000;

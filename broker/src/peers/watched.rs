@@ -59,6 +59,13 @@ impl PeerWatch {
         }
     }
 
+    /// Pings a member, unless a ping is open. Returns whether it has left one unanswered for too long.
+    pub(super) fn is_hanging(&self, broker: u64) -> bool {
+        let is_silent = self.is_silent(broker);
+        self.ping(broker);
+        is_silent
+    }
+
     fn is_silent(&self, broker: u64) -> bool {
         let mut pings = lock(&self.pings);
         pings.retain(|_, ping| {
@@ -82,6 +89,12 @@ impl PeerWatch {
         if let Some(ticket) = self.client.send(broker, request, reply) {
             pings.insert(broker, OpenPing { ticket, sent_at: monotonic(), answer });
         }
+    }
+}
+
+impl Drop for PeerWatch {
+    fn drop(&mut self) {
+        lock(&self.pings).values().for_each(|ping| self.client.forget(ping.ticket));
     }
 }
 
