@@ -313,13 +313,17 @@ impl AgentConfig {
 /// Returns the text of `--help`.
 #[must_use]
 pub fn help() -> String {
-    "Monitors this host: reads /proc and sends the metrics to a Strobe broker, or serves them to \
-     Prometheus.\n\n\
-     Usage: strobe-agent [doctor [--json] | sources] [--config FILE] [FLAGS]\n\n     doctor reports what the agent \
-     can read on this host, what is denied, and how to fix it.\n     sources lists the logs that the running agent \
-     collects.\n\n"
-        .to_owned()
-        + &strobe_wire::program::help(KEYS)
+    let [sources, about_sources] = match cfg!(feature = "logs") {
+        true => [" | sources", "     sources lists the logs that the running agent collects.\n"],
+        false => [""; 2],
+    };
+    format!(
+        "Monitors this host: reads /proc and sends the metrics to a Strobe broker, or serves them to \
+         Prometheus.\n\n\
+         Usage: strobe-agent [doctor [--json]{sources}] [--config FILE] [FLAGS]\n\n     doctor reports what the agent \
+         can read on this host, what is denied, and how to fix it.\n{about_sources}\n{}",
+        strobe_wire::program::help(KEYS)
+    )
 }
 
 fn send_interval(settings: &Settings) -> Result<Option<Duration>, SettingsError> {

@@ -601,7 +601,7 @@ impl Uplink {
         let round = self.has_choice() && (self.back_off.failures() as usize) < self.brokers.count();
         let wait = if round { self.back_off.spread(REDIRECT_SPREAD) } else { wait };
         self.state = UplinkState::Waiting { until: now + wait };
-        self.complaint = Some(format!("{}: {why}; retrying in {wait:?}", self.status.broker));
+        self.complaint = Some(format!("{}: {why}; retrying in {wait:.1?}", self.status.broker));
         self.status.last_error = why;
     }
 }

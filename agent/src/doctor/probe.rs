@@ -43,6 +43,7 @@ fn uring() -> DoctorFinding {
     let finding = |found: String| DoctorFinding::new("kernel", "io_uring", found);
     match strobe_journal::try_uring() {
         Ok(()) => finding("available; the spool uses it if a benchmark at startup shows that it is faster".to_owned()),
+        Err(_) if cfg!(target_pointer_width = "32") => finding("not used on this processor: the spool uses regular system calls".to_owned()),
         Err(why) => finding(format!("not available ({why}): the spool uses regular system calls")).less(
             "requires Linux 5.6, sysctl kernel.io_uring_disabled=0, and a seccomp profile that allows it; \
              no data is lost without it",

@@ -377,7 +377,7 @@ impl NetworkDriver {
             }
             Err(error) => {
                 // Anything but a refusal may be temporary, so retry with a growing delay.
-                log::warn!("{error}; retrying in {wait:?}");
+                log::warn!("{error}; retrying in {wait:.1?}");
                 self.link.close_all(now, "enrolment failed");
                 (*attempt, *next) = (None, now + *wait);
                 *wait = (*wait * 2).min(RETRY_MAX);

@@ -475,10 +475,11 @@ fn over_real_sockets_with_and_without_offload() {
     }
 }
 
-/// 4 MiB from client to server over loopback UDP.
+/// Sends from client to server over loopback UDP.
 #[expect(clippy::disallowed_methods, reason = "real sockets run on the real clock")]
 fn loopback(offload: OffloadMode, batch: usize) {
-    const TOTAL: usize = 4 << 20;
+    // ring has no assembly for RISC-V, and unoptimized C encrypts slowly in an emulator.
+    const TOTAL: usize = if cfg!(target_arch = "riscv64") { 256 << 10 } else { 4 << 20 };
     let ca = authority();
     let bind = "127.0.0.1:0".parse().unwrap();
     let socket = SocketConfig { bind, offload, batch, kernel_bytes: 1 << 20 };
