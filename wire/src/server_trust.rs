@@ -41,8 +41,10 @@ impl ServerTrust {
     #[must_use]
     #[expect(deprecated, reason = "the other provider, aws-lc-rs, needs CMake to build")]
     pub fn accepting_all() -> Self {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        Self { roots: None, anchors: OnceLock::new(), provider }
+        // Every handshake makes a key for the first group. By default that is P-384, which costs as much as all the rest.
+        let mut provider = rustls::crypto::ring::default_provider();
+        provider.kx_groups.sort_by_key(|group| group.name() == rustls::NamedGroup::secp384r1);
+        Self { roots: None, anchors: OnceLock::new(), provider: Arc::new(provider) }
     }
 
     /// Begins the configuration of a client for TLS 1.2 and 1.3 that uses this verifier.

@@ -10,11 +10,10 @@ use crate::http::time::whole_ms;
 use crate::settings::check_spec::AnyCheck;
 use crate::settings::host_checks::checks_for_all;
 use crate::system::clock::wall_ms;
-use crate::system::threads::lock;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use strobe_cluster::kinds::targets::{self, CHECK, SITE_CHECKS, TargetChange, TargetRecord};
+use strobe_cluster::kinds::targets::{self, CHECK, SITE_CHECKS, TargetRecord};
 use strobe_promql::{CallerHandle, LabelScope, NAME, QueryOutput};
 
 #[derive(Serialize, JsonSchema)]
@@ -98,10 +97,8 @@ impl MachineService {
         replaced: Option<&str>,
     ) -> Result<(), ServiceError> {
         self.gate.check(SITE_CHECKS)?;
-        let _editing = lock(&self.editing);
-
+        self.edit(name, |before| {
         // What is left of a removed host has to stay, so that the host stays hidden.
-        let before = self.target(name)?;
         let mut target = match before {
             Some(known) if known.is_only_checks() || !known.is_removed() => known,
             _ => TargetRecord {
@@ -123,21 +120,18 @@ impl MachineService {
                 "{name} has too many checks: one name can have 32 checks and tags, of 4 KiB in total; use another name"
             )));
         }
-        self.change(TargetChange::put(target))
+Ok(Some(target))})
     }
 
     pub(super) fn remove_check(&self, name: &str, label: &str) -> Result<(), ServiceError> {
-        let _editing = lock(&self.editing);
-        let blank = || TargetRecord { name: name.to_owned(), ..TargetRecord::default() };
-        let mut target = self.target(name)?.unwrap_or_else(blank);
-        remove_from(&mut target, label)?;
+        self.edit(name, |before| {
+            let blank = || TargetRecord { name: name.to_owned(), ..TargetRecord::default() };
+            let mut target = before.unwrap_or_else(blank);
+            remove_from(&mut target, label)?;
 
-        let is_needless =
-            target.is_only_checks() && target.checks.is_empty() && target.removed_ms == 0;
-        self.change(if is_needless {
-            TargetChange::remove(name)
-        } else {
-            TargetChange::put(target)
+            let is_needless =
+                target.is_only_checks() && target.checks.is_empty() && target.removed_ms == 0;
+            Ok((!is_needless).then_some(target))
         })
     }
 

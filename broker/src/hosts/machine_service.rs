@@ -18,7 +18,6 @@ use crate::system::threads::lock;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
-use strobe_cluster::kinds::EncodedCommand;
 use strobe_cluster::kinds::targets::{
     self, CHECK, OPERATOR, SITE_CHECKS, TargetChange, TargetRecord,
 };
@@ -31,7 +30,7 @@ pub(crate) struct MachineService {
     pub(super) config: Arc<BrokerConfig>,
     pub(super) plane: Arc<PlaneHandle>,
     pub(super) gate: Arc<FeatureGate>,
-    /// Held from reading a record's checks until the record is replaced.
+    /// Held during an edit, so that those of one broker never conflict.
     pub(super) editing: Mutex<()>,
     pub(super) hosts: Arc<HostService>,
     pub(super) checks: Arc<CheckService>,
@@ -124,46 +123,35 @@ impl MachineService {
         self.plane.read(move |state| targets::target(state, &name))
     }
 
-    /// Adds a machine, or replaces its description. The record's source and times are set here. Returns the labels
-    /// of the checks that it no longer has.
+    /// Adds a machine, or replaces its description. The record's source and times are set here. Returns a sentence
+    /// about what its author may not expect.
     pub(crate) fn add(
         &self,
-        mut described: TargetRecord,
+        described: &TargetRecord,
         author: MachineAuthor,
-    ) -> Result<Vec<String>, ServiceError> {
-        let given = parse_checks(&described);
-        if given.iter().any(AnyCheck::is_probe) {
+    ) -> Result<Option<String>, ServiceError> {
+        if parse_checks(described).iter().any(AnyCheck::is_probe) {
             self.gate.check(SITE_CHECKS)?;
         }
 
-        let _editing = lock(&self.editing);
-        let before = self.target(&described.name)?.unwrap_or_default();
-        let is_same_address = before.address == described.address;
-        let stays = |check: &AnyCheck| match author {
-            // A URL check does not depend on the machine's details.
-            _ if check.url_host().is_some() => true,
-            MachineAuthor::Operator => {
-                before.is_only_checks() || given.is_empty() && check.is_probe()
-            }
-            // A machine may not aim an operator's checks at another address.
-            MachineAuthor::Itself => is_same_address,
-        };
-
-        let mut dropped = Vec::new();
-        for check in parse_checks(&before) {
-            match given.iter().any(|new| new.label() == check.label()) {
-                true => {}
-                false if stays(&check) => described.checks.push(check.to_string()),
-                false => dropped.push(check.label()),
-            }
-        }
-
-        // Describing a retired machine again does not put it back into use.
-        let retired_ms = before.retired_ms;
-        let source = OPERATOR.to_owned();
-        let target =
-            TargetRecord { source, first_ms: wall_ms(), retired_ms, removed_ms: 0, ..described };
-        self.change(TargetChange::put(target)).map(|()| dropped)
+        let mut remark = None;
+        self.edit(&described.name, |before| {
+            let before = before.unwrap_or_default();
+            let mut target = TargetRecord {
+                source: OPERATOR.to_owned(),
+                first_ms: wall_ms(),
+                // Describing a retired machine again does not put it back into use.
+                retired_ms: before.retired_ms,
+                removed_ms: 0,
+                ..described.clone()
+            };
+            remark = match author {
+                MachineAuthor::Operator => keep_unrelated_checks(&mut target, &before),
+                MachineAuthor::Itself => keep_all_checks(&mut target, before),
+            };
+            Ok(Some(target))
+        })?;
+        Ok(remark)
     }
 
     /// Takes a machine out of all lists. Its samples stay as long as all others. Returns a sentence for the operator.
@@ -172,16 +160,16 @@ impl MachineService {
         let mut hosts = self.hosts.fleet();
         hosts.retain(|host| host.instance() == name);
 
-        // URL checks outlive their machine. If the name is no machine, removing it removes its checks.
-        let before = self.target(&name)?;
-        let machine =
-            before.as_ref().filter(|before| !before.is_only_checks() || !hosts.is_empty());
-        let remainder = machine.and_then(url_checks_of);
-
         // Without an agent, the record is all there is of the machine.
         if hosts.is_empty() {
-            self.change(remainder.map_or_else(|| TargetChange::remove(&name), TargetChange::put))?;
-            return Ok(match before.is_some_and(|before| before.is_only_checks()) {
+            // URL checks outlive their machine. If the name is no machine, removing it removes its checks.
+            let mut is_only_checks = false;
+            self.edit(&name, |before| {
+                let before = before.ok_or_else(|| unknown_machine(asked))?;
+                is_only_checks = before.is_only_checks();
+                Ok(url_checks_of(&before).filter(|_| !is_only_checks))
+            })?;
+            return Ok(match is_only_checks {
                 true => format!("All checks of {name} are removed."),
                 false => format!("{name} is removed. It reappears if it is discovered again."),
             });
@@ -195,13 +183,13 @@ impl MachineService {
 
         // The registries keep the host, so a record has to stay that tells every broker to hide it.
         let now_ms = wall_ms();
-        let target = before.unwrap_or_else(|| target_of_agent(&name));
-        let first_ms = target.first_ms.min(now_ms);
-        let record = match remainder {
-            Some(checks) => checks,
-            None => TargetRecord { retired_ms: now_ms, ..target },
-        };
-        self.change(TargetChange::put(TargetRecord { first_ms, removed_ms: now_ms, ..record }))?;
+        self.edit(&name, |before| {
+            let target = before.unwrap_or_else(|| target_of_agent(&name));
+            let first_ms = target.first_ms.min(now_ms);
+            let record =
+                url_checks_of(&target).unwrap_or(TargetRecord { retired_ms: now_ms, ..target });
+            Ok(Some(TargetRecord { first_ms, removed_ms: now_ms, ..record }))
+        })?;
 
         // The liveness loop reads the record only seconds later, and the operator's next list should be right.
         self.hosts.mark_removed(&name, now_ms);
@@ -215,11 +203,12 @@ impl MachineService {
         is_retired: bool,
     ) -> Result<String, ServiceError> {
         let name = self.resolve_name(asked)?.ok_or_else(|| unknown_machine(asked))?;
-        // An agent's host that nobody has described has no record yet.
-        let before = self.target(&name)?.unwrap_or_else(|| target_of_agent(&name));
-
         let retired_ms = if is_retired { wall_ms() } else { 0 };
-        self.change(TargetChange::put(TargetRecord { retired_ms, removed_ms: 0, ..before }))?;
+        self.edit(&name, |before| {
+            // An agent's host that nobody has described has no record yet.
+            let before = before.unwrap_or_else(|| target_of_agent(&name));
+            Ok(Some(TargetRecord { retired_ms, removed_ms: 0, ..before }))
+        })?;
         self.hosts.unmark_removed(&name);
         Ok(name)
     }
@@ -246,11 +235,31 @@ impl MachineService {
         Ok(format!("{id} is removed, and its certificate is revoked."))
     }
 
-    pub(super) fn change(&self, command: EncodedCommand) -> Result<(), ServiceError> {
-        self.plane.propose(command)?;
-        // An idle check loop would take seconds to notice by itself.
-        self.checks.send(CheckMessage::TargetsChanged);
-        Ok(())
+    /// Replaces a record with what `change` makes of it; `None` stands for no record. If another broker changes the
+    /// record meanwhile, `change` is called again.
+    pub(super) fn edit(
+        &self,
+        name: &str,
+        mut change: impl FnMut(Option<TargetRecord>) -> Result<Option<TargetRecord>, ServiceError>,
+    ) -> Result<(), ServiceError> {
+        // An older member would apply a change that the others refuse.
+        let may_be_conditional = self.gate.check(SITE_CHECKS).is_ok();
+        let _editing = lock(&self.editing);
+
+        for _ in 0..EDIT_ATTEMPTS_MAX {
+            let before = self.target(name)?;
+            let command = match change(before.clone())? {
+                after if may_be_conditional => TargetChange::replace(before.as_ref(), after),
+                Some(after) => TargetChange::put(after),
+                None => TargetChange::remove(name),
+            };
+            if self.plane.propose_unless_outdated(command)? {
+                // An idle check loop would take seconds to notice by itself.
+                self.checks.send(CheckMessage::TargetsChanged);
+                return Ok(());
+            }
+        }
+        Err(ServiceError::unavailable(format!("{name} keeps being changed by others; try again")))
     }
 
     fn strikes(&self, caller: &CallerHandle) -> BTreeMap<String, Vec<CheckStrikes>> {
@@ -281,6 +290,52 @@ pub(super) fn parse_checks(target: &TargetRecord) -> Vec<AnyCheck> {
     target.checks.iter().filter_map(|text| text.parse().ok()).collect()
 }
 
+/// Adds the earlier checks that an operator's description does not replace. Returns a sentence that names the others.
+fn keep_unrelated_checks(target: &mut TargetRecord, before: &TargetRecord) -> Option<String> {
+    let given = parse_checks(target);
+    let stays = |check: &AnyCheck| {
+        // A URL check does not depend on the machine's details.
+        check.url_host().is_some()
+            || before.is_only_checks()
+            || given.is_empty() && check.is_probe()
+    };
+
+    let mut dropped = Vec::new();
+    for check in parse_checks(before) {
+        match given.iter().any(|new| new.label() == check.label()) {
+            true => {}
+            false if stays(&check) => target.checks.push(check.to_string()),
+            false => dropped.push(check.label()),
+        }
+    }
+    (!dropped.is_empty())
+        .then(|| format!("These checks were not given, and are removed: {}.", dropped.join(", ")))
+}
+
+/// A machine that registers itself may neither remove an operator's checks nor aim them at another address. Returns a
+/// sentence if its address therefore stays.
+fn keep_all_checks(target: &mut TargetRecord, before: TargetRecord) -> Option<String> {
+    // The operator has removed these with their machine.
+    if before.is_removed() && !before.is_only_checks() {
+        return None;
+    }
+    let needs_address = parse_checks(&before).iter().any(|check| check.url_host().is_none());
+    target.checks = before.checks;
+    if !needs_address {
+        return None;
+    }
+
+    let asked = std::mem::replace(&mut target.address, before.address);
+    if asked.is_empty() || asked == target.address {
+        return None;
+    }
+    let remark = format!(
+        "Its address is not changed to {asked}, because it has checks. An operator can change it with `strobe hosts add`."
+    );
+    log::warn!("{} has registered itself. {remark}", target.name);
+    Some(remark)
+}
+
 /// Returns a record with only the URL checks of a machine, which outlive it. Returns `None` if it has none.
 fn url_checks_of(machine: &TargetRecord) -> Option<TargetRecord> {
     let urls = parse_checks(machine).into_iter().filter(|check| check.url_host().is_some());
@@ -302,3 +357,6 @@ fn target_of_agent(name: &str) -> TargetRecord {
 fn unknown_machine(name: &str) -> ServiceError {
     ServiceError::not_found(format!("unknown machine {name:?}; see `strobe hosts`"))
 }
+
+/// Each attempt that fails means that another broker's has succeeded.
+const EDIT_ATTEMPTS_MAX: usize = 100;

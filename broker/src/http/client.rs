@@ -9,6 +9,7 @@
 
 mod connector;
 pub(crate) mod credentials;
+mod head_filter;
 mod no_proxy;
 pub(crate) mod oauth2;
 mod proxy;

@@ -1,16 +1,32 @@
 // Checks in a cluster of three brokers.
 
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
+import { after, before, test } from "node:test";
 import { startCluster, stopAll, until } from "../prometheus3/support/servers.mjs";
 import { addCheck, CHECK_TIMING, isDown, isUp, untilListed } from "./support/checks.mjs";
 import { startSite } from "./support/sites.mjs";
 
 after(stopAll);
 
+let site;
+let cluster;
+before(async () => {
+  site = await startSite();
+  cluster = await startCluster(CHECK_TIMING, {}, 3);
+});
+
+test("simultaneous edits of one name at different brokers all take effect", async () => {
+  const urls = Array.from({ length: 24 }, (_, index) => site.url(`/${index}`));
+  const untilCount = (count) =>
+    until(`${count} checks are listed`, async () => (await cluster[0].get("checks")).length === count);
+
+  await Promise.all(urls.map((url, index) => addCheck(cluster[index % 3], "many", url)));
+  await untilCount(urls.length);
+  await Promise.all(urls.map((url, index) => cluster[index % 3].command("checks", "remove", url, "--host=many")));
+  await untilCount(0);
+});
+
 test("checks continue after the leader is killed", async () => {
-  const site = await startSite();
-  const cluster = await startCluster(CHECK_TIMING, {}, 3);
   await addCheck(cluster[2], "shop", site.url("/switched"));
   for (const broker of cluster) await untilListed(broker, "shop", isUp);
 

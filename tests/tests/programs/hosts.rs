@@ -138,6 +138,14 @@ fn what_an_operator_says_of_a_machine_is_kept() {
     let (status, _) = http_post(&site.viz, path, &format!("{form}&check=tcp:22")).unwrap();
     assert_eq!(status, 400);
 
+    // It can neither aim an operator's check at another address, nor get rid of it.
+    site.hosts(&["add", "new1", "--address", "127.0.0.9", "--check", "tcp:1"]).unwrap();
+    let (_, body) = http_post(&site.viz, path, &form.replace(".0.9", ".0.10")).unwrap();
+    assert!(body.contains("not changed to 127.0.0.10"), "{body}");
+    assert_eq!(site.machine("new1")["address"], "127.0.0.9");
+    assert!(site.hosts(&["add", "new1"]).unwrap().contains("are removed: tcp:1"));
+    http_post(&site.viz, path, &form).unwrap();
+
     // The agent on it enrols with the same token, and is what was known.
     let own = site.dir.path().join("agent").display().to_string();
     let args = ["--dir", &own, "--broker", &site.broker, "--token", token.trim()];

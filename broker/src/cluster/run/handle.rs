@@ -21,7 +21,9 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use strobe_cluster::kinds::EncodedCommand;
-use strobe_cluster::{AgreedState, NodeIdentity, ProposalOutcome, RaftStore, RaftTiming};
+use strobe_cluster::{
+    AgreedState, CommandRefusal, NodeIdentity, ProposalOutcome, RaftStore, RaftTiming,
+};
 use strobe_wire::lookup::addresses;
 use strobe_wire::pki::{CertificateAuthority, EnrolmentToken};
 use strobe_wire::shard::Shard;
@@ -205,6 +207,17 @@ impl PlaneHandle {
     /// Has a command applied, by the cluster or by this broker alone. Returns the command's result.
     pub(crate) fn propose(&self, command: EncodedCommand) -> Result<u64, ServiceError> {
         outcome(&self.ask(PlaneRequest::Propose(command))?)
+    }
+
+    /// Like [`Self::propose`], for a conditional change. Returns `false` if another change came first.
+    pub(crate) fn propose_unless_outdated(
+        &self,
+        command: EncodedCommand,
+    ) -> Result<bool, ServiceError> {
+        match self.ask(PlaneRequest::Propose(command))? {
+            PlaneResponse::Outcome(ProposalOutcome::Refused(CommandRefusal::Version)) => Ok(false),
+            response => outcome(&response).map(|_| true),
+        }
     }
 
     /// Like [`Self::propose`], for a caller that acts on the reason of a refusal.

@@ -31,7 +31,7 @@ pub(crate) enum ProbeError {
     Tls(String),
     #[error("the response is not valid HTTP")]
     NotHttp,
-    #[error("the response has more than 128 headers, or 64 KiB of them")]
+    #[error("the response's headers are too large")]
     LargeHeaders,
     #[error("status {0}")]
     Status(u16),

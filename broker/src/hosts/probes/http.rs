@@ -175,7 +175,7 @@ impl ProbeRequest {
     fn keep_cookies(&mut self, response: &Response<Body>) {
         let lines = response.headers().get_all("set-cookie").iter();
         let pairs = lines.filter_map(|line| line.to_str().ok()?.split(';').next()?.split_once('='));
-        for (name, value) in pairs.take(COOKIES_MAX) {
+        for (name, value) in pairs {
             self.cookies.insert(name.trim().to_owned(), value.trim().to_owned());
         }
     }
@@ -243,8 +243,7 @@ fn read_body(attempt: &mut ProbeAttempt<'_>, response: Response<Body>) -> Result
     outcome
 }
 
+/// Of the headers that a check reads. The others are dropped as they arrive.
 const HEAD_BYTES_MAX: usize = 64 << 10;
 const BODY_BYTES_MAX: u64 = 64 << 20;
 const READ_BYTES: usize = 16 << 10;
-/// Of one response.
-const COOKIES_MAX: usize = 32;

@@ -161,17 +161,9 @@ fn add_machine(
 
     let answer = format!("{name} is known.");
     let described = TargetRecord { name, address, tags, group, checks, ..TargetRecord::default() };
-    let dropped = call.services.machines.add(described, author)?;
-
-    // Whoever only has a token may not read checks.
-    Ok(PlainText(match author {
-        MachineAuthor::Operator if !dropped.is_empty() => {
-            format!(
-                "{answer} These checks were not given, and are removed: {}.",
-                dropped.join(", ")
-            )
-        }
-        _ => answer,
+    Ok(PlainText(match call.services.machines.add(&described, author)? {
+        Some(remark) => format!("{answer} {remark}"),
+        None => answer,
     }))
 }
 

@@ -2,6 +2,7 @@
 //!
 //! One thread sets and reads `is_connected`, so its ordering carries nothing.
 
+use super::head_filter::HeadFilterTransport;
 use super::proxy::{ProxyProtocol, ProxyServer, bare_host, is_https, port_of};
 use super::tracing::{TlsFacts, TracedConnection};
 use super::tunnel;
@@ -190,8 +191,10 @@ impl Connector for HttpRoute {
             }
             transport = Box::new(secured);
         }
-        if self.traced.as_ref().is_some_and(|traced| traced.sends_nothing) {
-            return Ok(None);
+        match &self.traced {
+            Some(traced) if traced.sends_nothing => return Ok(None),
+            Some(_) => transport = Box::new(HeadFilterTransport::new(transport)),
+            None => {}
         }
         self.is_connected.store(true, Ordering::Relaxed);
         Ok(Some(transport))

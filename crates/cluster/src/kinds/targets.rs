@@ -53,6 +53,9 @@ pub struct TargetChange {
     target: Option<TargetRecord>,
     #[prost(enumeration = "TargetVerb", tag = "2")]
     verb: i32,
+    /// The record that the change was made from, which is empty if there was none. Any other one refuses the change.
+    #[prost(message, optional, tag = "3")]
+    expected: Option<TargetRecord>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, prost::Enumeration)]
@@ -113,8 +116,22 @@ impl TargetChange {
         )
     }
 
+    /// Replaces or removes a record, unless it has changed since it was `before`: then the command is refused with
+    /// [`CommandRefusal::Version`]. A broker without [`SITE_CHECKS`] would ignore that condition.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn replace(before: Option<&TargetRecord>, after: Option<TargetRecord>) -> EncodedCommand {
+        let verb = if after.is_some() { TargetVerb::Put } else { TargetVerb::Remove };
+        let target = after.or_else(|| before.cloned());
+        let expected = Some(before.cloned().unwrap_or_default());
+        EncodedCommand::encode(KIND, &Self { target, verb: verb.into(), expected })
+    }
+
     fn command(target: TargetRecord, verb: TargetVerb) -> EncodedCommand {
-        EncodedCommand::encode(KIND, &Self { target: Some(target), verb: verb.into() })
+        EncodedCommand::encode(
+            KIND,
+            &Self { target: Some(target), verb: verb.into(), expected: None },
+        )
     }
 }
 
@@ -150,6 +167,10 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
 
     let record_key = key(KIND, target.name.as_bytes());
     let before: Option<TargetRecord> = load(state, &record_key);
+    if change.expected.is_some_and(|expected| expected != before.clone().unwrap_or_default()) {
+        return Err(CommandRefusal::Version);
+    }
+
     match (verb, before) {
         (TargetVerb::Remove, before) => {
             state.remove(&record_key);
@@ -249,6 +270,24 @@ mod tests {
         apply(&mut state, &TargetChange::found("a", "10.0.0.1", "scan", 9).body).unwrap();
         let found = target(&state, "a").unwrap();
         assert_eq!((found.is_removed(), found.removed_ms, found.retired_ms), (false, 5, 0));
+    }
+
+    #[test]
+    fn of_two_changes_from_the_same_record_the_second_is_refused() {
+        let mut state = AgreedState::default();
+        let mut run = |before, after| apply(&mut state, &TargetChange::replace(before, after).body);
+        let [first, second] = ["tcp:1", "tcp:2"].map(|check| TargetRecord {
+            name: "a".into(),
+            checks: vec![check.into()],
+            ..TargetRecord::default()
+        });
+
+        assert_eq!(run(None, Some(first.clone())), Ok(0));
+        assert_eq!(run(None, Some(second.clone())), Err(CommandRefusal::Version));
+        assert_eq!(run(Some(&first), Some(second.clone())), Ok(0));
+        assert_eq!(run(Some(&first), None), Err(CommandRefusal::Version));
+        assert_eq!(run(Some(&second), None), Ok(0));
+        assert_eq!(run(Some(&second), Some(first.clone())), Err(CommandRefusal::Version));
     }
 
     #[test]

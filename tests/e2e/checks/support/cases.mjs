@@ -29,6 +29,7 @@ export async function startCases({ root, intermediate, leaf }) {
     ending: await startSite(issue("server", "Shop", { issuer: ending })),
     untrusted: await startSite(issue("server", "Shop", { issuer: issue("authority", "Stranger") })),
     selfSigned: await startSite(issue("server", "Shop")),
+    slowHead: await startRawSite((socket) => socket.write("HTTP/1.1 200 OK\r\n", () => drip(socket, "A: b\r\n"))),
     silent: await startRawSite(),
     // A handshake record of 16 KiB, which arrives a byte at a time.
     slow: await startRawSite((socket) => socket.write(Buffer.of(22, 3, 3, 64, 0), () => drip(socket, "\0"))),
@@ -37,6 +38,11 @@ export async function startCases({ root, intermediate, leaf }) {
   const page = (path, status, more) => ({ check: secure.url(path), status, expiresS: leaf.expiresS, ...more });
   const unanswered = (check, reason, options) => ({ check, status: 0, reason, options });
   const handshake = ({ port }, more) => ({ host: "www.shop.test", check: `tls:${port}`, ...more });
+  const withHeaders = async (headers, more) => {
+    const response = `HTTP/1.1 200 OK\r\n${headers}Content-Length: 2\r\n\r\nok`;
+    const { port } = await startRawSite((socket) => socket.end(response));
+    return { check: `http://127.0.0.1:${port}/`, options: { text: "ok" }, status: 200, ...more };
+  };
   const text = { text: "Welcome back" };
   const expired = new RegExp(`^certificate expired on ${oldDate} `);
 
@@ -50,6 +56,19 @@ export async function startCases({ root, intermediate, leaf }) {
     "103 before 200": page("/hints", 200),
     "plain HTTP": { check: plain.url(), status: 200 },
     "https: of a machine": { ...page("/", 200), host: "www.shop.test", check: `https:${secure.port}/` },
+
+    "a folded header": await withHeaders("Policy: a;\r\n\tb\r\n"),
+    "a space in a header's name": await withHeaders("Powered By: x\r\n"),
+    "a space before a header's colon": await withHeaders("Transfer-Encoding : chunked\r\n"),
+    "1,000 headers": await withHeaders(`Link: ${"x".repeat(200)}\r\n`.repeat(1000)),
+    "200 cookies": await withHeaders("Set-Cookie: a=b\r\n".repeat(200)),
+    "a header of 100 kB": await withHeaders(`Policy: ${"x".repeat(100_000)}\r\n`),
+    "a header without a colon": await withHeaders("Policy\r\n", { status: 0, reason: /HTTP/ }),
+    "endless headers": unanswered(
+      `http://127.0.0.1:${sites.slowHead.port}/`,
+      "timed out waiting for the response",
+      SHORT,
+    ),
 
     "text that is present": page("/present", 200, { options: text }),
     "text that is absent": page("/absent", 200, {
