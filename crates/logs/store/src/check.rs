@@ -69,6 +69,9 @@ pub fn check(dir: &Path) -> Result<LogCheckReport, LogStoreError> {
         }
 
         let segment = Segment { summary: index.summary.clone(), file };
+        for page in &index.filter_pages {
+            report.note(segment.read_block(page.location, &mut Vec::new()))?;
+        }
         for block in &index.blocks {
             if report.note(check_block(&segment, block, &mut decoder))?.is_some() {
                 report.blocks += 1;

@@ -36,6 +36,14 @@ pub struct LineFilter {
     all_of: Vec<LineCondition>,
     conditions: Vec<CompiledCondition>,
     plan: FilterPlan,
+    pub(crate) field_hints: Vec<FieldHint>,
+}
+
+/// See [`LineFilter::add_field_hint`].
+#[derive(Clone, Debug)]
+pub(crate) struct FieldHint {
+    pub(crate) labels: Vec<String>,
+    pub(crate) plan: FilterPlan,
 }
 
 /// A regular expression in a line filter is invalid or too large.
@@ -60,17 +68,8 @@ impl LineFilter {
     pub fn new(all_of: &[LineCondition]) -> Result<Self, LineFilterError> {
         let mut filter = Self { all_of: all_of.to_vec(), ..Self::default() };
         for condition in all_of {
-            let mut any_of = Vec::new();
-            let mut formulas = Vec::new();
-            for test in &condition.any_of {
-                any_of.push(compile(test)?);
-                formulas.push(match test {
-                    LineTest::Contains(bytes) => filter.plan.add_substring(bytes),
-                    LineTest::Regex(pattern) => filter.plan.add_regex(pattern),
-                });
-            }
-
-            let mut formula = FilterFormula::Any(formulas);
+            let any_of = condition.any_of.iter().map(compile).collect::<Result<_, _>>()?;
+            let mut formula = filter.plan.add_any_of(&condition.any_of);
             if condition.is_negated {
                 formula = FilterFormula::Not(Box::new(formula));
             }
@@ -78,6 +77,18 @@ impl LineFilter {
             filter.conditions.push(CompiledCondition { any_of, is_negated: condition.is_negated });
         }
         Ok(filter)
+    }
+
+    /// Says that the caller will drop an entry unless one of the tests holds for a field of its line or its metadata,
+    /// or its stream has one of `labels`. A scan may then skip blocks; it does not test single entries.
+    #[doc(hidden)]
+    pub fn add_field_hint(&mut self, labels: Vec<String>, any_of: &[LineTest]) {
+        let mut plan = FilterPlan::default();
+        let formula = plan.add_any_of(any_of);
+        plan.require(formula);
+        if plan.has_keys() {
+            self.field_hints.push(FieldHint { labels, plan });
+        }
     }
 
     /// Returns whether a line passes.

@@ -327,6 +327,11 @@ pub(super) fn is_error_label(name: &str) -> bool {
     name == ERROR || name == ERROR_DETAILS
 }
 
+/// Returns whether a label may have a value that is in neither the line, its metadata nor its stream.
+pub(super) fn is_derived_label(name: &str) -> bool {
+    is_error_label(name) || name == DETECTED_LEVEL || name.starts_with("strobe_")
+}
+
 pub(crate) fn is_label_name(name: &str) -> bool {
     name.starts_with(|first: char| !first.is_ascii_digit())
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')

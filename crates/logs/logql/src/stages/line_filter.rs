@@ -5,6 +5,7 @@ use super::ip::IpRange;
 use super::pattern::LinePattern;
 use super::regexes::{describe, line_regex};
 use crate::syntax::ast::{LineFilterExpr, LineFilterKind, LineOperand, LogExpr, Stage};
+use std::net::Ipv4Addr;
 use strobe_log_store::{LineCondition, LineFilter, LineTest};
 
 /// A line filter that the store does not apply.
@@ -57,6 +58,20 @@ pub(super) fn store_conditions(stage: &Stage) -> Result<Option<Vec<LineCondition
     }
     conditions.push(LineCondition { any_of: line_tests(filter)?, is_negated: filter.is_negated });
     Ok(Some(conditions))
+}
+
+/// Returns a condition that lines must meet to pass `|= ip("10.0.0.1")`. An IPv4 address has only one spelling.
+pub(super) fn address_condition(stage: &Stage) -> Option<LineCondition> {
+    let Stage::LineFilter(filter @ LineFilterExpr { is_negated: false, .. }) = stage else {
+        return None;
+    };
+    let tests = filter.any_of.iter().map(|operand| match operand {
+        LineOperand::Ip(text) if text.parse::<Ipv4Addr>().is_ok() => {
+            Some(LineTest::Contains(text.clone().into()))
+        }
+        _ => None,
+    });
+    Some(LineCondition { any_of: tests.collect::<Option<_>>()?, is_negated: false })
 }
 
 pub(super) fn compile_conditions(all_of: &[LineCondition]) -> Result<LineFilter, PipelineError> {

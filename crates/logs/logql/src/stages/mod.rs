@@ -12,6 +12,7 @@
 #![deny(clippy::indexing_slicing)]
 
 mod error;
+mod field_hints;
 pub(crate) mod ip;
 mod json;
 mod label_edits;

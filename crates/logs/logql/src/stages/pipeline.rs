@@ -1,9 +1,10 @@
 //! Compiles a pipeline: which filters go to the store, and which labels have to be extracted.
 
 use super::error::PipelineError;
+use super::field_hints::add_field_hints;
 use super::label_filter::LabelCondition;
 use super::labels::{LabelDemand, is_error_label};
-use super::line_filter::{compile_conditions, store_conditions};
+use super::line_filter::{address_condition, compile_conditions, store_conditions};
 use super::processor::LineProcessor;
 use super::step::PipelineStep;
 use crate::syntax::ast::{Grouping, LogExpr, RangeAggregation, RangeFunction, UnwrapConversion};
@@ -47,15 +48,17 @@ impl Pipeline {
         let mut steps = Vec::new();
         for stage in &log.stages {
             // Stages have no effect beyond their line, so a filter may pass those that leave its text alone.
-            if !steps.iter().any(PipelineStep::changes_line)
-                && let Some(conditions) = store_conditions(stage)?
-            {
-                prefilter.extend(conditions);
-            } else {
-                steps.push(PipelineStep::compile(stage)?);
+            if !steps.iter().any(PipelineStep::changes_line) {
+                if let Some(conditions) = store_conditions(stage)? {
+                    prefilter.extend(conditions);
+                    continue;
+                }
+                prefilter.extend(address_condition(stage));
             }
+            steps.push(PipelineStep::compile(stage)?);
         }
-        let line_filter = compile_conditions(&prefilter)?;
+        let mut line_filter = compile_conditions(&prefilter)?;
+        add_field_hints(&log.stages, &mut line_filter);
         Ok(Self { prefilter, line_filter, steps, demand: LabelDemand::All, sampling: None, now_ns })
     }
 

@@ -1,15 +1,20 @@
 //! Collects entries and encodes them as a block.
 
-use super::needles;
-use strobe_wire::logs::EntryMarks;
 use strobe_wire::logs::LogEntry;
 
 use super::compact::CompactEncoder;
+use super::decoder::BlockDecoder;
 use super::entries::RawEntries;
+use super::filters::BlockFilters;
 use super::integers::EncodingEffort;
 use super::limits::{BLOCK_RAW_BYTES_MAX, ENTRY_OVERHEAD_BYTES, is_within_limits};
+use super::needles::NeedleFilter;
 use super::plain;
+use super::query::{BlockQuery, EntryContent};
 use super::section::SectionWriter;
+use super::words::WordKeys;
+use crate::chunk::ALL_TIME;
+use crate::filter::LineFilter;
 
 /// How much work goes into making a block small.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,6 +32,40 @@ pub(crate) struct BlockBuilder {
     raw_bytes: usize,
     writer: SectionWriter,
     compact: CompactEncoder,
+}
+
+/// An encoded block and its filters.
+#[derive(Debug, Default)]
+pub(crate) struct FilteredBlock {
+    pub(crate) bytes: Vec<u8>,
+    pub(crate) filters: BlockFilters,
+}
+
+impl FilteredBlock {
+    /// Makes filters for a block that came without them. One that cannot be decoded gets none.
+    pub(crate) fn from_encoded(mut bytes: Vec<u8>, chunk_count: usize) -> Self {
+        let chunks: Vec<u32> = (0..).take(chunk_count).collect();
+        let query = BlockQuery {
+            filter: &LineFilter::default(),
+            chunks: &chunks,
+            time_ns: ALL_TIME,
+            content: EntryContent::Full,
+        };
+        let mut builder = BlockBuilder::new();
+        builder.begin_chunk();
+        if BlockDecoder::default()
+            .scan(&bytes, &query, &mut |found| builder.push(&found.entry))
+            .is_err()
+        {
+            return Self { bytes, ..Self::default() };
+        }
+
+        // The new filters replace the one that an earlier version put in front.
+        bytes.drain(..NeedleFilter::end(&bytes).unwrap_or(0));
+        builder.compact.mine(&builder.entries);
+        let words = builder.take_words();
+        Self { filters: BlockFilters::new(&builder.entries, words, bytes.len()), bytes }
+    }
 }
 
 impl BlockBuilder {
@@ -60,6 +99,28 @@ impl BlockBuilder {
 
     /// Returns the block, and starts an empty one.
     pub(crate) fn finish(&mut self, encoding: BlockEncoding) -> Vec<u8> {
+        let block = self.encode(encoding);
+        self.clear();
+        block
+    }
+
+    /// Like [`Self::finish`]. A plain block gets no filters, since it will soon be compacted.
+    pub(crate) fn finish_with_filters(&mut self, encoding: BlockEncoding) -> FilteredBlock {
+        let mut block = FilteredBlock { bytes: self.encode(encoding), ..FilteredBlock::default() };
+        if encoding == BlockEncoding::Compact {
+            let words = self.take_words();
+            block.filters = BlockFilters::new(&self.entries, words, block.bytes.len());
+        }
+        self.clear();
+        block
+    }
+
+    fn clear(&mut self) {
+        self.entries.clear();
+        self.raw_bytes = 0;
+    }
+
+    fn encode(&mut self, encoding: BlockEncoding) -> Vec<u8> {
         assert!(self.raw_bytes <= BLOCK_RAW_BYTES_MAX, "a larger block could not be read");
 
         let block = match encoding {
@@ -73,16 +134,10 @@ impl BlockBuilder {
                 let plain = is_worth_trying
                     .then(|| self.plain_block(EncodingEffort::Thorough, bytes_max))
                     .flatten();
-                compact
-                    .into_iter()
-                    .chain(plain)
-                    .min_by_key(Vec::len)
-                    .map(|block| self.with_filter(block))
+                compact.into_iter().chain(plain).min_by_key(Vec::len)
             }
         };
 
-        self.entries.clear();
-        self.raw_bytes = 0;
         block.expect("a plain block without a limit is always written")
     }
 
@@ -90,16 +145,14 @@ impl BlockBuilder {
         self.compact.write(&self.entries, &mut self.writer)
     }
 
-    /// Gap markers pass every line filter, so a block with one must always be read.
-    fn with_filter(&self, block: Vec<u8>) -> Vec<u8> {
-        let is_gap = |flags: &u64| {
-            u8::try_from(*flags).is_ok_and(|flags| EntryMarks::from_flags(flags).is_gap)
-        };
-        if self.entries.flags.iter().any(is_gap) {
-            block
-        } else {
-            needles::with_filter(block, &mut self.entries.texts.iter())
-        }
+    /// Call it once after the entries were mined.
+    pub(super) fn take_words(&mut self) -> WordKeys {
+        self.compact.words.take().unwrap_or_else(|| {
+            let mut words = WordKeys::default();
+            words.add_text(self.entries.texts.bytes());
+            words.add_text(&self.entries.metadata);
+            words
+        })
     }
 
     fn plain_block(&mut self, effort: EncodingEffort, bytes_max: usize) -> Option<Vec<u8>> {

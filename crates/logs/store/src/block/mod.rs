@@ -8,7 +8,7 @@
 //! both, and returns every byte of an entry as it was pushed. The formats are released: a change to how bytes are
 //! *read* needs a new format byte, and the old readers stay. How the writer chooses among encodings may change freely.
 //!
-//! Compaction may put a filter of [`needles`] in front of either.
+//! Compaction also makes [`filters`], which its segment stores apart from the block.
 //!
 //! A block has no checksum; the file around it does. Whatever the bytes are, reading does not panic, and its time and
 //! memory are bounded by the constants in [`limits`].
@@ -17,6 +17,7 @@ mod builder;
 mod compact;
 mod decoder;
 mod entries;
+pub(crate) mod filters;
 mod fuzz;
 mod integers;
 mod limits;
@@ -28,8 +29,9 @@ mod section;
 mod string_list;
 #[cfg(test)]
 mod tests;
+mod words;
 
-pub(crate) use builder::{BlockBuilder, BlockEncoding};
+pub(crate) use builder::{BlockBuilder, BlockEncoding, FilteredBlock};
 pub(crate) use decoder::{BlockDecoder, BlockError};
 pub use fuzz::fuzz_block;
 pub(crate) use limits::BLOCK_RAW_BYTES;

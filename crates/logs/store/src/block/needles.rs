@@ -1,20 +1,21 @@
-//! A Bloom filter that rules out a block for long substrings, such as ids.
-//!
-//! ```text
-//! 3 | length of the filter, u32 LE | its CRC32C, u32 LE | filter | a block of another format
-//! ```
+//! The keys by which a filter knows long substrings, such as ids.
 //!
 //! A *run* is a stretch of `[0-9A-Za-z_-]`. Each 16 consecutive bytes of a run give one key: the smallest hash of their 9
 //! 8-grams, without regard to case. The keys of a needle are therefore among those of any text that contains it, and
 //! neighbouring windows mostly share theirs. The hashes are part of the format.
 //!
-//! The filter has a checksum of its own, so that it can be read without the block.
+//! Release 95470830 put a filter of them in front of each block. That format is only read:
+//!
+//! ```text
+//! 3 | length of the filter, u32 LE | its CRC32C, u32 LE | filter | a block of another format
+//! ```
 
 #![deny(clippy::indexing_slicing)]
 
+use super::filters::{FilterKind, SearchKeys};
 use crate::bloom::{self, mix};
 
-/// A filter whose checksum was right.
+/// A filter in front of a block, whose checksum was right.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NeedleFilter<'a>(&'a [u8]);
 
@@ -32,33 +33,17 @@ impl<'a> NeedleFilter<'a> {
         (crc32c::crc32c(bits) == u32::from_le_bytes(*checksum)).then_some(Self(bits))
     }
 
-    pub(crate) fn may_have(self, keys: &[u64]) -> bool {
-        keys.iter().all(|key| bloom::may_have(self.0, *key))
+    pub(crate) fn may_have(self, keys: &SearchKeys) -> bool {
+        keys.allows_folded_letter
+            || keys.of_kind(FilterKind::Ids).iter().all(|key| bloom::may_have(self.0, *key))
     }
 }
 
-/// Puts a filter of `texts` in front of their block, unless it would be too large beside it.
-pub(super) fn with_filter(block: Vec<u8>, texts: &mut dyn Iterator<Item = &[u8]>) -> Vec<u8> {
+pub(super) fn keys_of(texts: &[&[u8]]) -> foldhash::HashSet<u64> {
     let mut runs = foldhash::HashSet::default();
-    texts.for_each(|text| visit_runs(text, |run| _ = runs.insert(run)));
+    texts.iter().for_each(|text| visit_runs(text, |run| _ = runs.insert(run)));
     let mut keys = foldhash::HashSet::default();
     runs.into_iter().for_each(|run| visit_keys(run, |key| _ = keys.insert(key)));
-
-    let bytes = (keys.len() * BITS_PER_KEY / 8 + 8).min(block.len() / SHARE_DIVISOR);
-    if block.len() < BLOCK_BYTES_MIN || bytes * 8 < keys.len() * BITS_PER_KEY_MIN {
-        return block;
-    }
-
-    let bits = bloom::build(keys, bytes);
-    let length = u32::try_from(bytes).expect("a block is far below 4 GiB");
-    [&[FORMAT][..], &length.to_le_bytes(), &crc32c::crc32c(&bits).to_le_bytes(), &bits, &block]
-        .concat()
-}
-
-/// Returns the keys that every text with this substring has.
-pub(crate) fn needle_keys(needle: &[u8]) -> Vec<u64> {
-    let mut keys = Vec::new();
-    visit_runs(needle, |run| visit_keys(run, |key| keys.push(key)));
     keys
 }
 
@@ -94,13 +79,6 @@ const FORMAT: u8 = 3;
 pub(crate) const HEADER_BYTES: usize = 9;
 const WINDOW_BYTES: usize = 16;
 const LOWER_CASE: u64 = u64::from_le_bytes([0x20; 8]);
-/// A 32-digit id has about 4 keys, each of which passes a filter that lacks it one time in 11.
-const BITS_PER_KEY: usize = 5;
-const BITS_PER_KEY_MIN: usize = 3;
-/// A filter takes at most this part of its block's size. Random 32-digit ids need a sixth.
-const SHARE_DIVISOR: usize = 5;
-/// A smaller block is searched about as fast as its filter is read.
-const BLOCK_BYTES_MIN: usize = 128;
 #[expect(clippy::indexing_slicing, reason = "checked at compile time")]
 const IS_OUTSIDE: [bool; 256] = {
     let mut table = [true; 256];
@@ -116,23 +94,21 @@ const IS_OUTSIDE: [bool; 256] = {
 mod tests {
     use super::*;
 
+    const RELEASED: [u8; 19] =
+        [3, 10, 0, 0, 0, 252, 222, 180, 120, 16, 129, 5, 0, 19, 0, 33, 2, 8, 0];
+
     /// Stored filters would hide lines if the hashes changed.
     #[test]
     fn the_format_is_stable() {
-        let block = with_filter(
-            vec![1; 200],
-            &mut [&b"trace=4bf92f3577b34da6A3CE929d0e0e-47_6 ok"[..]].into_iter(),
-        );
-        assert_eq!(
-            block.split_at(NeedleFilter::end(&block).unwrap()).0,
-            [3, 10, 0, 0, 0, 252, 222, 180, 120, 16, 129, 5, 0, 19, 0, 33, 2, 8, 0]
-        );
+        let line = b"trace=4bf92f3577b34da6A3CE929d0e0e-47_6 ok";
+        let filter = NeedleFilter::of(&RELEASED).unwrap();
+        assert_eq!(filter.0, bloom::build(keys_of(&[line]), 10));
+        assert!(filter.may_have(&SearchKeys::new(line, &[])));
     }
 
     #[test]
     fn a_damaged_filter_is_not_used() {
-        let block =
-            with_filter(vec![1; 200], &mut [&b"4bf92f3577b34da6a3ce929d0e0e4736"[..]].into_iter());
+        let block = [&RELEASED[..], &[1; 200]].concat();
         assert!(NeedleFilter::of(&block).is_some());
         for bit in 0..8 * NeedleFilter::end(&block).unwrap() {
             let mut damaged = block.clone();

@@ -1,6 +1,6 @@
 //! Literals: byte strings of fixed length that allow a set of bytes at each position, such as `[Ee][Rr][Rr]`.
 
-use crate::block::needles::needle_keys;
+use crate::block::filters::SearchKeys;
 use regex_syntax::hir::{Class, Hir, HirKind};
 
 use super::matcher::TextMatcher;
@@ -15,7 +15,7 @@ pub(crate) struct FilterLiteral {
     exceptions: Vec<TextMatcher>,
     digits: Option<DigitLiteral>,
     /// What a block's filter must have if any of its lines has this literal.
-    pub(super) keys: Vec<u64>,
+    pub(super) keys: SearchKeys,
 }
 
 /// A literal of decimal digits, which can be found in a number without formatting it.
@@ -165,16 +165,12 @@ impl LiteralDraft {
         })
     }
 
-    fn keys(&self) -> Vec<u64> {
-        if !self.exceptions.is_empty() {
-            return Vec::new();
-        }
-
+    fn keys(&self) -> SearchKeys {
         // A position that allows more than one letter interrupts a run.
         let letter = |bytes: &Vec<u8>| {
             if bytes.iter().all(|it| it.eq_ignore_ascii_case(&bytes[0])) { bytes[0] } else { b' ' }
         };
-        needle_keys(&Vec::from_iter(self.positions.iter().map(letter)))
+        SearchKeys::new(&Vec::from_iter(self.positions.iter().map(letter)), &self.exceptions)
     }
 
     /// `members` is sorted and not empty, so the first is among the shortest.

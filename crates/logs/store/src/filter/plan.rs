@@ -3,6 +3,8 @@
 //! `timeout.*(db|cache)` becomes `timeout AND (db OR cache) AND unknown`: a line without the literals fails, and one
 //! with them must be tested. `(?i)timeout` becomes one literal, which decides both ways.
 
+use super::LineTest;
+use crate::block::filters::{FilterKind, SearchKeys};
 use crate::block::needles::NeedleFilter;
 use std::mem;
 
@@ -47,9 +49,14 @@ impl FilterPlan {
         decide_all(&self.all_of, contains)
     }
 
-    /// Returns whether any block's filter could rule it out.
+    /// Returns whether any block's filters could rule it out.
+    pub(crate) fn has_keys(&self) -> bool {
+        self.fails_without(SearchKeys::is_empty)
+    }
+
+    /// The same, for a filter at the start of a block.
     pub(crate) fn has_needles(&self) -> bool {
-        self.fails_without(<[u64]>::is_empty)
+        self.fails_without(|keys| keys.of_kind(FilterKind::Ids).is_empty())
     }
 
     /// Returns whether the filter at the start of a block shows that none of its lines passes.
@@ -59,7 +66,8 @@ impl FilterPlan {
                 .is_some_and(|filter| self.fails_without(|keys| filter.may_have(keys)))
     }
 
-    fn fails_without(&self, may_have: impl Fn(&[u64]) -> bool) -> bool {
+    /// Returns whether no line passes in a block, given which literals it may have.
+    pub(crate) fn fails_without(&self, mut may_have: impl FnMut(&SearchKeys) -> bool) -> bool {
         let verdict = |literal: &FilterLiteral| {
             if may_have(&literal.keys) { FilterVerdict::Maybe } else { FilterVerdict::No }
         };
@@ -70,13 +78,21 @@ impl FilterPlan {
         self.all_of.push(formula);
     }
 
-    pub(super) fn add_substring(&mut self, bytes: &[u8]) -> FilterFormula {
+    pub(super) fn add_any_of(&mut self, tests: &[LineTest]) -> FilterFormula {
+        let formulas = tests.iter().map(|test| match test {
+            LineTest::Contains(bytes) => self.add_substring(bytes),
+            LineTest::Regex(pattern) => self.add_regex(pattern),
+        });
+        FilterFormula::Any(formulas.collect())
+    }
+
+    fn add_substring(&mut self, bytes: &[u8]) -> FilterFormula {
         let mut draft = LiteralDraft::default();
         draft.push_bytes(bytes);
         self.add_literal(draft)
     }
 
-    pub(super) fn add_regex(&mut self, pattern: &str) -> FilterFormula {
+    fn add_regex(&mut self, pattern: &str) -> FilterFormula {
         // These are the settings of `regex::bytes`.
         let parsed = ParserBuilder::new().utf8(false).build().parse(pattern);
         parsed.map_or(FilterFormula::Unknown, |expression| self.add_expression(&expression))

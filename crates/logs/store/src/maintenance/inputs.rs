@@ -6,6 +6,7 @@ use crate::scan::decoded::DecodedUnit;
 use crate::scan::rank::ScanWindow;
 use crate::scan::selector::ChunkSelector;
 use crate::scan::unit::{ScanUnit, UnitData};
+use crate::segment::filter_pages::FilterReader;
 use crate::segment::index::SegmentIndex;
 use crate::segment::reader::Segment;
 use std::ops::Range;
@@ -17,12 +18,15 @@ pub(super) struct BlockRun {
     pub(super) segment: Segment,
     pub(super) index: Arc<SegmentIndex>,
     pub(super) places: Range<usize>,
+    pub(super) filters: FilterReader,
 }
 
 /// A block that is not wholly hidden.
 #[derive(Debug)]
 pub(super) struct InputBlock {
     pub(super) unit: ScanUnit,
+    /// Its place in its index.
+    pub(super) place: usize,
     /// How many entries it has, the hidden ones included.
     pub(super) entries: u64,
     /// Present from its first chunk's step on.
@@ -48,6 +52,7 @@ impl BlockRun {
                 };
                 return Ok(Some(Box::new(InputBlock {
                     unit,
+                    place,
                     entries: block.entries(),
                     decoded: None,
                     slot: 0,

@@ -5,7 +5,7 @@
 
 use super::inputs::{BlockRun, InputBlock};
 use super::plan::{JobKind, JobPlan};
-use crate::block::{BlockEncoding, EntryContent};
+use crate::block::{BlockEncoding, EntryContent, FilteredBlock};
 use crate::chunk::{ALL_TIME, ChunkInfo};
 use crate::error::LogStoreError;
 use crate::filter::LineFilter;
@@ -16,6 +16,7 @@ use crate::scan::request::{ScanOrder, ScanRequest};
 use crate::scan::selector::{ChunkSelector, SelectedChunk};
 use crate::scan::snapshot::LogSnapshot;
 use crate::scan::unit::{EntryQuery, ScanUnit, UnitData, UnitReader};
+use crate::segment::filter_pages::FilterReader;
 use crate::segment::index::SegmentSummary;
 use crate::segment::reader::Segment;
 use crate::segment::writer::SegmentWriter;
@@ -101,7 +102,7 @@ impl CompactionJob {
             let Some(mut block) = self.blocks.pop() else { return Ok(false) };
             if self.kind == JobKind::Join {
                 done += block.unit.raw_bytes();
-                self.join_block(&block)?;
+                self.join_block(&mut block)?;
                 block.slot = block.unit.chunks.len();
             } else {
                 done += block.unit.raw_bytes() / block.unit.chunks.len() as u64;
@@ -161,8 +162,8 @@ impl CompactionJob {
         Ok(())
     }
 
-    fn join_block(&mut self, block: &InputBlock) -> Result<(), LogStoreError> {
-        let InputBlock { unit, entries, .. } = block;
+    fn join_block(&mut self, block: &mut InputBlock) -> Result<(), LogStoreError> {
+        let InputBlock { unit, entries, place, following, .. } = block;
         let entries = *entries;
         let intact = unit.chunks.iter().filter(|chunk| chunk.is_intact());
         if intact.map(|chunk| chunk.info.entries).sum::<u64>() != entries {
@@ -180,7 +181,15 @@ impl CompactionJob {
         match segment.read_block(*location, &mut Vec::new()) {
             Ok(block) => {
                 let chunks = unit.chunks.iter().map(|chunk| chunk.info.clone()).collect();
-                self.writer.copy_block(block.to_vec(), chunks, location.raw_bytes)
+                let bytes = block.to_vec();
+                match following.filters.copy(*place) {
+                    Some(filters) => self.writer.add_block(
+                        FilteredBlock { bytes, filters },
+                        chunks,
+                        location.raw_bytes,
+                    ),
+                    None => self.writer.copy_block(bytes, chunks, location.raw_bytes),
+                }
             }
             Err(error) => self.keep_as_lost(unit, error),
         }
@@ -231,8 +240,13 @@ fn first_blocks(
             end.saturating_sub((segment.summary.encoding == BlockEncoding::Compact).into());
         for places in [0..sorted_end, sorted_end..end] {
             blocks.extend(
-                BlockRun { segment: segment.clone(), index: Arc::clone(&index), places }
-                    .first_block(selector)?,
+                BlockRun {
+                    segment: segment.clone(),
+                    index: Arc::clone(&index),
+                    places,
+                    filters: FilterReader::new(segment, &index),
+                }
+                .first_block(selector)?,
             );
         }
     }

@@ -5,9 +5,11 @@ use super::request::ScanSummary;
 use super::selector::{ChunkSelector, SelectedChunk};
 use super::unit::{ScanUnit, UnitData};
 use crate::error::LogStoreError;
+use crate::filter::{FieldHint, LineFilter};
 use crate::head::HeadPage;
 use crate::segment::cache::IndexCache;
-use crate::segment::index::ListedBlock;
+use crate::segment::filter_pages::FilterReader;
+use crate::segment::index::{ListedBlock, SegmentIndex};
 use crate::segment::pages::PagedBlock;
 use crate::segment::reader::Segment;
 use crate::state::StoreView;
@@ -19,6 +21,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(super) struct UnitQueue<'a> {
     indexes: &'a IndexCache,
+    filter: &'a LineFilter,
     heap: BinaryHeap<QueuedPart<'a>>,
 }
 
@@ -33,14 +36,19 @@ enum StorePart<'a> {
     Page(&'a Arc<HeadPage>),
     Segment(&'a Segment),
     /// Its chunks are listed only when it is next, because they are many.
-    Paged(&'a Segment, Arc<PagedBlock>),
+    Paged(&'a Segment, Arc<PagedBlock>, AbsentFields<'a>),
     Unit(Box<ScanUnit>),
 }
+
+/// The hints whose values are in no line or metadata of a block.
+#[derive(Debug)]
+struct AbsentFields<'a>(Vec<&'a FieldHint>);
 
 impl<'a> UnitQueue<'a> {
     pub(super) fn new(
         view: &'a StoreView,
         indexes: &'a IndexCache,
+        filter: &'a LineFilter,
         selector: &ChunkSelector,
         window: &ScanWindow,
     ) -> Self {
@@ -51,7 +59,7 @@ impl<'a> UnitQueue<'a> {
 
         let parts = pages.chain(segments).filter(|(times, _)| selector.may_select(*times, window));
         let parts = parts.map(|(times, part)| QueuedPart { first: window.first_rank(times), part });
-        Self { indexes, heap: parts.collect() }
+        Self { indexes, filter, heap: parts.collect() }
     }
 
     /// Returns a rank that no unread entry is before, or `None` if no wanted entry is unread.
@@ -75,28 +83,13 @@ impl<'a> UnitQueue<'a> {
             StorePart::Segment(segment) => {
                 let index = self.indexes.load(segment);
                 let index = index.map_err(|error| summary.warn(skip_warning(&error))).ok()?;
-                for block in &index.blocks {
-                    match block {
-                        ListedBlock::Decoded(block) => {
-                            let chunks =
-                                selector.select_in_block(block, segment.summary.epoch, window);
-                            self.push(chunks, window, || {
-                                UnitData::Block(segment.clone(), block.location)
-                            });
-                        }
-                        ListedBlock::Paged(block) if selector.may_select(block.times, window) => {
-                            let part = StorePart::Paged(segment, Arc::clone(block));
-                            self.heap
-                                .push(QueuedPart { first: window.first_rank(block.times), part });
-                        }
-                        ListedBlock::Paged(_) => {}
-                    }
-                }
+                self.push_blocks(segment, &index, selector, window);
             }
-            StorePart::Paged(segment, block) => {
+            StorePart::Paged(segment, block, absent) => {
                 let block = ListedBlock::Paged(block);
                 let chunks = selector.select_in_segment(segment, &block, window);
                 let chunks = chunks.map_err(|error| summary.warn(skip_warning(&error))).ok()?;
+                let chunks = absent.narrow(chunks);
                 let data = UnitData::Block(segment.clone(), block.location());
                 // Queued again, the long lists of all blocks that overlap in time would pile up.
                 if chunks.len() > REQUEUED_CHUNKS_MAX {
@@ -106,6 +99,41 @@ impl<'a> UnitQueue<'a> {
             }
         }
         None
+    }
+
+    /// Queues the blocks of a segment that neither the selector nor their filters rule out.
+    fn push_blocks(
+        &mut self,
+        segment: &'a Segment,
+        index: &Arc<SegmentIndex>,
+        selector: &mut ChunkSelector,
+        window: &ScanWindow,
+    ) {
+        let plan = Some(self.filter.plan()).filter(|plan| plan.has_keys());
+        let mut filters = FilterReader::new(segment, index);
+        for (place, block) in index.blocks.iter().enumerate() {
+            if !selector.may_select_block(block, window)
+                || plan.is_some_and(|plan| plan.fails_without(|keys| filters.may_have(place, keys)))
+            {
+                continue;
+            }
+            let is_absent =
+                |hint: &&FieldHint| hint.plan.fails_without(|keys| filters.may_have(place, keys));
+            let absent = AbsentFields(self.filter.field_hints.iter().filter(is_absent).collect());
+
+            match block {
+                ListedBlock::Decoded(block) => {
+                    let chunks = selector.select_in_block(block, segment.summary.epoch, window);
+                    self.push(absent.narrow(chunks), window, || {
+                        UnitData::Block(segment.clone(), block.location)
+                    });
+                }
+                ListedBlock::Paged(block) => {
+                    let part = StorePart::Paged(segment, Arc::clone(block), absent);
+                    self.heap.push(QueuedPart { first: window.first_rank(block.times), part });
+                }
+            }
+        }
     }
 
     fn push(
@@ -118,6 +146,24 @@ impl<'a> UnitQueue<'a> {
             let part = StorePart::Unit(Box::new(ScanUnit { data: data(), chunks }));
             self.heap.push(QueuedPart { first, part });
         }
+    }
+}
+
+impl AbsentFields<'_> {
+    /// Keeps the chunks whose stream may supply the values instead.
+    fn narrow(&self, mut chunks: Vec<SelectedChunk>) -> Vec<SelectedChunk> {
+        for hint in &self.0 {
+            chunks.retain(|chunk| {
+                chunk
+                    .info
+                    .origin
+                    .stream
+                    .labels
+                    .iter()
+                    .any(|label| hint.labels.contains(&label.name))
+            });
+        }
+        chunks
     }
 }
 

@@ -36,7 +36,13 @@ impl ScanRun<'_> {
         visit: &mut dyn FnMut(&ScannedEntry<'_>) -> ControlFlow<()>,
     ) -> Result<(), LogStoreError> {
         let window = ScanWindow::of(self.request);
-        let mut queue = UnitQueue::new(self.view, &self.shared.indexes, &self.selector, &window);
+        let mut queue = UnitQueue::new(
+            self.view,
+            &self.shared.indexes,
+            self.request.filter,
+            &self.selector,
+            &window,
+        );
         while queue.bound(&window).is_some() {
             for unit in self.read_batch(&mut queue, &window)? {
                 if unit.rows.iter().try_for_each(|row| visit(&unit.entry(row))).is_break() {
@@ -72,7 +78,13 @@ impl ScanRun<'_> {
         budget: MergeBudget,
         visit: &mut dyn FnMut(&ScannedEntry<'_>) -> ControlFlow<()>,
     ) -> Result<Option<Rank>, LogStoreError> {
-        let mut queue = UnitQueue::new(self.view, &self.shared.indexes, &self.selector, &window);
+        let mut queue = UnitQueue::new(
+            self.view,
+            &self.shared.indexes,
+            self.request.filter,
+            &self.selector,
+            &window,
+        );
         let mut merge = UnitMerge::default();
         let mut end = None;
         loop {

@@ -72,6 +72,17 @@ impl ChunkSelector {
             && times.max_ns >= cutoff_ns(self.now_ns, self.config.longest_retention_ns())
     }
 
+    /// Returns whether a block is worth a look, without listing its chunks.
+    pub(crate) fn may_select_block(&mut self, block: &ListedBlock, window: &ScanWindow) -> bool {
+        match block {
+            ListedBlock::Paged(paged) => self.may_select(paged.times, window),
+            ListedBlock::Decoded(block) => block
+                .chunks
+                .iter()
+                .any(|info| window.overlaps(info) && self.cutoff_ns(&info.origin.stream).is_some()),
+        }
+    }
+
     pub(crate) fn select_in_page(
         &mut self,
         page: &HeadPage,

@@ -43,7 +43,7 @@ pub(crate) struct UnitReader {
 }
 
 impl ScanUnit {
-    /// Asks the block's filter of long substrings, without reading the block.
+    /// Asks the filter that an earlier version put in front of the block, without reading the rest.
     pub(crate) fn may_match(&self, filter: &LineFilter) -> bool {
         let UnitData::Block(segment, location) = &self.data else { return true };
         let plan = filter.plan();

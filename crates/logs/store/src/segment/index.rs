@@ -3,12 +3,15 @@
 //! ```text
 //! index:  summary | numbers of the segments replaced | streams | blocks
 //! block:  stored bytes | CRC32C | raw bytes | the number of chunks, and each; or 0, and a list in pages
+//! filter page, among the blocks:  stored bytes | CRC32C | its kind | 0, and an empty list
 //! ```
 
 use super::MAGIC;
 use super::chunk_codec::{ChunkEncoder, take_chunk, take_count};
+use super::filter_pages::FilterPage;
 use super::pages::{KnownStreams, PagedBlock};
 use crate::block::BlockEncoding;
+use crate::block::filters::FilterKind;
 use crate::chunk::{ChunkInfo, TimeBounds};
 use crate::stream::{LogStream, StreamSelector};
 use std::borrow::Cow;
@@ -41,6 +44,8 @@ pub(crate) struct SegmentIndex {
     pub(crate) summary: SegmentSummary,
     pub(crate) replaced: Vec<u64>,
     pub(crate) blocks: Vec<ListedBlock>,
+    /// In the order of the file.
+    pub(crate) filter_pages: Vec<FilterPage>,
 }
 
 /// A block, as an index holds it.
@@ -144,7 +149,26 @@ impl ListedBlock {
     }
 }
 
+impl BlockLocation {
+    fn encode(self, out: &mut Vec<u8>) {
+        varint::put(out, self.stored_bytes);
+        varint::put(out, self.crc.into());
+        varint::put(out, self.raw_bytes);
+    }
+}
+
 impl SegmentIndex {
+    pub(crate) fn new(summary: SegmentSummary, replaced: Vec<u64>) -> Self {
+        Self { summary, replaced, blocks: Vec::new(), filter_pages: Vec::new() }
+    }
+
+    /// Lists a page that has the filters of all blocks since the last one of its kind.
+    pub(super) fn add_filter_page(&mut self, kind: FilterKind, location: BlockLocation) {
+        let previous = self.filter_pages.iter().rfind(|page| page.kind == kind);
+        let blocks = previous.map_or(0, |page| page.blocks.end)..self.blocks.len();
+        self.filter_pages.push(FilterPage { kind, location, blocks });
+    }
+
     /// Returns `None` if some pages are malformed.
     pub(crate) fn visit_chunks(&self, mut visit: impl FnMut(&ChunkInfo)) -> Option<()> {
         self.blocks
@@ -157,13 +181,12 @@ impl SegmentIndex {
         let mut encoder = ChunkEncoder::default();
         let mut blocks = Vec::new();
         let summary = &mut self.summary;
-        for block in &self.blocks {
+        let mut filter_pages = self.filter_pages.iter().peekable();
+        for (place, block) in self.blocks.iter().enumerate() {
             let location = block.location();
             summary.raw_bytes += location.raw_bytes;
             summary.entries += block.entries();
-            varint::put(&mut blocks, location.stored_bytes);
-            varint::put(&mut blocks, location.crc.into());
-            varint::put(&mut blocks, location.raw_bytes);
+            location.encode(&mut blocks);
 
             match block {
                 ListedBlock::Decoded(IndexedBlock { chunks, .. }) => {
@@ -179,6 +202,11 @@ impl SegmentIndex {
                     summary.times = summary.times.union(paged.times);
                     summary.index_bytes += paged.memory_bytes();
                 }
+            }
+
+            while let Some(page) = filter_pages.next_if(|page| page.blocks.end == place + 1) {
+                BlockLocation { raw_bytes: page.kind as u64, ..page.location }.encode(&mut blocks);
+                blocks.extend(NO_CHUNKS);
             }
         }
         summary.index_bytes += encoder.memory_bytes;
@@ -205,7 +233,7 @@ impl SegmentIndex {
             streams.push(Arc::new(LogStream::take(&mut encoded_streams)?));
         }
 
-        let mut blocks = Vec::new();
+        let mut index = Self::new(summary, replaced);
         let mut previous = None;
         let mut offset = MAGIC.len() as u64;
         while !input.is_empty() {
@@ -217,9 +245,20 @@ impl SegmentIndex {
             };
             offset = offset.checked_add(location.stored_bytes)?;
 
+            if let Some(rest) = input.strip_prefix(&NO_CHUNKS) {
+                *input = rest;
+                // A later version may have further kinds.
+                if let Some(kind) =
+                    FilterKind::ALL.into_iter().find(|kind| *kind as u64 == location.raw_bytes)
+                {
+                    index.add_filter_page(kind, location);
+                }
+                continue;
+            }
+
             let count = varint::take(input)?;
             if count == 0 {
-                blocks.push(ListedBlock::Paged(Arc::new(PagedBlock::take(input, location)?)));
+                index.blocks.push(ListedBlock::Paged(Arc::new(PagedBlock::take(input, location)?)));
                 continue;
             }
             let mut chunks = Vec::new();
@@ -228,8 +267,42 @@ impl SegmentIndex {
             }
             chunks.shrink_to_fit();
             previous = chunks.last().cloned();
-            blocks.push(ListedBlock::Decoded(IndexedBlock { location, chunks }));
+            index.blocks.push(ListedBlock::Decoded(IndexedBlock { location, chunks }));
         }
-        (offset == blocks_end).then_some(Self { summary, replaced, blocks })
+        (offset == blocks_end).then_some(index)
+    }
+}
+
+/// A list in pages that has no times, entries or pages.
+const NO_CHUNKS: [u8; 5] = [0; 5];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::block::{BlockDecoder, BlockQuery, EntryContent};
+    use crate::segment::filter_pages::PageDraft;
+
+    /// That is how release 95470830 reads it after a downgrade.
+    #[test]
+    fn a_page_of_filters_is_also_a_valid_block_without_chunks() {
+        let mut list = NO_CHUNKS.strip_prefix(&[0]).unwrap();
+        let listed = ListedBlock::Paged(
+            PagedBlock::take(&mut list, BlockLocation::default()).unwrap().into(),
+        );
+        assert!(list.is_empty());
+        assert!(listed.decoded().unwrap().chunks.is_empty());
+
+        let mut page = PageDraft::default();
+        page.push(b"filter");
+        let query = BlockQuery {
+            filter: &crate::LineFilter::default(),
+            chunks: &[],
+            time_ns: 0..1,
+            content: EntryContent::Full,
+        };
+        assert_eq!(
+            BlockDecoder::default().scan(&page.take(1).unwrap(), &query, &mut |_| panic!()),
+            Ok(())
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! Segments: immutable files of blocks, with an index of their chunks.
 //!
 //! ```text
-//! "SLS1" | block | block | … | packed index | its length, u32 LE
+//! "SLS1" | blocks and pages of their filters | packed index | its length, u32 LE
 //! ```
 //!
 //! The index has each block's length and CRC32C. Only a segment's summary stays in memory. Its index is read through
@@ -11,6 +11,7 @@
 
 pub(crate) mod cache;
 mod chunk_codec;
+pub(crate) mod filter_pages;
 pub(crate) mod index;
 pub(crate) mod pages;
 pub(crate) mod reader;

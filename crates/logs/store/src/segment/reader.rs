@@ -2,6 +2,7 @@
 
 use super::index::{BlockLocation, SegmentIndex, SegmentSummary};
 use super::place_context;
+use crate::block::filters::FilterKind;
 use crate::block::needles::{HEADER_BYTES, NeedleFilter};
 use crate::cipher::Cipher;
 use crate::directory::{SEGMENT_EXTENSION, StoreDirectory, remove_if_present};
@@ -32,18 +33,26 @@ pub(crate) struct SegmentFile {
     is_index_damaged: AtomicBool,
 }
 
-/// Says which part of a segment stays on the disk when it is evicted: its index. Returns `None` if that is damaged.
+/// Says which part of a segment stays on the disk when it is evicted: its index and its filters of words. Returns `None`
+/// if the index is damaged.
 #[must_use]
 pub fn segment_outline(path: &Path) -> Option<SegmentOutline> {
     let number = u64::from_str_radix(path.file_stem()?.to_str()?, 16).ok()?;
     let file = SegmentFile::new(&StoreDirectory::new(path.parent()?.parent()?), number);
-    let summary = file.read_index().ok()?.summary;
+    let SegmentIndex { summary, filter_pages, .. } = file.read_index().ok()?;
 
     let mut length = [0; 4];
     let length_offset = summary.file_bytes.checked_sub(4)?;
     file.open().ok()?.read_exact_at(&mut length, length_offset).ok()?;
     let index = length_offset.checked_sub(u32::from_le_bytes(length).into())?..summary.file_bytes;
-    Some(SegmentOutline { resident: vec![index], last_ms: summary.times.max_ns / 1_000_000 })
+
+    let words = filter_pages.iter().filter(|page| page.kind == FilterKind::Words);
+    let words =
+        words.map(|page| page.location.offset..page.location.offset + page.location.stored_bytes);
+    Some(SegmentOutline {
+        resident: words.chain([index]).collect(),
+        last_ms: summary.times.max_ns / 1_000_000,
+    })
 }
 
 impl Segment {
@@ -51,7 +60,7 @@ impl Segment {
         Self { file: Arc::new(SegmentFile::new(dir, summary.number)), summary }
     }
 
-    /// Reads only a block's filter. After `None`, [`Self::read_block`] finds any error, and decrypts.
+    /// Reads only the filter in front of a block. After `None`, [`Self::read_block`] finds any error, and decrypts.
     pub(crate) fn read_filter<'a>(
         &self,
         location: BlockLocation,

@@ -2,11 +2,13 @@
 //!
 //! The file has its final name from the start. It counts only once a manifest lists it.
 
+use super::filter_pages::PageDraft;
 use super::index::{BlockLocation, IndexedBlock, ListedBlock, SegmentIndex, SegmentSummary};
 use super::pages::PagedBlock;
 use super::reader::Segment;
 use super::{MAGIC, place_context};
-use crate::block::{BlockBuilder, BlockEncoding};
+use crate::block::filters::FilterKind;
+use crate::block::{BlockBuilder, BlockEncoding, FilteredBlock};
 use crate::chunk::{ChunkInfo, ChunkOrigin, TimeBounds};
 use crate::config::{HOUR_NS, StoreSizes};
 use crate::directory::{SEGMENT_EXTENSION, StoreDirectory, sync_dir};
@@ -25,6 +27,8 @@ pub(crate) struct SegmentWriter {
     file_bytes: u64,
     synced_bytes: u64,
     index: SegmentIndex,
+    /// In the order of [`FilterKind::ALL`].
+    filter_drafts: [PageDraft; 2],
     builder: BlockBuilder,
     /// The chunks in `builder`.
     chunks: Vec<ChunkInfo>,
@@ -53,7 +57,8 @@ impl SegmentWriter {
             path,
             file_bytes: 0,
             synced_bytes: 0,
-            index: SegmentIndex { summary, replaced, blocks: Vec::new() },
+            index: SegmentIndex::new(summary, replaced),
+            filter_drafts: Default::default(),
             builder: BlockBuilder::new(),
             chunks: Vec::new(),
             block_bytes,
@@ -89,23 +94,38 @@ impl SegmentWriter {
         chunks: Vec<ChunkInfo>,
         raw_bytes: u64,
     ) -> Result<(), LogStoreError> {
-        let mut location = BlockLocation { offset: self.file_bytes, ..BlockLocation::default() };
-        if !block.is_empty() {
-            let context = place_context(self.index.summary.number, self.file_bytes);
-            let stored = self.dir.cipher.encrypt(&context, block);
-            let stored = stored.map_err(io_error("encrypt", &self.path))?;
-            location.stored_bytes = stored.len() as u64;
-            location.crc = crc32c::crc32c(&stored);
-            location.raw_bytes = raw_bytes;
-            self.append(&stored)?;
-        }
+        let block = match self.index.summary.encoding {
+            BlockEncoding::Plain => FilteredBlock { bytes: block, ..FilteredBlock::default() },
+            BlockEncoding::Compact => FilteredBlock::from_encoded(block, chunks.len()),
+        };
+        self.add_block(block, chunks, raw_bytes)
+    }
+
+    /// Like [`Self::copy_block`], for a block whose filters are at hand.
+    pub(crate) fn add_block(
+        &mut self,
+        block: FilteredBlock,
+        chunks: Vec<ChunkInfo>,
+        raw_bytes: u64,
+    ) -> Result<(), LogStoreError> {
+        let location = match block.bytes.is_empty() {
+            true => BlockLocation { offset: self.file_bytes, ..BlockLocation::default() },
+            false => BlockLocation { raw_bytes, ..self.encrypt_and_append(block.bytes)? },
+        };
         self.index.blocks.push(if chunks.len() <= self.page_chunks.div_ceil(4) {
             ListedBlock::Decoded(IndexedBlock { location, chunks })
         } else {
             let paged = PagedBlock::new(location, &chunks, self.page_chunks);
             ListedBlock::Paged(paged.map_err(io_error("write", &self.path))?.into())
         });
-        Ok(())
+
+        if self.index.summary.encoding == BlockEncoding::Compact {
+            self.filter_drafts
+                .iter_mut()
+                .zip(&block.filters.0)
+                .for_each(|(draft, filter)| draft.push(filter));
+        }
+        self.write_filter_pages(self.block_bytes.div_ceil(FILTER_PAGE_DIVISOR))
     }
 
     pub(crate) fn end_block(&mut self) -> Result<(), LogStoreError> {
@@ -113,9 +133,9 @@ impl SegmentWriter {
             return Ok(());
         }
         let raw_bytes = self.builder.raw_bytes() as u64;
-        let block = self.builder.finish(self.index.summary.encoding);
+        let block = self.builder.finish_with_filters(self.index.summary.encoding);
         let chunks = std::mem::take(&mut self.chunks);
-        self.copy_block(block, chunks, raw_bytes)
+        self.add_block(block, chunks, raw_bytes)
     }
 
     /// Makes the segment durable. Returns `None` if it has no entries.
@@ -124,6 +144,7 @@ impl SegmentWriter {
         if self.index.blocks.is_empty() {
             return Ok(None);
         }
+        self.write_filter_pages(1)?;
 
         let context = place_context(self.index.summary.number, self.file_bytes);
         let packed = self.dir.cipher.pack(&context, &self.index.finish());
@@ -166,6 +187,31 @@ impl SegmentWriter {
         Ok(())
     }
 
+    fn write_filter_pages(&mut self, bytes_min: usize) -> Result<(), LogStoreError> {
+        let pages = self.filter_drafts.each_mut().map(|draft| draft.take(bytes_min));
+        for (kind, page) in FilterKind::ALL.into_iter().zip(pages) {
+            if let Some(page) = page {
+                let location = self.encrypt_and_append(page)?;
+                self.index.add_filter_page(kind, location);
+            }
+        }
+        Ok(())
+    }
+
+    fn encrypt_and_append(&mut self, plain: Vec<u8>) -> Result<BlockLocation, LogStoreError> {
+        let offset = self.file_bytes;
+        let stored =
+            self.dir.cipher.encrypt(&place_context(self.index.summary.number, offset), plain);
+        let stored = stored.map_err(io_error("encrypt", &self.path))?;
+        self.append(&stored)?;
+        Ok(BlockLocation {
+            offset,
+            stored_bytes: stored.len() as u64,
+            crc: crc32c::crc32c(&stored),
+            raw_bytes: 0,
+        })
+    }
+
     fn append(&mut self, bytes: &[u8]) -> Result<(), LogStoreError> {
         self.file.write_all(bytes).map_err(io_error("write", &self.path))?;
         self.file_bytes += bytes.len() as u64;
@@ -182,3 +228,5 @@ impl SegmentWriter {
 const UNSYNCED_BYTES_MAX: u64 = 4 << 20;
 /// Reading one stream decodes its whole block, so few streams may share one.
 const BLOCK_PAGES_MAX: usize = 4;
+/// A page of filters ends at 256 KiB: few requests to a bucket, and little waste in a search of one stream.
+const FILTER_PAGE_DIVISOR: usize = 16;

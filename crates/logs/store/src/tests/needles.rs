@@ -38,8 +38,8 @@ proptest! {
 
     #[test]
     fn results_equal_those_of_a_plain_scan(
-        lines in prop::collection::vec("([0-9a-zA-F_-]{12,45}[ =é\u{212a}]){1,2}[ -~]{0,40}", 40),
-        picks in prop::collection::vec((0..40_usize, 0..12_usize, 14..70_usize, 0..5, any::<bool>()), 60),
+        lines in prop::collection::vec("(([0-9a-zA-F_-]{12,45}|[a-zA-Zа-я]{3,12}|(\\.[0-9]{1,3}){4}|(:[0-9a-f]{0,4}){5})[ =é\u{212a}]?){1,3}[ -~]{0,20}", 40),
+        picks in prop::collection::vec((0..40_usize, 0..12_usize, 4..50_usize, 0..5, any::<bool>()), 60),
         is_encrypted: bool,
     ) {
         let dir = TestDir::in_memory("log-needles");
@@ -65,23 +65,98 @@ proptest! {
     }
 }
 
-#[test]
-fn a_block_without_the_id_is_not_read() {
-    let dir = TestDir::in_memory("log-needles-skip");
-    let ids = ids();
-    let test = store_of(&dir, &ids, false);
+/// Many blocks, one of which has a line with all of [`RARE`].
+fn haystack(dir: &TestDir) -> TestStore {
+    let mut lines = texts("ordinary", 0..200);
+    lines[100] = RARE.join(" ");
+    store_of(dir, &lines, false)
+}
 
-    // Whoever reads the first block finds this damage.
+fn blocks_read(test: &TestStore, needle: &str) -> u64 {
+    search(test, &LineFilter::new(&containing(needle)).unwrap()).summary.blocks
+}
+
+const RARE: [&str; 5] =
+    ["SegFault", "ошибка", "10.0.4.17", "2001:db8::f3", "4bf92f3577b34da6a3ce929d0e0e4736"];
+
+#[test]
+fn only_the_block_with_a_rare_text_is_read_and_none_after_its_deletion() {
+    for is_encrypted in [false, true] {
+        let dir = TestDir::in_memory("log-needles-skip");
+        if is_encrypted {
+            DirectoryKeys::unlock(
+                &dir,
+                MasterKeys::parse(&"1".repeat(64)).unwrap(),
+                KeyAccess::Maintain,
+            )
+            .unwrap();
+        }
+        let mut test = haystack(&dir);
+        assert!(blocks_read(&test, "ordinary") > 4);
+        assert_eq!(RARE.map(|needle| blocks_read(&test, needle)), [1; 5]);
+
+        let any_of = vec![LineTest::Regex("(?i)segfault.*(ошибка|error)".to_owned())];
+        let found = search(
+            &test,
+            &LineFilter::new(&[LineCondition { any_of, is_negated: false }]).unwrap(),
+        );
+        assert_eq!(found.summary.blocks, 1);
+        assert_eq!(found.texts.len(), 1);
+
+        test.store.delete(deletion("1", "app", containing("SegFault"))).unwrap();
+        test.seal();
+        assert_eq!(RARE.map(|needle| blocks_read(&test, needle)), [0; 5]);
+        assert_eq!(
+            search(&test, &LineFilter::new(&containing("ordinary")).unwrap()).texts.len(),
+            199
+        );
+    }
+}
+
+#[test]
+fn case_folding_finds_letters_that_are_not_ascii() {
+    for line in ["\u{17f}egfault in kernel", "segfault in \u{212a}ernel"] {
+        let dir = TestDir::in_memory("log-needles-folded");
+        let any_of = vec![LineTest::Regex("(?i)segfault in kernel".to_owned())];
+        let filter = LineFilter::new(&[LineCondition { any_of, is_negated: false }]).unwrap();
+        assert_eq!(search(&store_of(&dir, &[line.to_owned()], false), &filter).texts, [line]);
+    }
+}
+
+#[test]
+fn an_absent_word_needs_only_what_stays_of_an_evicted_segment() {
+    let dir = TestDir::in_memory("log-needles-evicted");
+    let test = haystack(&dir);
     let path = &files_named(&dir, "seg")[0];
-    let mut bytes = std::fs::read(path).unwrap();
-    let end = block::needles::NeedleFilter::end(&bytes[4..]).unwrap();
-    bytes[4 + end + 1] ^= 1;
-    std::fs::write(path, bytes).unwrap();
+    let resident = segment_outline(path).unwrap().resident;
+    let bytes = (0..).zip(std::fs::read(path).unwrap());
+    let kept = bytes
+        .map(|(at, byte)| if resident.iter().any(|range| range.contains(&at)) { byte } else { 0 });
+    std::fs::write(path, Vec::from_iter(kept)).unwrap();
 
     let warnings =
-        |id: &str| search(&test, &LineFilter::new(&containing(id)).unwrap()).summary.warnings.len();
-    assert_eq!(warnings("4bf92f3577b34da6a3ce929d0e0e4736"), 0);
-    assert_eq!(warnings(&ids[0]), 1);
+        |word| search(&test, &LineFilter::new(&containing(word)).unwrap()).summary.warnings.len();
+    assert_eq!(warnings("quixotically"), 0);
+    assert_eq!(warnings("SegFault"), 1);
+}
+
+#[test]
+fn a_damaged_filter_hides_nothing_and_a_rewrite_replaces_it() {
+    let dir = TestDir::in_memory("log-needles-damaged");
+    let mut test = haystack(&dir);
+    let path = &files_named(&dir, "seg")[0];
+    let mut bytes = std::fs::read(path).unwrap();
+    bytes[usize::try_from(segment_outline(path).unwrap().resident[0].end).unwrap() - 1] ^= 1;
+    std::fs::write(path, bytes).unwrap();
+
+    let found = search(&test, &LineFilter::new(&containing("SegFault")).unwrap());
+    assert_eq!(found.texts.len(), 1);
+    assert!(found.summary.blocks > 1);
+    assert_eq!(check(&dir.join("logs")).unwrap().damage.len(), 1);
+
+    test.store.delete(deletion("1", "app", containing("line 199"))).unwrap();
+    test.seal();
+    assert_eq!(RARE.map(|needle| blocks_read(&test, needle)), [1; 5]);
 }
 
 #[test]

@@ -72,7 +72,7 @@ impl PortableSegment {
         DataLoss::encode_all(&self.losses, &mut out);
 
         let summary = SegmentSummary { encoding: self.encoding, ..SegmentSummary::new(0, 0) };
-        let mut index = SegmentIndex { summary, replaced: Vec::new(), blocks: Vec::new() };
+        let mut index = SegmentIndex::new(summary, Vec::new());
         let mut blocks = Vec::new();
         for PortableBlock { mut bytes, listing } in self.blocks {
             blocks.append(&mut bytes);

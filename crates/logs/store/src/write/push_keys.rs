@@ -4,8 +4,11 @@
 //! twice that. The keys of unsealed entries are in their WAL records. A seal moves them to a file of their own:
 //!
 //! ```text
-//! N.pushed: arrival time of the last key | key …        (8 bytes each; N is the last WAL file of the head)
+//! N.pushed: arrival time of the last key | 0 | steps | the low 6 bytes of each key     (N is the head's last WAL file)
 //! ```
+//!
+//! The keys are sorted, so their high 2 bytes rise in small steps, which compress to about 2 bits. Shorter keys would take a
+//! new line for a resend now and then. Release 95470830 wrote whole keys after the time, none of which is 0.
 //!
 //! Forgetting a key can cause a duplicate, but never a loss. So a damaged file is skipped.
 
@@ -15,6 +18,7 @@ use crate::error::LogStoreError;
 use crate::head::Head;
 use foldhash::HashSet;
 use std::collections::BTreeMap;
+use strobe_wire::logs::varint;
 
 /// The keys in memory. Two sets take turns, so that no key needs a time or a removal of its own.
 #[derive(Debug, Default)]
@@ -88,10 +92,10 @@ impl PushKeyFiles {
                 None
             });
             let bytes = loaded.map(|file| file.bytes).unwrap_or_default();
-            let mut words = decode_keys(&bytes);
-            let last_ns = words.next().unwrap_or(0).cast_signed();
-            files.0.insert(number, PushKeyFile { last_ns, count: words.len() });
-            recent.extend(words, last_ns);
+            let last_ns = decode_keys(&bytes).next().unwrap_or(0).cast_signed();
+            let keys = bytes.get(8..).and_then(unpack_keys).unwrap_or_default();
+            files.0.insert(number, PushKeyFile { last_ns, count: keys.len() });
+            recent.extend(keys, last_ns);
         }
         Ok(files)
     }
@@ -106,10 +110,11 @@ impl PushKeyFiles {
         let pushed = || head.chunks().filter(|chunk| !chunk.push_keys.is_empty());
         let Some(last_ns) = pushed().map(|chunk| chunk.arrival_ns).max() else { return Ok(()) };
         let keys = pushed().flat_map(|chunk| &chunk.push_keys).filter(|&&key| key != NO_KEY);
-        let mut bytes = last_ns.to_le_bytes().to_vec();
-        bytes.extend(keys.flat_map(|key| key.to_le_bytes()));
+        let keys: Vec<u64> = keys.copied().collect();
+        self.0.insert(number, PushKeyFile { last_ns, count: keys.len() });
 
-        self.0.insert(number, PushKeyFile { last_ns, count: bytes.len() / 8 - 1 });
+        let mut bytes = last_ns.to_le_bytes().to_vec();
+        pack_keys(keys, &mut bytes);
         match dir.save(&file_name(number), &bytes) {
             // The seal has to go on, since it frees space.
             Err(why @ LogStoreError::Full { .. }) => {
@@ -141,12 +146,42 @@ pub(super) fn decode_keys(bytes: &[u8]) -> impl ExactSizeIterator<Item = u64> {
     bytes.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word))
 }
 
+fn pack_keys(mut keys: Vec<u64>, out: &mut Vec<u8>) {
+    keys.sort_unstable();
+    let mut steps = Vec::with_capacity(keys.len());
+    let mut previous = 0;
+    for high in keys.iter().map(|key| key >> (8 * LOW_BYTES)) {
+        varint::put(&mut steps, high - std::mem::replace(&mut previous, high));
+    }
+
+    // Compressed together with the random bytes, the steps would hardly shrink.
+    out.extend(NO_KEY.to_le_bytes());
+    varint::put_bytes(out, &zstd::bulk::compress(&steps, 1).expect("the buffer is large enough"));
+    keys.iter().for_each(|key| out.extend_from_slice(&key.to_le_bytes()[..LOW_BYTES]));
+}
+
+fn unpack_keys(bytes: &[u8]) -> Option<Vec<u64>> {
+    let Some(mut rest) = bytes.strip_prefix(&NO_KEY.to_le_bytes()) else {
+        return Some(decode_keys(bytes).collect());
+    };
+    let steps = zstd::bulk::decompress(varint::take_bytes(&mut rest)?, bytes.len()).ok()?;
+
+    let mut steps = steps.as_slice();
+    let mut high = 0_u64;
+    let keys = rest.chunks_exact(LOW_BYTES).map(|low| {
+        high = high.checked_add(varint::take(&mut steps)?)?;
+        Some(low.iter().rfold(high, |key, byte| key << 8 | u64::from(*byte)))
+    });
+    keys.collect()
+}
+
 fn file_name(number: u64) -> String {
     format!("{number:016x}.{EXTENSION}")
 }
 
 /// The key of an entry that cannot be told from an equal one, and so is always stored.
 pub(super) const NO_KEY: u64 = 0;
+const LOW_BYTES: usize = 6;
 const EXTENSION: &str = "pushed";
 const WINDOW_NS: i64 = HOUR_NS;
 /// As many as fit a table of 18 MiB.
@@ -155,6 +190,19 @@ const WINDOW_KEYS: usize = 1_800_000;
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn keys_are_read_whole_from_either_format() {
+        let mut keys: Vec<_> = (1..60_000).map(crate::bloom::mix).chain([1, u64::MAX]).collect();
+        let released: Vec<_> = keys.iter().flat_map(|key| key.to_le_bytes()).collect();
+        assert_eq!(unpack_keys(&released).unwrap(), keys);
+
+        let mut packed = Vec::new();
+        pack_keys(keys.clone(), &mut packed);
+        keys.sort_unstable();
+        assert_eq!(unpack_keys(&packed).unwrap(), keys);
+        assert!(packed.len() < released.len() * 4 / 5);
+    }
 
     #[test]
     fn the_newest_keys_of_a_flood_are_kept_in_bounded_memory() {

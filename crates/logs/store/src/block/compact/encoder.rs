@@ -13,9 +13,12 @@ use crate::block::integers::{self, EncodingEffort};
 use crate::block::limits::VARIABLES_MAX;
 use crate::block::section::SectionWriter;
 use crate::block::string_list::StringList;
+use crate::block::words::WordKeys;
 
 #[derive(Debug, Default)]
 pub(in crate::block) struct CompactEncoder {
+    /// The words of the entries that were mined last, unless that failed.
+    pub words: Option<WordKeys>,
     miner: TemplateMiner,
     /// The template of each entry's text.
     text_templates: Vec<usize>,
@@ -90,7 +93,8 @@ impl CompactEncoder {
         Some(block)
     }
 
-    fn mine(&mut self, entries: &RawEntries) -> Option<()> {
+    pub(in crate::block) fn mine(&mut self, entries: &RawEntries) -> Option<()> {
+        self.words = None;
         self.miner.clear();
         self.text_templates.clear();
         self.metadata_templates.clear();
@@ -113,6 +117,7 @@ impl CompactEncoder {
                 return None;
             }
         }
+        self.words = Some(self.miner.take_words());
         Some(())
     }
 

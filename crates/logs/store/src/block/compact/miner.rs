@@ -11,6 +11,7 @@ use super::interner::StringInterner;
 use super::templates::METADATA_ROLE;
 use super::tokens::{self, VariableToken};
 use super::values::{NumberFormat, VariableKind};
+use crate::block::words::WordKeys;
 
 #[derive(Debug, Default)]
 pub(super) struct TemplateMiner {
@@ -21,6 +22,8 @@ pub(super) struct TemplateMiner {
     /// Fixed text and words.
     pub strings: StringInterner,
     pub hex_ids: StringInterner,
+    /// The keys that are in none of `strings`.
+    seam_words: WordKeys,
     skeletons: StringInterner,
     skeleton: Vec<u8>,
     tokens: Vec<VariableToken>,
@@ -58,6 +61,10 @@ impl TemplateMiner {
     pub(super) fn add_text(&mut self, text: &[u8], flags: u8) -> usize {
         self.tokens.clear();
         tokens::tokenize(text, &mut self.tokens);
+        for token in &self.tokens {
+            self.seam_words.add_seam(text, token.range.start);
+            self.seam_words.add_seam(text, token.range.end);
+        }
         self.add(text, flags)
     }
 
@@ -79,7 +86,15 @@ impl TemplateMiner {
         Some(self.add(line, METADATA_ROLE))
     }
 
+    /// Returns the words of all that was added.
+    pub(super) fn take_words(&mut self) -> WordKeys {
+        let mut words = std::mem::take(&mut self.seam_words);
+        (0..self.strings.len()).for_each(|number| words.add_text(self.strings.get(number)));
+        words
+    }
+
     pub(super) fn clear(&mut self) {
+        self.seam_words = WordKeys::default();
         self.templates.clear();
         self.slots.clear();
         self.values.clear();

@@ -17,7 +17,8 @@
 //! Writing: [`tokens`] finds a line's variables, [`miner`] groups lines by template, and [`encoder`] lays out the
 //! sections. Reading: [`search`] decides a filter for each template, and [`scan`] builds only the lines that it must.
 //!
-//! The reader relies on one property of how lines are split: never between two bytes that are not ASCII.
+//! The reader relies on two properties of how lines are split: never between two bytes that are not ASCII, and each
+//! variable word of a line has a digit.
 
 mod columns;
 mod dictionary;

@@ -97,8 +97,10 @@ impl CompactDecoder {
                 .is_some_and(|verdict| needs_text(verdict.overall, query.content))
         });
         self.exemplars.reset(self.table.templates.len());
-        let mut reader = buffers.open(&mut sections)?;
-        self.lines.columns.read(&mut reader, &self.table, &self.search.marks)?;
+        if self.table.needed_columns.contains(&true) {
+            let mut reader = buffers.open(&mut sections)?;
+            self.lines.columns.read(&mut reader, &self.table, &self.search.marks)?;
+        }
         self.visit_entries(query, visit)
     }
 

@@ -3,6 +3,7 @@
 //! The calls follow the sections: [`BlockSearch::begin`], [`BlockSearch::add_hex_ids`], then
 //! [`BlockSearch::decide_templates`]. After each, the verdict may be that no line matches.
 
+use strobe_log_syntax::find_digit;
 use strobe_wire::logs::EntryMarks;
 
 use super::columns::ValueMarks;
@@ -35,6 +36,8 @@ struct LiteralSearch {
     is_undecidable: bool,
     strings: Vec<StringTransition>,
     strings_max: usize,
+    /// The strings of the first section, and those of them that a variable of a line can be.
+    all_strings: TransitionUnion,
     words: TransitionUnion,
     hex_ids: TransitionUnion,
     numbers: TransitionUnion,
@@ -54,7 +57,8 @@ impl BlockSearch {
             search.is_undecidable = literal.has_exception_in(strings.bytes());
             search.strings.clear();
             search.strings_max = TRANSITIONS_MAX / plan.literals().len();
-            search.words = search.add_strings(literal, strings, &mut self.marks.strings);
+            search.all_strings = search.add_strings(literal, strings, &mut self.marks.strings);
+            search.words = search.union_of_variables(strings);
             search.hex_ids = TransitionUnion::of_hex_ids(literal);
             search.numbers = TransitionUnion::of_numbers(literal);
             for (fraction_digits, clocks) in (0..).zip(&mut search.clocks) {
@@ -104,7 +108,7 @@ impl BlockSearch {
 
     fn may_pass(&self, plan: &FilterPlan) -> bool {
         let contains = self.literals.iter().map(|search| {
-            let mut unions = vec![&search.words, &search.hex_ids, &search.numbers];
+            let mut unions = vec![&search.all_strings, &search.hex_ids, &search.numbers];
             unions.extend(&search.clocks);
             let is_possible = search.is_undecidable || TransitionUnion::can_combine(&unions);
             if is_possible { FilterVerdict::Maybe } else { FilterVerdict::No }
@@ -152,6 +156,19 @@ impl LiteralSearch {
             }
             union.add(&transition);
             self.strings.push(transition);
+        }
+        union
+    }
+
+    /// Leaves out fixed text. A word that is only there then needs no column to be read.
+    fn union_of_variables(&self, strings: &StringList) -> TransitionUnion {
+        let mut union = TransitionUnion::default();
+        for (index, transition) in
+            self.strings.iter().enumerate().filter(|(_, each)| each.has_effect())
+        {
+            if strings.get(index).is_some_and(|string| find_digit(string, 0).is_some()) {
+                union.add(transition);
+            }
         }
         union
     }

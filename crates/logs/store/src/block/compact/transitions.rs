@@ -69,6 +69,11 @@ impl StringTransition {
     }
 
     #[inline]
+    pub(super) fn has_effect(&self) -> bool {
+        self.contains || self.completes | self.begins | self.extends != 0
+    }
+
+    #[inline]
     pub(super) fn apply(&self, state: u64) -> u64 {
         state << self.length & self.extends | self.begins
     }

@@ -135,7 +135,7 @@ fn compact_encoding_keeps_the_smaller_format() {
         let mut builder = BlockBuilder::new();
         fill(&mut builder, chunks);
         let block = builder.finish(BlockEncoding::Compact);
-        block[needles::NeedleFilter::end(&block).unwrap_or(0)]
+        block[0]
     };
     assert_eq!(format(&samples::fixture()), compact::FORMAT);
     assert_eq!(format(&[vec![SampleEntry::line(1, "1 a2b3 4.5 6:7")]]), plain::FORMAT);
