@@ -91,6 +91,11 @@ pub(crate) fn redis_level(line: &[u8], after_time: &[u8]) -> Option<LogLevel> {
 fn level_in_word(word: &[u8], may_begin_message: bool) -> LogLevel {
     let mut at = 0;
     while let Some(&byte) = word.get(at) {
+        // Most of a header is a timestamp and other numbers.
+        if byte < b'A' && byte != ESCAPE {
+            at += 1;
+            continue;
+        }
         let rest = word.get(at..).unwrap_or_default();
         if byte == ESCAPE {
             at += rest.iter().position(u8::is_ascii_alphabetic).map_or(rest.len(), |end| end + 1);

@@ -256,8 +256,10 @@ impl OutcomeCache {
         let flags = entry.flags();
         let metadata = if stream.is_uniform { &[] } else { entry.metadata.0 };
         let slot = &mut stream.by_level[entry.level as usize];
-        if let Some(known) = slot.as_ref().filter(|it| it.flags == flags && it.metadata == metadata)
-        {
+        // `==` calls memcmp even for no bytes, and with AVX-512 its masked load from a dangling pointer takes 100 ns.
+        let is_same =
+            |known: &[u8]| if metadata.is_empty() { known.is_empty() } else { known == metadata };
+        if let Some(known) = slot.as_ref().filter(|it| it.flags == flags && is_same(&it.metadata)) {
             return Ok(known.sample);
         }
 

@@ -4,6 +4,7 @@ use super::ast::LogQlExpr;
 use super::cursor::TokenCursor;
 use super::error::ParseError;
 use super::{log_parser, metric_parser};
+use crate::stages::labels::is_label_name;
 use strobe_store::LabelMatcher;
 use strobe_wire::logs::LogLabel;
 
@@ -46,6 +47,31 @@ pub fn parse_selector(text: &str) -> Result<Vec<LabelMatcher>, ParseError> {
 /// # Errors
 /// The text is anything else, or a name occurs twice.
 pub fn parse_labels(text: &str) -> Result<Vec<LogLabel>, ParseError> {
+    parse_plain_labels(text).map_or_else(|| parse_any_labels(text), Ok)
+}
+
+/// Reads labels as senders write them, `{a="1", b="2"}`, without tokens. Returns `None` for anything else.
+fn parse_plain_labels(text: &str) -> Option<Vec<LogLabel>> {
+    let is_plain = text.bytes().all(|byte| byte >= b' ' && byte != b'\\');
+    let mut rest =
+        text.strip_prefix('{').filter(|_| is_plain && text.len() <= PLAIN_LABELS_BYTES_MAX)?;
+    let mut labels = Vec::with_capacity(8);
+    loop {
+        let (name, quoted) = rest.split_once('=').filter(|(name, _)| is_label_name(name))?;
+        let (value, after) =
+            quoted.strip_prefix('"')?.split_once('"').filter(|(value, _)| !value.is_empty())?;
+        labels.push(LogLabel::new(name, value));
+        if after == "}" {
+            break;
+        }
+        rest = after.strip_prefix(',')?.trim_start_matches(' ');
+    }
+
+    labels.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+    labels.array_windows().all(|[a, b]| a.name != b.name).then_some(labels)
+}
+
+fn parse_any_labels(text: &str) -> Result<Vec<LogLabel>, ParseError> {
     let mut cursor = TokenCursor::new(text)?;
     cursor.expect("{")?;
     let mut names = Vec::new();
@@ -63,4 +89,22 @@ pub fn parse_labels(text: &str) -> Result<Vec<LogLabel>, ParseError> {
     labels.retain(|label| !label.value.is_empty());
     labels.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(labels)
+}
+
+/// Too short for more labels than a list may have.
+const PLAIN_LABELS_BYTES_MAX: usize = 1500;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 2000, rng_seed: proptest::test_runner::RngSeed::Fixed(74), ..ProptestConfig::default() })]
+
+        #[test]
+        fn both_parsers_of_labels_agree(text in r##"\{([ab_1é]{1,2}="[ -~é\n]{0,4}", ?){0,2}(a|by|or)="[a,}#"\\]{0,3}"\}"##) {
+            prop_assert_eq!(parse_labels(&text).ok(), parse_any_labels(&text).ok());
+        }
+    }
 }

@@ -110,7 +110,7 @@ impl EntryTable {
             let mut exponent = EXPONENT_MAX;
             let mut unit = 10_i64.pow(exponent);
             for time in run {
-                while time.cast_signed() % unit != 0 {
+                while in_units(time.cast_signed(), unit) * unit != time.cast_signed() {
                     exponent -= 1;
                     unit /= 10;
                 }
@@ -119,7 +119,7 @@ impl EntryTable {
 
             let mut previous = previous_ns / unit;
             for time in run {
-                let current = time.cast_signed() / unit;
+                let current = in_units(time.cast_signed(), unit);
                 differences.push(zigzag(current.wrapping_sub(previous).cast_unsigned()));
                 previous = current;
             }
@@ -161,6 +161,18 @@ impl EntryTable {
         self.chunk_lengths.clear();
         self.times.clear();
         self.spans.clear();
+    }
+}
+
+/// Divides. By a constant that is a multiplication, which is several times faster.
+#[inline]
+fn in_units(time_ns: i64, unit: i64) -> i64 {
+    match unit {
+        1 => time_ns,
+        1_000 => time_ns / 1_000,
+        1_000_000 => time_ns / 1_000_000,
+        1_000_000_000 => time_ns / 1_000_000_000,
+        _ => time_ns / unit,
     }
 }
 

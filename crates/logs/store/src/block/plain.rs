@@ -21,7 +21,7 @@ pub(super) fn write(
     effort: EncodingEffort,
     bytes_max: usize,
 ) -> Option<Vec<u8>> {
-    let level = if effort == EncodingEffort::Fast { 1 } else { 3 };
+    let level = if effort == EncodingEffort::Fast { FAST_LEVEL } else { 3 };
 
     let mut texts = Vec::new();
     if !writer.put_frame_within(entries.texts.bytes(), level, bytes_max) {
@@ -89,3 +89,5 @@ pub(super) fn scan(
 }
 
 pub(super) const FORMAT: u8 = 1;
+/// It leaves literals as they are, which is faster to write and to search. Such a block lasts an hour at most.
+const FAST_LEVEL: i32 = -1;

@@ -37,10 +37,15 @@ impl WordKeys {
         let (before, after) = line.split_at(seam);
         let ([.., last], [first, ..]) = (before, after) else { return };
         let shared = class_of(*last) & class_of(*first);
-        if shared == 0 {
-            return;
+        if shared != 0 {
+            self.add_runs_across(line, seam, shared);
         }
+    }
 
+    /// `shared` has the classes of both bytes at the seam.
+    #[inline(never)]
+    fn add_runs_across(&mut self, line: &[u8], seam: usize, shared: u8) {
+        let (before, after) = line.split_at(seam);
         let run_of = |class: u8, key_bytes: usize| {
             let belongs = |byte: &&u8| class_of(**byte) & class != 0;
             let start = seam - before.iter().rev().take(key_bytes - 1).take_while(belongs).count();

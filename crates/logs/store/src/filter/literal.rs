@@ -53,6 +53,12 @@ impl FilterLiteral {
         self.matcher.find(text)
     }
 
+    pub(super) fn is_hex_id(&self) -> bool {
+        let mut allowed = (0..=u8::MAX).filter(|byte| self.positions_of(*byte) != 0);
+        self.len >= HEX_ID_DIGITS_MIN
+            && allowed.all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
+    }
+
     pub(crate) fn as_digits(&self) -> Option<DigitLiteral> {
         self.digits
     }
@@ -205,3 +211,4 @@ fn only_digit(bytes: &[u8]) -> Option<u8> {
 const POSITIONS_MAX: usize = 64;
 /// Enough for the case variants of any character, and for `[0-9]`.
 const CLASS_MEMBERS_MAX: usize = 10;
+const HEX_ID_DIGITS_MIN: usize = 16;

@@ -163,6 +163,8 @@ impl FilterPlan {
         let digits = draft.inner_digits();
         let Some(literal) = draft.finish() else { return FilterFormula::Unknown };
         let mut required = vec![FilterFormula::Literal(self.literals.len())];
+        // A hex id is a string of the dictionary, and rare there without help.
+        let digits = digits.filter(|_| !literal.is_hex_id());
         self.literals.push(literal);
 
         // `order=12345` may be in every line with `order=` and a number, but few numbers have its digits.

@@ -12,7 +12,7 @@ use strobe_wire::logs::{
 use super::columns::ColumnCursors;
 use super::dictionary;
 use super::search::{BlockSearch, TemplateVerdict};
-use super::templates::{TemplatePart, TemplateTable};
+use super::templates::{ColumnNeed, METADATA_ROLE, TemplatePart, TemplateTable};
 use crate::block::entries::EntryTable;
 use crate::block::integers;
 use crate::block::limits::{BLOCK_RAW_BYTES_MAX, ENTRIES_MAX};
@@ -29,10 +29,18 @@ pub(in crate::block) struct CompactDecoder {
     text_templates: Vec<u64>,
     metadata_templates: Vec<u64>,
     length_changes: Vec<u64>,
-    /// For each template, the length of its latest line.
-    lengths: Vec<u64>,
+    states: Vec<TemplateState>,
     lines: LineAssembler,
     exemplars: TemplateExemplars,
+}
+
+/// What every line of a template has to look at, kept small for the cache.
+#[derive(Clone, Copy, Debug)]
+struct TemplateState {
+    /// Of its latest line.
+    length: u64,
+    /// Its lines neither match nor have a value in a column that is read, as most do in a search.
+    is_passed_over: bool,
 }
 
 /// The first delivered line of each template, for [`EntryContent::Exemplar`].
@@ -86,22 +94,43 @@ impl CompactDecoder {
             sequence.clear();
             integers::read(&mut reader, ENTRIES_MAX, sequence)?;
         }
-        self.lengths.clear();
-        self.lengths
-            .extend(self.table.templates.iter().map(|template| template.fixed_bytes as u64));
 
-        self.table.select_columns(|number| {
-            self.search
-                .verdicts
-                .get(number)
-                .is_some_and(|verdict| needs_text(verdict.overall, query.content))
-        });
+        self.plan_templates(query.content);
         self.exemplars.reset(self.table.templates.len());
         if self.table.needed_columns.contains(&true) {
             let mut reader = buffers.open(&mut sections)?;
             self.lines.columns.read(&mut reader, &self.table, &self.search.marks)?;
         }
         self.visit_entries(query, visit)
+    }
+
+    /// Chooses the columns to read, and the templates whose lines need no look.
+    fn plan_templates(&mut self, content: EntryContent) {
+        let verdicts = &self.search.verdicts;
+        let need_of = |number: usize| match verdicts.get(number) {
+            Some(verdict)
+                if needs_text(verdict.marked, content) || needs_text(verdict.unmarked, content) =>
+            {
+                ColumnNeed::All
+            }
+            Some(verdict) if verdict.marked != verdict.unmarked => ColumnNeed::Marking,
+            _ => ColumnNeed::None,
+        };
+        self.table.select_columns(need_of, |kind| self.search.may_mark(kind));
+
+        let templates = &self.table.templates;
+        let has_field_columns = templates
+            .iter()
+            .any(|template| template.role == METADATA_ROLE && !template.slots.is_empty());
+        self.states.clear();
+        self.states.extend(templates.iter().zip(verdicts).map(|(template, verdict)| {
+            TemplateState {
+                length: template.fixed_bytes as u64,
+                is_passed_over: verdict.overall == FilterVerdict::No
+                    && template.slots.is_empty()
+                    && !has_field_columns,
+            }
+        }));
     }
 
     fn visit_entries(
@@ -114,29 +143,26 @@ impl CompactDecoder {
 
         for chunk in self.entries.chunks(query) {
             let mut offset = 0_u64;
-            for row in chunk.rows {
-                let number = usize::try_from(*self.text_templates.get(row)?).ok()?;
+            let numbers = self.text_templates.get(chunk.rows.clone())?;
+            let length_changes = self.length_changes.get(chunk.rows.clone())?;
+            for ((row, &number), &length_change) in chunk.rows.zip(numbers).zip(length_changes) {
+                let number = usize::try_from(number).ok()?;
+                let state = self.states.get_mut(number)?;
+                state.length = state.length.wrapping_add(integers::unzigzag(length_change));
+                let text_bytes =
+                    usize::try_from(state.length).ok().filter(|&n| n <= ENTRY_TEXT_BYTES_MAX)?;
+                let span = self.entries.span(row, text_bytes)?;
+                if state.is_passed_over {
+                    offset = offset.wrapping_add(span);
+                    continue;
+                }
+
                 let template = self.table.templates.get(number)?;
                 let fields = usize::try_from(*self.metadata_templates.get(row)?).ok()?;
                 let fields = self.table.templates.get(fields)?;
                 let time_ns = self.entries.time_ns(row)?;
-
-                let length = self.lengths.get_mut(number)?;
-                *length = length.wrapping_add(integers::unzigzag(*self.length_changes.get(row)?));
-                let text_bytes =
-                    usize::try_from(*length).ok().filter(|&n| n <= ENTRY_TEXT_BYTES_MAX)?;
-                let span = self.entries.span(row, text_bytes)?;
                 work_left = work_left
                     .checked_sub(text_bytes + template.parts.len() + fields.parts.len())?;
-
-                // In a search, most lines neither match nor have a value in a column that is read.
-                if template.slots.is_empty()
-                    && fields.slots.is_empty()
-                    && self.search.verdicts.get(number)?.overall == FilterVerdict::No
-                {
-                    offset = offset.wrapping_add(span);
-                    continue;
-                }
 
                 let is_selected = chunk.is_selected && query.time_ns.contains(&time_ns);
                 let verdicts = if is_selected {
@@ -220,7 +246,7 @@ impl LineAssembler {
         if needs_text(verdicts.unmarked, content) {
             return Some(verdicts.overall);
         }
-        let verdict = if self.columns.skip(slots)? { verdicts.overall } else { verdicts.unmarked };
+        let verdict = if self.columns.skip(slots)? { verdicts.marked } else { verdicts.unmarked };
         if needs_text(verdict, content) {
             self.columns.rewind(slots);
         }

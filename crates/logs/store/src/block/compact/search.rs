@@ -26,6 +26,8 @@ pub(super) struct BlockSearch {
 pub(super) struct TemplateVerdict {
     /// For all of its lines.
     pub overall: FilterVerdict,
+    /// For those in which a variable is marked.
+    pub marked: FilterVerdict,
     /// For those in which no variable is marked.
     pub unmarked: FilterVerdict,
 }
@@ -83,6 +85,13 @@ impl BlockSearch {
         self.verdicts.clear();
         let mut overall = Vec::new();
         let mut unmarked = Vec::new();
+        let without_literals = plan.decide(&vec![FilterVerdict::No; self.literals.len()]);
+        // A marked string has a literal for certain, but the mark does not say which. A marked number only may have one.
+        let if_marked = match self.literals.as_slice() {
+            [only] if !only.marks_numbers => plan.decide(&[FilterVerdict::Yes]),
+            _ => FilterVerdict::Maybe,
+        };
+
         for template in &table.templates {
             if template.role == METADATA_ROLE {
                 self.verdicts.push(TemplateVerdict::certain(FilterVerdict::No));
@@ -100,10 +109,29 @@ impl BlockSearch {
                 overall.push(contains.overall);
                 unmarked.push(contains.unmarked);
             }
-            let overall = plan.decide(&overall);
-            self.verdicts.push(TemplateVerdict { overall, unmarked: plan.decide(&unmarked) });
+            let has_none = overall.iter().all(|verdict| *verdict == FilterVerdict::No);
+            self.verdicts.push(
+                match if has_none { without_literals } else { plan.decide(&overall) } {
+                    overall @ FilterVerdict::Maybe => TemplateVerdict {
+                        overall,
+                        marked: if_marked,
+                        unmarked: plan.decide(&unmarked),
+                    },
+                    certain => TemplateVerdict::certain(certain),
+                },
+            );
         }
         self.verdicts.iter().any(|verdict| verdict.overall != FilterVerdict::No)
+    }
+
+    /// Returns whether a column of this kind can have a marked value.
+    pub(super) fn may_mark(&self, kind: VariableKind) -> bool {
+        self.literals.iter().any(|search| match kind {
+            VariableKind::Word => search.words.contains,
+            VariableKind::HexId => search.hex_ids.contains,
+            VariableKind::Number => search.marks_numbers,
+            VariableKind::Clock(_) => false,
+        })
     }
 
     fn may_pass(&self, plan: &FilterPlan) -> bool {
@@ -119,7 +147,7 @@ impl BlockSearch {
 
 impl TemplateVerdict {
     pub(super) fn certain(verdict: FilterVerdict) -> Self {
-        Self { overall: verdict, unmarked: verdict }
+        Self { overall: verdict, marked: verdict, unmarked: verdict }
     }
 }
 
@@ -215,8 +243,8 @@ impl LiteralSearch {
         let verdict =
             |is_possible| if is_possible { FilterVerdict::Maybe } else { FilterVerdict::No };
         TemplateVerdict {
-            overall: verdict(is_possible || is_possible_if_marked),
             unmarked: verdict(is_possible),
+            ..TemplateVerdict::certain(verdict(is_possible || is_possible_if_marked))
         }
     }
 }

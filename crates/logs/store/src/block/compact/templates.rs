@@ -35,6 +35,15 @@ pub(super) struct LineTemplate {
     pub fixed_bytes: usize,
 }
 
+/// Which of a template's columns a scan reads.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum ColumnNeed {
+    None,
+    /// Those whose marks decide the filter. No line is built.
+    Marking,
+    All,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct TemplateTable {
     pub column_kinds: Vec<VariableKind>,
@@ -63,8 +72,12 @@ impl TemplateTable {
         self.templates.push(LineTemplate { role, parts, slots: 0..0, fixed_bytes });
     }
 
-    /// Limits a scan to the columns of some templates. `is_built` gets a template's number.
-    pub(super) fn select_columns(&mut self, is_built: impl Fn(usize) -> bool) {
+    /// Limits a scan to some columns. `need_of` gets a template's number.
+    pub(super) fn select_columns(
+        &mut self,
+        need_of: impl Fn(usize) -> ColumnNeed,
+        may_mark: impl Fn(VariableKind) -> bool,
+    ) {
         let parts = &self.parts;
         let columns_of = |template: &LineTemplate| {
             let parts = parts.get(template.parts.clone()).unwrap_or_default();
@@ -77,13 +90,21 @@ impl TemplateTable {
         self.needed_columns.clear();
         self.needed_columns.resize(self.column_kinds.len(), false);
         for (number, template) in self.templates.iter().enumerate() {
-            if template.role == METADATA_ROLE || is_built(number) {
-                for column in columns_of(template) {
-                    if let Some(is_needed) = self.needed_columns.get_mut(column as usize) {
-                        *is_needed = true;
-                    }
+            let need =
+                if template.role == METADATA_ROLE { ColumnNeed::All } else { need_of(number) };
+            if need == ColumnNeed::None {
+                continue;
+            }
+            for column in columns_of(template).map(|column| column as usize) {
+                if let Some((is_needed, kind)) =
+                    self.needed_columns.get_mut(column).zip(self.column_kinds.get(column))
+                {
+                    *is_needed |= need == ColumnNeed::All || may_mark(*kind);
                 }
             }
+        }
+        if !self.needed_columns.contains(&true) {
+            return;
         }
 
         for template in &mut self.templates {
