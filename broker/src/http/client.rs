@@ -7,6 +7,7 @@
 //! TCP ─► TLS to an https:// proxy ─► SOCKS5, or CONNECT for https:// ─► TLS to the server ─► HTTP/1.1
 //! ```
 
+mod chunk_filter;
 mod connector;
 pub(crate) mod credentials;
 mod head_filter;
@@ -108,8 +109,8 @@ pub(crate) fn certificate_advice(error: &str, setting: &str) -> String {
     .iter()
     .any(|word| error.contains(word))
     {
-        "; Strobe speaks TLS 1.2 and 1.3 with AES-GCM or ChaCha20, and takes RSA, Ed25519, P-256 and P-384 keys, but no \
-         CBC ciphers or P-521. The server may also want a client certificate"
+        "; Strobe speaks TLS 1.2 and 1.3 with ECDHE and AES-GCM or ChaCha20, and takes RSA, Ed25519, P-256 and P-384 keys, but no \
+         RSA key exchange, CBC ciphers or P-521. The server may also want a client certificate"
             .to_owned()
     } else {
         String::new()

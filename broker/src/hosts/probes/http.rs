@@ -3,15 +3,15 @@
 //! Each request has a connection of its own, so that every attempt sees the current certificate.
 
 use super::attempt::{ProbeAttempt, ResponseFacts};
+use super::cookies::CookieJar;
 use super::credentials::Destination;
 use super::failure::ProbeError;
 use crate::http::client::{ConnectionTrace, HttpRoute, TracedConnection, parse_url};
 use crate::settings::check_spec::bare_host;
-use crate::system::clock::monotonic;
+use crate::system::clock::{monotonic, wall_ms};
 use crate::system::threads::lock;
 use flate2::read::MultiGzDecoder;
 use percent_encoding::{CONTROLS, percent_encode};
-use std::collections::BTreeMap;
 use std::io::Read;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
@@ -24,8 +24,8 @@ struct ProbeRequest {
     url: Url,
     address: Option<IpAddr>,
     is_foreign: bool,
-    /// Those that the present host has set. Some sites redirect until a cookie comes back.
-    cookies: BTreeMap<String, String>,
+    /// Those that the present host has set.
+    cookies: CookieJar,
     sends_nothing: bool,
 }
 
@@ -87,7 +87,13 @@ fn follow(attempt: &mut ProbeAttempt<'_>, request: &mut ProbeRequest) -> Result<
 
 impl ProbeRequest {
     fn new(url: Url, address: Option<IpAddr>) -> Self {
-        Self { url, address, is_foreign: false, cookies: BTreeMap::new(), sends_nothing: false }
+        Self {
+            url,
+            address,
+            is_foreign: false,
+            cookies: CookieJar::default(),
+            sends_nothing: false,
+        }
     }
 
     /// Sends the request, and notes in the attempt's result how far it came.
@@ -149,10 +155,10 @@ impl ProbeRequest {
             None => attempt.resolve(bare_host(url), port)?,
         };
 
-        if !self.cookies.is_empty() {
-            let pairs = self.cookies.iter().map(|(name, value)| format!("{name}={value}"));
-            let all = pairs.chain(access.headers.remove("cookie")).collect::<Vec<_>>().join("; ");
-            access.headers.insert("cookie".to_owned(), all);
+        let mut cookies = self.cookies.pairs_for(url);
+        if !cookies.is_empty() {
+            cookies.extend(access.headers.remove("cookie"));
+            access.headers.insert("cookie".to_owned(), cookies.join("; "));
         }
         let headers = access.headers.iter();
         let request =
@@ -174,9 +180,8 @@ impl ProbeRequest {
 
     fn keep_cookies(&mut self, response: &Response<Body>) {
         let lines = response.headers().get_all("set-cookie").iter();
-        let pairs = lines.filter_map(|line| line.to_str().ok()?.split(';').next()?.split_once('='));
-        for (name, value) in pairs {
-            self.cookies.insert(name.trim().to_owned(), value.trim().to_owned());
+        for header in lines.filter_map(|line| line.to_str().ok()) {
+            self.cookies.set(header, &self.url, wall_ms());
         }
     }
 
@@ -190,7 +195,7 @@ impl ProbeRequest {
         if next.host() != self.url.host() {
             self.is_foreign = true;
             self.address = None;
-            self.cookies.clear();
+            self.cookies = CookieJar::default();
         }
         self.url = next;
         Ok(())

@@ -8,6 +8,7 @@
 //! They are kept as text beside a machine's other checks, which [`super::checks`] runs. Both run on the leader.
 
 mod attempt;
+mod cookies;
 mod credentials;
 mod failure;
 mod http;

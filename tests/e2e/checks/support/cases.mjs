@@ -1,6 +1,7 @@
 // The sites on which Strobe and blackbox_exporter are compared, and what both must find.
 
 import { execFileSync } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { issue } from "./certificates.mjs";
 import { CLOSED_PORT, drip, redirectTo, startRawSite, startSite } from "./sites.mjs";
 
@@ -38,11 +39,23 @@ export async function startCases({ root, intermediate, leaf }) {
   const page = (path, status, more) => ({ check: secure.url(path), status, expiresS: leaf.expiresS, ...more });
   const unanswered = (check, reason, options) => ({ check, status: 0, reason, options });
   const handshake = ({ port }, more) => ({ host: "www.shop.test", check: `tls:${port}`, ...more });
-  const withHeaders = async (headers, more) => {
-    const response = `HTTP/1.1 200 OK\r\n${headers}Content-Length: 2\r\n\r\nok`;
-    const { port } = await startRawSite((socket) => socket.end(response));
+  /** The pieces arrive one by one. */
+  const raw = async (pieces, more) => {
+    const { port } = await startRawSite(async (socket) => {
+      for (const piece of pieces) {
+        socket.write(piece);
+        await sleep(20);
+      }
+      socket.end();
+    });
     return { check: `http://127.0.0.1:${port}/`, options: { text: "ok" }, status: 200, ...more };
   };
+  const withHeaders = (headers, more) => raw([`HTTP/1.1 200 OK\r\n${headers}Content-Length: 2\r\n\r\nok`], more);
+  const chunked = (pieces, more) => raw(["HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", ...pieces], more);
+  const withCookies = (cookies, status, to = "/needs-cookie") =>
+    page(`/set-cookies/${encodeURIComponent(JSON.stringify({ cookies, to }))}`, status, {
+      reason: status === 200 ? undefined : `status ${status}`,
+    });
   const text = { text: "Welcome back" };
   const expired = new RegExp(`^certificate expired on ${oldDate} `);
 
@@ -64,6 +77,22 @@ export async function startCases({ root, intermediate, leaf }) {
     "200 cookies": await withHeaders("Set-Cookie: a=b\r\n".repeat(200)),
     "a header of 100 kB": await withHeaders(`Policy: ${"x".repeat(100_000)}\r\n`),
     "a header without a colon": await withHeaders("Policy\r\n", { status: 0, reason: /HTTP/ }),
+    "a sloppy status line": await raw(["HTTP/1.2  200  OK\r\nContent-Length: \r\n\r\nok"]),
+    "a long chunk extension": await chunked([`2;signature=${"a".repeat(64)}\r\nok\r\n0\r\n\r\n`]),
+    "chunks that arrive byte by byte": await chunked([..."1;a\r\no\r\n1\r\nk\r\n0\r\nA: b\r\n\r\n"]),
+    "large chunks": await chunked([`186a0\r\n${"x".repeat(100_000)}\r\n`.repeat(5), "2\r\nok\r\n0\r\n\r\n"]),
+    "a missing last chunk": await chunked(["2\r\nok\r\n"], { reason: "connection closed by the server" }),
+    "a server that needs capitals in names": page("/capitals", 200),
+    "cookies for two paths": withCookies(["s=1; Path=/needs-cookie", "s=2; Path=/needs"], 200),
+    "a cookie without a path": withCookies(["s=1"], 403),
+    "a deleted cookie": withCookies(["s=1; Path=/", "s=1; Path=/; Max-Age=0"], 403),
+    "an expired cookie": withCookies(["s=1; Path=/; expires=Thu, 01-Jan-1970 00:00:01 GMT"], 403),
+    "a cookie for another domain": withCookies(["s=1; Path=/; Domain=hop.test"], 403),
+    "a secure cookie": withCookies(["s=1; Path=/; Secure; Domain=.shop.test"], 200),
+    "a secure cookie without TLS": {
+      ...withCookies(["s=1; Path=/; Secure"], 403, plain.url("/needs-cookie")),
+      expiresS: undefined,
+    },
     "endless headers": unanswered(
       `http://127.0.0.1:${sites.slowHead.port}/`,
       "timed out waiting for the response",

@@ -24,6 +24,12 @@ const PAGES = {
     if (request.headers.cookie === "visited=1") response.end(PAGE);
     else response.writeHead(302, { location: "/cookie", "set-cookie": "visited=1; Path=/" }).end();
   },
+  "set-cookies"({ response, argument }) {
+    const { cookies, to } = JSON.parse(argument);
+    response.writeHead(302, { location: to, "set-cookie": cookies }).end();
+  },
+  "needs-cookie": ({ request, response }) => response.writeHead(request.headers.cookie === "s=1" ? 200 : 403).end(),
+  capitals: ({ request, response }) => response.writeHead(request.rawHeaders.includes("User-Agent") ? 200 : 400).end(),
   gzip: ({ response }) => response.writeHead(200, { "content-encoding": "gzip" }).end(gzipSync(PAGE)),
   split({ response }) {
     response.write("<h1>Welco");
