@@ -24,7 +24,10 @@ mod gathered;
 mod predict;
 mod rice;
 mod rows;
-#[expect(unsafe_code, reason = "a function for newer processors may be called only on those")]
+#[cfg_attr(
+    target_arch = "x86_64",
+    expect(unsafe_code, reason = "a function for newer processors may be called only on those")
+)]
 mod wide;
 
 pub(crate) use decode::{Block, BlockData, ColumnGroup, DecodedGroup};
