@@ -1,6 +1,7 @@
 //! The logs under test: a private copy of the files, and their entries as the agent decodes them.
 
 use super::fresh_ids::replace_ids;
+use super::words::{ONCE_ADDRESS, ONCE_WORD};
 use crate::run;
 use std::fs::{self, File};
 use std::io::{self, Error};
@@ -18,6 +19,7 @@ pub(super) struct LogCorpus {
     pub(super) file_bytes: u64,
     /// The size of all entries' text, before invalid UTF-8 is replaced.
     pub(super) text_bytes: u64,
+    sources_seen: usize,
 }
 
 pub(super) struct CorpusFile {
@@ -37,7 +39,8 @@ impl LogCorpus {
     pub(super) fn read(source: &Path, dir: PathBuf, repeat: u32) -> io::Result<Self> {
         let options = PipelineOptions { zone: Some("UTC".into()), ..PipelineOptions::default() };
         let config = Arc::new(PipelineConfig::new(&options).map_err(Error::other)?);
-        let mut corpus = Self { dir, files: Vec::new(), file_bytes: 0, text_bytes: 0 };
+        let mut corpus =
+            Self { dir, files: Vec::new(), file_bytes: 0, text_bytes: 0, sources_seen: 0 };
 
         let mut pending = vec![source.to_owned()];
         while let Some(path) = pending.pop() {
@@ -98,7 +101,11 @@ impl LogCorpus {
         let mut bytes = fs::read(path)?;
         if copy > 0 {
             replace_ids(&mut bytes, copy);
+        } else if self.sources_seen.is_multiple_of(RARE_LINE_EVERY_FILES) {
+            // Whatever else is rare in the files is in every copy of them.
+            bytes.extend(format!("peer={ONCE_ADDRESS} state={ONCE_WORD}\n").bytes());
         }
+        self.sources_seen += usize::from(copy == 0);
         let modified = path.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
         let times = ReadTimes {
             now_ns: run::wall_us().cast_signed() * 1000,
@@ -149,3 +156,5 @@ fn write_copy(from: &Path, to: &Path, bytes: &[u8]) -> io::Result<()> {
     fs::write(to, bytes)?;
     File::open(to)?.set_modified(from.metadata()?.modified()?)
 }
+
+const RARE_LINE_EVERY_FILES: usize = 40;

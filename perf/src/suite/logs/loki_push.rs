@@ -3,6 +3,7 @@
 use super::corpus::{CorpusEntry, LogCorpus};
 use crate::http::{HttpClient, HttpRequest};
 use serde_json::json;
+use std::collections::HashMap;
 use std::io;
 use strobe_wire::logs::varint;
 
@@ -24,13 +25,8 @@ impl PushRequests {
                 "{{filename={}, service_name={service}}}",
                 json!(file.name.to_string_lossy())
             );
-            // Loki's protocol takes an equal line in a later request for a resend.
-            let mut rest = file.entries.as_slice();
-            while !rest.is_empty() {
-                let runs = rest.chunk_by(|a, b| a.time_ns == b.time_ns).take(TIMES_PER_STREAM);
-                let (entries, later) = rest.split_at(runs.map(<[_]>::len).sum());
+            for entries in batches(&file.entries) {
                 requests.add(&labels, entries)?;
-                rest = later;
             }
         }
         requests.end_request()?;
@@ -72,10 +68,28 @@ impl PushRequests {
     }
 }
 
+/// Cuts a stream into small batches. Equal entries stay in one, since a later request's would count as a resend.
+fn batches(entries: &[CorpusEntry]) -> Vec<&[CorpusEntry]> {
+    let identities = || entries.iter().map(|entry| (entry.time_ns, entry.text.as_str()));
+    let last_places: HashMap<_, usize> = identities().zip(0..).collect();
+
+    let mut batches = Vec::new();
+    let mut start = 0;
+    let mut last_needed = 0;
+    for (place, identity) in identities().enumerate() {
+        last_needed = last_places[&identity].max(last_needed);
+        if last_needed == place && place - start >= BATCH_ENTRIES || place + 1 == entries.len() {
+            batches.push(&entries[start..=place]);
+            start = place + 1;
+        }
+    }
+    batches
+}
+
 fn put_field(message: &mut Vec<u8>, number: u8, bytes: &[u8]) {
     message.push(number << 3 | 2);
     varint::put_bytes(message, bytes);
 }
 
 const BODY_BYTES: usize = 1 << 20;
-const TIMES_PER_STREAM: usize = 200;
+const BATCH_ENTRIES: usize = 200;

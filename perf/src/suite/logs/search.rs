@@ -24,7 +24,7 @@ pub(super) fn measure_words(
         let own = time_request(&strobe.server_pids(), turns, || {
             check("Strobe", strobe.count(Some(&word))?)
         })?;
-        // Its regular expressions take 100 times as long when they ignore case.
+        // It takes 10 times as long when it ignores case, and its regular expressions a minute for each gigabyte.
         let peer_turns = if word.ignores_case { 1 } else { turns };
         let time_peer = |filter: String, expected| {
             let cost = victoria.as_ref().map(|peer| {
@@ -37,7 +37,8 @@ pub(super) fn measure_words(
         let whole_words =
             corpus.entries().filter(|entry| word.is_word_in(&entry.text)).count() as u64;
         let by_word = time_peer(word.word_filter(), whole_words)?;
-        let other = time_peer(word.regex_filter(), expected)?;
+        let other =
+            if word.ignores_case { None } else { time_peer(word.regex_filter(), expected)? };
         let rg = time_request(&[], turns, || run_rg(corpus, &word))?;
 
         let what = format!("search, {} `{text}`, {expected} matches", kind.replace('_', " "));
@@ -52,8 +53,8 @@ pub(super) fn measure_words(
         let what = format!("the same, CPU ms; {whole_words} matches are whole words");
         let row = table.add(&format!("search_{kind}_word_cpu_ms"), &what).strobe(own.cpu_ms);
         row.beside(BY_WORD, by_word.map(|cost| cost.cpu_ms)).target(match *kind {
-            "common" => "ratio ≤ 1 (0.3)",
-            "long_id" => "ratio ≤ 2 (0.5)",
+            "common" | "rare" | "absent" | "long_id" => "ratio ≤ 1 (0.3)",
+            "address" => "ratio ≤ 0.1 (0.02)",
             _ => "",
         });
     }

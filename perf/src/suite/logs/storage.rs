@@ -43,7 +43,7 @@ impl LoadedSystems {
         let row = table
             .add("push_cpu_ms", "Loki push to `strobe up`: CPU for ingest and compaction, ms")
             .strobe(single_ms);
-        row.beside(VICTORIA_LOGS, peer_cost.map(|cost| cost.cpu_ms)).target("ratio ≤ 1 (0.4)");
+        row.beside(VICTORIA_LOGS, peer_cost.map(|cost| cost.cpu_ms)).target("ratio ≤ 1 (0.5)");
         let row = table
             .add("push_separate_cpu_ms", "the same, to a separate viz and broker")
             .strobe(own_ms);
@@ -79,7 +79,7 @@ pub(super) fn load_by_agent(
     let what = "disk, all files, bytes";
     let row = table.add("disk_bytes", what).strobe(own.disk_bytes);
     row.beside(VICTORIA_LOGS, other.as_ref().map(|cost| cost.disk_bytes))
-        .target("ratio ≤ 0.5 (0.4)");
+        .target("ratio ≤ 0.45 (0.35)");
     let row = table.add("disk_bytes_zstd", what).strobe(own.disk_bytes);
     row.beside("zstd -3", Some(zstd.stdout.len() as f64));
 

@@ -1,12 +1,13 @@
 //! Picks search words from the logs, by how often they occur.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(PartialEq, Eq, Debug)]
 pub(super) struct SearchWord {
     /// Its name in the results.
     pub(super) kind: &'static str,
-    /// ASCII letters and digits, which need no escaping in any query language.
+    /// ASCII letters, digits, underscores and dots.
     pub(super) text: String,
     pub(super) ignores_case: bool,
 }
@@ -21,16 +22,23 @@ impl SearchWord {
 
     /// Returns whether it is a whole word of the text, as VictoriaLogs defines words.
     pub(super) fn is_word_in(&self, text: &str) -> bool {
-        let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
-        self.is_in(text) && words.any(|word| word.len() == self.text.len() && self.is_in(word))
+        let is_in_word = |c: char| c.is_alphanumeric() || c == '_';
+        let text: Cow<'_, str> =
+            if self.ignores_case { text.to_ascii_lowercase().into() } else { text.into() };
+        text.contains(&self.text)
+            && text.match_indices(&self.text).any(|(start, word)| {
+                !text[..start].ends_with(is_in_word)
+                    && !text[start + word.len()..].starts_with(is_in_word)
+            })
     }
 
     pub(super) fn word_filter(&self) -> String {
         if self.ignores_case { format!("i({})", self.text) } else { format!("\"{}\"", self.text) }
     }
 
+    /// Only for a word whose case matters.
     pub(super) fn regex_filter(&self) -> String {
-        format!("~\"{}{}\"", if self.ignores_case { "(?i)" } else { "" }, self.text)
+        format!("~\"{}\"", self.text.replace('.', "[.]"))
     }
 }
 
@@ -38,7 +46,7 @@ impl SearchWord {
 pub(super) fn pick(lines: &[&str]) -> Vec<SearchWord> {
     let mut counts = BTreeMap::<&str, usize>::new();
     for line in lines {
-        let words = line.split(|c: char| !c.is_ascii_alphanumeric());
+        let words = line.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         for word in words.filter(|word| (5..=64).contains(&word.len())).collect::<BTreeSet<_>>() {
             *counts.entry(word).or_default() += 1;
         }
@@ -56,7 +64,10 @@ pub(super) fn pick(lines: &[&str]) -> Vec<SearchWord> {
 
     let picks = [
         ("common", nearest(lines.len() / 10, is_word)),
-        ("rare", nearest(1, is_word)),
+        ("frequent", nearest(lines.len() / 100, is_word)),
+        ("rare_in_each_copy", nearest(1, is_word)),
+        ("rare", Some(ONCE_WORD.to_owned())),
+        ("address", Some(ONCE_ADDRESS.to_owned())),
         ("id", nearest(1, is_id)),
         (
             "long_id",
@@ -73,6 +84,11 @@ pub(super) fn pick(lines: &[&str]) -> Vec<SearchWord> {
     picks.into_iter().filter_map(word).collect()
 }
 
+/// These two are added to a few files of the first copy.
+pub(super) const ONCE_WORD: &str = "quarantined";
+/// Its numbers are common, as in most private networks.
+pub(super) const ONCE_ADDRESS: &str = "10.20.1.15";
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -85,11 +101,26 @@ mod tests {
         lines.push("unique id=abc12345");
 
         let picked: Vec<_> = pick(&lines).into_iter().map(|word| word.text).collect();
-        assert_eq!(picked, ["refused", "unique", "abc12345", "quixotically", "timeout"]);
+        assert_eq!(
+            picked,
+            [
+                "refused",
+                "Timeout",
+                "unique",
+                ONCE_WORD,
+                ONCE_ADDRESS,
+                "abc12345",
+                "quixotically",
+                "timeout"
+            ]
+        );
     }
 
     #[test]
-    fn lines_without_words_are_searched_for_the_absent_one() {
-        assert_eq!(pick(&["1 2 3"]).iter().map(|word| word.kind).collect::<Vec<_>>(), ["absent"]);
+    fn lines_without_words_are_searched_for_the_fixed_ones() {
+        assert_eq!(
+            pick(&["1 2 3"]).iter().map(|word| word.kind).collect::<Vec<_>>(),
+            ["rare", "address", "absent"]
+        );
     }
 }
