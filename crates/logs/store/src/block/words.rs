@@ -20,6 +20,14 @@ pub(super) struct WordKeys {
     pub has_folded_letter: bool,
 }
 
+/// A part of an address, such as `.0.4.` and `17`.
+struct AddressTail<'a> {
+    /// Whole groups, and the separators around them.
+    groups: &'a [u8],
+    /// Each start of these completes a key.
+    digits: &'a [u8],
+}
+
 impl WordKeys {
     pub(super) fn add_text(&mut self, text: &[u8]) {
         self.add_letters(text);
@@ -77,8 +85,8 @@ impl WordKeys {
     fn add_addresses(&mut self, mut text: &[u8]) {
         let extend = |key: u64, byte: &u8| mix(key ^ u64::from(byte.to_ascii_lowercase()));
         while let Some(start) = text.iter().position(|byte| matches!(byte, b'.' | b':')) {
-            if let Some([first, second, [separator, digits @ ..]]) = three_groups(&text[start..]) {
-                let mut key = first.iter().chain(second).chain([separator]).fold(0, extend);
+            if let Some(AddressTail { groups, digits }) = AddressTail::at_start_of(&text[start..]) {
+                let mut key = groups.iter().fold(0, extend);
                 for digit in digits {
                     key = extend(key, digit);
                     self.keys.insert(key);
@@ -89,23 +97,25 @@ impl WordKeys {
     }
 }
 
-/// Returns the groups of an address that a text begins with, each with the separator before it.
-fn three_groups(mut text: &[u8]) -> Option<[&[u8]; 3]> {
-    let separator = *text.first()?;
-    let mut take_group = || {
-        let rest = text.strip_prefix(&[separator])?.iter();
-        let digit_count = match separator {
-            b'.' => rest.take(3).take_while(|byte| byte.is_ascii_digit()).count(),
-            _ => rest.take(4).take_while(|byte| byte.is_ascii_hexdigit()).count(),
+impl<'a> AddressTail<'a> {
+    /// `text` begins with a separator.
+    fn at_start_of(text: &'a [u8]) -> Option<Self> {
+        let (&separator, mut rest) = text.split_first()?;
+        let count_digits = |group: &[u8]| match separator {
+            b'.' => group.iter().take(3).take_while(|byte| byte.is_ascii_digit()).count(),
+            _ => group.iter().take(4).take_while(|byte| byte.is_ascii_hexdigit()).count(),
         };
-        text.split_off(..=digit_count)
-    };
-    let groups = [take_group()?, take_group()?, take_group()?];
 
-    // In `2026:13:55:36`, an access log would have new keys every second.
-    let is_clock =
-        groups[..2].iter().all(|group| matches!(group, [b':', b'0'..=b'5', b'0'..=b'9']));
-    (!is_clock).then_some(groups)
+        // With `2026:13:55:36`, an access log would have new keys every second. A MAC address has more groups.
+        let is_like_clock = matches!(
+            text,
+            [b':', b'0'..=b'2', b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9', b':', ..]
+        );
+        for _ in 0..if is_like_clock { 3 } else { 2 } {
+            rest = rest[count_digits(rest)..].strip_prefix(&[separator])?;
+        }
+        Some(Self { groups: &text[..text.len() - rest.len()], digits: &rest[..count_digits(rest)] })
+    }
 }
 
 #[inline]
@@ -116,7 +126,7 @@ fn class_of(byte: u8) -> u8 {
 /// The Kelvin sign and the long s, which `(?i)k` and `(?i)s` match.
 pub(super) const FOLDED_TO_ASCII: [char; 2] = ['\u{212a}', '\u{17f}'];
 const GRAM_BYTES: usize = 5;
-const ADDRESS_KEY_BYTES_MAX: usize = ":ffff:ffff:ffff".len();
+const ADDRESS_KEY_BYTES_MAX: usize = ":23:59:ffff:ffff".len();
 const LETTER: u8 = 1;
 const IN_ADDRESS: u8 = 2;
 const CLASSES: [u8; 256] = {

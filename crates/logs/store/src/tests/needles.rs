@@ -76,8 +76,14 @@ fn blocks_read(test: &TestStore, needle: &str) -> u64 {
     search(test, &LineFilter::new(&containing(needle)).unwrap()).summary.blocks
 }
 
-const RARE: [&str; 5] =
-    ["SegFault", "ошибка", "10.0.4.17", "2001:db8::f3", "4bf92f3577b34da6a3ce929d0e0e4736"];
+const RARE: [&str; 6] = [
+    "SegFault",
+    "ошибка",
+    "10.0.4.17",
+    "2001:db8::f3",
+    "00:11:22:33:44:55",
+    "4bf92f3577b34da6a3ce929d0e0e4736",
+];
 
 #[test]
 fn only_the_block_with_a_rare_text_is_read_and_none_after_its_deletion() {
@@ -93,7 +99,7 @@ fn only_the_block_with_a_rare_text_is_read_and_none_after_its_deletion() {
         }
         let mut test = haystack(&dir);
         assert!(blocks_read(&test, "ordinary") > 4);
-        assert_eq!(RARE.map(|needle| blocks_read(&test, needle)), [1; 5]);
+        assert_eq!(RARE.map(|needle| blocks_read(&test, needle)), [1; 6]);
 
         let any_of = vec![LineTest::Regex("(?i)segfault.*(ошибка|error)".to_owned())];
         let found = search(
@@ -105,7 +111,7 @@ fn only_the_block_with_a_rare_text_is_read_and_none_after_its_deletion() {
 
         test.store.delete(deletion("1", "app", containing("SegFault"))).unwrap();
         test.seal();
-        assert_eq!(RARE.map(|needle| blocks_read(&test, needle)), [0; 5]);
+        assert_eq!(RARE.map(|needle| blocks_read(&test, needle)), [0; 6]);
         assert_eq!(
             search(&test, &LineFilter::new(&containing("ordinary")).unwrap()).texts.len(),
             199
@@ -156,7 +162,7 @@ fn a_damaged_filter_hides_nothing_and_a_rewrite_replaces_it() {
 
     test.store.delete(deletion("1", "app", containing("line 199"))).unwrap();
     test.seal();
-    assert_eq!(RARE.map(|needle| blocks_read(&test, needle)), [1; 5]);
+    assert_eq!(RARE.map(|needle| blocks_read(&test, needle)), [1; 6]);
 }
 
 #[test]
