@@ -3,6 +3,7 @@
 //! The receiver drops what it has already, and queries count once what both have. So a handover can be interrupted
 //! and repeated at any point. It goes on only while the receiver has room for all that is left, and keeps it as long.
 
+use super::forwarded_push::encode_keys;
 use super::ingest::queue::{LogIngest, LogPayload, LogReply};
 use super::query_service::LogQueryService;
 use crate::parts::BrokerParts;
@@ -100,6 +101,12 @@ impl LogHandover {
         self.send_all(&mut state, staying, on_status)?;
 
         let is_whole = state.as_ref().is_none_or(|progress| progress.unreadable.is_none());
+        // If some lines could not be sent, a resend is their only way back. An older receiver takes no keys.
+        if let Some(progress) = state.as_ref().filter(|_| is_whole)
+            && let Err(why) = self.send_push_keys(progress.receiver)
+        {
+            log::warn!("a log push that is repeated after this drain may be stored twice: {why}");
+        }
         self.is_complete.store(is_whole, Ordering::Relaxed);
         Ok(())
     }
@@ -173,6 +180,14 @@ impl LogHandover {
         })?;
         progress.unreadable = unreadable.map(|why| why.to_string());
         Ok(())
+    }
+
+    /// Lets the receiver recognise a resend of what was pushed here.
+    fn send_push_keys(&self, to: u64) -> Result<(), String> {
+        let keys = self.ingest.list_push_keys().ok_or("the log writer is not responding")?;
+        keys.chunks(KEYS_PER_MESSAGE).try_for_each(|part| {
+            self.peers.ask_one(to, INHERITED_KEYS_PATH, encode_keys(part)).map(drop)
+        })
     }
 
     /// Both sides have to know the cluster's deletions. One that either learned later would also take the lines that
@@ -286,3 +301,7 @@ pub(super) const ROOM_PATH: &str = "/peer/v1/logs/room";
 pub(super) const SEGMENT_PATH: &str = "/peer/v1/logs/segment";
 /// Gives a broker a batch of logs. Only older versions send it.
 pub(super) const HANDOVER_PATH: &str = "/peer/v1/logs/handover";
+/// Gives a broker the keys of the recent pushes whose lines it has taken over.
+pub(super) const INHERITED_KEYS_PATH: &str = "/peer/v1/logs/inherited-keys";
+/// They take 2 MiB.
+const KEYS_PER_MESSAGE: usize = 1 << 18;

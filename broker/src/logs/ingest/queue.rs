@@ -42,6 +42,10 @@ pub(crate) enum LogPayload {
     Pushed { streams: Vec<PushedStream>, known_keys: Option<SyncSender<Vec<u64>>> },
     /// Runs of the client library, whose labels have been checked.
     Client(Vec<LogRun>),
+    /// No entries: asks for the keys of all recent pushes.
+    ListPushKeys(SyncSender<Vec<u64>>),
+    /// No entries: the keys of recent pushes to a broker that has handed over its logs.
+    InheritedPushKeys(Vec<u64>),
     /// No entries: hands all that came before to the maintenance.
     Seal,
 }
@@ -117,6 +121,13 @@ impl LogIngest {
         known.recv_timeout(LOOKUP_TIMEOUT).ok()
     }
 
+    /// Returns the keys of all recent pushes, or `None` if the writer does not answer.
+    pub(crate) fn list_push_keys(&self) -> Option<Vec<u64>> {
+        let (sender, keys) = sync_channel(1);
+        self.submit(LogJob { payload: LogPayload::ListPushKeys(sender), reply: Box::new(drop) });
+        keys.recv_timeout(REPLY_TIMEOUT).ok()
+    }
+
     /// Ends the writer, which first finishes the jobs that it has begun.
     pub(crate) fn stop(&self) {
         let mut state = lock(&self.0.state);
@@ -183,7 +194,7 @@ impl LogPayload {
     /// A broker that refuses writes, as it does just after a start, still seals and looks up keys.
     fn adds_lines(&self) -> bool {
         match self {
-            Self::Seal => false,
+            Self::Seal | Self::ListPushKeys(_) => false,
             Self::Pushed { streams, .. } => streams.iter().any(|stream| !stream.entries.is_empty()),
             _ => true,
         }
@@ -196,6 +207,8 @@ impl LogPayload {
             | Self::Segment { .. }
             | Self::Pushed { .. }
             | Self::Client(_)
+            | Self::ListPushKeys(_)
+            | Self::InheritedPushKeys(_)
             | Self::Seal => 0,
         }
     }

@@ -187,6 +187,15 @@ impl LogWriteLoop {
             LogPayload::Client(runs) => {
                 runs.into_iter().try_for_each(|run| self.append_from_client(run, now_ns))
             }
+            LogPayload::ListPushKeys(sender) => {
+                // A caller that has timed out no longer listens.
+                let _ = sender.try_send(self.writer.push_keys());
+                Ok(())
+            }
+            LogPayload::InheritedPushKeys(keys) => {
+                self.writer.inherit_push_keys(&keys);
+                Ok(())
+            }
             // These follow the commit.
             LogPayload::Seal | LogPayload::Segment { .. } => Ok(()),
         }

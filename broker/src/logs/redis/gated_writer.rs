@@ -82,6 +82,14 @@ impl GatedLogWriter {
         self.writer.has_pushed(key)
     }
 
+    pub(crate) fn push_keys(&self) -> Vec<u64> {
+        self.writer.push_keys()
+    }
+
+    pub(crate) fn inherit_push_keys(&mut self, keys: &[u64]) {
+        self.writer.inherit_push_keys(keys);
+    }
+
     pub(crate) fn begin_push(&mut self) {
         self.writer.begin_push();
     }

@@ -6,6 +6,7 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::response;
 use crate::logs::adoption::LogAdoption;
+use crate::logs::forwarded_push::decode_keys;
 use crate::logs::handover::{LogCapacity, StreamRetention};
 use crate::logs::{LogPayload, LogServices};
 use bytes::Bytes;
@@ -46,6 +47,14 @@ pub(super) fn adopt(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, 
 pub(super) fn receive(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, ServiceError> {
     check_room(call)?;
     let payload = LogPayload::Handover(Bytes::copy_from_slice(&call.request.body));
+    let failure = failure_response(call.services.ingest.write(payload));
+    Ok(failure.unwrap_or_else(|| response::bytes(200, [])))
+}
+
+pub(super) fn inherit_keys(
+    call: &ServiceCall<'_, LogServices>,
+) -> Result<ApiResponse, ServiceError> {
+    let payload = LogPayload::InheritedPushKeys(decode_keys(&call.request.body));
     let failure = failure_response(call.services.ingest.write(payload));
     Ok(failure.unwrap_or_else(|| response::bytes(200, [])))
 }

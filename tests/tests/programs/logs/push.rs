@@ -137,12 +137,18 @@ fn a_drained_broker_hands_over_every_acknowledged_line() {
     let me = members.as_array().unwrap().iter().find(|member| member["me"] == true).unwrap();
     let id = me["id"].as_u64().unwrap();
 
-    push_line(&addresses[2], "web", wall_ns(), "sealed");
+    // With so many streams, the leaving broker owns some.
+    let sealed_ns = wall_ns();
+    let push_sealed = |at: usize| {
+        (0..30)
+            .for_each(|app| push_line(&addresses[at], &format!("app-{app}"), sealed_ns, "sealed"))
+    };
+    push_sealed(2);
     assert!(run("strobe", &["logs", "compact", "--dir", &cluster.dir(2)]).0);
     let has_left = AtomicBool::new(false);
     let acknowledged = std::thread::scope(|scope| {
         let pusher = scope.spawn(|| {
-            let mut acknowledged = vec!["sealed".to_owned()];
+            let mut acknowledged = vec!["sealed".to_owned(); 30];
             for number in (0..5000).take_while(|_| !has_left.load(Ordering::Relaxed)) {
                 let body = loki_body("web", wall_ns(), &number.to_string());
                 if post(&addresses[2], "/loki/api/v1/push", &body).0 == 204 {
@@ -158,6 +164,8 @@ fn a_drained_broker_hands_over_every_acknowledged_line() {
         pusher.join().unwrap()
     });
     cluster.lose(2);
+    // A resend was stored twice if only the drained broker had known it.
+    push_sealed(0);
 
     for at in 0..2 {
         let search = || cluster.get(at, "/loki/api/v1/query_range", &range_query(EVERYTHING, 0));

@@ -25,6 +25,8 @@ use strobe_wire::logs::varint;
 pub(crate) struct RecentPushKeys {
     current: KeyPeriod,
     previous: KeyPeriod,
+    /// Those of brokers that have left. They are only in memory, and displace none of this store's own.
+    inherited: KeyPeriod,
 }
 
 #[derive(Debug, Default)]
@@ -47,7 +49,29 @@ struct PushKeyFile {
 impl RecentPushKeys {
     #[inline]
     pub(crate) fn contains(&self, key: u64) -> bool {
-        self.current.keys.contains(&key) || self.previous.keys.contains(&key)
+        self.current.keys.contains(&key)
+            || self.previous.keys.contains(&key)
+            || self.inherited.keys.contains(&key)
+    }
+
+    /// Returns the newer ones first.
+    pub(crate) fn to_vec(&self) -> Vec<u64> {
+        [&self.current, &self.inherited, &self.previous]
+            .into_iter()
+            .flat_map(|period| &period.keys)
+            .copied()
+            .collect()
+    }
+
+    pub(crate) fn inherit(&mut self, keys: &[u64], now_ns: i64) {
+        let room = (2 * WINDOW_KEYS).saturating_sub(self.inherited.keys.len());
+        if keys.len() > room {
+            log::warn!(
+                "too many pushes of brokers that have left to remember; one that is repeated now may be stored twice"
+            );
+        }
+        self.inherited.keys.extend(keys.iter().take(room));
+        self.inherited.last_ns = now_ns;
     }
 
     pub(crate) fn extend(&mut self, keys: impl IntoIterator<Item = u64>, arrival_ns: i64) {
@@ -67,7 +91,7 @@ impl RecentPushKeys {
     }
 
     pub(crate) fn forget_old(&mut self, now_ns: i64) {
-        for period in [&mut self.previous, &mut self.current] {
+        for period in [&mut self.previous, &mut self.current, &mut self.inherited] {
             if now_ns.saturating_sub(period.last_ns) > WINDOW_NS {
                 *period = KeyPeriod::default();
             }

@@ -108,6 +108,19 @@ impl LogWriter {
         self.intake.has_push(key)
     }
 
+    /// Returns the keys of the committed entries that were pushed recently.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn push_keys(&self) -> Vec<u64> {
+        self.intake.push_keys.to_vec()
+    }
+
+    /// Recognises the recent pushes of a store whose entries this one has adopted, until a restart.
+    #[doc(hidden)]
+    pub fn inherit_push_keys(&mut self, keys: &[u64]) {
+        self.intake.push_keys.inherit(keys, self.intake.now_ns);
+    }
+
     /// Notes that the following calls of [`Self::append_pushed`] belong to one request.
     pub fn begin_push(&mut self) {
         self.push_start = self.intake.pending.chunks.len();
