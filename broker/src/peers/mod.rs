@@ -30,7 +30,7 @@ pub(crate) use protocol::{
     COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH,
 };
 pub use query::PeerQuery;
-pub(crate) use watched::PeerWatch;
+pub(crate) use round::PeerWatch;
 
 #[doc(hidden)]
 pub use crate::deprecated::names::in_peers::*;

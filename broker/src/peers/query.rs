@@ -3,9 +3,8 @@
 use super::client::PeerClient;
 use super::protocol::STORED_DATA_PATHS;
 use super::protocol::{PATH, PageQuestion};
-use super::round::{MemberReply, RequestRound, SILENCE_MS};
+use super::round::{MemberReply, PeerWatch, RequestRound, SILENCE_MS};
 use super::stand_ins::DataLocations;
-use super::watched::PeerWatch;
 use crate::system::soundness::BrokerFault;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

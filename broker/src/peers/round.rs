@@ -1,13 +1,16 @@
-//! The requests that one thread has outstanding at other brokers. Those still open at the end are given up.
+//! The requests that one thread has outstanding at other brokers, and the pings that show whether those are alive.
+//! Those still open at the end are given up.
 
 use super::client::PeerClient;
-use super::protocol::STORED_DATA_PATHS;
+use super::protocol::{PING_PATH, STORED_DATA_PATHS};
 use super::stand_ins::{DataLocations, StandInRoute};
 use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, PATH};
+use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::threads::lock;
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::mpsc::{Receiver, Sender, channel};
-use std::time::Duration;
+use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 use strobe_wire::message::{ApiRequest, ApiResponse};
 
 /// Requests to one path, whose answers arrive on one channel.
@@ -47,6 +50,20 @@ pub(super) struct DeliveredAnswer {
 pub(super) struct MemberReply {
     pub(super) broker: u64,
     pub(super) response: Option<ApiResponse>,
+}
+
+/// Knows which members do not answer pings.
+#[derive(Debug)]
+pub(crate) struct PeerWatch {
+    pub(crate) client: PeerClient,
+    pings: Mutex<BTreeMap<u64, OpenPing>>,
+}
+
+#[derive(Debug)]
+struct OpenPing {
+    ticket: u64,
+    sent_at: Instant,
+    answer: Receiver<DeliveredAnswer>,
 }
 
 impl<'a> RequestRound<'a> {
@@ -147,5 +164,51 @@ impl Drop for RequestRound<'_> {
     }
 }
 
+impl PeerWatch {
+    pub(crate) fn new(client: PeerClient) -> Self {
+        Self { client, pings: Mutex::default() }
+    }
+
+    /// Pings a member, unless a ping is open. Returns whether it has left one unanswered for too long.
+    pub(super) fn is_hanging(&self, broker: u64) -> bool {
+        let is_silent = self.is_silent(broker);
+        self.ping(broker);
+        is_silent
+    }
+
+    pub(super) fn is_silent(&self, broker: u64) -> bool {
+        let mut pings = lock(&self.pings);
+        pings.retain(|_, ping| {
+            if elapsed_ms(ping.sent_at) > PING_LIFETIME_MS {
+                self.client.forget(ping.ticket);
+            }
+            matches!(ping.answer.try_recv(), Err(TryRecvError::Empty))
+        });
+        pings.get(&broker).is_some_and(|ping| elapsed_ms(ping.sent_at) >= SILENCE_MS)
+    }
+
+    pub(super) fn ping(&self, broker: u64) {
+        let mut pings = lock(&self.pings);
+        if pings.contains_key(&broker) {
+            return;
+        }
+
+        let request =
+            ApiRequest { method: "POST".into(), path: PING_PATH.into(), ..ApiRequest::default() };
+        let (reply, answer) = channel();
+        if let Some(ticket) = self.client.send(broker, request, reply) {
+            pings.insert(broker, OpenPing { ticket, sent_at: monotonic(), answer });
+        }
+    }
+}
+
+impl Drop for PeerWatch {
+    fn drop(&mut self) {
+        lock(&self.pings).values().for_each(|ping| self.client.forget(ping.ticket));
+    }
+}
+
+/// Longer than a connection to a hanging member lasts.
+const PING_LIFETIME_MS: u64 = 30_000;
 /// How long a member may take for a sign of life.
 pub(super) const SILENCE_MS: u64 = 2_000;

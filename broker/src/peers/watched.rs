@@ -1,28 +1,16 @@
 //! Requests that may take long, to members that may hang.
 //!
 //! A member that has not answered for a moment is pinged, which its network loop answers however busy it is. So a
-//! slow member is waited for, and one that hangs is given up after [`SILENCE_MS`]. The unanswered ping stays open,
+//! slow member is waited for, and one that hangs is given up after 2 s. The unanswered ping stays open,
 //! and until it is answered, later requests to that member fail at once.
 
-use super::client::PeerClient;
-use super::protocol::PING_PATH;
-use super::round::{DeliveredAnswer, MemberReply, RequestRound, SILENCE_MS};
+use super::round::{MemberReply, PeerWatch, RequestRound};
 use super::stand_ins::DataLocations;
 use crate::system::clock::{elapsed_ms, monotonic};
-use crate::system::threads::lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::time::{Duration, Instant};
-use strobe_wire::message::{ApiRequest, ApiResponse};
-
-/// Knows which members do not answer pings.
-#[derive(Debug)]
-pub(crate) struct PeerWatch {
-    pub(crate) client: PeerClient,
-    pings: Mutex<BTreeMap<u64, OpenPing>>,
-}
+use strobe_wire::message::ApiResponse;
 
 /// Requests to one path, at most one for each member. Call [`Self::ask`], then [`Self::wait`].
 pub(crate) struct WatchedRound<'a> {
@@ -33,18 +21,7 @@ pub(crate) struct WatchedRound<'a> {
     outcomes: BTreeMap<u64, Result<ApiResponse, String>>,
 }
 
-#[derive(Debug)]
-struct OpenPing {
-    ticket: u64,
-    sent_at: Instant,
-    answer: Receiver<DeliveredAnswer>,
-}
-
 impl PeerWatch {
-    pub(crate) fn new(client: PeerClient) -> Self {
-        Self { client, pings: Mutex::default() }
-    }
-
     pub(crate) fn begin(
         &self,
         path: &'static str,
@@ -57,44 +34,6 @@ impl PeerWatch {
             pending: BTreeSet::new(),
             outcomes: BTreeMap::new(),
         }
-    }
-
-    /// Pings a member, unless a ping is open. Returns whether it has left one unanswered for too long.
-    pub(super) fn is_hanging(&self, broker: u64) -> bool {
-        let is_silent = self.is_silent(broker);
-        self.ping(broker);
-        is_silent
-    }
-
-    fn is_silent(&self, broker: u64) -> bool {
-        let mut pings = lock(&self.pings);
-        pings.retain(|_, ping| {
-            if elapsed_ms(ping.sent_at) > PING_LIFETIME_MS {
-                self.client.forget(ping.ticket);
-            }
-            matches!(ping.answer.try_recv(), Err(TryRecvError::Empty))
-        });
-        pings.get(&broker).is_some_and(|ping| elapsed_ms(ping.sent_at) >= SILENCE_MS)
-    }
-
-    fn ping(&self, broker: u64) {
-        let mut pings = lock(&self.pings);
-        if pings.contains_key(&broker) {
-            return;
-        }
-
-        let request =
-            ApiRequest { method: "POST".into(), path: PING_PATH.into(), ..ApiRequest::default() };
-        let (reply, answer) = channel();
-        if let Some(ticket) = self.client.send(broker, request, reply) {
-            pings.insert(broker, OpenPing { ticket, sent_at: monotonic(), answer });
-        }
-    }
-}
-
-impl Drop for PeerWatch {
-    fn drop(&mut self) {
-        lock(&self.pings).values().for_each(|ping| self.client.forget(ping.ticket));
     }
 }
 
@@ -155,14 +94,12 @@ impl WatchedRound<'_> {
 
 const NOT_RESPONDING: &str = "is not responding";
 const PING_INTERVAL: Duration = Duration::from_millis(200);
-/// Longer than a connection to a hanging member lasts.
-const PING_LIFETIME_MS: u64 = 30_000;
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::http::response;
-    use crate::peers::PeerRequest;
+    use crate::peers::{PING_PATH, PeerClient, PeerRequest};
     use std::sync::Arc;
     use std::sync::mpsc::sync_channel;
 

@@ -128,7 +128,7 @@ impl HeadFilter {
     fn push_line(&mut self, line: &[u8]) {
         match line {
             _ if self.kept.is_empty() => {
-                self.kept = plain_status_line(line).unwrap_or_else(|| line.to_vec())
+                self.kept = plain_status_line(line).unwrap_or_else(|| line.to_vec());
             }
             [b' ' | b'\t', ..] if !self.header.is_empty() => {
                 self.header.push(b' ');

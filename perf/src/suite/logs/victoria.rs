@@ -36,6 +36,8 @@ impl VictoriaLogs {
         command.arg("-loki.disableMessageParsing");
         // On a slow machine, its regular expressions take longer than the default of 30 s.
         command.arg("-search.maxQueryDuration=2m");
+        // It would close the connection of a load after 2 minutes.
+        command.arg("-http.connTimeout=0");
         let mut program = ChildProgram::start(command, &log)?;
         program.port = port;
 

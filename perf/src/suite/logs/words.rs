@@ -27,8 +27,8 @@ impl SearchWord {
             if self.ignores_case { text.to_ascii_lowercase().into() } else { text.into() };
         text.contains(&self.text)
             && text.match_indices(&self.text).any(|(start, word)| {
-                !text[..start].ends_with(is_in_word)
-                    && !text[start + word.len()..].starts_with(is_in_word)
+                !text.split_at(start).0.ends_with(is_in_word)
+                    && !text.split_at(start + word.len()).1.starts_with(is_in_word)
             })
     }
 

@@ -88,10 +88,11 @@ export async function startCases({ root, intermediate, leaf }) {
     "a deleted cookie": withCookies(["s=1; Path=/", "s=1; Path=/; Max-Age=0"], 403),
     "an expired cookie": withCookies(["s=1; Path=/; expires=Thu, 01-Jan-1970 00:00:01 GMT"], 403),
     "a cookie for another domain": withCookies(["s=1; Path=/; Domain=hop.test"], 403),
-    "a secure cookie": withCookies(["s=1; Path=/; Secure; Domain=.shop.test"], 200),
+    "a secure cookie": withCookies(["s=1; Path=/; Secure"], 200),
     "a secure cookie without TLS": {
       ...withCookies(["s=1; Path=/; Secure"], 403, plain.url("/needs-cookie")),
       expiresS: undefined,
+      reason: /^status 403, after a redirect/,
     },
     "endless headers": unanswered(
       `http://127.0.0.1:${sites.slowHead.port}/`,

@@ -141,7 +141,7 @@ fn a_drained_broker_hands_over_every_acknowledged_line() {
     let sealed_ns = wall_ns();
     let push_sealed = |at: usize| {
         (0..30)
-            .for_each(|app| push_line(&addresses[at], &format!("app-{app}"), sealed_ns, "sealed"))
+            .for_each(|app| push_line(&addresses[at], &format!("app-{app}"), sealed_ns, "sealed"));
     };
     push_sealed(2);
     assert!(run("strobe", &["logs", "compact", "--dir", &cluster.dir(2)]).0);

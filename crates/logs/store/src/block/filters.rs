@@ -11,36 +11,16 @@
 
 use super::entries::RawEntries;
 use super::needles;
-use super::words::{FOLDED_TO_ASCII, WordKeys};
+use super::words::WordKeys;
 use crate::bloom;
 use foldhash::HashSet;
 use memchr::memmem::Finder;
 use strobe_log_syntax::json::unescape;
 use strobe_wire::logs::EntryMarks;
 
-/// The numbers are part of the format.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum FilterKind {
-    Words = 0,
-    Ids = 1,
-}
-
-/// The filters of a block, in the order of [`FilterKind::ALL`].
+/// The filters of a block: that of words, then that of ids.
 #[derive(Debug, Default)]
 pub(crate) struct BlockFilters(pub(crate) [Vec<u8>; 2]);
-
-/// What a block's filters have if any of its lines has a certain substring.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct SearchKeys {
-    words: Vec<u64>,
-    ids: Vec<u64>,
-    /// The substring may also be spelled with one of [`FOLDED_TO_ASCII`], and then has other keys.
-    pub(super) allows_folded_letter: bool,
-}
-
-impl FilterKind {
-    pub(crate) const ALL: [Self; 2] = [Self::Words, Self::Ids];
-}
 
 impl BlockFilters {
     /// `words` are those of the entries' texts and metadata, and `block_bytes` is the entries' encoded size.
@@ -68,39 +48,6 @@ impl BlockFilters {
             [vec![words.has_folded_letter.into()], bloom::build(keys, bytes)].concat()
         };
         Self([build(words.keys, WORDS_SHARE_DIVISOR), build(ids, IDS_SHARE_DIVISOR)])
-    }
-}
-
-impl SearchKeys {
-    /// `exceptions` are characters of another length that may stand in for some of the needle's.
-    pub(crate) fn new(needle: &[u8], exceptions: &[char]) -> Self {
-        if !exceptions.iter().all(|letter| FOLDED_TO_ASCII.contains(letter)) {
-            return Self::default();
-        }
-        let mut words = WordKeys::default();
-        words.add_text(needle);
-        Self {
-            words: Vec::from_iter(words.keys),
-            ids: Vec::from_iter(needles::keys_of(&[needle])),
-            allows_folded_letter: !exceptions.is_empty(),
-        }
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.words.is_empty() && self.ids.is_empty()
-    }
-
-    pub(crate) fn of_kind(&self, kind: FilterKind) -> &[u64] {
-        match kind {
-            FilterKind::Words => &self.words,
-            FilterKind::Ids => &self.ids,
-        }
-    }
-
-    pub(crate) fn may_be_in(&self, kind: FilterKind, filter: &[u8]) -> bool {
-        let Some((&has_folded_letter, bits)) = filter.split_first() else { return true };
-        has_folded_letter != 0 && self.allows_folded_letter
-            || self.of_kind(kind).iter().all(|key| bloom::may_have(bits, *key))
     }
 }
 
@@ -141,6 +88,7 @@ const BYTES_MIN: usize = 64;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::block::search_keys::{FilterKind, SearchKeys};
     use crate::block::{BlockBuilder, BlockEncoding};
     use proptest::prelude::*;
     use strobe_wire::logs::LogEntry;
@@ -175,7 +123,7 @@ mod tests {
 
             let [a, b] = ends.map(|end| end.index(line.len() + 1));
             for needle in [line.as_bytes(), line.as_bytes().get(a.min(b)..a.max(b)).unwrap()] {
-                prop_assert!(SearchKeys::new(&needle.to_ascii_uppercase(), &[]).words.iter().all(|key| mined.contains(key)));
+                prop_assert!(SearchKeys::new(&needle.to_ascii_uppercase(), &[]).of_kind(FilterKind::Words).iter().all(|key| mined.contains(key)));
             }
         }
     }

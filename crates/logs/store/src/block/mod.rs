@@ -25,6 +25,7 @@ pub(crate) mod needles;
 mod packing;
 mod plain;
 mod query;
+pub(crate) mod search_keys;
 mod section;
 mod string_list;
 #[cfg(test)]

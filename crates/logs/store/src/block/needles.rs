@@ -12,7 +12,6 @@
 
 #![deny(clippy::indexing_slicing)]
 
-use super::filters::{FilterKind, SearchKeys};
 use crate::bloom::{self, mix};
 
 /// A filter in front of a block, whose checksum was right.
@@ -33,9 +32,8 @@ impl<'a> NeedleFilter<'a> {
         (crc32c::crc32c(bits) == u32::from_le_bytes(*checksum)).then_some(Self(bits))
     }
 
-    pub(crate) fn may_have(self, keys: &SearchKeys) -> bool {
-        keys.allows_folded_letter
-            || keys.of_kind(FilterKind::Ids).iter().all(|key| bloom::may_have(self.0, *key))
+    pub(crate) fn may_have(self, keys: &[u64]) -> bool {
+        keys.iter().all(|key| bloom::may_have(self.0, *key))
     }
 }
 
@@ -103,7 +101,7 @@ mod tests {
         let line = b"trace=4bf92f3577b34da6A3CE929d0e0e-47_6 ok";
         let filter = NeedleFilter::of(&RELEASED).unwrap();
         assert_eq!(filter.0, bloom::build(keys_of(&[line]), 10));
-        assert!(filter.may_have(&SearchKeys::new(line, &[])));
+        assert!(filter.may_have(&Vec::from_iter(keys_of(&[line]))));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Literals: byte strings of fixed length that allow a set of bytes at each position, such as `[Ee][Rr][Rr]`.
 
-use crate::block::filters::SearchKeys;
+use crate::block::search_keys::SearchKeys;
 use regex_syntax::hir::{Class, Hir, HirKind};
 
 use super::matcher::TextMatcher;

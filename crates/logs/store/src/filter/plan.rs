@@ -4,8 +4,8 @@
 //! with them must be tested. `(?i)timeout` becomes one literal, which decides both ways.
 
 use super::LineTest;
-use crate::block::filters::{FilterKind, SearchKeys};
 use crate::block::needles::NeedleFilter;
+use crate::block::search_keys::{FilterKind, SearchKeys};
 use std::mem;
 
 use regex_syntax::ParserBuilder;
@@ -62,8 +62,11 @@ impl FilterPlan {
     /// Returns whether the filter at the start of a block shows that none of its lines passes.
     pub(crate) fn rules_out(&self, block: &[u8]) -> bool {
         self.has_needles()
-            && NeedleFilter::of(block)
-                .is_some_and(|filter| self.fails_without(|keys| filter.may_have(keys)))
+            && NeedleFilter::of(block).is_some_and(|filter| {
+                self.fails_without(|keys| {
+                    keys.allows_folded_letter || filter.may_have(keys.of_kind(FilterKind::Ids))
+                })
+            })
     }
 
     /// Returns whether no line passes in a block, given which literals it may have.

@@ -7,21 +7,13 @@
 //! A page is listed, checksummed and encrypted like a block. Release 95470830 takes it for an empty one, and so reads these
 //! segments too. A page that cannot be read rules nothing out.
 
-use super::index::{BlockLocation, SegmentIndex};
+use super::index::{FilterPage, SegmentIndex};
 use super::reader::Segment;
-use crate::block::filters::{BlockFilters, FilterKind, SearchKeys};
+use crate::block::filters::BlockFilters;
+use crate::block::search_keys::{FilterKind, SearchKeys};
 use std::ops::Range;
 use std::sync::Arc;
 use strobe_wire::logs::varint;
-
-/// A page, as an index lists it.
-#[derive(Debug)]
-pub(crate) struct FilterPage {
-    pub(crate) kind: FilterKind,
-    pub(crate) location: BlockLocation,
-    /// The places of its blocks in the index.
-    pub(crate) blocks: Range<usize>,
-}
 
 /// The filters of one kind that are not written yet.
 #[derive(Debug, Default)]

@@ -8,13 +8,13 @@
 
 use super::MAGIC;
 use super::chunk_codec::{ChunkEncoder, take_chunk, take_count};
-use super::filter_pages::FilterPage;
 use super::pages::{KnownStreams, PagedBlock};
 use crate::block::BlockEncoding;
-use crate::block::filters::FilterKind;
+use crate::block::search_keys::FilterKind;
 use crate::chunk::{ChunkInfo, TimeBounds};
 use crate::stream::{LogStream, StreamSelector};
 use std::borrow::Cow;
+use std::ops::Range;
 use std::sync::Arc;
 use strobe_wire::logs::varint;
 
@@ -60,6 +60,15 @@ pub(crate) enum ListedBlock {
 pub(crate) struct IndexedBlock {
     pub(crate) location: BlockLocation,
     pub(crate) chunks: Vec<ChunkInfo>,
+}
+
+/// A [page of filters](super::filter_pages), as an index lists it.
+#[derive(Debug)]
+pub(crate) struct FilterPage {
+    pub(crate) kind: FilterKind,
+    pub(crate) location: BlockLocation,
+    /// The places of its blocks in the index.
+    pub(crate) blocks: Range<usize>,
 }
 
 /// Where a block is stored.

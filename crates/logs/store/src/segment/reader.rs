@@ -2,8 +2,8 @@
 
 use super::index::{BlockLocation, SegmentIndex, SegmentSummary};
 use super::place_context;
-use crate::block::filters::FilterKind;
 use crate::block::needles::{HEADER_BYTES, NeedleFilter};
+use crate::block::search_keys::FilterKind;
 use crate::cipher::Cipher;
 use crate::directory::{SEGMENT_EXTENSION, StoreDirectory, remove_if_present};
 use crate::error::{LogStoreError, damaged, io_error};

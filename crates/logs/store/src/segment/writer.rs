@@ -7,7 +7,7 @@ use super::index::{BlockLocation, IndexedBlock, ListedBlock, SegmentIndex, Segme
 use super::pages::PagedBlock;
 use super::reader::Segment;
 use super::{MAGIC, place_context};
-use crate::block::filters::FilterKind;
+use crate::block::search_keys::FilterKind;
 use crate::block::{BlockBuilder, BlockEncoding, FilteredBlock};
 use crate::chunk::{ChunkInfo, ChunkOrigin, TimeBounds};
 use crate::config::{HOUR_NS, StoreSizes};

@@ -1,0 +1,58 @@
+//! What a search looks up in the [`filters`](super::filters) of a block.
+
+use super::needles;
+use super::words::{FOLDED_TO_ASCII, WordKeys};
+use crate::bloom;
+
+/// The numbers are part of the format.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum FilterKind {
+    Words = 0,
+    Ids = 1,
+}
+
+/// What a block's filters have if any of its lines has a certain substring.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SearchKeys {
+    words: Vec<u64>,
+    ids: Vec<u64>,
+    /// The substring may also be spelled with one of [`FOLDED_TO_ASCII`], and then has other keys.
+    pub(crate) allows_folded_letter: bool,
+}
+
+impl FilterKind {
+    pub(crate) const ALL: [Self; 2] = [Self::Words, Self::Ids];
+}
+
+impl SearchKeys {
+    /// `exceptions` are characters of another length that may stand in for some of the needle's.
+    pub(crate) fn new(needle: &[u8], exceptions: &[char]) -> Self {
+        if !exceptions.iter().all(|letter| FOLDED_TO_ASCII.contains(letter)) {
+            return Self::default();
+        }
+        let mut words = WordKeys::default();
+        words.add_text(needle);
+        Self {
+            words: Vec::from_iter(words.keys),
+            ids: Vec::from_iter(needles::keys_of(&[needle])),
+            allows_folded_letter: !exceptions.is_empty(),
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.words.is_empty() && self.ids.is_empty()
+    }
+
+    pub(crate) fn of_kind(&self, kind: FilterKind) -> &[u64] {
+        match kind {
+            FilterKind::Words => &self.words,
+            FilterKind::Ids => &self.ids,
+        }
+    }
+
+    pub(crate) fn may_be_in(&self, kind: FilterKind, filter: &[u8]) -> bool {
+        let Some((&has_folded_letter, bits)) = filter.split_first() else { return true };
+        has_folded_letter != 0 && self.allows_folded_letter
+            || self.of_kind(kind).iter().all(|key| bloom::may_have(bits, *key))
+    }
+}
