@@ -87,7 +87,6 @@ const BYTES_MIN: usize = 64;
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::block::search_keys::{FilterKind, SearchKeys};
     use crate::block::{BlockBuilder, BlockEncoding};
     use proptest::prelude::*;

@@ -2,7 +2,7 @@
 //!
 //! A *word* is a run of ASCII letters, digits, `-`, `.` and `_`. Words without a digit belong to the template. Of the
 //! others, clock times, hex ids and numbers are cut out, and what is left is a dictionary word. These rules affect only
-//! the size of a block, so they can change without a new format.
+//! the size of a block, so they can change without a new format. But a variable word must have a digit.
 
 use std::ops::Range;
 use strobe_log_syntax::find_digit;
