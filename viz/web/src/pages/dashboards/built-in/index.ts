@@ -20,12 +20,15 @@ const FIXED = [
 const REQUESTS_PREFIX = "requests:";
 /** The name of a native histogram of request times. A classic one has it before `_bucket`. */
 const HISTOGRAM_NAME = "\\w*(http|rpc|request|span|messaging|db_client)\\w*_(duration|latency|seconds|milliseconds)";
+/** Its name fits, but it counts no errors, so its dashboard would always report 0 %. The host page shows it. */
+const DISK_HISTOGRAM = "strobe_disk_request_seconds_bucket";
 const HISTOGRAMS_MAX = 100;
 const LISTED_S = 12 * 3600;
 
 export async function listBuiltIn(signal: AbortSignal): Promise<DashboardSummary[]> {
   const pattern = [...FIXED.map(({ metric }) => metric), `${HISTOGRAM_NAME}(_bucket)?`].join("|");
-  const search = { "match[]": [`{__name__=~${JSON.stringify(pattern)}}`], start: Math.floor(now() / 1000) - LISTED_S };
+  const selector = `{__name__=~${JSON.stringify(pattern)},__name__!="${DISK_HISTOGRAM}"}`;
+  const search = { "match[]": [selector], start: Math.floor(now() / 1000) - LISTED_S };
   const { data: metrics } = await get("/api/v1/label/__name__/values", search, signal);
 
   const fixed = FIXED.filter(({ metric }) => metrics.includes(metric));
