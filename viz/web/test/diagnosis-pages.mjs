@@ -6,6 +6,7 @@ import "./diagnosis/peaks.mjs";
 import "./diagnosis/scraped-hosts.mjs";
 import "./diagnosis/overview.mjs";
 import "./diagnosis/containers.mjs";
+import "./diagnosis/latency.mjs";
 import "./diagnosis/storage.mjs";
 import "./diagnosis/dashboards.mjs";
 import "./diagnosis/editors.mjs";

@@ -143,7 +143,7 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
         <BurstPanel instance={info?.instance} atMs={burstMs} closeLink={burstLink(null)} />
         <HostSummary instance={info?.instance ?? ""} {...{ feed, peaks, usage }} alerts={alerts.data} />
         <div class="groups" ref={charts}>
-          <HostSections {...{ info, usage, feed, peaks }} lastWeek={lastWeek.charts} {...chartProps} />
+          <HostSections {...{ info, usage, feed, peaks, selection }} lastWeek={lastWeek.charts} {...chartProps} />
         </div>
         {info && <BurstList instance={info.instance} linkTo={burstLink} />}
       </div>

@@ -2,6 +2,9 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import type { ListedMachine } from "../../api/generated";
+import { useQuery } from "../../api/query";
+import type { TimeSelection } from "../../app/time-selection";
+import { Loading, Notice } from "../../ui/status";
 import { ConsumerCard } from "./busiest";
 import { ChartGrid, type ChartGridProps } from "./chart-grid";
 import { GROUPS } from "./chart-specs";
@@ -9,27 +12,30 @@ import { ContainerTable } from "./containers";
 import type { HostFeed } from "./feed";
 import { FilesystemTable } from "./filesystems";
 import { isScraped } from "./header";
+import type { LatencyProps } from "./latency/section";
 import { sectionId } from "./section-links";
 import type { HostUsage } from "./use-usage";
 
 interface SectionsProps extends Omit<ChartGridProps, "charts"> {
   info: ListedMachine | undefined;
   usage: HostUsage;
+  selection: TimeSelection;
 }
 
-const TITLES = ["Processor", "Memory", "Processes", "Containers", "Disk", "Network", "Kernel"];
+const TITLES = ["Processor", "Memory", "Processes", "Containers", "Disk", "Network", "Kernel", "Latency"];
 
 /** The sections that have something to show, in order. */
-export function sectionTitles(feed: HostFeed, { containers, filesystems }: HostUsage): string[] {
+export function sectionTitles(feed: HostFeed, { containers, filesystems, latency }: HostUsage): string[] {
   return TITLES.filter((title) => {
     if (title === "Processes") return true;
     if (title === "Containers") return Boolean(containers.error || containers.data?.containers.length);
+    if (title === "Latency") return Boolean(latency.data);
     return !feed.isEmpty.value || (title === "Disk" && Boolean(filesystems.data));
   });
 }
 
-export function HostSections({ info, usage, ...grid }: SectionsProps): VNode {
-  const { containers, filesystems } = usage;
+export function HostSections({ info, usage, selection, ...grid }: SectionsProps): VNode {
+  const { containers, filesystems, latency } = usage;
   const isEmpty = grid.feed.isEmpty.value;
   const tables: Record<string, ComponentChildren> = {
     Processes:
@@ -43,6 +49,9 @@ export function HostSections({ info, usage, ...grid }: SectionsProps): VNode {
     Disk:
       failure("file systems", filesystems.error) ??
       (filesystems.data && <FilesystemTable list={filesystems.data} labelledBy="free-space" />),
+    Latency: info && latency.data && (
+      <LazyLatency instance={info.instance} selection={selection} coverage={latency.data} />
+    ),
   };
 
   return (
@@ -62,6 +71,12 @@ export function HostSections({ info, usage, ...grid }: SectionsProps): VNode {
       })}
     </>
   );
+}
+
+function LazyLatency(props: LatencyProps): VNode {
+  const { data: module, error } = useQuery(() => import("./latency/section"), []);
+  if (error) return <Notice tone="alarm">This section could not be loaded. Reload to try again.</Notice>;
+  return module ? <module.LatencySection {...props} /> : <Loading />;
 }
 
 function failure(subject: string, error: string | null): VNode | null {

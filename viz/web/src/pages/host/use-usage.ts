@@ -5,6 +5,7 @@ import { currentWindow, selectionKey, type TimeSelection } from "../../app/time-
 import { rangeMs, type TimeWindow } from "../../app/time-window";
 import { type Consumers, loadConsumers } from "./consumers";
 import { type ContainerList, loadContainers } from "./container-usage";
+import { type Coverage, loadCoverage } from "./coverage";
 import { type FilesystemList, loadLastFilesystems } from "./filesystem-usage";
 
 /** Null stands for a window without such samples. */
@@ -13,6 +14,8 @@ export interface HostUsage {
   cgroup: QueryResult<Consumers | null>;
   containers: QueryResult<ContainerList>;
   filesystems: QueryResult<FilesystemList | null>;
+  /** When the host had strobe-kernel. For a host without it, this is the only query of the Latency section. */
+  latency: QueryResult<Coverage | null>;
 }
 
 const REFRESH_MS_MIN = 10_000;
@@ -25,23 +28,30 @@ const REFRESH_SHARE = 1 / 500;
 export function useHostUsage(instance: string | undefined, selection: TimeSelection): HostUsage {
   const host = `instance=${JSON.stringify(instance)}`;
   return {
-    process: useTable(instance, selection, (window, signal) => loadConsumers("process", instance!, window, signal)),
-    cgroup: useTable(instance, selection, (window, signal) => loadConsumers("cgroup", instance!, window, signal)),
-    containers: useTable(instance, selection, (window, signal) => loadContainers(host, window, signal)),
-    filesystems: useTable(instance, selection, (window, signal) => loadLastFilesystems(host, window, signal)),
+    process: useWindowQuery(instance, selection, (window, signal) =>
+      loadConsumers("process", instance!, window, signal),
+    ),
+    cgroup: useWindowQuery(instance, selection, (window, signal) => loadConsumers("cgroup", instance!, window, signal)),
+    containers: useWindowQuery(instance, selection, (window, signal) => loadContainers(host, window, signal)),
+    filesystems: useWindowQuery(instance, selection, (window, signal) => loadLastFilesystems(host, window, signal)),
+    latency: useWindowQuery(instance, selection, (window, signal) =>
+      loadCoverage(`strobe_kernel_up{${host}}`, window, signal),
+    ),
   };
 }
 
-function useTable<T>(
-  instance: string | undefined,
+/** Loads again when `subject` or the selection changes. Nothing is loaded without a subject, or out of view. */
+export function useWindowQuery<T>(
+  subject: string | undefined,
   selection: TimeSelection,
   load: (window: TimeWindow, signal: AbortSignal) => Promise<T>,
+  isVisible = true,
 ): QueryResult<T> {
   const everyMs = Math.min(REFRESH_MS_MAX, Math.max(REFRESH_MS_MIN, rangeMs(selection.range)! * REFRESH_SHARE));
-  return useQuery((signal) => load(currentWindow(selection), signal), [instance, selectionKey(selection)], {
+  return useQuery((signal) => load(currentWindow(selection), signal), [subject, selectionKey(selection)], {
     everyMs: selection.fixed ? undefined : everyMs,
     retryMs: REFRESH_MS_MIN,
-    isEnabled: instance !== undefined,
+    isEnabled: subject !== undefined && isVisible,
     keepsData: true,
   });
 }
