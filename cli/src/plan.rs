@@ -291,7 +291,7 @@ const PACKET_FACTOR: f64 = 1.2;
 const WAL_SECONDS: f64 = 720.0;
 
 /// From `perf/results/logs`: real logs of applications and daemons.
-const LOG_CPU_S_PER_BYTE: f64 = 1.5e-8;
+const LOG_CPU_S_PER_BYTE: f64 = 2.8e-8;
 const STORED_BYTES_PER_LOG_BYTE: f64 = 0.023;
 const LOG_MEMORY_BYTES: f64 = 240e6;
 /// Expired lines stay on the disk for up to a tenth of their retention.
