@@ -72,6 +72,7 @@ pub fn downgrade(dir: &Path, version: EarlierVersion) -> Result<(), Box<dyn Erro
         return Err("some minute rollups cannot be made, and an earlier version would remove their raw samples; \
             free some disk space, or restore a backup that it made".into());
     }
+    strobe_log_store::downgrade_push_keys(&dir.join("logs"))?;
     Ok(set_version(dir, EARLIER_VERSION)?)
 }
 

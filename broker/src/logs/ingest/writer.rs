@@ -193,8 +193,7 @@ impl LogWriteLoop {
                 Ok(())
             }
             LogPayload::InheritedPushKeys(keys) => {
-                self.writer.inherit_push_keys(&keys);
-                Ok(())
+                self.writer.inherit_push_keys(&keys).map_err(failure)
             }
             // These follow the commit.
             LogPayload::Seal | LogPayload::Segment { .. } => Ok(()),

@@ -86,8 +86,8 @@ impl GatedLogWriter {
         self.writer.push_keys()
     }
 
-    pub(crate) fn inherit_push_keys(&mut self, keys: &[u64]) {
-        self.writer.inherit_push_keys(keys);
+    pub(crate) fn inherit_push_keys(&mut self, keys: &[u64]) -> Result<(), LogStoreError> {
+        self.writer.inherit_push_keys(keys)
     }
 
     pub(crate) fn begin_push(&mut self) {

@@ -61,6 +61,7 @@ pub use store::{LogStore, LogStoreStats};
 pub use stream::LogStream;
 pub use transfer::portable::PortableSegment;
 pub use write::intake::AppendedRun;
+pub use write::push_keys::downgrade_push_keys;
 pub use write::writer::LogWriter;
 
 #[cfg(test)]

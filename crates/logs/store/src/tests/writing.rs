@@ -275,3 +275,33 @@ fn readers_see_every_line_once_while_other_threads_write_and_compact() {
     });
     assert!(store.stats().compactions > 0);
 }
+
+#[test]
+fn inherited_keys_survive_a_restart_until_they_expire() {
+    let dir = TestDir::in_memory("log-inherit");
+    TestStore::open(&dir).writer.inherit_push_keys(&[7]).unwrap();
+
+    let mut test = TestStore::open(&dir);
+    assert!(test.writer.has_pushed(7));
+    test.pass(61 * MINUTE_NS);
+    assert!(!test.writer.has_pushed(7));
+    assert!(!dir.join("inherited-keys").exists());
+}
+
+#[test]
+fn a_downgrade_leaves_all_keys_in_the_released_format() {
+    let dir = TestDir::in_memory("log-downgrade");
+    let mut test = TestStore::open(&dir);
+    let mut entries = EntryBuffer::default();
+    entries.push(&LogEntry::new(START_NS, b"once"));
+    test.writer.append_pushed(&labels("api"), &entries, &[5]).unwrap();
+    test.writer.commit().unwrap();
+    test.compact();
+    test.writer.inherit_push_keys(&[7]).unwrap();
+    drop(test);
+
+    crate::downgrade_push_keys(&dir).unwrap();
+    let number = crate::directory::file_numbers(&dir, "pushed").unwrap()[0];
+    let file = crate::directory::StoreDirectory::new(&dir).load(&format!("{number:016x}.pushed"));
+    assert_eq!(file.unwrap().unwrap().bytes[8..], [5, 7].map(u64::to_le_bytes).concat());
+}

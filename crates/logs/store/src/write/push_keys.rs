@@ -10,6 +10,8 @@
 //! The keys are sorted, so their high 2 bytes rise in small steps, which compress to about 2 bits. Shorter keys would take a
 //! new line for a resend now and then. Release 95470830 wrote whole keys after the time, none of which is 0.
 //!
+//! The file `inherited-keys` has the same format, and the keys of brokers that have left.
+//!
 //! Forgetting a key can cause a duplicate, but never a loss. So a damaged file is skipped.
 
 use crate::config::HOUR_NS;
@@ -18,6 +20,7 @@ use crate::error::LogStoreError;
 use crate::head::Head;
 use foldhash::HashSet;
 use std::collections::BTreeMap;
+use std::path::Path;
 use strobe_wire::logs::varint;
 
 /// The keys in memory. Two sets take turns, so that no key needs a time or a removal of its own.
@@ -25,7 +28,7 @@ use strobe_wire::logs::varint;
 pub(crate) struct RecentPushKeys {
     current: KeyPeriod,
     previous: KeyPeriod,
-    /// Those of brokers that have left. They are only in memory, and displace none of this store's own.
+    /// Those of brokers that have left. They displace none of this store's own.
     inherited: KeyPeriod,
 }
 
@@ -46,6 +49,35 @@ struct PushKeyFile {
     count: usize,
 }
 
+/// The content of a file.
+struct SavedKeys {
+    last_ns: i64,
+    keys: Vec<u64>,
+}
+
+/// Rewrites the keys of a store that is not open, so that release 95470830 recognises resends.
+///
+/// # Errors
+/// A file cannot be written.
+pub fn downgrade_push_keys(root: &Path) -> Result<(), LogStoreError> {
+    let dir = StoreDirectory::new(root);
+    let mut inherited = SavedKeys::load(&dir, INHERITED_FILE);
+    let mut numbers = file_numbers(root, EXTENSION)?;
+    if numbers.is_empty() && !inherited.keys.is_empty() {
+        numbers.push(0);
+    }
+
+    // That release has no place for inherited keys, so the newest file takes them.
+    for name in numbers.into_iter().rev().map(file_name) {
+        let mut saved = SavedKeys::load(&dir, &name);
+        saved.keys.append(&mut inherited.keys);
+        saved.last_ns = saved.last_ns.max(std::mem::take(&mut inherited.last_ns));
+        let words = [saved.last_ns.cast_unsigned()].into_iter().chain(saved.keys);
+        dir.save(&name, &Vec::from_iter(words.flat_map(u64::to_le_bytes)))?;
+    }
+    remove_if_present(&root.join(INHERITED_FILE))
+}
+
 impl RecentPushKeys {
     #[inline]
     pub(crate) fn contains(&self, key: u64) -> bool {
@@ -63,7 +95,12 @@ impl RecentPushKeys {
             .collect()
     }
 
-    pub(crate) fn inherit(&mut self, keys: &[u64], now_ns: i64) {
+    pub(crate) fn inherit(
+        &mut self,
+        dir: &StoreDirectory,
+        keys: &[u64],
+        now_ns: i64,
+    ) -> Result<(), LogStoreError> {
         let room = (2 * WINDOW_KEYS).saturating_sub(self.inherited.keys.len());
         if keys.len() > room {
             log::warn!(
@@ -72,6 +109,25 @@ impl RecentPushKeys {
         }
         self.inherited.keys.extend(keys.iter().take(room));
         self.inherited.last_ns = now_ns;
+
+        let mut bytes = now_ns.to_le_bytes().to_vec();
+        pack_keys(self.inherited.keys.iter().copied().collect(), &mut bytes);
+        dir.save(INHERITED_FILE, &bytes)
+    }
+
+    /// Forgets the inherited keys, and removes their file, once they are too old.
+    pub(crate) fn expire_inherited(
+        &mut self,
+        dir: &StoreDirectory,
+        now_ns: i64,
+    ) -> Result<(), LogStoreError> {
+        if self.inherited.keys.is_empty()
+            || now_ns.saturating_sub(self.inherited.last_ns) <= WINDOW_NS
+        {
+            return Ok(());
+        }
+        self.inherited = KeyPeriod::default();
+        remove_if_present(&dir.root.join(INHERITED_FILE))
     }
 
     pub(crate) fn extend(&mut self, keys: impl IntoIterator<Item = u64>, arrival_ns: i64) {
@@ -91,7 +147,7 @@ impl RecentPushKeys {
     }
 
     pub(crate) fn forget_old(&mut self, now_ns: i64) {
-        for period in [&mut self.previous, &mut self.current, &mut self.inherited] {
+        for period in [&mut self.previous, &mut self.current] {
             if now_ns.saturating_sub(period.last_ns) > WINDOW_NS {
                 *period = KeyPeriod::default();
             }
@@ -109,15 +165,13 @@ impl PushKeyFiles {
             remove_if_present(&dir.root.join(file_name(number)).with_extension("new"))?;
         }
 
+        let SavedKeys { last_ns, keys } = SavedKeys::load(dir, INHERITED_FILE);
+        recent.inherited =
+            KeyPeriod { keys: keys.into_iter().collect(), first_ns: last_ns, last_ns };
+
         let mut files = Self::default();
         for number in file_numbers(&dir.root, EXTENSION)? {
-            let loaded = dir.load(&file_name(number)).unwrap_or_else(|why| {
-                log::warn!("{why}; a push that is repeated now may be stored twice");
-                None
-            });
-            let bytes = loaded.map(|file| file.bytes).unwrap_or_default();
-            let last_ns = decode_keys(&bytes).next().unwrap_or(0).cast_signed();
-            let keys = bytes.get(8..).and_then(unpack_keys).unwrap_or_default();
+            let SavedKeys { last_ns, keys } = SavedKeys::load(dir, &file_name(number));
             files.0.insert(number, PushKeyFile { last_ns, count: keys.len() });
             recent.extend(keys, last_ns);
         }
@@ -166,6 +220,19 @@ impl PushKeyFiles {
     }
 }
 
+impl SavedKeys {
+    /// A file that is missing or damaged has none.
+    fn load(dir: &StoreDirectory, name: &str) -> Self {
+        let loaded = dir.load(name).unwrap_or_else(|why| {
+            log::warn!("{why}; a push that is repeated now may be stored twice");
+            None
+        });
+        let bytes = loaded.map(|file| file.bytes).unwrap_or_default();
+        let last_ns = decode_keys(&bytes).next().unwrap_or(0).cast_signed();
+        Self { last_ns, keys: bytes.get(8..).and_then(unpack_keys).unwrap_or_default() }
+    }
+}
+
 pub(super) fn decode_keys(bytes: &[u8]) -> impl ExactSizeIterator<Item = u64> {
     bytes.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word))
 }
@@ -207,6 +274,7 @@ fn file_name(number: u64) -> String {
 pub(super) const NO_KEY: u64 = 0;
 const LOW_BYTES: usize = 6;
 const EXTENSION: &str = "pushed";
+const INHERITED_FILE: &str = "inherited-keys";
 const WINDOW_NS: i64 = HOUR_NS;
 /// As many as fit a table of 18 MiB.
 const WINDOW_KEYS: usize = 1_800_000;

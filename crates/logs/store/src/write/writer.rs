@@ -115,10 +115,11 @@ impl LogWriter {
         self.intake.push_keys.to_vec()
     }
 
-    /// Recognises the recent pushes of a store whose entries this one has adopted, until a restart.
+    /// Recognises the recent pushes of a store whose entries this one has adopted.
     #[doc(hidden)]
-    pub fn inherit_push_keys(&mut self, keys: &[u64]) {
-        self.intake.push_keys.inherit(keys, self.intake.now_ns);
+    pub fn inherit_push_keys(&mut self, keys: &[u64]) -> Result<(), LogStoreError> {
+        lock(&self.shared.wal).create_store()?;
+        self.intake.push_keys.inherit(&self.shared.dir, keys, self.intake.now_ns)
     }
 
     /// Notes that the following calls of [`Self::append_pushed`] belong to one request.
@@ -169,8 +170,10 @@ impl LogWriter {
         self.shared.counters.now_ns.store(now_ns, Relaxed);
         if now_ns.abs_diff(self.swept_ns) >= MINUTE_NS.unsigned_abs() {
             self.swept_ns = now_ns;
-            self.intake.forget_idle(self.shared.expiry.clamp_ns(now_ns));
+            let trusted_ns = self.shared.expiry.clamp_ns(now_ns);
+            self.intake.forget_idle(trusted_ns);
             self.publish_counts();
+            self.intake.push_keys.expire_inherited(&self.shared.dir, trusted_ns)?;
         }
 
         // Sealing shrinks the WAL to a tenth, so it is the first thing to do about a full disk.
