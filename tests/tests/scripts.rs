@@ -105,6 +105,15 @@ mod checks {
     }
 }
 
+mod kernel {
+    use super::run;
+
+    #[test]
+    fn latency() {
+        run("tests/e2e/kernel/run");
+    }
+}
+
 mod terminal {
     use super::run;
 

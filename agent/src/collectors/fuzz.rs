@@ -27,6 +27,7 @@ pub(crate) fn answer(which: u8, bytes: &[u8]) {
         _ => {
             cgroup::fuzz(which / 7, bytes);
             container::fuzz(bytes);
+            kernel_latency::fuzz(bytes);
         }
     }
 }

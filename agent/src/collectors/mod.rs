@@ -45,6 +45,7 @@ mod hwmon;
 mod infiniband;
 mod interrupts;
 mod ipvs;
+mod kernel_latency;
 mod ksmd;
 mod loadavg;
 mod mdadm;
@@ -167,6 +168,7 @@ pub const CATALOG: &[Collector] = &[
     ksmd::COLLECTOR,
     container::COLLECTOR,
     mmc::COLLECTOR,
+    kernel_latency::COLLECTOR,
 ];
 
 /// Returns the catalog sorted by [`Collector::read_order`].

@@ -114,6 +114,8 @@ enum PerfCommand {
     Dense(DenseOptions),
     /// What an agent takes to read 1,000 real control groups; needs root.
     Containers(CgroupOptions),
+    /// What strobe-kernel adds to a context switch, and what it takes with 1,000 control groups; needs root.
+    Kernel(dense::kernel::KernelOptions),
     /// Scraping beside Prometheus, with the same prometheus.yml.
     Scrape(ScrapeOptions),
     /// The cost of a second copy in a cluster, and the time until it answers.
@@ -356,6 +358,9 @@ fn run_command(bench: &BenchPaths, command: &PerfCommand) -> Result<(), String> 
         }
         PerfCommand::Dense(options) => {
             dense::measure(bench, options).map_err(|why| why.to_string())?
+        }
+        PerfCommand::Kernel(options) => {
+            dense::kernel::measure(bench, options).map_err(|why| why.to_string())?
         }
         PerfCommand::Containers(options) => {
             dense::cgroups::measure(bench, options).map_err(|why| why.to_string())?

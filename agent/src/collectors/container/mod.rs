@@ -12,7 +12,7 @@ mod finder;
 mod guest;
 mod json;
 mod metrics;
-mod names;
+pub(super) mod names;
 mod reader;
 mod restarts;
 

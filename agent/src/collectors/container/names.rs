@@ -24,24 +24,24 @@ use std::path::{Path, PathBuf};
 
 /// The labels that cAdvisor gives a container, besides its `id`. What is not known is empty.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct GuestNames {
-    pub(super) name: String,
-    pub(super) image: String,
-    pub(super) namespace: String,
-    pub(super) pod: String,
-    pub(super) container: String,
+pub(crate) struct GuestNames {
+    pub(crate) name: String,
+    pub(crate) image: String,
+    pub(crate) namespace: String,
+    pub(crate) pod: String,
+    pub(crate) container: String,
 }
 
 /// The result of a lookup.
 #[derive(Debug)]
-pub(super) struct FoundNames {
-    pub(super) names: GuestNames,
-    pub(super) source: NameSource,
+pub(crate) struct FoundNames {
+    pub(crate) names: GuestNames,
+    pub(crate) source: NameSource,
 }
 
 /// Where names came from.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum NameSource {
+pub(crate) enum NameSource {
     /// From what never changes.
     Fixed,
     /// From a runtime that can rename a container.
@@ -54,7 +54,7 @@ pub(super) enum NameSource {
 
 /// Serves the lookups of one reading, and reads each shared file once for all of them.
 #[derive(Debug)]
-pub(super) struct NameLookup<'a> {
+pub(crate) struct NameLookup<'a> {
     rootfs: &'a Path,
     /// Names by container id or pod uid, for each file or directory that lists many.
     lists: HashMap<PathBuf, NameList>,
@@ -72,7 +72,7 @@ struct NameList {
 }
 
 impl NameSource {
-    pub(super) fn is_found(&self) -> bool {
+    pub(crate) fn is_found(&self) -> bool {
         matches!(self, Self::Fixed | Self::Renamable)
     }
 }
@@ -83,7 +83,7 @@ impl GuestNames {
         !self.name.is_empty() && !self.pod.is_empty() && matches!(&*self.container, "" | "POD")
     }
 
-    fn named(name: &str) -> Self {
+    pub(crate) fn named(name: &str) -> Self {
         Self { name: name.to_owned(), ..Self::default() }
     }
 
@@ -109,12 +109,12 @@ impl GuestNames {
 }
 
 impl<'a> NameLookup<'a> {
-    pub(super) fn new(rootfs: &'a Path) -> Self {
+    pub(crate) fn new(rootfs: &'a Path) -> Self {
         Self { rootfs, lists: HashMap::new(), docker_root: None, podman_root: None, denied: None }
     }
 
     /// `path` is that of the guest's control group.
-    pub(super) fn find(&mut self, path: &str, guest: &Guest) -> FoundNames {
+    pub(crate) fn find(&mut self, path: &str, guest: &Guest) -> FoundNames {
         self.denied = None;
         let fixed = |names| FoundNames { names, source: NameSource::Fixed };
         let fallback = match guest {

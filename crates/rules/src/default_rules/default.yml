@@ -299,6 +299,37 @@ groups:
           description: 'It reaches its CPU limit in {{ $value | humanizePercentage }} of the periods. Raise the limit, or reduce its load.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ContainerThrottled'
 
+      - alert: CpuPressure
+        # It names the workload that held the CPUs during most of all waiting, that of its own threads included.
+        # Otherwise a small service would be blamed for the many threads of a batch job that wait behind it.
+        expr: |-
+          (rate(strobe_culprit_cpu_wait_seconds_total[3m] offset 1m) > 0.1)
+          and (
+            rate(strobe_culprit_cpu_wait_seconds_total[3m] offset 1m)
+              + ignoring (cause) rate(strobe_workload_cpu_wait_by_cause_seconds_total{cause="own"}[3m] offset 1m)
+            > on (instance) group_left () 0.4 * (
+              sum by (instance) (rate(strobe_workload_cpu_wait_by_cause_seconds_total{cause=~"own|neighbour"}[3m] offset 1m))
+                > 0.5 * max by (instance) (strobe_kernel_cpus)
+            )
+          )
+        for: 15m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.pod }}{{ $labels.namespace }}/{{ . }}/{{ $labels.container }}{{ else }}{{ $labels.name }}{{ end }} makes others wait for CPU on {{ $labels.instance }}'
+          description: 'Other workloads wait {{ $value | humanizeDuration }} a second behind it. Lower its CPU weight, limit it, or move it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CpuPressure'
+
+      - alert: KernelProbesDetached
+        expr: strobe_kernel_attached == 0 or strobe_kernel_up == 0
+        for: 15m
+        keep_firing_for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: 'CPU waits and disk latency are not measured on {{ $labels.instance }}'
+          description: 'strobe-kernel is over its CPU budget, or does not answer the agent. See the logs of both.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=KernelProbesDetached'
+
   - name: strobe-kernel-logs
     # The journal, kmsg and syslog call the kernel `kernel`. Its files are kern.log on Debian, and messages on Red Hat.
     interval: 30s

@@ -29,7 +29,7 @@ pub struct CgroupOptions {
 
 /// One group in each hierarchy, which is removed when this is dropped.
 #[derive(Debug)]
-struct Groups(Vec<PathBuf>);
+pub(super) struct Groups(pub(super) Vec<PathBuf>);
 
 /// The process is dropped first, because only an empty group can be removed.
 #[derive(Debug)]
@@ -109,7 +109,7 @@ impl RealContainer {
 }
 
 impl Groups {
-    fn below(parents: &[PathBuf], name: &str) -> io::Result<Self> {
+    pub(super) fn below(parents: &[PathBuf], name: &str) -> io::Result<Self> {
         let mut child = Self(Vec::new());
         for parent in parents {
             // Version 2 gives a group only the controllers that its parent hands down.
@@ -147,7 +147,7 @@ impl Drop for Groups {
     }
 }
 
-fn hierarchies() -> Vec<PathBuf> {
+pub(super) fn hierarchies() -> Vec<PathBuf> {
     let root = Path::new("/sys/fs/cgroup");
     let names = ["", "cpuacct", "cpu", "memory", "blkio", "pids", "unified"];
     let mut roots: Vec<_> =

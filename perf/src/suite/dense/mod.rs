@@ -9,6 +9,7 @@
 mod agent;
 pub mod cgroups;
 mod host;
+pub mod kernel;
 mod relay;
 
 use super::{BenchPaths, Measurement, row};

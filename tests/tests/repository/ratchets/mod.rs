@@ -168,8 +168,9 @@ const BARE_TUPLES: usize = 13;
 const CIRCLE_FILES_MAX: usize = 3;
 const TUPLE_STARTS: [&str; 6] = [": (", ": &(", "-> (", "Option<(", "Result<(", "Vec<("];
 const ITEM_STARTS: [&str; 6] = ["fn ", "struct ", "enum ", "trait ", "const ", "static "];
-const CRATES: [&str; 21] = [
+const CRATES: [&str; 22] = [
     "agent",
+    "agent/kernel",
     "broker",
     "cli",
     "crates/cluster",

@@ -83,3 +83,49 @@ tests:
               summary: Container shop/cart/app on a is heavily throttled
               description: It reaches its CPU limit in 90% of the periods. Raise the limit, or reduce its load.
               runbook_url: /#/alerts/runbook?name=ContainerThrottled
+
+  - name: CPU pressure names the workload that holds the CPUs
+    interval: 1m
+    input_series:
+      - {series: 'strobe_kernel_cpus{instance="a"}', values: 2x30}
+      - {series: 'strobe_kernel_cpus{instance="b"}', values: 2x30}
+      - {series: 'strobe_kernel_cpus{instance="c"}', values: 2x30}
+      # The many threads of backup wait longer behind shop than shop waits behind them.
+      - {series: 'strobe_culprit_cpu_wait_seconds_total{instance="a",name="backup"}', values: 0+30x30}
+      - {series: 'strobe_workload_cpu_wait_by_cause_seconds_total{instance="a",name="backup",cause="own"}', values: 0+330x30}
+      - {series: 'strobe_workload_cpu_wait_by_cause_seconds_total{instance="a",name="backup",cause="neighbour"}', values: 0+90x30}
+      - {series: 'strobe_culprit_cpu_wait_seconds_total{instance="a",name="shop"}', values: 0+90x30}
+      - {series: 'strobe_workload_cpu_wait_by_cause_seconds_total{instance="a",name="shop",cause="own"}', values: 0+0x30}
+      - {series: 'strobe_workload_cpu_wait_by_cause_seconds_total{instance="a",name="shop",cause="neighbour"}', values: 0+30x30}
+      # These stay quiet: a job that only competes with itself, and waiting that is mostly throttling.
+      - {series: 'strobe_culprit_cpu_wait_seconds_total{instance="b",name="build"}', values: 0+1x30}
+      - {series: 'strobe_workload_cpu_wait_by_cause_seconds_total{instance="b",name="build",cause="own"}', values: 0+400x30}
+      - {series: 'strobe_workload_cpu_wait_by_cause_seconds_total{instance="b",name="build",cause="neighbour"}', values: 0+1x30}
+      - {series: 'strobe_culprit_cpu_wait_seconds_total{instance="c",name="limited"}', values: 0+12x30}
+      - {series: 'strobe_workload_cpu_wait_by_cause_seconds_total{instance="c",name="limited",cause="own"}', values: 0+0x30}
+      - {series: 'strobe_workload_cpu_wait_by_cause_seconds_total{instance="c",name="limited",cause="neighbour"}', values: 0+12x30}
+      - {series: 'strobe_workload_cpu_wait_by_cause_seconds_total{instance="c",name="limited",cause="throttled"}', values: 0+600x30}
+    alert_rule_test:
+      - alertname: CpuPressure
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, name: backup}
+            exp_annotations:
+              summary: backup makes others wait for CPU on a
+              description: Other workloads wait 500ms a second behind it. Lower its CPU weight, limit it, or move it.
+              runbook_url: /#/alerts/runbook?name=CpuPressure
+
+  - name: only a long pause of strobe-kernel raises an alert
+    interval: 1m
+    input_series:
+      - {series: 'strobe_kernel_attached{instance="a"}', values: 0x30}
+      - {series: 'strobe_kernel_attached{instance="b"}', values: 0x5 1x25}
+    alert_rule_test:
+      - alertname: KernelProbesDetached
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: CPU waits and disk latency are not measured on a
+              description: strobe-kernel is over its CPU budget, or does not answer the agent. See the logs of both.
+              runbook_url: /#/alerts/runbook?name=KernelProbesDetached
