@@ -19,7 +19,7 @@ test: setup-test web
 
 # Discovery and the Helm chart against a real API server. It needs root. ARGS selects files of tests/e2e/kubernetes.
 test-kubernetes: setup-kubernetes web
-	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-agent
+	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-agent --bin strobe-kernel
 	scripts/test-kubernetes $(ARGS)
 
 # Other processors, under emulation. ARCHS selects them, and ARGS the parts: see scripts/test-cross.
@@ -50,6 +50,7 @@ release-check: setup-test web
 # One optimized program for profiling, in target/tune.
 PROGRAM = strobe
 tune: setup-run web
+	[ $(PROGRAM) != strobe-kernel ] || scripts/setup kernel
 	cargo build --profile tune --bin $(PROGRAM)
 
 # Fails if the public Rust API of the last release is broken.
@@ -90,6 +91,7 @@ package: setup-package web agent-small
 	cargo build --release --bin strobe --bin strobe-broker --bin strobe-viz --bin strobe-hugepages
 	$(SHIPPED_AGENT)
 	cargo build --release --package strobe-log-c
+	case $$(uname -m) in x86_64 | aarch64) cargo build --release --package strobe-kernel ;; esac
 	scripts/package
 
 # Tarballs and packages of the static programs, in target/dist. ARCHS and SERVER_ARCHS select processors: see `scripts/dist --help`.

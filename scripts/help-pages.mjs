@@ -145,7 +145,7 @@ function completedFlags(help) {
   for (const [, flag] of help.usage[0].matchAll(/\[(--[a-z-]+)\]/g)) flags.set(flag, { flag, about: "" });
   for (const { term, lines } of help.sections.flatMap((section) => section.entries)) {
     const about = firstSentence(lines[0] ?? "");
-    for (const [, flag, value] of term.matchAll(/(--[^\s,]+)( [A-Z]+)?/g)) {
+    for (const [, flag, value] of term.matchAll(/(--[^\s,]+)( <?[A-Z]+)?/g)) {
       if (!flag.includes("*")) flags.set(flag, { flag, about, takesValue: Boolean(value) });
     }
   }

@@ -5,7 +5,7 @@
 //
 // CPU is the processor's name in `uname -m`, or armv7. Each static PROGRAM adds its C library. A stripped program does
 // not name its version of glibc, so that is taken from LIBC_PACKAGE, the installed Debian package that has its libc.a.
-// `print_notices` in scripts/dist-env supplies these arguments.
+// `print_notices` in scripts/dist-env supplies these arguments. STROBE_SOURCE_URL is the address of Strobe's source.
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
@@ -24,6 +24,13 @@ const TARGETS = {
 const STD_CRATES = "addr2line adler2 cfg-if gimli hashbrown libc memchr miniz_oxide object rustc-demangle".split(" ");
 /** Matches LICENSE-MIT, NOTICE.txt and .licenses/Author-MIT, but not src/license.rs. */
 const LICENSE_FILE = /(^|\/)\.?(licen[cs]es?|unlicense|copying|copyright|notice)\b(?!.*\.(rs|[cm]?[jt]sx?|toml)$)/i;
+const KERNEL_PROBES = {
+  name: "strobe-kernel's eBPF probes",
+  license: "MIT OR GPL-2.0-only",
+  texts: [],
+  note: `These are Strobe's own C files, in agent/kernel. Linux lets an eBPF program read kernel structures
+only if its license is compatible with the GPL, version 2.`,
+};
 
 /** A component is { name, license, texts, note }, where `license` is an SPDX expression. */
 function main() {
@@ -41,6 +48,7 @@ function main() {
   const target = libcs.join() === "musl" ? TARGETS[cpu].replace("gnu", "musl") : TARGETS[cpu];
   const sections = Object.entries({
     "C library, statically linked": libcs.map((libc) => (libc === "glibc" ? glibc(libcPackage) : musl())),
+    "Code that runs in the kernel": packages.includes("strobe-kernel") ? [KERNEL_PROBES] : [],
     "Rust standard library": standardLibrary(),
     "Rust crates, with the C code that they bundle": crates(packages, target),
     "npm packages in the dashboard": packages.includes("strobe-viz") ? npmPackages() : [],
@@ -76,6 +84,7 @@ function glibc(libcPackage) {
   const distribution = /^NAME="?([^"\n]+)/m.exec(read("/etc/os-release"))[1];
   const archive = distribution.startsWith("Debian") ? `\nhttps://snapshot.debian.org/package/glibc/${version}/` : "";
   const commit = existsSync(join(ROOT, ".git")) ? `at commit ${run("git", "rev-parse", "HEAD")}` : "of this version";
+  const address = process.env.STROBE_SOURCE_URL ? `\nStrobe's source is at ${process.env.STROBE_SOURCE_URL}` : "";
 
   return {
     name: `glibc ${version}`,
@@ -84,9 +93,10 @@ function glibc(libcPackage) {
     note: `The GNU C Library is covered by the GNU Lesser General Public License, version 2.1 or later.
 Its source is the source package glibc ${version} of ${distribution}:
 apt-get source glibc=${version}${archive}
+That package is based on https://ftp.gnu.org/gnu/glibc/glibc-${version.split("-")[0]}.tar.xz
 You may modify the library and relink the programs. To do so, install your build in place of the
 package ${libcPackage}, and run \`make dist\` in a fresh copy of Strobe's source
-${commit}.`,
+${commit}.${address}`,
   };
 }
 

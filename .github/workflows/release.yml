@@ -23,7 +23,7 @@ jobs:
           . scripts/dist-env
           [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "Cargo.toml has version $version, not $GITHUB_REF_NAME"; exit 1; }
           git config --global --add safe.directory "$PWD"
-          make dist
+          STROBE_SOURCE_URL=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY make dist
           scripts/setup test-dist
           tests/e2e/dist-test
       - uses: actions/upload-artifact@v4

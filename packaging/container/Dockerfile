@@ -32,6 +32,15 @@ RUN scripts/agent-build --locked \
     && install -D --strip --target-directory /out target/agent/strobe-agent \
     && rm -r target
 
+# strobe-kernel supports only these processors. clang compiles its eBPF probes.
+RUN case $(dpkg --print-architecture) in amd64 | arm64) \
+        apt-get update \
+        && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends clang \
+        && cargo build --locked --release --package strobe-kernel \
+        && install --strip --target-directory /out target/release/strobe-kernel \
+        && rm -r target ;; \
+    esac
+
 FROM source AS build-server
 COPY --from=web /src/viz/web/dist viz/web/dist
 RUN cargo build --locked --release --bin strobe --bin strobe-broker --bin strobe-viz \
