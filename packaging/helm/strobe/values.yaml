@@ -67,6 +67,22 @@ agent:
   extraVolumes: []
   extraVolumeMounts: []
 
+# strobe-kernel measures scheduler and disk latency with eBPF. It has the agents' image, placement and priority.
+kernel:
+  # It needs Linux 5.15 or newer with BTF on amd64 or arm64, and gets the capabilities BPF and PERFMON.
+  enabled: false
+  # Further flags of strobe-kernel, such as --cpu-max=1.
+  extraArgs: []
+  # Loading the probes takes about 60 MB for a second.
+  resources:
+    requests: { cpu: 10m, memory: 16Mi }
+    limits: { memory: 256Mi }
+  # The profile must allow bpf(2). Some runtimes' default allows it only with SYS_ADMIN.
+  seccompProfile: { type: RuntimeDefault }
+  # Added to agent.nodeSelector.
+  nodeSelector: {}
+  podAnnotations: {}
+
 logs:
   # Collect the logs of all containers.
   enabled: true

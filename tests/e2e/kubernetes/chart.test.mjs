@@ -109,6 +109,27 @@ test("the user's own choice of the container collector replaces the chart's", ()
   }
 });
 
+test("strobe-kernel is off by default, and with the values of an older chart", () => {
+  for (const values of [{}, { kernel: null }]) {
+    helm("upgrade", values);
+    assert.throws(() => installed("daemonset", "strobe-kernel"), /not found/);
+  }
+});
+
+test("strobe-kernel gets two capabilities and the agents' placement, and leaves the agents unchanged", () => {
+  const agent = { nodeSelector: { pool: "shop" } };
+  helm("upgrade", { agent });
+  const before = installed("daemonset", "strobe-agent").spec.template;
+  helm("upgrade", { agent, kernel: { enabled: true, nodeSelector: { btf: "yes" }, extraArgs: ["--cpu-max=1"] } });
+  assert.deepEqual(installed("daemonset", "strobe-agent").spec.template, before);
+
+  const { spec } = installed("daemonset", "strobe-kernel").spec.template;
+  assert.deepEqual(spec.containers[0].securityContext.capabilities, { drop: ["ALL"], add: ["BPF", "PERFMON"] });
+  assert.deepEqual(spec.containers[0].args, ["--cpu-max=1"]);
+  assert.deepEqual(spec.nodeSelector, { ...before.spec.nodeSelector, btf: "yes" });
+  assert.deepEqual(spec.tolerations, before.spec.tolerations);
+});
+
 test("brokers that discover nothing get no permissions", () => {
   helm("upgrade", { logs: { enabled: false }, scrape: { kubelet: false, cadvisor: false, pods: false } });
   assert.deepEqual(permissions(), []);

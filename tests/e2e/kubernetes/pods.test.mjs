@@ -58,6 +58,13 @@ test("the agent enrols with nothing but its token", async () => {
   await awaitNewSamples('node_load1{instance="node-1"}', 1);
 });
 
+test("the agent finds the socket of strobe-kernel's pod", async () => {
+  helm("upgrade", { scrape: { interval: "2s" }, kernel: { enabled: true, extraArgs: ["--cpu-max=50"] } });
+  const kernel = new LocalPod(installed("daemonset", "strobe-kernel"), "kernel-1");
+  await awaitNewSamples('strobe_cpu_wait_seconds_count{instance="node-1"}', 1);
+  await kernel.stop();
+});
+
 test("the kubelet, cAdvisor and the annotated pod are scraped", async () => {
   await awaitNewSamples("served", 3);
   const series = await admin.query(brokers[0], 'served{node="node-1"}');

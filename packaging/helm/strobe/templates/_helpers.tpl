@@ -9,7 +9,7 @@
 {{ include "strobe.name" . }}-brokers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{/* Takes a list: the root context, and "broker" or "agent". So do the next three. */}}
+{{/* Takes a list: the root context, and a component such as "broker". So do the next three. */}}
 {{- define "strobe.selector" -}}
 app.kubernetes.io/name: strobe
 app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}

@@ -17,7 +17,7 @@ export class LocalPod {
     this.container = this.spec.containers[0];
     this.env = { PATH: "/programs:/usr/bin", ...IN_CLUSTER_ENV };
     const fields = { "metadata.name": name, "spec.nodeName": nodeName };
-    for (const { name, value, valueFrom } of this.container.env) {
+    for (const { name, value, valueFrom } of this.container.env ?? []) {
       this.env[name] = valueFrom ? fields[valueFrom.fieldRef.fieldPath] : this.#expand(value);
     }
 

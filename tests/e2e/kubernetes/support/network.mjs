@@ -9,7 +9,7 @@ export const HOSTS_FILE = write(`${WORK}/hosts`, LOCALHOST);
 const records = new Map();
 let nextAddress = 10;
 
-/** Creates the pod's network namespace and its names under the headless Service. Returns its address. */
+/** Creates the pod's network namespace and its names under its headless Service, if any. Returns its address. */
 export function attach(pod, serviceName) {
   const ip = `10.77.0.${nextAddress++}`;
   run("ip", "netns", "add", pod);
@@ -17,6 +17,7 @@ export function attach(pod, serviceName) {
   run("ip", "link", "set", pod, "master", "pods", "up");
   run("ip", "-n", pod, "address", "add", `${ip}/24`, "dev", "eth0");
   for (const link of ["lo", "eth0"]) run("ip", "-n", pod, "link", "set", link, "up");
+  if (!serviceName) return ip;
 
   const { spec } = installed("service", serviceName);
   assert.equal(spec.clusterIP, "None", "only a headless Service gives pods names");
