@@ -296,7 +296,12 @@ fn run(command: Command) -> Result<ExitCode, String> {
             clap_complete::generate(shell, &mut Cli::command(), "strobe", &mut script);
             output::print(String::from_utf8_lossy(&script).trim_end());
         }
-        Command::Version => output::print(concat!("strobe ", env!("CARGO_PKG_VERSION"))),
+        Command::Version => output::print(concat!(
+            "strobe ",
+            env!("CARGO_PKG_VERSION"),
+            "\ncommit ",
+            env!("BUILT_COMMIT")
+        )),
     }
     Ok(ExitCode::SUCCESS)
 }
