@@ -23,6 +23,7 @@ struct WatchedFigure {
 impl HourReading {
     pub(super) fn take(
         broker: &BrokerProcess,
+        archive: &Path,
         ack_us: &Histogram<u64>,
         query_ms: [f64; 3],
     ) -> io::Result<Self> {
@@ -34,6 +35,7 @@ impl HourReading {
             process::anonymous_kib(pid).ok_or(io::ErrorKind::NotFound)? as f64 / 1024.0,
             count_files(&broker.dir) as f64,
             bytes_of(&broker.dir) as f64 / 1_048_576.0,
+            bytes_of(archive) as f64 / 1_048_576.0,
             fs::read_dir(format!("/proc/{pid}/fd"))?.count() as f64,
             process::threads(pid).unwrap_or(0) as f64,
             ack_ms(0.5),
@@ -78,15 +80,15 @@ const fn time(key: &'static str, what: &'static str, slack: f64) -> WatchedFigur
     WatchedFigure { key, what, factor: 1.5, slack }
 }
 
-const FIGURES: [WatchedFigure; 10] = [
+const FIGURES: [WatchedFigure; 11] = [
     size("memory_mib", "anonymous memory, MiB", 1.0),
     size("files", "files", 2.0),
     size("disk_mib", "disk, MiB", 1.0),
+    size("archive_mib", "archive, MiB", 1.0),
     size("descriptors", "open descriptors", 2.0),
     // The thread that answered the last query may not have ended yet.
     size("threads", "threads", 1.0),
-    // All hosts send at once. Most of them either make the first commit, or wait 20 ms for the second.
-    time("ack_ms_p50", "sent → acknowledged p50, ms", 20.0),
+    time("ack_ms_p50", "sent → acknowledged p50, ms", 1.0),
     time("ack_ms_p99", "sent → acknowledged p99, ms", 10.0),
     time("fleet_query_ms", "an hour of all hosts, ms", 1.0),
     time("host_query_ms", "two days of one host, ms", 1.0),
@@ -99,7 +101,7 @@ mod tests {
 
     #[test]
     fn growth_is_drift_and_one_bad_hour_is_not() {
-        let usual = [50.0, 80.0, 40.0, 60.0, 30.0, 10.0, 20.0, 5.0, 5.0, 5.0];
+        let usual = [50.0, 80.0, 40.0, 40.0, 60.0, 30.0, 10.0, 20.0, 5.0, 5.0, 5.0];
         let day = |memory_mib: f64, worst_factor: f64| {
             let mut hours = [usual; 3].map(HourReading);
             hours.iter_mut().for_each(|hour| hour.0[0] = memory_mib);

@@ -1,4 +1,4 @@
-//! A fleet in which nothing stays: pods are replaced each hour, disks twice a day, agents restart, and hosts
+//! A fleet in which nothing stays: containers are replaced every 10 minutes, pods each hour, disks twice a day, agents restart, and hosts
 //! are retired for new ones.
 
 use super::{HOUR_MS, STEP_MS};
@@ -76,14 +76,26 @@ impl ChurningFleet {
         Ok(gone.map(instance))
     }
 
-    /// Has every host send one tick. It waits for hosts that have no room.
-    pub(super) fn send_rows(&mut self, now_ms: i64) -> io::Result<()> {
+    /// Has every host send one tick, spread over the time `until`. It waits for hosts that have no room.
+    pub(super) fn send_rows(&mut self, now_ms: i64, until: Instant) -> io::Result<()> {
         let has_room = |agent: &SimulatedAgent| agent.unacked() < UNACKED_MAX;
         self.wait_for("hosts have room for a row", |driver| driver.agents().all(has_room))?;
         self.driver.set_wall_s(now_ms.unsigned_abs() / 1000 + 60);
 
-        let (now, wall_ns, hour) = (run::now(), now_ms * 1_000_000, u64::from(self.hour));
+        // Hosts that sent at once would mostly make one commit, or mostly wait for the next. The median would jump between the two.
+        let began = run::now();
+        let spacing = until.saturating_duration_since(began).div_f64(self.numbers.len() as f64);
+        let wall_ns = now_ms * 1_000_000;
+        let hour = u64::from(self.hour);
         for (index, number) in self.numbers.iter().enumerate() {
+            self.driver.turn_until(began + spacing.mul_f64(index as f64)).map_err(Error::other)?;
+            let now = run::now();
+            let oldest_container = (now_ms.unsigned_abs() / 60_000 + number) / 10;
+            let containers = schema(
+                "container",
+                "id",
+                (0..CONTAINERS as u64).map(|age| format!("/{number}/{}", oldest_container + age)),
+            );
             let pods =
                 schema("cgroup", "pod", (hour..hour + 4).map(|age| format!("pod-{number}-{age}")));
             let newest_disk = (hour + number) / 12;
@@ -93,10 +105,11 @@ impl ChurningFleet {
                 (0..3).map(|age| format!("/mnt/{}", newest_disk + age)),
             );
 
-            let values = [now_ms.unsigned_abs() / 1000 % 7919; 4];
+            let values = [now_ms.unsigned_abs() / 1000 % 7919; CONTAINERS];
             self.driver.with_agent(index, |agent, stats| {
                 agent.tick(now, wall_ns, stats);
-                agent.push_section(now, wall_ns, &pods, &values, stats);
+                agent.push_section(now, wall_ns, &containers, &values, stats);
+                agent.push_section(now, wall_ns, &pods, &values[..4], stats);
                 agent.push_section(now, wall_ns, &disks, &values[..3], stats);
             });
         }
@@ -166,7 +179,8 @@ fn schema(section: &str, label: &str, values: impl Iterator<Item = String>) -> S
     Schema { section: section.to_owned(), columns: values.map(column).collect() }
 }
 
-/// Forty minutes of ticks, so that a full disk does not hold up the clock.
+const CONTAINERS: usize = 8;
+/// Over half an hour of ticks, so that a full disk does not hold up the clock.
 const UNACKED_MAX: usize = 560;
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Simulated agents renew nothing, so a renewal must not fall due within the week.

@@ -24,6 +24,7 @@ use drift::{HourReading, day_figures, find_drift};
 use hosts::ChurningFleet;
 use small_disk::SmallDisk;
 use std::io::{self, Error};
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// The size and the pace of the run.
@@ -55,6 +56,7 @@ struct WeekRun {
     clock: FastClock,
     broker: BrokerProcess,
     disk: SmallDisk,
+    archive: PathBuf,
     fleet: ChurningFleet,
 }
 
@@ -68,9 +70,12 @@ pub fn measure(bench: &BenchPaths, options: WeekOptions) -> io::Result<Measureme
     let disk = SmallDisk::mount(scratch.join("broker"))?;
     let clock = FastClock::new(&scratch)?;
     let program = clock.wrap(&bench.program("strobe-broker").map_err(Error::other)?)?;
-    let broker = BrokerProcess::start_with(&program, &scratch, RETENTION).map_err(Error::other)?;
+    let archive = bench.scratch("week-archive").map_err(Error::other)?;
+    let archive_flag = format!("--archive={}", archive.display());
+    let flags = [RETENTION, ARCHIVING, &[archive_flag.as_str()]].concat();
+    let broker = BrokerProcess::start_with(&program, &scratch, &flags).map_err(Error::other)?;
     let fleet = ChurningFleet::connect(&broker, options.hosts.into())?;
-    let mut week = WeekRun { options, clock, broker, disk, fleet };
+    let mut week = WeekRun { options, clock, broker, disk, archive, fleet };
 
     let (mut readings, mut faults) = (Vec::new(), Vec::new());
     for hour in 0..options.hours {
@@ -110,9 +115,9 @@ impl WeekRun {
                 _ => {}
             }
 
-            self.fleet.send_rows(self.clock.now_ms())?;
             let step_time =
                 Duration::from_millis(STEP_MS.unsigned_abs()) / u32::from(self.options.speed);
+            self.fleet.send_rows(self.clock.now_ms(), began + step_time)?;
             self.fleet.run_until(began + step_time)?;
         }
         self.fleet.await_acknowledgements()
@@ -142,7 +147,7 @@ impl WeekRun {
             self.time_query("/api/v1/query_range", &chart(&of_host, 48))?,
             self.time_query("/api/v1/label/pod/values", "")?,
         ];
-        HourReading::take(&self.broker, &self.fleet.take_latencies(), query_ms)
+        HourReading::take(&self.broker, &self.archive, &self.fleet.take_latencies(), query_ms)
     }
 
     /// Returns the best time of three, in ms, since the machine may be busy with something else.
@@ -172,6 +177,8 @@ impl WeekRun {
 
 const RETENTION: &[&str] =
     &["--retention=6h", "--minute-retention=1d", "--hour-retention=2d", "--clock-jump-max=4h"];
+/// Uploads are paced by the real clock.
+const ARCHIVING: &[&str] = &["--archive-unencrypted=true", "--archive-interval=3s"];
 /// By the hour of the week. The days that are compared have the same faults.
 const FAULTS: &[(u16, WeekFault)] = &[
     (1, WeekFault::Kill),
