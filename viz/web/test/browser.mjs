@@ -11,6 +11,7 @@ import { chartsLoaded, countHoles, expectDrawn } from "./chart-kit.mjs";
 import { startFleet } from "./fleet-kit.mjs";
 import { burstSeries, busiestSeries } from "./fleet-samples.mjs";
 import { withExtraHosts } from "./large-fleet-kit.mjs";
+import { editLiveMessages, repeatLiveRequest } from "./live-kit.mjs";
 import { until } from "./strobe-kit.mjs";
 
 let fleet;
@@ -240,13 +241,15 @@ test("an agent that names nobody is said to, and how it would", async () =>
     await page.getByText("add “cgroup” to agent.collectors.enable").waitFor();
   }));
 
+// This host has no burst, whose mark could load between the two pictures.
 test("pause holds the window still and live moves it again", async () =>
-  visit(await host(), async (page) => {
+  visit(await hostPath(fleet.url, "web-01"), async (page) => {
     await chartsLoaded(page);
     const when = () => page.locator(".when").innerText();
     const first = await when();
     await page.waitForFunction((old) => document.querySelector(".when").innerText !== old, first);
     await page.getByRole("button", { name: "Pause" }).click();
+    await page.getByRole("button", { name: "Back to live" }).waitFor();
     await chartsLoaded(page);
     const held = await when();
     const picture = () => page.locator("#chart-cpu canvas").evaluate((c) => c.toDataURL());
@@ -403,41 +406,29 @@ test("silence is shown as a hole, and idle interfaces are named but not drawn", 
   }));
 
 test("a page that missed rows gets another snapshot, which closes the hole", async () => {
-  const link = { isDropping: false };
-  const prepare = (page) =>
-    page.routeWebSocket(/\/live/, (socket) => {
-      const server = socket.connectToServer();
-      server.onMessage((message) => link.isDropping || socket.send(message));
-      socket.onMessage((request) => {
-        server.send(request);
-        link.repeatRequest = () => server.send(request);
-      });
-    });
+  const prepare = (page) => editLiveMessages(page, (message) => (window.isDropping ? null : message));
   const act = async (page) => {
     await chartsLoaded(page);
     await pointsArrive(page, 2);
-    link.isDropping = true;
+    await page.evaluate(() => (window.isDropping = true));
     await sleep(5500);
-    link.isDropping = false;
+    await page.evaluate(() => (window.isDropping = false));
     await holesAre(page, 1);
 
     // The server answers as it does to a browser that fell behind: with a snapshot that the page did not request.
-    link.repeatRequest();
+    await repeatLiveRequest(page);
     await holesAre(page, 0);
   };
   await visit(await hostPath(fleet.url, "web-01"), act, { prepare });
 });
 
 test("the host's charts are marked with the coarsest rollups of their snapshot", async () => {
-  const infos = ["minute", "hour"].map((unit) => `approximated from 1-${unit} rollups: older data has expired`);
   const prepare = (page) =>
-    page.routeWebSocket(/\/live/, (socket) =>
-      socket.connectToServer().onMessage((text) => {
-        const message = JSON.parse(text);
-        if (message.type === "snapshot") message.answer.infos = infos;
-        socket.send(JSON.stringify(message));
-      }),
-    );
+    editLiveMessages(page, (message) => {
+      const infos = ["minute", "hour"].map((unit) => `approximated from 1-${unit} rollups: older data has expired`);
+      if (message.type === "snapshot") message.answer.infos = infos;
+      return message;
+    });
   const act = async (page) => {
     await chartsLoaded(page);
     await pointsArrive(page, 2);

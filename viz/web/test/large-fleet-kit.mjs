@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { createServer, request } from "node:http";
 import { json } from "node:stream/consumers";
 import { WebSocket, WebSocketServer } from "ws";
+import { editLiveMessages } from "./live-kit.mjs";
 
 const RACKS = 50;
 const SITES = ["berlin", "lisbon", "osaka"];
@@ -12,7 +13,7 @@ const HOSTS_PATH = "/api/strobe/v1/hosts";
 
 /** Returns a `prepare` for `visitPage` that adds `count` hosts. */
 export function withExtraHosts(count) {
-  const { listed, extend } = extraHosts(count);
+  const { identities, listed } = extraHosts(count);
   return async (page) => {
     await page.route(`**${HOSTS_PATH}`, async (route) => {
       try {
@@ -21,18 +22,17 @@ export function withExtraHosts(count) {
         // The page has closed while the request ran.
       }
     });
-    await page.routeWebSocket(/\/live/, (socket) =>
-      socket.connectToServer().onMessage((text) => socket.send(JSON.stringify(extend(JSON.parse(text))))),
-    );
+    await editLiveMessages(page, `(${hostAdder})(${JSON.stringify(identities)}, ${figures})`);
   };
 }
 
 /**
  * Starts a proxy on loopback that adds `count` hosts, with history, to the Strobe at `url`. It is for measurements:
- * Playwright takes over 100 ms of the page's own thread to hand it a message about 10,000 hosts.
+ * unlike `withExtraHosts`, it takes no time of the page's own thread.
  */
 export async function startLargeFleetProxy(url, count) {
-  const { listed, extend, addHistory } = extraHosts(count);
+  const { identities, listed, addHistory } = extraHosts(count);
+  const extend = hostAdder(identities, figures);
   const server = createServer((incoming, response) => {
     const isList = incoming.url === HOSTS_PATH;
     const headers = { ...incoming.headers, host: new URL(url).host, "accept-encoding": "identity" };
@@ -70,15 +70,6 @@ function extraHosts(count) {
     labels: { rack: `r${i % RACKS}`, site: SITES[i % SITES.length] },
   }));
 
-  const extend = (message) => {
-    const second = Math.floor(message.now_ms / 1000);
-    if (!message.hosts) return message;
-    return {
-      ...message,
-      hosts: message.hosts.concat(identities.map((host, i) => ({ ...host, ...figures(i, second) }))),
-    };
-  };
-
   // The terms are busy CPU time, all CPU time, and bytes received and sent.
   const addHistory = (message) => {
     const { count: points, terms = [] } = message.answer?.data ?? {};
@@ -90,7 +81,19 @@ function extraHosts(count) {
     });
     return message;
   };
-  return { listed, extend, addHistory };
+  return { identities, listed, addHistory };
+}
+
+/** Returns a function that adds hosts to a message. Like `figures`, it also runs in the page, without this module. */
+function hostAdder(identities, figuresOf) {
+  return (message) => {
+    const second = Math.floor(message.now_ms / 1000);
+    if (!message.hosts) return message;
+    return {
+      ...message,
+      hosts: message.hosts.concat(identities.map((host, i) => ({ ...host, ...figuresOf(i, second) }))),
+    };
+  };
 }
 
 /** Multiplying by primes scatters the values, so that sorting by them has work to do. */
