@@ -440,7 +440,9 @@ for (const [width, colorScheme] of [
         for (const [path, ready] of Object.entries(pages)) {
           await page.goto(`${strobe.url}/#/${path}`);
           await page.locator(ready).first().waitFor();
-          const { violations } = await page.evaluate(() => window.axe.run());
+          const violations = await page.evaluate(
+            async () => (await window.axe.run({ resultTypes: ["violations"] })).violations,
+          );
           assert.deepEqual(
             violations.map(({ id, nodes }) => `${path}: ${id} ${nodes[0].html}`),
             [],

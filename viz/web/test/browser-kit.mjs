@@ -99,7 +99,10 @@ export async function checkAccessibility(page, ready) {
   if (await page.evaluate(() => !window.axe))
     await page.evaluate(readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"));
 
-  const { violations } = await page.evaluate(() => window.axe.run({ preload: false }));
+  // Every rule runs. But describing the elements that pass, and copying that to Node.js, would triple the CPU time.
+  const violations = await page.evaluate(
+    async () => (await window.axe.run({ preload: false, resultTypes: ["violations"] })).violations,
+  );
   assert.deepEqual(
     violations.map(({ id, nodes }) => `${page.url()}: ${id} ${nodes[0].html}`),
     [],
@@ -115,6 +118,8 @@ export async function visitPage(browser, path, act, { tolerate, axe, prepare, at
   const context = await browser.newContext({
     viewport: { width: 1280, height: 900 },
     bypassCSP: axe ?? false,
+    // Without a GPU, the pulse of the Live indicator doubles the CPU time of an idle page.
+    reducedMotion: "reduce",
     ...options,
   });
   context.setDefaultTimeout(PATIENCE_MS);
