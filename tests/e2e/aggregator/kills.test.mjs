@@ -1,4 +1,4 @@
-// Nothing that was acknowledged is missing at Prometheus or InfluxDB after 50 kills of either side.
+// Nothing that was acknowledged is missing at Prometheus or InfluxDB after repeated kills of either side.
 
 import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
@@ -21,8 +21,9 @@ import {
 afterEach(stopAll);
 
 const SERIES = 100;
+const KILLS = process.env.STROBE_ALL_SEEDS ? 50 : 15;
 
-test("50 kills lose nothing", async (t) => {
+test(`${KILLS} kills lose nothing`, async (t) => {
   const [prometheus, influx] = await Promise.all([startPrometheusReceiver(), startInfluxDb()]);
   const queue_config = { ...QUICK, max_samples_per_send: 250 };
   const strobe = await startBroker(
@@ -52,11 +53,11 @@ test("50 kills lose nothing", async (t) => {
     while (isWriting) await Promise.all([writeRound(), sleep(25)]);
   })();
 
-  // Each is killed 50 times, independently of the others.
+  // Each is killed independently of the others.
   await Promise.all(
     [strobe, prometheus, influx].map(async (victim, seed) => {
       const random = seeded(55 + seed);
-      for (let kill = 0; kill < 50; kill++) {
+      for (let kill = 0; kill < KILLS; kill++) {
         await sleep(random(600));
         await victim.kill("SIGKILL");
         await victim.restart();
@@ -67,7 +68,7 @@ test("50 kills lose nothing", async (t) => {
   await writing;
 
   t.diagnostic(`${rounds * SERIES} samples`);
-  assert.ok(rounds > 50);
+  assert.ok(rounds > KILLS);
   const expected = [SERIES * rounds, (SERIES * rounds * (rounds - 1)) / 2];
   await eventually(() => influx.select("select count(value), sum(value) from m_v"), [[0, ...expected]]);
   const total = async (what) => (await values(prometheus, `sum(${what}_over_time(m_v[1h]))`))[0];

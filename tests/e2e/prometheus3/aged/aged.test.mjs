@@ -20,7 +20,7 @@ import { describeFaults, errorRows, errorTable, exceededBounds } from "./report.
 import { daysAgo, MINUTE_RETENTION_DAYS, RAW_RETENTION_DAYS } from "./timeline.mjs";
 import { judge } from "./verdict.mjs";
 
-const { AGED_SETUP, AGED_QUERY = "", AGED_ROUNDS = 1 } = process.env;
+const { AGED_SETUP, AGED_QUERY = "", AGED_ROUNDS = 1, STROBE_ALL_SEEDS } = process.env;
 
 const minutesFromMs = daysAgo(MINUTE_RETENTION_DAYS);
 const DEFAULT = { args: [], tiers: { rawFromMs: minutesFromMs, minutesFromMs } };
@@ -28,12 +28,14 @@ const EXPLICIT = {
   args: [`--set=broker.retention=${RAW_RETENTION_DAYS}d`],
   tiers: { rawFromMs: daysAgo(RAW_RETENTION_DAYS), minutesFromMs },
 };
+/** These have each retention, each tier and each number of brokers. STROBE_ALL_SEEDS runs every combination. */
+const USUAL_SETUPS = ["default-1", "explicit-3"];
 const SETUPS = [
   { name: "default-1", brokerCount: 1, ...DEFAULT },
   { name: "explicit-1", brokerCount: 1, ...EXPLICIT },
   { name: "explicit-3", brokerCount: 3, ...EXPLICIT },
   { name: "default-3", brokerCount: 3, ...DEFAULT },
-].filter(({ name }) => !AGED_SETUP || name === AGED_SETUP);
+].filter(({ name }) => (AGED_SETUP ? name === AGED_SETUP : STROBE_ALL_SEEDS || USUAL_SETUPS.includes(name)));
 assert.ok(SETUPS.length > 0, `no setup is named ${AGED_SETUP}`);
 
 const cases = generateCases({ filter: AGED_QUERY, rounds: Number(AGED_ROUNDS) });
