@@ -112,6 +112,13 @@ impl ReadWindow<'_> {
                     let end = self.offset() + (HEADER_BYTES + length) as u64;
                     let flow = visit(end, self.payload(length));
                     self.at += HEADER_BYTES + length;
+
+                    // A crash tears only the end of a file. Here, a damaged length has pointed beyond it.
+                    if let Some(place) =
+                        damage.last_mut().filter(|place| broken && place.why == TORN_RECORD)
+                    {
+                        INVALID_LENGTH.clone_into(&mut place.why);
+                    }
                     broken = false;
                     if flow == VisitFlow::Stop {
                         return Ok(());
@@ -120,7 +127,8 @@ impl ReadWindow<'_> {
                 ScannedItem::End => return Ok(()),
                 ScannedItem::Broken(why) => {
                     if !broken {
-                        damage.push(self.damage(why));
+                        let is_whole = why == TORN_RECORD && self.rest_is_one_record();
+                        damage.push(self.damage(if is_whole { INVALID_LENGTH } else { why }));
                     }
                     broken = true;
 
@@ -129,6 +137,15 @@ impl ReadWindow<'_> {
                 }
             }
         }
+    }
+
+    /// Returns whether the buffered end of the file would be a valid record, but for its length.
+    fn rest_is_one_record(&self) -> bool {
+        let Some((header, payload)) = self.rest().split_at_checked(HEADER_BYTES) else {
+            return false;
+        };
+        u32::try_from(payload.len())
+            .is_ok_and(|length| header.ends_with(&crc(length.to_le_bytes(), payload).to_le_bytes()))
     }
 
     fn offset(&self) -> u64 {
@@ -175,11 +192,11 @@ impl ReadWindow<'_> {
         // Check the length before reading, so that a corrupt one cannot inflate the buffer.
         let bytes = u32::from_le_bytes(length) as usize;
         if bytes == 0 || self.bounds.record_bytes_max < bytes {
-            return Ok(ScannedItem::Broken("corrupt: invalid record length"));
+            return Ok(ScannedItem::Broken(INVALID_LENGTH));
         }
         let rest = self.fill(HEADER_BYTES + bytes)?;
         let Some(payload) = rest.get(HEADER_BYTES..HEADER_BYTES + bytes) else {
-            return Ok(ScannedItem::Broken("torn: truncated record"));
+            return Ok(ScannedItem::Broken(TORN_RECORD));
         };
 
         if crc(length, payload) != u32::from_le_bytes(wanted) {
@@ -190,5 +207,42 @@ impl ReadWindow<'_> {
 
     fn damage(&self, why: &str) -> JournalDamage {
         JournalDamage { path: self.path.into(), offset: self.offset(), why: why.to_owned() }
+    }
+}
+
+/// Stores take a torn record for one that was never acknowledged, and warn of any other damage.
+const TORN_RECORD: &str = "torn: truncated record";
+const INVALID_LENGTH: &str = "corrupt: invalid record length";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A flipped bit in a length passed for a torn tail, so queries lacked acknowledged samples without a warning.
+    #[test]
+    fn only_a_file_that_is_cut_short_is_torn() {
+        let dir = strobe_test_support::TestDir::in_memory("journal-lengths");
+        let first_damage = |bytes: &[u8]| {
+            let path = dir.join("file");
+            std::fs::write(&path, bytes).unwrap();
+            let mut damage = Vec::new();
+            scan(&File::open(&path).unwrap(), &path, ScanBounds::WIDE, &mut damage, &mut |_| {})
+                .unwrap();
+            damage.first().map(|place| place.why.clone())
+        };
+        let mut whole = MAGIC.to_vec();
+        (0..3).for_each(|_| crate::record::put_record(&mut whole, 6, &[b"sample"]));
+
+        for at in MAGIC.len()..whole.len() {
+            assert!(
+                first_damage(whole.split_at(at).0).is_none_or(|why| why.starts_with("torn")),
+                "{at}"
+            );
+            for bit in 0..8 {
+                let mut flipped = whole.clone();
+                *flipped.get_mut(at).unwrap() ^= 1 << bit;
+                assert!(first_damage(&flipped).unwrap().starts_with("corrupt"), "{at}, {bit}");
+            }
+        }
     }
 }
