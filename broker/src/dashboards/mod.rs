@@ -23,6 +23,7 @@ pub(crate) use provisioning::ProvisioningScope;
 pub(crate) use routes::routes;
 pub(crate) use run::start;
 pub(crate) use service::DashboardService;
+pub(crate) use table::has_saved_dashboards;
 
 #[cfg(test)]
 mod tests;

@@ -74,6 +74,11 @@ pub(super) struct PackedDashboard {
     pub(super) compressed: Vec<u8>,
 }
 
+/// Returns whether any dashboard exists only in this state, and in no file.
+pub(crate) fn has_saved_dashboards(state: &AgreedState) -> bool {
+    DashboardTable::of(state).saved_count() > 0
+}
+
 impl<'a> DashboardTable<'a> {
     pub(super) fn of(state: &'a AgreedState) -> Self {
         Self { state, changes: BTreeMap::new() }

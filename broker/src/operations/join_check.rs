@@ -2,8 +2,10 @@
 
 use super::cluster_service::ClusterService;
 use super::settings_applier::is_minimum_with;
+use crate::alerting::documents::DocumentTable;
 use crate::cluster::join_terms::{DeletionTerm, JoinTerms};
 use crate::cluster::run::{TermsAnswer, ask_for_terms, no_reply};
+use crate::dashboards::has_saved_dashboards;
 use crate::http::error::ServiceError;
 use crate::logs::settings::LogSettings;
 use crate::settings::config::HotSettings;
@@ -24,8 +26,12 @@ impl ClusterService {
     ) -> Result<Option<&'static str>, ServiceError> {
         // A member is refused by the join itself. A restored broker is meant to catch up with its own cluster.
         let is_restored = self.plane.authority().fingerprint() == token.fingerprint;
-        if self.plane.is_clustered() || is_restored || !self.has_data()? {
+        if self.plane.is_clustered() || is_restored {
             return Ok(None);
+        }
+        let mut losses = self.saved_objects()?;
+        if !self.has_data()? {
+            return refuse_losses(&losses).map(|()| None);
         }
         self.check_own_deletions_are_done()?;
 
@@ -33,15 +39,30 @@ impl ClusterService {
             TermsAnswer::Terms(terms) => terms,
             TermsAnswer::Silence => return Err(ServiceError::refused(no_reply(seed))),
             // If the token is bad, the join says so.
-            TermsAnswer::Refused(_) => return Ok(Some(UNCHECKED)),
+            TermsAnswer::Refused(_) => return refuse_losses(&losses).map(|()| Some(UNCHECKED)),
         };
-        match self.losses_under(&terms)?.as_slice() {
-            [] => Ok(None),
-            losses => Err(ServiceError::refused(format!(
-                "joining would remove data of this broker: {}. Change that in the cluster, or pass --allow-loss",
-                losses.join("; ")
-            ))),
-        }
+        losses.extend(self.losses_under(&terms)?);
+        refuse_losses(&losses).map(|()| None)
+    }
+
+    /// The cluster's state replaces this broker's. What came from files can be read again, but these cannot.
+    fn saved_objects(&self) -> Result<Vec<String>, ServiceError> {
+        let documents = self.plane.read(DocumentTable::of)?;
+        let kinds = [
+            ("saved dashboards", self.plane.read(has_saved_dashboards)?),
+            (
+                "applied rules",
+                documents.rule_files().iter().any(|file| file.stamp.broker.is_none()),
+            ),
+            (
+                "applied routing",
+                documents.routing().is_some_and(|file| file.stamp.broker.is_none()),
+            ),
+        ];
+        let saved = kinds.into_iter().filter(|(_, is_there)| *is_there);
+        Ok(saved
+            .map(|(name, _)| format!("its {name} would be replaced by the cluster's"))
+            .collect())
     }
 
     fn has_data(&self) -> Result<bool, ServiceError> {
@@ -158,6 +179,16 @@ impl ClusterService {
             self.health.store.select(matchers, range, &limits).map_err(ServiceError::refused)?;
         Ok(parts.iter().map(SelectedPart::len).sum())
     }
+}
+
+fn refuse_losses(losses: &[String]) -> Result<(), ServiceError> {
+    if losses.is_empty() {
+        return Ok(());
+    }
+    Err(ServiceError::refused(format!(
+        "joining would remove data of this broker: {}. Change that first, or pass --allow-loss",
+        losses.join("; ")
+    )))
 }
 
 fn every_series() -> [LabelMatcher; 1] {

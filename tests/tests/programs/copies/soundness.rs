@@ -293,8 +293,22 @@ fn a_join_under_a_shorter_retention_is_refused_unless_the_loss_is_allowed() {
         cluster.cluster.address(0),
         cluster.cluster.join_token(0)
     );
+    for (command, name, text) in [
+        ("dashboards import", "shop.json", r#"{"title": "Shop", "panels": []}"#),
+        (
+            "rules apply",
+            "shop.yml",
+            "groups: [{name: shop, rules: [{alert: Down, expr: up == 0}]}]",
+        ),
+    ] {
+        let file = format!("{}/{name}", work.text());
+        fs::write(&file, text).unwrap();
+        site.command(0, &format!("{command} {file}"));
+    }
     let refusal = site.command(0, &join);
-    assert!(refusal.contains("removes lines of 1 streams"), "{refusal}");
+    for loss in ["removes lines of 1 streams", "saved dashboards", "applied rules"] {
+        assert!(refusal.contains(loss), "{refusal}");
+    }
     assert!(
         site.command(0, &format!("{join} --allow-loss")).contains("See `strobe cluster status`")
     );
