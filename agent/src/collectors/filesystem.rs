@@ -150,8 +150,13 @@ impl MountTable {
                 first.last(buffer)
             }
             None => {
-                self.file_in_use = 1;
-                second.read(buffer)
+                let own = second.read(buffer);
+                if std::mem::replace(&mut self.file_in_use, 1) == 0 && own.is_some() {
+                    log::warn!(
+                        "cannot read /proc/1/mounts; if the agent's own mounts are read-only, disk alerts will not fire"
+                    );
+                }
+                own
             }
         };
         let Some(bytes) = bytes else { return false };
