@@ -83,7 +83,7 @@ INLINE void charge(struct cpu_totals *cpu, struct cgroup_counters *victim, struc
     }
 }
 
-// Charges a wait that ends now.
+// Charges a wait that ends at `now_ns`.
 INLINE void blame(struct cpu_totals *cpu, struct cpu_history *history, struct cgroup_counters *victim, u64 victim_key,
                   u64 waited_ns, u64 now_ns) {
     if (waited_ns <= elapsed(run_at(history, 0)->start_ns, now_ns)) {

@@ -30,6 +30,13 @@ static u32 (*const random_u32)(void) = (void *)7;
 static long (*const read_bytes)(void *to, u32 size, const void *from) = (void *)113;
 static long (*const read_string)(void *to, u32 size, const void *from) = (void *)115;
 
+// Reads where the verifier cannot follow. A bad address gives 0.
+INLINE u64 read_word(const void *from) {
+    u64 word = 0;
+    read_bytes(&word, sizeof word, from);
+    return word;
+}
+
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 struct kernfs_node { const char *name; };
 struct cgroup_root { int hierarchy_id; };
@@ -47,8 +54,8 @@ struct cfs_rq {
     u64 throttled_clock_self;
     u64 throttled_clock_self_time;
 };
-struct task_group { struct cgroup_subsys_state css; struct cfs_rq **cfs_rq; };
-struct sched_entity { struct cfs_rq *cfs_rq; };
+struct sched_entity { struct cfs_rq *cfs_rq; struct sched_entity *parent; u64 sum_exec_runtime; };
+struct task_group { struct cgroup_subsys_state css; struct sched_entity **se; struct cfs_rq **cfs_rq; };
 struct task_struct {
     u32 __state;
     int pid;

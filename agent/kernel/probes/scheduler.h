@@ -8,6 +8,10 @@
 
 #define SLOT_SETS 16384
 #define TASK_RUNNING 0
+// The unit of the times that have only 32 bits, so that two slots fit a cache line.
+#define TICK_NS 1024
+// Before Linux 6.18 a queue is throttled with all that wait in it. Since then, each task is when it runs.
+#define THROTTLES_QUEUES(task) (!HAS_FIELD((task)->throttled) && HAS_FIELD((task)->se.cfs_rq->throttle_count))
 
 struct wait_slot {
     // The epoch and the task's pid. A slot of another epoch is free.
@@ -16,7 +20,9 @@ struct wait_slot {
     // How long the task's queue had been throttled by then, or NEVER if this wait cannot include throttling.
     u64 throttled_before_ns;
     // How long it has waited on other CPUs.
-    u64 earlier_ns;
+    u32 earlier_ticks;
+    // How long its group had run on this CPU by then, if the kernel throttles queues.
+    u32 group_ran_ticks;
 };
 struct slot_set { struct wait_slot slots[2]; };
 MAP(waiting, ARRAY, u32, struct slot_set, SLOT_SETS);
@@ -48,19 +54,25 @@ INLINE u64 throttled_ns(struct cfs_rq *queue) {
     return queue->throttled_clock_pelt_time + (queue->throttle_count ? elapsed(queue->throttled_clock_pelt, now_ns) : 0);
 }
 
-// Returns `throttled_before_ns` for a task that is about to move to another CPU.
-INLINE u64 throttled_ns_on(struct task_struct *task, u32 cpu_number) {
-    // Where single tasks are throttled, that happens only when they run.
-    if (HAS_FIELD(task->throttled) || !HAS_FIELD(task->se.cfs_rq->throttle_count)) return NEVER;
+INLINE u32 group_ran_ticks(struct task_struct *task) {
+    struct sched_entity *group = task->se.parent;
+    return group ? group->sum_exec_runtime / TICK_NS : 0;
+}
 
-    // The scheduler does not balance tasks into a queue that is throttled now, so the total is current.
-    struct cfs_rq *queue = 0;
-    u64 total_ns = 0;
-    read_bytes(&queue, sizeof queue, task->sched_task_group->cfs_rq + cpu_number);
-    if (HAS_FIELD(queue->throttled_clock_self)) {
-        return read_bytes(&total_ns, sizeof total_ns, &queue->throttled_clock_self_time) ? NEVER : total_ns;
+// Continues a wait with the totals of the CPU that the task is about to move to.
+INLINE void move_wait(struct wait_slot *slot, struct task_struct *task, u32 cpu_number) {
+    if (!THROTTLES_QUEUES(task)) {
+        // A throttled task stays so, and all of its remaining wait is counted as that.
+        slot->throttled_before_ns = HAS_FIELD(task->throttled) && task->throttled ? 0 : NEVER;
+        return;
     }
-    return read_bytes(&total_ns, sizeof total_ns, &queue->throttled_clock_pelt_time) ? NEVER : total_ns;
+
+    // The scheduler does not balance tasks into a queue that is throttled now, so its total is current.
+    struct cfs_rq *queue = (void *)read_word(task->sched_task_group->cfs_rq + cpu_number);
+    if (HAS_FIELD(queue->throttled_clock_self)) slot->throttled_before_ns = read_word(&queue->throttled_clock_self_time);
+    else slot->throttled_before_ns = read_word(&queue->throttled_clock_pelt_time);
+    struct sched_entity *group = (void *)read_word(task->sched_task_group->se + cpu_number);
+    if (group) slot->group_ran_ticks = read_word(&group->sum_exec_runtime) / TICK_NS;
 }
 
 INLINE void begin_wait(struct cpu_totals *cpu, u64 epoch, struct task_struct *task) {
@@ -77,7 +89,8 @@ INLINE void begin_wait(struct cpu_totals *cpu, u64 epoch, struct task_struct *ta
     slot->owner = epoch << 32 | pid;
     slot->queued_ns = task->se.cfs_rq->rq->clock;
     slot->throttled_before_ns = throttled_ns(task->se.cfs_rq);
-    slot->earlier_ns = 0;
+    slot->earlier_ticks = 0;
+    if (THROTTLES_QUEUES(task)) slot->group_ran_ticks = group_ran_ticks(task);
 }
 
 // Charges the part of a wait that the task has spent on its present CPU, and returns its length.
@@ -90,7 +103,17 @@ INLINE u64 settle_wait(struct cpu_totals *cpu, struct cpu_history *history, stru
     // Throttling takes a task off the CPU, so it is taken to be the first part of the wait.
     u64 limited_ns = min(waited_ns, elapsed(slot->throttled_before_ns, throttled_ns(task->se.cfs_rq)));
     if (limited_ns) add(&victim->waited_ns[THROTTLED], limited_ns);
-    blame(cpu, history, victim, victim_key, waited_ns - limited_ns, now_ns);
+    u64 rest_ns = waited_ns - limited_ns;
+
+    // A queue may be throttled in the middle of a wait, though. Whoever runs meanwhile must not be blamed for
+    // what the group's own threads took before.
+    if (THROTTLES_QUEUES(task) && limited_ns) {
+        u64 own_ns = min(rest_ns, (u64)(group_ran_ticks(task) - slot->group_ran_ticks) * TICK_NS);
+        add(&victim->waited_ns[OWN], own_ns);
+        rest_ns -= own_ns;
+        if (run_at(history, 0)->key == victim_key) now_ns = run_at(history, 0)->start_ns;
+    }
+    blame(cpu, history, victim, victim_key, rest_ns, now_ns);
     return waited_ns;
 }
 
@@ -131,9 +154,9 @@ INLINE void on_migration(struct cpu_totals *cpu, struct task_struct *task, u32 c
     struct cgroup *cgroup = cgroup_of(task);
     struct cgroup_counters *victim = counters_of(cpu, cgroup, FOR_SCHEDULER);
     u64 waited_ns = settle_wait(cpu, history, task, slot, victim, key_of(cgroup));
-    slot->earlier_ns += waited_ns;
+    slot->earlier_ticks += waited_ns / TICK_NS;
     slot->queued_ns += waited_ns;
-    slot->throttled_before_ns = throttled_ns_on(task, cpu_number);
+    move_wait(slot, task, cpu_number);
 }
 
 INLINE void on_switch(struct cpu_totals *cpu, u64 is_preemption, struct task_struct *previous, struct task_struct *next) {
@@ -156,7 +179,7 @@ INLINE void on_switch(struct cpu_totals *cpu, u64 is_preemption, struct task_str
         struct cgroup_counters *victim = counters_of(cpu, cgroup, FOR_SCHEDULER);
         struct wait_slot *slot = slot_of(epoch, next->pid);
         if (slot) {
-            count_wait(cpu, victim, slot->earlier_ns + settle_wait(cpu, history, next, slot, victim, key));
+            count_wait(cpu, victim, (u64)slot->earlier_ticks * TICK_NS + settle_wait(cpu, history, next, slot, victim, key));
             slot->owner = 0;
         }
     }

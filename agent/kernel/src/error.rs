@@ -34,7 +34,9 @@ impl KernelError {
         let system_error = causes.clone().find_map(|cause| cause.downcast_ref::<io::Error>());
 
         // The verifier's log lists every instruction, and ends with its reason.
-        let text = causes.map(ToString::to_string).collect::<Vec<_>>().join(": ");
+        let text = causes.fold(error.to_string(), |text, cause| {
+            if text.contains(&cause.to_string()) { text } else { format!("{text}: {cause}") }
+        });
         let skipped = text.lines().count().saturating_sub(MESSAGE_LINES_MAX);
         let text = text.lines().skip(skipped).collect::<Vec<_>>().join("\n");
         match system_error.and_then(io::Error::raw_os_error) {

@@ -158,6 +158,24 @@ fn trial(seed: u64, kind: FaultKind, factor: f64) -> [bool; 2] {
     })
 }
 
+/// The new neighbour was hidden behind its victim, or behind another series that appeared with it.
+#[test]
+fn each_culprit_is_listed_by_name() {
+    let culprit = "strobe_culprit_cpu_wait_seconds_total";
+    for before in [0.0, f64::NAN] {
+        let rising = |metric, name: &str, before, rate: f64| GridSeries {
+            labels: BTreeMap::from([("name".to_owned(), name.to_owned())]),
+            ..series(metric, |at| if at < 150.0 { before } else { (at - 150.0) * rate })
+        };
+        let best = rank(vec![
+            rising(culprit, "shop", 0.0, 10.0),
+            rising(culprit, "backup", before, 2.0),
+            rising("requests_total", "other", before, 1000.0),
+        ]);
+        assert!(best.iter().any(|change| change.labels["name"] == "backup"));
+    }
+}
+
 /// The selection is not exact: the fault begins up to 4 steps before it or 7 after its start, and may end early.
 fn plant(random: &mut SeededRandom, series: &mut ModelSeries, kind: FaultKind, factor: f64) {
     let start = grid().baseline_count - 4 + random.below(12);

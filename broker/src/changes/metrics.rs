@@ -220,12 +220,13 @@ const ALL_METRICS: &str = concat!(
     r#"__name__=~".+",__name__!~".*_(bucket|created)|ALERTS.*|strobe_(agent_)?anomaly_.*"#,
     r#"|strobe_(burst|recorder|collector)_.*|node_scrape_collector_duration_seconds"#,
     r#"|strobe_log_(uplink_batches|input_entries|input_bytes|stream_lines|pattern_lines)_total"#,
+    r#"|strobe_culprit_info|strobe_workload_cpu_wait_behind_seconds_total|strobe_kernel_cost_seconds_total"#,
     r#"|strobe_log_(pattern_info|new_pattern)""#
 );
 const MAIN_METRICS: &str = concat!(
     r#"__name__=~"up|node_(load1|memory_MemAvailable_bytes|filesystem_avail_bytes|pressure_.*_waiting_seconds_total"#,
     r#"|disk_(io_time_seconds|read_bytes|written_bytes)_total|network_(receive|transmit)_(bytes|errs)_total"#,
-    r#"|netstat_Tcp_RetransSegs|vmstat_oom_kill)|strobe_cpu_busy_ratio""#
+    r#"|netstat_Tcp_RetransSegs|vmstat_oom_kill)|strobe_cpu_(busy_ratio|wait_seconds_sum)""#
 );
 const DETAILED_HOSTS_MAX: usize = 100;
 /// For the host and the fleet together. The host is read first.

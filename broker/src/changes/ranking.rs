@@ -54,6 +54,8 @@ enum GroupKey {
     Metric(String),
     /// A program or a host that starts or stops does so with all of its metrics.
     Presence(SeriesPresence, usize),
+    /// A new neighbour and its victims all begin to wait behind each other, so no name may stand for another.
+    Culprit(Option<String>),
 }
 
 impl ChangeRanking {
@@ -153,6 +155,9 @@ impl ChangeRanking {
 
     fn insert(&mut self, mut change: RankedChange) {
         let key = match change.presence {
+            _ if change.metric == CULPRIT_METRIC => {
+                GroupKey::Culprit(change.labels.get("name").cloned())
+            }
             SeriesPresence::Continuous => GroupKey::Metric(change.metric.clone()),
             presence => GroupKey::Presence(presence, change.last_host),
         };
@@ -247,6 +252,7 @@ fn slack_steps(signal: &GridSignal, grid: ComparisonGrid) -> usize {
     2 * signal.interval_steps + usize::try_from(DELAY_MS / grid.step_ms).unwrap_or(0)
 }
 
+const CULPRIT_METRIC: &str = "strobe_culprit_cpu_wait_seconds_total";
 const DELAY_MS: i64 = 5000;
 const CHECKED_MAX: usize = 60;
 /// A fault may recur too, so a change that is not new stays in the list.

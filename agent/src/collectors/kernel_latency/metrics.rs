@@ -116,7 +116,11 @@ impl SubjectKind {
                     CAUSED_NS..=CAUSED_NS,
                 );
                 rules.add("strobe_workload_disk_requests_total", COUNTER, 13..=13);
-                rules.add("strobe_workload_disk_request_seconds_total", NANOSECONDS, 14..=14);
+                rules.add(
+                    "strobe_workload_disk_request_seconds_total",
+                    NANOSECONDS,
+                    REQUESTS_NS..=REQUESTS_NS,
+                );
             }
             Self::Pair => {
                 rules.add("strobe_workload_cpu_wait_behind_seconds_total", NANOSECONDS, 0..=0)
@@ -213,3 +217,5 @@ pub(super) const OWN_NS: usize = 9;
 pub(super) const NEIGHBOUR_NS: usize = 10;
 /// The waits of others behind it.
 pub(super) const CAUSED_NS: usize = 12;
+/// The latency of its disk requests.
+pub(super) const REQUESTS_NS: usize = 14;

@@ -189,6 +189,15 @@ fn a_crowd_stays_within_the_budgets_and_a_large_pair_gets_in() {
 }
 
 #[test]
+fn short_jobs_share_their_series() {
+    let mut host = Host::new("latency-jobs", &[]);
+    let lines =
+        [1, 2].map(|job| format!("cgroup {job} 1,0,0,0,0,0,0,0,0,0,9,0,9,0,0 /job-{job}.scope\n"));
+    assert!(!host.read(&lines).keys().any(|name| name.contains("job")));
+    assert_values(&host.read(&lines), &[("seconds_count (other)", 2.0)]);
+}
+
+#[test]
 fn buckets_are_cumulative() {
     let mut host = Host::new("latency-buckets", &[]);
     let lines = [format!("disk 1 {}0 read vda\n", "1,".repeat(25))];

@@ -5,7 +5,7 @@
 
 #![expect(clippy::indexing_slicing, reason = "no index comes from a report")]
 
-use super::metrics::{CAUSED_NS, NEIGHBOUR_NS, OWN_NS, SubjectKind, SubjectLabel};
+use super::metrics::{CAUSED_NS, NEIGHBOUR_NS, OWN_NS, REQUESTS_NS, SubjectKind, SubjectLabel};
 use super::report::{ReportGrowth, ReportLine};
 use super::workloads::{self, OTHER_WORKLOADS, labels_of, workload_of};
 use crate::collectors::common::{FileRoots, bounded_label};
@@ -74,7 +74,7 @@ impl LatencyTotals {
                 SubjectKind::Workload => {
                     let path = workload_of(line.name);
                     workloads.extend(
-                        self.add_cgroup(line, path, is_live(path))
+                        self.add_cgroup(line, path, is_live(path), roots)
                             .map(|place| (line.number, place)),
                     );
                 }
@@ -96,10 +96,20 @@ impl LatencyTotals {
     }
 
     /// Returns the index of the cgroup's workload.
-    fn add_cgroup(&mut self, line: &ReportLine<'_>, path: &str, is_live: bool) -> Option<usize> {
+    fn add_cgroup(
+        &mut self,
+        line: &ReportLine<'_>,
+        path: &str,
+        is_live: bool,
+        roots: &FileRoots,
+    ) -> Option<usize> {
         let mut path = bounded_label(path);
         if is_live {
-            if !self.has_room(SubjectKind::Workload, &path, WORKLOADS_MAX) {
+            // A host that starts many short jobs would get new series for each.
+            let is_new = !self.places[SubjectKind::Workload as usize].contains_key(&path);
+            if is_new && !is_notable(line) && !exists(line.kind, &path, roots) {
+                OTHER_WORKLOADS.clone_into(&mut path);
+            } else if !self.has_room(SubjectKind::Workload, &path, WORKLOADS_MAX) {
                 self.overflows += 1;
                 OTHER_WORKLOADS.clone_into(&mut path);
             }
@@ -286,6 +296,11 @@ fn pair_growths(report: &ReportGrowth<'_>, workloads: &HashMap<u64, usize>) -> V
     pairs
 }
 
+/// Returns whether a cgroup has delayed others, or used the disks, enough to be named even after its end.
+fn is_notable(line: &ReportLine<'_>) -> bool {
+    line.counters[CAUSED_NS].max(line.counters[REQUESTS_NS]) >= NOTABLE_NS_MIN
+}
+
 fn exists(kind: SubjectKind, name: &str, roots: &FileRoots) -> bool {
     match kind {
         SubjectKind::Workload => workloads::exists(&roots.sysfs, name),
@@ -306,6 +321,7 @@ const DISKS_MAX: usize = 1024;
 const PAIRS_MAX: usize = 256;
 /// In one reading, which makes it 2 ms a second.
 const NEW_PAIR_NS_MIN: u64 = 10_000_000;
+const NOTABLE_NS_MIN: u64 = 100_000_000;
 const DISPLACING_FACTOR: u64 = 4;
 /// About 10 minutes.
 const FADING_READINGS: u64 = 128;

@@ -64,5 +64,5 @@ fn guest_at(path: &str) -> Option<Guest> {
     Guest::of(path.trim_start_matches('/')).filter(|guest| !matches!(guest, Guest::Pod(_)))
 }
 
-/// In place of a path, for all that have no room.
+/// In place of a path, for all that have no room, or have ended before they mattered.
 pub(super) const OTHER_WORKLOADS: &str = "";

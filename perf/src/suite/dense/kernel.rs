@@ -5,7 +5,7 @@
 use super::agent::{agent_command, in_groups, number};
 use super::cgroups::{Groups, hierarchies};
 use crate::broker::BrokerProcess;
-use crate::process::{OwnedProcess, cpu_ns, pss_kib, rss_peak_kib};
+use crate::process::{OwnedProcess, anonymous_kib, cpu_ns, pss_kib, rss_peak_kib};
 use crate::report::{MarkdownTable, median};
 use crate::run;
 use crate::suite::{BenchPaths, Measurement, row};
@@ -64,7 +64,7 @@ pub fn measure(bench: &BenchPaths, options: &KernelOptions) -> io::Result<Measur
     let program = bench.program("strobe-broker").map_err(Error::other)?;
     let broker = BrokerProcess::start(&program, &scratch).map_err(Error::other)?;
     let mut command = agent_command(bench, &scratch, &broker, broker.address, &[])?;
-    let _agent = OwnedProcess(command.arg("--rootfs").arg(&scratch).spawn()?);
+    let agent = OwnedProcess(command.arg("--rootfs").arg(&scratch).spawn()?);
     run::sleep_until(run::now() + Duration::from_secs(20));
 
     let read = |figure: fn(u32) -> Option<u64>| {
@@ -88,6 +88,11 @@ pub fn measure(bench: &BenchPaths, options: &KernelOptions) -> io::Result<Measur
         ("maps_mib", "of that, maps and programs, MiB", maps_mib),
         ("loading_mib", "peak RSS while it loads, MiB", read(rss_peak_kib)? / 1024.0),
         ("core_percent", "its process, % of a core", core_percent),
+        (
+            "agent_mib",
+            "the agent, with container metrics too, anonymous MiB",
+            anonymous_kib(agent.0.id()).map_or(f64::NAN, |kib| kib as f64 / 1024.0),
+        ),
     ];
     let seen = number(
         &broker,

@@ -300,8 +300,8 @@ fn a_downgrade_leaves_all_keys_in_the_released_format() {
     test.writer.inherit_push_keys(&[7]).unwrap();
     drop(test);
 
-    crate::downgrade_push_keys(&dir).unwrap();
-    let number = crate::directory::file_numbers(&dir, "pushed").unwrap()[0];
-    let file = crate::directory::StoreDirectory::new(&dir).load(&format!("{number:016x}.pushed"));
+    downgrade_push_keys(&dir).unwrap();
+    let number = directory::file_numbers(&dir, "pushed").unwrap()[0];
+    let file = directory::StoreDirectory::new(&dir).load(&format!("{number:016x}.pushed"));
     assert_eq!(file.unwrap().unwrap().bytes[8..], [5, 7].map(u64::to_le_bytes).concat());
 }
