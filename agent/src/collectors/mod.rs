@@ -45,7 +45,7 @@ mod hwmon;
 mod infiniband;
 mod interrupts;
 mod ipvs;
-mod kernel_latency;
+pub(crate) mod kernel_latency;
 mod ksmd;
 mod loadavg;
 mod mdadm;

@@ -45,6 +45,15 @@ pub(super) fn container_names(config: &AgentConfig) -> Option<DoctorFinding> {
     Some(DoctorFinding::new("files", file.display().to_string(), found).less(DENIED_ADVICE))
 }
 
+/// Reports a `strobe-kernel` that does not answer this agent.
+#[cfg(not(feature = "small"))]
+pub(super) fn kernel_probes(config: &AgentConfig) -> Option<DoctorFinding> {
+    let roots = config.sampler_config().roots(config.name_filters());
+    let problem = crate::collectors::kernel_latency::problem(&roots)?;
+    let finding = DoctorFinding::new("files", String::from("strobe-kernel"), problem);
+    Some(finding.less("see docs/metrics/kernel-latency.md"))
+}
+
 fn readable_bytes(path: &std::path::Path) -> Result<usize, ErrorKind> {
     let mut bytes = Vec::new();
     let opened = File::open(path).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes));

@@ -53,6 +53,8 @@ pub fn examine(
     findings.extend(files::look(config));
     #[cfg(not(feature = "small"))]
     findings.extend(files::container_names(config));
+    #[cfg(not(feature = "small"))]
+    findings.extend(files::kernel_probes(config));
     findings.extend(idle(&costs));
     findings.extend(sampler.refused().map(|(name, columns)| {
         let found =

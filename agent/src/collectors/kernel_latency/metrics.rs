@@ -123,7 +123,7 @@ impl SubjectKind {
                 );
             }
             Self::Pair => {
-                rules.add("strobe_workload_cpu_wait_behind_seconds_total", NANOSECONDS, 0..=0)
+                rules.add("strobe_workload_cpu_wait_behind_seconds_total", NANOSECONDS, 0..=0);
             }
             Self::Culprit => rules.add("strobe_culprit_info", GAUGE, 0..=0),
             Self::Ended => {}

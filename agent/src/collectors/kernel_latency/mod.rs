@@ -55,6 +55,14 @@ fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
     found.add_numbered(|| Some(Box::new(KernelLatency::new(roots))));
 }
 
+/// Returns why `strobe-kernel` cannot be read, if it has a socket.
+#[cfg(not(feature = "small"))]
+pub(crate) fn problem(roots: &FileRoots) -> Option<String> {
+    let text = fetch(KernelLatency::new(roots).socket()?);
+    let parsed = text.and_then(|text| LastCounters::default().subtract_from(&text).map(drop));
+    parsed.err().map(|why| why.to_string())
+}
+
 impl NumberedSource for KernelLatency {
     fn has_any(&mut self, _now_ns: u64) -> bool {
         self.socket().is_some()

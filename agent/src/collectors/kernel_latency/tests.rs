@@ -52,7 +52,7 @@ impl Host {
         });
         let before = std::mem::take(&mut self.places);
         self.source.for_each_series(&mut |number, member, index| {
-            self.places.push((number, member, index))
+            self.places.push((number, member, index));
         });
         assert!(has_changed || before == self.places);
 
@@ -195,6 +195,14 @@ fn short_jobs_share_their_series() {
         [1, 2].map(|job| format!("cgroup {job} 1,0,0,0,0,0,0,0,0,0,9,0,9,0,0 /job-{job}.scope\n"));
     assert!(!host.read(&lines).keys().any(|name| name.contains("job")));
     assert_values(&host.read(&lines), &[("seconds_count (other)", 2.0)]);
+}
+
+#[test]
+#[cfg(not(feature = "small"))]
+fn a_socket_without_a_listener_is_a_problem() {
+    let host = Host::new("latency-dead", &[]);
+    drop(host.listener);
+    assert!(problem(&host.source.roots).unwrap().contains("it must be running"));
 }
 
 #[test]

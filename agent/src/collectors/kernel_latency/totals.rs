@@ -80,7 +80,7 @@ impl LatencyTotals {
                 }
                 SubjectKind::Disk if is_live(line.name) => self.add_disk(line),
                 SubjectKind::Program | SubjectKind::Host => {
-                    self.subject(line.kind, "").grow(&line.counters)
+                    self.subject(line.kind, "").grow(&line.counters);
                 }
                 _ => {}
             }
