@@ -7,7 +7,7 @@ import { CLOSED_PORT, drip, redirectTo, startRawSite, startSite } from "./sites.
 
 /** The namespace's firewall drops every packet to it. */
 const DROPPED_ADDRESS = "127.0.0.99";
-/** For sites that never finish. Only the kernel has to answer within it, or else the first bytes of plain HTTP. */
+/** For sites that never finish. Only the kernel has to answer within it. */
 const SHORT = { timeout: "3s" };
 const UNTRUSTED = /^certificate is not trusted/;
 
@@ -109,7 +109,8 @@ export async function startCases({ root, intermediate, leaf }) {
     "a truncated body": page("/truncated", 200, { reason: "connection closed by the server" }),
     "a slow endless body": {
       check: plain.url("/drip"),
-      options: SHORT,
+      // This process must send the status in time, while it serves all other cases.
+      options: { timeout: "14s" },
       status: 200,
       reason: "timed out reading the body",
     },
