@@ -18,6 +18,8 @@ pub(crate) struct Probes {
     links: Vec<BtfTracePointLink>,
     epoch: u64,
     flush_sequence_flag: u64,
+    /// False before Linux 6.6; see `throttled_ns` in the probes.
+    pub(crate) has_exact_throttling: bool,
     settings: Array<MapData, [u64; 2]>,
     totals: PerCpuArray<MapData, [u64; TOTALS_WORDS]>,
     pub(crate) cgroups: WordMap<1, CGROUP_WORDS>,
@@ -49,6 +51,7 @@ impl Probes {
 
         // Linux 6.11 renumbered the flags when it gave them an enum. Distributions backport that, so the version cannot tell.
         let has_enum = memchr::memmem::find(&bytes, b"__RQF_FLUSH_SEQ").is_some();
+        let has_exact_throttling = memchr::memmem::find(&bytes, b"throttled_clock_self").is_some();
         drop(bytes);
 
         loader
@@ -68,6 +71,7 @@ impl Probes {
         Ok(Self {
             links: Vec::new(),
             epoch: 0,
+            has_exact_throttling,
             flush_sequence_flag: if has_enum { 1 << 1 } else { 1 << 4 },
             settings: map("settings").try_into().map_err(KernelError::of_loader)?,
             totals: map("totals").try_into().map_err(KernelError::of_loader)?,

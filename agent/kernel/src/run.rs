@@ -32,6 +32,9 @@ pub(crate) fn run(options: &RunOptions) -> Result<(), KernelError> {
         ReportSocket::bind(&options.socket).map_err(failed_to(&format!("listen on {path}")))?;
     probes.attach()?;
     log(&format!("attached; listening on {path}"));
+    if !probes.has_exact_throttling {
+        log(&INEXACT_THROTTLING);
+    }
 
     let percent_per_core = 100.0 / cpus as f64;
     let mut budget =
@@ -116,6 +119,8 @@ fn cpu_time() -> Duration {
     clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).expect("Linux has this clock").into()
 }
 
+const INEXACT_THROTTLING: &str = "warning: this kernel does not time throttling exactly (Linux 6.6 does); \
+    while a CPU runs below its top frequency, some of it is charged to neighbours";
 const TICK_MS: u16 = 1000;
 const SHARED_REPORT_AGE_MAX: Duration = Duration::from_millis(100);
 /// Without an agent, the maps are still kept from filling up.
