@@ -12,8 +12,8 @@ const HOSTS = {
   "db-primary": { cores: 16, busy: 0.93, memory: 0.88, rack: "r0" },
   "db-replica": { cores: 4, busy: 0.22, memory: 0.79, rack: "r1" },
   "web-01": { cores: 2, busy: 0.34, memory: 0.5, rack: "r0" },
-  // 3 h 5 min 30 s. The broker cuts off the seconds, and measures less if it reads the agent's hello late.
-  "cache-01": { cores: 2, busy: 0.12, memory: 0.94, rack: "r2", clockOffset: "+11130" },
+  // 3 h 5 min 25 s. The broker rounds to the minute, and measures less if it reads the agent's hello late.
+  "cache-01": { cores: 2, busy: 0.12, memory: 0.94, rack: "r2", clockOffset: "+11125" },
   "worker-11": { cores: 1, busy: 0.15, memory: 0.2, rack: "r1" },
   "worker-12": { cores: 1, busy: 0.4, memory: 0.3, rack: "r2" },
 };
