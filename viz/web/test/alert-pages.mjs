@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { after, before, test } from "node:test";
-import { fillEditor, hostPath, launch, visitPage } from "./browser-kit.mjs";
+import { assertFitsWidth, fillEditor, hostPath, launch, visitPage } from "./browser-kit.mjs";
 import { PATIENCE_MS, startStrobe, startWebhook, until } from "./strobe-kit.mjs";
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
@@ -447,7 +447,7 @@ for (const [width, colorScheme] of [
             violations.map(({ id, nodes }) => `${path}: ${id} ${nodes[0].html}`),
             [],
           );
-          assert.ok(await page.evaluate(() => document.scrollingElement.scrollWidth <= innerWidth), path);
+          await assertFitsWidth(page);
         }
       },
       { colorScheme, viewport: { width, height: 800 }, reducedMotion: "reduce" },

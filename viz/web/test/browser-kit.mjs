@@ -107,7 +107,43 @@ export async function checkAccessibility(page, ready) {
     violations.map(({ id, nodes }) => `${page.url()}: ${id} ${nodes[0].html}`),
     [],
   );
-  assert.ok(await page.evaluate(() => document.scrollingElement.scrollWidth <= innerWidth), page.url());
+  await assertFitsWidth(page);
+}
+
+/** Asserts that the page does not scroll sideways. A failure names the elements that overflow. */
+export async function assertFitsWidth(page) {
+  const overflow = await page.evaluate(describeOverflow);
+  assert.ok(overflow === null, `${page.url()}: ${overflow}`);
+}
+
+/** As `assertFitsWidth`, but waits for charts to follow a resize. */
+export async function untilFitsWidth(page) {
+  try {
+    await page.waitForFunction(() => document.scrollingElement.scrollWidth <= innerWidth);
+  } catch (error) {
+    await assertFitsWidth(page);
+    throw error;
+  }
+}
+
+/** Runs in the page. Returns null if the page fits its window. */
+function describeOverflow() {
+  const { scrollWidth } = document.scrollingElement;
+  if (scrollWidth <= innerWidth) return null;
+
+  const nameOf = (element) => [element.localName, ...element.classList].join(".");
+  const innermostOverflows = (element) => {
+    // What an element clips or scrolls does not widen the page.
+    const clips = getComputedStyle(element).overflowX !== "visible";
+    const inner = clips ? [] : [...element.children].flatMap(innermostOverflows);
+    const box = element.getBoundingClientRect();
+    const right = Math.round(scrollX + Math.max(box.right, clips ? 0 : box.left + element.scrollWidth));
+    if (inner.length > 0 || right <= innerWidth) return inner;
+    const text = element.textContent.slice(0, 60);
+    return [`${nameOf(element.parentElement)} > ${nameOf(element)} "${text}" ends at ${right} px`];
+  };
+  const elements = innermostOverflows(document.body).slice(0, 8);
+  return `the page is ${scrollWidth} px wide in a window of ${innerWidth} px: ${elements.join("; ")}`;
 }
 
 /**

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { checkAccessibility, hostPath, launch, pickTime, visitPage } from "./browser-kit.mjs";
+import { assertFitsWidth, checkAccessibility, hostPath, launch, pickTime, visitPage } from "./browser-kit.mjs";
 import { chartsLoaded, countHoles, expectDrawn } from "./chart-kit.mjs";
 import { startFleet } from "./fleet-kit.mjs";
 import { burstSeries, busiestSeries } from "./fleet-samples.mjs";
@@ -187,7 +187,7 @@ test("a host's page says that its clock is wrong", async () => {
         const event = page.locator(".events [data-event=clock]");
         await event.waitFor();
         assert.match(await event.innerText(), /3 h 5 min ahead/);
-        assert.ok((await page.evaluate(() => document.documentElement.scrollWidth)) <= width, "nothing is cut off");
+        await assertFitsWidth(page);
       },
       { viewport: { width, height: 900 } },
     );
@@ -351,12 +351,11 @@ test("a custom window can be typed", async () =>
 
 test("360 pixels wide, by touch: nothing sticks out and a finger zooms", async () => {
   const narrow = { viewport: { width: 360, height: 740 }, hasTouch: true, isMobile: true };
-  const fits = (page) => page.evaluate(() => document.scrollingElement.scrollWidth <= innerWidth);
   await visit(
     "#/",
     async (page) => {
       await rows(page).first().waitFor();
-      assert.ok(await fits(page), "fleet");
+      await assertFitsWidth(page);
       const heading = await page.locator(".fleet thead [data-column=network] button").boundingBox();
       const value = await rows(page).first().locator("[data-column=network] .number").first().boundingBox();
       const offset = value.x + value.width - (heading.x + heading.width);
@@ -370,10 +369,10 @@ test("360 pixels wide, by touch: nothing sticks out and a finger zooms", async (
     await host(),
     async (page, context) => {
       await chartsLoaded(page);
-      assert.ok(await fits(page), "host");
+      await assertFitsWidth(page);
       await page.locator(".burst-list a").first().tap();
       await expectDrawn(page, "#chart-burst-cpu");
-      assert.ok(await fits(page), "burst");
+      await assertFitsWidth(page);
       await expectDrawn(page, "#chart-cpu");
       const box = await page.locator("#chart-cpu .u-over").boundingBox();
       const session = await context.newCDPSession(page);
@@ -552,10 +551,7 @@ test("no word of the fleet lies on another, at any width", async () => {
         }),
       );
       assert.deepEqual(clashes, [], `at ${width}`);
-      assert.ok(
-        await page.evaluate(() => document.scrollingElement.scrollWidth <= innerWidth),
-        `sticks out at ${width}`,
-      );
+      await assertFitsWidth(page);
     }
   });
 });

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { after } from "node:test";
-import { checkAccessibility, hostPath, launch, visitPage } from "../browser-kit.mjs";
+import { checkAccessibility, hostPath, launch, untilFitsWidth, visitPage } from "../browser-kit.mjs";
 import { startStrobe, until } from "../strobe-kit.mjs";
 
 export const HOST = "web-1";
@@ -121,7 +121,7 @@ export async function checkLayouts(page, name, ready) {
     for (const colorScheme of folder ? ["dark", "light"] : [usual]) {
       await page.emulateMedia({ colorScheme });
       await page.setViewportSize({ width, height: 900 });
-      await page.waitForFunction(() => document.scrollingElement.scrollWidth <= innerWidth);
+      await untilFitsWidth(page);
       await checkAccessibility(page, ready);
       if (folder) await savePicture(page, `${folder}/${name}-${width}-${colorScheme}.png`);
     }

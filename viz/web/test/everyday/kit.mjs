@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { checkAccessibility, launch, visitPage } from "../browser-kit.mjs";
+import { checkAccessibility, launch, untilFitsWidth, visitPage } from "../browser-kit.mjs";
 import { panelNamed, panelOf, saveDashboard } from "../dashboard-kit.mjs";
 import { startStrobe, until } from "../strobe-kit.mjs";
 
@@ -89,7 +89,7 @@ export async function checkLayouts(page, name, ready) {
       await page.emulateMedia({ colorScheme });
       await page.setViewportSize(viewport);
       await page.locator('[aria-label="Zoom in"]').waitFor({ state: viewport === PHONE ? "detached" : "attached" });
-      await page.waitForFunction(() => document.scrollingElement.scrollWidth <= innerWidth);
+      await untilFitsWidth(page);
       await checkAccessibility(page, ready);
       if (folder) await page.screenshot({ path: `${folder}/${name}-${viewport.width}-${colorScheme}.png` });
     }
