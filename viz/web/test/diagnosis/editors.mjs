@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import test from "node:test";
-import { pickTime } from "../browser-kit.mjs";
+import { pickTime, untilFitsWidth } from "../browser-kit.mjs";
 import { panelOf, saveDashboard } from "../dashboard-kit.mjs";
 import { button, checkLayouts, HOST, strobe, visit } from "./kit.mjs";
 
@@ -64,6 +64,18 @@ test("the panel editor and the rule editor have the builder, and complete names"
 
   // The rehearsal is refused while the expression is half typed.
   await visit(path, act, { axe: true, tolerate: /status of 4/ });
+});
+
+// A range across midnight is labelled with 2 dates, which did not wrap and made a host's page scroll sideways.
+test("a time range across midnight fits a phone", async () => {
+  const range = `from=${Date.parse("2020-12-31T23:50Z")}&to=${Date.parse("2021-01-01T00:00Z")}`;
+  const dashboard = await saveDashboard(strobe, { panels: [] });
+  const act = async (page) => {
+    await button(page, "2020-12-31 23:50:00 – 2021-01-01 00:00:00").waitFor();
+    await untilFitsWidth(page);
+  };
+  for (const path of [`#/host/instance:${HOST}`, dashboard, "#/explore", "#/logs", "#/changes"])
+    await visit(`${path}?${range}`, act, { viewport: { width: 360, height: 760 }, timezoneId: "UTC" });
 });
 
 test("all pages have one width on a wide screen", async () => {
