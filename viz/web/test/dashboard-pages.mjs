@@ -347,11 +347,13 @@ test("bad input is refused or cut short, and the page says so", async () => {
       await press(page.getByRole("dialog"), "Import");
     };
     await press(page, "Import");
-    await submit(Buffer.alloc(5 << 20, " "));
-    await sees(page, "the limit is 4 MiB");
+    await submit(Buffer.alloc(17 << 20, " "));
+    await sees(page, "the limit is 16 MiB");
     await submit(Buffer.from('{\n"title": "x",\n}'));
     await sees(page, /line 3/);
-    await submit(Buffer.from(text, "utf16le"));
+
+    // Whitespace does not count towards the 4 MiB of a dashboard.
+    await submit(Buffer.from(text.padEnd(5 << 19), "utf16le"));
 
     await sees(page, "Repeats show the first 100 of 10,000 values of $many.");
     await sees(page, /\$a: /);

@@ -12,7 +12,7 @@ import { dashboardLink, emptyDashboard, hasStatus, saveDashboard } from "../api"
 import { FolderField } from "../folder-field";
 
 /** The broker's limit. Checking it here spares reading and sending a file that would be refused. */
-const FILE_BYTES_MAX = 4 * 1024 * 1024;
+const FILE_BYTES_MAX = 16 * 1024 * 1024;
 
 export function NewDialog({ folder }: { folder: string }): VNode {
   const { values, bind } = useKeptFields("new dashboard", { title: "", folder });
@@ -70,8 +70,10 @@ export function ImportDialog({ folder }: { folder: string }): VNode {
 
 /** Windows tools write UTF-16, which a byte order mark reveals. */
 async function readText(blob: Blob): Promise<string> {
-  if (blob.size > FILE_BYTES_MAX)
-    throw new Error(`This dashboard has ${format(blob.size, "bytes")}, and the limit is 4 MiB. Split it into several.`);
+  if (blob.size > FILE_BYTES_MAX) {
+    const size = format(blob.size, "bytes");
+    throw new Error(`This file has ${size}, and the limit is 16 MiB. Split the dashboard into several.`);
+  }
   const bytes = new Uint8Array(await blob.arrayBuffer());
   return new TextDecoder({ 255: "utf-16le", 254: "utf-16be" }[bytes[0] ?? 0] ?? "utf-8").decode(bytes);
 }
