@@ -22,6 +22,7 @@ mod rewrite_blocks;
 mod rollup;
 mod rollup_input;
 mod rollup_rows;
+mod rollup_work;
 pub(crate) mod schedule;
 pub(crate) mod spare;
 mod task;

@@ -33,6 +33,7 @@ use super::horizon::RetentionHorizon;
 use super::late_minutes::LateMinutes;
 use super::level::{MINUTES, RollupLevel};
 use super::rollup_input::{OpenedBlock, RollupInput, RollupOutput};
+use super::rollup_work::{self, WORK_PER_STEP};
 use crate::block::encode::{BlockContent, LEVEL_SEALED, encode};
 use crate::block::{Block, BlockData, BlockMeta};
 use crate::segment::stored_block::{BlockSearch, StoredBlock, retain_current};
@@ -63,6 +64,8 @@ pub(crate) struct RollupJob {
     segments: Arc<Vec<Arc<Segment>>>,
     remaining: Vec<RollupWindow>,
     counted: CountedSamples,
+    /// What the running step has done: see [`rollup_work`].
+    step_work: usize,
     out: SegmentWriter,
 }
 
@@ -125,6 +128,7 @@ impl RollupJob {
             segments,
             remaining,
             counted,
+            step_work: 0,
             out,
         })
     }
@@ -161,6 +165,7 @@ impl RollupJob {
             segments: Arc::new(segments),
             remaining,
             counted: CountedSamples::default(),
+            step_work: 0,
             out: SegmentWriter::new(path, MINUTES.step_ms)?,
         })
     }
@@ -172,13 +177,10 @@ impl RollupJob {
         of_step.map(Arc::clone).collect()
     }
 
-    /// Rolls up at most `sections` sections. Returns whether all are done.
-    pub(crate) fn step(
-        &mut self,
-        sections: usize,
-        shared: &StoreState,
-    ) -> Result<bool, StoreError> {
-        for _ in 0..sections {
+    /// Rolls up some sections. Returns whether all are done.
+    pub(crate) fn step(&mut self, shared: &StoreState) -> Result<bool, StoreError> {
+        self.step_work = 0;
+        while self.step_work < WORK_PER_STEP {
             let Some(work) = self.remaining.pop() else { return Ok(true) };
 
             // The schema is fetched only now, so that the queue keeps no resting schemas in memory.
@@ -248,6 +250,8 @@ impl RollupJob {
         let is_whole = self.is_whole(start_ms);
         let versions = if is_whole { Vec::new() } else { self.own_blocks(work, level.step_ms)? };
         let mut added = self.own_blocks(work, level.input_step_ms)?;
+        self.step_work += rollup_work::of_section(schema.columns.len(), &added, &versions);
+
         let mut replaced = Vec::new();
         if level == MINUTES {
             added.retain(|block| is_whole || self.after < block.segment.number);

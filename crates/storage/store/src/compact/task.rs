@@ -95,7 +95,7 @@ fn step_seal(mut job: SealJob, shared: &StoreState) -> Result<StepOutcome, Store
 
 fn step_rollup(mut job: RollupJob, shared: &StoreState) -> Result<StepOutcome, StoreError> {
     // Late rows may need evicted input. A rollup without that would replace a complete one.
-    let stepped = cold::without_failure(|| job.step(SECTIONS_PER_STEP, shared));
+    let stepped = cold::without_failure(|| job.step(shared));
     match stepped {
         Err(why) => return Ok(StepOutcome::RollupPostponed(why)),
         Ok(Ok(false)) => return Ok(StepOutcome::RollupContinues(job)),
@@ -156,6 +156,5 @@ fn step_conversion(
     ConversionJob::next(shared)
 }
 
-/// Each of these two is some tens of milliseconds of work.
+/// Some tens of milliseconds of work.
 const SOURCES_PER_STEP: usize = 8;
-const SECTIONS_PER_STEP: usize = 16;

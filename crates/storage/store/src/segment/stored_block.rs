@@ -54,6 +54,11 @@ impl BlockSearch {
 }
 
 impl StoredBlock {
+    /// Whether reading it may take a round trip to the archive.
+    pub(crate) fn is_evicted(&self) -> bool {
+        self.loaded.file.is_evicted()
+    }
+
     pub(crate) fn new(
         segment: &Arc<Segment>,
         loaded: &Arc<OpenSegment>,

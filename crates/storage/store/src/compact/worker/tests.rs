@@ -87,3 +87,23 @@ fn rows_that_come_beside_a_sealing_thread_are_stored_once() {
     let raw = files.iter().filter(|file| file.step_ms == 0);
     assert_eq!(raw.map(|file| file.samples).sum::<u64>(), ROWS * HOSTS * 2);
 }
+
+/// A step took 16 sections however small they were, so rollups fell behind hosts whose containers come and go.
+#[test]
+fn a_step_rolls_up_many_short_lived_sections() {
+    let place = Place::new("worker-small-sections");
+    let (_store, mut writer, _) = place.open();
+    (1..=400).for_each(|host| write(&mut writer, HostId(host), 1..4));
+    let worker = writer.maintenance_worker();
+
+    let now_ms = T0 + 2 * 3_600_000;
+    let mut rollup_steps = 0;
+    writer.tick(now_ms).unwrap();
+    while writer.maintenance.next_minutes_ms.is_none() {
+        assert!(!writer.is_maintenance_idle());
+        rollup_steps += usize::from(writer.maintenance.finished_cut_ms > T0);
+        assert!(worker.work());
+        writer.tick(now_ms).unwrap();
+    }
+    assert!((2..=4).contains(&rollup_steps), "{rollup_steps} steps");
+}
