@@ -176,6 +176,30 @@ fn each_culprit_is_listed_by_name() {
     }
 }
 
+/// The victim came first, since the neighbour's six threads wait behind it.
+#[test]
+fn a_neighbour_with_many_threads_comes_before_its_victim() {
+    let culprit = "strobe_culprit_cpu_wait_seconds_total";
+    for before in [0.0, f64::NAN] {
+        let rising = |metric, name: &str, before, rate: f64| GridSeries {
+            labels: BTreeMap::from([("name".to_owned(), name.to_owned())]),
+            ..series(metric, |at| if at < 150.0 { before } else { (at - 150.0) * rate })
+        };
+        let mut own =
+            rising("strobe_workload_cpu_wait_by_cause_seconds_total", "job", before, 30.0);
+        own.labels.insert("cause".to_owned(), "own".to_owned());
+
+        let best = rank(vec![
+            rising(culprit, "shop", 0.0, 10.0),
+            rising(culprit, "job", before, 2.0),
+            own,
+        ]);
+        let names =
+            best.iter().filter(|it| it.metric == culprit).map(|it| it.labels["name"].as_str());
+        assert_eq!(Vec::from_iter(names), ["job", "shop"]);
+    }
+}
+
 /// The selection is not exact: the fault begins up to 4 steps before it or 7 after its start, and may end early.
 fn plant(random: &mut SeededRandom, series: &mut ModelSeries, kind: FaultKind, factor: f64) {
     let start = grid().baseline_count - 4 + random.below(12);

@@ -3,6 +3,7 @@
 //! Call [`ChangeRanking::add_host`] for each host, [`ChangeRanking::check_history`], and then
 //! [`ChangeRanking::into_best`]. Memory does not grow with the number of hosts or series.
 
+use super::culprits::{AddedWaits, CULPRIT_METRIC};
 use super::grid::ComparisonGrid;
 use super::score::{BASELINE_POINTS_MIN, LevelShift, lead_count, level_shift, median};
 use super::signal::{GridSignal, negligible_change};
@@ -81,7 +82,9 @@ impl ChangeRanking {
 
         // Where series come and go all the time, as those of processes do, one more says little.
         let mut turnover = BTreeMap::<String, f64>::new();
+        let mut waits = AddedWaits::default();
         for (series, signal) in all.iter().zip(&signals) {
+            waits.add(&series.metric, &series.labels, signal, grid);
             if has_turned_over(signal, host_start, grid) {
                 *turnover.entry(series.metric.clone()).or_default() += 1.0;
             }
@@ -92,7 +95,9 @@ impl ChangeRanking {
             let Some(mut shift) = score(&series.metric, &signal, presence, host_start, grid) else {
                 continue;
             };
-            if presence != SeriesPresence::Continuous {
+            if series.metric == CULPRIT_METRIC {
+                shift.score *= waits.weight(&series.labels);
+            } else if presence != SeriesPresence::Continuous {
                 shift.score /= (1.0 + turnover.get(&series.metric).unwrap_or(&0.0)).powf(0.3);
             }
             self.insert(RankedChange {
@@ -252,7 +257,6 @@ fn slack_steps(signal: &GridSignal, grid: ComparisonGrid) -> usize {
     2 * signal.interval_steps + usize::try_from(DELAY_MS / grid.step_ms).unwrap_or(0)
 }
 
-const CULPRIT_METRIC: &str = "strobe_culprit_cpu_wait_seconds_total";
 const DELAY_MS: i64 = 5000;
 const CHECKED_MAX: usize = 60;
 /// A fault may recur too, so a change that is not new stays in the list.
