@@ -38,7 +38,8 @@ impl WrongClocks {
 /// Formats a clock's offset for people, in at most two units.
 fn format_offset(ahead_s: i64) -> String {
     let way = if ahead_s < 0 { "behind" } else { "ahead" };
-    let size_s = ahead_s.unsigned_abs();
+    // The offset includes the network's delay, so it is rounded to the nearest minute.
+    let size_s = ahead_s.unsigned_abs() + 30;
     let (days, hours, minutes) = (size_s / 86_400, size_s / 3600 % 24, size_s / 60 % 60);
     match (days, hours) {
         (0, 0) => format!("{minutes} min {way}"),
@@ -63,6 +64,7 @@ mod tests {
         for (ahead_s, wanted) in [
             (0, None),
             (-61, Some("its clock is 1 min behind")),
+            (3 * 3600 - 1, Some("its clock is 3 h 0 min ahead")),
             (3 * 3600 + 120, Some("its clock is 3 h 2 min ahead")),
             (-(2 * 86_400 + 3600), Some("its clock is 2 days 1 h behind")),
             (0, None),
