@@ -333,6 +333,13 @@ fn store_check(dir: &std::path::Path, keys: &encryption::KeyFileArgs) -> Result<
         ));
     }
 
+    let evicted = strobe_bucket::count_evicted(dir);
+    if evicted > 0 {
+        output::print(&format!(
+            "{evicted} segments are only in the archive; their data was not checked"
+        ));
+    }
+
     let repeats = strobe_store::find_repeated_rollups(&store).map_err(|why| why.to_string())?;
     for finding in report.damage.iter().chain(&logs.damage).chain(&repeats) {
         output::complain(finding);

@@ -278,6 +278,8 @@ fn evicted_history_survives_a_failure_a_deletion_and_a_drain_in_a_cluster() {
     wait("the copy has stubs", PATIENCE_S, || (1..3).any(|at| stubs(&site.cluster.dir(at)) > 5));
 
     site.cluster.kill(0);
+    let (_, report, _) = run("strobe", &["store", "check", &site.cluster.dir(0)]);
+    assert_says(&report, "segments are only in the archive");
     wait("the copy answers", PATIENCE_S, || {
         site.cluster
             .query(2, "sum by (instance) (count_over_time(old[1d]))")

@@ -54,6 +54,7 @@ pub(super) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
             let next = archive.turn();
             archive.bucket.work.wait(next.saturating_duration_since(monotonic()));
         }
+        archive.log_what_is_left();
     })
 }
 
@@ -201,6 +202,17 @@ impl ArchiveLoop {
             .into()),
             None => Ok(()),
         }
+    }
+
+    /// Whoever stops a broker may be about to discard its disk.
+    fn log_what_is_left(&self) {
+        let left = self.writer.made_ms().map_or_else(
+            || "has no snapshot of this broker".to_owned(),
+            |made_ms| format!("lacks this broker's last {} s", (wall_ms() - made_ms).max(0) / 1000),
+        );
+        log::info!(
+            "the archive {left}; run `strobe archive sync` before a stop if the disk is to be discarded"
+        );
     }
 
     fn publish(&self) {

@@ -172,12 +172,7 @@ impl BucketStatus {
 
 /// Returns what to tell the operator of a broker without an archive, if some of its history is in one.
 pub(crate) fn stranded_history(dir: &Path) -> Option<String> {
-    let is_stub = |path: &PathBuf| cold::StoredFile::open(path).is_ok_and(|it| it.stub().is_some());
-    let files =
-        ["store/segments", "logs/segments"].into_iter().flat_map(|it| fs::read_dir(dir.join(it)));
-    let mut paths = files.flatten().flatten().map(|it| it.path());
-    paths
-        .any(|it| cold::is_segment(&it) && is_stub(&it))
+    (strobe_bucket::count_evicted(dir) > 0)
         .then(|| "part of the history is only in the archive, but --archive is not set".to_owned())
 }
 

@@ -170,10 +170,20 @@ impl FolderWriter {
         read: Result<(), BucketError>,
     ) -> Result<(), BucketError> {
         if let Err(BucketError::Damaged(_)) = read {
-            self.suspects.extend(content.pieces().map(|piece| piece.name));
+            self.note_damaged(content);
         }
         read
     }
+}
+
+/// Returns how many segments in a state directory are stubs.
+#[doc(hidden)]
+#[must_use]
+pub fn count_evicted(dir: &Path) -> usize {
+    let files =
+        ["store/segments", "logs/segments"].into_iter().flat_map(|it| fs::read_dir(dir.join(it)));
+    let segments = files.flatten().flatten().map(|it| it.path()).filter(|it| is_segment(it));
+    segments.filter(|path| StoredFile::open(path).is_ok_and(|it| it.stub().is_some())).count()
 }
 
 /// Replaces a stub by its whole segment. Returns whether `path` was one.

@@ -30,7 +30,7 @@ mod writer;
 pub use credentials::CredentialSources;
 pub use download::{Download, DownloadReport};
 pub use error::BucketError;
-pub use eviction::{DiskPolicy, fetch_segment};
+pub use eviction::{DiskPolicy, count_evicted, fetch_segment};
 pub use page_reader::PageReader;
 pub use s3::S3Options;
 pub use snapshot::{FolderId, FolderSummary, Snapshot};

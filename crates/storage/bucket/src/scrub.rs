@@ -25,7 +25,7 @@ impl FolderWriter {
         let mut outcome = Ok(());
         for content in Vec::from_iter(contents.filter(|it| is_due(it.digest))) {
             match self.verify(content) {
-                Ok(()) => content.pieces().for_each(|piece| _ = self.suspects.remove(&piece.name)),
+                Ok(()) => self.note_intact(content)?,
                 Err(why) if why.is_loss() => outcome = outcome.and(Err(why)),
                 Err(why) => return Err(why),
             }

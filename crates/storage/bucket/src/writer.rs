@@ -27,8 +27,6 @@ pub struct FolderWriter {
     claim: FolderClaim,
     /// The pieces in the folder, with their sizes.
     pub(crate) pieces: BTreeMap<String, u64>,
-    /// Pieces that were read back wrong. They count as missing until they are uploaded again.
-    pub(crate) suspects: BTreeSet<String>,
     /// The digests that each of the folder's snapshots needs.
     snapshots: BTreeMap<String, Vec<u128>>,
     pub(crate) newest: Snapshot,
@@ -62,6 +60,9 @@ struct FolderClaim {
     names: Vec<String>,
     /// The time of the last one that it has finished.
     made_ms: Option<i64>,
+    /// Pieces that were read back wrong. They count as missing until they are uploaded again.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    suspects: BTreeSet<String>,
 }
 
 impl FolderWriter {
@@ -75,12 +76,11 @@ impl FolderWriter {
             read => serde_json::from_slice(&read.map_err(io_error("read", &claim_file))?).ok(),
         };
         let claim = saved.map_or_else(FolderClaim::new, Ok)?;
-        let (suspects, pieces, snapshots, newest, unlisted) = Default::default();
+        let (pieces, snapshots, newest, unlisted) = Default::default();
         Ok(Self {
             target,
             claim_file,
             claim,
-            suspects,
             pieces,
             snapshots,
             newest,
@@ -148,7 +148,7 @@ impl FolderWriter {
             }
         }
         self.pieces = self.target.list(&self.folder().data_key(""))?;
-        self.suspects.retain(|name| self.pieces.get_mut(name).map(std::mem::take).is_some());
+        self.claim.suspects.retain(|name| self.pieces.get_mut(name).map(std::mem::take).is_some());
 
         // A bucket that refuses deletions must still get new data.
         match are_all_known.then(|| self.delete_unneeded(&outdated)) {
@@ -226,7 +226,7 @@ impl FolderWriter {
             if self.pieces.get(&piece.name) != Some(&piece.bytes()) {
                 self.target.put(self.folder().data_key(&piece.name), read(&piece)?.into())?;
                 self.pieces.insert(piece.name.clone(), piece.bytes());
-                self.suspects.remove(&piece.name);
+                self.claim.suspects.remove(&piece.name);
             }
         }
         Ok(())
@@ -352,6 +352,20 @@ impl FolderWriter {
         side_by_side(&unneeded, 4, |piece| self.target.delete(self.folder().data_key(&piece.0)))
     }
 
+    /// Has the next round upload this again, even after a restart.
+    pub(crate) fn note_damaged(&mut self, content: ContentId) {
+        self.claim.suspects.extend(content.pieces().map(|piece| piece.name));
+        // The damage is what the caller reports, and each round saves the claim again.
+        if let Err(why) = self.save_claim() {
+            log::warn!("the damage in the archive is not recorded yet: {why}");
+        }
+    }
+
+    pub(crate) fn note_intact(&mut self, content: ContentId) -> Result<(), BucketError> {
+        content.pieces().for_each(|piece| _ = self.claim.suspects.remove(&piece.name));
+        self.save_claim()
+    }
+
     fn save_claim(&self) -> Result<(), BucketError> {
         let (path, bytes) = (
             &self.claim_file,
@@ -369,7 +383,12 @@ impl FolderWriter {
 
 impl FolderClaim {
     fn new() -> Result<Self, BucketError> {
-        Ok(Self { folder: FolderId(random()?), names: Vec::new(), made_ms: None })
+        Ok(Self {
+            folder: FolderId(random()?),
+            names: Vec::new(),
+            made_ms: None,
+            suspects: BTreeSet::new(),
+        })
     }
 }
 

@@ -272,3 +272,19 @@ fn a_period_reads_each_object_once_and_damage_is_repaired_or_named() {
     assert_eq!(site.round(Some(1500)).unwrap(), ["1.seg"]);
     assert!(mock.state().objects.values().any(|body| *body == noise(2, 1000)));
 }
+
+#[test]
+fn damage_that_was_found_before_a_restart_is_repaired_or_named() {
+    let mock = MockS3::start();
+    let mut site = Site::new(&mock);
+    (1..3).for_each(|number| site.add(number));
+    site.round(Some(1500)).unwrap();
+    damage_segments(&mock);
+    assert!(site.writer.scrub(0..990, 990.try_into().unwrap()).is_err());
+
+    for _ in 0..2 {
+        site.restart();
+        assert_eq!(site.round(Some(1500)).unwrap(), ["1.seg"]);
+        assert!(mock.state().objects.values().any(|body| *body == noise(2, 1000)));
+    }
+}
