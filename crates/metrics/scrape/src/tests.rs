@@ -78,6 +78,13 @@ fn what_is_not_supported_is_named_with_its_line() {
 }
 
 #[test]
+fn a_label_that_would_choose_native_histograms_is_warned_of() {
+    let text = "scrape_configs:\n- job_name: j\n  relabel_configs:\n  - target_label: a\n  - target_label: __scrape_native_histograms__";
+    let warnings = parse(text).unwrap().warnings;
+    assert_eq!(Vec::from_iter(warnings.iter().map(|it| it.line)), [5]);
+}
+
+#[test]
 fn the_shown_file_has_no_secret() {
     let text = "# hunter2\nremote_write: [{url: 'http://h', headers: {a: hunter2}}]\nscrape_configs:\n- job_name: j
   basic_auth: {username: ann, password: hunter2}\n  proxy_url: http://u:hunter2@p\n  consul_sd_configs: [{token: hunter2}]

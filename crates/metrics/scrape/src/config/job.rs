@@ -75,6 +75,7 @@ impl ScrapeJob {
     ) -> Result<Self, FileProblem> {
         keys::JOB.check(node, warnings)?;
         keys::check_version(node, dialect, warnings);
+        keys::check_target_labels(node, warnings)?;
         let dialect = dialect.within(node)?;
         let name = node.required("job_name")?.string()?;
         if name.is_empty() {

@@ -44,6 +44,23 @@ impl SectionKeys {
     }
 }
 
+/// Warns of a job's relabeling rules that set a label with which Prometheus chooses a target's form of histograms.
+pub(super) fn check_target_labels(
+    job: &YamlNode,
+    warnings: &mut Vec<FileProblem>,
+) -> Result<(), FileProblem> {
+    for label in job.list("relabel_configs")?.iter().filter_map(|rule| rule.field("target_label")) {
+        if let Ok(name) = label.text()
+            && HISTOGRAM_LABELS.contains(&name)
+        {
+            warnings.push(label.problem(format!(
+                "`{name}` is not supported: the job's setting applies to all its targets"
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// Warns of the keys in `global` or a job that take effect only in the dialect of Prometheus 3.
 pub(super) fn check_version(
     node: &YamlNode,
@@ -158,3 +175,8 @@ const INHERITED: &str = "scrape_interval scrape_timeout scrape_protocols body_si
     label_limit label_name_length_limit label_value_length_limit keep_dropped_targets extra_scrape_metrics
     scrape_failure_log_file metric_name_validation_scheme metric_name_escaping_scheme scrape_native_histograms
     convert_classic_histograms_to_nhcb always_scrape_classic_histograms";
+const HISTOGRAM_LABELS: [&str; 3] = [
+    "__scrape_native_histograms__",
+    "__always_scrape_classic_histograms__",
+    "__convert_classic_histograms_to_nhcb__",
+];
