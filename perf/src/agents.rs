@@ -10,6 +10,7 @@
 use crate::broker::BrokerProcess;
 use crate::floor;
 use crate::http::{HttpClient, HttpRequest};
+use crate::installed::note_peer;
 use crate::process;
 use crate::process::OwnedProcess;
 use crate::report::{MarkdownTable, median};
@@ -114,6 +115,7 @@ fn measure_side_by_side(
     }
 
     if let Some(path) = &comparison.node_exporter {
+        note_peer("prometheus-node-exporter", path);
         let port = free_port()?;
         let mut command = Command::new(path);
         command.arg(format!("--web.listen-address=127.0.0.1:{port}"));

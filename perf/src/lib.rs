@@ -13,6 +13,7 @@ pub mod families;
 pub mod floor;
 pub mod gaps;
 pub mod http;
+mod installed;
 pub mod load;
 pub mod peers;
 pub mod process;

@@ -2,6 +2,7 @@
 
 use crate::broker::bytes_of;
 use crate::http::{HttpClient, HttpRequest};
+use crate::installed::find_program;
 use crate::process::OwnedProcess;
 use crate::run;
 use nix::sys::signal::Signal;
@@ -48,15 +49,14 @@ impl PeerKind {
         }
     }
 
-    /// Returns the path of its program, if that is installed.
+    /// Returns the path of its program, if that is on PATH.
     #[must_use]
     pub fn program(self) -> Option<PathBuf> {
-        let path = Path::new("/usr/bin").join(self.name());
-        path.exists().then_some(path)
+        find_program(self.name())
     }
 
     fn command(self, dir: &Path, port: u16) -> io::Result<Command> {
-        let mut command = Command::new(Path::new("/usr/bin").join(self.name()));
+        let mut command = Command::new(self.program().ok_or(io::ErrorKind::NotFound)?);
         match self {
             Self::VictoriaMetrics => {
                 command
@@ -144,7 +144,8 @@ impl PeerProcess {
                     }
                 }
                 self.terminate();
-                Ok(bytes_of(&self.dir.join("data/data")))
+                let index = bytes_of(&self.dir.join(PARTITION_INDEX));
+                Ok(bytes_of(&self.dir.join("data/data")) - index)
             }
             PeerKind::Prometheus => {
                 http.must(&HttpRequest { method: "POST", ..get("/api/v1/admin/tsdb/snapshot") })?;
@@ -158,7 +159,9 @@ impl PeerProcess {
     #[must_use]
     pub fn index_bytes(&self) -> u64 {
         match self.kind {
-            PeerKind::VictoriaMetrics => bytes_of(&self.dir.join("data/indexdb")),
+            PeerKind::VictoriaMetrics => {
+                bytes_of(&self.dir.join("data/indexdb")) + bytes_of(&self.dir.join(PARTITION_INDEX))
+            }
             PeerKind::Prometheus => 0,
         }
     }
@@ -193,6 +196,8 @@ pub fn free_port() -> io::Result<u16> {
     Ok(TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port())
 }
 
+/// Where newer versions of victoria-metrics keep their index.
+const PARTITION_INDEX: &str = "data/data/indexdb";
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 /// A forced merge goes on after its request is answered.
 const MERGE_WAIT: Duration = Duration::from_secs(5);

@@ -25,6 +25,7 @@ pub mod scrape;
 pub mod summary;
 pub mod week;
 
+use crate::installed::found_peers;
 use crate::report::MarkdownTable;
 use crate::run;
 use serde_json::{Value, json};
@@ -95,9 +96,9 @@ impl BenchPaths {
     pub fn keep(&self, measurement: &Measurement, command: &str) -> io::Result<()> {
         let mut value = measurement.value.clone();
         value["at_ms"] = json!(u64::try_from(run::wall_ms()).unwrap_or(0));
-        value["command"] = json!(command);
+        value["command"] = json!(portable_command(command));
         value["machine"] = machine();
-        value["versions"] = versions();
+        value["versions"] = versions(&self.programs);
         value["failed"] = json!(measurement.failed);
         crate::report::write(&self.results, &measurement.name, &value, &measurement.table)
     }
@@ -125,25 +126,54 @@ pub fn machine() -> Value {
     })
 }
 
-/// Returns the versions of Strobe and of the installed peers.
-fn versions() -> Value {
+/// Returns the versions of Strobe and of the peers that were used.
+fn versions(programs: &Path) -> Value {
     let mut versions = json!({ "strobe": env!("CARGO_PKG_VERSION") });
-    for name in
-        ["victoria-metrics", "prometheus", "prometheus-alertmanager", "prometheus-node-exporter"]
-    {
-        let printed = version_of(&Path::new("/usr/bin").join(name));
-        versions[name] = json!(printed);
+
+    // The measured programs may be of another build than this one.
+    let printed = output_of(&programs.join("strobe"), "version").unwrap_or_default();
+    for (name, value) in printed.lines().filter_map(|line| line.split_once(' ')) {
+        if ["strobe", "commit"].contains(&name) {
+            versions[name] = json!(value);
+        }
+    }
+    for (name, program) in found_peers() {
+        versions[name] = json!(version_of(&program).as_deref().map(version_number));
     }
     versions
+}
+
+/// Returns the first word that looks like a version, or else the whole line.
+fn version_number(line: &str) -> &str {
+    let mut numbers = line.split(|c: char| !c.is_ascii_digit() && c != '.');
+    numbers.find(|word| word.matches('.').count() == 2).unwrap_or(line)
+}
+
+/// Returns a command line without the directories, which exist only on the machine that it ran on.
+fn portable_command(command: &str) -> String {
+    let mut words = command.split(' ');
+    let mut kept = Vec::new();
+    while let Some(word) = words.next() {
+        match word.split_once('=') {
+            None if DIRECTORY_FLAGS.contains(&word) => _ = words.next(),
+            None => kept.extend(word.rsplit('/').find(|part| !part.is_empty())),
+            Some((flag, _)) if DIRECTORY_FLAGS.contains(&flag) => {}
+            Some(_) => kept.push(word),
+        }
+    }
+    kept.join(" ")
 }
 
 /// Returns the first line that a program prints for `--version`.
 #[must_use]
 pub fn version_of(program: &Path) -> Option<String> {
-    let output = std::process::Command::new(program).arg("--version").output().ok()?;
-    let printed = [output.stdout, output.stderr].concat();
-    let text = String::from_utf8_lossy(&printed).into_owned();
+    let text = output_of(program, "--version")?;
     text.lines().map(str::trim).find(|line| !line.is_empty()).map(str::to_owned)
+}
+
+fn output_of(program: &Path, argument: &str) -> Option<String> {
+    let output = std::process::Command::new(program).arg(argument).output().ok()?;
+    Some(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
 }
 
 /// A row of two cells.
@@ -154,4 +184,27 @@ pub(crate) fn row(what: &str, found: impl Into<String>) -> Vec<String> {
 /// Formats a number with this many decimals, or a dash for none.
 pub(crate) fn format_number(value: Option<f64>, digits: usize) -> String {
     value.map_or_else(|| "–".into(), |value| format!("{value:.digits$}"))
+}
+
+const DIRECTORY_FLAGS: [&str; 3] = ["--programs", "--results", "--scratch"];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recorded_command_has_no_directory() {
+        let command = "/a/strobe-perf --programs /b --results=/c logs /d/samples/ --repeat=12";
+        assert_eq!(portable_command(command), "strobe-perf logs samples --repeat=12");
+    }
+
+    #[test]
+    fn a_version_is_found_in_what_peers_print() {
+        assert_eq!(version_number("prometheus, version 3.5.0+ds1 (branch: debian/sid)"), "3.5.0");
+        assert_eq!(
+            version_number("victoria-metrics-20260801-101500-tags-v1.150.0-0-gb7e"),
+            "1.150.0"
+        );
+        assert_eq!(version_number("unknown"), "unknown");
+    }
 }

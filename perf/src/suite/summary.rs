@@ -73,15 +73,24 @@ fn target_table(results: &[(String, Value)]) -> MarkdownTable {
     let row = |target: &TargetFigure| {
         let value = results.iter().find(|(name, _)| name == target.file);
         let number = value.and_then(|(_, value)| value.pointer(target.pointer)?.as_f64());
+        let mark = if number.is_some_and(|it| misses(it, target.bar)) { " **missed**" } else { "" };
         vec![
             target.what.into(),
             target.bar.into(),
             target.aim.into(),
-            format_number(number, target.digits),
+            format_number(number, target.digits) + mark,
             target.file.into(),
         ]
     };
     MarkdownTable { head, rows: TARGETS.iter().map(row).collect() }
+}
+
+/// A limit is a maximum unless it begins with `≥`.
+fn misses(figure: f64, limit: &str) -> bool {
+    match limit.strip_prefix("≥ ") {
+        Some(minimum) => minimum.parse().is_ok_and(|minimum: f64| figure < minimum),
+        None => limit.parse().is_ok_and(|maximum: f64| figure > maximum),
+    }
 }
 
 /// The machine and the versions, on one line.
@@ -156,7 +165,7 @@ const TARGETS: &[TargetFigure] = &[
     },
     TargetFigure {
         what: "control plane of three brokers, with fsync: proposals a second",
-        bar: "200",
+        bar: "≥ 200",
         aim: "1000",
         file: "proposals-3",
         pointer: "/proposals_per_s",
@@ -164,7 +173,7 @@ const TARGETS: &[TargetFigure] = &[
     },
     TargetFigure {
         what: "1,000 control groups and 5,000 processes at 1 Hz: % of a core",
-        bar: "≤ 3",
+        bar: "3",
         aim: "1.5",
         file: "families",
         pointer: "/percent",
@@ -228,7 +237,7 @@ const TARGETS: &[TargetFigure] = &[
     },
     TargetFigure {
         what: "victoria-metrics on the same data, all files: bytes × Strobe's",
-        bar: "1",
+        bar: "≥ 1",
         aim: "–",
         file: "bytes",
         pointer: "/victoria_metrics_over_strobe",
@@ -432,6 +441,19 @@ const TARGETS: &[TargetFigure] = &[
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn a_missed_limit_is_marked() {
+        let bytes = json!({ "strobe_bytes_per_sample": 0.7, "victoria_metrics_over_strobe": 0.9 });
+        let proposals = json!({ "proposals_per_s": 300 });
+        let page = page(
+            &[("bytes".into(), bytes), ("proposals-3".into(), proposals)],
+            Path::new("/nonexistent"),
+        );
+        for cell in ["| 0.700 **missed** |", "| 0.90 **missed** |", "| 300 |"] {
+            assert!(page.contains(cell), "{page}");
+        }
+    }
 
     #[test]
     fn what_is_missing_is_a_dash_and_what_failed_says_so() {

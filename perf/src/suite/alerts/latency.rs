@@ -8,6 +8,7 @@ use super::programs::{AlertingFiles, ChildProgram, now_ms, sleep_ms, wait_until}
 use super::receiver::WebhookReceiver;
 use crate::broker::BrokerProcess;
 use crate::peers::free_port;
+use crate::suite::logs::meters::require_program;
 use crate::suite::{BenchPaths, Measurement};
 use serde_json::json;
 use std::fs::{self, File};
@@ -84,7 +85,7 @@ fn start_agent(
 }
 
 fn start_peers(files: &AlertingFiles, procfs: &Path) -> io::Result<[ChildProgram; 3]> {
-    let mut command = Command::new("prometheus-node-exporter");
+    let mut command = require_program("prometheus-node-exporter")?;
     command
         .args(["--collector.disable-defaults", "--collector.diskstats", "--path.procfs"])
         .arg(procfs);

@@ -6,6 +6,7 @@ use crate::process::OwnedProcess;
 use crate::run;
 use crate::suite::BenchPaths;
 use crate::suite::cluster::site::ClusterSite;
+use crate::suite::logs::meters::require_program;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use std::fs::{self, File};
@@ -64,7 +65,7 @@ impl AlertingFiles {
     /// Starts an alertmanager. It looks for no others unless `cluster_flags` say so.
     pub(super) fn alertmanager(&self, cluster_flags: &[String]) -> io::Result<ChildProgram> {
         let port = free_port()?;
-        let mut command = Command::new("prometheus-alertmanager");
+        let mut command = require_program("prometheus-alertmanager")?;
         command.arg(format!("--config.file={}", self.path("alertmanager.yml")));
         command.arg(format!("--storage.path={}", self.path(&port.to_string())));
         command
@@ -94,7 +95,7 @@ impl AlertingFiles {
 
         // Its usual queue of 10,000 alerts could drop some of a storm. An alertmanager that has restarted
         // knows no alerts until they are sent again, which by default takes a minute.
-        let mut command = Command::new("prometheus");
+        let mut command = require_program("prometheus")?;
         command.arg(format!("--config.file={}", self.path("prometheus.yml")));
         command.arg(format!("--storage.tsdb.path={}", self.path("prometheus")));
         command.args([

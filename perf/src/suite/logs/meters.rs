@@ -1,5 +1,6 @@
 //! Measures processes and commands, and checks counts.
 
+use crate::installed::find_program;
 use crate::report::median;
 use crate::run;
 use nix::sys::resource::{UsageWho, getrusage};
@@ -7,7 +8,6 @@ use nix::sys::time::TimeValLike;
 use nix::time::clock_getcpuclockid;
 use nix::unistd::Pid;
 use std::io::{self, Error};
-use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -82,13 +82,6 @@ pub(crate) fn check_count(what: &str, found: u64, expected: u64) -> io::Result<(
         return Ok(());
     }
     Err(Error::other(format!("{what}: found {found}, expected {expected}")))
-}
-
-/// Looks for a program on PATH and in /usr/sbin.
-pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let dirs = std::env::split_paths(&path).chain(["/usr/sbin".into()]);
-    dirs.map(|dir| dir.join(name)).find(|program| program.is_file())
 }
 
 pub(crate) fn require_program(name: &str) -> io::Result<Command> {

@@ -2,8 +2,9 @@
 
 use super::deployment::HISTORY_DAYS;
 use super::loki_push::PushRequests;
-use super::meters::{cpu_ms, find_program};
+use super::meters::cpu_ms;
 use crate::http::url_encode;
+use crate::installed::find_program;
 use crate::peers::free_port;
 use crate::suite::alerts::programs::{ChildProgram, get, wait_until};
 use serde_json::Value;

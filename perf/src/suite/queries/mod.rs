@@ -9,6 +9,7 @@ pub mod fleet;
 
 use crate::broker::sealed;
 use crate::http::{HttpClient, HttpRequest, url_encode};
+use crate::installed::find_program;
 use crate::peers::{PeerKind, PeerProcess, free_port};
 use crate::process::OwnedProcess;
 use crate::process::ProcessMeter;
@@ -462,7 +463,7 @@ fn report(options: &QueryOptions, systems: &[MeasuredSystem], samples: u64) -> M
 fn version(system: &MeasuredSystem) -> Option<String> {
     match &system.process {
         SystemProcess::Strobe(_) => None,
-        SystemProcess::Peer(_) => version_of(&Path::new("/usr/bin").join(system.name)),
+        SystemProcess::Peer(_) => version_of(&find_program(system.name)?),
     }
 }
 
