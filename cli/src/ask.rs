@@ -214,7 +214,7 @@ fn ask_socket(dir: &Path, request: ApiRequest, wait: Duration) -> Result<ApiResp
     control::ask(dir, request, wait).map_err(|error| match error.kind() {
         // A killed broker leaves its socket file behind, which then refuses connections.
         io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => format!(
-            "no broker is running on {}; start one with `strobe up`, or pass the correct --dir. One that waits for its seeds or a restore says so in its log",
+            "no broker is running on {}; start one with `strobe up`, use sudo for the system service, or pass the correct --dir. One that waits for its seeds or a restore says so in its log",
             dir.display()
         ),
         _ => format!("the broker on {} is not responding: {error}", dir.display()),
