@@ -131,13 +131,17 @@ impl ChildProgram {
 
     /// Starts a program of the Prometheus family, and waits until it answers.
     pub(crate) fn serve(mut command: Command, port: u16, dir: &Path) -> io::Result<Self> {
+        // A current node_exporter has no page of readiness.
+        let is_exporter = command.get_program().to_string_lossy().ends_with("exporter");
+        let ready_path = if is_exporter { "/" } else { "/-/ready" };
+
         command.arg(format!("--web.listen-address=127.0.0.1:{port}"));
         let log = dir.join(format!("{port}.log"));
         let mut program = Self::start(command, &log)?;
         program.port = port;
 
         // The reason why it did not start is only in its log.
-        wait_until("a peer is ready", || get(port, "/-/ready").is_ok()).map_err(|why| {
+        wait_until("a peer is ready", || get(port, ready_path).is_ok()).map_err(|why| {
             Error::other(format!("{why}: {}", fs::read_to_string(&log).unwrap_or_default()))
         })?;
         Ok(program)
