@@ -10,6 +10,7 @@ use regex::Regex;
 use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
+use strobe_formats::go_regex;
 use strobe_store::{LabelMatcher, MatchOp, compile_pattern};
 use strobe_wire::message::Hello;
 use strobe_wire::schema::Column;
@@ -185,12 +186,18 @@ fn host_label<'a>(host: &'a Hello, name: &str) -> Option<&'a str> {
 fn as_alternative(matcher: &LabelMatcher) -> Option<String> {
     match matcher.op {
         MatchOp::Equal => Some(regex::escape(&matcher.value)),
+        MatchOp::Regex if !is_self_contained(&matcher.value) => None,
         // A flag such as `(?i)` would reach into the next alternative, and so would a quotation by `\Q`.
         MatchOp::Regex if matcher.value.contains("\\Q") => None,
         MatchOp::Regex if matcher.value.contains("(?") => Some(format!("(?:{})", matcher.value)),
         MatchOp::Regex => Some(matcher.value.clone()),
         MatchOp::NotEqual | MatchOp::NotRegex => None,
     }
+}
+
+/// Returns false for a pattern such as `a)(b`, which compiles only by closing the group that anchors it.
+fn is_self_contained(pattern: &str) -> bool {
+    go_regex::translate(pattern).is_ok_and(|translated| Regex::new(&translated).is_ok())
 }
 
 impl PartialEq for LabelScope {

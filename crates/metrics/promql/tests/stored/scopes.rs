@@ -50,6 +50,10 @@ fn scopes_that_differ_in_one_label_have_a_union() {
     let union = |a, b| scope(a).union(&scope(b)).map(|both| both.to_string());
     assert_eq!(union("e='p',t='a-1'", "t='b',e='p'").unwrap(), r#"e="p",t=~"a\\-1|b""#);
     assert_eq!(union("e='p',t='a'", "e='q',t='b'"), None);
+    // Joined as `a)(b|c`, these would grant `ac`.
+    assert_eq!(union("t=~'a)(b'", "t='c'"), None);
+    assert_eq!(union("t='c'", "t=~'(?i)a)(b'"), None);
+    assert_eq!(union("t=~'[)](a)'", "t='c'").unwrap(), r#"t=~"[)](a)|c""#);
     assert_eq!(scope("t='a'").union(&LabelScope::default()), Some(LabelScope::default()));
 }
 
