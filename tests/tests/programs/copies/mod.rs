@@ -268,8 +268,18 @@ fn a_copy_that_has_lost_a_file_does_not_pass_for_complete() {
     site.cluster.restart(0);
     site.await_copies(0, 3);
 
+    // A segment is not missed before the manifest lists it, nor while a stand-in from the restart has a link to it.
+    let copies = PathBuf::from(site.cluster.dir(1)).join("copies");
+    wait("the copy depends on its segment", PATIENCE_S, || {
+        let mut manifests = files_in(&copies).flat_map(|copy| fs::read(copy.join("manifest")));
+        manifests.any(|manifest| String::from_utf8_lossy(&manifest).contains("logs/segments"))
+            && files_in(copies.join("stand-ins")).next().is_none()
+    });
+
     site.cluster.signal(0, Signal::SIGSTOP);
-    fs::remove_file(copied_log_segment(&site, 1).unwrap()).unwrap();
+    while let Some(segment) = copied_log_segment(&site, 1) {
+        fs::remove_file(segment).unwrap();
+    }
     site.cluster.lose(0);
     wait("queries warn", PATIENCE_S, || {
         site.warnings(2).iter().all(|it| it.contains("files are missing"))
