@@ -55,6 +55,11 @@ impl StoredAccounts {
             records: records.map(|record| (record.key.to_vec(), record.value.to_vec())).collect(),
         }
     }
+
+    /// Counts the users and keys.
+    pub(crate) fn account_count(&self) -> usize {
+        self.records.iter().filter(|(key, _)| matches!(key.first(), Some(&(USER | KEY)))).count()
+    }
 }
 
 impl AccountDirectory {

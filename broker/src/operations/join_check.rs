@@ -2,7 +2,9 @@
 
 use super::cluster_service::ClusterService;
 use super::settings_applier::is_minimum_with;
+use crate::access::directory::StoredAccounts;
 use crate::alerting::documents::DocumentTable;
+use crate::alerting::record_writer::RecordSnapshot;
 use crate::cluster::join_terms::{DeletionTerm, JoinTerms};
 use crate::cluster::run::{TermsAnswer, ask_for_terms, no_reply};
 use crate::dashboards::has_saved_dashboards;
@@ -11,38 +13,39 @@ use crate::logs::settings::LogSettings;
 use crate::settings::config::HotSettings;
 use crate::settings::live::retune;
 use crate::system::clock::{wall_ms, wall_ns};
+use std::sync::Arc;
 use strobe_cluster::kinds::deletions::DeletionRecord;
+use strobe_cluster::kinds::targets::{OPERATOR, TargetRecord, targets};
 use strobe_store::{LabelMatcher, MatchOp, ScanLimits, SelectedPart, StoreConfig, TimeRange};
 use strobe_wire::foreign;
 use strobe_wire::pki::EnrolmentToken;
 use strobe_wire::settings::{FleetOverlay, Settings};
 
 impl ClusterService {
-    /// Fails, and says what would be lost, unless joining keeps all data. Returns a sentence if that cannot be told.
+    /// Fails, and says what would be lost, unless joining keeps all data. Returns the warnings to show after the join.
     pub(crate) fn check_join_keeps_data(
         &self,
         seed: &str,
         token: EnrolmentToken,
-    ) -> Result<Option<&'static str>, ServiceError> {
+    ) -> Result<Vec<String>, ServiceError> {
         // A member is refused by the join itself. A restored broker is meant to catch up with its own cluster.
         let is_restored = self.plane.authority().fingerprint() == token.fingerprint;
         if self.plane.is_clustered() || is_restored {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         let mut losses = self.saved_objects()?;
-        if !self.has_data()? {
-            return refuse_losses(&losses).map(|()| None);
-        }
-        self.check_own_deletions_are_done()?;
+        let mut warnings = Vec::from_iter(self.replaced_records_warning()?);
 
-        let terms = match ask_for_terms(seed, token).map_err(ServiceError::refused)? {
-            TermsAnswer::Terms(terms) => terms,
-            TermsAnswer::Silence => return Err(ServiceError::refused(no_reply(seed))),
-            // If the token is bad, the join says so.
-            TermsAnswer::Refused(_) => return refuse_losses(&losses).map(|()| Some(UNCHECKED)),
-        };
-        losses.extend(self.losses_under(&terms)?);
-        refuse_losses(&losses).map(|()| None)
+        if self.has_data()? {
+            self.check_own_deletions_are_done()?;
+            match ask_for_terms(seed, token).map_err(ServiceError::refused)? {
+                TermsAnswer::Terms(terms) => losses.extend(self.losses_under(&terms)?),
+                TermsAnswer::Silence => return Err(ServiceError::refused(no_reply(seed))),
+                // If the token is bad, the join says so.
+                TermsAnswer::Refused(_) => warnings.push(UNCHECKED.to_owned()),
+            }
+        }
+        refuse_losses(&losses).map(|()| warnings)
     }
 
     /// The cluster's state replaces this broker's. What came from files can be read again, but these cannot.
@@ -50,6 +53,7 @@ impl ClusterService {
         let documents = self.plane.read(DocumentTable::of)?;
         let kinds = [
             ("saved dashboards", self.plane.read(has_saved_dashboards)?),
+            ("checks", self.plane.read(targets)?.iter().any(TargetRecord::is_only_checks)),
             (
                 "applied rules",
                 documents.rule_files().iter().any(|file| file.stamp.broker.is_none()),
@@ -63,6 +67,32 @@ impl ClusterService {
         Ok(saved
             .map(|(name, _)| format!("its {name} would be replaced by the cluster's"))
             .collect())
+    }
+
+    /// These are replaced too, but do not stop a join, since scripts written for 0.1.0 expect it to succeed.
+    fn replaced_records_warning(&self) -> Result<Option<String>, ServiceError> {
+        let now_ms = wall_ms();
+        let alerting = self.plane.read(RecordSnapshot::of)?.restore(Arc::default(), 0, now_ms);
+        let silences = alerting.silences().filter(|silence| silence.ends_ms > now_ms);
+        let machines = self.plane.read(targets)?.into_iter();
+        let added = machines.filter(|machine| machine.source == OPERATOR && !machine.is_removed());
+        let counts = [
+            ("silences", silences.count()),
+            ("added machines", added.count()),
+            ("users and keys", self.plane.read(StoredAccounts::of)?.account_count()),
+        ];
+
+        let replaced: Vec<String> = counts
+            .iter()
+            .filter(|(_, count)| *count > 0)
+            .map(|(name, count)| format!("{name} ({count})"))
+            .collect();
+        Ok((!replaced.is_empty()).then(|| {
+            format!(
+                "Warning: joining discarded this broker's {}. Create those that you need again.",
+                replaced.join(", ")
+            )
+        }))
     }
 
     fn has_data(&self) -> Result<bool, ServiceError> {

@@ -116,12 +116,12 @@ pub(crate) fn join(
         call.services.cluster.check_no_hosts_enrolled()?;
     }
     check_store(call, &setup)?;
-    let doubt = if allow_loss {
-        None
+    let warnings = if allow_loss {
+        Vec::new()
     } else {
         call.services.cluster.check_join_keeps_data(&seed, token)?
     };
-    let about_data = doubt.map(|text| format!("\n\n{text}")).unwrap_or_default();
+    let about_data: String = warnings.iter().flat_map(|text| ["\n\n", text]).collect();
 
     let identity = call.services.cluster.join(&seed, token, setup.address.as_deref())?;
     let about_store = attach_store(call, &setup)?;

@@ -305,13 +305,30 @@ fn a_join_under_a_shorter_retention_is_refused_unless_the_loss_is_allowed() {
         fs::write(&file, text).unwrap();
         site.command(0, &format!("{command} {file}"));
     }
+    site.command(0, &format!("checks add http://{}/", site.http[0]));
     let refusal = site.command(0, &join);
-    for loss in ["removes lines of 1 streams", "saved dashboards", "applied rules"] {
+    for loss in ["removes lines of 1 streams", "saved dashboards", "applied rules", "its checks"] {
         assert!(refusal.contains(loss), "{refusal}");
     }
     assert!(
         site.command(0, &format!("{join} --allow-loss")).contains("See `strobe cluster status`")
     );
+}
+
+#[test]
+fn a_join_names_the_silences_machines_and_keys_that_it_discards() {
+    let cluster = CopySite::start("discards", ["copies=1"; 3]).cluster;
+    let site = crate::archive::start("", |_| {});
+    wait("the silence is stored", PATIENCE_S, || {
+        site.command(0, "silence add DiskFull --for 2h --comment racks");
+        site.command(0, "silence").contains("racks")
+    });
+    site.command(0, "hosts add db1 --address 127.0.0.1");
+    site.command(0, "key create grafana --role viewer");
+
+    let join = format!("cluster join {} --token {}", cluster.address(0), cluster.join_token(0));
+    let reply = site.command(0, &join);
+    assert!(reply.contains("silences (1), added machines (1), users and keys (1)"), "{reply}");
 }
 
 #[test]
