@@ -11,7 +11,7 @@ use crate::range_functions::RollupUse;
 use crate::reduce::{LeafReduction, StepReducer, unless_all_absent};
 use crate::rollups::{RollupWindow, RowTimeline};
 use crate::summaries::SummaryUse;
-use crate::value::{ABSENT, seconds};
+use crate::value::{ABSENT, is_absent, seconds};
 use crate::windows::WindowBounds;
 use std::sync::atomic::{AtomicBool, Ordering};
 use strobe_store::{PageDepth, RollupRow, StoreError, TimeRange, WholeFrom};
@@ -115,6 +115,14 @@ impl ReadPlan {
 }
 
 impl ScannedColumn<'_> {
+    /// Returns whether it has anything but stale markers.
+    pub(crate) fn has_samples(self) -> bool {
+        match self {
+            Self::Samples(_, values) => values.iter().any(|value| !is_absent(*value)),
+            Self::RollupRows(rows, _) => rows.iter().any(|row| row.count >= 1.0),
+        }
+    }
+
     /// Returns one value for each step, or `None` if no step has one.
     ///
     /// # Errors

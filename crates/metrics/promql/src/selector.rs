@@ -215,10 +215,14 @@ impl Evaluation<'_> {
 
     /// Evaluates a piece over all its series, sorted by labels.
     pub(crate) fn scan_piece(&self, piece: &LeafPiece) -> Result<Vector, QueryError> {
+        let is_window = matches!(piece.leaf.reducer, StepReducer::Window { .. });
         let mut found: Vector =
             self.scan_parts(&piece.parts, &piece.plan, |position, column| {
-                let Some(values) = column.reduce(&piece.leaf, &self.meter, position.bounds)? else {
-                    return Ok(None);
+                let values = match column.reduce(&piece.leaf, &self.meter, position.bounds)? {
+                    Some(values) => values,
+                    // One sample has no rate, but belongs in the window of another source's equal series.
+                    None if is_window && column.has_samples() => Vec::new(),
+                    None => return Ok(None),
                 };
                 let series = StepSeries { labels: position.labels(), values };
                 self.meter.memory.charge(series.bytes())?;
@@ -229,6 +233,7 @@ impl Evaluation<'_> {
         found.sort_by(|a, b| a.labels.cmp(&b.labels));
         let equal = found.array_windows().filter(|[a, b]| a.labels == b.labels);
         let repeated: BTreeSet<SeriesLabels> = equal.map(|[a, _]| a.labels.clone()).collect();
+        found.retain(|series| !series.values.is_empty());
         if !repeated.is_empty() {
             // Reduced values cannot be merged, so the samples are read again and merged first.
             found.retain(|series| !repeated.contains(&series.labels));

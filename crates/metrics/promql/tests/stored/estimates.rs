@@ -341,6 +341,35 @@ fn a_query_over_its_limit_reads_the_finest_tier_that_fits() {
     ask(&twins.raw, PromQlVersion::V3, "avg_over_time(filling[1h])", day, HOUR, &limits).unwrap();
 }
 
+/// A source with one sample in the window had no rate of its own, and so was left out of the merged series.
+#[test]
+fn a_single_sample_of_an_equal_series_counts() {
+    let place = Place::new("single-sample");
+    let OpenedStore { store, mut writer, .. } = OpenedStore::open(place.config(), START).unwrap();
+    let schema = schema(2);
+    writer.schema(&schema).unwrap();
+    for (seq, host, value) in [(1, 1, 100), (2, 2, 300), (3, 2, 700), (4, 3, 1500)] {
+        let host = strobe_wire::ids::HostId(host);
+        let time_ms = START + MINUTE * u64::cast_signed(seq);
+        writer.host(host, "node", "h", &Labels::default()).unwrap();
+        writer.frame(&row(&schema, host, seq, time_ms, &[value, 0])).unwrap();
+    }
+    writer.commit(START).unwrap();
+
+    for minute in 2..=4 {
+        let end_ms = START + minute * MINUTE;
+        let values = |text| {
+            let range = TimeRange { start_ms: end_ms, end_ms };
+            let answer = ask(&store, PromQlVersion::V3, text, range, 1, &QueryLimits::usual());
+            Vec::from_iter(answer.unwrap().points.into_values())
+        };
+        let wanted = values("node_0 - node_0 offset 1m");
+        assert_eq!(wanted.len(), 1);
+        assert_eq!(values("idelta(node_0[5m])"), wanted, "{minute}");
+        assert_eq!(values("sum(idelta(node_0[5m]))"), wanted, "{minute}");
+    }
+}
+
 /// Only the rollups of the first source were shown, so the history of a reinstalled host ended or began there.
 #[test]
 fn rollups_of_two_sources_with_the_same_labels_are_joined() {
