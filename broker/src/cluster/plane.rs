@@ -481,8 +481,7 @@ impl ControlPlane {
     }
 
     fn report(&self) -> ClusterReport {
-        let mut report =
-            ClusterReport::of(self.identity, self.node.status(), self.node.state(), self.dropped);
+        let mut report = ClusterReport::of(self.identity, &self.node, self.dropped);
         report.left = self.has_left;
         report
     }

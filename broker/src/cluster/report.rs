@@ -5,7 +5,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use strobe_cluster::kinds::members::{self, MemberStage};
 use strobe_cluster::kinds::shards;
-use strobe_cluster::{AgreedState, NodeIdentity, NodeRole, NodeStatus};
+use strobe_cluster::{ClusterNode, NodeIdentity, NodeRole, NodeStatus};
 use strobe_wire::shard::Shard;
 
 /// The control plane's state, as one broker sees it.
@@ -92,12 +92,9 @@ pub struct MemberReport {
 }
 
 impl ClusterReport {
-    pub(crate) fn of(
-        identity: NodeIdentity,
-        status: NodeStatus,
-        state: &AgreedState,
-        dropped: u64,
-    ) -> Self {
+    pub(crate) fn of(identity: NodeIdentity, node: &ClusterNode, dropped: u64) -> Self {
+        let status = node.status();
+        let state = node.state();
         let owners = shards::owners(state);
         let owner = |shard| owners.owner(shard).map_or(0, |broker| broker.0);
         let owners: Vec<u64> = Shard::all().map(owner).collect();
@@ -111,7 +108,11 @@ impl ClusterReport {
             .filter(|member| member.stage() != MemberStage::Left || votes(member));
         let describe = |member: members::Member| MemberReport {
             id: member.id,
-            stage: member.stage(),
+            stage: match member.stage() {
+                // Raft follows a promotion a few ticks later. Until then the cluster may not survive losing its leader.
+                MemberStage::Voter if !node.has_full_vote(member.id) => MemberStage::Learner,
+                stage => stage,
+            },
             down: member.down,
             shards: owners.iter().filter(|&&owner| owner == member.id).count(),
             address: member.address,

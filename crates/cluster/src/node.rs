@@ -424,6 +424,15 @@ impl ClusterNode {
         }
     }
 
+    /// Returns whether a member's vote counts in every quorum. A joint configuration has two.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_full_vote(&self, id: u64) -> bool {
+        let conf = &self.raft.store().meta.conf;
+        let is_joint = !conf.voters_outgoing.is_empty();
+        conf.voters.contains(&id) && (!is_joint || conf.voters_outgoing.contains(&id))
+    }
+
     /// Returns the term of an entry that is still in the log, for comparing nodes.
     #[must_use]
     pub fn term_at(&self, index: u64) -> Option<u64> {

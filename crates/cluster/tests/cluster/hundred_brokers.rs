@@ -7,7 +7,7 @@ use redb::Database;
 use redb::backends::InMemoryBackend;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
-use strobe_cluster::kinds::members::{self, MemberChange};
+use strobe_cluster::kinds::members::{self, MemberChange, MemberStage};
 use strobe_cluster::kinds::shards;
 use strobe_cluster::{
     AgreedState, ClusterNode, NodeConfig, NodeIdentity, NodeOutput, NodeRole, RaftStore,
@@ -83,10 +83,41 @@ fn a_false_report_of_the_leaders_end_changes_nothing() {
     assert_eq!(cluster.owners(), owners);
 }
 
+/// The status showed three voters as soon as they were promoted, and the cluster then did not survive its leader.
+#[test]
+fn a_leader_is_replaced_once_all_have_a_full_vote() {
+    let survives_once = |is_ready: fn(&ClusterNode, u64) -> bool| {
+        let mut cluster = VirtualCluster::joining(3);
+        cluster.run_until(|cluster| {
+            cluster.nodes.values().all(|node| (1..=3).all(|id| is_ready(node, id)))
+        });
+        cluster.nodes.remove(&1);
+        cluster.run_for(20_000);
+        cluster.nodes.values().any(|node| node.status().role == NodeRole::Leader)
+    };
+
+    assert!(!survives_once(|node, id| {
+        members::member(node.state(), id).is_some_and(|member| member.stage() == MemberStage::Voter)
+    }));
+    assert!(survives_once(ClusterNode::has_full_vote));
+}
+
 impl VirtualCluster {
     /// Grows a cluster from one broker to `count`, and lets it balance its shards.
-    #[expect(clippy::disallowed_methods, reason = "a beginning for the virtual clock")]
     fn of(count: u64) -> Self {
+        let mut cluster = Self::joining(count);
+        cluster.run_until(|cluster| {
+            let (voters, owners) = (cluster.leader().status().voters, cluster.owners());
+            let ids: Vec<BrokerId> = voters.into_iter().map(BrokerId).collect();
+            ids.len() == cluster.nodes.len() && owners.moves_min(&ids) == 0
+        });
+        cluster.run_for(1_000);
+        cluster
+    }
+
+    /// Returns a cluster that has just added its last broker.
+    #[expect(clippy::disallowed_methods, reason = "a beginning for the virtual clock")]
+    fn joining(count: u64) -> Self {
         let (nodes, in_flight) = (BTreeMap::new(), BTreeMap::new());
         let mut cluster = Self { start: Instant::now(), now_ms: 0, nodes, in_flight, messages: 0 };
         cluster.add_node(1);
@@ -98,12 +129,6 @@ impl VirtualCluster {
             cluster.run_until(|cluster| members::is_member(cluster.leader().state(), id));
             cluster.add_node(id);
         }
-        cluster.run_until(|cluster| {
-            let (voters, owners) = (cluster.leader().status().voters, cluster.owners());
-            let ids: Vec<BrokerId> = voters.into_iter().map(BrokerId).collect();
-            ids.len() == cluster.nodes.len() && owners.moves_min(&ids) == 0
-        });
-        cluster.run_for(1_000);
         cluster
     }
 
