@@ -1,7 +1,7 @@
 //! Merges series that have the same labels in two sources, such as a host that was installed anew.
 //!
 //! Their columns are merged by time, the earlier source winning where both have a sample. If both write at the same
-//! time, the result carries a warning.
+//! time, the result carries a warning. Only the source with the latest sample can end the series by a stale marker.
 
 use crate::context::Evaluation;
 use crate::error::QueryError;
@@ -142,14 +142,32 @@ fn are_concurrent(first: &RawSeries, second: &RawSeries) -> bool {
 }
 
 fn merge(first: &mut RawSeries, second: &RawSeries) {
-    let mut pairs: Vec<(i64, f64)> =
-        first.times.iter().copied().zip(first.values.iter().copied()).collect();
-    pairs.extend(second.times.iter().copied().zip(second.values.iter().copied()));
+    let mut pairs = without_superseded_markers(first, second);
+    pairs.extend(without_superseded_markers(second, first));
 
     // The sort is stable: at equal times the first source's sample stays in front, and is the one kept.
     pairs.sort_by_key(|pair| pair.0);
     pairs.dedup_by_key(|pair| pair.0);
     (first.times, first.values) = pairs.into_iter().unzip();
+}
+
+/// Returns the samples of `source`, less the stale markers that it wrote after `other` had taken over.
+fn without_superseded_markers(source: &RawSeries, other: &RawSeries) -> Vec<(i64, f64)> {
+    let other_times = without_stale(&other.times, &other.values).times;
+    let mut latest_ms = None;
+    let mut kept = Vec::with_capacity(source.times.len());
+    for (&time_ms, &value) in source.times.iter().zip(&source.values) {
+        if is_absent(value) {
+            let earlier_count = other_times.partition_point(|other_ms| *other_ms <= time_ms);
+            if other_times[..earlier_count].last().copied() > latest_ms {
+                continue;
+            }
+        } else {
+            latest_ms = Some(time_ms);
+        }
+        kept.push((time_ms, value));
+    }
+    kept
 }
 
 /// Adds the rows of another source. Returns for how many steps both had different samples.
@@ -206,5 +224,12 @@ mod tests {
         let mut first = raw(&[1, 3, 5], &[1.0, 3.0, 5.0]);
         merge(&mut first, &raw(&[2, 3, 9], &[20.0, 30.0, 90.0]));
         assert_eq!(first, raw(&[1, 2, 3, 5, 9], &[1.0, 20.0, 3.0, 5.0, 90.0]));
+
+        // The first source's markers come at and after the second's sample. The second's own marker ends the series.
+        let stale = crate::value::ABSENT;
+        let mut first = raw(&[1, 2, 3], &[1.0, stale, stale]);
+        merge(&mut first, &raw(&[2, 4], &[20.0, stale]));
+        assert_eq!(first.times, [1, 2, 4]);
+        assert_eq!(first.values[..2], [1.0, 20.0]);
     }
 }

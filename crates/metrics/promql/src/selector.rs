@@ -215,13 +215,12 @@ impl Evaluation<'_> {
 
     /// Evaluates a piece over all its series, sorted by labels.
     pub(crate) fn scan_piece(&self, piece: &LeafPiece) -> Result<Vector, QueryError> {
-        let is_window = matches!(piece.leaf.reducer, StepReducer::Window { .. });
         let mut found: Vector =
             self.scan_parts(&piece.parts, &piece.plan, |position, column| {
                 let values = match column.reduce(&piece.leaf, &self.meter, position.bounds)? {
                     Some(values) => values,
-                    // One sample has no rate, but belongs in the window of another source's equal series.
-                    None if is_window && column.has_samples() => Vec::new(),
+                    // Such samples may still complete a window of another source's equal series, or supersede it.
+                    None if column.has_samples() => Vec::new(),
                     None => return Ok(None),
                 };
                 let series = StepSeries { labels: position.labels(), values };

@@ -370,6 +370,28 @@ fn a_single_sample_of_an_equal_series_counts() {
     }
 }
 
+/// Once the later source had ended a series, the last sample of the earlier one came back.
+#[test]
+fn a_series_that_its_later_source_has_ended_stays_ended() {
+    let place = Place::new("ended-later");
+    let OpenedStore { store, mut writer, .. } = OpenedStore::open(place.config(), START).unwrap();
+    for (seq, host, values) in [(1, 1, &[1, 1][..]), (2, 2, &[2, 2]), (3, 2, &[3])] {
+        let schema = schema(values.len());
+        let host = strobe_wire::ids::HostId(host);
+        let time_ms = START + MINUTE * u64::cast_signed(seq);
+        writer.schema(&schema).unwrap();
+        writer.host(host, "node", "h", &Labels::default()).unwrap();
+        writer.frame(&row(&schema, host, seq, time_ms, values)).unwrap();
+    }
+    writer.commit(START).unwrap();
+
+    for (end_ms, count) in [(START + 2 * MINUTE, 1), (START + 4 * MINUTE, 0)] {
+        let range = TimeRange { start_ms: end_ms, end_ms };
+        let answer = ask(&store, PromQlVersion::V3, "node_1", range, 1, &QueryLimits::usual());
+        assert_eq!(answer.unwrap().points.len(), count);
+    }
+}
+
 /// Only the rollups of the first source were shown, so the history of a reinstalled host ended or began there.
 #[test]
 fn rollups_of_two_sources_with_the_same_labels_are_joined() {
