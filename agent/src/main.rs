@@ -1,5 +1,9 @@
 //! `strobe-agent`: watches one host.
 
+#[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+#[path = "../../packaging/static_glibc.rs"]
+mod static_glibc;
+
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,9 @@
 //! `strobe-broker`: a broker by itself.
 
+#[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+#[path = "../../packaging/static_glibc.rs"]
+mod static_glibc;
+
 use hugepage_config::heap::CountingAllocator;
 use nix::sys::signal::{SigSet, Signal};
 use std::path::{Path, PathBuf};

@@ -73,7 +73,10 @@ pub(crate) fn has_operator(word: &str) -> bool {
 pub(crate) fn author(named: Option<&str>) -> Option<String> {
     // The state directory often belongs to root, and "root" does not say who is on it.
     let account = || Some(nix::unistd::User::from_uid(nix::unistd::getuid()).ok()??.name);
-    named.map(str::to_owned).or_else(|| std::env::var("SUDO_USER").ok()).or_else(account)
+    let known = named.map(str::to_owned).or_else(|| std::env::var("SUDO_USER").ok());
+
+    // A static program does not see the accounts of a directory such as LDAP.
+    known.or_else(account).or_else(|| std::env::var("USER").ok())
 }
 
 pub(crate) fn items(list: &Value) -> &[Value] {

@@ -34,6 +34,10 @@ mod top;
 mod up;
 mod waiting;
 
+#[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+#[path = "../../packaging/static_glibc.rs"]
+mod static_glibc;
+
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use hugepage_config::heap::CountingAllocator;
 use std::path::PathBuf;

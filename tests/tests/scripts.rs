@@ -11,6 +11,11 @@ mod installation {
     fn packages() {
         run("tests/e2e/package-test");
     }
+
+    #[test]
+    fn static_glibc() {
+        run("tests/e2e/static-glibc-test");
+    }
 }
 
 /// Each of these compiles Strobe once more, so only `make release-check` runs them.

@@ -1,5 +1,9 @@
 //! `strobe-viz`: the dashboard of a broker on another machine or in another process.
 
+#[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+#[path = "../../packaging/static_glibc.rs"]
+mod static_glibc;
+
 use nix::sys::signal::{SigSet, Signal};
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
