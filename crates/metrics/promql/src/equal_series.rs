@@ -142,8 +142,11 @@ fn are_concurrent(first: &RawSeries, second: &RawSeries) -> bool {
 }
 
 fn merge(first: &mut RawSeries, second: &RawSeries) {
-    let mut pairs = without_superseded_markers(first, second);
-    pairs.extend(without_superseded_markers(second, first));
+    let mut pairs: Vec<(i64, f64)> = Vec::new();
+    for (source, other) in [(&*first, second), (second, &*first)] {
+        let kept = indices_to_keep(source, other).into_iter();
+        pairs.extend(kept.map(|index| (source.times[index], source.values[index])));
+    }
 
     // The sort is stable: at equal times the first source's sample stays in front, and is the one kept.
     pairs.sort_by_key(|pair| pair.0);
@@ -151,12 +154,12 @@ fn merge(first: &mut RawSeries, second: &RawSeries) {
     (first.times, first.values) = pairs.into_iter().unzip();
 }
 
-/// Returns the samples of `source`, less the stale markers that it wrote after `other` had taken over.
-fn without_superseded_markers(source: &RawSeries, other: &RawSeries) -> Vec<(i64, f64)> {
+/// Selects the samples of `source`, less the stale markers that it wrote after `other` had taken over.
+fn indices_to_keep(source: &RawSeries, other: &RawSeries) -> Vec<usize> {
     let other_times = without_stale(&other.times, &other.values).times;
     let mut latest_ms = None;
     let mut kept = Vec::with_capacity(source.times.len());
-    for (&time_ms, &value) in source.times.iter().zip(&source.values) {
+    for (index, (&time_ms, &value)) in source.times.iter().zip(&source.values).enumerate() {
         if is_absent(value) {
             let earlier_count = other_times.partition_point(|other_ms| *other_ms <= time_ms);
             if other_times[..earlier_count].last().copied() > latest_ms {
@@ -165,7 +168,7 @@ fn without_superseded_markers(source: &RawSeries, other: &RawSeries) -> Vec<(i64
         } else {
             latest_ms = Some(time_ms);
         }
-        kept.push((time_ms, value));
+        kept.push(index);
     }
     kept
 }
