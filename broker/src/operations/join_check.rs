@@ -22,20 +22,25 @@ use strobe_wire::pki::EnrolmentToken;
 use strobe_wire::settings::{FleetOverlay, Settings};
 
 impl ClusterService {
-    /// Fails, and says what would be lost, unless joining keeps all data. Returns the warnings to show after the join.
+    /// Fails, and says what would be lost, unless joining keeps all data or `allows_loss`. Returns the join's warnings.
     pub(crate) fn check_join_keeps_data(
         &self,
         seed: &str,
         token: EnrolmentToken,
+        allows_loss: bool,
     ) -> Result<Vec<String>, ServiceError> {
         // A member is refused by the join itself. A restored broker is meant to catch up with its own cluster.
         let is_restored = self.plane.authority().fingerprint() == token.fingerprint;
         if self.plane.is_clustered() || is_restored {
             return Ok(Vec::new());
         }
-        let mut losses = self.saved_objects()?;
-        let mut warnings = Vec::from_iter(self.replaced_records_warning()?);
 
+        let mut warnings = Vec::from_iter(self.replaced_records_warning()?);
+        if allows_loss {
+            return Ok(warnings);
+        }
+
+        let mut losses = self.saved_objects()?;
         if self.has_data()? {
             self.check_own_deletions_are_done()?;
             match ask_for_terms(seed, token).map_err(ServiceError::refused)? {
@@ -69,7 +74,7 @@ impl ClusterService {
             .collect())
     }
 
-    /// These are replaced too, but do not stop a join, since scripts written for 0.1.0 expect it to succeed.
+    /// Names the records whose loss does not stop a join, since scripts written for 0.1.0 expect it to succeed.
     fn replaced_records_warning(&self) -> Result<Option<String>, ServiceError> {
         let now_ms = wall_ms();
         let alerting = self.plane.read(RecordSnapshot::of)?.restore(Arc::default(), 0, now_ms);

@@ -116,11 +116,7 @@ pub(crate) fn join(
         call.services.cluster.check_no_hosts_enrolled()?;
     }
     check_store(call, &setup)?;
-    let warnings = if allow_loss {
-        Vec::new()
-    } else {
-        call.services.cluster.check_join_keeps_data(&seed, token)?
-    };
+    let warnings = call.services.cluster.check_join_keeps_data(&seed, token, allow_loss)?;
     let about_data: String = warnings.iter().flat_map(|text| ["\n\n", text]).collect();
 
     let identity = call.services.cluster.join(&seed, token, setup.address.as_deref())?;

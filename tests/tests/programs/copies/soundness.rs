@@ -310,9 +310,11 @@ fn a_join_under_a_shorter_retention_is_refused_unless_the_loss_is_allowed() {
     for loss in ["removes lines of 1 streams", "saved dashboards", "applied rules", "its checks"] {
         assert!(refusal.contains(loss), "{refusal}");
     }
-    assert!(
-        site.command(0, &format!("{join} --allow-loss")).contains("See `strobe cluster status`")
-    );
+
+    site.command(0, "key create grafana --role viewer");
+    let reply = site.command(0, &format!("{join} --allow-loss"));
+    assert!(reply.contains("See `strobe cluster status`"), "{reply}");
+    assert!(reply.contains("users and keys (1)"), "{reply}");
 }
 
 #[test]
