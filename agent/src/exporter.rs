@@ -147,7 +147,7 @@ impl Exporter {
     fn metrics(&mut self, escaping: NameEscaping) -> String {
         let now = TickTime { wall_ns: wall_ns(), boottime_ns: boottime_ns() };
         #[cfg_attr(not(feature = "inputs"), expect(unused_mut, reason = "nothing is added"))]
-        let mut exposition = gather(&mut self.sampler, now, FILESYSTEM_WAIT);
+        let mut exposition = gather(&mut self.sampler, now, READ_WAIT);
         #[cfg(feature = "inputs")]
         if let Some(inputs) = &mut self.inputs {
             inputs.update(now.boottime_ns);
@@ -331,8 +331,8 @@ const PEERS_MAX: usize = 32;
 const HEAD_BYTES_MAX: usize = 8 << 10;
 const CONNECTION_TIMEOUT_NS: u64 = 5_000_000_000;
 const SWEEP: Duration = Duration::from_secs(1);
-/// How long a scrape waits for file systems.
-const FILESYSTEM_WAIT: Duration = Duration::from_millis(500);
+/// How long a scrape waits for the collectors that may hang, and then again for file systems.
+const READ_WAIT: Duration = Duration::from_secs(2);
 
 #[cfg(test)]
 mod tests {

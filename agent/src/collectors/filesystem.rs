@@ -86,6 +86,9 @@ impl PolledSource for MountTable {
         self.next_ns = 0;
         self.request_if_due(now_ns, buffer);
         self.pool.wait(now_ns, timeout);
+
+        // The wait is over, so the next poll reports the mounts that have answered.
+        self.asked_ns = self.asked_ns.map(|asked_ns| asked_ns.saturating_sub(WAIT_NS));
     }
 
     fn changes(&self) -> u64 {

@@ -113,7 +113,7 @@ impl BlockingCollectors {
     }
 
     /// Emits the readings that have returned, and requests those that are due. If `repeats_rows`, the other
-    /// collectors repeat their last row.
+    /// collectors repeat their last row, unless a newer one is awaited.
     pub(super) fn tick(
         &mut self,
         table: &SchemaTableState,
@@ -136,8 +136,11 @@ impl BlockingCollectors {
                 self.rebuilds += u64::from(collector.emit_reading(table, pass, sink));
             } else {
                 collector.check_deadline(now_ns);
-                if repeats_rows && collector.status.stuck_seconds().is_none() {
-                    collector.section.repeat(sink);
+                // A scrape has no timestamps, so an old row would pass for the reading that it waited for.
+                match (repeats_rows, collector.job.is_some()) {
+                    (true, true) => collector.section.repeat(sink),
+                    (true, false) => collector.status.succeeded = false,
+                    (false, _) => {}
                 }
             }
             self.has_new_status |= collector.status.differs_in_outcome(before);
@@ -154,6 +157,9 @@ impl BlockingCollectors {
     pub(super) fn settle(&mut self, now_ns: u64, request: ReadingRequest, timeout: Duration) {
         self.idle_until_ns = 0;
         self.take_returned();
+        if request == ReadingRequest::All {
+            self.collectors.iter_mut().for_each(|it| it.drop_old_reading(now_ns, timeout));
+        }
         let count = self.request(now_ns, request);
         if count == 0 || self.pool.wait_for(count, |job| job.now_ns == now_ns, timeout) {
             return;
@@ -221,6 +227,15 @@ impl BlockingCollector {
         job.now_ns = now_ns;
         self.requested_ns = now_ns;
         self.job.take()
+    }
+
+    /// Has a reading that an earlier caller left behind taken again, unless that would take longer than `timeout`.
+    fn drop_old_reading(&mut self, now_ns: u64, timeout: Duration) {
+        let Some(job) = &self.job else { return };
+        let is_quick = Duration::from_nanos(job.collector.status().cost_ns) < timeout;
+        if is_quick && !job.collector.is_waiting(now_ns) {
+            self.has_reading = false;
+        }
     }
 
     fn check_deadline(&mut self, now_ns: u64) {

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a broken test may panic; its helpers are no tests")]
 
 use crate::tree::Tree;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::process::Command;
 
@@ -50,7 +51,10 @@ fn a_low_limit_on_open_files_costs_no_series() {
 
     for files_max in [1024, 256, 64] {
         let limited = sample_once(&tree, files_max, &[]);
-        assert!(series_names(&limited) == series_names(&unlimited), "{files_max} files");
+        let [limited, unlimited] =
+            [&limited, &unlimited].map(|text| BTreeSet::from_iter(series_names(text)));
+        let differing = Vec::from_iter(limited.symmetric_difference(&unlimited).take(10));
+        assert!(differing.is_empty(), "{files_max} files: {differing:?}");
     }
 }
 

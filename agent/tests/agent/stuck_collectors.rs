@@ -10,7 +10,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
-use strobe_agent::exposition::ExpositionWriter;
+use strobe_agent::exposition::{ExpositionWriter, sample};
 use strobe_agent::sampler::{CollectorChoice, Sampler, SamplerConfig, TickTime};
 use strobe_agent::schemas::SchemaTableState;
 
@@ -43,16 +43,7 @@ struct TickingHost {
 
 impl TickingHost {
     fn start(tree: &Tree) -> Self {
-        let config = SamplerConfig {
-            procfs: tree.path("proc").into(),
-            sysfs: tree.path("sys").into(),
-            rootfs: tree.path("").into(),
-            filesystem_interval_ms: 5000,
-            choice: CollectorChoice {
-                textfiles: Some(tree.path("texts").into()),
-                ..CollectorChoice::default()
-            },
-        };
+        let config = config(tree);
         let (sender, ticks) = mpsc::sync_channel(0);
         std::thread::spawn(move || {
             let mut sampler = Sampler::new(&config, || 0, Arc::new(SchemaTableState::new()));
@@ -84,6 +75,19 @@ impl TickingHost {
             }
         }
         panic!("{what}: {series:#?}");
+    }
+}
+
+fn config(tree: &Tree) -> SamplerConfig {
+    SamplerConfig {
+        procfs: tree.path("proc").into(),
+        sysfs: tree.path("sys").into(),
+        rootfs: tree.path("").into(),
+        filesystem_interval_ms: 5000,
+        choice: CollectorChoice {
+            textfiles: Some(tree.path("texts").into()),
+            ..CollectorChoice::default()
+        },
     }
 }
 
@@ -149,6 +153,40 @@ fn collectors_that_hang_together_fail_and_recover() {
         is_well(series)
             && stuck.iter().all(|[collector, ..]| status(series, STUCK, collector) == Some("0"))
     });
+}
+
+#[test]
+fn a_scrape_has_no_old_values_of_a_collector_that_has_not_answered() {
+    let tree = server("stuck-scrape");
+    let speed = tree.path("sys/class/net/ens3f0/speed");
+    let mount = StalledMount::cover(speed.as_ref());
+    let mut sampler = Sampler::new(&config(&tree), || 0, Arc::new(SchemaTableState::new()));
+    sampler.emit_all_rows();
+    let mut scrape = |second: u64, wait: Duration| {
+        let now = TickTime { wall_ns: 0, boottime_ns: second * 1_000_000_000 };
+        let text = sample(&mut sampler, now, wait);
+        let samples = text.lines().filter_map(|line| line.rsplit_once(' '));
+        let series: BTreeMap<_, _> =
+            samples.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let success = status(&series, SUCCESS, "netclass") == Some("1");
+        (has_metric(&series, "node_network_speed_bytes"), success)
+    };
+    let (short, long) = (Duration::from_millis(500), Duration::from_secs(30));
+    assert_eq!(scrape(15, long), (true, true));
+
+    mount.stall();
+    assert_eq!(scrape(30, short), (false, false));
+    assert_eq!(scrape(31, short), (false, false));
+    assert_eq!(scrape(45, short), (false, false));
+
+    // What has returned between two scrapes is too old for the second.
+    mount.resume();
+    std::thread::park_timeout(short);
+    mount.stall();
+    assert_eq!(scrape(3600, short), (false, false));
+
+    mount.resume();
+    assert!((3601..3700).any(|second| scrape(second, long) == (true, true)));
 }
 
 #[test]

@@ -47,7 +47,7 @@ eventually strobe token create >token 2>/dev/null
 "$programs/strobe-agent" --dir agent --broker 127.0.0.1:7401 --token "$(cat token)" --instance box \
   --interval.container 1s --logs '/var/lib/containers/storage/*/*/userdata/ctr.log' 2>agent.log &
 printf 'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n' >containerd.toml
-containerd -c containerd.toml >containerd.log 2>&1 &
+containerd -c containerd.toml --state /run/moved >containerd.log 2>&1 &
 
 ip netns add own
 ip link add outer type veth peer name eth0 netns own

@@ -4,8 +4,9 @@
 //! So a host without containers pays one `read` for each reading. Events also reveal the containers that have
 //! come and gone between two readings. Nothing inside a container is listed or watched.
 
-use crate::collectors::common::Guest;
-use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, WatchDescriptor};
+use super::process_hints::ProcessHints;
+use crate::collectors::common::{FileRoots, Guest};
+use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, InotifyEvent, WatchDescriptor};
 use std::collections::HashMap;
 use std::os::unix::fs::DirEntryExt;
 use std::path::{Path, PathBuf};
@@ -13,9 +14,12 @@ use std::path::{Path, PathBuf};
 /// Watches one hierarchy.
 #[derive(Debug)]
 pub(super) struct GuestFinder {
+    roots: FileRoots,
     hierarchy: PathBuf,
     /// The directories that may hold containerd's tasks.
     tasks: Vec<PathBuf>,
+    /// Whether the host's mounts were searched for more of those since the last events were read.
+    has_searched_mounts: bool,
     /// `None` if there is none, or it has no room for all watches. The hierarchy is then listed at each reading.
     inotify: Option<Inotify>,
     watched: HashMap<WatchDescriptor, String>,
@@ -42,10 +46,12 @@ pub(super) struct FoundGuest {
 }
 
 impl GuestFinder {
-    pub(super) fn new(hierarchy: PathBuf, tasks: Vec<PathBuf>) -> Self {
+    pub(super) fn new(roots: FileRoots, hierarchy: PathBuf, tasks: Vec<PathBuf>) -> Self {
         Self {
+            roots,
             hierarchy,
             tasks,
+            has_searched_mounts: false,
             inotify: Inotify::init(InitFlags::IN_NONBLOCK | InitFlags::IN_CLOEXEC).ok(),
             watched: HashMap::new(),
             next_listing_ns: 0,
@@ -68,6 +74,9 @@ impl GuestFinder {
         if !has_changed && self.inotify.is_some() && now_ns < self.next_listing_ns {
             return;
         }
+
+        // Without an event, a group may have come unnoticed.
+        self.has_searched_mounts &= has_changed;
         self.list();
 
         // A group that was created meanwhile may be in the listing, and must not count as started after it.
@@ -80,6 +89,7 @@ impl GuestFinder {
         let mut has_any = false;
         while let Some(Ok(events)) = self.inotify.as_ref().map(Inotify::read_events) {
             has_any = true;
+            self.has_searched_mounts &= !events.iter().any(|event| self.may_start_task(event));
             for event in events {
                 if event.mask.contains(AddWatchFlags::IN_CREATE)
                     && let (Some(parent), Some(name)) = (self.watched.get(&event.wd), event.name)
@@ -158,15 +168,42 @@ impl GuestFinder {
         }
     }
 
-    fn guest_at(&self, path: &str) -> Option<Guest> {
+    /// The group of a namespace counts too, since its first task may be there before the watch.
+    fn may_start_task(&self, event: &InotifyEvent) -> bool {
+        let parent = self.watched.get(&event.wd).filter(|parent| may_be_namespace(parent));
+        parent.is_some() && event.mask.contains(AddWatchFlags::IN_CREATE)
+    }
+
+    fn guest_at(&mut self, path: &str) -> Option<Guest> {
         Guest::of(path).or_else(|| {
             // `ctr` names both the group and the task's directory `namespace/name`.
-            let (namespace, name) = path.split_once('/')?;
-            let may_be_task = !namespace.ends_with(".slice") && !name.contains('/');
-            let is_task = may_be_task && self.tasks.iter().any(|tasks| tasks.join(path).exists());
+            let (namespace, name) = path.rsplit_once('/')?;
+            let is_task = may_be_namespace(namespace) && self.has_task(path);
             is_task.then(|| Guest::Task(name.to_owned()))
         })
     }
+
+    fn has_task(&mut self, path: &str) -> bool {
+        let is_in = |tasks: &PathBuf| tasks.join(path).exists();
+        if self.tasks.iter().any(is_in) {
+            return true;
+        }
+        if std::mem::replace(&mut self.has_searched_mounts, true) {
+            return false;
+        }
+
+        // containerd's `--state` leaves no trace but the mounts, which are there before the group.
+        for directory in ProcessHints::new(&self.roots).task_directories() {
+            if self.tasks.len() < TASK_DIRECTORIES_MAX && !self.tasks.contains(&directory) {
+                self.tasks.push(directory);
+            }
+        }
+        self.tasks.iter().any(is_in)
+    }
+}
+
+fn may_be_namespace(path: &str) -> bool {
+    !path.contains('/') && !path.ends_with(".slice")
 }
 
 fn child_path(parent: &str, name: &str) -> String {
@@ -177,5 +214,6 @@ fn child_path(parent: &str, name: &str) -> String {
 pub(super) const GUESTS_MAX: usize = 4096;
 /// A user may create any number of groups below their own.
 const GROUPS_MAX: usize = 16_384;
+const TASK_DIRECTORIES_MAX: usize = 16;
 const PATH_BYTES_MAX: usize = 1024;
 const RELIST_NS: u64 = 600_000_000_000;

@@ -196,7 +196,7 @@ impl Containers {
         let tasks = states.iter().map(|state| state.join(CONTAINERD_TASKS)).collect();
         Some(Self {
             roots: roots.clone(),
-            finder: GuestFinder::new(reader.main.clone(), tasks),
+            finder: GuestFinder::new(roots.clone(), reader.main.clone(), tasks),
             reader,
             guests: Vec::new(),
             restarts: RestartCounts::default(),

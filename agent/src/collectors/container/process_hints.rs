@@ -86,9 +86,14 @@ impl<'a> ProcessHints<'a> {
 
     fn containerd_state(&self, id: &str) -> Option<PathBuf> {
         let rootfs = format!("{id}/rootfs");
-        let mut points = self.host_mounts().iter().map(|mount| &mount.point);
-        let tasks = points.find(|point| point.ends_with(&rootfs))?.ancestors().nth(3)?;
-        Some(tasks.parent().filter(|_| tasks.ends_with(CONTAINERD_TASKS))?.to_owned())
+        let mount = self.host_mounts().iter().find(|mount| mount.point.ends_with(&rootfs))?;
+        Some(mount.task_directory()?.parent()?.to_owned())
+    }
+
+    /// Returns the directories in which any containerd has a running task.
+    pub(super) fn task_directories(&self) -> impl Iterator<Item = PathBuf> {
+        let on_host = self.host_mounts().iter().filter_map(MountSource::task_directory);
+        on_host.map(|path| HostFiles(&self.roots.rootfs).path(path))
     }
 
     /// crun, and systemd within a container, move the processes into a group below the container's.
@@ -112,6 +117,13 @@ impl<'a> ProcessHints<'a> {
 
     fn process_file(&self, pid: u32, name: &str) -> String {
         HostFiles::read_text(&self.roots.procfs.join(format!("{pid}/{name}")))
+    }
+}
+
+impl MountSource {
+    /// Returns the directory of all tasks, if this is the root file system of one.
+    fn task_directory(&self) -> Option<&Path> {
+        self.point.ancestors().nth(3).filter(|tasks| tasks.ends_with(CONTAINERD_TASKS))
     }
 }
 

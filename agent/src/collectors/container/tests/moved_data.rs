@@ -164,3 +164,21 @@ fn a_nameless_container_that_fails_before_it_is_read_is_warned_of() {
     }
     assert!(host.containers.as_ref().unwrap().has_warned);
 }
+
+#[test]
+fn a_task_of_ctr_is_found_by_the_mount_of_its_root() {
+    let mut host = Host::version_2("container-flag-task");
+    let start = |host: &Host, state: &str, task: &str| {
+        let rootfs = format!("{state}/io.containerd.runtime.v2.task/{task}/rootfs");
+        host.write(&format!("{rootfs}/bin"), "");
+        host.write("proc/1/mountinfo", &format!("2 1 0:9 / /{rootfs} rw - overlay overlay rw\n"));
+        host.start(task);
+    };
+    start(&host, "srv/c", "default/web");
+    host.start("batch/job");
+    assert_has(&host.read(), "strobe_containers{}=1");
+
+    // A second containerd starts while the agent runs.
+    start(&host, "srv/d", "default/db");
+    assert_has(&host.read(), "strobe_containers{}=2");
+}
