@@ -305,3 +305,69 @@ test("the Series page counts series, and a click narrows its selector", async ()
   };
   await visit("#/explore", act, { tolerate: INVALID_QUERY });
 });
+
+// A new Strobe has no sealed files, so the responses are supplied here. STROBE_SCREENS=FOLDER saves screenshots.
+test("the Series page shows disk space, unless the broker does not offer it", async () => {
+  const markup = "<img src=x>";
+  const mebibytes = (name, count) => ({ name, bytes: count * 2 ** 20 });
+  const space = {
+    metrics: { total_bytes: 400 * 2 ** 20, largest: [mebibytes("till_old", 300), mebibytes("long".repeat(40), 20)] },
+    log_services: { total_bytes: 200 * 2 ** 20, largest: [mebibytes(markup, 150), mebibytes("", 50)] },
+    warnings: ["broker 2 did not answer, and is left out"],
+  };
+  let response = { json: space };
+  const queries = [];
+  const prepare = (page) =>
+    page.route("**/api/strobe/v1/store/space?*", (route) => {
+      queries.push(new URL(route.request().url()).search);
+      return route.fulfill(response);
+    });
+
+  const act = async (page) => {
+    const row = (name) => page.getByRole("row", { name }).waitFor();
+    const metric = page.getByRole("link", { name: "till_old" });
+    const failure = page.getByText("Cannot estimate the disk space.");
+    await heading(page, "No matching series");
+    await row(/^till_old 300\sMiB 75\.0\s%$/);
+    await row(markup);
+    await row(/^Small services together .* 25\.0\s%$/);
+    await page.getByText("Broker 2 did not answer").waitFor();
+    for (const width of [1280, 360]) {
+      await page.setViewportSize({ width, height: 900 });
+      const folder = process.env.STROBE_SCREENS;
+      if (folder) await page.screenshot({ path: `${folder}/series-${width}.png`, fullPage: true });
+    }
+    await checkAccessibility(page, ".disk-space");
+
+    await metric.click();
+    await page.waitForURL(/till_old/);
+    const match = () => new URLSearchParams(page.url().split("?")[1]).get("match");
+    assert.equal(match(), '{job="none", __name__="till_old"}');
+
+    await page.getByLabel("Selector").fill("{");
+    await button(page, "Apply").click();
+    await page.getByText("Cannot count the series.").waitFor();
+    await metric.click();
+    await heading(page, "No matching series");
+    assert.equal(match(), '{__name__="till_old"}');
+
+    response = { json: { ...space, log_services: { total_bytes: 0, largest: [] } } };
+    await page.getByLabel("Limit").selectOption("50");
+    await page.getByText("Nothing to list yet.").waitFor();
+    assert.deepEqual(queries, ["?limit=10", "?limit=50"]);
+
+    for (const status of [403, 404]) {
+      response = { status: 500, json: { error: "the store is closed" } };
+      await button(page, "Refresh").click();
+      await failure.waitFor();
+
+      // The section is also empty while it loads, so wait until the response has been rendered.
+      response = { status, json: { error: "refused" } };
+      await Promise.all([page.waitForResponse(/store\/space/), button(page, "Refresh").click()]);
+      await heading(page, "No matching series");
+      await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
+      assert.equal(await failure.or(page.locator(".disk-space")).count(), 0);
+    }
+  };
+  await visit('#/series?match={job="none"}', act, { prepare, tolerate: /status of (400|403|404|500)/ });
+});

@@ -1,4 +1,4 @@
-// The Series page: which metrics and labels account for the active series.
+// The Series page: which metrics and labels account for the active series, and what takes the disk.
 
 import type { VNode } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
@@ -13,6 +13,7 @@ import { Page } from "../../ui/page";
 import { EmptyState, Hint, Loading, Notice } from "../../ui/status";
 import { type Column, Table } from "../../ui/table";
 import { sentence } from "../../ui/text";
+import { DiskSpace } from "./disk-space";
 import { METRIC_LABEL, narrowed, splitPair } from "./selector";
 
 const DEFAULT_LIMIT = "10";
@@ -28,6 +29,10 @@ export default function SeriesPage(): VNode {
     (signal) => get("/api/v1/status/tsdb", { limit, "match[]": selector || null }, signal),
     [selector, limit, refreshes],
   );
+
+  // Disk space is also shown beside a rejected selector, which cannot be narrowed. Its links then start a new one.
+  const validSelector = error === null ? selector : "";
+  const metricLink = (name: string) => selectorLink(name, narrowed(validSelector, METRIC_LABEL, name), limit);
 
   return (
     <Page title="Series" class="column">
@@ -46,6 +51,7 @@ export default function SeriesPage(): VNode {
         </Notice>
       ))}
       {data && <Counts counts={data.data} selector={selector} limit={limit} />}
+      <DiskSpace limit={limit} refreshes={refreshes} metricLink={metricLink} />
     </Page>
   );
 }
@@ -83,10 +89,8 @@ function Counts({ counts, selector, limit }: { counts: TsdbStatus["data"]; selec
   }
 
   const labels = new Set(counts.labelValueCountByLabelName.map(({ name }) => name));
-  const narrowingLink = (text: string, label: string, value: string) => {
-    const match = narrowed(selector, label, value);
-    return match === null ? text : <a href={link("/series", { match, limit })}>{text}</a>;
-  };
+  const narrowingLink = (text: string, label: string, value: string) =>
+    selectorLink(text, narrowed(selector, label, value), limit);
   const count = (title: string): Column<NamedCount> => ({
     title,
     isNumeric: true,
@@ -136,4 +140,9 @@ function CountTable({ title, ...table }: { title: string; rows: NamedCount[]; co
       <Table caption={title} {...table} />
     </section>
   );
+}
+
+/** Links to this page with the selector `match`. Without one, the text stays plain. */
+function selectorLink(text: string, match: string | null, limit: string): VNode | string {
+  return match === null ? text : <a href={link("/series", { match, limit })}>{text}</a>;
 }
