@@ -332,7 +332,7 @@ const HEAD_BYTES_MAX: usize = 8 << 10;
 const CONNECTION_TIMEOUT_NS: u64 = 5_000_000_000;
 const SWEEP: Duration = Duration::from_secs(1);
 /// How long a scrape waits for the collectors that may hang, and then again for file systems.
-const READ_WAIT: Duration = Duration::from_secs(2);
+const READ_WAIT: Duration = Duration::from_secs(4);
 
 #[cfg(test)]
 mod tests {

@@ -240,7 +240,7 @@ fn start_logs(
         .map_err(error::io_error("start collecting logs"))
 }
 
-fn read_token(
+pub(crate) fn read_token(
     config: &AgentConfig,
     is_enrolled: bool,
 ) -> Result<Option<EnrolmentToken>, AgentError> {

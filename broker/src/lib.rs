@@ -88,10 +88,11 @@ pub use alerting::loki_files::{TenantFolders, loki_rule_paths};
 pub use broker::Broker;
 #[doc(hidden)]
 pub use forwarding::keys::{check_aggregator_config, is_aggregator_config};
-pub use hosts::run::probes::check_probe_credentials;
 pub use http::requester::{Requester, RequesterRole};
 pub use metrics::live_feed::{FeedUpdate, Subscription};
 pub use public_paths::*;
+#[doc(hidden)]
+pub use run::named_files::check_named_files;
 pub use settings::config::BrokerConfig;
 #[doc(hidden)]
 pub use strobe_store::schema_bytes;

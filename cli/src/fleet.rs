@@ -2,6 +2,7 @@
 //! broker.
 
 use crate::ask::{self, LocalBroker, percent_encode};
+use crate::config_edit;
 use crate::output::{self, table};
 use crate::settings::check_fleet;
 use clap::Subcommand;
@@ -42,15 +43,20 @@ pub(crate) enum FleetConfigCommand {
         /// The version that this change is based on; the change is rejected if another version is now active.
         #[arg(long, value_name = "NUMBER")]
         base: Option<u64>,
-        /// The canary: a host (instance or ID) or broker:NUMBER [default: one that is affected].
-        #[arg(long, value_name = "WHO", conflicts_with = "now")]
-        canary: Option<String>,
-        /// Apply everywhere immediately, without a canary.
-        #[arg(long)]
-        now: bool,
-        /// Do not wait for the canary trial to finish.
-        #[arg(long)]
-        no_wait: bool,
+        #[command(flatten)]
+        rollout: RolloutArgs,
+    },
+    /// Set one key in a new version, and keep all others.
+    Set {
+        #[command(flatten)]
+        change: KeyChangeArgs,
+        /// Its value: a text, or a TOML list such as '["a", "b"]'.
+        value: String,
+    },
+    /// Remove one key in a new version, so that each host or broker uses its own value.
+    Unset {
+        #[command(flatten)]
+        change: KeyChangeArgs,
     },
     /// List versions with their author, time, reason and outcome.
     History {
@@ -96,6 +102,34 @@ pub(crate) enum FleetConfigCommand {
         #[arg(long)]
         json: bool,
     },
+}
+
+/// How a new version is put in force.
+#[derive(Debug, clap::Args)]
+pub(crate) struct RolloutArgs {
+    /// The canary: a host (instance or ID) or broker:NUMBER [default: one that is affected].
+    #[arg(long, value_name = "WHO", conflicts_with = "now")]
+    canary: Option<String>,
+    /// Apply everywhere immediately, without a canary. A shortened retention then deletes at once, not after a day.
+    #[arg(long)]
+    now: bool,
+    /// Do not wait for the canary trial to finish.
+    #[arg(long)]
+    no_wait: bool,
+}
+
+/// A change of one key.
+#[derive(Debug, clap::Args)]
+pub(crate) struct KeyChangeArgs {
+    #[command(flatten)]
+    to: LocalBroker,
+    /// The key, such as broker.retention or 'host."web-1".agent.interval'.
+    key: String,
+    /// Reason for the change, shown in the history [default: the command].
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+    #[command(flatten)]
+    rollout: RolloutArgs,
 }
 
 /// A question to a host.
@@ -171,19 +205,52 @@ pub(crate) fn config(command: &FleetConfigCommand) -> Result<ExitCode, String> {
                 parse_json(&response)?.get("number").and_then(Value::as_u64).unwrap_or_default();
             format!("Version {made} is active.")
         }
-        FleetConfigCommand::Apply { .. } => return apply(command),
+        FleetConfigCommand::Apply { to, file, reason, base, rollout } => {
+            return apply(to, &read_checked(file)?, reason, *base, rollout);
+        }
+        FleetConfigCommand::Set { change, value } => return change_key(change, Some(value)),
+        FleetConfigCommand::Unset { change } => return change_key(change, None),
     });
     Ok(ExitCode::SUCCESS)
 }
 
-fn apply(command: &FleetConfigCommand) -> Result<ExitCode, String> {
-    let FleetConfigCommand::Apply { to, file, reason, base, canary, now, no_wait } = command else {
-        return Err("not apply".to_owned());
-    };
+/// Sets or removes a key of the active version.
+fn change_key(change: &KeyChangeArgs, value: Option<&str>) -> Result<ExitCode, String> {
+    let KeyChangeArgs { to, key, reason, rollout } = change;
 
+    // The new version names this one as its base, so it cannot undo a change that is made meanwhile.
+    let versions = parse_json(&call(to, "history", "agreed=1")?)?;
+    let active = versions.as_array().into_iter().flatten().find(|it| it["stage"] == "in force");
+    let base = active.and_then(|version| version["number"].as_u64()).unwrap_or(0);
+    let before = call(to, "show", &format!("number={base}"))?;
+
+    let (text, verb) = match value {
+        Some(value) => (config_edit::set(&before, key, value)?, "set"),
+        None => (config_edit::unset(&before, key)?, "unset"),
+    };
+    check_text(&text)?;
+    if text.trim_end() == before.trim_end() && !rollout.now {
+        output::print(&format!("Version {base} has this value already."));
+        return Ok(ExitCode::SUCCESS);
+    }
+    let reason = reason.clone().unwrap_or_else(|| format!("{verb} {key}"));
+    apply(to, &text, &reason, Some(base), rollout)
+}
+
+fn apply(
+    to: &LocalBroker,
+    text: &str,
+    reason: &str,
+    base: Option<u64>,
+    RolloutArgs { canary, now, no_wait }: &RolloutArgs,
+) -> Result<ExitCode, String> {
     // A dry run comes first, so that the operator sees what is about to change.
-    let text = read_checked(file)?;
-    output::print(&to.call_with_body("POST", &path("try"), "", &text)?);
+    output::print(&to.call_with_body(
+        "POST",
+        &path("try"),
+        if *now { "now=1" } else { "" },
+        text,
+    )?);
 
     let mut query = format!("reason={}", percent_encode(reason));
     if let Some(base) = base {
@@ -196,7 +263,7 @@ fn apply(command: &FleetConfigCommand) -> Result<ExitCode, String> {
         query += "&now=1";
     }
 
-    let response = parse_json(&to.call_with_body("POST", &path("apply"), &query, &text)?)?;
+    let response = parse_json(&to.call_with_body("POST", &path("apply"), &query, text)?)?;
     let number = response
         .get("number")
         .and_then(Value::as_u64)
@@ -254,14 +321,18 @@ fn wait_for_trial(to: &LocalBroker, number: u64) -> Result<ExitCode, String> {
 fn read_checked(file: &Path) -> Result<String, String> {
     let fail = |why: &dyn std::fmt::Display| format!("{}: {why}", file.display());
     let text = text_file::read(file).map_err(|why| fail(&why))?;
-
-    // Check here, with the agent's own code: the broker does not know the names of collectors.
-    let document = FleetConfig::read(&text).map_err(|why| fail(&why))?;
-    check_fleet(&document).map_err(|why| fail(&why))?;
-    if !document.pipelines().is_empty() {
-        PipelineSet::parse(&text).map_err(|why| fail(&why))?;
-    }
+    check_text(&text).map_err(|why| fail(&why))?;
     Ok(text)
+}
+
+/// Checks with the agent's own code: the broker does not know the names of collectors.
+fn check_text(text: &str) -> Result<(), String> {
+    let document = FleetConfig::read(text).map_err(|why| why.to_string())?;
+    check_fleet(&document)?;
+    if !document.pipelines().is_empty() {
+        PipelineSet::parse(text).map_err(|why| why.to_string())?;
+    }
+    Ok(())
 }
 
 fn format_history(all: &Value) -> String {

@@ -8,6 +8,7 @@ mod backup;
 mod checks;
 mod client;
 mod cluster;
+mod config_edit;
 mod dashboards;
 mod encryption;
 mod export;
@@ -27,6 +28,7 @@ mod score;
 mod series;
 mod settings;
 mod sim;
+mod space;
 mod status;
 mod targets;
 mod tokens;
@@ -211,12 +213,14 @@ enum StoreCommand {
         #[command(flatten)]
         keys: encryption::KeyFileArgs,
     },
-    /// Confirm a running broker's clock and retention after a clock jump or a restore, so that old data expires.
+    /// Show which metrics and which services' logs take the most disk space.
+    Space(space::SpaceArgs),
+    /// Confirm a running broker's clock and retention after a clock jump, a restore or a shortened retention, so that old data expires.
     ResumeExpiry {
         #[command(flatten)]
         to: ask::LocalBroker,
     },
-    /// Give up the segments that are missing from a running broker's disk, so that queries no longer warn of them.
+    /// Give up a running broker's missing segments, and the time that a restore has lost, so that queries no longer warn of them.
     ForgetLosses {
         #[command(flatten)]
         to: ask::LocalBroker,
@@ -236,6 +240,7 @@ enum StoreCommand {
 fn run_store(command: &StoreCommand) -> Result<ExitCode, String> {
     output::print(&match command {
         StoreCommand::Check { dir, keys } => return store_check(dir, keys),
+        StoreCommand::Space(args) => space::run(args)?,
         StoreCommand::ResumeExpiry { to } => ask::resume_expiry(to)?,
         StoreCommand::ForgetLosses { to } => {
             to.call("POST", "/api/strobe/v1/store/forget-losses", "")?

@@ -90,6 +90,14 @@ impl LoadedSettings {
         Ok(())
     }
 
+    /// Loads the certificates, keys, rules and dashboards that the settings name. Returns warnings.
+    fn check_named_files(&self) -> Result<Vec<String>, String> {
+        let broker = self.broker()?;
+        strobe_viz::check_tls_files(&self.viz(broker.dir.clone())?, &self.access()?)?;
+        Ok([self.agent()?.check_named_files()?, strobe_broker::check_named_files(&broker)?]
+            .concat())
+    }
+
     /// Checks the files with log pipelines, which may include the configuration file itself.
     pub(crate) fn check_pipelines(&self) -> Result<(), String> {
         let keys = ["agent.logs.pipelines", "broker.logs.pipelines"];
@@ -125,6 +133,7 @@ impl LoadedSettings {
 
 /// `strobe config check`: checks `file`, or else the settings and the files that they name.
 pub(crate) fn check_files(file: Option<PathBuf>, config: Option<PathBuf>) -> Result<(), String> {
+    let mut own_warnings = Vec::new();
     let [prometheus, aggregator] = match file {
         Some(path) if strobe_broker::is_aggregator_config(&path) => [None, Some(path)],
         Some(path) if path.extension().is_none_or(|end| end != "toml") => [Some(path), None],
@@ -136,9 +145,7 @@ pub(crate) fn check_files(file: Option<PathBuf>, config: Option<PathBuf>) -> Res
             let path_in = |key| {
                 Some(loaded.settings.text(key)).filter(|path| !path.is_empty()).map(PathBuf::from)
             };
-            if let Some(path) = path_in("broker.check_credentials") {
-                strobe_broker::check_probe_credentials(&path)?;
-            }
+            own_warnings = loaded.check_named_files()?;
             ["broker.prometheus_config", "broker.aggregator_config"].map(path_in)
         }
     };
@@ -146,7 +153,11 @@ pub(crate) fn check_files(file: Option<PathBuf>, config: Option<PathBuf>) -> Res
         prometheus.as_deref().map(strobe_broker::check_prometheus_config).transpose()?,
         aggregator.as_deref().map(strobe_broker::check_aggregator_config).transpose()?,
     ];
-    warnings.iter().flatten().flatten().for_each(|warning| print(&format!("warning: {warning}")));
+
+    // The rule files that prometheus.yml names are read for both.
+    let warnings = Vec::from_iter(warnings.into_iter().flatten().flatten());
+    own_warnings.retain(|warning| !warnings.contains(warning));
+    warnings.iter().chain(&own_warnings).for_each(|warning| print(&format!("warning: {warning}")));
     print("The configuration is valid.");
     Ok(())
 }

@@ -7,6 +7,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 use strobe_broker::api::moment;
+use strobe_store::GAP_NOTICE;
 
 struct StatusSurvey<'a> {
     to: &'a BrokerTarget,
@@ -175,7 +176,12 @@ impl StatusSurvey<'_> {
     fn get(&mut self, path: &str, query: &str) -> Result<Value, String> {
         let answer: Value = serde_json::from_str(&call(self.to, "GET", path, query)?)
             .map_err(|why| format!("{path} did not answer with JSON: {why}"))?;
-        self.problems.extend(items(&answer["warnings"]).iter().map(cell));
+
+        // These are findings too, which know whether somebody has to act.
+        let is_finding =
+            |text: &String| text.contains(GAP_NOTICE) || text.contains("size_max has cut");
+        self.problems
+            .extend(items(&answer["warnings"]).iter().map(cell).filter(|it| !is_finding(it)));
         Ok(answer)
     }
 }

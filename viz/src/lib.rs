@@ -38,6 +38,8 @@ mod deprecated;
 pub use access::config::AccessConfig;
 pub use config::VizConfig;
 pub use run::{VizError, VizServer};
+#[doc(hidden)]
+pub use tls::check_tls_files;
 
 #[doc(hidden)]
 pub use crate::deprecated::names::in_root::*;

@@ -178,10 +178,31 @@ impl StatfsPool {
     }
 
     /// Waits for all answers. This is for `--once` and scrapes; a regular tick never waits.
-    pub(crate) fn wait(&self, now_ns: u64, timeout: Duration) {
-        let state = lock(&self.shared.state);
+    pub(crate) fn wait(&mut self, now_ns: u64, mut timeout: Duration) {
+        let shared = Arc::clone(&self.shared);
         let unsettled = |state: &mut StatfsQueue| !state.is_settled(now_ns);
-        drop(self.shared.answered.wait_timeout_while(state, timeout, unsettled));
+        while !timeout.is_zero() {
+            let wait = timeout.min(WORKER_WAIT);
+            let waited = shared.answered.wait_timeout_while(lock(&shared.state), wait, unsettled);
+            let (state, outcome) = waited.unwrap_or_else(PoisonError::into_inner);
+            if !outcome.timed_out() {
+                return;
+            }
+
+            // There is no next round to start a worker for the mounts behind one that hangs.
+            let is_queued = |job: &StatfsJob| matches!(job.status, StatfsJobStatus::Queued { .. });
+            if state.idle == 0 && state.jobs.iter().any(is_queued) && self.threads < THREADS_MAX {
+                self.start_worker();
+            }
+            timeout -= wait;
+        }
+
+        // A scrape has no timestamps, so an earlier answer would pass for the one that it has waited for.
+        for job in &mut lock(&shared.state).jobs {
+            if job.status != StatfsJobStatus::Idle && job.answer != StatfsResult::Hung {
+                job.answer = StatfsResult::Pending;
+            }
+        }
     }
 
     /// Returns how many workers have been started.
@@ -301,6 +322,8 @@ pub(crate) fn statfs_space(path: &Path) -> Result<FilesystemSpace, i32> {
 }
 
 const THREADS_MAX: usize = 4;
+/// How long a caller that waits lets one call hold up the others.
+const WORKER_WAIT: Duration = Duration::from_millis(100);
 /// node_exporter's `--collector.filesystem.mount-timeout`.
 const DEADLINE_NS: u64 = 5_000_000_000;
 const STACK_BYTES: usize = 128 << 10;

@@ -57,6 +57,7 @@ impl SourceListener {
         registry: &Registry,
     ) -> io::Result<Self> {
         let path = dir.join(SOCKET_NAME);
+        // If an old socket stays, the bind fails and says so.
         let _ = std::fs::remove_file(&path);
         let listener = with_short_path(dir, UnixListener::bind)?;
         std::fs::set_permissions(&path, Permissions::from_mode(0o600))?;
@@ -100,6 +101,7 @@ impl SourceListener {
 
 impl Drop for SourceListener {
     fn drop(&mut self) {
+        // The next start removes a socket that stays.
         let _ = std::fs::remove_file(&self.path);
     }
 }

@@ -158,7 +158,7 @@ impl BlockingCollectors {
         self.idle_until_ns = 0;
         self.take_returned();
         if request == ReadingRequest::All {
-            self.collectors.iter_mut().for_each(|it| it.drop_old_reading(now_ns, timeout));
+            self.collectors.iter_mut().for_each(|it| it.drop_old_reading(now_ns));
         }
         let count = self.request(now_ns, request);
         if count == 0 || self.pool.wait_for(count, |job| job.now_ns == now_ns, timeout) {
@@ -229,11 +229,9 @@ impl BlockingCollector {
         self.job.take()
     }
 
-    /// Has a reading that an earlier caller left behind taken again, unless that would take longer than `timeout`.
-    fn drop_old_reading(&mut self, now_ns: u64, timeout: Duration) {
-        let Some(job) = &self.job else { return };
-        let is_quick = Duration::from_nanos(job.collector.status().cost_ns) < timeout;
-        if is_quick && !job.collector.is_waiting(now_ns) {
+    /// Has a reading that came too late for an earlier caller taken again.
+    fn drop_old_reading(&mut self, now_ns: u64) {
+        if self.job.as_ref().is_some_and(|job| !job.collector.is_waiting(now_ns)) {
             self.has_reading = false;
         }
     }

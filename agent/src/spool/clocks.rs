@@ -84,6 +84,7 @@ impl RunClocks {
                 log::warn!("if the clock is corrected, spooled rows may keep a wrong time: {why}");
             }
         } else if !has_files && self.is_saved {
+            // If it stays, it only names boots of which nothing is spooled.
             let _ = std::fs::remove_file(&self.path);
         }
         self.is_saved = has_files;

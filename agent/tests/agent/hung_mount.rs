@@ -61,3 +61,42 @@ fn a_mount_that_never_answers_delays_no_tick() {
     drop(dead);
     fs::remove_dir_all(&dir).unwrap();
 }
+
+#[test]
+fn a_scrape_has_the_healthy_mounts_at_once_and_no_old_values_of_a_hung_one() {
+    use strobe_agent::sampler::{CollectorChoice, Sampler, SamplerConfig, TickTime};
+
+    let dir = fresh_dir("hung-scrape");
+    fs::create_dir_all(dir.join("dead")).unwrap();
+    let dead = StalledMount::cover(&dir.join("dead"));
+    let [dead_path, own_path] =
+        [dir.join("dead"), dir.to_path_buf()].map(|it| it.display().to_string());
+    procfs(
+        &dir.join("proc"),
+        &format!("dead {dead_path} fuse rw 0 0\ndisk {own_path} ext4 rw 0 0\n"),
+    );
+    let config = SamplerConfig {
+        procfs: dir.join("proc"),
+        sysfs: dir.join("sys"),
+        rootfs: "/".into(),
+        filesystem_interval_ms: 5000,
+        choice: CollectorChoice::default(),
+    };
+    let mut sampler = Sampler::new(&config, || 0, std::sync::Arc::default());
+    sampler.emit_all_rows();
+    let mut scrape = |second: u64| {
+        let now = TickTime { wall_ns: 0, boottime_ns: second * 1_000_000_000 };
+        let text =
+            strobe_agent::exposition::sample(&mut sampler, now, std::time::Duration::from_secs(2));
+        let error_of = |device: &str| {
+            let start = format!("node_filesystem_device_error{{device=\"{device}\"");
+            text.lines().find(|line| line.starts_with(&start)).map(|line| line.ends_with(" 1"))
+        };
+        ["dead", "disk"].map(error_of)
+    };
+
+    assert!(scrape(15)[0].is_some());
+    dead.stall();
+    assert_eq!(scrape(30), [None, Some(false)]);
+    assert_eq!(scrape(45), [Some(true), Some(false)]);
+}

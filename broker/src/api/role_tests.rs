@@ -28,6 +28,7 @@ const RIGHTS: &[[&str; 2]] = &[
          /api/v2/status /api/v2/receivers GET:/api/v2/alerts /api/v2/alerts/groups
          GET:/api/v2/silences GET:/api/v2/silence/{id} /metrics
          alerts alerts/summary alerts/history GET:silences channels channels/log oncall openapi.json
+         store/space store/conflicts
          live/grant hosts checks cluster history bursts rules rules/file rules/compile rules/rehearse",
     ],
     [

@@ -40,6 +40,7 @@ const UNAUDITED: &[&str] = &[
 
 /// The public routes that take only POST, and that `broker.alerts.http_changes` does not close.
 const OPEN_POSTS: &[&str] = &[
+    "store/conflicts",
     "/api/prom/push",
     "/api/v1/otlp/v1/logs",
     "/api/v1/otlp/v1/metrics",

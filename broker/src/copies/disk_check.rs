@@ -150,7 +150,10 @@ impl<'a> DiskCheck<'a> {
             .change(|table| table.losses.retain(|loss| !is_own(loss)))
             .map_err(|why| why.message)?;
 
-        drop(fs::remove_file(self.service.parts.config.dir.join(RESTORED_MEMBER_FILE)));
+        strobe_journal::disk::remove_or_log(
+            &self.service.parts.config.dir.join(RESTORED_MEMBER_FILE),
+            "the next start repeats this",
+        );
         self.restored_as = None;
         Ok(())
     }
@@ -166,7 +169,10 @@ fn end_rollback(service: &CopyService, me: u64, is_covered: bool) -> Result<(), 
         );
         sleep_until(monotonic() + Duration::from_millis(SPREAD_MS));
     }
-    drop(fs::remove_file(service.parts.config.dir.join(ROLLED_BACK_FILE)));
+    strobe_journal::disk::remove_or_log(
+        &service.parts.config.dir.join(ROLLED_BACK_FILE),
+        "the next start reports the same loss",
+    );
     service.parts.soundness.set(BrokerFault::RolledBack, false);
     Ok(())
 }

@@ -13,6 +13,8 @@ use strobe_store::{OpenedStore, StoreConfig};
 pub(super) struct OpenedCopy {
     pub(super) samples: OpenedStore,
     pub(super) logs: LogStore,
+    /// Those of the lines that were pushed to the origin lately, sorted.
+    pub(super) push_keys: Vec<u64>,
     pub(super) keys: UnlockedClone,
 }
 
@@ -32,12 +34,17 @@ impl OpenedCopy {
 
         let config = LogStoreConfig::clone(parts.logs.snapshot().config());
         let now_ns = parts.logs.expiry_limit().clamp_ns(wall_ns());
-        let logs = strobe_log_store::open(&dir.join("logs"), config, now_ns)
-            .map_err(|why| why.to_string())?
-            .store;
+        let opened = strobe_log_store::open(&dir.join("logs"), config, now_ns)
+            .map_err(|why| why.to_string())?;
+        let (logs, mut push_keys) = (opened.store, opened.writer.push_keys());
+        push_keys.sort_unstable();
+        drop((opened.writer, opened.maintenance));
+
+        // What the origin kept for a rollback must not be missing from its copy.
+        logs.hold_retention(parts.logs.held_retention());
         logs.set_expiry_suspended(parts.logs.expiry_limit().is_suspended());
         apply_deletions(parts, &logs)?;
-        Ok(Self { samples, logs, keys })
+        Ok(Self { samples, logs, push_keys, keys })
     }
 }
 

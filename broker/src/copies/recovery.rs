@@ -125,7 +125,7 @@ impl CopyService {
 
         copy.freeze();
         let dir = lasting_clone(copy)?;
-        let OpenedCopy { mut samples, logs, keys: _keys } =
+        let OpenedCopy { mut samples, logs, push_keys, keys: _keys } =
             OpenedCopy::open(&self.parts, &dir).map_err(AdoptionError::Service)?;
 
         // Opening has repaired the clone, so a later attempt would not see the damage without its mark.
@@ -135,6 +135,11 @@ impl CopyService {
         }
         self.receive_samples(&mut samples, orphan)?;
         self.adopt_logs(&logs, &dir, orphan)?;
+
+        // If some lines could not be read, a resend is their only way back.
+        if !push_keys.is_empty() && !dir.join(DAMAGED_FILE).exists() {
+            self.log_adoption.inherit_push_keys(push_keys).map_err(AdoptionError::Service)?;
+        }
 
         // This comes last, because from here on the copy cannot answer for rollups.
         mark_adopted(copy)?;
@@ -222,7 +227,7 @@ fn lasting_clone(copy: &HeldCopy) -> Result<PathBuf, AdoptionError> {
     let dir = copy.dir().join("recovering");
     if !dir.exists() {
         let draft = dir.with_extension("new");
-        drop(fs::remove_dir_all(&draft));
+        disk::remove_or_log(&draft, "the copy cannot be recovered");
         if !copy.link_to(&draft)?.is_whole {
             mark_damaged(&draft)?;
         }

@@ -12,7 +12,7 @@ use crate::http::route_entry::RouteAccess::Peer;
 use crate::http::route_entry::RouteEntry;
 use crate::http::route_entry::RouteMethods::Post;
 use crate::http::route_entry::RouteScope::Refused;
-use crate::peers::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH};
+use crate::peers::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, COPY_PUSH_KEYS_PATH};
 use strobe_wire::message::ApiResponse;
 
 pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<CopyService>>> {
@@ -34,6 +34,9 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<CopyService>>> {
             .body(BYTES),
         route(Post, COPY_LOG_QUERY_PATH, Peer, Refused, answer)
             .summary("Returns logs from the copy of a broker that is down.")
+            .body(BYTES),
+        route(Post, COPY_PUSH_KEYS_PATH, Peer, Refused, answer)
+            .summary("Returns which pushed lines the copy of a broker that is down has.")
             .body(BYTES),
     ]
 }

@@ -3,10 +3,11 @@
 use super::opened_copy::{OpenedCopy, UnlockedClone, apply_deletions, is_adopted};
 use super::service::{CopyService, new_id};
 use crate::http::response;
+use crate::logs::forwarded_push::{decode_keys, encode_keys};
 use crate::logs::query_service::LogQueryCaller;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::routes::peer_samples;
-use crate::peers::{COPY_LOG_QUERY_PATH, PageQuestion};
+use crate::peers::{COPY_LOG_QUERY_PATH, COPY_PUSH_KEYS_PATH, PageQuestion};
 use crate::storage::deleted_series::hide_in_copy;
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
@@ -16,6 +17,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 use strobe_cluster::kinds::deletions::DeletionRecord;
 use strobe_copies::HeldCopy;
+use strobe_journal::disk::remove_or_log;
 use strobe_log_store::LogStore;
 use strobe_logql::LogEngine;
 use strobe_promql::{CallerHandle, LabelScope};
@@ -37,6 +39,7 @@ struct StandInAttempt {
 struct StandIn {
     queries: QueryService,
     logs: LogStore,
+    push_keys: Vec<u64>,
     copy: Arc<HeldCopy>,
     changes: u64,
     clone: UnlockedClone,
@@ -69,7 +72,7 @@ impl CopyService {
             let outcome = self.open_stand_in(route.copy, &dir).map(Arc::new);
             match &outcome {
                 Ok(_) => log::info!("this broker answers for broker {origin} from its copy"),
-                Err(_) => drop(std::fs::remove_dir_all(dir)),
+                Err(_) => remove_or_log(&dir, KEEPS_SPACE),
             }
             lock(&self.stand_ins.0).insert(
                 route.copy,
@@ -81,7 +84,7 @@ impl CopyService {
     /// Closes all stand-ins, and removes the clones that a crash has left.
     pub(super) fn clear_stand_ins(&self) {
         lock(&self.stand_ins.0).clear();
-        drop(std::fs::remove_dir_all(self.clones_dir()));
+        remove_or_log(&self.clones_dir(), KEEPS_SPACE);
     }
 
     /// The body is the copy's id, followed by the request that its origin would have got.
@@ -98,6 +101,11 @@ impl CopyService {
                 .transpose()?
                 .filter(|it| it.is_current())
                 .ok_or("it is still being opened")?;
+            if request.path == COPY_PUSH_KEYS_PATH {
+                let mut keys = decode_keys(body);
+                keys.retain(|key| stand_in.push_keys.binary_search(key).is_ok());
+                return Ok(response::bytes(200, encode_keys(&keys)));
+            }
             if request.path != COPY_LOG_QUERY_PATH {
                 let deletions = self.parts.plane.read(DeletionRecord::all);
                 deletions
@@ -137,13 +145,14 @@ impl CopyService {
             return Err("some of its files are missing".to_owned());
         }
 
-        let OpenedCopy { samples, logs, keys } = OpenedCopy::open(&self.parts, dir)?;
+        let OpenedCopy { samples, logs, push_keys, keys } = OpenedCopy::open(&self.parts, dir)?;
         if let Some(path) = samples.store.unopened_segment() {
             return Err(format!("{} cannot be read", path.display()));
         }
         Ok(StandIn {
             queries: self.queries.for_store(samples.store),
             logs,
+            push_keys,
             copy,
             changes: report.changes,
             clone: keys,
@@ -164,10 +173,11 @@ impl StandIn {
 
 impl Drop for StandIn {
     fn drop(&mut self) {
-        drop(std::fs::remove_dir_all(&self.clone.0));
+        remove_or_log(&self.clone.0, KEEPS_SPACE);
     }
 }
 
+const KEEPS_SPACE: &str = "it keeps its disk space";
 /// Other brokers learn a little later that a copy is no longer needed.
 const LINGER_MS: u64 = 2_000;
 const REOPEN_AFTER_MS: u64 = 5_000;

@@ -25,5 +25,11 @@ pub(crate) use run::start;
 pub(crate) use service::DashboardService;
 pub(crate) use table::has_saved_dashboards;
 
+/// Returns what is wrong with the dashboards' files, without which a broker still starts.
+pub(crate) fn check_files(settings: &strobe_wire::settings::Settings) -> Vec<String> {
+    let patterns = strobe_wire::settings::list_items(settings.text(keys::FILES_KEY));
+    provisioning::LocalDashboards::read(&patterns).errors
+}
+
 #[cfg(test)]
 mod tests;

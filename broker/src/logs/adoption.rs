@@ -53,6 +53,14 @@ impl LogAdoption {
         Ok(())
     }
 
+    /// Makes this broker recognise a resend of what was pushed to the store that it has adopted.
+    pub(crate) fn inherit_push_keys(&self, keys: Vec<u64>) -> Result<(), String> {
+        match self.ingest.write(LogPayload::InheritedPushKeys(keys)) {
+            LogReply::Retry(why) | LogReply::Refused(why) => Err(why),
+            LogReply::Stored => Ok(()),
+        }
+    }
+
     /// Returns once the segment is durable.
     pub(crate) fn adopt(&self, segment: PortableSegment) -> Result<(), String> {
         let (done, is_durable) = sync_channel(1);

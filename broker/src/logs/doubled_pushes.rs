@@ -1,7 +1,8 @@
 //! Finds pushes that two brokers have stored, so that queries of their time warn.
 //!
 //! A stream's owner may store a push and fail before it replies. The sender repeats the push, and another broker has to
-//! take it without knowing that. It notes what it took, and asks the owner once that is back.
+//! take it without knowing that. It notes what it took, and asks the owner once that is back. Until then it
+//! asks the owner's copy, since the owner may never return.
 //!
 //! The times of doubled lines are in the file `doubled-pushes`, a line for each span. The notes are only in memory, so the file
 //! also has the times that are still in doubt. After a restart, those count as doubled.
@@ -38,6 +39,8 @@ struct BrokerAbsence {
     since_ns: i64,
     /// Resends come first, so later parts are left out once it is full.
     parts: Vec<PushedPart>,
+    /// How many of them its copy has been asked for.
+    asked_of_copy: usize,
     /// Covers the parts that begin before `since_ns`, which the broker may have stored too.
     doubt_ns: Option<Range<i64>>,
 }
@@ -91,6 +94,33 @@ impl DoubledPushes {
         }
     }
 
+    /// Asks the copies of the brokers that are still away about the notes that are new. `ask` is as for [`Self::settle`].
+    pub(super) fn ask_copies(&self, now_ns: i64, ask: impl Fn(u64, Vec<u8>) -> Option<Vec<u8>>) {
+        let unasked = |(broker, absence): (&u64, &BrokerAbsence)| {
+            let parts = absence.parts[absence.asked_of_copy..].to_vec();
+            (*broker, BrokerAbsence { parts, ..BrokerAbsence::since(now_ns) })
+        };
+        let absences = Vec::from_iter(lock(&self.absences).iter().map(unasked));
+        for (broker, new) in absences.into_iter().filter(|(_, new)| !new.parts.is_empty()) {
+            let keys: Vec<u64> = new.parts.iter().flat_map(|part| part.keys).collect();
+            let Some(known) = ask(broker, encode_keys(&keys)) else { continue };
+
+            // The notes stay, because a copy may lack what its broker stored last.
+            let doubled = new.doubled_span(&decode_keys(&known), now_ns);
+            let mut absences = lock(&self.absences);
+            absences.entry(broker).and_modify(|absence| absence.asked_of_copy += new.parts.len());
+            if doubled.is_some() {
+                self.add_span(doubled);
+                self.save(&absences);
+            }
+        }
+    }
+
+    /// Returns since when pushes have found a broker absent, which is now if this is the first.
+    pub(super) fn absent_since_ns(&self, broker: u64, now_ns: i64) -> i64 {
+        lock(&self.absences).entry(broker).or_insert_with(|| BrokerAbsence::since(now_ns)).since_ns
+    }
+
     /// Forgets the spans that end before `oldest_ns`.
     pub(super) fn expire(&self, oldest_ns: i64) {
         lock(&self.spans_ns).retain(|span| span.end > oldest_ns);
@@ -129,6 +159,10 @@ impl DoubledPushes {
 }
 
 impl PushedPart {
+    pub(super) fn has_any(&self, keys: &HashSet<u64>) -> bool {
+        self.keys.iter().any(|key| keys.contains(key))
+    }
+
     /// Returns `None` for a stream without entries.
     pub(super) fn of(stream: &PushedStream) -> Option<Self> {
         let times =
@@ -139,7 +173,7 @@ impl PushedPart {
 
 impl BrokerAbsence {
     fn since(since_ns: i64) -> Self {
-        Self { since_ns, parts: Vec::new(), doubt_ns: None }
+        Self { since_ns, parts: Vec::new(), asked_of_copy: 0, doubt_ns: None }
     }
 
     fn doubled_span(&self, known_keys: &[u64], now_ns: i64) -> Option<Range<i64>> {
@@ -147,8 +181,7 @@ impl BrokerAbsence {
         let has_forgotten = now_ns - self.since_ns > KEY_MEMORY_NS;
         let known: HashSet<u64> = known_keys.iter().copied().collect();
         let is_doubled = |part: &&PushedPart| {
-            part.keys.iter().any(|key| known.contains(key))
-                || has_forgotten && part.time_ns.start < self.since_ns
+            part.has_any(&known) || has_forgotten && part.time_ns.start < self.since_ns
         };
         cover(self.parts.iter().filter(is_doubled).map(|part| part.time_ns.clone()))
     }
@@ -187,6 +220,21 @@ mod tests {
         assert_eq!(absence.doubled_span(&[], 200), None);
         assert_eq!(absence.doubled_span(&[2], 200), Some(110..120));
         assert_eq!(absence.doubled_span(&[], 2 * KEY_MEMORY_NS), Some(80..90));
+    }
+
+    /// An owner died and never returned, and 36 lines for 30 came without a warning.
+    #[test]
+    fn the_copy_of_an_owner_that_stays_away_decides() {
+        let dir = TestDir::new("doubled-copy");
+        let pushes = DoubledPushes::load(&dir);
+        let part = |key, time_ns| PushedPart { keys: [key; 2], time_ns };
+        pushes.note(2, &[part(1, 80..90), part(2, 110..120)], 100);
+
+        pushes.ask_copies(200, |_, _| None);
+        assert_eq!(pushes.warning(&(0..200)), None);
+        pushes.ask_copies(200, |_, _| Some(encode_keys(&[1])));
+        assert_eq!([80..90, 110..120].map(|it| pushes.warning(&it).is_some()), [true, false]);
+        pushes.ask_copies(200, |_, _| panic!("it has been asked"));
     }
 
     #[test]

@@ -37,11 +37,11 @@ pub(super) fn decode_streams(body: &[u8]) -> Option<Vec<PushedStream>> {
     Some(streams)
 }
 
-pub(super) fn encode_keys(keys: &[u64]) -> Vec<u8> {
+pub(crate) fn encode_keys(keys: &[u64]) -> Vec<u8> {
     keys.iter().flat_map(|key| key.to_le_bytes()).collect()
 }
 
-pub(super) fn decode_keys(bytes: &[u8]) -> Vec<u64> {
+pub(crate) fn decode_keys(bytes: &[u8]) -> Vec<u64> {
     bytes.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).collect()
 }
 

@@ -15,8 +15,8 @@ pub(crate) const LOG_KEYS: &[SettingKey] = &[
         flag: "logs-retention-rules",
         env: "STROBE_LOGS_RETENTION_RULES",
         default: "",
-        help: "Retention of particular streams, as a list of SELECTOR=DURATION, such as \
-             {service_name=\"nginx\"}=7d. The first rule that matches applies.",
+        help: "Retention of particular streams or levels, as a list of SELECTOR=DURATION, such as \
+             {service_name=\"nginx\"}=7d or {detected_level=\"debug\"}=3d. The first rule that matches applies.",
     },
     SettingKey {
         name: "broker.logs.size_max",

@@ -6,7 +6,7 @@ pub(crate) mod compaction;
 mod doubled_pushes;
 pub(crate) mod fleet_version;
 mod follower;
-mod forwarded_push;
+pub(crate) mod forwarded_push;
 pub(crate) mod handover;
 pub(crate) mod ingest;
 pub(crate) mod keys;

@@ -6,14 +6,14 @@
 //! | that broker | its part of a push |
 //! |---|---|
 //! | answers | its answer is the sender's |
-//! | is not connected, or is of a version without this route | is stored here, so ingest needs no quorum |
+//! | is not connected, or is of a version without this route | is stored here, except for what its copy has; so ingest needs no quorum |
 //! | is silent | 503, since it may have been stored |
 
 use super::doubled_pushes::{DoubledPushes, PushedPart};
 use super::forwarded_push::{decode_keys, encode_keys, encode_streams};
 use super::ingest::queue::{LogIngest, LogPayload, LogReply};
 use crate::cluster::ShardMap;
-use crate::peers::PeerClient;
+use crate::peers::{COPY_PUSH_KEYS_PATH, PeerClient};
 use crate::system::clock::{elapsed_ms, monotonic, sleep_until, wall_ns};
 use crate::system::threads::lock;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 use strobe_formats::log_push::PushedStream;
 use strobe_wire::ids::HostId;
 use strobe_wire::limits::MESSAGE_BYTES_MAX;
-use strobe_wire::logs::LogLabel;
+use strobe_wire::logs::{EntryBuffer, LogLabel};
 use strobe_wire::message::ApiResponse;
 
 /// Divides pushes among the brokers.
@@ -54,6 +54,8 @@ struct PushOutcome {
     absent: BTreeSet<u64>,
     /// Its streams, if any broker is absent.
     parts: Vec<PushedPart>,
+    /// The keys of the entries that were left out, because the copy of an absent broker has them.
+    copied_keys: HashSet<u64>,
 }
 
 impl StreamOwners {
@@ -111,6 +113,7 @@ impl StreamOwners {
             known_keys: Vec::new(),
             absent: BTreeSet::new(),
             parts: Vec::new(),
+            copied_keys: HashSet::new(),
         };
         let parts = self.divide(keyed, map, &state, &mut outcome);
         kept.extend(self.forward(parts, map.me, &mut outcome));
@@ -119,6 +122,7 @@ impl StreamOwners {
         }
 
         if outcome.reply == LogReply::Stored {
+            outcome.known_keys.extend(&outcome.copied_keys);
             for broker in &outcome.absent {
                 self.doubled.note(*broker, &outcome.parts, wall_ns());
             }
@@ -134,12 +138,43 @@ impl StreamOwners {
         self.doubled.settle(wall_ns(), |broker, keys| {
             self.peers.ask_one(broker, PEER_PUSH_KEYS_PATH, keys).ok()
         });
+        self.doubled.ask_copies(wall_ns(), |broker, keys| {
+            self.peers.ask_copy(broker, COPY_PUSH_KEYS_PATH, &keys)
+        });
+    }
+
+    /// Takes the entries that an absent broker's copy has out of `streams`.
+    fn drop_copied(&self, broker: u64, streams: &mut Vec<PushedStream>, outcome: &mut PushOutcome) {
+        let body = encode_keys(&lookup_keys(streams));
+
+        // A copy answers a few seconds after its broker has gone. Without one, only the first pushes wait.
+        let until_ns = self.doubled.absent_since_ns(broker, wall_ns()).saturating_add(COPY_WAIT_NS);
+        let known = loop {
+            let answer = self.peers.ask_copy(broker, COPY_PUSH_KEYS_PATH, &body);
+            match answer
+                .or_else(|| self.peers.ask_one(broker, PEER_PUSH_KEYS_PATH, body.clone()).ok())
+            {
+                Some(known) => break known,
+                None if (until_ns - COPY_WAIT_NS..until_ns).contains(&wall_ns()) => {
+                    sleep_until(monotonic() + RECONNECT_POLL);
+                }
+                None => return,
+            }
+        };
+        outcome.drop_copied(&known, streams);
+
+        // What was noted of these streams before would now look doubled.
+        let noted = outcome.parts.len();
+        outcome.parts.retain(|part| !part.has_any(&outcome.copied_keys));
+        if outcome.parts.len() < noted {
+            outcome.parts.extend(streams.iter().filter_map(PushedPart::of));
+        }
     }
 
     /// Returns the streams by the broker that is to store them.
     fn divide(
         &self,
-        streams: Vec<PushedStream>,
+        mut streams: Vec<PushedStream>,
         map: &ShardMap,
         state: &OwnershipState,
         outcome: &mut PushOutcome,
@@ -152,6 +187,11 @@ impl StreamOwners {
             outcome
                 .absent
                 .extend(self.peers.members().into_keys().filter(|id| !known.contains_key(id)));
+            for broker in outcome.absent.clone() {
+                let body = encode_keys(&lookup_keys(&streams));
+                let known = self.peers.ask_copy(broker, COPY_PUSH_KEYS_PATH, &body);
+                outcome.drop_copied(&known.unwrap_or_default(), &mut streams);
+            }
         }
         if !outcome.absent.is_empty() {
             outcome.parts.extend(streams.iter().filter_map(PushedPart::of));
@@ -179,8 +219,7 @@ impl StreamOwners {
         me: u64,
         state: &OwnershipState,
     ) -> BTreeMap<u64, HashSet<u64>> {
-        let keys: Vec<u64> =
-            streams.iter().flat_map(|stream| &stream.keys).copied().take(LOOKUP_KEYS_MAX).collect();
+        let keys = lookup_keys(streams);
         let body = encode_keys(&keys);
         let own = self.ingest.find_pushed(keys).unwrap_or_default();
         let mut known = BTreeMap::from([(me, HashSet::from_iter(own))]);
@@ -247,7 +286,7 @@ impl StreamOwners {
         answers.extend(oversized.into_iter().map(|(broker, _)| (broker, None)));
 
         let mut left_over = Vec::new();
-        for (broker, streams) in parts {
+        for (broker, mut streams) in parts {
             let text = |body: &[u8]| String::from_utf8_lossy(body).trim().to_owned();
             match answers.remove(&broker) {
                 Some(Some(ApiResponse { status: 200, body, .. })) => {
@@ -264,6 +303,8 @@ impl StreamOwners {
                 }
                 Some(Some(_)) => left_over.extend(streams),
                 Some(None) => {
+                    // It may have died between storing them and its reply.
+                    self.drop_copied(broker, &mut streams, outcome);
                     if outcome.absent.insert(broker) {
                         outcome.parts.extend(streams.iter().filter_map(PushedPart::of));
                     }
@@ -297,12 +338,33 @@ impl OwnershipState {
 }
 
 impl PushOutcome {
+    /// Takes the entries with the `known` keys, which are encoded, out of `streams`.
+    fn drop_copied(&mut self, known: &[u8], streams: &mut Vec<PushedStream>) {
+        self.copied_keys.extend(decode_keys(known));
+        for stream in
+            streams.iter_mut().filter(|it| it.keys.iter().any(|key| self.copied_keys.contains(key)))
+        {
+            let mut entries = EntryBuffer::default();
+            let keyed = stream.entries.iter().zip(&stream.keys);
+            keyed
+                .filter(|(_, key)| !self.copied_keys.contains(key))
+                .for_each(|(entry, _)| entries.push(&entry));
+            stream.entries = entries;
+            stream.keys.retain(|key| !self.copied_keys.contains(key));
+        }
+        streams.retain(|stream| !stream.entries.is_empty());
+    }
+
     /// A failure wins over a refusal, so that the sender repeats the push.
     fn add(&mut self, reply: LogReply) {
         if reply != LogReply::Stored && !matches!(self.reply, LogReply::Retry(_)) {
             self.reply = reply;
         }
     }
+}
+
+fn lookup_keys(streams: &[PushedStream]) -> Vec<u64> {
+    streams.iter().flat_map(|stream| &stream.keys).copied().take(LOOKUP_KEYS_MAX).collect()
 }
 
 fn has_all_keys(stream: &PushedStream) -> bool {
@@ -325,6 +387,8 @@ const LOOKUP_KEYS_MAX: usize = MESSAGE_BYTES_MAX / 2 / size_of::<u64>();
 /// Just below the silence after which a broker loses its shards.
 const PAUSE_MIN: Duration = Duration::from_millis(1400);
 const RECONNECT_WAIT: Duration = Duration::from_secs(5);
+/// Less than the 10 s after which Promtail and Alloy give a request up.
+const COPY_WAIT_NS: i64 = 6_000_000_000;
 const RECONNECT_POLL: Duration = Duration::from_millis(100);
 const WAIT_MS_MIN: u64 = 2_000;
 const WAIT_MS_MAX: u64 = 20_000;

@@ -3,10 +3,10 @@
 //! Totals are kept in memory only. Each begins with a zero, so after a restart, a change of owner or an idle hour,
 //! queries see a counter's reset and lose no increase. When the table is full, new series are refused.
 
+use super::earlier_totals::EarlierTotals;
 use super::remote_write::{RefusalReason, TimeBounds, WriteTally, expanded_bytes_max};
 use super::series_limits::SeriesHash;
-use super::series_owners::SOURCE_LABELS;
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use strobe_formats::native_histogram::{
     HistogramPart, NativeHistogram, PART_LABEL, TimedHistogram,
 };
@@ -15,7 +15,6 @@ use strobe_formats::remote_write::{
     WriteBodyError, WrittenSample, WrittenSeries, put_labels, read_series,
 };
 use strobe_promql::LabelScope;
-use strobe_store::{LabelMatcher, MatchOp, ScanBuffers, ScanLimits, Store, StoreError, TimeRange};
 
 #[derive(Debug)]
 pub(super) struct DeltaTotals {
@@ -27,26 +26,20 @@ pub(super) struct DeltaTotals {
 
 /// One delta. A number is treated as a histogram that has only a sum.
 pub(super) struct DeltaPoint<'m> {
-    series: WrittenSeries<'m>,
+    pub(super) series: WrittenSeries<'m>,
     is_histogram: bool,
     value: NativeHistogram,
-    id: PointId,
+    pub(super) id: PointId,
 }
 
 /// Tells a repeated point from that of another sender.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct PointId {
-    start_ms: i64,
-    end_ms: i64,
+pub(super) struct PointId {
+    pub(super) start_ms: i64,
+    pub(super) end_ms: i64,
     sum_bits: u64,
     /// What the decoder has put at its start, for its resource, scope and instrument.
     mark_bits: u64,
-}
-
-#[derive(PartialEq, Eq, Hash)]
-pub(super) struct StoredTotal {
-    key: SeriesHash,
-    at_ms: i64,
 }
 
 #[derive(Debug)]
@@ -106,52 +99,14 @@ pub(super) fn read_deltas<'m>(
     Ok(points)
 }
 
-/// Finds the totals that the store has at the times of points from before this broker's start.
-pub(super) fn find_stored(
-    points: &[DeltaPoint<'_>],
-    store: &Store,
-    started_ms: i64,
-) -> Result<HashSet<StoredTotal>, StoreError> {
-    let mut sources: HashMap<[&str; 2], HashSet<i64>> = HashMap::new();
-    for point in points.iter().filter(|it| it.id.end_ms < started_ms) {
-        sources
-            .entry(SOURCE_LABELS.map(|name| point.label(name).unwrap_or_default()))
-            .or_default()
-            .insert(point.id.end_ms);
-    }
-
-    let limits = &ScanLimits { series_max: usize::MAX, samples_max: u64::MAX };
-    let buffers = &mut ScanBuffers::new(limits);
-    let mut stored = HashSet::new();
-    for (source, ends) in sources {
-        let matchers = [0, 1].map(|at| LabelMatcher {
-            name: SOURCE_LABELS[at].into(),
-            op: MatchOp::Equal,
-            value: source[at].into(),
-        });
-        let range = TimeRange {
-            start_ms: ends.iter().copied().fold(i64::MAX, i64::min),
-            end_ms: ends.iter().copied().fold(i64::MIN, i64::max),
-        };
-        for part in store.select(&matchers, range, limits)? {
-            store.scan(&part, range, buffers, &mut |labels, times, _| {
-                let mut encoded = vec![labels.value(PART_LABEL).is_some().into()];
-                put_labels(
-                    &mut encoded,
-                    labels.0.iter().filter(|it| it.0 != PART_LABEL).map(|it| (&*it.0, &*it.1)),
-                );
-                let key = SeriesHash::of_bytes(&encoded);
-                stored.extend(
-                    times
-                        .iter()
-                        .filter(|it| ends.contains(it))
-                        .map(|&at_ms| StoredTotal { key, at_ms }),
-                );
-                Ok(())
-            })?;
-        }
-    }
-    Ok(stored)
+/// Returns what identifies a total. `labels` are without that of a histogram's part.
+pub(super) fn series_key<'a>(
+    is_histogram: bool,
+    labels: impl Iterator<Item = (&'a str, &'a str)>,
+) -> SeriesHash {
+    let mut encoded = vec![is_histogram.into()];
+    put_labels(&mut encoded, labels);
+    SeriesHash::of_bytes(&encoded)
 }
 
 impl DeltaPoint<'_> {
@@ -159,10 +114,8 @@ impl DeltaPoint<'_> {
         self.series.labels.iter().find(|it| it.name == name).map(|it| it.value)
     }
 
-    fn key(&self) -> SeriesHash {
-        let mut encoded = vec![self.is_histogram.into()];
-        put_labels(&mut encoded, self.series.labels.iter().map(|it| (it.name, it.value)));
-        SeriesHash::of_bytes(&encoded)
+    pub(super) fn key(&self) -> SeriesHash {
+        series_key(self.is_histogram, self.series.labels.iter().map(|it| (it.name, it.value)))
     }
 }
 
@@ -171,37 +124,45 @@ impl DeltaTotals {
         Self { totals: HashMap::new(), bytes: 0, bytes_max: 2 * expanded_bytes_max(), swept_ms: 0 }
     }
 
-    /// Removes the points that an earlier run of this broker has added, as shown by a total of their time.
-    pub(super) fn drop_earlier(
+    /// Returns the points of which it has to be known what others have stored.
+    pub(super) fn doubtful<'p, 'm>(
         &self,
-        points: &mut Vec<DeltaPoint<'_>>,
-        stored: &HashSet<StoredTotal>,
-    ) {
-        if stored.is_empty() {
+        points: &'p [DeltaPoint<'m>],
+        earlier: &EarlierTotals,
+    ) -> Vec<&'p DeltaPoint<'m>> {
+        let is_doubtful = |point: &&DeltaPoint<'_>| match self.totals.get(&point.key()) {
+            _ if point.id.end_ms < earlier.changed_ms => true,
+            Some(total) => total.map_changes != earlier.map_changes,
+            None => earlier.may_overlap(point),
+        };
+        points.iter().filter(is_doubtful).collect()
+    }
+
+    /// Removes the points that another broker or an earlier run has added, as shown by a total of their time.
+    pub(super) fn drop_earlier(&self, points: &mut Vec<DeltaPoint<'_>>, earlier: &EarlierTotals) {
+        if earlier.times.is_empty() {
             return;
         }
         points.retain(|point| {
-            let (key, at_ms) = (point.key(), point.id.end_ms);
-
             // This run has stored that total itself, for another sender of the same series.
-            let is_own = |total: &RunningTotal| total.recent.iter().any(|it| it.end_ms == at_ms);
-            !stored.contains(&StoredTotal { key, at_ms })
-                || self.totals.get(&key).is_some_and(is_own)
+            let is_own =
+                |total: &RunningTotal| total.recent.iter().any(|it| it.end_ms == point.id.end_ms);
+            !earlier.has_end_of(point) || self.totals.get(&point.key()).is_some_and(is_own)
         });
     }
 
-    /// Adds the points, and returns messages with their totals. `map_changes` rises when shards may have moved.
+    /// Adds the points, and returns messages with their totals.
     pub(super) fn add(
         &mut self,
         points: &[DeltaPoint<'_>],
-        map_changes: u64,
+        earlier: &EarlierTotals,
         tally: &mut WriteTally,
     ) -> Vec<Vec<u8>> {
         self.sweep(tally.times().now_ms);
         let mut out = MessageBuilder::new(expanded_bytes_max());
         for point in points {
             let labels = &point.series.labels;
-            let written = self.add_one(point, map_changes, tally.times()).and_then(|rows| {
+            let written = self.add_one(point, earlier, tally.times()).and_then(|rows| {
                 let sums = rows
                     .iter()
                     .map(|row| WrittenSample { at_ms: row.at_ms, value: row.histogram.sum });
@@ -230,7 +191,7 @@ impl DeltaTotals {
     fn add_one(
         &mut self,
         point: &DeltaPoint<'_>,
-        map_changes: u64,
+        earlier: &EarlierTotals,
         times: TimeBounds,
     ) -> Result<Vec<TimedHistogram>, RefusalReason> {
         let key = point.key();
@@ -240,11 +201,31 @@ impl DeltaTotals {
             None if self.bytes > self.bytes_max => return Err(RefusalReason::TooManySeries),
             None => {}
         }
-        // Going on from an old total, after another broker has counted from zero, would look like a large increase.
-        let known =
-            known.filter(|it| it.map_changes == map_changes || point.id.start_ms <= it.total.at_ms);
-        let mut total = known.unwrap_or_else(|| RunningTotal::new(point.id));
-        total.map_changes = map_changes;
+        let mut total = match known {
+            None => RunningTotal::new(point.id, earlier.last_ms(point)),
+            Some(known)
+                if known.map_changes == earlier.map_changes || known.recent.contains(&point.id) =>
+            {
+                known
+            }
+
+            // Going on from an old total, after another broker has counted from zero, would look like a large increase.
+            Some(known) => {
+                match earlier.last_ms(point).unwrap_or(i64::MIN).max(known.total.at_ms) {
+                    last_ms if last_ms == known.total.at_ms && point.id.start_ms <= last_ms => {
+                        known
+                    }
+                    last_ms => RunningTotal {
+                        recent: known.recent,
+                        forgotten_ms: known.forgotten_ms,
+                        ..RunningTotal::new(point.id, Some(last_ms))
+                    },
+                }
+            }
+        };
+        if !total.recent.contains(&point.id) {
+            total.map_changes = earlier.map_changes;
+        }
         total.used_ms = times.now_ms;
 
         let rows = total.add(point);
@@ -263,9 +244,11 @@ impl DeltaTotals {
 }
 
 impl RunningTotal {
-    fn new(first: PointId) -> Self {
+    /// Begins with a zero after `taken_ms`, the last time that an earlier total is known to have.
+    fn new(first: PointId, taken_ms: Option<i64>) -> Self {
         // An earlier total may have its last sample at this point's start.
         let at_ms = (first.start_ms + 1).clamp(first.end_ms - ZERO_AGE_MS_MAX, first.end_ms - 1);
+        let at_ms = taken_ms.map_or(at_ms, |taken_ms| at_ms.max(taken_ms + 1));
         let total = TimedHistogram { at_ms, histogram: NativeHistogram::default() };
         Self {
             total,
@@ -285,6 +268,7 @@ impl RunningTotal {
             }
             // One NaN must not stay in the total for ever.
             let sum_before = self.total.histogram.sum;
+            let is_first = self.zero_ms == Some(self.total.at_ms);
             self.total.histogram.add(&point.value).map_err(|_| RefusalReason::NativeHistogram)?;
             if !point.is_histogram && !point.value.sum.is_finite() {
                 self.total.histogram.sum = sum_before;
@@ -292,7 +276,7 @@ impl RunningTotal {
 
             // Processes that share their labels are not in step, and a total must never fall.
             self.total.at_ms = point.id.end_ms.max(self.total.at_ms + 1);
-            self.zero_ms = self.zero_ms.filter(|_| self.recent.is_empty());
+            self.zero_ms = self.zero_ms.filter(|_| is_first);
 
             // Many processes may share a series, and then all their points of one moment have to be remembered.
             let may_go = |oldest: &PointId, count: usize| {
@@ -330,6 +314,7 @@ const ZERO_AGE_MS_MAX: i64 = 60_000;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::metrics::stored_samples::LookupReach;
     use strobe_formats::remote_write::WrittenLabel;
 
     /// Returns the stored samples as `time=value`, or the refusal.
@@ -338,6 +323,17 @@ mod tests {
         [start_ms, end_ms]: [i64; 2],
         value: f64,
         map_changes: u64,
+    ) -> String {
+        send_after(totals, [start_ms, end_ms], value, EarlierTotals::new(map_changes, 0, 0), &[])
+    }
+
+    /// Like [`send`], where others have stored samples at `stored_ms`.
+    fn send_after(
+        totals: &mut DeltaTotals,
+        [start_ms, end_ms]: [i64; 2],
+        value: f64,
+        mut earlier: EarlierTotals,
+        stored_ms: &[i64],
     ) -> String {
         let mut tally = WriteTally::new(TimeBounds {
             now_ms: 0,
@@ -349,9 +345,11 @@ mod tests {
             [WrittenSample { at_ms: start_ms, value: 0.0 }, WrittenSample { at_ms: end_ms, value }];
         builder.add(&[WrittenLabel { name: "__name__", value: "a" }], &samples).unwrap();
         let message = builder.finish().concat();
-        let points = read_deltas(&message, &LabelScope::default(), &mut tally).unwrap();
+        let mut points = read_deltas(&message, &LabelScope::default(), &mut tally).unwrap();
 
-        let stored = totals.add(&points, map_changes, &mut tally).concat();
+        earlier.times.insert(points[0].key(), stored_ms.iter().copied().collect());
+        totals.drop_earlier(&mut points, &earlier);
+        let stored = totals.add(&points, &earlier, &mut tally).concat();
         let mut words = Vec::from_iter(tally.refused().map(|it| it.0.word().to_owned()));
         read_series(&stored, &mut tally, |it| {
             words.extend(it.samples.iter().map(|it| format!("{}={}", it.at_ms, it.value)));
@@ -370,6 +368,29 @@ mod tests {
         assert_eq!(send(totals, [10, 20], 3.0, 0), "31=8");
         (20_040..20_060).for_each(|at| drop(send(totals, [at, at + 1], 1.0, 0)));
         assert_eq!(send(totals, [10, 20], 3.0, 0), "too_old");
+    }
+
+    /// A delta that was resent after its owner had died doubled the whole total.
+    #[test]
+    fn a_new_total_shares_no_time_with_that_of_the_former_owner() {
+        let moved = |reach| {
+            let mut earlier = EarlierTotals::new(1, 100, 100);
+            earlier.reach = reach;
+            earlier
+        };
+        let (seen, unseen) = (|| moved(LookupReach::Whole), || moved(LookupReach::Partial));
+        let new = DeltaTotals::new;
+        assert_eq!(send_after(&mut new(), [10, 20], 3.0, seen(), &[10, 20]), "");
+        assert_eq!(send_after(&mut new(), [10, 20], 3.0, seen(), &[10]), "11=0 20=3");
+        assert_eq!(send_after(&mut new(), [10, 20], 3.0, seen(), &[15, 25]), "26=0 27=3");
+        assert_eq!(send_after(&mut new(), [10, 20], 3.0, unseen(), &[]), "101=0 102=3");
+        assert_eq!(send_after(&mut new(), [900, 910], 3.0, unseen(), &[]), "911=0 912=3");
+
+        // The shard has been elsewhere, where the same point was added again.
+        let totals = &mut new();
+        send(totals, [10, 20], 3.0, 0);
+        assert_eq!(send_after(totals, [20, 30], 1.0, seen(), &[20, 21, 22]), "23=0 30=1");
+        assert_eq!(send_after(totals, [10, 20], 3.0, seen(), &[20]), "23=0 30=1");
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 pub(crate) mod aggregation_windows;
 mod delta_totals;
+mod earlier_totals;
 pub(crate) mod ha_pairs;
 pub mod ingest;
 pub(crate) mod keys;
@@ -19,6 +20,7 @@ pub(crate) mod series_intake;
 pub(crate) mod series_limits;
 pub(crate) mod series_owners;
 mod services;
+mod stored_samples;
 pub(crate) mod write_service;
 pub mod writer;
 

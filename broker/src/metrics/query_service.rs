@@ -13,7 +13,7 @@ use strobe_promql::{
     CallerHandle, ClockReading, Deadline, LabelScope, QueryEngine, QueryError, QueryLimits,
     QueryOutput,
 };
-use strobe_store::Store;
+use strobe_store::{CUT_CAUSE, Store};
 
 /// Gives each query its engine, limits and deadline.
 #[derive(Debug)]
@@ -144,6 +144,17 @@ impl<'a> QueryContext<'a> {
         deadline: Deadline<'a>,
     ) -> Self {
         Self { engine: engine.for_query(), limits, is_answer_limited: true, now_ms, deadline }
+    }
+
+    /// Returns what a person has to know of the data that the query has read.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let mut notices = self.engine.store().notices();
+
+        // The names of the largest metrics may be outside the requester's scope.
+        if self.engine.scope().is_limited() {
+            notices.iter_mut().for_each(|it| it.truncate(it.find(CUT_CAUSE).unwrap_or(it.len())));
+        }
+        [self.engine.store().warnings(), notices].concat()
     }
 
     /// Returns the same query, able to select only the series in `scope`.

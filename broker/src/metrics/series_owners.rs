@@ -16,12 +16,12 @@ use super::series_limits::SeriesSender;
 use crate::cluster::ShardMap;
 use crate::http::response::{text_with_status, written};
 use crate::peers::PeerClient;
-use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::threads::lock;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use strobe_formats::remote_write::{WriteBodyError, compress, visit_raw_series};
 use strobe_promql::LabelScope;
@@ -43,6 +43,8 @@ pub(crate) struct SeriesOwners {
     pub(crate) kept_parts: AtomicU64,
     /// Counts the maps since another broker first owned a shard. Relaxed likewise.
     pub(super) map_changes: AtomicU64,
+    /// When that count last rose, or else when the broker started. Relaxed likewise.
+    pub(super) changed_ms: AtomicI64,
 }
 
 /// The line of JSON before a forwarded body. A member is believed about the sender's rights.
@@ -66,13 +68,21 @@ impl SeriesOwners {
             map: Mutex::default(),
             kept_parts: AtomicU64::new(0),
             map_changes: AtomicU64::new(0),
+            changed_ms: AtomicI64::new(wall_ms()),
         }
     }
 
     pub(crate) fn follow(&self, map: &Arc<ShardMap>) {
         let is_shared = map.owned().any(|(_, owner)| owner.broker != map.me);
         let before = std::mem::replace(&mut *lock(&self.map), is_shared.then(|| Arc::clone(map)));
-        self.map_changes.fetch_add((is_shared || before.is_some()).into(), Ordering::Relaxed);
+        if is_shared || before.is_some() {
+            self.changed_ms.store(wall_ms(), Ordering::Relaxed);
+            self.map_changes.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    pub(super) fn peers(&self) -> &PeerClient {
+        &self.peers
     }
 
     /// Returns `None` while no other broker owns a shard.

@@ -1,7 +1,8 @@
 //! The way to the writer thread for everything but agents' frames, which the network loop submits itself.
 
 use super::aggregation_windows::AggregationWindows;
-use super::delta_totals::{DeltaTotals, find_stored, read_deltas};
+use super::delta_totals::{DeltaTotals, read_deltas};
+use super::earlier_totals::EarlierTotals;
 use super::ha_pairs::HaPairs;
 use super::line_counts::LineCounts;
 use super::point_claims::PointClaims;
@@ -11,6 +12,7 @@ use super::series_intake::{AdmittedWrite, IntakeError, SeriesIntake, WriteOrigin
 use super::series_limits::SeriesSender;
 use super::series_limits::{SeriesCounts, SeriesRefusal};
 use super::series_owners::{PEER_DELTAS_PATH, PEER_WRITE_PATH, SeriesOwners};
+use super::stored_samples::StoredSamples;
 use super::writer::{HandoverCommand, WriteCommand};
 use crate::http::response::{text_with_status, written};
 use crate::metrics::writer::WriterInput;
@@ -31,6 +33,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
+use strobe_promql::LabelScope;
 use strobe_store::{Durability, HostSample, RemoteSeries, SampleBatch, StoreError};
 
 /// Sends commands to the writer thread, and waits for their results.
@@ -47,7 +50,6 @@ pub(crate) struct WriteService {
     pub(crate) otlp_rejected: AtomicU64,
     pub(super) point_claims: PointClaims,
     delta_totals: Mutex<DeltaTotals>,
-    started_ms: i64,
     pub(crate) lines: LineCounts,
     pub(crate) aggregation: AggregationWindows,
     /// The `User-Agent` of this cluster's outputs.
@@ -75,7 +77,6 @@ impl WriteService {
             owners: SeriesOwners::new(parts.peers.clone()),
             pairs: HaPairs::new(parts),
             scraped: ScrapeBuffer::default(),
-            started_ms: wall_ms(),
             lines: LineCounts::default(),
             aggregation: AggregationWindows::new(aggregations),
             output_agent: Mutex::default(),
@@ -151,14 +152,21 @@ impl WriteService {
             Err(why) => return RemoteWriteError::from(why).response(),
         };
 
-        let stored = match find_stored(&points, &self.intake.store.for_query(), self.started_ms) {
-            Ok(stored) => stored,
-            Err(why) => return written(Err(why.to_string())),
-        };
         let map_changes = self.owners.map_changes.load(Ordering::Relaxed);
+        let changed_ms = self.owners.changed_ms.load(Ordering::Relaxed);
+        let mut earlier = EarlierTotals::new(map_changes, changed_ms, times.now_ms);
+
+        // The table is not locked while other brokers are asked.
+        let doubtful = lock(&self.delta_totals).doubtful(&points, &earlier);
+        let store = &self.intake.store;
+        let lookup =
+            StoredSamples { store, peers: self.owners.peers(), scope: &LabelScope::default() };
+        if let Err(why) = earlier.look_up(&doubtful, lookup) {
+            return written(Err(why));
+        }
         let mut table = lock(&self.delta_totals);
-        table.drop_earlier(&mut points, &stored);
-        let totals = table.add(&points, map_changes, &mut tally);
+        table.drop_earlier(&mut points, &earlier);
+        let totals = table.add(&points, &earlier, &mut tally);
         drop(table);
 
         // Several senders of one total are no conflict.

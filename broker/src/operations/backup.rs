@@ -90,9 +90,21 @@ pub struct BackupFile {
 pub(crate) struct RestoreRecord {
     pub(crate) at_ms: i64,
     pub(crate) member: Option<BackupOrigin>,
+    /// When the backup was made, until the operator gives up the time since. Earlier versions did not record it.
+    #[serde(default)]
+    pub(crate) backup_ms: Option<i64>,
 }
 
 impl RestoreRecord {
+    pub(crate) fn replace_in(&self, dir: &Path) -> io::Result<()> {
+        let path = dir.join(RECORD_FILE);
+        strobe_journal::disk::replace(
+            &path,
+            &path.with_extension("part"),
+            &serde_json::to_vec(self)?,
+        )
+    }
+
     pub(crate) fn of(dir: &Path) -> Option<Self> {
         serde_json::from_slice(&fs::read(dir.join(RECORD_FILE)).ok()?).ok()
     }
@@ -381,7 +393,11 @@ pub(super) fn restore_checked(
     mode: RestoreMode<'_>,
 ) -> Result<BackupManifest, BackupError> {
     let _lock = restore_files(&manifest, from, dir)?;
-    let record = RestoreRecord { at_ms: wall_ms(), member: manifest.cluster.clone() };
+    let record = RestoreRecord {
+        at_ms: wall_ms(),
+        member: manifest.cluster.clone(),
+        backup_ms: Some(manifest.made_ms),
+    };
     write(&dir.join(RECORD_FILE), &serde_json::to_vec(&record).expect("it has no map"))?;
     if mode != RestoreMode::Replacement {
         write(&dir.join(PAUSED_FILE), b"")?;

@@ -159,7 +159,10 @@ impl ClusterService {
         let prepare = || {
             // In another cluster, its former id would be that of some other broker.
             if matches!(data, JoiningData::Foreign { .. }) {
-                drop(std::fs::remove_file(self.config.dir.join(RESTORED_MEMBER_FILE)));
+                strobe_journal::disk::remove_or_log(
+                    &self.config.dir.join(RESTORED_MEMBER_FILE),
+                    "it may end the warning about another broker",
+                );
             }
             log_store.prepare_join(data).map_err(|why| why.to_string())
         };

@@ -2,16 +2,21 @@
 
 use super::config_diff::{AffectedHost, Changes, changes, diff};
 use super::config_service::ConfigDraft;
+use super::idle_rules;
+use super::retention_wait::{Retentions, WAIT_MS};
 use crate::hosts::host_service::HostService;
+use crate::http::time::moment;
+use crate::logs::settings::LogSettings;
 use crate::metrics::query_service::QueryService;
 use crate::operations::settings_applier::{is_minimum_with, merge_settings};
 use crate::settings::config::BrokerConfig;
 use crate::settings::live::retune;
-use crate::system::clock::wall_ms;
-use std::collections::BTreeSet;
+use crate::system::clock::{wall_ms, wall_ns};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use strobe_log_store::{LogStore, LogStoreConfig};
 use strobe_promql::{CallerHandle, QueryOutput};
-use strobe_store::Store;
+use strobe_store::{HeldRetention, Store};
 use strobe_wire::fleet_config::SectionScope;
 use strobe_wire::foreign;
 use strobe_wire::settings::duration_ms;
@@ -21,13 +26,15 @@ use strobe_wire::settings::duration_ms;
 pub(crate) struct ConfigPreviewService {
     pub(super) config: Arc<BrokerConfig>,
     pub(super) store: Store,
+    pub(super) logs: LogStore,
     pub(super) hosts: Arc<HostService>,
     pub(super) queries: Arc<QueryService>,
 }
 
 impl ConfigPreviewService {
-    /// Returns the diff against the version in force, followed by the effects on hosts and brokers.
-    pub(crate) fn describe(&self, draft: &ConfigDraft) -> String {
+    /// Returns the diff against the version in force, followed by the effects on hosts and brokers. A version that
+    /// `is_now` does not wait before it deletes.
+    pub(crate) fn describe(&self, draft: &ConfigDraft, is_now: bool) -> String {
         let mut out = diff(&draft.versions.in_force.text, &draft.text);
 
         // A mistyped scope shows here as one that matches no host.
@@ -52,35 +59,102 @@ impl ConfigPreviewService {
                 fleet.len()
             );
         }
-        out += &self.describe_brokers(draft);
+        out += &self.describe_brokers(draft, is_now);
         out.trim_end().to_owned()
     }
 
-    fn describe_brokers(&self, draft: &ConfigDraft) -> String {
+    fn describe_brokers(&self, draft: &ConfigDraft, is_now: bool) -> String {
         let (before, after) = (draft.before.of_brokers(), draft.after.of_brokers());
         if before == after {
             return String::new();
         }
         let mut out = format!("brokers: {}\n", describe_changes(&changes(&before, &after)));
+        let settings = self.config.settings.overlay_fleet(0, &after, &self.config.locked).settings;
+        let (Ok(merged), Ok(logs)) =
+            (merge_settings(&self.config, 0, &after), LogSettings::of(&settings))
+        else {
+            return out;
+        };
 
-        // A lower retention deletes samples, which no rollback brings back.
-        if let Ok(merged) = merge_settings(&self.config, 0, &after) {
-            let removed = self.store.would_remove_with_spare(
-                wall_ms(),
-                is_minimum_with(&self.config, &after),
-                |config| retune(config, &merged.hot),
-            );
+        let is_minimum = is_minimum_with(&self.config, &after);
+        let removed = self
+            .store
+            .would_remove_with_spare(wall_ms(), is_minimum, |config| retune(config, &merged.hot));
+        out += &format!(
+            "  {} files ({:.1} MiB) of samples on this broker would be removed or cut by the age or size limit\n",
+            removed.segments,
+            mebibytes(removed.bytes)
+        );
+        out += &self.describe_logs(&logs.store);
+
+        let samples = HeldRetention {
+            raw_ms: merged.hot.raw_retention_ms,
+            minutes_ms: merged.hot.minute_retention_ms,
+            hours_ms: merged.hot.hour_retention_ms,
+            is_minimum,
+        };
+        let present = Retentions::of(self.store.retention(), self.logs.snapshot().config());
+        if present.outlasts(&Retentions::of(samples, &logs.store)) {
+            out += &match is_now {
+                true => "  a retention becomes shorter, and deletes at once; a rollback cannot restore that\n".to_owned(),
+                false => format!(
+                    "  a retention becomes shorter, and deletes from {} on; until then a rollback undoes it\n",
+                    moment(wall_ms() + WAIT_MS)
+                ),
+            };
+        }
+        out
+    }
+
+    fn describe_logs(&self, next: &LogStoreConfig) -> String {
+        let (snapshot, stats) = (self.logs.snapshot(), self.logs.stats());
+        let present = snapshot.config();
+        let mut out = String::new();
+        if next.bytes_max < present.bytes_max && next.bytes_max < stats.bytes {
+            let excess = mebibytes(stats.bytes - next.bytes_max);
             out += &format!(
-                "  {} files ({:.1} MiB) in this broker's store would be removed by the age or size limit\n",
-                removed.segments,
-                mebibytes(removed.bytes)
+                "  {excess:.1} MiB of logs on this broker would be removed at once by the size limit\n"
             );
         }
+        if (next.retention_ms, &next.retention_rules)
+            == (present.retention_ms, &present.retention_rules)
+        {
+            return out;
+        }
 
-        let removes_logs =
-            |key: &str| key.starts_with("broker.logs.retention") || key == "broker.logs.size_max";
-        if changes(&before, &after).iter().any(|(key, ..)| removes_logs(key)) {
-            out += "  logs beyond the new age or size limit would be removed, and a rollback cannot restore them\n";
+        let mut by_service = BTreeMap::<String, u64>::new();
+        match snapshot.expiring_under(next.clone(), wall_ns()) {
+            Ok(volumes) => volumes.iter().for_each(|volume| {
+                *by_service.entry(volume.stream.label("service_name").to_owned()).or_default() +=
+                    volume.entries;
+            }),
+            Err(why) => {
+                return out
+                    + &format!("  the log lines that would expire cannot be counted: {why}\n");
+            }
+        }
+        let mut services = Vec::from_iter(by_service);
+        services.sort_by_key(|(_, lines)| std::cmp::Reverse(*lines));
+        let lines: u64 = services.iter().map(|(_, lines)| lines).sum();
+
+        // An index does not tell the levels of its lines.
+        let mut rules = present.retention_rules.iter().chain(&next.retention_rules);
+        let bound = if lines == 0 {
+            ""
+        } else if rules.any(|it| it.tests_level()) {
+            "up to "
+        } else {
+            "about "
+        };
+        out += &format!("  {bound}{lines} log lines on this broker would expire\n");
+        for (service, lines) in services.iter().take(LISTED_MAX) {
+            out += &format!("    {}: {lines}\n", foreign::line(service));
+        }
+
+        let mut new_rules = next.retention_rules.clone();
+        new_rules.retain(|rule| !present.retention_rules.contains(rule));
+        for rule in idle_rules::find(&snapshot, stats.entries > 0, &new_rules) {
+            out += &format!("  warning: on this broker, {}\n", foreign::line(&rule.text));
         }
         out
     }

@@ -1,9 +1,11 @@
 //! Keeps the stores and their outputs from removing data by a wrong clock, or by limits that are not the ones in force.
 //!
 //! The stores open with the broker's own limits, which the fleet's configuration may raise. So they remove nothing
-//! until that is applied. After `strobe restore --alone` it comes only with the join.
+//! until that is applied. After `strobe restore --alone` it comes only with the join. A retention that has become
+//! shorter [waits](super::retention_wait) too.
 
 use super::keys::clock_jump_ms_max;
+use super::retention_wait::{RetentionWait, Retentions, WaitOrder};
 use super::trusted_clock::{ClockJump, ClockObservation, TrustedClock};
 use crate::cluster::run::PlaneHandle;
 use crate::http::error::ServiceError;
@@ -57,6 +59,9 @@ struct GuardState {
     backup_ms: Option<i64>,
     /// Why the retention in force is unknown. Once it is known, it stays so.
     unknown_retention: Option<&'static str>,
+    /// `None` until this directory has known its retention.
+    wait: Option<RetentionWait>,
+    is_wait_unsaved: bool,
 }
 
 impl ExpiryGuard {
@@ -67,6 +72,8 @@ impl ExpiryGuard {
             running_ms: 0,
             backup_ms: dir.join(JOIN_FILE).exists().then(|| load(&dir, JOIN_FILE).unwrap_or(0)),
             unknown_retention: Some(UNCONFIRMED),
+            wait: load(&dir, WAIT_FILE),
+            is_wait_unsaved: false,
         };
         let guard = Self {
             dir,
@@ -104,6 +111,8 @@ impl ExpiryGuard {
                 Ok(()) => self.accept_retention(state),
                 Err(why) => state.unknown_retention = Some(why),
             }
+        } else {
+            self.follow_retention(state);
         }
         state.clock.trusted_ms
     }
@@ -112,6 +121,11 @@ impl ExpiryGuard {
     pub(super) fn save(&self) -> io::Result<()> {
         let clock = lock(&self.state).clock;
         save(&self.dir, CLOCK_FILE, &clock)
+    }
+
+    /// Returns until when this broker keeps what a shortened retention would remove.
+    pub(crate) fn wait_until_ms(&self) -> Option<i64> {
+        lock(&self.state).wait.as_ref()?.until_ms()
     }
 
     /// Returns the time of the backup, if this broker was restored without its cluster and has not joined one.
@@ -126,7 +140,15 @@ impl ExpiryGuard {
             return Some(ExpiryDelay { why: why.to_owned(), needs_action: true });
         }
 
-        let ClockJump { ahead_ms, wait_ms } = state.clock.jump.filter(|jump| jump.ahead_ms > 0)?;
+        let Some(ClockJump { ahead_ms, wait_ms }) = state.clock.jump.filter(|it| it.ahead_ms > 0)
+        else {
+            let why = format!(
+                "a retention was shortened, and deletes only from {} on. To delete now, run `strobe store \
+                 resume-expiry` there",
+                moment(state.wait.as_ref()?.until_ms()?)
+            );
+            return Some(ExpiryDelay { why, needs_action: false });
+        };
         let why = format!(
             "its clock jumped ahead by {}, or it was stopped for that long. If the clock is right, run \
              `strobe store resume-expiry` there, or wait {}",
@@ -145,12 +167,16 @@ impl ExpiryGuard {
                 "this broker cannot expire data yet: {UNCONFIRMED}"
             )));
         }
-        if state.unknown_retention.is_none() && state.clock.jump.is_none() {
+        let is_waiting = state.wait.as_ref().is_some_and(|wait| wait.until_ms().is_some());
+        if state.unknown_retention.is_none() && state.clock.jump.is_none() && !is_waiting {
             return Ok("Expiry is not delayed on this broker.".to_owned());
         }
 
         state.clock = TrustedClock::at(wall_ms());
         self.accept_retention(state);
+        state.wait.iter_mut().for_each(RetentionWait::end);
+        state.is_wait_unsaved = true;
+        self.follow_retention(state);
         let now = moment(state.clock.trusted_ms);
         Ok(format!(
             "Expiry resumes, by this broker's present limits and its clock, which reads {now}."
@@ -175,6 +201,7 @@ impl ExpiryGuard {
 
     fn accept_retention(&self, state: &mut GuardState) {
         self.log_settings.refresh();
+        self.follow_retention(state);
         self.set_suspended(false);
         self.peers.set_restored_alone(false);
         state.unknown_retention = None;
@@ -184,6 +211,48 @@ impl ExpiryGuard {
             && let Err(why) = std::fs::remove_file(&path)
         {
             log::warn!("cannot remove {}: {why}", path.display());
+        }
+    }
+
+    /// Notes a change of the retention, and tells the stores which earlier ones still hold.
+    fn follow_retention(&self, state: &mut GuardState) {
+        let version = self.settings.running().version;
+        let present = Retentions::of(self.store.retention(), &self.log_settings.current().store);
+        let before = state.wait.clone();
+        let wait = state.wait.get_or_insert_with(|| {
+            RetentionWait::new(&present, version, self.logs.newest_ns().is_some())
+        });
+
+        // If the version has changed meanwhile, or cannot be read, the next turn takes it.
+        let order = match wait.version == version {
+            true => Some(WaitOrder::Wait),
+            false => self
+                .plane
+                .config_versions()
+                .ok()
+                .map(|all| WaitOrder::of(&all, wait.version, version)),
+        };
+        if let Some(order) = order.filter(|_| self.settings.running().version == version) {
+            wait.follow(present, order, state.clock.trusted_ms);
+            wait.version = version;
+        }
+
+        // Logs are refused below twice the floor, which is thus where a disk begins to be full.
+        let floor_bytes = self.settings.hot().free_bytes_min.saturating_mul(2);
+        let is_full = wait.until_ms().is_some()
+            && strobe_journal::free_bytes(&self.dir).is_ok_and(|free| free < floor_bytes);
+        let (samples, logs) = wait.held(is_full);
+        self.store.hold_retention(samples);
+        self.logs.hold_retention(logs);
+
+        if state.is_wait_unsaved || before.as_ref() != Some(wait) {
+            let failure = save(&self.dir, WAIT_FILE, wait).err();
+            if let Some(why) = failure.as_ref().filter(|_| !state.is_wait_unsaved) {
+                log::warn!(
+                    "cannot save the retention yet, so a restart may change when it deletes: {why}"
+                );
+            }
+            state.is_wait_unsaved = failure.is_some();
         }
     }
 
@@ -233,6 +302,7 @@ fn rounded(duration_ms: i64) -> String {
 }
 
 const CLOCK_FILE: &str = "expiry-clock";
+const WAIT_FILE: &str = "retention-wait";
 const JOIN_FILE: &str = "awaiting-join";
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;

@@ -45,6 +45,8 @@ struct FindingKey {
     broker: u64,
     /// Empty unless the finding is about a host.
     instance: String,
+    /// Empty unless the series only names what takes the space, beside the one that says so.
+    largest: String,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -119,7 +121,12 @@ impl FindingSeries {
 impl BrokerSurvey<'_> {
     /// Returns whether each condition holds, of those that the survey can judge.
     fn conditions(&self) -> BTreeMap<FindingKey, bool> {
-        let key = |code, broker| FindingKey { code, broker, instance: String::new() };
+        let key = |code, broker| FindingKey {
+            code,
+            broker,
+            instance: String::new(),
+            largest: String::new(),
+        };
         let mut conditions = BTreeMap::new();
 
         if let Some(report) = self.report {
@@ -164,7 +171,18 @@ impl BrokerSurvey<'_> {
                 (key(CERTIFICATE_ENDS, broker), answer.is_certificate_overdue),
             ]);
             for instance in answer.overdue_hosts.iter().cloned() {
-                conditions.insert(FindingKey { code: CERTIFICATE_ENDS, broker, instance }, true);
+                conditions.insert(FindingKey { instance, ..key(CERTIFICATE_ENDS, broker) }, true);
+            }
+
+            // The name has a series of its own, so that an alert does not end when another takes the lead.
+            for (code, cut) in
+                [(findings::SAMPLES_CUT, &answer.sample_cut), (findings::LOGS_CUT, &answer.log_cut)]
+            {
+                let ongoing = cut.as_ref().filter(|cut| cut.is_ongoing);
+                conditions.insert(key(code, broker), ongoing.is_some());
+                conditions.extend(ongoing.map(|cut| {
+                    (FindingKey { largest: cut.largest.clone(), ..key(code, broker) }, true)
+                }));
             }
         }
         conditions
@@ -184,6 +202,7 @@ impl FindingKey {
             ("broker", &broker),
             ("code", self.code),
             ("instance", &self.instance),
+            ("largest", &self.largest),
         ];
         let present = all.into_iter().filter(|(_, value)| !value.is_empty());
         Labels::of(&present.collect::<Vec<_>>())

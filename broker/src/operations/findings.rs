@@ -123,6 +123,17 @@ pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<
         let why = format!("{name} delays expiry: {}", delay.why);
         found.push(ClusterFinding { kind, code: EXPIRY_DELAYED, why });
     }
+    for (code, cut) in [(SAMPLES_CUT, &report.sample_cut), (LOGS_CUT, &report.log_cut)] {
+        let Some(cut) = cut else { continue };
+        let kind = if cut.is_ongoing { FindingSeverity::Bad } else { FindingSeverity::Note };
+        found.push(ClusterFinding { kind, code, why: format!("on {name}, {}", cut.text) });
+    }
+    if let Some(gap) = &report.restore_gap {
+        push_note(found, RESTORE_GAP, format!("on {name}, {gap}"));
+    }
+    for rule in &report.idle_rules {
+        push_note(found, IDLE_RULE, format!("on {name}, {rule}"));
+    }
     if report.log_archive_lag_s > LOG_OUTPUT_LAG_S_MAX {
         let minutes = report.log_archive_lag_s / 60;
         let why = format!("the MySQL archive lacks lines that {name} has had for {minutes} min");
@@ -350,6 +361,10 @@ pub(crate) const NOT_SOUND: &str = "not-sound";
 pub(crate) const EXPIRY_DELAYED: &str = "expiry-delayed";
 pub(crate) const ARCHIVE_FAILING: &str = "archive-failing";
 pub(crate) const FORWARDING_FAILING: &str = "forwarding-failing";
+pub(crate) const SAMPLES_CUT: &str = "samples-cut";
+pub(crate) const LOGS_CUT: &str = "logs-cut";
+const RESTORE_GAP: &str = "restore-gap";
+const IDLE_RULE: &str = "idle-retention-rule";
 const LOG_OUTPUT_BEHIND: &str = "log-output-behind";
 const LOG_ARCHIVE_GAP: &str = "log-archive-gap";
 /// The threshold of the default rule `LogOutputBehind`.

@@ -2,9 +2,11 @@
 
 use super::expiry_guard::ExpiryGuard;
 use super::finding_series::CounterWatch;
+use super::idle_rules::IdleRule;
+use super::restore::gap::RestoreGap;
 use super::scaling::ScalingProposal;
 use super::vitals::{
-    BrokerVitals, DiskUse, RawSampleReach, ReportedFault, SavedTimes, VitalsReport,
+    BrokerVitals, DiskUse, RawSampleReach, ReportedCut, ReportedFault, SavedTimes, VitalsReport,
 };
 use crate::copies::CopyService;
 use crate::forwarding::status::AggregatorStatus;
@@ -31,7 +33,7 @@ use std::sync::{Arc, Mutex};
 use strobe_log_store::LogStore;
 use strobe_promql::SeriesOverlay;
 use strobe_store::redis::MirrorCounts;
-use strobe_store::{RawHistory, Store, StoreCounts};
+use strobe_store::{RawHistory, Store, StoreCounts, TimeRange};
 
 /// Gathers what the broker's parts count.
 #[derive(Debug)]
@@ -49,6 +51,9 @@ pub(crate) struct HealthService {
     /// What a draining broker waits for before it leaves its cluster.
     pub(super) drain_status: Mutex<Option<String>>,
     pub(super) expiry: Arc<ExpiryGuard>,
+    pub(super) restore_gap: RestoreGap,
+    /// The retention rules of logs that matched no stream at the last look.
+    pub(super) idle_rules: Mutex<Vec<IdleRule>>,
     pub(super) registry: HostRegistry,
     pub(super) certificate_life_s: u64,
     pub(super) lost_frames: Mutex<CounterWatch>,
@@ -149,6 +154,10 @@ impl HealthService {
             has_deferred_logs: lock(&self.deferred_logs).has_risen(deferred, wall_ms()),
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
             expiry_delay: self.expiry.delay(),
+            sample_cut: self.store.retention_cut(ALL_TIME).map(ReportedCut::from),
+            log_cut: self.log_store.retention_cut().map(ReportedCut::from),
+            restore_gap: self.restore_gap.describe(wall_ms()),
+            idle_rules: self.reported_idle_rules(),
             faults: self.faults(),
             saved: SavedTimes {
                 snapshot_ms: self.bucket.as_ref().and_then(|bucket| bucket.status().newest_ms),
@@ -173,6 +182,16 @@ impl HealthService {
             is_certificate_overdue: overdue_s.contains(&net.certificates.own_expires_s),
             overdue_hosts,
         }
+    }
+
+    /// In a cluster, a rule may be for the streams of other brokers.
+    fn reported_idle_rules(&self) -> Vec<String> {
+        let is_alone = self.peers.members().is_empty();
+        let idle = lock(&self.idle_rules);
+        idle.iter()
+            .filter(|rule| is_alone || rule.means_level)
+            .map(|rule| rule.text.clone())
+            .collect()
     }
 
     fn raw_sample_reach(&self) -> Option<RawSampleReach> {
@@ -265,4 +284,5 @@ pub(super) fn absent_segments(logs: &LogStore) -> Vec<PathBuf> {
 
 /// Keeps vitals small. More hosts than this have one cause, and the rest are named as these are renewed.
 const OVERDUE_HOSTS_MAX: usize = 100;
+const ALL_TIME: TimeRange = TimeRange { start_ms: i64::MIN, end_ms: i64::MAX };
 const NS_PER_MS: i64 = 1_000_000;

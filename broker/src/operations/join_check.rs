@@ -196,7 +196,7 @@ impl ClusterService {
             ));
         }
         let count =
-            snapshot.streams_expiring_under(limits, wall_ns()).map_err(ServiceError::refused)?;
+            snapshot.expiring_under(limits, wall_ns()).map_err(ServiceError::refused)?.len();
         Ok((count > 0).then(|| {
             format!(
                 "the cluster's retention of logs is shorter, and removes lines of {count} streams"

@@ -8,6 +8,7 @@ use super::deletion_service::DeletionService;
 use super::expiry_guard::ExpiryGuard;
 use super::health_service::HealthService;
 use super::redis_sharing_service::RedisSharingService;
+use super::restore::gap::RestoreGap;
 use super::takeover_service::TakeoverService;
 use crate::access::AccessServices;
 use crate::access::audit_service::AuditService;
@@ -112,6 +113,8 @@ impl OperationServices {
             drain_status: Mutex::default(),
             unready: Mutex::default(),
             expiry: Arc::new(ExpiryGuard::new(parts, logs.live_settings.clone())),
+            restore_gap: RestoreGap::load(parts),
+            idle_rules: Mutex::default(),
             registry: registry.clone(),
             certificate_life_s: config.certificate_life_s,
             lost_frames: Mutex::default(),
@@ -179,6 +182,7 @@ impl OperationServices {
         let config_preview = ConfigPreviewService {
             config: config.clone(),
             store: store.clone(),
+            logs: logs.store.clone(),
             hosts: hosts.clone(),
             queries: queries.clone(),
         };

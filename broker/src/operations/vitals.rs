@@ -8,8 +8,8 @@ use crate::peers::{PeerClient, VITALS_PATH};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use strobe_promql::Deadline;
-use strobe_store::StoreCounts;
 use strobe_store::redis::MirrorCounts;
+use strobe_store::{RetentionCut, StoreCounts};
 
 #[doc(hidden)]
 pub use crate::deprecated::names::in_vitals::*;
@@ -70,6 +70,13 @@ pub(crate) struct VitalsReport {
     /// Whether it could not store logs within the last hour.
     pub(crate) has_deferred_logs: bool,
     pub(crate) expiry_delay: Option<ExpiryDelay>,
+    /// What its size limits have removed before its time.
+    pub(crate) sample_cut: Option<ReportedCut>,
+    pub(crate) log_cut: Option<ReportedCut>,
+    /// What a recent restore has lost.
+    pub(crate) restore_gap: Option<String>,
+    /// A sentence for each retention rule of logs that matches no stream.
+    pub(crate) idle_rules: Vec<String>,
     /// What keeps it from being sound.
     pub(crate) faults: Vec<ReportedFault>,
     #[serde(flatten)]
@@ -94,6 +101,20 @@ pub(crate) struct VitalsReport {
     pub(crate) is_certificate_overdue: bool,
     /// The first hundred of its connected hosts whose certificates should have been renewed long ago.
     pub(crate) overdue_hosts: Vec<String>,
+}
+
+/// How a size limit has cut into a retention. See [`RetentionCut`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ReportedCut {
+    pub(crate) text: String,
+    pub(crate) largest: String,
+    pub(crate) is_ongoing: bool,
+}
+
+impl From<RetentionCut> for ReportedCut {
+    fn from(RetentionCut { text, largest, is_ongoing }: RetentionCut) -> Self {
+        Self { text, largest, is_ongoing }
+    }
 }
 
 /// One reason why a broker is not sound.

@@ -5,7 +5,7 @@ use super::protocol::{HOSTS_PATH, LIST_TIMEOUT_MS};
 use super::query::PeerQuery;
 use super::round::{DeliveredAnswer, RequestRound};
 use super::stand_ins::{DataLocations, LocalRequest};
-use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH};
+use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, COPY_PUSH_KEYS_PATH};
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::soundness::Soundness;
 use mio::Waker;
@@ -246,6 +246,12 @@ impl PeerClient {
         self.ask_while(to, path, body, || true)
     }
 
+    /// Asks the copy that answers for a broker that is down. Returns `None` if there is none, or it does not answer.
+    pub(crate) fn ask_copy(&self, origin: u64, path: &'static str, body: &[u8]) -> Option<Vec<u8>> {
+        let route = *self.reach()?.locations.stand_ins.get(&origin)?;
+        self.ask_one(route.holder, path, [&route.copy.to_le_bytes(), body].concat()).ok()
+    }
+
     /// Like [`Self::ask_one`], but gives up as soon as the answer is no longer wanted.
     pub(crate) fn ask_while(
         &self,
@@ -334,7 +340,8 @@ impl PeerClient {
         let ticket = state.next_ticket;
         state.next_ticket += 1;
         if let Some(local) = state.local_copies.as_ref().filter(|_| to == state.own_id)
-            && [COPY_PAGE_PATH, COPY_LOG_QUERY_PATH].contains(&request.path.as_str())
+            && [COPY_PAGE_PATH, COPY_LOG_QUERY_PATH, COPY_PUSH_KEYS_PATH]
+                .contains(&request.path.as_str())
         {
             local.try_send(LocalRequest { ticket, request }).ok()?;
             state.waiting.insert(ticket, reply);

@@ -27,7 +27,8 @@ pub use protocol::{
 };
 pub(crate) use protocol::{AUDIT_PATH, FORWARD_PATH, LIST_TIMEOUT_MS, PROBE_PATH, PageQuestion};
 pub(crate) use protocol::{
-    COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH,
+    COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, COPY_PUSH_KEYS_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH,
+    PING_PATH,
 };
 pub use query::PeerQuery;
 pub(crate) use round::PeerWatch;

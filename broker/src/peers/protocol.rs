@@ -53,6 +53,7 @@ pub(super) const STORED_DATA_PATHS: [&str; 2] = [PATH, LOG_QUERY_PATH];
 /// Like [`PATH`], for a copy that the broker holds. The body begins with that copy's id.
 pub(crate) const COPY_PAGE_PATH: &str = "/peer/v1/copies/page";
 /// The same for [`LOG_QUERY_PATH`].
+pub(crate) const COPY_PUSH_KEYS_PATH: &str = "/peer/v1/copies/push-keys";
 pub(crate) const COPY_LOG_QUERY_PATH: &str = "/peer/v1/copies/logs";
 /// Asks a broker for a sign of life. Its network loop answers, so there is no route.
 pub(crate) const PING_PATH: &str = "/peer/v1/ping";

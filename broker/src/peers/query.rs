@@ -121,6 +121,11 @@ impl PeerQuery {
         copied.map(|id| (*id, "removed".to_owned())).chain(self.client.members()).collect()
     }
 
+    /// Returns whether neither some member nor its copy has answered.
+    pub(crate) fn has_silent_member(&self) -> bool {
+        !self.silent().is_empty()
+    }
+
     fn warn_of_members(&self, store: &Store) {
         self.warnings().into_iter().for_each(|warning| store.note(warning));
     }

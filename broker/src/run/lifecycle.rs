@@ -248,7 +248,8 @@ impl RunningBroker {
 
 /// Fails on a mistake in the files that the settings name, before anything is touched.
 fn check_files(config: &BrokerConfig) -> Result<(), BrokerError> {
-    alert_watch::check_files(config).map_err(BrokerError::Agreed)?;
+    let warnings = alert_watch::check_files(config).map_err(BrokerError::Agreed)?;
+    warnings.iter().for_each(|warning| log::warn!("{warning}"));
     let pipelines = logs::pipelines::check_files(config).map_err(std::io::Error::other);
     pipelines.map_err(BrokerError::io("load the log pipelines"))
 }

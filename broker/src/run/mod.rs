@@ -14,5 +14,6 @@
 
 pub(crate) mod config;
 pub(crate) mod lifecycle;
+pub(crate) mod named_files;
 mod seeded;
 pub(crate) mod signals;

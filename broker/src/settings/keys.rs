@@ -141,7 +141,7 @@ pub(crate) const GENERAL_KEYS: &[SettingKey] = &[
         flag: "size-max",
         env: "STROBE_SIZE_MAX",
         default: "20GiB",
-        help: "Hard limit on stored bytes; the oldest data is removed first (16MiB or more).",
+        help: "Limit on stored samples; history is thinned from its old end (16MiB or more).",
     },
     SettingKey {
         name: "broker.free_min",

@@ -113,8 +113,17 @@ pub(crate) fn note_lost_store(dir: &Path) -> bool {
             "the directory store/ or logs/ is gone from {}; queries warn of that",
             dir.display()
         );
-        drop(File::create(dir.join(LOST_STORE_FILE)));
-        drop(std::fs::remove_file(dir.join(HAS_LOGS_FILE)));
+
+        // The old mark stays until the new one is there, so that the next start notices the loss again.
+        match File::create(dir.join(LOST_STORE_FILE)) {
+            Ok(_) => strobe_journal::disk::remove_or_log(
+                &dir.join(HAS_LOGS_FILE),
+                "the next start reports the loss again",
+            ),
+            Err(why) => log::error!(
+                "cannot record that in {LOST_STORE_FILE}, so queries may not warn: {why}"
+            ),
+        }
     }
     is_lost || dir.join(LOST_STORE_FILE).exists()
 }

@@ -65,6 +65,7 @@ struct ImportRun<'a> {
     resumed_samples: f64,
     sent_samples: usize,
     refused_samples: u64,
+    conflicts: upload::ImportConflicts,
     /// Those in an unknown encoding.
     skipped_chunks: u64,
     damaged_blocks: BTreeSet<PathBuf>,
@@ -142,6 +143,7 @@ impl<'a> ImportRun<'a> {
             resumed_samples: 0.0,
             sent_samples: 0,
             refused_samples: 0,
+            conflicts: upload::ImportConflicts::default(),
             skipped_chunks: 0,
             damaged_blocks: BTreeSet::new(),
         })
@@ -149,7 +151,7 @@ impl<'a> ImportRun<'a> {
 
     fn resume(&mut self, args: &ImportArgs) {
         if args.restart {
-            drop(fs::remove_file(&self.resume_path));
+            self.forget_progress();
         } else if let Ok(text) = fs::read_to_string(&self.resume_path)
             && !text.is_empty()
         {
@@ -192,20 +194,26 @@ impl<'a> ImportRun<'a> {
 
             let (messages, queued) = sync_channel(2);
             let client = self.client;
+            let times = start_ms..=next_ms - 1;
+            let compares = !self.conflicts.is_refused && upload::may_have_samples(client, &times);
             let refusals = std::thread::scope(|scope| {
-                let uploader = scope.spawn(|| upload::upload(client, queued));
-                self.read_slice(&info.dir, &block, &(start_ms..=next_ms - 1), &messages);
+                let uploader = scope.spawn(|| upload::upload(client, queued, compares));
+                self.read_slice(&info.dir, &block, &times, &messages);
                 drop(messages);
                 uploader.join().expect("the upload does not panic")
             })?;
 
             self.refused_samples += refusals.samples;
+            // A slice with conflicts is sent again by the next attempt, which would not report them otherwise.
+            let has_conflicts = refusals.conflicts.count > 0;
+            self.conflicts.add(refusals.conflicts);
             match refusals.first {
                 Some(why) => {
                     draw("");
                     complain(&foreign::line(&format!("block {}: {why}", info.ulid)));
                 }
-                None if self.damaged_blocks.contains(&info.dir) => {}
+                None if has_conflicts || self.damaged_blocks.contains(&info.dir) => {}
+                // Without the note, the slice is only sent again.
                 None => drop(self.note_stored(&(slice + "\n"))),
             }
         }
@@ -276,6 +284,17 @@ impl<'a> ImportRun<'a> {
         messages.send(message).ok()
     }
 
+    /// A file that stayed would make the next import skip what it names.
+    fn forget_progress(&self) {
+        match fs::remove_file(&self.resume_path) {
+            Err(why) if why.kind() != io::ErrorKind::NotFound => complain(&format!(
+                "warning: cannot remove {}, so the next import needs --restart: {why}",
+                self.resume_path.display()
+            )),
+            _ => {}
+        }
+    }
+
     fn note_stored(&self, line: &str) -> io::Result<()> {
         self.resume_path.parent().map_or(Ok(()), fs::create_dir_all)?;
         fs::File::options()
@@ -294,13 +313,24 @@ impl<'a> ImportRun<'a> {
 
     fn finish(self) -> Result<(), String> {
         let Self { sent_samples, refused_samples, .. } = self;
+        if let Some(why) = &self.conflicts.doubt {
+            complain(&foreign::line(&format!(
+                "warning: not all samples could be compared with the stored ones: {why}"
+            )));
+        }
         if refused_samples > 0 || !self.damaged_blocks.is_empty() {
             return Err(format!(
                 "the import is incomplete (samples sent: {sent_samples}, rejected: {refused_samples}; damaged blocks: {}); the same command retries what is missing",
                 self.damaged_blocks.len()
             ));
         }
-        drop(fs::remove_file(&self.resume_path));
+        self.forget_progress();
+        if let Some(example) = &self.conflicts.example {
+            return Err(foreign::line(&format!(
+                "{} of {sent_samples} samples were ignored, because their times have other values already; for example, {example}. To replace samples, use `strobe series delete` and `strobe series clean`, and import again",
+                self.conflicts.count
+            )).into_owned());
+        }
         print(&format!("Imported {sent_samples} samples."));
         if self.skipped_chunks > 0 {
             print("Chunks in an unknown encoding were left out.");

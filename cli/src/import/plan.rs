@@ -86,7 +86,7 @@ impl BrokerRetention {
         if !fits {
             let [bytes, limit] = [bytes, self.bytes_max as f64].map(format_bytes);
             print(&format!(
-                "They may take {bytes}, but beyond {limit} (broker.size_max) a broker deletes its oldest samples."
+                "They may take {bytes}, but beyond {limit} (broker.size_max) a broker thins its oldest samples."
             ));
         }
         fits && start_ms >= raw_from_ms

@@ -3,6 +3,9 @@
 use crate::ask::{PollError, PollingClient};
 use crate::output::complain;
 use crate::progress::draw;
+use serde::Deserialize;
+use serde_json::Value;
+use std::ops::RangeInclusive;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 use strobe_formats::remote_write::{WriteTally, compress};
@@ -13,11 +16,71 @@ use strobe_wire::message::ApiRequest;
 pub(super) struct UploadRefusals {
     pub(super) samples: u64,
     pub(super) first: Option<String>,
+    pub(super) conflicts: ImportConflicts,
+}
+
+/// The samples that the broker acknowledges but ignores, because their times have other values already.
+#[derive(Default, Deserialize)]
+pub(super) struct ImportConflicts {
+    pub(super) count: u64,
+    pub(super) example: Option<String>,
+    /// Why some samples could not be compared.
+    #[serde(skip)]
+    pub(super) doubt: Option<String>,
+    /// Whether asking again is of no use.
+    #[serde(skip)]
+    pub(super) is_refused: bool,
+    is_complete: bool,
+}
+
+impl ImportConflicts {
+    pub(super) fn add(&mut self, other: Self) {
+        self.count += other.count;
+        self.is_refused |= other.is_refused;
+        self.example = self.example.take().or(other.example);
+        self.doubt = self.doubt.take().or(other.doubt);
+    }
+
+    /// A broker of an earlier version, or a token that may only write, gives no answer. The import goes on without.
+    fn find(client: &PollingClient<'_>, write: &ApiRequest) -> Self {
+        let request =
+            ApiRequest { path: "/api/strobe/v1/store/conflicts".to_owned(), ..write.clone() };
+        let answer = match client.send(request) {
+            Err(PollError::Final(why)) => {
+                return Self { doubt: Some(why), is_refused: true, ..Self::default() };
+            }
+            Err(PollError::Temporary(why)) => Err(why),
+            Ok(text) => Ok(text),
+        };
+        match answer
+            .and_then(|text| serde_json::from_str::<Self>(&text).map_err(|why| why.to_string()))
+        {
+            Ok(found) if found.is_complete => found,
+            Ok(found) => Self { doubt: Some("a broker did not answer".to_owned()), ..found },
+            Err(why) => Self { doubt: Some(why), ..Self::default() },
+        }
+    }
+}
+
+/// Returns whether the brokers may have any samples of a time, so that an import has to be compared with those.
+pub(super) fn may_have_samples(client: &PollingClient<'_>, times: &RangeInclusive<i64>) -> bool {
+    let request = ApiRequest {
+        method: "GET".to_owned(),
+        path: "/api/v1/label/__name__/values".to_owned(),
+        query: format!("start={}&end={}&limit=1", times.start() / 1000, times.end() / 1000 + 1),
+        ..ApiRequest::default()
+    };
+    let answer =
+        client.send(request).ok().and_then(|text| serde_json::from_str::<Value>(&text).ok());
+    answer.is_none_or(|it| {
+        it["data"].as_array().is_none_or(|names| !names.is_empty()) || it["warnings"].is_array()
+    })
 }
 
 pub(super) fn upload(
     client: &PollingClient<'_>,
     messages: Receiver<Vec<u8>>,
+    compares: bool,
 ) -> Result<UploadRefusals, String> {
     let mut refusals = UploadRefusals::default();
     for message in messages {
@@ -28,6 +91,9 @@ pub(super) fn upload(
             body: compress(&message),
             ..ApiRequest::default()
         };
+        if compares && !refusals.conflicts.is_refused {
+            refusals.conflicts.add(ImportConflicts::find(client, &request));
+        }
         if let Err(why) = send_patiently(client, &request) {
             match WriteTally::refused_in(&why) {
                 0 => return Err(why),

@@ -21,6 +21,7 @@ mod hangs;
 mod hosts;
 mod inputs;
 mod kills;
+mod limits;
 mod linear;
 mod liveness;
 mod local_targets;

@@ -43,6 +43,23 @@ enum CertificateSource {
     Fleet(FleetCertificate),
 }
 
+/// Loads the files of certificates as a starting server does.
+///
+/// # Errors
+/// Why it would not start.
+#[doc(hidden)]
+pub fn check_tls_files(config: &VizConfig, access: &AccessConfig) -> Result<(), String> {
+    let client_roots = match &access.client_authority {
+        Some(ClientAuthority::File(path)) => Some(read(path)?),
+        _ => None,
+    };
+    client_roots.as_ref().map(PemText::certificates).transpose()?;
+    let Some(files) = &config.tls else { return Ok(()) };
+    let (chain, key) = (read(&files.certificate)?, read(&files.key)?);
+    TlsSetup::new(&TlsMaterial { chain, key, is_of_fleet: false, client_roots, needs_stamp: false })
+        .map(drop)
+}
+
 impl SharedTls {
     pub(crate) fn current(&self) -> Option<Arc<TlsSetup>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()

@@ -1,6 +1,6 @@
 //! Parses and formats durations and sizes with units.
 
-/// Parses `500ms`, `1s`, `5m`, `2h`, `7d`, `2w`, `1y` or a combination like `1h30m` into milliseconds.
+/// Parses `500ms`, `1s`, `5m`, `2h`, `7d`, `2w`, `1y`, `1.5d` or a combination like `1h30m` into milliseconds.
 ///
 /// # Errors
 /// A sentence that describes the expected form.
@@ -13,14 +13,17 @@ pub fn duration_ms(text: &str) -> Result<u64, String> {
     // The loop runs at least once, so an empty text is an error rather than zero.
     let (mut rest, mut total_ms) = (text.trim(), 0_u64);
     loop {
-        let number = take_prefix(&mut rest, |byte| byte.is_ascii_digit());
+        let number = take_number(&mut rest)?;
         rest = rest.trim_start();
         let unit = take_prefix(&mut rest, |byte| byte.is_ascii_alphabetic());
 
         // Unlike for sizes, case matters: `7M` might mean months, and must not be read as minutes.
+        if unit == "M" {
+            return Err("M could mean minutes or months: write m, or a number of days".to_owned());
+        }
         let known = DURATION_UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(wanted)?;
 
-        let ms = number.parse::<u64>().ok().and_then(|number| number.checked_mul(known.1));
+        let ms = multiply(number, known.1);
         total_ms = ms.and_then(|ms| total_ms.checked_add(ms)).ok_or_else(wanted)?;
         rest = rest.trim_start();
         if rest.is_empty() {
@@ -29,7 +32,7 @@ pub fn duration_ms(text: &str) -> Result<u64, String> {
     }
 }
 
-/// Parses `512`, `64KiB`, `10MiB`, `2GiB` or `1TiB` into bytes. `KB`, `MB`, `GB` and `TB` are powers of
+/// Parses `512`, `64KiB`, `10MiB`, `2.5GiB`, `10Gi` or `1TiB` into bytes. `KB`, `MB`, `GB` and `TB` are powers of
 /// 1,000.
 ///
 /// # Errors
@@ -41,11 +44,38 @@ pub fn size_bytes(text: &str) -> Result<u64, String> {
     };
 
     let mut rest = text.trim();
-    let number = take_prefix(&mut rest, |byte| byte.is_ascii_digit());
+    let number = take_number(&mut rest)?;
     let unit = rest.trim_start();
-    let known = SIZE_UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit));
-    let (_, factor) = known.ok_or_else(wanted)?;
-    number.parse::<u64>().ok().and_then(|number| number.checked_mul(*factor)).ok_or_else(wanted)
+
+    // Kubernetes leaves out the B of binary units. Without the i, other programs disagree on the base.
+    let is_unit = |name: &str| {
+        let short = name.strip_suffix('B').filter(|short| short.ends_with('i'));
+        name.eq_ignore_ascii_case(unit) || short.is_some_and(|it| it.eq_ignore_ascii_case(unit))
+    };
+    if matches!(unit.as_bytes(), [letter] if b"KMGTkmgt".contains(letter)) {
+        return Err(format!(
+            "{unit} could mean a power of 1,000 or of 1,024: write {unit}B or {unit}iB"
+        ));
+    }
+    let (_, factor) = SIZE_UNITS.iter().find(|(name, _)| is_unit(name)).ok_or_else(wanted)?;
+    multiply(number, *factor).ok_or_else(wanted)
+}
+
+/// Removes the digits and points at the start of `rest`, and returns them.
+fn take_number<'a>(rest: &mut &'a str) -> Result<&'a str, String> {
+    let number = take_prefix(rest, |byte| byte.is_ascii_digit() || byte == b'.');
+    if matches!(rest.as_bytes(), [b',', b'0'..=b'9', ..]) {
+        return Err("a comma could mark a fraction or thousands: write 1.5 or 1500".to_owned());
+    }
+    Ok(number)
+}
+
+/// Multiplies a decimal number, and rounds down. The smallest unit has no fractions.
+fn multiply(number: &str, factor: u64) -> Option<u64> {
+    let (whole, fraction) = number.split_once('.').filter(|_| factor > 1).unwrap_or((number, "0"));
+    let divisor = 10_u64.pow(u32::try_from(fraction.len()).ok().filter(|digits| *digits <= 6)?);
+    let part = fraction.parse::<u64>().ok()?.checked_mul(factor)? / divisor;
+    whole.parse::<u64>().ok()?.checked_mul(factor)?.checked_add(part)
 }
 
 /// Parses a duration into milliseconds and checks it against inclusive bounds.
@@ -141,10 +171,25 @@ mod tests {
             ("1y", 31_536_000_000),
             ("1h30m", 5_400_000),
             (" 7 d ", 604_800_000),
+            ("1.5d", 129_600_000),
+            ("0.25s", 250),
         ] {
             assert_eq!(duration_ms(text), Ok(wanted), "{text}");
         }
-        for text in ["", "7", "d", "7x", "-1s", "1.5h", "1h30", "99999999999999999999s", "7M"] {
+        for text in [
+            "",
+            "7",
+            "d",
+            "7x",
+            "-1s",
+            "1.d",
+            ".5d",
+            "1.2.3d",
+            "0.5ms",
+            "1h30",
+            "99999999999999999999s",
+            "7M",
+        ] {
             assert!(duration_ms(text).is_err(), "{text}");
         }
         assert_eq!(duration_within("1ms", 100, 300_000).unwrap_err(), "expected 100ms to 5m");
@@ -162,12 +207,18 @@ mod tests {
             ("2TiB", 2 << 40),
             ("10GB", 10_000_000_000),
             ("10 gb", 10_000_000_000),
+            ("1.5TB", 1_500_000_000_000),
+            ("2.5GiB", 5 << 29),
+            ("10Gi", 10 << 30),
         ] {
             assert_eq!(size_bytes(text), Ok(wanted), "{text}");
         }
-        for text in ["", "GB", "10G", "1.5GiB", "-1", "99999999999TiB"] {
+        for text in ["", "GB", "10G", "1.5", "1.GiB", "10i", "-1", "99999999999TiB"] {
             assert!(size_bytes(text).is_err(), "{text}");
         }
+        assert!(size_bytes("10G").unwrap_err().ends_with("write GB or GiB"));
+        assert!(size_bytes("1,500MB").unwrap_err().starts_with("a comma"));
+        assert!(duration_ms("6M").unwrap_err().contains("months"));
         assert!(
             size_within("1KiB", 1 << 20, u64::MAX)
                 .unwrap_err()

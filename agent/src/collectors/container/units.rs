@@ -7,7 +7,7 @@
 use super::finder::GUESTS_MAX;
 use super::host_files::{HostFiles, owner_of};
 use crate::kernel::sysfs::list_names;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 
 /// The units that have run a container lately, by the path of their control group.
@@ -119,7 +119,23 @@ fn read_unit(directories: &[PathBuf], unit: &str) -> Option<UnitKind> {
     let names = [unit].into_iter().chain(template.as_deref());
     let paths =
         names.flat_map(|name| directories.iter().map(move |directory| directory.join(name)));
-    let text = paths.map(|path| HostFiles::read_text(&path)).find(|text| !text.is_empty())?;
+    let mut text =
+        paths.clone().map(|path| HostFiles::read_text(&path)).find(|text| !text.is_empty())?;
+
+    // Drop-ins apply in the order of their names, and of two with one name only the first.
+    let mut drop_ins = BTreeMap::new();
+    for directory in paths.map(|path| path.with_extension("service.d")) {
+        for name in list_names(&directory)
+            .into_iter()
+            .filter(|name| name.rsplit('.').next() == Some("conf"))
+        {
+            drop_ins.entry(name.clone()).or_insert_with(|| directory.join(name));
+        }
+    }
+    for path in drop_ins.values() {
+        text.push('\n');
+        text += &HostFiles::read_text(path);
+    }
     Some(parse_unit(&text, unit))
 }
 
@@ -128,10 +144,13 @@ fn read_unit(directories: &[PathBuf], unit: &str) -> Option<UnitKind> {
 pub(super) fn parse_unit(text: &str, unit: &str) -> UnitKind {
     let text = text.replace("\\\n", " ");
     let command = setting(&text, "ExecStart").unwrap_or("");
-    let words = || command.split_whitespace().map(|word| word.trim_matches('"'));
-    let program = words().next().and_then(|path| path.rsplit(['/', '-']).next());
-    let is_hand_written = matches!(program, Some("podman" | "docker"))
-        && setting(&text, "Restart").is_some_and(|when| when != "no");
+    let words = || command.split_whitespace().map(|word| word.trim_matches(QUOTES));
+
+    // A shell or `env` may come before it.
+    let is_runtime =
+        |word: &str| matches!(word.rsplit(['/', '-']).next(), Some("podman" | "docker"));
+    let is_hand_written =
+        words().any(is_runtime) && setting(&text, "Restart").is_some_and(|when| when != "no");
     if !(text.contains("PODMAN_SYSTEMD_UNIT") || is_hand_written)
         || setting(&text, "Type") == Some("oneshot")
         || !words().any(|word| word == "run" || word == "play")
@@ -142,11 +161,31 @@ pub(super) fn parse_unit(text: &str, unit: &str) -> UnitKind {
     // The specifiers are those of systemd.unit(5).
     let stem = unit.trim_end_matches(".service");
     let (prefix, instance) = stem.split_once('@').unwrap_or((stem, ""));
-    let name =
-        words().flat_map(|word| word.splitn(2, '=')).skip_while(|word| *word != "--name").nth(1);
+    let name = name_option(words().skip_while(|word| *word != "run").skip(1));
+
+    // Units that take the name from a variable would all share one series.
+    let name = name.map(|name| name.trim_matches(QUOTES)).filter(|name| !name.contains('$'));
     UnitKind::Container(name.map(|name| {
         name.replace("%N", stem).replace("%n", unit).replace("%p", prefix).replace("%i", instance)
     }))
+}
+
+/// Returns the value of `--name` among the arguments of `run`, unless it is known to follow the image.
+fn name_option<'t>(mut arguments: impl Iterator<Item = &'t str>) -> Option<&'t str> {
+    let mut may_be_value = false;
+    while let Some(word) = arguments.next() {
+        match word.strip_prefix("--name") {
+            Some("") => return arguments.next(),
+            Some(rest) if rest.starts_with('=') => return rest.get(1..),
+            _ if word.starts_with('-') => {
+                may_be_value = !word.contains('=') && !SWITCHES.contains(&word)
+            }
+            // A value in quotes may have several words.
+            _ if may_be_value => {}
+            _ => return None,
+        }
+    }
+    None
 }
 
 /// The starts of a unit that a timer triggers are a job's, and no restarts.
@@ -172,6 +211,10 @@ fn setting<'t>(text: &'t str, key: &str) -> Option<&'t str> {
     settings.rfind(|(found, _)| found.trim() == key).map(|(_, value)| value.trim())
 }
 
+const QUOTES: [char; 2] = ['"', '\''];
+/// The usual options of `run` that take no value.
+const SWITCHES: [&str; 7] =
+    ["--rm", "--replace", "--init", "--privileged", "--detach", "-d", "-it"];
 /// In systemd's order of precedence. Quadlet writes to `generator`.
 const SYSTEM_UNITS: [&str; 5] = [
     "/run/systemd/transient",

@@ -215,7 +215,9 @@ fn restore(state: &mut TailState, dir: &Path) -> io::Result<CheckpointContent> {
     if saved.is_damaged {
         state.counters.errors.add(1);
         let copy = path.with_extension("damaged");
-        let _ = std::fs::copy(&path, &copy);
+        if let Err(why) = std::fs::copy(&path, &copy) {
+            log::warn!("cannot write {}: {why}", copy.display());
+        }
         log::error!(
             "{} is damaged (a copy is in {}); files whose position is lost are read from their start, so their lines may appear twice",
             path.display(),

@@ -118,7 +118,10 @@ impl PipelineControl {
         // An outdated file is worse than none, with which the next start waits for a broker.
         if let Err(why) = write_private(&self.dir, SAVED_FILE, text.as_bytes()) {
             log::warn!("cannot save the log pipelines for the next start: {why}");
-            let _ = std::fs::remove_file(self.dir.join(SAVED_FILE));
+            strobe_journal::disk::remove_or_log(
+                &self.dir.join(SAVED_FILE),
+                "the next start begins with outdated pipelines",
+            );
         }
         if self.text.is_some() || !set.is_empty() {
             log::info!("log pipelines from the fleet configuration: {}", set.len());

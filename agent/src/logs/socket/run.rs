@@ -96,6 +96,7 @@ impl LogSocketInput {
         }
 
         if self.listener.take().is_some() {
+            // The next start removes a socket that stays.
             let _ = std::fs::remove_file(&self.config.path);
         }
         self.forward();

@@ -34,6 +34,12 @@ pub(crate) struct SyslogTlsFiles {
 }
 
 impl SyslogConfig {
+    /// Loads the files that its listeners for TLS need.
+    pub(crate) fn check_files(&self) -> std::io::Result<()> {
+        let has_tls = self.addresses.iter().any(|it| matches!(it, SyslogAddress::Tls(_)));
+        has_tls.then(|| super::tls::server_config(&self.tls)).transpose().map(drop)
+    }
+
     /// Returns `None` if there is no address. `default_zone` is that of all log inputs.
     pub(crate) fn new(
         settings: &Settings,

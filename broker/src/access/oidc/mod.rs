@@ -17,3 +17,5 @@ mod provider;
 pub(crate) mod role_map;
 pub(crate) mod service;
 pub(crate) mod settings;
+
+pub(crate) use provider::check_files;

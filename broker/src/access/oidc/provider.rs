@@ -165,6 +165,19 @@ impl ProviderMetadata {
     }
 }
 
+/// Reads the files that a sign-on will need. A variable or a credential exists only where the broker runs.
+pub(crate) fn check_files(settings: &strobe_wire::settings::Settings) -> Result<(), String> {
+    let Some(settings) = OidcSettings::of(settings).map_err(|why| why.to_string())? else {
+        return Ok(());
+    };
+    let is_file = |source: &SecretSource| source.path().is_some();
+    if let Some(source) = settings.authority.filter(is_file) {
+        read_authority(&source).map_err(|failure| failure.reason)?;
+    }
+    let secret = settings.client_secret.filter(is_file).map(|source| source.read()).transpose();
+    secret.map(drop).map_err(|why| format!("broker.oidc.client_secret_file: {why}"))
+}
+
 fn read_authority(source: &SecretSource) -> Result<Vec<CertificateDer<'static>>, SignOnFailure> {
     let wrong = |why: String| Unavailable.because(format!("broker.oidc.ca_file: {why}"));
     let pem = source.read().map_err(|why| wrong(why.to_string()))?;

@@ -37,15 +37,10 @@ struct AlertWatchLoop {
     reporter: Option<Arc<Mutex<OutageReporter>>>,
 }
 
-/// Fails if a file that the broker's own settings name is wrong, and logs the warnings about them.
-pub(crate) fn check_files(config: &BrokerConfig) -> Result<(), String> {
+/// Fails if a file that the broker's own settings name is wrong, and otherwise returns the warnings about them.
+pub(crate) fn check_files(config: &BrokerConfig) -> Result<Vec<String>, String> {
     let settings = AlertSettings::of(&config.settings).map_err(|why| why.to_string())?;
-    for warning in
-        [unmatched_patterns(&settings), LocalFiles::read(&settings)?.check()?.warnings].concat()
-    {
-        log::warn!("{warning}");
-    }
-    Ok(())
+    Ok([unmatched_patterns(&settings), LocalFiles::read(&settings)?.check()?.warnings].concat())
 }
 
 pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<(), BrokerError> {

@@ -111,6 +111,7 @@ impl FoundPlace {
     /// Writes the Raft store, whole or not at all.
     pub(crate) fn save(&self, dir: &Path) -> io::Result<()> {
         let draft = dir.join(RAFT_FILE).with_added_extension("anew");
+        // Usually there is none. What keeps one from being removed also fails the next step.
         drop(std::fs::remove_file(&draft));
         let database = database::create(&draft).map_err(Error::other)?;
         match self {

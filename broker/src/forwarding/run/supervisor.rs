@@ -84,6 +84,7 @@ impl OutputSupervisor {
         self.forget_removed(&targets);
         if targets.is_empty() && service.config.aggregations.is_empty() {
             service.status.backlog_bytes.store(0, Ordering::Relaxed);
+            // Usually there is none, and the next turn tries again.
             return drop(fs::remove_dir_all(&service.dir));
         }
 

@@ -189,7 +189,7 @@ fn evaluate(
     }
 
     body.raw("]}");
-    body.warnings(&query.engine.store().warnings());
+    body.warnings(&query.warnings());
     body.infos(&Vec::from_iter(
         query.engine.notes().into_iter().filter(|note| strobe_promql::is_approximation(note)),
     ));

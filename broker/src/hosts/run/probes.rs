@@ -85,10 +85,7 @@ impl ProbeRunner {
 }
 
 /// Loads a file for `broker.check_credentials` as a starting broker does.
-///
-/// # Errors
-/// Why the broker would not start.
-pub fn check_probe_credentials(path: &Path) -> Result<(), String> {
+pub(crate) fn check_probe_credentials(path: &Path) -> Result<(), String> {
     let loaded = parse_credentials(Some(&WatchedText::open(path)));
     loaded.map(drop).map_err(|why| format!("cannot use broker.check_credentials: {why}"))
 }

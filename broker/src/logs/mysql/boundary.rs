@@ -3,8 +3,9 @@
 use super::database::MysqlError;
 use super::select::StreamSelection;
 use super::values::LabelsHash;
-use strobe_log_store::{LogSnapshot, LogStore, LogStoreConfig, LogStream};
-use strobe_store::LabelMatcher;
+use strobe_log_store::{LEVEL_LABEL, LogSnapshot, LogStore, LogStoreConfig, LogStream};
+use strobe_store::{CompiledMatcher, LabelMatcher};
+use strobe_wire::logs::LogLevel;
 
 /// The local retention of each stream, at one time.
 #[derive(Debug)]
@@ -15,18 +16,24 @@ pub(super) struct RetentionCutoffs {
 
 #[derive(Debug)]
 pub(super) struct RuleCutoff {
+    /// Without those of the level.
     pub(super) matchers: Vec<LabelMatcher>,
     selection: StreamSelection,
+    level_tests: Vec<CompiledMatcher>,
     /// The oldest timestamp that has not expired.
     pub(super) cutoff_ns: i64,
 }
 
 impl RetentionCutoffs {
     pub(super) fn of(snapshot: &LogSnapshot) -> Result<Self, MysqlError> {
-        let rule = |matchers: &[LabelMatcher], retention_ms| {
-            let selection = StreamSelection::new(matchers)?;
+        let rule = |all: &[LabelMatcher], retention_ms| {
+            // The store has compiled the same matchers.
+            let level_tests =
+                all.iter().filter(|it| it.name == LEVEL_LABEL).flat_map(CompiledMatcher::new);
+            let matchers = of_streams(all);
+            let selection = StreamSelection::new(&matchers)?;
             let cutoff_ns = expired_before_ns(snapshot.now_ns(), retention_ms);
-            Ok(RuleCutoff { matchers: matchers.to_vec(), selection, cutoff_ns })
+            Ok(RuleCutoff { matchers, selection, level_tests: level_tests.collect(), cutoff_ns })
         };
         let config = snapshot.config();
         let rules = config.retention_rules.iter().map(|it| rule(&it.matchers, it.retention_ms));
@@ -34,15 +41,28 @@ impl RetentionCutoffs {
         Ok(Self { rules: rules.collect::<Result<_, MysqlError>>()? })
     }
 
-    /// Returns the index of the rule that applies to a stream.
-    pub(super) fn rule_of(&self, stream: &LogStream) -> usize {
-        let found = self.rules.iter().position(|rule| rule.selection.matches(stream));
+    /// Returns the index of the rule that applies to a stream's lines of one level.
+    pub(super) fn rule_of(&self, stream: &LogStream, level: LogLevel) -> usize {
+        let level =
+            Some(stream.label(LEVEL_LABEL)).filter(|it| !it.is_empty()).unwrap_or(level.name());
+        let found = self.rules.iter().position(|rule| {
+            rule.selection.matches(stream)
+                && rule.level_tests.iter().all(|test| test.matches(level))
+        });
         found.expect("the last rule matches every stream")
     }
 
+    /// Returns the time from which the stream is whole, with all its levels.
     pub(super) fn cutoff_ns(&self, stream: &LogStream) -> i64 {
-        self.rules[self.rule_of(stream)].cutoff_ns
+        let cutoffs_ns =
+            LogLevel::ALL.map(|level| self.rules[self.rule_of(stream, level)].cutoff_ns);
+        cutoffs_ns.into_iter().fold(i64::MIN, i64::max)
     }
+}
+
+/// Returns the matchers of a retention rule that select streams.
+pub(super) fn of_streams(matchers: &[LabelMatcher]) -> Vec<LabelMatcher> {
+    matchers.iter().filter(|matcher| matcher.name != LEVEL_LABEL).cloned().collect()
 }
 
 /// Returns the time before which the default retention or the size limit may have removed lines.

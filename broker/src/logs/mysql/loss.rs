@@ -26,16 +26,18 @@ pub(super) struct LossCheck<'a> {
 impl LossCheck<'_> {
     pub(super) fn lost_lines(mut self) -> Result<u64, MysqlError> {
         let cutoffs = RetentionCutoffs::of(self.after)?;
+        let rule_of =
+            |found: &ScannedEntry<'_>| cutoffs.rule_of(found.stream, found.placed.entry.level);
         let mut lost = 0;
         for (index, rule) in cutoffs.rules.iter().enumerate() {
-            let has_expired = |found: &ScannedEntry<'_>| cutoffs.rule_of(found.stream) == index;
+            let has_expired = |found: &ScannedEntry<'_>| rule_of(found) == index;
             lost += self.count(&rule.matchers, self.since_ns..rule.cutoff_ns, &has_expired)?;
         }
 
         if self.has_evicted {
             self.archived.extend(self.after.coverage(&[], i64::MIN..i64::MAX)?);
             let is_unexpired = |found: &ScannedEntry<'_>| {
-                found.placed.entry.time_ns >= cutoffs.cutoff_ns(found.stream)
+                found.placed.entry.time_ns >= cutoffs.rules[rule_of(found)].cutoff_ns
             };
             lost += self.count(&[], self.since_ns..i64::MAX, &is_unexpired)?;
         }

@@ -55,10 +55,11 @@ impl MysqlArchiveProgress {
         let config = snapshot.config();
         for rule in &config.retention_rules {
             let before_ns = expired_before_ns(snapshot.now_ns(), rule.retention_ms);
-            match self.expired.iter_mut().find(|known| known.matchers == rule.matchers) {
+            let matchers = super::boundary::of_streams(&rule.matchers);
+            match self.expired.iter_mut().find(|known| known.matchers == matchers) {
                 Some(known) => known.before_ns = known.before_ns.max(before_ns),
                 None => {
-                    self.expired.push(ExpiredLines { matchers: rule.matchers.clone(), before_ns });
+                    self.expired.push(ExpiredLines { matchers, before_ns });
                 }
             }
         }

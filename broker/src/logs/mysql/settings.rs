@@ -70,6 +70,17 @@ impl MysqlSettings {
         Ok(Some(Self { address, password, requires_tls, ca, retention_ms, reports, rollups }))
     }
 
+    /// Reads the files that a connection will need. A variable or a credential exists only where the broker runs.
+    pub(crate) fn check_files(&self) -> Result<(), String> {
+        if let Some(source) = self.password.as_ref().filter(|source| source.path().is_some()) {
+            source.read().map_err(|why| format!("broker.mysql.password_file: {why}"))?;
+        }
+        let unread = self.ca.as_ref().and_then(|path| Some((path, std::fs::read(path).err()?)));
+        unread.map_or(Ok(()), |(path, why)| {
+            Err(format!("broker.mysql.ca: cannot read {}: {why}", path.display()))
+        })
+    }
+
     /// Returns the oldest time that the database keeps.
     pub(super) fn cutoff_ns(&self, now_ns: i64) -> i64 {
         now_ns.saturating_sub(self.retention_ms * 1_000_000).max(0)

@@ -31,7 +31,7 @@ impl ResultLimit {
         mut body: JsonBody,
         found_count: usize,
     ) -> Result<ApiResponse, ApiError> {
-        let mut warnings = call.query.engine.store().warnings();
+        let mut warnings = call.query.warnings();
         warnings.extend((self.count_max < found_count).then(|| TRUNCATED.to_owned()));
         let mut notes = call.query.engine.notes();
         warnings.extend(notes.extract_if(.., |note| is_warning(note)));

@@ -1,6 +1,7 @@
 //! The routes that read and write samples: Prometheus's HTTP API, bursts, and other brokers' queries.
 
 pub(crate) mod bursts;
+mod conflicts;
 pub(crate) mod influx;
 pub(crate) mod labels;
 mod limit;

@@ -28,7 +28,7 @@ pub(crate) struct QueryCall<'a> {
 impl QueryCall<'_> {
     /// Completes the body with the warnings and notes that the evaluation has left.
     pub(crate) fn respond(&self, mut body: JsonBody) -> Result<ApiResponse, ApiError> {
-        body.warnings(&self.query.engine.store().warnings());
+        body.warnings(&self.query.warnings());
         body.infos(&self.query.engine.notes());
         response::within_limit(body, self.query.limits)
     }

@@ -1,7 +1,9 @@
 //! This feature's routes, in the order of the documentation.
 
 use super::store_handler::StoreHandler::{self, Query, Write};
-use super::{bursts, influx, labels, metadata, otlp, peer_samples, query, retention, usage, write};
+use super::{
+    bursts, conflicts, influx, labels, metadata, otlp, peer_samples, query, retention, usage, write,
+};
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::response::JSON;
 use crate::http::route_entry::RouteAccess::{Ingest, Peer, Read};
@@ -89,6 +91,10 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<MetricServices>>> {
         route(Get, "/api/strobe/v1/store/retention", Ingest, Unaffected, retention::show)
             .summary("Returns how long this broker keeps samples.")
             .returns_json::<retention::SampleRetention>(),
+        route(Post, "/api/strobe/v1/store/conflicts", Read, Filtered, conflicts::find)
+            .summary("Counts the samples of a remote-write whose times have other values already. It stores nothing.")
+            .body("application/x-protobuf")
+            .returns_json::<conflicts::WriteConflicts>(),
         route(LaxPost, series_owners::PEER_DELTAS_PATH, Peer, Refused, write::of_peer)
             .summary("Adds OpenTelemetry's deltas to the totals that this broker owns.")
             .body("application/octet-stream"),

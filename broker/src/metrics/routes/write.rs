@@ -140,7 +140,10 @@ fn refused_count(response: &ApiResponse) -> u64 {
     }
 }
 
-fn read_body(request: &ApiRequest, memory: &mut RequestMemory<'_>) -> Result<Vec<u8>, ApiResponse> {
+pub(super) fn read_body(
+    request: &ApiRequest,
+    memory: &mut RequestMemory<'_>,
+) -> Result<Vec<u8>, ApiResponse> {
     let is_zstd = request.content_encoding.eq_ignore_ascii_case("zstd");
     let content_type =
         if second_version::is_named_by(&request.content_type) { "" } else { &request.content_type };

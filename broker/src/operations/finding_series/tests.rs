@@ -84,6 +84,11 @@ fn every_finding_that_a_default_rule_reads_is_raised_by_its_cause() {
             ..CopyStatus::default()
         }),
         expiry_delay: Some(ExpiryDelay { why: String::new(), needs_action: true }),
+        log_cut: Some(crate::operations::vitals::ReportedCut {
+            text: String::new(),
+            largest: "flood".to_owned(),
+            is_ongoing: true,
+        }),
         overdue_hosts: vec!["web1".to_owned()],
         faults: vec![crate::operations::vitals::ReportedFault {
             phrase: String::new(),
@@ -96,7 +101,7 @@ fn every_finding_that_a_default_rule_reads_is_raised_by_its_cause() {
     let file = default_rule_file(&[]);
     let expressions = file.lines().filter_map(|line| line.trim().strip_prefix("expr: "));
     let expressions: Vec<&str> = expressions.filter(|it| it.starts_with(METRIC)).collect();
-    assert_eq!(expressions.len(), 16);
+    assert_eq!(expressions.len(), 17);
     for expression in expressions {
         assert!(values(&series, expression, 1_000).is_empty(), "{expression}");
         assert_eq!(values(&series, expression, 2_000), [1.0], "{expression}");

@@ -5,6 +5,7 @@
 
 pub(crate) mod download;
 pub(crate) mod folders;
+pub(crate) mod gap;
 pub(crate) mod plan;
 
 use super::backup::{self, RestoreMode};

@@ -1,8 +1,8 @@
 //! `strobe config …`: shows, compares, tries and applies versions of the fleet's configuration.
 
 use super::config_types::{
-    BrokerRollout, HostRollout, ListedVersion, PublishedVersion, RollbackOptions, RolloutOptions,
-    RolloutStatus, RunningSetting, VersionChoice, VersionListQuery, VersionPair,
+    BrokerRollout, HostRollout, ListedVersion, PreviewOptions, PublishedVersion, RollbackOptions,
+    RolloutOptions, RolloutStatus, RunningSetting, VersionChoice, VersionListQuery, VersionPair,
 };
 use crate::cluster::ConfigVersions;
 use crate::http::body::{Json, PlainText, QueryString};
@@ -13,6 +13,7 @@ use crate::operations::config_diff::diff;
 use crate::operations::config_service::{
     ConfigDraft, version_before, version_on_trial, version_text,
 };
+use crate::operations::retention_wait::{AT_ONCE_MARK, has_same_retention};
 use crate::settings::desired::Canary;
 use strobe_cluster::kinds::versions::{ConfigVersion, VersionStage};
 
@@ -105,8 +106,9 @@ pub(crate) fn running(
 
 pub(crate) fn preview(
     call: &ServiceCall<'_, OperationServices>,
+    QueryString(options): QueryString<PreviewOptions>,
 ) -> Result<PlainText, ServiceError> {
-    Ok(PlainText(call.services.config_preview.describe(&draft_of_body(call)?)))
+    Ok(PlainText(call.services.config_preview.describe(&draft_of_body(call)?, options.now)))
 }
 
 pub(crate) fn apply(
@@ -118,7 +120,18 @@ pub(crate) fn apply(
         .reason
         .as_deref()
         .ok_or_else(|| ServiceError::invalid("expected a reason: --reason"))?;
-    draft.check_is_successor(options.base)?;
+
+    // The same text again is the way to end the waits that earlier versions have begun, on all brokers.
+    let in_force = &draft.versions.in_force;
+    let ends_wait = options.now
+        && draft.text == in_force.text
+        && options.base.is_none_or(|base| base == in_force.number)
+        && call.services.health.expiry.wait_until_ms().is_some();
+    if !ends_wait {
+        draft.check_is_successor(options.base)?;
+    }
+    let skips_wait = ends_wait || options.now && !has_same_retention(&in_force.text, &draft.text);
+    let reason = &format!("{reason}{}", if skips_wait { AT_ONCE_MARK } else { "" });
 
     let canary = match options.now {
         true => None,

@@ -25,6 +25,12 @@ pub(crate) struct VersionPair {
 }
 
 #[derive(Deserialize, JsonSchema)]
+pub(crate) struct PreviewOptions {
+    /// Describe it as applied with `now`.
+    pub(super) now: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
 pub(crate) struct RolloutOptions {
     /// The reason for the change, which is recorded in the history.
     #[schemars(required)]
@@ -33,7 +39,7 @@ pub(crate) struct RolloutOptions {
     pub(super) base: Option<u64>,
     /// Where to try it first: a host, `broker` or `broker:NUMBER`.
     pub(super) canary: Option<String>,
-    /// Activate it without a canary.
+    /// Activate it without a canary, and let a shortened retention delete at once.
     pub(super) now: bool,
 }
 

@@ -20,9 +20,11 @@ pub(super) fn forget_losses(
         std::fs::remove_file(call.services.cluster.config.dir.join(LOST_STORE_FILE)).is_ok();
     health.peers.soundness.set(BrokerFault::LostStore, false);
     let forgotten = store.forget_missing_segments().map_err(ServiceError::unavailable)?;
+    let had_gap = health.restore_gap.forget().map_err(ServiceError::unavailable)?;
     let others = match (has_lost_store, health.missing_log_segments().is_empty()) {
         (true, _) => " Nor do they warn of the lost directory.",
         (_, false) => " They warn of missing segments of logs until those expire.",
+        _ if had_gap => " Nor do they warn of the time that the restore has lost.",
         _ => "",
     };
     match store.missing_segments().first() {

@@ -39,6 +39,8 @@ pub(crate) fn expose(
     let mut out = MetricsText::default();
     out.remote_write(&call.services.writes);
     let health = &call.services.health;
+    let help = "Pushed samples that were ignored, because another value for their time was still in memory.";
+    out.counter("samples_conflicting_total", help, health.store.conflicting_samples());
     out.logs(&health.log_store.stats(), health.log_ingest.counts());
     if let Some(archive) = &health.log_archive {
         out.log_archive(&archive.counts());

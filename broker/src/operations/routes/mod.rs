@@ -14,4 +14,5 @@ pub(crate) mod metrics;
 pub(crate) mod overview;
 pub(crate) mod peer_fleet;
 pub(crate) mod peer_handover;
+mod space;
 pub(crate) mod table;

@@ -3,7 +3,7 @@
 use super::audit_subjects::{CLUSTER, FLEET_CONFIG};
 use super::{
     archive, backup, cluster, config, copies, deletions, expiry, health, metrics, overview,
-    peer_fleet, peer_handover,
+    peer_fleet, peer_handover, space,
 };
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::response::JSON;
@@ -37,6 +37,8 @@ fn broker_routes() -> Vec<RouteEntry<ServiceHandler<OperationServices>>> {
             .returns("text/plain"),
         route(LaxGet, "/api/strobe/v1/cluster", Read, Refused, overview::cluster)
             .summary("Returns the brokers with their vitals and hosts, and the current findings."),
+        route(Get, "/api/strobe/v1/store/space", Read, Refused, space::show)
+            .summary("Estimates the disk space of the largest metrics and log services."),
         route(Post, "/api/strobe/v1/store/resume-expiry", Owner, Refused, expiry::resume)
             .summary("Confirms this broker's clock and limits, so that data expires by them.")
             .audit(Always),
@@ -88,7 +90,6 @@ fn config_routes() -> Vec<RouteEntry<ServiceHandler<OperationServices>>> {
             .query_string(&[]),
         route(LaxPost, "/api/strobe/v1/config/try", Owner, Refused, config::preview)
             .summary("Describes what a configuration would change.")
-            .query_string(&[])
             .body(TOML),
         route(LaxPost, "/api/strobe/v1/config/apply", Owner, Refused, config::apply)
             .summary("Applies a configuration as a new version.")
@@ -152,6 +153,8 @@ fn peer_routes() -> Vec<RouteEntry<ServiceHandler<OperationServices>>> {
             .summary("Lists the hosts that this broker knows."),
         route(LaxPost, peers::VITALS_PATH, Peer, Refused, peer_fleet::vitals)
             .summary("Returns this broker's vitals."),
+        route(Post, space::PEER_SPACE_PATH, Peer, Refused, space::of_peer)
+            .summary("Estimates the disk space of this broker's metrics and log services."),
         route(LaxPost, peers::VERSIONS_PATH, Peer, Refused, peer_fleet::versions)
             .summary("Returns the configuration versions of this broker and its hosts."),
         route(Post, peers::PROBE_PATH, Peer, Refused, peer_fleet::probe)

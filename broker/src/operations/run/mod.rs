@@ -4,6 +4,7 @@ mod archive;
 pub(crate) mod drain;
 mod expiry;
 pub(crate) mod findings;
+mod idle_rules;
 pub(crate) mod scaling;
 
 use super::OperationServices;
@@ -20,6 +21,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
         drop(deletions.follow());
         DELETIONS_EVERY
     })?;
+    idle_rules::start(parts, services.health.clone())?;
     archive::start(parts, services)?;
     findings::start(parts, services)?;
     drain::start(parts, services)?;

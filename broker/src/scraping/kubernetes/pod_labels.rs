@@ -56,6 +56,14 @@ pub(crate) fn start(settings: &Settings) -> Option<RunLabeler> {
     Some(RunLabeler(Box::new(move |run| labels.add_to(run))))
 }
 
+/// Reads the kubeconfig file, if one is named.
+pub(crate) fn check_files(settings: &Settings) -> Result<(), String> {
+    match settings.text("broker.logs.kubeconfig") {
+        "" => Ok(()),
+        path => super::client::ApiClient::new(&ApiServer::Kubeconfig(path.into())).map(drop),
+    }
+}
+
 /// Returns why pods cannot be watched for their logs' sake.
 pub(crate) fn problem() -> Option<String> {
     let watches = Vec::from_iter(lock(&WATCHES).iter().filter_map(Weak::upgrade));

@@ -19,6 +19,14 @@ pub(crate) fn key_source(config: &BrokerConfig) -> Option<SecretSource> {
     (!text.is_empty()).then(|| SecretSource::parse(text))
 }
 
+/// Reads the master keys for the state directory `dir`.
+pub(crate) fn read_keys(source: &SecretSource, dir: &Path) -> Result<MasterKeys, String> {
+    let masters =
+        MasterKeys::read(source).map_err(|why| format!("broker.encryption_key_file: {why}"))?;
+    source.path().map_or(Ok(()), |path| check_place(path, dir))?;
+    Ok(masters)
+}
+
 /// Unlocks the state directory, and begins to encrypt it if it is plain.
 pub(crate) fn unlock(config: &BrokerConfig) -> Result<(), String> {
     let dir = &config.dir;
@@ -46,10 +54,7 @@ pub(crate) fn unlock(config: &BrokerConfig) -> Result<(), String> {
         return Ok(());
     };
 
-    let masters =
-        MasterKeys::read(&source).map_err(|why| format!("broker.encryption_key_file: {why}"))?;
-    source.path().map_or(Ok(()), |path| check_place(path, dir))?;
-    DirectoryKeys::unlock(dir, masters, KeyAccess::Maintain).map_err(fail)?;
+    DirectoryKeys::unlock(dir, read_keys(&source, dir)?, KeyAccess::Maintain).map_err(fail)?;
 
     // The mark precedes the first encrypted byte, since it is what keeps an older version out.
     if !is_marked {

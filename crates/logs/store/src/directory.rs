@@ -4,6 +4,8 @@
 //! version                          "strobe logs 1\n"; any other is refused
 //! manifest                         the segments, and the sources' coverage
 //! deletions                        exists after the first deletion
+//! evicted                          what the size limit has removed before its time
+//! level-purges                     exists once a retention rule has tested the level
 //! wal/                             a journal; its lock protects the whole directory
 //! wal-extents                      how much of each WAL file was committed
 //! segments/0000000000000001.seg    immutable

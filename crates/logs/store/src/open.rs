@@ -3,8 +3,10 @@
 use crate::config::{CompiledConfig, LogStoreConfig, StoreSizes};
 use crate::directory::StoreDirectory;
 use crate::error::LogStoreError;
+use crate::evicted::EvictedLines;
 use crate::head::Head;
 use crate::maintenance::catalog::SegmentCatalog;
+use crate::maintenance::eviction::SpaceUsage;
 use crate::maintenance::worker::LogMaintenance;
 use crate::recovery::{RecoveredStore, recover};
 use crate::segment::cache::IndexCache;
@@ -64,6 +66,7 @@ pub(crate) fn open_with_sizes(
     }
 
     let segments = manifest.segments.into_iter().map(|summary| Segment::new(&dir, summary));
+    let usage = Mutex::new(SpaceUsage::new(Arc::clone(&config)));
     let view = StoreView {
         config,
         deletions: Arc::new(deletions),
@@ -84,6 +87,10 @@ pub(crate) fn open_with_sizes(
     let live =
         LiveState { view: Arc::new(view), tail: TailRing::default(), committing_epoch: None };
     let shared = Arc::new(SharedState {
+        evicted: Mutex::new(EvictedLines::load(&dir)),
+        usage,
+        gaps: Mutex::default(),
+        configuring: Mutex::new(()),
         dir,
         sizes,
         // JSON numbers are exact up to 2^53.

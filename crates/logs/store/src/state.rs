@@ -6,13 +6,16 @@
 use crate::config::{CompiledConfig, StoreSizes};
 use crate::deletion::DeletionList;
 use crate::directory::StoreDirectory;
+use crate::evicted::EvictedLines;
 use crate::head::{Head, HeadChunk};
+use crate::maintenance::eviction::SpaceUsage;
 use crate::manifest::{DataLoss, Manifest, WalCheckpoint};
 use crate::segment::cache::IndexCache;
 use crate::segment::reader::Segment;
 use crate::transfer::portable::PendingAdoption;
 use crate::write::wal::Wal;
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use strobe_store::ExpiryLimit;
@@ -29,6 +32,12 @@ pub(crate) struct SharedState {
     pub(crate) wal: Mutex<Wal>,
     /// Held while the file of deletions is replaced.
     pub(crate) deleting: Mutex<()>,
+    /// Held while the view gets another `config`.
+    pub(crate) configuring: Mutex<()>,
+    pub(crate) usage: Mutex<SpaceUsage>,
+    pub(crate) evicted: Mutex<EvictedLines>,
+    /// Times whose lines are known to be missing, each with the warning for its queries.
+    pub(crate) gaps: Mutex<Vec<(Range<i64>, String)>>,
     pub(crate) indexes: IndexCache,
     pub(crate) counters: StoreCounters,
     pub(crate) expiry: ExpiryLimit,

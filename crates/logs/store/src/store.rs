@@ -7,7 +7,8 @@ use crate::error::LogStoreError;
 use crate::scan::request::{ArrivalCursor, ScanRequest, ScannedEntry, TailSummary};
 use crate::scan::snapshot::LogSnapshot;
 use crate::scan::tail::tail;
-use crate::state::SharedState;
+use crate::segment::reader::Segment;
+use crate::state::{SharedState, lock};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
@@ -84,7 +85,7 @@ impl LogStore {
         &self.shared.expiry
     }
 
-    /// Returns how long a stream's entries are kept, or `i64::MAX` for ever.
+    /// Returns how long some of a stream's entries are kept, or `i64::MAX` for ever.
     #[must_use]
     pub fn retention_ns(&self, labels: &[LogLabel]) -> i64 {
         self.shared.view().config.retention_of_ns(labels)
@@ -99,12 +100,56 @@ impl LogStore {
 
     /// Changes the settings. Invalid ones are logged and ignored; see [`LogStoreConfig::validate`].
     pub fn set_config(&self, config: LogStoreConfig) {
-        if self.shared.view().config.settings == config {
-            return;
+        let _changing = lock(&self.shared.configuring);
+        let present = Arc::clone(&self.shared.view().config);
+        if present.settings != config {
+            self.replace_config(CompiledConfig::holding(config, present.held.clone()));
         }
-        match CompiledConfig::new(config) {
+    }
+
+    /// Keeps entries for as long as any of these settings would, whatever is set now or later. The size limit still
+    /// applies.
+    pub fn hold_retention(&self, held: Vec<LogStoreConfig>) {
+        let _changing = lock(&self.shared.configuring);
+        let present = Arc::clone(&self.shared.view().config);
+        if !present.held.iter().map(|it| &it.settings).eq(&held) {
+            let held = held.into_iter().map(|it| CompiledConfig::new(it).map(Arc::new));
+            let held = held.collect::<Result<_, _>>();
+            self.replace_config(
+                held.and_then(|it| CompiledConfig::holding(present.settings.clone(), it)),
+            );
+        }
+    }
+
+    /// Returns what [`Self::hold_retention`] was last given.
+    #[must_use]
+    pub fn held_retention(&self) -> Vec<LogStoreConfig> {
+        self.shared.view().config.held.iter().map(|held| held.settings.clone()).collect()
+    }
+
+    fn replace_config(&self, compiled: Result<CompiledConfig, LogStoreError>) {
+        match compiled {
             Ok(config) => self.shared.update(|view| view.config = Arc::new(config)),
             Err(error) => log::error!("the log store keeps its previous settings: {error}"),
+        }
+    }
+
+    /// Returns the estimated bytes of each service in the segments, largest first. The empty name stands for services
+    /// that are too small to be listed.
+    #[must_use]
+    pub fn service_bytes(&self) -> Vec<(String, u64)> {
+        let view = self.shared.view();
+
+        // The size limit needs the lock too, so it is released after each batch of indexes.
+        let mut failed = Vec::new();
+        loop {
+            let mut usage = lock(&self.shared.usage);
+            let is_readable = |segment: &Segment| !failed.contains(&segment.summary.number);
+            let progress = usage.refresh(&view, &self.shared.indexes, is_readable);
+            if progress.is_complete {
+                return usage.by_service(&view);
+            }
+            failed.extend(progress.failed);
         }
     }
 

@@ -453,6 +453,14 @@ groups:
           description: 'Its log says why. Free disk space, or raise the limit that it names.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=logs-refused'
 
+      - alert: SizeLimitCutsRetention
+        expr: strobe_finding{code=~"samples-cut|logs-cut", largest=""} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} removes {{ if eq $labels.code "logs-cut" }}log lines{{ else }}samples{{ end }} before their time, because of its size limit'
+          description: '{{ with printf "strobe_finding{code=%q, broker=%q, largest!=\"\"} == 1" $labels.code $labels.broker | query }}The most space goes to {{ . | first | label "largest" }}. {{ end }}See `strobe store space`. Raise the limit, send less, or shorten the retention.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name={{ $labels.code }}'
+
       - alert: ExpiryDelayed
         expr: strobe_finding{code="expiry-delayed"} == 1
         labels: {severity: warning}

@@ -92,6 +92,7 @@ impl ContentId {
             })?;
             file.sync_data().map_err(io_error("sync", path))
         };
+        // The first error is the one to report, and the next attempt overwrites the file.
         twice_if_damaged(attempt).inspect_err(|_| drop(std::fs::remove_file(path)))
     }
 }

@@ -89,7 +89,7 @@ impl CredentialCache {
     fn load(&self, loaded_s: i64) -> Result<HeldKeys, BucketError> {
         let lasting = |keys| HeldKeys { keys, loaded_s, expires_s: None };
         if let Some(path) = &self.sources.file {
-            return self.read_file(path).map(lasting);
+            return self.sources.keys_in(path).map(lasting);
         }
         if let Some(keys) = keys_of(
             ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"]
@@ -109,7 +109,7 @@ impl CredentialCache {
         if let Some(path) =
             self.variable("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from).or(usual)
         {
-            return self.read_file(&path).map(lasting);
+            return self.sources.keys_in(&path).map(lasting);
         }
 
         let answer = if self.sources.may_use_metadata {
@@ -124,19 +124,6 @@ impl CredentialCache {
 
     fn variable(&self, name: &str) -> Option<&str> {
         self.sources.environment.get(name).map(|value| value.trim())
-    }
-
-    fn read_file(&self, path: &Path) -> Result<Credentials, BucketError> {
-        let profile = self.variable("AWS_PROFILE").unwrap_or("default");
-        let text = strobe_wire::text_file::read(path).map_err(|why| {
-            BucketError::Refused(format!("cannot read {}: {why}", path.display()))
-        })?;
-        parse_file(&text, profile).ok_or_else(|| {
-            BucketError::Refused(format!(
-                "{} has no aws_access_key_id and aws_secret_access_key for [{profile}]",
-                path.display()
-            ))
-        })
     }
 
     /// Calls STS's `AssumeRoleWithWebIdentity`, which takes no signature.
@@ -199,6 +186,28 @@ impl CredentialCache {
             )
         };
         get(get("")?.trim())
+    }
+}
+
+impl CredentialSources {
+    /// Reads the file with the keys, if one is named, and says whether it can be used.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn read_file(&self) -> Option<Result<(), BucketError>> {
+        self.file.as_ref().map(|path| self.keys_in(path).map(drop))
+    }
+
+    fn keys_in(&self, path: &Path) -> Result<Credentials, BucketError> {
+        let profile = self.environment.get("AWS_PROFILE").map_or("default", |name| name.trim());
+        let text = strobe_wire::text_file::read(path).map_err(|why| {
+            BucketError::Refused(format!("cannot read {}: {why}", path.display()))
+        })?;
+        parse_file(&text, profile).ok_or_else(|| {
+            BucketError::Refused(format!(
+                "{} has no aws_access_key_id and aws_secret_access_key for [{profile}]",
+                path.display()
+            ))
+        })
     }
 }
 

@@ -24,6 +24,7 @@ pub(crate) fn put(root: &Path, key: &str, body: &[u8]) -> Result<(), BucketError
     }
 
     let draft = path.with_extension("part");
+    // The first error is the one to report, and no listing shows a draft.
     let written = disk::replace(&path, &draft, body).inspect_err(|_| drop(fs::remove_file(&draft)));
     written.and_then(|()| disk::sync_dir(folder)).map_err(io_error("write", &path))
 }

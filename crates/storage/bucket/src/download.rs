@@ -92,6 +92,7 @@ impl Download<'_> {
             None => {}
         }
         save(file.content, file.home).inspect_err(|why| {
+            // The loss is reported either way. The stub only lets queries name what is missing.
             drop(file.stub.filter(|_| why.is_loss()).map(|stub| save(stub, self.folder)));
         })
     }

@@ -73,7 +73,14 @@ impl OpenFile {
         // After a failed sync the new bytes would still be readable, and be taken for durable.
         let written = self.file.write_all_at(piece, offset).and_then(|()| self.file.sync_data());
         written
-            .inspect_err(|_| drop(self.file.set_len(bytes)))
+            .inspect_err(|_| {
+                if let Err(why) = self.file.set_len(bytes) {
+                    log::error!(
+                        "{} keeps bytes that may not be on the disk: {why}",
+                        self.path.display()
+                    );
+                }
+            })
             .map_err(io_error("write", &self.path))
     }
 

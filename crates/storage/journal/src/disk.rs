@@ -216,6 +216,18 @@ pub fn remove(path: &Path) -> io::Result<()> {
     fs::remove_file(path)
 }
 
+/// Removes a file or a directory, if it exists. A failure is logged with its `consequence`.
+#[doc(hidden)]
+pub fn remove_or_log(path: &Path, consequence: &str) {
+    let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    match removed {
+        Err(why) if why.kind() != ErrorKind::NotFound => {
+            log::warn!("cannot remove {}, so {consequence}: {why}", path.display());
+        }
+        _ => {}
+    }
+}
+
 /// Makes the creation, renaming and removal of files in `dir` durable.
 ///
 /// # Errors

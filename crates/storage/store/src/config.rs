@@ -14,7 +14,7 @@ pub struct StoreConfig {
     pub minute_retention_ms: i64,
     /// How long 1 h rollups are kept.
     pub hour_retention_ms: i64,
-    /// Hard cap of all segment files and the WAL; the oldest segments go first.
+    /// Hard cap of all segment files and the WAL; history is thinned from its old end.
     pub bytes_max: u64,
     /// A WAL file is closed at this size, and removed once its rows are sealed.
     pub wal_file_bytes: u64,

@@ -65,7 +65,9 @@ pub mod fuzz;
 pub use change_log::ChangeMark;
 pub use compact::limit_changes::RemovalEstimate;
 #[doc(hidden)]
-pub use compact::spare::RawHistory;
+pub use compact::size_cuts::{CUT_CAUSE, RetentionCut};
+#[doc(hidden)]
+pub use compact::spare::{HeldRetention, RawHistory};
 pub use compact::worker::MaintenanceWorker;
 pub use config::StoreConfig;
 pub use counts::{SegmentSummary, StoreCounts};
@@ -79,6 +81,8 @@ pub use labels::remote_id;
 #[doc(hidden)]
 pub use names::{SampleBatch, SeriesHandle};
 pub use open::OpenedStore;
+#[doc(hidden)]
+pub use read::handle::GAP_NOTICE;
 pub use read::handle::Store;
 pub use read::levels::Resolution;
 #[doc(hidden)]

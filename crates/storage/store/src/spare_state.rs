@@ -1,5 +1,7 @@
 //! What a store has been told about keeping raw samples beyond their retention: see [`crate::compact::spare`].
 
+use crate::HeldRetention;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 /// What the owner of a store allows beyond its limits. By default, nothing.
@@ -13,4 +15,5 @@ pub(crate) struct SpareState {
     pub(crate) copy_shortfall_bytes: AtomicU64,
     /// Whether raw files that should go are waiting for their minutes.
     pub(crate) awaits_minutes: AtomicBool,
+    pub(crate) held: Mutex<HeldRetention>,
 }

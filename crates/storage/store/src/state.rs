@@ -3,6 +3,7 @@
 use crate::change_log::ChangeLog;
 use crate::compact::horizon::RetentionHorizon;
 use crate::compact::level::{HOURS, MINUTES, RollupLevel};
+use crate::compact::size_cuts::SizeCuts;
 use crate::config::DEFAULT_HEAD_BYTES;
 use crate::deletion::Deletions;
 use crate::directory::{SCHEMAS_FILE, SEGMENTS_DIR, SPILL_FILE, segment_files};
@@ -79,6 +80,13 @@ pub(crate) struct StoreState {
     pub(crate) plain_wal_files: AtomicUsize,
     pub(crate) expiry: ExpiryLimit,
     pub(crate) spare: SpareState,
+    pub(crate) size_cuts: Mutex<SizeCuts>,
+    /// Whether the size cap waits for late rows to be rolled up. Relaxed: it guards no other data.
+    pub(crate) awaits_rollups: AtomicBool,
+    /// Times whose samples are known to be missing, each with the warning for its queries.
+    pub(crate) gaps: Mutex<Vec<(TimeRange, String)>>,
+    /// See [`crate::Store::conflicting_samples`]. Relaxed: it is only a count.
+    pub(crate) conflicts: AtomicU64,
     /// The highest segment number so far. Relaxed: the writer and its worker use it in turns.
     pub(crate) last_number: AtomicU64,
     /// The anomaly score series of each schema, by schema id. Most schemas have none.
@@ -113,6 +121,10 @@ impl StoreState {
     pub(crate) fn new(config: StoreConfig, horizon: RetentionHorizon) -> Self {
         Self {
             deletions: Deletions::new(&config.dir),
+            size_cuts: Mutex::new(SizeCuts::load(&config.dir)),
+            awaits_rollups: AtomicBool::new(false),
+            gaps: Mutex::default(),
+            conflicts: AtomicU64::new(0),
             replaced: Mutex::default(),
             is_held: AtomicBool::new(false),
             stepping: Mutex::default(),

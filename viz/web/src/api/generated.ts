@@ -888,10 +888,22 @@ export interface ApiRoutes {
     body: never;
     response: unknown;
   };
+  "POST /api/strobe/v1/store/conflicts": {
+    params: {};
+    body: never;
+    response: WriteConflicts;
+  };
   "GET /api/strobe/v1/store/retention": {
     params: {};
     body: never;
     response: SampleRetention;
+  };
+  "GET /api/strobe/v1/store/space": {
+    params: {
+      limit?: number;
+    };
+    body: never;
+    response: StoredSpace;
   };
   "GET /api/strobe/v1/targets": {
     params: {
@@ -2891,6 +2903,20 @@ export interface SilenceId {
   id: string;
 }
 /**
+ * The samples of a write whose times have other values already.
+ */
+export interface WriteConflicts {
+  count: number;
+  /**
+   * Describes one of them.
+   */
+  example: string | null;
+  /**
+   * Whether every broker has answered.
+   */
+  is_complete: boolean;
+}
+/**
  * How long this broker keeps raw samples and each level of rollups, and in how much space.
  */
 export interface SampleRetention {
@@ -2910,6 +2936,34 @@ export interface SampleRetention {
    * How long raw samples stay while there is room. It equals `raw_ms` if that is a limit.
    */
   raw_with_room_ms: number;
+}
+/**
+ * What takes the space of the sealed files, on all brokers together. Copies do not count.
+ */
+export interface StoredSpace {
+  /**
+   * By `service_name`. The empty name stands for services that are too small to be listed.
+   */
+  log_services: SpaceList;
+  /**
+   * With their rollups. One of less than about a thousandth of the total may be missing.
+   */
+  metrics: SpaceList;
+  /**
+   * Why the figures may be too low.
+   */
+  warnings: string[];
+}
+export interface SpaceList {
+  /**
+   * Estimates, the largest first.
+   */
+  largest: NamedSpace[];
+  total_bytes: number;
+}
+export interface NamedSpace {
+  bytes: number;
+  name: string;
 }
 export interface ScrapeTargetList {
   /**

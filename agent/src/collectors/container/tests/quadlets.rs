@@ -97,6 +97,27 @@ fn units_written_by_hand_count() {
 }
 
 #[test]
+fn a_unit_is_read_with_its_drop_ins_wrappers_and_quotes() {
+    for (command, name) in [
+        ("/bin/sh -c 'exec podman run --name db postgres'", "db"),
+        ("/usr/bin/env podman run -v /a:/b --name=\"db\" postgres", "db"),
+        ("podman run --name 'db' postgres", "db"),
+        ("podman run --name ${NAME} postgres", "web"),
+        ("podman run --rm etcd --name node1", "web"),
+    ] {
+        let mut host = host_with(&[
+            ("etc/systemd/system/web.service", &format!("[Service]\nExecStart={command}\n")),
+            ("etc/systemd/system/web.service.d/override.conf", "[Service]\nRestart=always\n"),
+        ]);
+        assert_eq!(
+            restart_three_times(&mut host, UNIT, 0),
+            [(format!("{{{name}}}"), 3.0)],
+            "{command}"
+        );
+    }
+}
+
+#[test]
 fn jobs_and_other_services_stay_quiet() {
     let oneshot = QUADLET.replace("Restart=always", "Type=oneshot");
     for files in [

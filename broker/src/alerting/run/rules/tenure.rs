@@ -108,6 +108,7 @@ impl RuleTenure {
         let (caller, now_ms) = (CallerHandle::default(), wall_ms());
         let mut source = BrokerDataSource::new(&self.environment, &caller, RESTORE_MS_MAX);
         let ended = inherited.distribute(&mut states, now_ms, &mut source);
+        // These are only the ends of series, and the next round reports a store that refuses writes.
         drop(source.flush());
 
         // The first round is dated after the stale markers, in case it continues one of their series.

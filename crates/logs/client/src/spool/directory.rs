@@ -49,6 +49,7 @@ impl ProcessDirectory {
                     adopted.push(path);
                 }
             }
+            // It fails while segments are left, which the next start adopts.
             let _ = fs::remove_dir(entry.path());
         }
         adopted.sort();

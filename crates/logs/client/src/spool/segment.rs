@@ -92,6 +92,7 @@ impl SpoolSegment {
         self.acknowledged += bytes;
         let header = [self.acknowledged, !self.acknowledged].map(u64::to_le_bytes);
         let file = File::options().write(true).open(&self.path);
+        // Without the note the records are sent again, and the agent knows them by their positions.
         let _ = file.and_then(|file| file.write_all_at(header.as_flattened(), 0));
     }
 

@@ -91,7 +91,7 @@ impl LocalScan<'_> {
         plan: &ScanPlan<'_>,
         mut visit: impl FnMut(&ScannedEntry<'_>) -> Result<ControlFlow<()>, LogQueryError>,
     ) -> Result<(), LogQueryError> {
-        self.note_recovery(&plan.time_ns);
+        self.note_gaps(plan.matchers, &plan.time_ns);
         let mut visited = ScanNotes::default();
         let mut outcome = Ok(());
         let summary = self.with_request(plan, |request| {
@@ -140,7 +140,7 @@ impl LocalScan<'_> {
         matchers: &[LabelMatcher],
         time_ns: Range<i64>,
     ) -> Result<Vec<StreamVolume>, LogQueryError> {
-        self.note_recovery(&time_ns);
+        self.note_gaps(matchers, &time_ns);
         let streams = self.read_streams(matchers, time_ns.clone())?;
         if self.archive.is_none() {
             let warnings = self.snapshot.listing_warnings(matchers, time_ns)?;
@@ -206,9 +206,21 @@ impl LocalScan<'_> {
         Ok(streams.iter().filter_map(|it| lost_label(&it.stream.labels, &compiled)).collect())
     }
 
-    fn note_recovery(&mut self, time_ns: &Range<i64>) {
+    fn note_gaps(&mut self, matchers: &[LabelMatcher], time_ns: &Range<i64>) {
         let mut warnings = self.engine.peers.map(|peers| peers.losses(time_ns)).unwrap_or_default();
         warnings.extend(self.cluster.and_then(|cluster| cluster.doubled_lines(time_ns)));
+        warnings.extend(self.snapshot.gap_warnings(time_ns));
+
+        // An archive answers for what the size limit has removed.
+        if self.engine.archive.is_none() && self.archive.is_none() {
+            let scope = self.engine.scope;
+            let matchers = within_scope(matchers, scope);
+            warnings.extend(self.snapshot.eviction_warning(
+                &matchers,
+                time_ns,
+                !scope.is_limited(),
+            ));
+        }
         self.notes.add(ScanNotes { warnings, ..ScanNotes::default() });
         if self.engine.recovering_through_ns.is_some_and(|newest_ns| time_ns.start <= newest_ns) {
             let warnings = vec![RECOVERY_WARNING.to_owned()];

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 /// Who takes the space of each segment. Call [`Self::refresh`] until it is complete, then [`Self::choose`].
 #[derive(Debug)]
-pub(super) struct SpaceUsage {
+pub(crate) struct SpaceUsage {
     /// What the protection of streams was worked out for.
     config: Arc<CompiledConfig>,
     by_segment: HashMap<u64, HashMap<StreamGroup, GroupShare>>,
@@ -57,19 +57,19 @@ pub(super) struct EvictedStreams {
 
 /// The result of [`SpaceUsage::refresh`].
 #[derive(Debug, Default)]
-pub(super) struct UsageProgress {
-    pub(super) is_complete: bool,
+pub(crate) struct UsageProgress {
+    pub(crate) is_complete: bool,
     /// The segments whose index could not be read.
-    pub(super) failed: Vec<u64>,
+    pub(crate) failed: Vec<u64>,
 }
 
 impl SpaceUsage {
-    pub(super) fn new(config: Arc<CompiledConfig>) -> Self {
+    pub(crate) fn new(config: Arc<CompiledConfig>) -> Self {
         Self { config, by_segment: HashMap::default() }
     }
 
     /// Reads the indexes of some new segments.
-    pub(super) fn refresh(
+    pub(crate) fn refresh(
         &mut self,
         view: &StoreView,
         indexes: &IndexCache,
@@ -78,8 +78,11 @@ impl SpaceUsage {
         if !Arc::ptr_eq(&self.config, &view.config) {
             *self = Self::new(Arc::clone(&view.config));
         }
+
+        // A reader's view may be older than that of the maintenance, whose segments have to stay known.
         let listed: HashSet<u64> = view.segments.iter().map(|each| each.summary.number).collect();
-        self.by_segment.retain(|number, _| listed.contains(number));
+        let newest = listed.iter().copied().max().unwrap_or(u64::MAX);
+        self.by_segment.retain(|number, _| listed.contains(number) || *number > newest);
 
         let is_new = |segment: &&Segment| !self.by_segment.contains_key(&segment.summary.number);
         let new: Vec<_> =
@@ -129,6 +132,27 @@ impl SpaceUsage {
         Some(Eviction { segment: segment.clone(), streams })
     }
 
+    /// Returns the bytes of each service, largest first.
+    pub(crate) fn by_service(&self, view: &StoreView) -> Vec<(String, u64)> {
+        let mut totals = HashMap::<&str, u64>::default();
+        for segment in view.segments.iter() {
+            let Some(shares) = self.by_segment.get(&segment.summary.number) else { continue };
+
+            // The index and the filters are divided like the blocks.
+            let known_bytes = u128::from(shares.values().map(|it| it.bytes).sum::<u64>().max(1));
+            for (group, share) in shares {
+                let bytes =
+                    u128::from(share.bytes) * u128::from(segment.summary.file_bytes) / known_bytes;
+                *totals.entry(group.service.as_deref().unwrap_or("")).or_default() +=
+                    u64::try_from(bytes).unwrap_or(0);
+            }
+        }
+        let mut services =
+            Vec::from_iter(totals.into_iter().map(|(name, it)| (name.to_owned(), it)));
+        services.sort_by(|a, b| (Reverse(a.1), &a.0).cmp(&(Reverse(b.1), &b.0)));
+        services
+    }
+
     fn evictable_groups(&self, view: &StoreView) -> HashSet<&StreamGroup> {
         let mut totals = HashMap::<&StreamGroup, u64>::default();
         let known =
@@ -162,7 +186,7 @@ impl EvictedStreams {
 
 impl StreamGroup {
     fn of(stream: &LogStream, config: &CompiledConfig) -> Self {
-        let is_protected = config.retention_ns(stream) > config.default_retention_ns();
+        let is_protected = config.least_retention_ns(stream) > config.default_retention_ns();
         Self { service: Some(stream.service().into()), is_protected }
     }
 

@@ -36,6 +36,8 @@ pub(super) struct CompactionJob {
     pub(super) epoch: u64,
     /// Whether it is the size limit that removes entries.
     pub(super) is_eviction: bool,
+    /// The hash of the rules for levels, if there are any, and the time from which their retentions count.
+    pub(super) purge: Option<(u64, i64)>,
     writer: SegmentWriter,
     reader: UnitReader,
     kind: JobKind,
@@ -57,8 +59,8 @@ impl CompactionJob {
     ) -> Result<Self, LogStoreError> {
         let JobPlan { kind, inputs, evicted } = plan;
         let is_eviction = evicted.is_some();
-        let mut selector =
-            ChunkSelector::new(view, shared.expiry_ns(view), StreamSelector::default());
+        let now_ns = shared.expiry_ns(view);
+        let mut selector = ChunkSelector::new(view, now_ns, StreamSelector::default());
         let blocks = first_blocks(shared, &inputs, &mut selector, evicted.map(Arc::new).as_ref())?;
 
         let summaries = || inputs.iter().map(|input| &input.summary);
@@ -88,6 +90,7 @@ impl CompactionJob {
             number,
             epoch,
             is_eviction,
+            purge: view.config.level_rules_hash.map(|hash| (hash, now_ns)),
             writer,
             reader,
             kind,

@@ -1,9 +1,10 @@
 //! Background work: sealing heads, compacting segments, and removing what has expired or was deleted.
 
 pub(crate) mod catalog;
-mod eviction;
+pub(crate) mod eviction;
 mod inputs;
 mod job;
+mod level_purges;
 mod plan;
 mod retention;
 mod seal;

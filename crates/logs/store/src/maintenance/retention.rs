@@ -3,8 +3,10 @@
 //! Scans hide expired entries at once. A segment is removed when its last entry expires. If an entry is still on disk
 //! a tenth of its retention after it expired, its segment is rewritten, so that happens at most 10 times.
 
+use super::level_purges::LevelPurges;
 use crate::chunk::TimeBounds;
-use crate::config::{CompiledConfig, MINUTE_NS, cutoff_ns};
+use crate::config::{CompiledConfig, LevelRetentions, MINUTE_NS, cutoff_ns};
+use crate::directory::StoreDirectory;
 use crate::segment::cache::IndexCache;
 use crate::segment::reader::Segment;
 use crate::state::StoreView;
@@ -18,6 +20,7 @@ pub(super) struct ExpirySchedule {
     config: Arc<CompiledConfig>,
     /// With retention rules a segment's index has to be read, so the result is kept.
     by_rules: HashMap<u64, SegmentExpiry>,
+    pub(super) purges: LevelPurges,
 }
 
 /// The times after which something is due.
@@ -28,16 +31,17 @@ pub(super) struct SegmentExpiry {
 }
 
 impl ExpirySchedule {
-    pub(super) fn new(config: Arc<CompiledConfig>) -> Self {
-        Self { config, by_rules: HashMap::default() }
+    pub(super) fn new(config: Arc<CompiledConfig>, dir: &StoreDirectory) -> Self {
+        Self { config, by_rules: HashMap::default(), purges: LevelPurges::load(dir) }
     }
 
     /// Reads some of the indexes that the rules call for. Returns whether more are waiting.
     pub(super) fn refresh(&mut self, view: &StoreView, indexes: &IndexCache, now_ns: i64) -> bool {
         if !Arc::ptr_eq(&self.config, &view.config) {
-            *self = Self::new(Arc::clone(&view.config));
+            self.config = Arc::clone(&view.config);
+            self.by_rules.clear();
         }
-        if self.config.settings.retention_rules.is_empty() {
+        if !self.config.has_rules() {
             return false;
         }
         if self.by_rules.len() > 2 * view.segments.len() {
@@ -60,11 +64,15 @@ impl ExpirySchedule {
             let Ok(index) = indexes.load(segment) else { continue };
             loads += 1;
             let mut all = SegmentExpiry { remove_ns: i64::MIN, rewrite_ns: i64::MAX };
+            let written_ns =
+                self.purges.written_ns(segment.summary.number, self.config.level_rules_hash);
+            let mut by_stream = HashMap::default();
             let visited = index.visit_chunks(|chunk| {
-                all = all.union(SegmentExpiry::new(
-                    chunk.times,
-                    self.config.retention_ns(&chunk.origin.stream),
-                ));
+                let stream = &chunk.origin.stream;
+                let retentions_ns = by_stream.entry(stream.id);
+                let retentions_ns =
+                    *retentions_ns.or_insert_with(|| self.config.level_retentions_ns(stream));
+                all = all.union(SegmentExpiry::of_levels(chunk.times, retentions_ns, written_ns));
             });
             match visited {
                 Some(()) => _ = self.by_rules.insert(segment.summary.number, all),
@@ -91,6 +99,17 @@ impl SegmentExpiry {
             remove_ns: times.max_ns.saturating_add(retention_ns),
             rewrite_ns: times.min_ns.saturating_add(retention_ns).saturating_add(grace_ns),
         }
+    }
+
+    /// A level that had expired when the chunk was written is not in it, however old its other entries are.
+    fn of_levels(times: TimeBounds, retentions_ns: LevelRetentions, written_ns: i64) -> Self {
+        let longest = Self::new(times, retentions_ns.into_iter().fold(0, i64::max));
+        let levels = retentions_ns.into_iter().filter_map(|retention_ns| {
+            let min_ns = times.min_ns.max(cutoff_ns(written_ns, retention_ns));
+            (min_ns <= times.max_ns)
+                .then(|| Self::new(TimeBounds { min_ns, ..times }, retention_ns))
+        });
+        levels.fold(longest, Self::union)
     }
 
     fn union(self, other: Self) -> Self {

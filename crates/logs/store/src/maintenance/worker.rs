@@ -5,7 +5,7 @@
 //! and otherwise advances the current job or starts one.
 
 use super::catalog::SegmentCatalog;
-use super::eviction::{Eviction, SpaceUsage};
+use super::eviction::Eviction;
 use super::job::CompactionJob;
 use super::plan::{JobPlan, JobPlanner, is_plain};
 use super::retention::{ExpirySchedule, INDEX_LOADS_MAX, excess_bytes};
@@ -14,7 +14,7 @@ use crate::config::{MINUTE_NS, cutoff_ns};
 use crate::error::LogStoreError;
 use crate::manifest::DataLoss;
 use crate::segment::reader::Segment;
-use crate::state::{SharedState, StoreView};
+use crate::state::{SharedState, StoreView, lock};
 use crate::transfer::portable::PendingAdoption;
 use crate::write::push_keys::PushKeyFiles;
 use foldhash::HashMap;
@@ -27,7 +27,8 @@ pub struct LogMaintenance {
     shared: Arc<SharedState>,
     catalog: SegmentCatalog,
     expiry: ExpirySchedule,
-    usage: SpaceUsage,
+    /// Whether the record of evictions has changed since it was saved.
+    has_unsaved_evictions: bool,
     push_keys: PushKeyFiles,
     job: Option<CompactionJob>,
     /// When each segment that could not be read last failed. It rests for a while, so that the others go on.
@@ -47,9 +48,9 @@ impl LogMaintenance {
         catalog: SegmentCatalog,
         push_keys: PushKeyFiles,
     ) -> Self {
-        let expiry = ExpirySchedule::new(Arc::clone(&shared.view().config));
-        let usage = SpaceUsage::new(Arc::clone(&shared.view().config));
-        Self { shared, catalog, expiry, usage, push_keys, job: None, failures: HashMap::default() }
+        let expiry = ExpirySchedule::new(Arc::clone(&shared.view().config), &shared.dir);
+        let (job, failures) = (None, HashMap::default());
+        Self { shared, catalog, expiry, has_unsaved_evictions: false, push_keys, job, failures }
     }
 
     /// Does one bounded step. Returns whether more may be due.
@@ -121,6 +122,12 @@ impl LogMaintenance {
             has_more_indexes |= self.apply_size_limit()?;
             self.flush()?;
         }
+
+        // On a full disk this works once the segments are gone. Until then queries are told from memory.
+        if self.has_unsaved_evictions {
+            let evicted = lock(&self.shared.evicted).clone();
+            self.has_unsaved_evictions = evicted.save(&self.shared.dir).is_err();
+        }
         self.push_keys
             .remove_old(&self.shared.dir, self.shared.expiry.clamp_ns(self.shared.now_ns()))?;
 
@@ -186,7 +193,8 @@ impl LogMaintenance {
         while self.excess_bytes() > 0 {
             let view = shared.view();
             let is_readable = |segment: &Segment| is_readable(segment, &self.failures);
-            let progress = self.usage.refresh(&view, &shared.indexes, is_readable);
+            let mut usage = lock(&shared.usage);
+            let progress = usage.refresh(&view, &shared.indexes, is_readable);
             self.failures
                 .extend(progress.failed.into_iter().map(|number| (number, shared.now_ns())));
             if !progress.is_complete {
@@ -195,9 +203,12 @@ impl LogMaintenance {
 
             let free_bytes = shared.dir.free_bytes()?;
             let can_rewrite = |segment: &Segment| self.can_rewrite(segment, free_bytes);
-            let Some(Eviction { segment, streams }) = self.usage.choose(&view, can_rewrite) else {
-                break;
-            };
+            let Some(eviction) = usage.choose(&view, can_rewrite) else { break };
+            let services = usage.by_service(&view);
+            drop(usage);
+
+            self.note_eviction(&view, &eviction, &services);
+            let Eviction { segment, streams } = eviction;
             if streams.is_some() {
                 self.begin_job(&view, JobPlan { evicted: streams, ..JobPlan::rewrite(&segment) })?;
                 return Ok(self.job.is_none());
@@ -206,6 +217,32 @@ impl LogMaintenance {
             self.catalog.drop_segments(vec![segment]);
         }
         Ok(false)
+    }
+
+    /// Records the lines that are about to go.
+    fn note_eviction(&mut self, view: &StoreView, eviction: &Eviction, usage: &[(String, u64)]) {
+        let (segment, config) = (&eviction.segment, &view.config);
+        let mut evicted = lock(&self.shared.evicted).clone();
+        evicted.begin(self.shared.now_ns(), config.bytes_max(), usage);
+
+        let mut retentions_ns = HashMap::default();
+        let visited = self.shared.indexes.load(segment).ok().and_then(|index| {
+            index.visit_chunks(|chunk| {
+                let stream = &chunk.origin.stream;
+                if eviction.streams.as_ref().is_none_or(|streams| streams.contains(stream)) {
+                    let retention_ns = retentions_ns.entry(stream.id);
+                    evicted.add_chunk(
+                        chunk,
+                        *retention_ns.or_insert_with(|| config.retention_ns(stream)),
+                    );
+                }
+            })
+        });
+        if visited.is_none() {
+            evicted.add_unknown(segment.summary.times, config.longest_retention_ns());
+        }
+        *lock(&self.shared.evicted) = evicted;
+        self.has_unsaved_evictions = true;
     }
 
     fn excess_bytes(&self) -> u64 {
@@ -358,7 +395,7 @@ impl LogMaintenance {
 
         let inputs = std::mem::take(&mut job.inputs);
         let has_deletions = inputs.iter().any(|input| input.summary.epoch < job.epoch);
-        let CompactionJob { number, is_eviction, .. } = job;
+        let CompactionJob { number, is_eviction, purge, .. } = job;
         let output = self.keep_or_discard(number, stepped.and_then(|_| job.finish()));
         let output = output.inspect_err(|error| self.note_failure(&inputs, error, is_eviction))?;
 
@@ -371,6 +408,10 @@ impl LogMaintenance {
             counters.expired.fetch_add(removed, Relaxed);
         }
         self.catalog.replace(&inputs, output);
+        if let Some((rules_hash, now_ns)) = purge {
+            self.expiry.purges.note(number, rules_hash, now_ns, &self.shared.view());
+            self.expiry.purges.save(&self.shared.dir);
+        }
         Ok(())
     }
 

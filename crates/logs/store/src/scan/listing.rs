@@ -1,15 +1,17 @@
 //! Questions that the indexes answer without reading a block.
 
 use super::rank::ScanWindow;
-use super::request::{ScanSummary, SourceCoverage, StreamVolume};
+use super::request::{ScanRequest, ScanSummary, SourceCoverage, StreamVolume};
 use super::selector::SelectedChunk;
 use super::snapshot::LogSnapshot;
+use crate::block::EntryContent;
 use crate::chunk::TimeBounds;
 use crate::error::{LogStoreError, damaged};
+use crate::filter::LineFilter;
 use crate::head::HeadChunk;
 use foldhash::HashMap;
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 use strobe_store::LabelMatcher;
 use strobe_wire::logs::{LogSourceId, PositionSet};
@@ -69,10 +71,31 @@ impl LogSnapshot {
         time_ns: Range<i64>,
     ) -> Result<Vec<SourceCoverage>, LogStoreError> {
         let mut sources = BTreeMap::<LogSourceId, PositionSet>::new();
+        let mut thinned = TimeBounds::EMPTY;
         self.visit_chunks(matchers, &ScanWindow::new(time_ns), &|| false, &mut |chunk, _| {
+            if chunk.mask.level_cutoffs_ns.is_some() {
+                thinned = thinned.union(chunk.info.times);
+                return;
+            }
             let positions = sources.entry(chunk.info.origin.source).or_default();
             positions.insert(chunk.info.positions.clone());
         })?;
+
+        // An archive has to answer for the levels that have expired here, which only the entries tell.
+        if thinned != TimeBounds::EMPTY {
+            let filter = LineFilter::default();
+            let request = ScanRequest {
+                matchers,
+                time_ns: thinned.min_ns..thinned.max_ns.saturating_add(1),
+                content: EntryContent::NoText,
+                ..ScanRequest::all(&filter)
+            };
+            self.scan(&request, &mut |found| {
+                let end = found.placed.start.saturating_add(found.placed.entry.span);
+                sources.entry(found.source).or_default().insert(found.placed.start..end);
+                ControlFlow::Continue(())
+            })?;
+        }
         let sources = sources.into_iter();
         Ok(sources.map(|(source, positions)| SourceCoverage { source, positions }).collect())
     }

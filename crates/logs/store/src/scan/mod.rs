@@ -10,6 +10,7 @@
 pub(crate) mod decoded;
 mod listing;
 mod merge;
+mod other_retention;
 mod queue;
 pub(crate) mod rank;
 pub(crate) mod request;

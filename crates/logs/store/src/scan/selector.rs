@@ -25,8 +25,16 @@ pub(crate) struct ChunkSelector {
     deletions: Arc<DeletionList>,
     now_ns: i64,
     excluded: HashMap<LogSourceId, Arc<PositionSet>>,
-    /// By stream: the oldest timestamp that has not expired, or `None` if the stream is not selected.
-    cutoffs: HashMap<u64, Option<i64>>,
+    /// By stream; `None` if it is not selected.
+    cutoffs: HashMap<u64, Option<StreamCutoffs>>,
+}
+
+/// The oldest timestamps of a stream that have not expired.
+#[derive(Clone, Debug)]
+struct StreamCutoffs {
+    earliest_ns: i64,
+    /// In the order of `LogLevel::ALL`, if they differ.
+    by_level_ns: Option<Arc<[i64]>>,
 }
 
 /// A chunk that may have wanted entries.
@@ -42,6 +50,8 @@ pub(crate) struct SelectedChunk {
 #[derive(Clone, Debug)]
 pub(crate) struct ChunkMask {
     pub(crate) cutoff_ns: i64,
+    /// The cutoff of each level, if one of them is later than `cutoff_ns` and than the chunk's start.
+    pub(crate) level_cutoffs_ns: Option<Arc<[i64]>>,
     pub(crate) deletions: Vec<Arc<NumberedDeletion>>,
     pub(crate) excluded: Option<Arc<PositionSet>>,
 }
@@ -76,10 +86,9 @@ impl ChunkSelector {
     pub(crate) fn may_select_block(&mut self, block: &ListedBlock, window: &ScanWindow) -> bool {
         match block {
             ListedBlock::Paged(paged) => self.may_select(paged.times, window),
-            ListedBlock::Decoded(block) => block
-                .chunks
-                .iter()
-                .any(|info| window.overlaps(info) && self.cutoff_ns(&info.origin.stream).is_some()),
+            ListedBlock::Decoded(block) => block.chunks.iter().any(|info| {
+                window.overlaps(info) && self.cutoffs_of(&info.origin.stream).is_some()
+            }),
         }
     }
 
@@ -136,7 +145,10 @@ impl ChunkSelector {
         if !window.overlaps(info) {
             return None;
         }
-        let cutoff_ns = self.cutoff_ns(&info.origin.stream)?;
+        let cutoffs = self.cutoffs_of(&info.origin.stream)?;
+        let cutoff_ns = cutoffs.earliest_ns;
+        let cuts_chunk = |all: &&Arc<[i64]>| all.iter().any(|it| info.times.min_ns < *it);
+        let level_cutoffs_ns = cutoffs.by_level_ns.as_ref().filter(cuts_chunk).cloned();
         if !info.times.overlaps(&(cutoff_ns.max(window.time_ns.start)..window.time_ns.end)) {
             return None;
         }
@@ -159,25 +171,33 @@ impl ChunkSelector {
             excluded = Some(Arc::clone(positions));
         }
 
-        let mask = ChunkMask { cutoff_ns, deletions, excluded };
+        let mask = ChunkMask { cutoff_ns, level_cutoffs_ns, deletions, excluded };
         Some(SelectedChunk { index, info: info.clone(), mask })
     }
 
-    fn cutoff_ns(&mut self, stream: &LogStream) -> Option<i64> {
+    fn cutoffs_of(&mut self, stream: &LogStream) -> Option<&StreamCutoffs> {
         if self.cutoffs.len() >= CUTOFFS_MAX {
             self.cutoffs.clear();
         }
-        *self.cutoffs.entry(stream.id).or_insert_with(|| {
-            let is_selected = self.streams.matches(stream);
-            is_selected.then(|| cutoff_ns(self.now_ns, self.config.retention_ns(stream)))
-        })
+        let cutoffs = self.cutoffs.entry(stream.id).or_insert_with(|| {
+            self.streams.matches(stream).then(|| {
+                let all =
+                    self.config.level_retentions_ns(stream).map(|it| cutoff_ns(self.now_ns, it));
+                let earliest_ns = all.into_iter().fold(i64::MAX, i64::min);
+                let differ = all.iter().any(|it| *it != earliest_ns);
+                StreamCutoffs { earliest_ns, by_level_ns: differ.then(|| all.into()) }
+            })
+        });
+        cutoffs.as_ref()
     }
 }
 
 impl SelectedChunk {
     /// Returns whether neither retention nor a deletion hides an entry.
     pub(crate) fn is_intact(&self) -> bool {
-        self.info.times.min_ns >= self.mask.cutoff_ns && self.mask.deletions.is_empty()
+        self.info.times.min_ns >= self.mask.cutoff_ns
+            && self.mask.level_cutoffs_ns.is_none()
+            && self.mask.deletions.is_empty()
     }
 }
 
@@ -186,6 +206,10 @@ impl ChunkMask {
     #[inline]
     pub(crate) fn hides(&self, entry: &LogEntry<'_>) -> bool {
         entry.time_ns < self.cutoff_ns
+            || self
+                .level_cutoffs_ns
+                .as_ref()
+                .is_some_and(|all| entry.time_ns < all[entry.level as usize])
             || self.deletions.iter().any(|deletion| {
                 deletion.request.time_ns.contains(&entry.time_ns)
                     && deletion.filter.matches(entry.text)

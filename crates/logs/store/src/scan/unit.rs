@@ -146,9 +146,7 @@ pub(crate) fn decode_block(
     // An exclusion may cut an entry, and a piece may pass a filter that the whole entry does not.
     let is_cut = chunks.iter().any(|chunk| chunk.mask.excluded.is_some());
     // An entry that is deleted or expired must not stand in for others.
-    let may_hide = |chunk: &SelectedChunk| {
-        !chunk.mask.deletions.is_empty() || chunk.info.times.min_ns < chunk.mask.cutoff_ns
-    };
+    let may_hide = |chunk: &SelectedChunk| !chunk.is_intact();
     let needs_text = chunks.iter().any(|chunk| chunk.mask.needs_text())
         || query.content == EntryContent::Exemplar && chunks.iter().any(may_hide);
     let no_filter = LineFilter::default();

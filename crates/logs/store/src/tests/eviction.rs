@@ -93,3 +93,36 @@ fn equal_services_lose_alike() {
     let [a, b, c] = services.map(|service| newest_lines(&test, service, 100 * rounds));
     assert!(a.max(b).max(c) <= 2 * a.min(b).min(c), "{a} {b} {c}");
 }
+
+#[test]
+fn the_operator_and_the_queries_of_the_removed_lines_are_told() {
+    let dir = TestDir::in_memory("log-cut");
+    let mut test = open(&dir, &[]);
+    assert!(test.store.retention_cut().is_none());
+    let start_ns = test.now_ns;
+    write_until(&mut test, &[("flood", 600), ("web", 1)], 20_000);
+    let end_ns = test.now_ns;
+
+    let usage = test.store.service_bytes();
+    assert!(usage[0].0 == "flood" && usage[0].1 > 2 * usage[1].1, "{usage:?}");
+    for _ in 0..2 {
+        let cut = test.store.retention_cut().unwrap();
+        assert!(cut.is_ongoing && cut.largest == "flood", "{cut:?}");
+
+        let snapshot = test.store.snapshot();
+        let warning = |service, time_ns, may_name| {
+            snapshot.eviction_warning(&service_is(service), &time_ns, may_name)
+        };
+        assert!(warning("flood", start_ns..end_ns, true).unwrap().contains("flood ("));
+        assert!(!warning("flood", start_ns..end_ns, false).unwrap().contains("flood"));
+        assert_eq!(warning("flood", end_ns - MINUTE_NS..end_ns, true), None);
+        assert_eq!(warning("web", start_ns..end_ns, true), None);
+
+        drop((snapshot, test));
+        test = open(&dir, &[]);
+    }
+
+    let config = test.store.snapshot().config().clone();
+    test.store.set_config(LogStoreConfig { bytes_max: 2 * BYTES_MAX, ..config });
+    assert!(!test.store.retention_cut().unwrap().is_ongoing);
+}

@@ -132,3 +132,82 @@ fn an_invalid_deletion_is_refused() {
     assert!(matches!(result, Err(LogStoreError::Filter(_))));
     assert_eq!(test.store.deletions(), []);
 }
+
+fn level_rule(level: &str, hours: i64) -> RetentionRule {
+    let mut matchers = service_is(level);
+    matchers[0].name = LEVEL_LABEL.to_owned();
+    RetentionRule { matchers, retention_ms: hours * 3_600_000 }
+}
+
+/// "Debug for an hour, errors for 100" did nothing.
+#[test]
+fn levels_expire_by_their_own_rules_and_leave_the_disk_once() {
+    use strobe_wire::logs::{EntryBuffer, LogEntry, LogLevel};
+
+    let dir = TestDir::in_memory("log-levels");
+    let retention_rules = vec![level_rule("debug", 1), level_rule("error", 100)];
+    let config = LogStoreConfig { retention_ms: 36_000_000, retention_rules, ..unlimited() };
+    let mut test = TestStore::open(&dir);
+    test.store.set_config(config.clone());
+
+    let mut mixed = run("api", 0..30);
+    let levels = [LogLevel::Debug, LogLevel::Info, LogLevel::Error].into_iter().cycle();
+    let mut entries = EntryBuffer::default();
+    mixed
+        .entries
+        .iter()
+        .zip(levels)
+        .for_each(|(it, level)| entries.push(&LogEntry { level, ..it }));
+    mixed.entries = entries;
+    test.add(&mixed);
+    test.compact();
+    let covered = |test: &TestStore| -> u64 {
+        let coverage = test.store.snapshot().coverage(&[], i64::MIN..i64::MAX).unwrap();
+        coverage.iter().flat_map(|it| it.positions.ranges()).map(|it| it.end - it.start).sum()
+    };
+
+    // They are hidden before they leave the disk.
+    test.pass(HOUR_NS + HOUR_NS / 20);
+    assert_eq!((test.texts().len(), covered(&test), check(&dir).unwrap().entries), (20, 20, 30));
+    test.pass(HOUR_NS);
+    assert_eq!(check(&dir).unwrap().entries, 20);
+
+    let now_ns = test.now_ns;
+    drop(test);
+    let mut test = TestStore::open(&dir);
+    test.store.set_config(config);
+    test.pass(now_ns - test.now_ns + HOUR_NS);
+    assert_eq!(test.store.stats().compactions, 0);
+
+    test.pass(10 * HOUR_NS);
+    let errors = Vec::from_iter(texts("api", 0..30).into_iter().skip(2).step_by(3));
+    assert_eq!((test.texts(), check(&dir).unwrap().entries), (errors, 10));
+    test.pass(89 * HOUR_NS);
+    assert_eq!(test.store.stats().segments, 0);
+}
+
+#[test]
+fn a_held_retention_keeps_what_a_shorter_one_would_remove() {
+    let dir = TestDir::in_memory("log-held");
+    let mut test = TestStore::open(&dir);
+    let short = LogStoreConfig { retention_ms: 3_600_000, ..unlimited() };
+    let retention_rules = vec![RetentionRule { matchers: service_is("audit"), retention_ms: 0 }];
+    let long = LogStoreConfig { retention_rules, ..short.clone() };
+    test.store.set_config(long.clone());
+    test.store.hold_retention(vec![long]);
+    for service in ["audit", "web"] {
+        test.add(&run(service, 0..10));
+    }
+    test.compact();
+    test.pass(2 * HOUR_NS);
+
+    let expiring = test.store.snapshot().expiring_under(short.clone(), test.now_ns).unwrap();
+    assert_eq!(Vec::from_iter(expiring.iter().map(|it| it.entries)), [10]);
+    test.store.set_config(short);
+    test.pass(HOUR_NS);
+    assert_eq!(test.texts(), texts("audit", 0..10));
+
+    test.store.hold_retention(Vec::new());
+    test.pass(HOUR_NS);
+    assert_eq!(test.store.stats().segments, 0);
+}

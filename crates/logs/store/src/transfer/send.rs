@@ -4,7 +4,6 @@ use super::block::{is_whole, read_everything};
 use super::portable::{PortableBlock, PortableSegment};
 use crate::block::BlockEncoding;
 use crate::chunk::{ALL_TIME, ChunkInfo};
-use crate::config::{CompiledConfig, LogStoreConfig};
 use crate::error::LogStoreError;
 use crate::scan::rank::ScanWindow;
 use crate::scan::request::SourceCoverage;
@@ -54,49 +53,6 @@ impl LogSnapshot {
         self.view.segments.iter().try_for_each(|segment| sender.send_segment(segment))?;
         sender.send_heads()?;
         Ok(sender.unreadable)
-    }
-
-    /// Returns whether a store with the settings `other` would keep any of its streams for a shorter time.
-    ///
-    /// # Errors
-    /// A retention rule is invalid, or an index cannot be read.
-    pub fn is_kept_shorter_by(&self, other: LogStoreConfig) -> Result<bool, LogStoreError> {
-        let own = self.config();
-        if other.retention_ms == own.retention_ms && other.retention_rules == own.retention_rules {
-            return Ok(false);
-        }
-        let other = CompiledConfig::new(other)?;
-        let mut streams = self.streams(&[], ALL_TIME)?.into_iter().map(|volume| volume.stream);
-        Ok(streams.any(|it| other.retention_ns(&it) < self.view.config.retention_ns(&it)))
-    }
-
-    /// Returns how many streams have entries that are kept now, and that would expire at once with the settings `other`.
-    ///
-    /// # Errors
-    /// As [`Self::is_kept_shorter_by`].
-    #[doc(hidden)]
-    pub fn streams_expiring_under(
-        &self,
-        other: LogStoreConfig,
-        now_ns: i64,
-    ) -> Result<usize, LogStoreError> {
-        let mut retentions_ms: Vec<i64> =
-            other.retention_rules.iter().map(|rule| rule.retention_ms).collect();
-        retentions_ms.push(other.retention_ms);
-        retentions_ms.sort_unstable();
-        retentions_ms.dedup();
-        let other = CompiledConfig::new(other)?;
-
-        let mut count = 0;
-        for retention_ns in retentions_ms.into_iter().map(|ms| ms.saturating_mul(1_000_000)) {
-            for volume in self.streams(&[], i64::MIN..now_ns.saturating_sub(retention_ns))? {
-                let is_its_limit = other.retention_ns(&volume.stream) == retention_ns;
-                count += usize::from(
-                    is_its_limit && retention_ns < self.view.config.retention_ns(&volume.stream),
-                );
-            }
-        }
-        Ok(count)
     }
 }
 

@@ -48,6 +48,7 @@ impl WalExtents {
     /// Records that a new store has committed nothing, so that a crash in its first commit is not taken for damage.
     pub(crate) fn begin(&mut self, dir: &StoreDirectory) {
         self.save(dir);
+        // A failure can only make such a crash look like damage.
         self.file.iter().for_each(|file| drop(file.sync_data()));
     }
 

@@ -295,7 +295,7 @@ impl Evaluation<'_> {
         parts.truncate(part_count);
 
         match self.compute_page(question, &leaf, parts) {
-            Ok(mut page) if self.store.warnings().is_empty() => {
+            Ok(mut page) if self.store.warnings().is_empty() && self.store.notices().is_empty() => {
                 page.head = PageHead { next, sample_count: self.samples_scanned(), ..page.head };
                 Some(page)
             }

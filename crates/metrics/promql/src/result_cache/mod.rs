@@ -127,6 +127,7 @@ impl Evaluation<'_> {
     /// Returns whether a result, which is sorted by labels, depends on nothing but the raw samples of its windows.
     fn may_be_cached(&self, vector: &Vector) -> bool {
         self.store.warnings().is_empty()
+            && self.store.notices().is_empty()
             && self.notes.allow_caching()
             && vector.array_windows().all(|[a, b]| a.labels != b.labels)
     }

@@ -1,5 +1,6 @@
 //! Changes the limits of an open store, and previews what a change would remove.
 
+use super::cap_plan::CapPlanner;
 use super::spare::RetentionLimits;
 use crate::expiry_limit::ExpiryLimit;
 use crate::{Store, StoreConfig};
@@ -37,7 +38,7 @@ impl Store {
         now_ms: i64,
         change: impl FnOnce(&mut StoreConfig),
     ) -> RemovalEstimate {
-        let keeps_spare = RetentionLimits::of(&self.shared).keeps_spare;
+        let keeps_spare = RetentionLimits::as_set(&self.shared).keeps_spare;
         self.would_remove_with_spare(now_ms, keeps_spare, change)
     }
 
@@ -50,7 +51,7 @@ impl Store {
         is_minimum: bool,
         change: impl FnOnce(&mut StoreConfig),
     ) -> RemovalEstimate {
-        let before = RetentionLimits::of(&self.shared);
+        let before = RetentionLimits::as_set(&self.shared);
         let mut config = (*before.config).clone();
         change(&mut config);
         let after = RetentionLimits {
@@ -90,14 +91,32 @@ impl Store {
 
         // Retention removes spare files first, and then goes by time, in which order the segments are.
         segments.sort_by_key(|segment| !limits.is_spare(segment, now_ms));
-        for segment in segments {
+        segments.retain(|segment| {
             let oldest_ms = now_ms.saturating_sub(limits.kept_ms(segment.step_ms));
-            let share = if limits.is_spare(&segment, now_ms) && !replace_minutes { 2 } else { 1 };
-            if segment.last_ms < oldest_ms || bytes > limits.config.bytes_max / share {
+            let is_spare = limits.is_spare(segment, now_ms) && !replace_minutes;
+            let goes =
+                segment.last_ms < oldest_ms || is_spare && bytes > limits.config.bytes_max / 2;
+            if goes {
                 bytes = bytes.saturating_sub(segment.bytes);
                 removal.segments += 1;
                 removal.bytes += segment.bytes;
             }
+            !goes
+        });
+
+        let bytes_max = limits.config.bytes_max;
+        if bytes > bytes_max {
+            let planner = CapPlanner {
+                segments: &segments,
+                horizon: self.shared.horizon(),
+                bytes_max,
+                now_ms,
+                are_minutes_wasteful: false,
+                can_rewrite: &|_| true,
+            };
+            let cuts = planner.plan(bytes - bytes_max);
+            removal.segments += (cuts.len() as u64).max(1);
+            removal.bytes += cuts.iter().map(|cut| cut.bytes).sum::<u64>().max(bytes - bytes_max);
         }
         removal
     }

@@ -1,7 +1,7 @@
 //! Decides which step of maintenance is next, and does the parts of it that concern the WAL.
 //!
 //! Each tick applies retention if it is due, and then does the first of these that applies: continue a
-//! seal, start a seal, continue a rollup, start a rollup, restore minutes, encrypt an old segment, merge or delete.
+//! seal, start a seal, continue a rollup, start a rollup, restore minutes, encrypt an old segment, trim, merge or delete.
 //! The steps themselves are in [`super::task`]. With a [`super::worker`], a tick ends when it has handed one out.
 
 use super::expired_sources;
@@ -115,6 +115,7 @@ fn abandon_jobs(writer: &mut StoreWriter, now_ms: i64) {
     (maintenance.rewrite, maintenance.sealing_revision) = (None, None);
     maintenance.sealed_ms = maintenance.finished_cut_ms.min(now_ms - SEAL_MS);
     maintenance.retry_ms = now_ms + RETRY_MS;
+    maintenance.failures = maintenance.failures.saturating_add(1);
     maintenance.early_late_jobs = [0; 2];
 
     // Each attempt leaves a file of its own, and these would use up a nearly full disk.
@@ -175,7 +176,12 @@ fn note_outcome(
     let maintenance = &mut writer.maintenance;
     match outcome {
         StepOutcome::RetentionApplied { has_removed: false } => {}
-        StepOutcome::RetentionApplied { has_removed: true } => expired_sources::forget(writer),
+        StepOutcome::RetentionApplied { has_removed: true } => {
+            if writer.shared.segments().iter().any(|segment| segment.awaits_trim()) {
+                maintenance.rewrite_due_ms = now_ms;
+            }
+            expired_sources::forget(writer);
+        }
         StepOutcome::SealContinues(job) => maintenance.seal = Some(job),
         StepOutcome::Sealed { cut_ms, wal_through } => {
             maintenance.finished_cut_ms = maintenance.sealed_ms;
@@ -189,15 +195,24 @@ fn note_outcome(
         StepOutcome::RollupPostponed(why) => {
             log::warn!("rollups are postponed: {why}");
             maintenance.rollup_retry_ms = now_ms + REWRITE_RETRY_MS;
+            maintenance.failures = maintenance.failures.saturating_add(1);
             maintenance.early_late_jobs = [0; 2];
             (maintenance.rewrite, maintenance.conversion) = (None, None);
             remove_unfinished(&writer.shared.config().dir.join(SEGMENTS_DIR))?;
         }
         StepOutcome::RollupContinues(job) => maintenance.rollup = Some(job),
-        StepOutcome::RolledUp { level: MINUTES, next_ms } => {
-            maintenance.next_minutes_ms = Some(next_ms);
+        StepOutcome::RolledUp { level, next_ms } => {
+            match level {
+                MINUTES => maintenance.next_minutes_ms = Some(next_ms),
+                _ => maintenance.next_hours_ms = Some(next_ms),
+            }
+            maintenance.failures = 0;
+
+            // The size cap acts between two rollups, of which a long backfill makes one after the other.
+            if writer.shared.awaits_rollups.load(Ordering::Relaxed) {
+                maintenance.retention_due_ms = now_ms;
+            }
         }
-        StepOutcome::RolledUp { next_ms, .. } => maintenance.next_hours_ms = Some(next_ms),
         StepOutcome::Rewritten(Ok(RewriteProgress::Continues(job))) => {
             maintenance.rewrite = Some(job);
         }
@@ -242,7 +257,9 @@ fn due_retention(writer: &mut StoreWriter, now_ms: i64) -> Option<RetentionPass>
     Some(RetentionPass {
         now_ms,
         rollup_oldest_ms: rollup_inputs.map(|segment| oldest_sample_ms(&segment)).min(),
+        are_rollups_failing: maintenance.failures >= FAILURES_MAX,
         wal_bytes: writer.journal.bytes(),
+        unsealed_bytes: wal_unsealed(writer),
         wal_oldest: wal_oldest(writer),
         is_rest_due,
     })
@@ -297,7 +314,7 @@ fn next_task(writer: &mut StoreWriter, now_ms: i64) -> Result<Option<Maintenance
     {
         return Ok(Some(task));
     }
-    if let Some(task) = start_late_rollup_for_redis(writer, now_ms)? {
+    if let Some(task) = start_late_rollup(writer, now_ms)? {
         return Ok(Some(task));
     }
 
@@ -545,18 +562,23 @@ fn start_due_rollup(
 }
 
 /// Rolls up late rows without waiting for the next window. Redis does not take those that are older than their
-/// level's retention there, so until then this disk would have their only copy.
-fn start_late_rollup_for_redis(
+/// level's retention there, so until then this disk would have their only copy. The size cap waits for them too.
+fn start_late_rollup(
     writer: &mut StoreWriter,
     now_ms: i64,
 ) -> Result<Option<MaintenanceTask>, StoreError> {
-    if writer.shared.redis_history.get().is_none() {
+    let is_for_cap = writer.shared.awaits_rollups.load(Ordering::Relaxed)
+        && now_ms >= writer.maintenance.rollup_retry_ms;
+    if writer.shared.redis_history.get().is_none() && !is_for_cap {
         return Ok(None);
     }
 
     let segments = writer.shared.segments();
     let Maintenance { next_minutes_ms, next_hours_ms, .. } = writer.maintenance;
-    let minutes_expire_ms = now_ms.saturating_sub(writer.shared.config().minute_retention_ms);
+    let minutes_expire_ms = match is_for_cap {
+        true => i64::MAX,
+        false => now_ms.saturating_sub(writer.shared.config().minute_retention_ms),
+    };
     for (level, next_ms, before_ms) in
         [(MINUTES, next_minutes_ms, i64::MAX), (HOURS, next_hours_ms, minutes_expire_ms)]
     {
@@ -618,5 +640,7 @@ const CONVERSION_RETRY_MS: i64 = 60_000;
 const REWRITE_LOOK_MS: i64 = 5_000;
 const REWRITE_RETRY_MS: i64 = 60_000;
 const RETRY_MS: i64 = 10_000;
+/// After so many failures in a row, the size cap no longer waits for rollups.
+const FAILURES_MAX: u32 = 5;
 /// The WAL that is removed at once. Commits wait meanwhile, and the kernel takes some 10 ms to free this much.
 const RELEASE_BYTES_MAX: u64 = 64 << 20;

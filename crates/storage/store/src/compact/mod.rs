@@ -1,6 +1,7 @@
 //! What happens to data as it ages: [`maintenance`] schedules seals, [`rollup`] and [`retention`].
 
 pub(crate) mod bucket;
+mod cap_plan;
 mod conversion;
 mod counted_samples;
 pub(crate) mod coverage;
@@ -24,6 +25,8 @@ mod rollup_input;
 mod rollup_rows;
 mod rollup_work;
 pub(crate) mod schedule;
+mod size_cap;
+pub(crate) mod size_cuts;
 pub(crate) mod spare;
 mod task;
 pub(crate) mod worker;

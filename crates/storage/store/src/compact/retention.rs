@@ -1,17 +1,17 @@
-//! Removes segments by age and by size, and frees the memory that old data occupies.
+//! Removes segments by age, applies the [size cap](super::size_cap), and frees the memory that old data occupies.
 
 use super::expired_cuts;
 use super::horizon::RetentionHorizon;
 use super::level::{HOURS, MINUTES, RollupLevel, step_end};
 use super::restore;
 use super::spare::{RetentionLimits, are_minutes_wasteful};
-use crate::StoreError;
 use crate::directory::SEGMENTS_DIR;
 use crate::error::io_error;
 use crate::segment::Segment;
 use crate::state::{StoreState, measure_head};
 use crate::write::head::SourceState;
 use crate::write::name_memory;
+use crate::{StoreError, TimeRange};
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -24,6 +24,9 @@ pub(super) struct RetentionPass {
     /// The oldest sample of a running rollup, whose result will need its sections even if its inputs are removed.
     pub(super) rollup_oldest_ms: Option<i64>,
     pub(super) wal_bytes: u64,
+    /// The part of those that is in no segment yet.
+    pub(super) unsealed_bytes: u64,
+    pub(super) are_rollups_failing: bool,
     /// The number of the oldest WAL file.
     pub(super) wal_oldest: u64,
     /// Whether idle sections are put to rest, and unused groups leave the cache.
@@ -31,17 +34,20 @@ pub(super) struct RetentionPass {
 }
 
 /// One round of removals.
-struct RetentionSweep<'a> {
-    pass: &'a RetentionPass,
-    shared: &'a StoreState,
-    limits: RetentionLimits,
+pub(super) struct RetentionSweep<'a> {
+    pub(super) pass: &'a RetentionPass,
+    pub(super) shared: &'a StoreState,
+    pub(super) limits: RetentionLimits,
     /// The time from which ages are counted.
-    now_ms: i64,
+    pub(super) now_ms: i64,
+    /// Whether the store may stay over its cap while rollups are made.
+    pub(super) may_wait: bool,
     /// Whether raw files that have no minutes can still get them.
     can_restore: bool,
     /// What counts against the size cap.
-    bytes: u64,
-    removed: usize,
+    pub(super) bytes: u64,
+    /// How many files were removed, or are to be trimmed.
+    pub(super) removed: usize,
 }
 
 impl RetentionPass {
@@ -65,6 +71,7 @@ impl RetentionPass {
                 self.rollup_oldest_ms,
             );
         }
+        super::size_cuts::refresh(shared, self.now_ms);
         unload(&shared.segments(), LOADED_MAX, LOADED_BYTES_MAX);
         if self.is_rest_due {
             release_idle_memory(shared, self.now_ms);
@@ -79,21 +86,36 @@ impl RetentionPass {
         let limits = RetentionLimits::of(shared);
         let mut bytes: u64 = shared.segments().iter().map(|segment| segment.bytes).sum();
 
+        // With a Redis, which has the history, a removal loses nothing that a rollup would save.
+        let may_wait = !self.are_rollups_failing
+            && shared.redis_history.get().is_none()
+            && super::rewrite::has_room_to_copy(shared, 0).unwrap_or(false);
+
         // A WAL that cannot be released counts for at most half the cap, so it cannot displace all history.
-        bytes = bytes.saturating_add(self.wal_bytes.min(limits.config.bytes_max / 2));
+        let wal_bytes = if may_wait { self.unsealed_bytes } else { self.wal_bytes };
+        bytes = bytes.saturating_add(wal_bytes.min(limits.config.bytes_max / 2));
         bytes = bytes.saturating_add(shared.schemas.file_bytes());
 
         let now_ms = shared.expiry.clamp_ms(self.now_ms);
         let can_restore = restore::next_windows(shared, self.now_ms).is_some();
-        let mut sweep =
-            RetentionSweep { pass: self, shared, limits, now_ms, can_restore, bytes, removed: 0 };
+        let mut sweep = RetentionSweep {
+            pass: self,
+            shared,
+            limits,
+            now_ms,
+            may_wait,
+            can_restore,
+            bytes,
+            removed: 0,
+        };
         if !can_restore {
             shared.spare.awaits_minutes.store(false, Ordering::Relaxed);
         }
 
         sweep.remove_spare()?;
-        sweep.remove_by_age_and_size()?;
+        sweep.remove_by_age()?;
         sweep.remove_wasteful_minutes()?;
+        sweep.apply_size_cap()?;
         Ok(sweep.removed > 0)
     }
 
@@ -163,7 +185,7 @@ impl RetentionSweep<'_> {
             // No query reads a file that ends before the horizon.
             let is_unread = segment.last_ms < shared.horizon().raw_ms;
             let is_wanted = excess > 0 && !self.awaits_minutes(segment);
-            if !(is_unread || is_wanted || self.is_over_cap()) {
+            if !(is_unread || is_wanted) {
                 break;
             }
             self.remove(segment, true)?;
@@ -172,11 +194,10 @@ impl RetentionSweep<'_> {
         Ok(())
     }
 
-    fn remove_by_age_and_size(&mut self) -> Result<(), StoreError> {
+    fn remove_by_age(&mut self) -> Result<(), StoreError> {
         let segments = self.shared.segments();
         let is_rolled_up = rolled_up_test(self.shared, &segments);
 
-        // Segments are sorted by time, so the size cap takes the oldest, of whichever level.
         for segment in segments.iter() {
             let kept_ms = self.limits.kept_ms(segment.step_ms);
             let is_expired = segment.last_ms < self.now_ms.saturating_sub(kept_ms);
@@ -186,8 +207,8 @@ impl RetentionSweep<'_> {
                 && is_rolled_up(segment)
                 && !is_needed_for_rollups(segment, &self.shared.segments())
                 && !self.awaits_minutes(segment);
-            if is_due || self.is_over_cap() {
-                self.remove(segment, is_expired)?;
+            if is_due {
+                self.remove(segment, true)?;
             }
         }
         Ok(())
@@ -232,12 +253,12 @@ impl RetentionSweep<'_> {
         segment.last_ms >= minutes_from_ms.max(self.shared.horizon().raw_ms)
     }
 
-    fn is_over_cap(&self) -> bool {
+    pub(super) fn is_over_cap(&self) -> bool {
         self.bytes > self.limits.config.bytes_max
     }
 
     /// A file that `is_expired` was not promised for any longer. Any other goes for the size cap.
-    fn remove(&mut self, segment: &Segment, is_expired: bool) -> Result<(), StoreError> {
+    pub(super) fn remove(&mut self, segment: &Segment, is_expired: bool) -> Result<(), StoreError> {
         let lacks_minutes = segment.step_ms == 0
             && segment.last_ms < self.shared.horizon().minutes_ms
             && self.is_within_minute_retention(segment);
@@ -283,28 +304,33 @@ fn rolled_up_test<'a>(
 
 /// Returns whether removing one of this store's rollups could make a later job count samples again.
 fn is_needed_for_rollups(rollup: &Segment, segments: &[Arc<Segment>]) -> bool {
-    let level = if rollup.step_ms == MINUTES.step_ms { MINUTES } else { HOURS };
-    if rollup.step_ms == 0 || rollup.origin != 0 {
-        return false;
-    }
+    let are_own_minutes = rollup.step_ms == MINUTES.step_ms && rollup.origin == 0;
+    is_last_record(rollup, segments)
+        || are_own_minutes
+            && awaits_late_rows(TimeRange::new(rollup.first_ms, rollup.last_ms), segments)
+}
 
-    // A level's newest segment is the only record of which input has been rolled up.
+/// Returns whether a file is its level's newest, and so the only record of which input has been rolled up.
+pub(super) fn is_last_record(rollup: &Segment, segments: &[Arc<Segment>]) -> bool {
+    let level = if rollup.step_ms == MINUTES.step_ms { MINUTES } else { HOURS };
     let is_its_input = |segment: &Arc<Segment>| {
         segment.origin == 0
             && segment.step_ms == level.input_step_ms
             && segment.number <= rollup.through
     };
-    if rollup.through == level.through(segments) && segments.iter().any(is_its_input) {
-        return true;
-    }
+    rollup.step_ms != 0
+        && rollup.origin == 0
+        && rollup.through == level.through(segments)
+        && segments.iter().any(is_its_input)
+}
 
-    // Late rows extend these minutes, and the hours then need them to tell what is new.
+/// Returns whether late rows extend the minutes of this time. The hours then need those to tell what is new.
+pub(super) fn awaits_late_rows(span: TimeRange, segments: &[Arc<Segment>]) -> bool {
     let shares_window = |other: &Arc<Segment>| {
-        MINUTES.window_start(other.first_ms) <= MINUTES.window_start(rollup.last_ms)
-            && MINUTES.window_start(rollup.first_ms) <= MINUTES.window_start(other.last_ms)
+        MINUTES.window_start(other.first_ms) <= MINUTES.window_start(span.end_ms)
+            && MINUTES.window_start(span.start_ms) <= MINUTES.window_start(other.last_ms)
     };
-    level == MINUTES
-        && MINUTES.unseen_inputs(segments).chain(HOURS.unseen_inputs(segments)).any(shares_window)
+    MINUTES.unseen_inputs(segments).chain(HOURS.unseen_inputs(segments)).any(shares_window)
 }
 
 /// Returns the horizon that holds once `segment` is removed.

@@ -1,4 +1,5 @@
-//! Writes segments anew: a day's as one ([`super::merge_plan`]), or one without its deleted samples.
+//! Writes segments anew: a day's as one ([`super::merge_plan`]), or one without its deleted samples, or
+//! without those that the [size cap](super::size_cap) trims.
 //!
 //! Raw blocks are joined into longer ones, which compress better. A rollup block stays one window. The new file has
 //! the number of its newest input, and a generation after its kind: `raw1-N.seg`.
@@ -33,6 +34,8 @@ pub(super) struct RewriteJob {
     /// What is left of the current section.
     blocks: VecDeque<StoredBlock>,
     has_deleted: bool,
+    /// Earlier samples are left out.
+    from_ms: i64,
     out: SegmentWriter,
 }
 
@@ -98,6 +101,12 @@ fn begin(shared: &StoreState, now_ms: i64) -> Result<RewriteProgress, StoreError
         shared.deletions.note_purged(&deletions, &segments)?;
     }
 
+    if let Some(segment) = segments.iter().find(|it| it.awaits_trim() && it.is_rewritable(now_ms)) {
+        let job = RewriteJob::new(vec![Arc::clone(segment)], Arc::clone(&deletions), shared)?;
+        let job = RewriteJob { from_ms: segment.trim_before_ms(), has_deleted: true, ..job };
+        return Ok(RewriteProgress::Continues(Box::new(job)));
+    }
+
     let inputs = match unpurged.find(|it| it.is_rewritable(now_ms)) {
         Some(segment) if !deletions.matches_in(&*segment.loaded()?, segment.step_ms, shared) => {
             segment.note_purged(deletions.revision);
@@ -110,6 +119,12 @@ fn begin(shared: &StoreState, now_ms: i64) -> Result<RewriteProgress, StoreError
     RewriteJob::new(inputs, deletions, shared).map(|job| RewriteProgress::Continues(Box::new(job)))
 }
 
+/// Returns whether so many more bytes leave the room that ingest needs.
+pub(super) fn has_room_to_copy(shared: &StoreState, bytes: u64) -> Result<bool, StoreError> {
+    let config = shared.config();
+    Ok(free_bytes(&config.dir)? >= config.free_bytes_min.saturating_mul(2).saturating_add(bytes))
+}
+
 impl RewriteJob {
     fn new(
         inputs: Vec<Arc<Segment>>,
@@ -118,11 +133,7 @@ impl RewriteJob {
     ) -> Result<Self, StoreError> {
         let newest = Arc::clone(inputs.iter().max_by_key(|it| it.number).expect("a job has input"));
 
-        // The copy must not use up the room that ingest needs.
-        let config = shared.config();
-        let bytes = inputs.iter().map(|segment| segment.bytes).sum();
-        if free_bytes(&config.dir)? < config.free_bytes_min.saturating_mul(2).saturating_add(bytes)
-        {
+        if !has_room_to_copy(shared, inputs.iter().map(|segment| segment.bytes).sum())? {
             return Err(io_error("copy", &newest.path)(ErrorKind::StorageFull.into()));
         }
 
@@ -147,6 +158,7 @@ impl RewriteJob {
             sections,
             blocks: VecDeque::new(),
             has_deleted: false,
+            from_ms: i64::MIN,
             out,
         })
     }
@@ -164,7 +176,7 @@ impl RewriteJob {
                 continue;
             };
 
-            let mut section = SectionRewrite::new(first, &self.deletions, shared)?;
+            let mut section = SectionRewrite::new(first, &self.deletions, self.from_ms, shared)?;
             while work < WORK_PER_STEP && !self.blocks.is_empty() {
                 work +=
                     section.write_next(&mut self.blocks, self.inputs.len() > 1, &mut self.out)?;
@@ -191,7 +203,7 @@ impl RewriteJob {
 
         let mut blocks = Vec::new();
         for (segment, loaded) in inputs {
-            let entries = loaded.blocks(source, schema, ALWAYS);
+            let entries = loaded.blocks(source, schema, TimeRange::new(self.from_ms, i64::MAX));
             blocks.extend(entries.map(|entry| StoredBlock::new(segment, loaded, *entry)));
         }
         let Segment { step_ms, number, .. } = *self.newest;

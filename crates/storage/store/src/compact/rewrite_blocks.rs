@@ -25,6 +25,8 @@ pub(super) struct SectionRewrite {
     /// One for each series.
     deleted: Vec<DeletedTimes>,
     pub(super) has_deleted: bool,
+    /// Earlier samples are left out. Only a raw block can begin before it.
+    from_ms: i64,
 }
 
 /// The samples of several blocks, not sorted yet.
@@ -37,6 +39,7 @@ impl SectionRewrite {
     pub(super) fn new(
         block: &StoredBlock,
         deletions: &DeletionList,
+        from_ms: i64,
         shared: &StoreState,
     ) -> Result<Self, StoreError> {
         let unknown = || block.corrupt("the names of its series are unknown".to_owned());
@@ -50,6 +53,7 @@ impl SectionRewrite {
             step_ms: block.segment.step_ms.into(),
             deleted,
             has_deleted: false,
+            from_ms,
         })
     }
 
@@ -66,7 +70,9 @@ impl SectionRewrite {
         let mut bytes = stored.verified_bytes()?;
         let mut work = bytes.len();
 
-        if joins || self.deleted.iter().any(|it| it.overlaps(span, self.step_ms)) {
+        let is_trimmed = span.start_ms < self.from_ms;
+        span.start_ms = span.start_ms.max(self.from_ms);
+        if joins || is_trimmed || self.deleted.iter().any(|it| it.overlaps(span, self.step_ms)) {
             let first = stored.open(&bytes)?;
             let mut joined = JoinedSamples::like(&first);
             joined.append(&first).map_err(|why| stored.corrupt(why))?;
@@ -110,6 +116,7 @@ impl SectionRewrite {
         match joined {
             JoinedSamples::Rows(mut rows) => {
                 rows.sort();
+                let mut rows = rows.split_off(rows.times.partition_point(|ms| *ms < self.from_ms));
                 self.delete_from_rows(&mut rows);
                 encode(BlockContent::Rows(&rows))
             }
@@ -139,6 +146,8 @@ impl SectionRewrite {
         // Of two samples of one time, queries take the first that is no stale marker.
         samples.sort_by_key(|sample| (sample.time_ms, sample.value == STALE));
         samples.dedup_by_key(|sample| sample.time_ms);
+
+        samples.retain(|sample| sample.time_ms >= self.from_ms);
 
         let count = samples.len();
         samples.retain(|sample| {

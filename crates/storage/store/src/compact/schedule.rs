@@ -39,6 +39,8 @@ pub(crate) struct Maintenance {
     pub(super) next_hours_ms: Option<i64>,
     /// For minutes and hours, the newest input segment for whose late rows a job was started ahead of time.
     pub(super) early_late_jobs: [u64; 2],
+    /// How often jobs were given up since a rollup last succeeded.
+    pub(super) failures: u32,
     /// WAL files whose rows are all in synced segments.
     pub(super) sealed_wal_files: Vec<u64>,
     /// The WAL file up to which the store's owner has saved its deduplication windows.
@@ -102,6 +104,7 @@ impl Maintenance {
             next_minutes_ms: next(MINUTES),
             next_hours_ms: next(HOURS),
             early_late_jobs: [0; 2],
+            failures: 0,
             sealed_wal_files: Vec::new(),
             windows_kept_through: None,
             retention_due_ms: now_ms,

@@ -9,13 +9,15 @@ use super::level::{HOURS, MINUTES};
 use crate::segment::Segment;
 use crate::state::StoreState;
 use crate::{Store, StoreConfig, TimeRange};
+use serde::{Deserialize, Serialize};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
+use strobe_wire::sync::lock;
 
 /// The limits of a store at one moment.
 #[derive(Clone, Debug)]
-pub(super) struct RetentionLimits {
-    pub(super) config: Arc<StoreConfig>,
+pub(crate) struct RetentionLimits {
+    pub(crate) config: Arc<StoreConfig>,
     /// Whether raw samples may outlast their retention.
     pub(super) keeps_spare: bool,
 }
@@ -31,7 +33,64 @@ pub struct RawHistory {
     pub rollups_from_ms: Option<i64>,
 }
 
+/// Retentions that hold beside a store's own, so that shortening those deletes nothing yet.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct HeldRetention {
+    pub raw_ms: i64,
+    pub minutes_ms: i64,
+    pub hours_ms: i64,
+    /// Whether raw samples may outlast `raw_ms`.
+    pub is_minimum: bool,
+}
+
+impl HeldRetention {
+    /// Returns retentions that keep whatever either of the two keeps.
+    #[must_use]
+    pub fn or(self, other: Self) -> Self {
+        Self {
+            raw_ms: self.raw_ms.max(other.raw_ms),
+            minutes_ms: self.minutes_ms.max(other.minutes_ms),
+            hours_ms: self.hours_ms.max(other.hours_ms),
+            is_minimum: self.is_minimum || other.is_minimum,
+        }
+    }
+
+    /// Returns whether `other` lets any samples expire sooner.
+    #[must_use]
+    pub fn outlasts(self, other: Self) -> bool {
+        let longest_ms = |it: Self| {
+            let spare_ms = if it.is_minimum { it.raw_ms.max(it.minutes_ms) } else { it.raw_ms };
+            [it.raw_ms, spare_ms, it.minutes_ms, it.hours_ms]
+        };
+        longest_ms(self).into_iter().zip(longest_ms(other)).any(|(own, others)| own > others)
+    }
+
+    fn of(config: &StoreConfig, is_minimum: bool) -> Self {
+        Self {
+            raw_ms: config.raw_retention_ms,
+            minutes_ms: config.minute_retention_ms,
+            hours_ms: config.hour_retention_ms,
+            is_minimum,
+        }
+    }
+}
+
 impl Store {
+    /// Returns the retentions that are set.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn retention(&self) -> HeldRetention {
+        let config = self.shared.config.read().unwrap_or_else(PoisonError::into_inner);
+        HeldRetention::of(&config, self.shared.spare.is_retention_minimum.load(Ordering::Relaxed))
+    }
+
+    /// Keeps samples for at least these times, whatever is set now or later. The size cap still applies.
+    #[doc(hidden)]
+    pub fn hold_retention(&self, held: HeldRetention) {
+        *lock(&self.shared.spare.held) = held;
+    }
+
     /// Like [`Self::retune`], and says in the same step whether the raw retention is only a minimum.
     #[doc(hidden)]
     pub fn retune_with_spare(&self, is_minimum: bool, change: impl FnOnce(&mut StoreConfig)) {
@@ -58,7 +117,7 @@ impl Store {
     #[doc(hidden)]
     #[must_use]
     pub fn raw_age_max_ms(&self) -> i64 {
-        RetentionLimits::of(&self.shared).kept_ms(0)
+        RetentionLimits::as_set(&self.shared).kept_ms(0)
     }
 
     /// Returns `None` until samples have been sealed.
@@ -79,7 +138,26 @@ impl Store {
 }
 
 impl RetentionLimits {
-    pub(super) fn of(shared: &StoreState) -> Self {
+    /// Returns the limits by which samples are removed now.
+    pub(crate) fn of(shared: &StoreState) -> Self {
+        let Self { config, keeps_spare } = Self::as_set(shared);
+        let own = HeldRetention::of(&config, keeps_spare);
+        let kept = own.or(*lock(&shared.spare.held));
+        if kept == own {
+            return Self { config, keeps_spare };
+        }
+        let config = StoreConfig {
+            raw_retention_ms: kept.raw_ms,
+            minute_retention_ms: kept.minutes_ms,
+            hour_retention_ms: kept.hours_ms,
+            ..StoreConfig::clone(&config)
+        };
+        let keeps_spare = kept.is_minimum && shared.redis_history.get().is_none();
+        Self { config: Arc::new(config), keeps_spare }
+    }
+
+    /// Returns the limits that apply once no earlier retention is held.
+    pub(super) fn as_set(shared: &StoreState) -> Self {
         let config = shared.config.read().unwrap_or_else(PoisonError::into_inner);
         let is_minimum = shared.spare.is_retention_minimum.load(Ordering::Relaxed);
 

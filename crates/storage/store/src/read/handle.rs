@@ -270,6 +270,26 @@ impl Store {
         self.query.as_ref().map(|query| query.warnings()).unwrap_or_default()
     }
 
+    /// Returns what a size cap has removed, or a restore has lost, of the times that this query has read.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn notices(&self) -> Vec<String> {
+        self.query.as_ref().map(|query| query.notices()).unwrap_or_default()
+    }
+
+    /// Has the queries of each time get its notice, which ends with [`GAP_NOTICE`], in place of earlier ones.
+    #[doc(hidden)]
+    pub fn set_gaps(&self, gaps: Vec<(TimeRange, String)>) {
+        *strobe_wire::sync::lock(&self.shared.gaps) = gaps;
+    }
+
+    /// Counts the pushed samples that came while another value for their time was still in memory, and are ignored.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn conflicting_samples(&self) -> u64 {
+        self.shared.conflicts.load(Ordering::Relaxed)
+    }
+
     /// Returns the newest segment's number, and how many segments there are.
     #[must_use]
     pub fn segment_summary(&self) -> SegmentSummary {
@@ -299,6 +319,9 @@ impl Store {
     }
 }
 
+/// Ends the text for a gap. Brokers recognise each other's by it.
+#[doc(hidden)]
+pub const GAP_NOTICE: &str = "may be missing: the broker was restored from an earlier state";
 const EXPIRED: &str = "samples expired during the query and are missing; run it again";
 const HANDING_OVER: &str = "a broker is being drained: results from rollups may miss or double-count samples until it has left";
 /// Damaged blocks beyond this many are counted but not logged.

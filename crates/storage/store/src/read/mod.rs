@@ -27,4 +27,5 @@ pub(crate) mod scan_buffers;
 mod select;
 pub(crate) mod selected_part;
 pub(crate) mod snapshot;
+pub(crate) mod space;
 pub(crate) mod usage;

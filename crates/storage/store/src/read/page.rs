@@ -188,7 +188,7 @@ impl Store {
         }
 
         // Damage and Redis failures on this side become warnings of the requester's query.
-        page.notes.extend(self.warnings());
+        page.notes.extend(self.warnings().into_iter().chain(self.notices()));
         Ok(page.write(version, count, &body))
     }
 

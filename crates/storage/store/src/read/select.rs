@@ -42,6 +42,7 @@ impl Store {
     ) -> Result<Vec<SelectedPart>, StoreError> {
         let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
         self.warn_of_gaps(range);
+        self.retention_cut(range).into_iter().for_each(|cut| self.note(cut.text));
 
         let selected_at = Revision::next();
 
@@ -78,6 +79,11 @@ impl Store {
     pub(super) fn warn_of_gaps(&self, range: TimeRange) {
         self.warn_if_catalog_unread(range.start_ms);
         self.warn_of_missing_segments(range);
+        for (gap, warning) in lock(&self.shared.gaps).iter() {
+            if range.overlaps(gap.start_ms, gap.end_ms) {
+                self.note(warning.clone());
+            }
+        }
         for lost in self
             .shared
             .wal_losses

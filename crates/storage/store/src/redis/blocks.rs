@@ -7,6 +7,7 @@ use super::link::RedisLink;
 use super::marks::{MarkField, MirrorMarks};
 use super::mirror::RedisMirror;
 use crate::block::{Block, BlockData};
+use crate::compact::spare::RetentionLimits;
 use crate::segment::{FooterEntry, OpenSegment, Segment};
 use redis::RedisResult;
 use std::sync::atomic::Ordering;
@@ -171,7 +172,7 @@ impl RedisMirror {
     pub(super) fn retention_ms(&self, step_ms: u32) -> i64 {
         match step_ms {
             0 => self.config.raw_ms,
-            _ => self.shared.config().retention_ms(step_ms),
+            _ => RetentionLimits::of(&self.shared).config.retention_ms(step_ms),
         }
     }
 }

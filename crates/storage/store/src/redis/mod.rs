@@ -126,6 +126,8 @@ pub use queries::{AnnouncedStore, ArchiveVisibility};
 pub use reclaim::reclaim;
 pub use recovered::RecoveredRecords;
 pub use required::check_commands;
+#[doc(hidden)]
+pub use target::check_files;
 
 pub(crate) use history::RedisHistory;
 pub(crate) use keys::BlockAddress;

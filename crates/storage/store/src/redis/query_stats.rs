@@ -3,6 +3,8 @@
 use super::listing::SourceListing;
 use super::visibility::{OtherReaders, RedisView, VisibleStores};
 use crate::TimeRange;
+use crate::compact::size_cuts::CUT_NOTICE;
+use crate::read::handle::GAP_NOTICE;
 use crate::read::snapshot::StoreSnapshot;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -31,6 +33,8 @@ pub(super) struct ListingKey {
 #[derive(Debug, Default)]
 struct QueryStatsState {
     warnings: BTreeSet<String>,
+    /// What is gone for good, which people are told. Rules must not wait for it, as they do after a warning.
+    notices: BTreeSet<String>,
     spent: Duration,
     /// The listings of the sources being scanned. Each is needed again for every batch of series.
     listings: VecDeque<(ListingKey, Arc<SourceListing>)>,
@@ -51,14 +55,21 @@ impl QueryStats {
     /// Adds a warning, unless it is a duplicate or there are too many.
     pub(crate) fn warn(&self, text: String) {
         self.with(|inner| {
-            if inner.warnings.len() < WARNINGS_MAX {
-                inner.warnings.insert(text);
+            // Another broker's notices come among its warnings.
+            let is_notice = text.contains(CUT_NOTICE) || text.contains(GAP_NOTICE);
+            let texts = if is_notice { &mut inner.notices } else { &mut inner.warnings };
+            if texts.len() < WARNINGS_MAX {
+                texts.insert(text);
             }
         });
     }
 
     pub(crate) fn warnings(&self) -> Vec<String> {
         self.with(|inner| inner.warnings.iter().cloned().collect())
+    }
+
+    pub(crate) fn notices(&self) -> Vec<String> {
+        self.with(|inner| inner.notices.iter().cloned().collect())
     }
 
     /// Adds time waited for Redis.

@@ -247,6 +247,15 @@ impl UrlParameters {
     }
 }
 
+/// Reads the certificates that a connection needs.
+///
+/// # Errors
+/// The URL or a file cannot be used.
+#[doc(hidden)]
+pub fn check_files(config: &RedisConfig) -> Result<(), RedisError> {
+    RedisTarget::of(config).map(drop)
+}
+
 fn password_source(text: &str) -> Result<SecretSource, RedisError> {
     // The URL is stored and sent to other brokers, which have other working directories.
     let source = SecretSource::parse(text);

@@ -16,7 +16,7 @@ use crate::error::io_error;
 use crate::{StoreError, TimeRange};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// A segment file that can be read.
 #[derive(Debug)]
@@ -42,10 +42,14 @@ pub(crate) struct Segment {
     pub(crate) generation: u64,
     /// Tells its blocks in the cache from those of other generations.
     pub(crate) cache_id: u64,
-    /// The revision of the deletions of which it has no samples. Relaxed, as is the next: only maintenance uses them.
+    /// The revision of the deletions of which it has no samples. Relaxed, as are the next two: only maintenance uses them.
     purged_revision: AtomicU64,
     /// After a failure, no rewrite takes it before this time.
     rewritable_from_ms: AtomicI64,
+    /// The time before which the size cap wants its samples taken out.
+    trim_before_ms: AtomicI64,
+    /// The times that divide its bytes into equal parts, once the size cap has needed them.
+    pub(crate) part_ends_ms: OnceLock<Vec<i64>>,
     /// Whether the file is plain in a directory with keys. Relaxed: readers look at the file itself.
     awaits_encryption: AtomicBool,
     /// The file and its index, while they are in use.
@@ -86,6 +90,8 @@ impl Segment {
             cache_id: NEXT_CACHE_ID.fetch_add(1, Ordering::Relaxed),
             purged_revision: AtomicU64::new(0),
             rewritable_from_ms: AtomicI64::new(i64::MIN),
+            trim_before_ms: AtomicI64::new(i64::MIN),
+            part_ends_ms: OnceLock::new(),
             path,
             step_ms,
             first_ms,
@@ -140,6 +146,18 @@ impl Segment {
 
     pub(crate) fn postpone_rewrite(&self, until_ms: i64) {
         self.rewritable_from_ms.store(until_ms, Ordering::Relaxed);
+    }
+
+    pub(crate) fn trim_before_ms(&self) -> i64 {
+        self.trim_before_ms.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn request_trim(&self, before_ms: i64) {
+        self.trim_before_ms.store(before_ms, Ordering::Relaxed);
+    }
+
+    pub(crate) fn awaits_trim(&self) -> bool {
+        self.first_ms < self.trim_before_ms()
     }
 
     pub(crate) fn awaits_encryption(&self) -> bool {

@@ -110,11 +110,12 @@ fn a_running_rollup_keeps_its_series_known() {
     });
     assert!(has_begun);
 
-    clocked.store.retune(|config| config.bytes_max = 1);
+    // Only on a full disk does the size cap not wait for the rollup.
+    clocked.store.retune(|config| (config.bytes_max, config.free_bytes_min) = (1, u64::MAX));
     clocked.now_ms += 3000;
     clocked.writer.tick(clocked.now_ms).unwrap();
     assert!(is_writing_hours() && clocked.store.shared.segments().is_empty());
-    clocked.store.retune(|config| config.bytes_max = place.config().bytes_max);
+    clocked.store.retune(|config| *config = place.config());
 
     clocked.pass(0);
     assert_eq!(clocked.total(T0 - DAY_MS), SampleTotal::ones(920));

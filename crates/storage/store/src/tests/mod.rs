@@ -7,6 +7,7 @@ mod last_values;
 mod repeats;
 mod resting;
 mod rewrites;
+mod size_cap;
 mod snapshots;
 mod spare;
 mod totals;

@@ -100,7 +100,7 @@ fn a_disk_that_is_full_lets_go_of_what_is_too_much() {
     });
     store.retune(|config| config.bytes_max = 1);
     writer.tick(T0 + 3 * 3_600_000).unwrap();
-    assert!(1 < all && files(&segments, "seg").is_empty());
+    assert!(1 < all && store.shared.segments().iter().all(|segment| segment.step_ms != 0));
     assert!(segments.join("horizon").is_file(), "what is gone is written down all the same");
 }
 

@@ -110,6 +110,9 @@ impl StoreState {
             while let Some((series, samples)) = rest.next_if(|(it, _)| it.source.id == source.id) {
                 let slot = series.staged_slot.load(Ordering::Relaxed) as usize;
                 let incoming = IncomingSamples { key: &series.key, slot, samples, seals };
+                if let conflicts @ 1.. = state.remote.count_conflicts(incoming) {
+                    self.conflicts.fetch_add(conflicts, Ordering::Relaxed);
+                }
                 let slot = remote_staging::push(source.id, &mut state, incoming, &self.spill);
                 series.staged_slot.store(u32::try_from(slot).unwrap_or(0), Ordering::Relaxed);
                 self.metric_writes.at(series.metric_slot).fetch_add(1, Ordering::Release);

@@ -33,6 +33,7 @@ use crate::names::{NameRef, SeriesKey};
 use foldhash::HashSet;
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
+use strobe_wire::schema::STALE;
 
 /// A source's remote-write series, with their samples that are not in a section yet.
 #[derive(Debug, Default)]
@@ -85,6 +86,22 @@ impl RemoteStaging {
             self.columns.get(&name)?
         };
         Some(&found.samples)
+    }
+
+    /// Counts the samples that have another value than one of the newest that are staged for their time.
+    pub(crate) fn count_conflicts(&self, incoming: IncomingSamples<'_>) -> u64 {
+        let Some((key, column)) = self.columns.get_index(incoming.slot) else { return 0 };
+        let is_repeat = |(time_ms, _): &(i64, u64)| *time_ms <= column.mark.end_ms;
+        if !incoming.samples.first().is_some_and(is_repeat) || key != incoming.key {
+            return 0;
+        }
+
+        let newest = &column.samples[column.samples.len().saturating_sub(FOLD_ROWS)..];
+        let conflicts = incoming.samples.iter().filter(|&&(time_ms, value)| {
+            let first = newest.iter().find(|staged| staged.time_ms == time_ms);
+            first.is_some_and(|it| it.value != value && it.value != STALE && value != STALE)
+        });
+        conflicts.count() as u64
     }
 
     /// Returns the staged copy of a key.

@@ -110,7 +110,7 @@ fn the_fleet_changes_retention_and_limits_also_across_a_restart() {
     assert_eq!(server.lines(PUSHED), ["old"]);
 
     let printed = apply(&server.dir, "", &["--now"]).unwrap();
-    assert!(printed.contains("a rollback cannot restore them"), "{printed}");
+    assert!(printed.contains("a rollback cannot restore that"), "{printed}");
     wait_for("the line expires", || server.lines(PUSHED).is_empty());
 
     apply_now(&server, "[broker.logs]\nquery_lines_max = 10");

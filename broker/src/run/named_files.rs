@@ -1,0 +1,47 @@
+//! Loads every file that a broker's settings name, each with the code that a running broker uses for it.
+
+use crate::access::oidc;
+use crate::alerting::run::watch;
+use crate::hosts::run::probes::check_probe_credentials;
+use crate::logs::mysql::settings::MysqlSettings;
+use crate::scraping::kubernetes::pod_labels;
+use crate::settings::config::BrokerConfig;
+use crate::storage::bucket::keys::BucketSettings;
+use crate::storage::encryption;
+use std::path::Path;
+
+/// Returns warnings, also of the files without which a broker runs, but not as it is meant to.
+///
+/// # Errors
+/// Why the broker would not start, or could never use a file.
+#[doc(hidden)]
+pub fn check_named_files(config: &BrokerConfig) -> Result<Vec<String>, String> {
+    let settings = &config.settings;
+    let named = |key: &'static str| move |why: String| format!("{key}: {why}");
+    let mut warnings = watch::check_files(config)?;
+    warnings.extend(crate::dashboards::check_files(settings));
+
+    match settings.text("broker.check_credentials") {
+        "" => {}
+        path => check_probe_credentials(Path::new(path))?,
+    }
+    if !config.redis.url.is_empty() {
+        strobe_store::redis::check_files(&config.redis).map_err(|why| why.to_string())?;
+    }
+    if let Some(archive) = BucketSettings::of(settings).map_err(|why| why.to_string())? {
+        let keys = archive.options.credentials.read_file().transpose();
+        keys.map_err(|why| why.to_string()).map_err(named("broker.archive_credentials_file"))?;
+    }
+    pod_labels::check_files(settings).map_err(named("broker.logs.kubeconfig"))?;
+    oidc::check_files(settings)?;
+
+    if let Some(mysql) = MysqlSettings::of(settings).map_err(|why| why.to_string())? {
+        mysql.check_files()?;
+    }
+
+    // A variable or a credential exists only where the broker runs.
+    if let Some(source) = encryption::key_source(config).filter(|it| it.path().is_some()) {
+        encryption::read_keys(&source, &config.dir)?;
+    }
+    Ok(warnings)
+}

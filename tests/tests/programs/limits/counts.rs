@@ -1,0 +1,144 @@
+//! Counts stay right when their broker dies, or say what they lack.
+
+use super::{LOGQL, PROMQL, ask, push_lines, strobe};
+use crate::access::client::HttpClient;
+use crate::copies::site::{CopySite, PATIENCE_S};
+use crate::logs::harness::{Server, wait_for};
+use crate::model::lines::{LineAnswer, LineMap};
+use crate::support::redis::now_ms;
+use serde_json::json;
+use std::io::{Read, Write};
+use strobe_broker::remote_write::encode;
+use strobe_store::RemoteSeries;
+use strobe_tests::ledger::post_remote_write;
+use strobe_tests::{Folder, http_get, pause, run, wait};
+use strobe_wire::schema::Labels;
+
+/// Sends one delta for each of nine services, so that every broker owns some.
+fn send_deltas(address: &str, [start_ms, end_ms]: [i64; 2], value: u64) {
+    let resources = (0..9).map(|service| {
+        let point = json!({"startTimeUnixNano": format!("{start_ms}000000"), "timeUnixNano": format!("{end_ms}000000"), "asInt": value.to_string()});
+        let sum = json!({"aggregationTemporality": 1, "isMonotonic": true, "dataPoints": [point]});
+        let name = json!({"key": "service.name", "value": {"stringValue": format!("s{service}")}});
+        json!({"resource": {"attributes": [name]}, "scopeMetrics": [{"metrics": [{"name": "jobs", "sum": sum}]}]})
+    });
+    let body = json!({"resourceMetrics": Vec::from_iter(resources)});
+    wait("the deltas are stored", PATIENCE_S, || {
+        HttpClient::new(address).post_json("/v1/metrics", &body).status == 200
+    });
+}
+
+/// Adds up each series' steps, with resets, as `increase` does before it extrapolates.
+fn increases(address: &str) -> Vec<f64> {
+    let increase = |series: &serde_json::Value| {
+        let points = series["values"].as_array().unwrap().iter();
+        let values =
+            Vec::from_iter(points.map(|point| point[1].as_str().unwrap().parse::<f64>().unwrap()));
+        values.array_windows().map(|[a, b]| if b < a { *b } else { b - a }).sum()
+    };
+    strobe_tests::query(address, "jobs_total[10m]").iter().map(increase).collect()
+}
+
+/// 1,000,060 were sent, and `increase` gave 2,000,226.
+#[test]
+fn a_delta_that_is_resent_after_its_owner_died_counts_once() {
+    for (settings, extra_max) in [("durability=wal+peer", 0.0), ("copies=1", 60.0)] {
+        let mut site = CopySite::start("deltas", [settings; 3]);
+        site.cluster.wait_until_balanced(PATIENCE_S);
+        let start_ms = now_ms() - 20_000;
+        send_deltas(&site.http[1], [start_ms, start_ms + 5_000], 1_000_000);
+        send_deltas(&site.http[1], [start_ms + 5_000, start_ms + 10_000], 60);
+
+        site.cluster.kill(0);
+        send_deltas(&site.http[1], [start_ms + 5_000, start_ms + 10_000], 60);
+        let later_ms = now_ms();
+        send_deltas(&site.http[1], [start_ms + 10_000, later_ms], 7);
+        site.cluster.restart(0);
+        site.cluster.wait_until_balanced(PATIENCE_S);
+        send_deltas(&site.http[1], [later_ms, now_ms()], 3);
+
+        pause(100);
+        wait("the warnings end", PATIENCE_S, || site.cluster.query(1, "jobs_total").1.is_empty());
+        let found = increases(&site.http[1]);
+        let is_right = |total: &f64| (1_000_070.0..=1_000_070.0 + extra_max).contains(total);
+        assert!(found.len() == 9 && found.iter().all(is_right), "{settings}: {found:?}");
+    }
+}
+
+/// 36 lines were found for 30, without a warning.
+#[test]
+fn lines_that_are_resent_after_their_owner_died_for_good_count_once() {
+    let mut site = CopySite::start("resent-lines", ["durability=wal+peer"; 3]);
+    let (stream, time_ms) = (site.stream_of(0), now_ms() - 60_000);
+    let mut lines = LineMap::batch(1, time_ms);
+    assert_eq!(lines.push_as(&site.http[1], stream), 204);
+    site.await_copies(0, 3);
+    site.cluster.lose(0);
+
+    let range = time_ms - 60_000..time_ms + 1;
+    for is_removed in [false, true] {
+        if is_removed {
+            site.remove(1, "1");
+            site.await_copies(1, 2);
+        }
+        lines.0.insert(format!("new {is_removed}"), time_ms);
+        wait("another broker takes it", PATIENCE_S, || lines.push_as(&site.http[1], stream) == 204);
+        let answer = || LineAnswer::ask(&site.http[2], &range).unwrap();
+        wait("the warnings end", PATIENCE_S, || answer().warnings.is_empty());
+        lines.compare(&answer(), &range, "a broker");
+    }
+}
+
+fn write(server: &Server, samples: &[(i64, f64)]) -> Vec<u8> {
+    let labels = Labels::of(&[("__name__", "m"), ("job", "j")]);
+    let body = encode(&[RemoteSeries { labels, samples: samples.to_vec() }]);
+    assert_eq!(post_remote_write(&server.http, &body).unwrap(), 204);
+    body
+}
+
+#[test]
+fn the_time_since_a_backup_is_reported_after_its_restore_until_it_is_given_up() {
+    let folder = Folder::new("limits-restore");
+    let mut server = Server::start(&folder, &[]);
+    let (backup, before_ms) = (format!("{}/backup", folder.text()), now_ms());
+    write(&server, &[(before_ms, 1.0)]);
+    push_lines(&server, "a", [(before_ms, "kept".to_owned())].into_iter());
+    assert!(strobe(&server, &["backup", &backup]).0);
+    server.program.stop();
+    std::fs::remove_dir_all(&server.dir).unwrap();
+    assert!(run("strobe", &["restore", &backup, "--dir", server.dir.to_str().unwrap()]).0);
+    server.restart();
+
+    let warns_at = |at_ms| {
+        [(PROMQL, "m"), (LOGQL, r#"count_over_time({service_name="a"}[5m])"#)]
+            .map(|(path, query)| ask(&server.http, path, query, at_ms).1.contains("was restored"))
+    };
+    assert_eq!([warns_at(before_ms), warns_at(now_ms())], [[false; 2], [true; 2]]);
+    let (is_well, status) = strobe(&server, &["status"]);
+    assert!(is_well && status.contains("was restored"), "{status}");
+    assert!(strobe(&server, &["store", "forget-losses"]).0);
+    assert_eq!(warns_at(now_ms()), [false; 2]);
+}
+
+#[test]
+fn a_second_value_for_a_time_is_counted_and_can_be_asked_for() {
+    let folder = Folder::new("limits-conflicts");
+    let server = Server::start(&folder, &[]);
+    let time_ms = now_ms() - 60_000;
+    write(&server, &[(time_ms, 1.0), (time_ms + 1, 2.0)]);
+    let body = write(&server, &[(time_ms, 1.0), (time_ms + 1, 5.0), (time_ms + 2, 3.0)]);
+    wait_for("it is counted", || {
+        http_get(&server.http, "/metrics").unwrap().1.contains("samples_conflicting_total 1\n")
+    });
+
+    let mut stream = std::net::TcpStream::connect(&server.http).unwrap();
+    let head = format!(
+        "POST /api/strobe/v1/store/conflicts HTTP/1.0\r\nHost: {}\r\nContent-Type: application/x-protobuf\r\nContent-Length: {}\r\n\r\n",
+        server.http,
+        body.len()
+    );
+    stream.write_all(&[head.as_bytes(), &body].concat()).unwrap();
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).unwrap();
+    assert!(answer.contains(r#""count":1"#) && answer.contains("is 2, not 5"), "{answer}");
+}
