@@ -49,7 +49,7 @@ impl EarlierTotals {
         self.times = points.iter().map(|point| (point.key(), BTreeSet::new())).collect();
 
         let series = Vec::from_iter(points.iter().map(|point| &point.series.labels[..]));
-        self.reach = stored.visit(&series, range, &mut |labels, times, _| {
+        self.reach = stored.visit(&series, range, |labels, times, _| {
             let own = labels.0.iter().filter(|it| it.0 != PART_LABEL).map(|it| (&*it.0, &*it.1));
             let key = series_key(labels.value(PART_LABEL).is_some(), own);
             self.times.entry(key).and_modify(|known| known.extend(times));

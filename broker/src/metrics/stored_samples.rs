@@ -32,7 +32,7 @@ impl StoredSamples<'_> {
         self,
         series: &[&[WrittenLabel<'_>]],
         mut range: TimeRange,
-        visit: &mut dyn FnMut(&Labels, &[i64], &[f64]),
+        mut visit: impl FnMut(&Labels, &[i64], &[f64]),
     ) -> Result<LookupReach, String> {
         let matchers = common_matchers(series);
         let matchers = &*self.scope.narrow(&matchers);

@@ -178,7 +178,7 @@ fn name_option<'t>(mut arguments: impl Iterator<Item = &'t str>) -> Option<&'t s
             Some("") => return arguments.next(),
             Some(rest) if rest.starts_with('=') => return rest.get(1..),
             _ if word.starts_with('-') => {
-                may_be_value = !word.contains('=') && !SWITCHES.contains(&word)
+                may_be_value = !word.contains('=') && !SWITCHES.contains(&word);
             }
             // A value in quotes may have several words.
             _ if may_be_value => {}

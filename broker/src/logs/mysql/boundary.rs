@@ -43,8 +43,9 @@ impl RetentionCutoffs {
 
     /// Returns the index of the rule that applies to a stream's lines of one level.
     pub(super) fn rule_of(&self, stream: &LogStream, level: LogLevel) -> usize {
-        let level =
-            Some(stream.label(LEVEL_LABEL)).filter(|it| !it.is_empty()).unwrap_or(level.name());
+        let level = Some(stream.label(LEVEL_LABEL))
+            .filter(|it| !it.is_empty())
+            .unwrap_or_else(|| level.name());
         let found = self.rules.iter().position(|rule| {
             rule.selection.matches(stream)
                 && rule.level_tests.iter().all(|test| test.matches(level))

@@ -57,7 +57,7 @@ pub(super) fn find(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse
     let mut conflicts = WriteConflicts::default();
     let lookup = StoredSamples { store, peers: writes.owners.peers(), scope: call.scope() };
     let labels = Vec::from_iter(written.iter().map(|series| &series.labels[..]));
-    let reach = lookup.visit(&labels, range, &mut |labels, times, values| {
+    let reach = lookup.visit(&labels, range, |labels, times, values| {
         let key = Vec::from_iter(labels.0.iter().map(|(name, value)| (&**name, &**value)));
         for series in by_labels.get(&key).into_iter().flatten() {
             conflicts.add(series, times, values);

@@ -38,7 +38,7 @@ pub(crate) struct CompiledConfig {
     /// One for each retention rule.
     selectors: Vec<StreamSelector>,
     /// Earlier settings. An entry stays for as long as any of them keeps it.
-    pub(crate) held: Vec<Arc<CompiledConfig>>,
+    pub(crate) held: Vec<Arc<Self>>,
     /// `None` unless a rule tests the level. It differs between settings that treat some level differently.
     pub(crate) level_rules_hash: Option<u64>,
 }

@@ -1,5 +1,7 @@
 //! Limits and settings never destroy the wrong data, and what they do destroy is reported.
 
+#![expect(clippy::unwrap_used, reason = "a failed step should stop the test where it happens")]
+
 mod counts;
 mod settings;
 mod size;

@@ -192,7 +192,7 @@ fn a_held_retention_keeps_what_a_shorter_one_would_remove() {
     let mut test = TestStore::open(&dir);
     let short = LogStoreConfig { retention_ms: 3_600_000, ..unlimited() };
     let retention_rules = vec![RetentionRule { matchers: service_is("audit"), retention_ms: 0 }];
-    let long = LogStoreConfig { retention_rules, ..short.clone() };
+    let long = LogStoreConfig { retention_rules, ..short };
     test.store.set_config(long.clone());
     test.store.hold_retention(vec![long]);
     for service in ["audit", "web"] {

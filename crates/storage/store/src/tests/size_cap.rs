@@ -39,6 +39,7 @@ fn rest(clocked: &mut ClockedStore) {
     (0..6).for_each(|_| clocked.pass(0));
 }
 
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is a count")]
 fn count_from(clocked: &ClockedStore, start_ms: i64) -> usize {
     clocked.total(start_ms).count as usize
 }
