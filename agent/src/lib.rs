@@ -34,6 +34,8 @@ pub mod remote_config;
 pub mod spool;
 
 pub mod machine;
+#[cfg(feature = "logs")]
+mod named_files;
 pub mod state;
 pub mod uplink;
 

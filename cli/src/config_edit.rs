@@ -2,9 +2,16 @@
 
 use toml_edit::{DocumentMut, Item, Key, Table, TableLike, Value};
 
+struct KeyPlace {
+    document: DocumentMut,
+    /// The tables that lead to the key.
+    parents: Vec<Key>,
+    last: Key,
+}
+
 /// Returns `text` with `key` set to `value`, which is TOML, or else a string.
 pub(crate) fn set(text: &str, key: &str, value: &str) -> Result<String, String> {
-    let (mut document, parents, last) = parse(text, key)?;
+    let KeyPlace { mut document, parents, last } = parse(text, key)?;
     let mut table: &mut dyn TableLike = document.as_table_mut();
     for parent in &parents {
         let mut implicit = Table::new();
@@ -35,7 +42,7 @@ pub(crate) fn set(text: &str, key: &str, value: &str) -> Result<String, String> 
 
 /// Returns `text` without `key`.
 pub(crate) fn unset(text: &str, key: &str) -> Result<String, String> {
-    let (mut document, parents, last) = parse(text, key)?;
+    let KeyPlace { mut document, parents, last } = parse(text, key)?;
     let root: &mut dyn TableLike = document.as_table_mut();
     let table = parents
         .iter()
@@ -48,8 +55,7 @@ pub(crate) fn unset(text: &str, key: &str) -> Result<String, String> {
     }
 }
 
-/// Returns the document, the tables that lead to the key, and its last part.
-fn parse(text: &str, key: &str) -> Result<(DocumentMut, Vec<Key>, Key), String> {
+fn parse(text: &str, key: &str) -> Result<KeyPlace, String> {
     let document =
         text.parse().map_err(|why| format!("the active version cannot be edited: {why}"))?;
     let wrong = || {
@@ -57,7 +63,7 @@ fn parse(text: &str, key: &str) -> Result<(DocumentMut, Vec<Key>, Key), String> 
     };
     let mut parents = Key::parse(key).map_err(|_| wrong())?;
     let last = parents.pop().ok_or_else(wrong)?;
-    Ok((document, parents, last))
+    Ok(KeyPlace { document, parents, last })
 }
 
 #[cfg(test)]

@@ -132,7 +132,9 @@ impl DeltaTotals {
     ) -> Vec<&'p DeltaPoint<'m>> {
         let is_doubtful = |point: &&DeltaPoint<'_>| match self.totals.get(&point.key()) {
             _ if point.id.end_ms < earlier.changed_ms => true,
-            Some(total) => total.map_changes != earlier.map_changes,
+            Some(total) if total.map_changes != earlier.map_changes => true,
+            // The point before may have gone to a broker that had an older map.
+            Some(total) => total.total.at_ms < point.id.start_ms && earlier.is_unsettled(),
             None => earlier.may_overlap(point),
         };
         points.iter().filter(is_doubtful).collect()
@@ -203,8 +205,10 @@ impl DeltaTotals {
         }
         let mut total = match known {
             None => RunningTotal::new(point.id, earlier.last_ms(point)),
+            Some(known) if known.recent.contains(&point.id) => known,
             Some(known)
-                if known.map_changes == earlier.map_changes || known.recent.contains(&point.id) =>
+                if known.map_changes == earlier.map_changes
+                    && earlier.last_stored_ms(point) <= Some(known.total.at_ms) =>
             {
                 known
             }
@@ -391,6 +395,15 @@ mod tests {
         send(totals, [10, 20], 3.0, 0);
         assert_eq!(send_after(totals, [20, 30], 1.0, seen(), &[20, 21, 22]), "23=0 30=1");
         assert_eq!(send_after(totals, [10, 20], 3.0, seen(), &[20]), "23=0 30=1");
+    }
+
+    /// A broker that had just started added one point, and the owner went on: 24, 0, 1, 25.
+    #[test]
+    fn a_total_does_not_go_on_after_the_samples_of_another() {
+        let (totals, moved) = (&mut DeltaTotals::new(), || EarlierTotals::new(1, 0, 100));
+        send_after(totals, [10, 20], 24.0, moved(), &[]);
+        assert_eq!(send_after(totals, [30, 40], 1.0, moved(), &[21, 30]), "31=0 40=1");
+        assert_eq!(send_after(totals, [50, 60], 1.0, moved(), &[]), "60=2");
     }
 
     #[test]

@@ -34,6 +34,11 @@ impl EarlierTotals {
         point.id.start_ms < self.changed_ms || self.now_ms < self.changed_ms + RESEND_MS_MAX
     }
 
+    /// Returns whether shards have moved so lately that not all brokers may know.
+    pub(super) fn is_unsettled(&self) -> bool {
+        self.map_changes > 0 && self.now_ms < self.changed_ms + RESEND_MS_MAX
+    }
+
     /// Reads the stored samples of these points' series. An error is a reason for the sender to repeat its request.
     pub(super) fn look_up(
         &mut self,
@@ -70,16 +75,20 @@ impl EarlierTotals {
         self.times.get(&point.key()).is_some_and(|times| times.contains(&point.id.end_ms))
     }
 
+    /// Returns the time of the last sample near this point, if that was looked up.
+    pub(super) fn last_stored_ms(&self, point: &DeltaPoint<'_>) -> Option<i64> {
+        let TimeRange { start_ms, end_ms } = near(point);
+        self.times.get(&point.key())?.range(start_ms..=end_ms).next_back().copied()
+    }
+
     /// Returns the last time near this point at which another total has a sample, or may have one.
     pub(super) fn last_ms(&self, point: &DeltaPoint<'_>) -> Option<i64> {
-        let TimeRange { start_ms, end_ms } = near(point);
-        let found = self.times.get(&point.key())?.range(start_ms..=end_ms).next_back().copied();
-
         // An owner that cannot be asked may have stored this very point, and later ones until it lost its shards.
-        let is_unseen = self.reach != LookupReach::Whole
+        let is_unseen = self.times.contains_key(&point.key())
+            && self.reach != LookupReach::Whole
             && self.map_changes > 0
             && point.id.end_ms.abs_diff(self.changed_ms) < RESEND_MS_MAX.unsigned_abs();
-        found.max(is_unseen.then(|| self.changed_ms.max(point.id.end_ms)))
+        self.last_stored_ms(point).max(is_unseen.then(|| self.changed_ms.max(point.id.end_ms)))
     }
 }
 

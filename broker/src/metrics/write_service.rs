@@ -133,6 +133,13 @@ impl WriteService {
             return written(Err(why));
         }
 
+        // A second total, among the samples of the owner's, would count as an increase by all of that.
+        if self.owners.peers().awaits_members() {
+            return written(Err(
+                "this broker does not know its cluster yet; retry later".to_owned()
+            ));
+        }
+
         self.owners
             .route(PEER_DELTAS_PATH, message, origin, &|part| self.store_deltas(part, origin))
     }

@@ -90,7 +90,7 @@ pub struct BackupFile {
 pub(crate) struct RestoreRecord {
     pub(crate) at_ms: i64,
     pub(crate) member: Option<BackupOrigin>,
-    /// When the backup was made, until the operator gives up the time since. Earlier versions did not record it.
+    /// When the backup was made, until the first start has noted the time since as lost.
     #[serde(default)]
     pub(crate) backup_ms: Option<i64>,
 }
@@ -638,8 +638,19 @@ const RECORD_FILE: &str = "restored-from";
 const NAMES: &str = "names";
 const DESTINATION: &str = "to";
 /// What is copied as it is.
-const FILES: [&str; 7] =
-    ["version", "link.secret", SHARED, "viz.pem", "agreed.state", "audit.log", PATTERNS_FILE];
+const FILES: [&str; 9] = [
+    "version",
+    "link.secret",
+    SHARED,
+    "viz.pem",
+    "agreed.state",
+    "audit.log",
+    PATTERNS_FILE,
+    expiry_guard::WAIT_FILE,
+    GAPS_FILE,
+];
+/// The times that earlier restores have lost.
+pub(super) const GAPS_FILE: &str = "restore-gaps";
 const FOLDERS: [&str; 2] = ["ca", "agent"];
 /// The extension of a file that is encrypted only while it is in a backup.
 const ENCRYPTED_COPY: &str = "encrypted";

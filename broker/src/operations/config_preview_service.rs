@@ -33,8 +33,13 @@ pub(crate) struct ConfigPreviewService {
 
 impl ConfigPreviewService {
     /// Returns the diff against the version in force, followed by the effects on hosts and brokers. A version that
-    /// `is_now` does not wait before it deletes.
-    pub(crate) fn describe(&self, draft: &ConfigDraft, is_now: bool) -> String {
+    /// `is_now` does not wait before it deletes, but an earlier one may, up to `wait_until_ms`.
+    pub(crate) fn describe(
+        &self,
+        draft: &ConfigDraft,
+        is_now: bool,
+        wait_until_ms: Option<i64>,
+    ) -> String {
         let mut out = diff(&draft.versions.in_force.text, &draft.text);
 
         // A mistyped scope shows here as one that matches no host.
@@ -60,6 +65,15 @@ impl ConfigPreviewService {
             );
         }
         out += &self.describe_brokers(draft, is_now);
+        if let Some(until_ms) = wait_until_ms.filter(|_| is_now) {
+            out += &match draft.text == draft.versions.in_force.text {
+                true => "this ends the waits of all earlier changes of a retention, and deletes at once; a rollback cannot restore that\n".to_owned(),
+                false => format!(
+                    "what an earlier retention keeps still stays until {}; the same command once more ends that wait too\n",
+                    moment(until_ms)
+                ),
+            };
+        }
         out.trim_end().to_owned()
     }
 

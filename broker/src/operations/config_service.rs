@@ -4,6 +4,7 @@
 //! tries it first (if anybody is to), and [`ConfigService::publish`] makes it a version.
 
 use super::config_diff::{AffectedHost, affected_hosts};
+use super::config_history::version_on_trial;
 use super::health_service::HealthService;
 use crate::alerting::document_service::DocumentService;
 use crate::cluster::ConfigVersions;
@@ -23,7 +24,7 @@ use crate::system::clock::wall_ms;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use strobe_cluster::kinds::rollouts::RolloutChange;
-use strobe_cluster::kinds::versions::{ConfigVersion, LOGS_FEATURE, VersionChange, VersionStage};
+use strobe_cluster::kinds::versions::{ConfigVersion, LOGS_FEATURE, VersionChange};
 use strobe_log_pipeline::PipelineSet;
 use strobe_promql::{CallerHandle, QueryOutput};
 use strobe_wire::fleet_config::DURABILITY;
@@ -279,30 +280,4 @@ impl ConfigDraft {
             || self.before.durability_rules() != self.after.durability_rules()
             || self.before.pipelines() != self.after.pipelines()
     }
-}
-
-pub(crate) fn version_on_trial(versions: &ConfigVersions) -> Option<&ConfigVersion> {
-    versions.all.iter().find(|version| version.stage() == VersionStage::OnTrial)
-}
-
-/// Returns the number of the last version before `number` that came into force, or 0.
-pub(crate) fn version_before(versions: &ConfigVersions, number: u64) -> u64 {
-    let mut older = versions.all.iter().rev().filter(|version| version.number < number);
-    older
-        .find(|version| version.stage() == VersionStage::InForce)
-        .map_or(0, |version| version.number)
-}
-
-pub(crate) fn version_text(versions: &ConfigVersions, number: u64) -> Result<&str, ServiceError> {
-    // Version 0 stands for the empty configuration before the first.
-    if number == 0 {
-        return Ok("");
-    }
-
-    let found = versions.all.iter().find(|version| version.number == number);
-    found.map(|version| version.text.as_str()).ok_or_else(|| {
-        ServiceError::not_found(format!(
-            "version {number} does not exist or is no longer kept; see `strobe config history`"
-        ))
-    })
 }

@@ -241,9 +241,8 @@ impl ExpiryGuard {
         let floor_bytes = self.settings.hot().free_bytes_min.saturating_mul(2);
         let is_full = wait.until_ms().is_some()
             && strobe_journal::free_bytes(&self.dir).is_ok_and(|free| free < floor_bytes);
-        let (samples, logs) = wait.held(is_full);
-        self.store.hold_retention(samples);
-        self.logs.hold_retention(logs);
+        self.store.hold_retention(wait.held_for_samples(is_full));
+        self.logs.hold_retention(wait.held_for_logs(is_full));
 
         if state.is_wait_unsaved || before.as_ref() != Some(wait) {
             let failure = save(&self.dir, WAIT_FILE, wait).err();
@@ -279,7 +278,7 @@ fn clock_from_data(parts: &BrokerParts) -> TrustedClock {
     TrustedClock::at(newest_ms.unwrap_or(i64::MAX).min(wall_ms()))
 }
 
-fn load<T: DeserializeOwned>(dir: &Path, name: &str) -> Option<T> {
+pub(super) fn load<T: DeserializeOwned>(dir: &Path, name: &str) -> Option<T> {
     let path = dir.join(name);
     let loaded = at_rest::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
     if let Err(why) = &loaded
@@ -290,7 +289,7 @@ fn load<T: DeserializeOwned>(dir: &Path, name: &str) -> Option<T> {
     loaded.ok()
 }
 
-fn save(dir: &Path, name: &str, value: &impl Serialize) -> io::Result<()> {
+pub(super) fn save(dir: &Path, name: &str, value: &impl Serialize) -> io::Result<()> {
     write_private(dir, name, &serde_json::to_vec(value)?).map_err(io::Error::other)
 }
 
@@ -302,7 +301,7 @@ fn rounded(duration_ms: i64) -> String {
 }
 
 const CLOCK_FILE: &str = "expiry-clock";
-const WAIT_FILE: &str = "retention-wait";
+pub(super) const WAIT_FILE: &str = "retention-wait";
 const JOIN_FILE: &str = "awaiting-join";
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;

@@ -128,6 +128,13 @@ pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<
         let kind = if cut.is_ongoing { FindingSeverity::Bad } else { FindingSeverity::Note };
         found.push(ClusterFinding { kind, code, why: format!("on {name}, {}", cut.text) });
     }
+    if let Some(why) = &report.maintenance_failure {
+        push_bad(
+            found,
+            SEALING_FAILS,
+            &format!("{name} cannot seal or expire samples, so its write-ahead log grows: {why}"),
+        );
+    }
     if let Some(gap) = &report.restore_gap {
         push_note(found, RESTORE_GAP, format!("on {name}, {gap}"));
     }
@@ -363,6 +370,7 @@ pub(crate) const ARCHIVE_FAILING: &str = "archive-failing";
 pub(crate) const FORWARDING_FAILING: &str = "forwarding-failing";
 pub(crate) const SAMPLES_CUT: &str = "samples-cut";
 pub(crate) const LOGS_CUT: &str = "logs-cut";
+pub(crate) const SEALING_FAILS: &str = "sealing-fails";
 const RESTORE_GAP: &str = "restore-gap";
 const IDLE_RULE: &str = "idle-retention-rule";
 const LOG_OUTPUT_BEHIND: &str = "log-output-behind";

@@ -156,6 +156,7 @@ impl HealthService {
             expiry_delay: self.expiry.delay(),
             sample_cut: self.store.retention_cut(ALL_TIME).map(ReportedCut::from),
             log_cut: self.log_store.retention_cut().map(ReportedCut::from),
+            maintenance_failure: self.store.lasting_failure(wall_ms()),
             restore_gap: self.restore_gap.describe(wall_ms()),
             idle_rules: self.reported_idle_rules(),
             faults: self.faults(),

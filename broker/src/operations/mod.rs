@@ -5,6 +5,7 @@ pub mod backup;
 pub(crate) mod backup_service;
 pub(crate) mod cluster_service;
 pub(crate) mod config_diff;
+mod config_history;
 pub(crate) mod config_preview_service;
 pub(crate) mod config_service;
 mod copy_findings;

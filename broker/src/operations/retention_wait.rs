@@ -3,7 +3,7 @@
 //! The stores are told to hold the retention that this broker has last seen, whatever they are set to later. So a new
 //! one deletes nothing before it is noticed here, and then the old one goes on for a day.
 
-use super::config_service::{version_before, version_text};
+use super::config_history::{version_before, version_text};
 use crate::cluster::ConfigVersions;
 use serde::{Deserialize, Serialize};
 use strobe_cluster::kinds::versions::{ConfigVersion, VersionStage};
@@ -77,13 +77,18 @@ impl RetentionWait {
         self.earlier.clear();
     }
 
-    /// Returns what the stores have to hold. A disk that `is_full` does not wait.
-    pub(super) fn held(&self, is_full: bool) -> (HeldRetention, Vec<LogStoreConfig>) {
-        let earlier = self.earlier.iter().filter(|_| !is_full).map(|(retention, _)| retention);
-        let all = earlier.chain([&self.present]);
-        let samples =
-            all.clone().map(|it| it.samples).fold(HeldRetention::default(), HeldRetention::or);
-        (samples, all.map(Retentions::log_config).collect())
+    /// Returns what the store of samples has to hold. A disk that `is_full` does not wait.
+    pub(super) fn held_for_samples(&self, is_full: bool) -> HeldRetention {
+        self.held(is_full).map(|it| it.samples).fold(HeldRetention::default(), HeldRetention::or)
+    }
+
+    pub(super) fn held_for_logs(&self, is_full: bool) -> Vec<LogStoreConfig> {
+        self.held(is_full).map(Retentions::log_config).collect()
+    }
+
+    fn held(&self, is_full: bool) -> impl Iterator<Item = &Retentions> {
+        let earlier = self.earlier.iter().filter(move |_| !is_full).map(|(retention, _)| retention);
+        earlier.chain([&self.present])
     }
 }
 
@@ -200,7 +205,7 @@ mod tests {
     #[test]
     fn each_earlier_retention_holds_for_a_day_unless_the_disk_is_full() {
         let held = |wait: &RetentionWait, is_full| {
-            Vec::from_iter(wait.held(is_full).1.iter().map(|it| it.retention_ms))
+            Vec::from_iter(wait.held_for_logs(is_full).iter().map(|it| it.retention_ms))
         };
         let mut wait = RetentionWait::new(&logs(30, &[]), 0, true);
         wait.follow(logs(7, &[]), WaitOrder::Wait, 0);

@@ -73,6 +73,8 @@ pub(crate) struct VitalsReport {
     /// What its size limits have removed before its time.
     pub(crate) sample_cut: Option<ReportedCut>,
     pub(crate) log_cut: Option<ReportedCut>,
+    /// Why its sealing or retention has been failing for minutes.
+    pub(crate) maintenance_failure: Option<String>,
     /// What a recent restore has lost.
     pub(crate) restore_gap: Option<String>,
     /// A sentence for each retention rule of logs that matches no stream.

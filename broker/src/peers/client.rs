@@ -168,6 +168,12 @@ impl PeerClient {
         self.silent.load(Ordering::Relaxed)
     }
 
+    /// Returns whether this broker is a member that has not yet heard of the others since it started.
+    pub(crate) fn awaits_members(&self) -> bool {
+        let state = self.lock();
+        (state.is_in_cluster || self.soundness.has_cluster()) && !state.was_listed
+    }
+
     /// Begins the requests of one query. Returns `None` if there is nobody to ask, and nothing to warn of.
     #[must_use]
     pub fn reach(&self) -> Option<PeerQuery> {

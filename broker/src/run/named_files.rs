@@ -21,6 +21,8 @@ pub fn check_named_files(config: &BrokerConfig) -> Result<Vec<String>, String> {
     let mut warnings = watch::check_files(config)?;
     warnings.extend(crate::dashboards::check_files(settings));
 
+    super::seeded::SeededStart::of(config).map_err(|why| why.to_string())?;
+
     match settings.text("broker.check_credentials") {
         "" => {}
         path => check_probe_credentials(Path::new(path))?,

@@ -117,7 +117,10 @@ impl GuestFinder {
         while let Some(parent) = unlisted.pop() {
             // The watch comes first, so that a new group is in the listing or in an event.
             let directory = self.hierarchy.join(&parent);
-            self.watch(&directory, &parent);
+            let watch = self.watch(&directory, &parent);
+
+            // A template's first instance comes with a new slice, before that can be watched.
+            let is_new = !self.has_listed || watch.is_some_and(|it| !before.contains_key(&it));
 
             for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
                 if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
@@ -135,7 +138,7 @@ impl GuestFinder {
                 if matches!(guest, None | Some(Guest::Pod(_))) {
                     unlisted.push(path.clone());
                 }
-                if guest.is_none() && !self.has_listed {
+                if guest.is_none() && is_new {
                     self.note_service(path.clone());
                 }
                 found.extend(guest.map(|guest| FoundGuest { path, guest, inode: entry.ino() }));
@@ -156,16 +159,20 @@ impl GuestFinder {
         }
     }
 
-    fn watch(&mut self, directory: &Path, path: &str) {
-        let Some(inotify) = &self.inotify else { return };
+    fn watch(&mut self, directory: &Path, path: &str) -> Option<WatchDescriptor> {
+        let inotify = self.inotify.as_ref()?;
         let changes =
             AddWatchFlags::IN_CREATE | AddWatchFlags::IN_DELETE | AddWatchFlags::IN_MOVED_TO;
         match inotify.add_watch(directory, changes) {
-            Ok(watch) => drop(self.watched.insert(watch, path.to_owned())),
+            Ok(watch) => {
+                self.watched.insert(watch, path.to_owned());
+                return Some(watch);
+            }
             Err(nix::Error::ENOSPC | nix::Error::ENOMEM) => self.inotify = None,
             // It has gone, or may not be listed either.
             Err(_) => {}
         }
+        None
     }
 
     /// The group of a namespace counts too, since its first task may be there before the watch.

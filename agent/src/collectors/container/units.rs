@@ -146,11 +146,8 @@ pub(super) fn parse_unit(text: &str, unit: &str) -> UnitKind {
     let command = setting(&text, "ExecStart").unwrap_or("");
     let words = || command.split_whitespace().map(|word| word.trim_matches(QUOTES));
 
-    // A shell or `env` may come before it.
-    let is_runtime =
-        |word: &str| matches!(word.rsplit(['/', '-']).next(), Some("podman" | "docker"));
     let is_hand_written =
-        words().any(is_runtime) && setting(&text, "Restart").is_some_and(|when| when != "no");
+        starts_container(command) && setting(&text, "Restart").is_some_and(|when| when != "no");
     if !(text.contains("PODMAN_SYSTEMD_UNIT") || is_hand_written)
         || setting(&text, "Type") == Some("oneshot")
         || !words().any(|word| word == "run" || word == "play")
@@ -170,22 +167,42 @@ pub(super) fn parse_unit(text: &str, unit: &str) -> UnitKind {
     }))
 }
 
-/// Returns the value of `--name` among the arguments of `run`, unless it is known to follow the image.
-fn name_option<'t>(mut arguments: impl Iterator<Item = &'t str>) -> Option<&'t str> {
-    let mut may_be_value = false;
+/// Returns whether a command is a runtime's `run` or `play`. A shell or `env` may come before it.
+fn starts_container(command: &str) -> bool {
+    let words = command.split_whitespace().map(|word| word.trim_matches(QUOTES));
+    let is_runtime =
+        |word: &str| matches!(word.rsplit(['/', '-']).next(), Some("podman" | "docker"));
+    let mut arguments = words.skip_while(|word| !is_runtime(word)).skip(1);
+    while let Some(word) = arguments.next() {
+        match word {
+            "run" | "play" => return true,
+            "container" | "kube" => {}
+            _ if takes_value(word) => _ = arguments.next(),
+            _ if word.starts_with('-') => {}
+            _ => return false,
+        }
+    }
+    false
+}
+
+/// Returns the value of `--name` among the arguments of `run` that come before the image.
+fn name_option<'t>(arguments: impl Iterator<Item = &'t str>) -> Option<&'t str> {
+    let mut arguments = arguments.peekable();
     while let Some(word) = arguments.next() {
         match word.strip_prefix("--name") {
             Some("") => return arguments.next(),
             Some(rest) if rest.starts_with('=') => return rest.get(1..),
-            _ if word.starts_with('-') => {
-                may_be_value = !word.contains('=') && !SWITCHES.contains(&word);
-            }
-            // A value in quotes may have several words.
-            _ if may_be_value => {}
+            _ if takes_value(word) => _ = arguments.next_if(|next| !next.starts_with('-')),
+            _ if word.starts_with('-') => {}
             _ => return None,
         }
     }
     None
+}
+
+/// Returns whether a word is an option whose value may be the next word.
+fn takes_value(word: &str) -> bool {
+    word.starts_with('-') && !word.contains('=') && !SWITCHES.contains(&word)
 }
 
 /// The starts of a unit that a timer triggers are a job's, and no restarts.
@@ -212,9 +229,9 @@ fn setting<'t>(text: &'t str, key: &str) -> Option<&'t str> {
 }
 
 const QUOTES: [char; 2] = ['"', '\''];
-/// The usual options of `run` that take no value.
-const SWITCHES: [&str; 7] =
-    ["--rm", "--replace", "--init", "--privileged", "--detach", "-d", "-it"];
+/// The usual options that take no value.
+const SWITCHES: [&str; 9] =
+    ["--rm", "--replace", "--init", "--privileged", "--detach", "-d", "-it", "--remote", "--debug"];
 /// In systemd's order of precedence. Quadlet writes to `generator`.
 const SYSTEM_UNITS: [&str; 5] = [
     "/run/systemd/transient",

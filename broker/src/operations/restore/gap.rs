@@ -1,14 +1,17 @@
 //! The time between a backup and its restore, of which the restored broker may lack everything.
 
 use crate::http::time::moment;
-use crate::operations::backup::RestoreRecord;
+use crate::operations::backup::{GAPS_FILE, RestoreRecord};
+use crate::operations::expiry_guard::{load, save};
 use crate::parts::BrokerParts;
+use crate::system::clock::wall_ms;
 use crate::system::threads::lock;
+use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Mutex;
 use strobe_log_store::LogStore;
-use strobe_store::{GAP_NOTICE, Store, TimeRange};
+use strobe_store::{DataGap, GAP_NOTICE, Store, TimeRange};
 
 /// Has queries of that time say so, until the operator gives it up.
 #[derive(Debug)]
@@ -16,46 +19,65 @@ pub(crate) struct RestoreGap {
     dir: PathBuf,
     store: Store,
     logs: LogStore,
-    span: Mutex<Option<TimeRange>>,
+    /// One for each restore in this broker's history, the oldest first.
+    spans: Mutex<Vec<TimeRange>>,
+}
+
+/// The field names are those of the saved file.
+#[derive(Serialize, Deserialize)]
+struct LostSpan {
+    after_ms: i64,
+    end_ms: i64,
 }
 
 impl RestoreGap {
     pub(crate) fn load(parts: &BrokerParts) -> Self {
         let dir = parts.config.dir.clone();
-        let record = RestoreRecord::of(&dir);
-        let span =
-            record.and_then(|it| Some(TimeRange { start_ms: it.backup_ms? + 1, end_ms: it.at_ms }));
-        let gap = Self {
-            dir,
-            store: parts.store.clone(),
-            logs: parts.logs.clone(),
-            span: Mutex::default(),
-        };
-        gap.set(span.filter(|it| it.start_ms <= it.end_ms));
+        let mut spans: Vec<LostSpan> = load(&dir, GAPS_FILE).unwrap_or_default();
+
+        // Nothing was stored until this first start either.
+        if let Some(record) = RestoreRecord::of(&dir)
+            && let Some(backup_ms) = record.backup_ms
+        {
+            spans.retain(|span| span.after_ms != backup_ms);
+            spans.push(LostSpan { after_ms: backup_ms, end_ms: wall_ms() });
+            let noted = RestoreRecord { backup_ms: None, ..record };
+            if let Err(why) = save(&dir, GAPS_FILE, &spans).and_then(|()| noted.replace_in(&dir)) {
+                log::warn!(
+                    "cannot save what the restore has lost, so the next start will report more: {why}"
+                );
+            }
+        }
+
+        let (store, logs) = (parts.store.clone(), parts.logs.clone());
+        let gap = Self { dir, store, logs, spans: Mutex::default() };
+        let ranges =
+            spans.iter().map(|it| TimeRange { start_ms: it.after_ms + 1, end_ms: it.end_ms });
+        gap.set(ranges.filter(|it| it.start_ms <= it.end_ms).collect());
         gap
     }
 
-    /// Returns a sentence for the operator, for some time after the restore.
+    /// Returns a sentence for the operator, for some time after the last restore.
     pub(crate) fn describe(&self, now_ms: i64) -> Option<String> {
-        lock(&self.span).filter(|span| now_ms - span.end_ms < REPORTED_MS).map(describe)
+        let last = lock(&self.spans).last().copied();
+        last.filter(|span| now_ms - span.end_ms < REPORTED_MS).map(describe)
     }
 
     /// Ends the warnings. Returns whether there were any.
     pub(crate) fn forget(&self) -> io::Result<bool> {
-        let record = RestoreRecord::of(&self.dir).filter(|_| lock(&self.span).is_some());
-        let Some(record) = record else { return Ok(false) };
-        RestoreRecord { backup_ms: None, ..record }.replace_in(&self.dir)?;
-        self.set(None);
+        if lock(&self.spans).is_empty() {
+            return Ok(false);
+        }
+        save(&self.dir, GAPS_FILE, &Vec::<LostSpan>::new())?;
+        self.set(Vec::new());
         Ok(true)
     }
 
-    fn set(&self, span: Option<TimeRange>) {
-        let to_ns = |ms: i64| ms.saturating_mul(1_000_000);
-        self.store.set_gaps(Vec::from_iter(span.map(|it| (it, describe(it)))));
-        self.logs.set_gaps(Vec::from_iter(
-            span.map(|it| (to_ns(it.start_ms)..to_ns(it.end_ms + 1), describe(it))),
-        ));
-        *lock(&self.span) = span;
+    fn set(&self, spans: Vec<TimeRange>) {
+        let gaps = Vec::from_iter(spans.iter().map(|&span| DataGap { span, text: describe(span) }));
+        self.store.set_gaps(gaps.clone());
+        self.logs.set_gaps(gaps);
+        *lock(&self.spans) = spans;
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::http::audit_subject::AuditSubject;
 use crate::operations::OperationServices;
-use crate::operations::config_service::version_on_trial;
+use crate::operations::config_history::version_on_trial;
 use serde_json::{Value, json};
 
 pub(super) const FLEET_CONFIG: AuditSubject<OperationServices> = AuditSubject::new(fleet_config);

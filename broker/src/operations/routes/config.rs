@@ -10,9 +10,8 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::operations::OperationServices;
 use crate::operations::config_diff::diff;
-use crate::operations::config_service::{
-    ConfigDraft, version_before, version_on_trial, version_text,
-};
+use crate::operations::config_history::{version_before, version_on_trial, version_text};
+use crate::operations::config_service::ConfigDraft;
 use crate::operations::retention_wait::{AT_ONCE_MARK, has_same_retention};
 use crate::settings::desired::Canary;
 use strobe_cluster::kinds::versions::{ConfigVersion, VersionStage};
@@ -108,7 +107,9 @@ pub(crate) fn preview(
     call: &ServiceCall<'_, OperationServices>,
     QueryString(options): QueryString<PreviewOptions>,
 ) -> Result<PlainText, ServiceError> {
-    Ok(PlainText(call.services.config_preview.describe(&draft_of_body(call)?, options.now)))
+    let (draft, wait_until_ms) =
+        (draft_of_body(call)?, call.services.health.expiry.wait_until_ms());
+    Ok(PlainText(call.services.config_preview.describe(&draft, options.now, wait_until_ms)))
 }
 
 pub(crate) fn apply(

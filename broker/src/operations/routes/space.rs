@@ -9,8 +9,8 @@ use crate::peers::LIST_TIMEOUT_MS;
 use crate::system::clock::with_deadline;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use strobe_store::NamedBytes;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct SpaceQuery {
@@ -87,12 +87,10 @@ fn own_space(health: &HealthService) -> StoredSpace {
 }
 
 impl SpaceList {
-    fn new(total_bytes: u64, sizes: impl IntoIterator<Item = (String, u64)>) -> Self {
-        let mut largest =
-            Vec::from_iter(sizes.into_iter().map(|(name, bytes)| NamedSpace { name, bytes }));
-        largest.sort_by_key(|entry| Reverse(entry.bytes));
-        largest.truncate(LISTED_MAX);
-        Self { total_bytes, largest }
+    fn new(total_bytes: u64, ranked: Vec<NamedBytes>) -> Self {
+        let largest =
+            ranked.into_iter().map(|NamedBytes { name, bytes }| NamedSpace { name, bytes });
+        Self { total_bytes, largest: largest.take(LISTED_MAX).collect() }
     }
 
     fn add(&mut self, other: Self) {
@@ -100,7 +98,10 @@ impl SpaceList {
         for NamedSpace { name, bytes } in self.largest.drain(..).chain(other.largest) {
             *sizes.entry(name).or_default() += bytes;
         }
-        *self = Self::new(self.total_bytes + other.total_bytes, sizes);
+        *self = Self::new(
+            self.total_bytes + other.total_bytes,
+            NamedBytes::ranked(sizes.into_iter().map(|(name, bytes)| NamedBytes { name, bytes })),
+        );
     }
 }
 

@@ -204,8 +204,9 @@ impl NetworkLoop {
                     if self.peers.has_member_outside(&map.addresses) {
                         self.store.note_member_left(now_ms);
                     }
-                    self.peers.set_members(map.me, &map.addresses);
+                    // Deltas are taken once the members are known, and by then their owners must be too.
                     self.writes.owners.follow(map);
+                    self.peers.set_members(map.me, &map.addresses);
                     self.stream_owners.follow(map, now);
                     // A list without this broker is from before it joined.
                     if map.addresses.iter().any(|(id, _)| *id == map.me) {

@@ -211,3 +211,6 @@ pub const LEVEL_LABEL: &str = "detected_level";
 pub(crate) const SECOND_NS: i64 = 1_000_000_000;
 pub(crate) const MINUTE_NS: i64 = 60 * SECOND_NS;
 pub(crate) const HOUR_NS: i64 = 60 * MINUTE_NS;
+
+/// How many indexes of segments one step of the maintenance may read.
+pub(crate) const INDEX_LOADS_MAX: usize = 32;

@@ -6,34 +6,30 @@ use crate::chunk::{ChunkInfo, TimeBounds};
 use crate::config::cutoff_ns;
 use crate::directory::StoreDirectory;
 use crate::error::LogStoreError;
-use crate::scan::snapshot::LogSnapshot;
-use crate::state::lock;
-use crate::store::LogStore;
-use crate::stream::{StreamSelector, label_key};
+use crate::stream::label_key;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
-use strobe_store::{CUT_CAUSE, LabelMatcher, RetentionCut};
+use strobe_store::{CUT_CAUSE, NamedBytes};
 use strobe_wire::logs::varint;
 use strobe_wire::utc::rfc3339;
 
 /// What the size limit has done to a store.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EvictedLines {
-    at_ns: i64,
-    bytes_max: u64,
+    pub(crate) at_ns: i64,
+    pub(crate) bytes_max: u64,
     /// By service. Those beyond [`SERVICES_MAX`] share the empty name.
-    services: BTreeMap<String, ServiceLoss>,
+    pub(crate) services: BTreeMap<String, ServiceLoss>,
     /// The services that took the most space then, each with its percentage.
-    largest: Vec<(String, u64)>,
+    pub(crate) largest: Vec<(String, u64)>,
 }
 
 #[derive(Clone, Debug)]
-struct ServiceLoss {
-    times: TimeBounds,
+pub(crate) struct ServiceLoss {
+    pub(crate) times: TimeBounds,
     /// The longest of its streams that have lost lines.
     retention_ns: i64,
     /// The [`label_key`]s of those streams. Once there are [`KEYS_MAX`], any selector may match.
-    keys: BTreeSet<u64>,
+    pub(crate) keys: BTreeSet<u64>,
 }
 
 impl EvictedLines {
@@ -65,12 +61,12 @@ impl EvictedLines {
     }
 
     /// Begins to note an eviction. `usage` has the bytes of each service, largest first.
-    pub(crate) fn begin(&mut self, now_ns: i64, bytes_max: u64, usage: &[(String, u64)]) {
+    pub(crate) fn begin(&mut self, now_ns: i64, bytes_max: u64, usage: &[NamedBytes]) {
         (self.at_ns, self.bytes_max) = (now_ns, bytes_max);
         self.services.retain(|_, loss| loss.promised(now_ns).is_some());
 
-        let total_bytes = usage.iter().map(|(_, bytes)| bytes).sum::<u64>().max(1);
-        let shares = usage.iter().map(|(name, bytes)| (name.clone(), bytes * 100 / total_bytes));
+        let total_bytes = usage.iter().map(|service| service.bytes).sum::<u64>().max(1);
+        let shares = usage.iter().map(|it| (it.name.clone(), it.bytes * 100 / total_bytes));
         self.largest = shares.take(NAMED_MAX).collect();
     }
 
@@ -100,7 +96,7 @@ impl EvictedLines {
     }
 
     /// Describes the losses that `is_wanted` accepts, by their times that have not expired anyway.
-    fn describe(
+    pub(crate) fn describe(
         &self,
         now_ns: i64,
         is_wanted: impl Fn(&ServiceLoss, TimeBounds) -> bool,
@@ -147,71 +143,11 @@ impl ServiceLoss {
     }
 }
 
-impl LogStore {
-    /// Returns what the size limit has removed, of what the retention would still keep.
-    #[must_use]
-    pub fn retention_cut(&self) -> Option<RetentionCut> {
-        let (view, now_ns) = (self.shared.view(), self.shared.now_ns());
-        let oldest_ns = cutoff_ns(now_ns, view.config.longest_retention_ns());
-        let evicted = lock(&self.shared.evicted);
-        let text = evicted.describe(now_ns, |_, times| times.max_ns >= oldest_ns)?.concat();
-
-        // One eviction may leave room for days, and the operator must not get an all-clear meanwhile.
-        let bytes_max = view.config.bytes_max();
-        let is_nearly_full = view.segment_bytes() > bytes_max / 4 * 3;
-        let is_recent = now_ns.abs_diff(evicted.at_ns) < RECENT_NS;
-        Some(RetentionCut {
-            text,
-            largest: evicted.largest.first().map_or("", |(name, _)| shown(name)).to_owned(),
-            is_ongoing: bytes_max <= evicted.bytes_max && (is_nearly_full || is_recent),
-        })
-    }
-
-    /// Has the queries of each time get its warning, in place of those that were set before.
-    pub fn set_gaps(&self, gaps: Vec<(Range<i64>, String)>) {
-        *lock(&self.shared.gaps) = gaps;
-    }
-}
-
-impl LogSnapshot {
-    /// Returns a warning if the size limit has removed lines that a selection would have. Only if it `may_name`
-    /// services does it say whose those were, and what takes the space.
-    #[must_use]
-    pub fn eviction_warning(
-        &self,
-        matchers: &[LabelMatcher],
-        time_ns: &Range<i64>,
-        may_name: bool,
-    ) -> Option<String> {
-        let evicted = lock(&self.shared.evicted);
-        evicted.services.values().find(|loss| loss.times.overlaps(time_ns))?;
-
-        // The scan reports a selector that is invalid.
-        let selector = StreamSelector::new(matchers).ok()?;
-        let is_selected = |loss: &ServiceLoss, times: TimeBounds| {
-            times.overlaps(time_ns)
-                && (loss.keys.len() >= KEYS_MAX || selector.may_match_keys(&loss.keys))
-        };
-        let [what, names] = evicted.describe(self.now_ns, is_selected)?;
-        Some(if may_name { what + &names } else { what })
-    }
-
-    /// Returns the warnings of [`LogStore::set_gaps`] for a time.
-    #[must_use]
-    pub fn gap_warnings(&self, time_ns: &Range<i64>) -> Vec<String> {
-        let gaps = lock(&self.shared.gaps);
-        let within =
-            gaps.iter().filter(|(gap, _)| gap.start < time_ns.end && time_ns.start < gap.end);
-        within.map(|(_, warning)| warning.clone()).collect()
-    }
-}
-
-fn shown(service: &str) -> &str {
+pub(crate) fn shown(service: &str) -> &str {
     if service.is_empty() { "other services" } else { service }
 }
 
 const FILE_NAME: &str = "evicted";
 const SERVICES_MAX: usize = 64;
-const KEYS_MAX: usize = 512;
+pub(crate) const KEYS_MAX: usize = 512;
 const NAMED_MAX: usize = 3;
-const RECENT_NS: u64 = 86_400_000_000_000;

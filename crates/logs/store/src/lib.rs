@@ -19,6 +19,7 @@ mod check;
 mod chunk;
 mod cipher;
 mod config;
+mod cut_report;
 mod deletion;
 mod deletion_requests;
 mod directory;

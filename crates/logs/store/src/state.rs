@@ -15,10 +15,9 @@ use crate::segment::reader::Segment;
 use crate::transfer::portable::PendingAdoption;
 use crate::write::wal::Wal;
 use std::collections::VecDeque;
-use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use strobe_store::ExpiryLimit;
+use strobe_store::{DataGap, ExpiryLimit};
 pub(crate) use strobe_wire::sync::lock;
 
 /// The open store.
@@ -36,8 +35,7 @@ pub(crate) struct SharedState {
     pub(crate) configuring: Mutex<()>,
     pub(crate) usage: Mutex<SpaceUsage>,
     pub(crate) evicted: Mutex<EvictedLines>,
-    /// Times whose lines are known to be missing, each with the warning for its queries.
-    pub(crate) gaps: Mutex<Vec<(Range<i64>, String)>>,
+    pub(crate) gaps: Mutex<Vec<DataGap>>,
     pub(crate) indexes: IndexCache,
     pub(crate) counters: StoreCounters,
     pub(crate) expiry: ExpiryLimit,

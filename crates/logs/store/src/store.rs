@@ -13,7 +13,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use strobe_store::ExpiryLimit;
+use strobe_store::{ExpiryLimit, NamedBytes};
 use strobe_wire::logs::LogLabel;
 
 /// An open log store.
@@ -137,7 +137,7 @@ impl LogStore {
     /// Returns the estimated bytes of each service in the segments, largest first. The empty name stands for services
     /// that are too small to be listed.
     #[must_use]
-    pub fn service_bytes(&self) -> Vec<(String, u64)> {
+    pub fn service_bytes(&self) -> Vec<NamedBytes> {
         let view = self.shared.view();
 
         // The size limit needs the lock too, so it is released after each batch of indexes.

@@ -461,6 +461,14 @@ groups:
           description: '{{ with printf "strobe_finding{code=%q, broker=%q, largest!=\"\"} == 1" $labels.code $labels.broker | query }}The most space goes to {{ . | first | label "largest" }}. {{ end }}See `strobe store space`. Raise the limit, send less, or shorten the retention.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name={{ $labels.code }}'
 
+      - alert: SealingFails
+        expr: strobe_finding{code="sealing-fails"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} cannot seal or expire samples'
+          description: 'Its memory and its write-ahead log grow meanwhile. `strobe status` gives the error.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=sealing-fails'
+
       - alert: ExpiryDelayed
         expr: strobe_finding{code="expiry-delayed"} == 1
         labels: {severity: warning}

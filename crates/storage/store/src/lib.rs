@@ -40,6 +40,7 @@ mod error;
 mod expiry_limit;
 mod labels;
 mod names;
+mod notices;
 mod open;
 mod spare_state;
 mod state;
@@ -65,9 +66,7 @@ pub mod fuzz;
 pub use change_log::ChangeMark;
 pub use compact::limit_changes::RemovalEstimate;
 #[doc(hidden)]
-pub use compact::size_cuts::{CUT_CAUSE, RetentionCut};
-#[doc(hidden)]
-pub use compact::spare::{HeldRetention, RawHistory};
+pub use compact::spare::RawHistory;
 pub use compact::worker::MaintenanceWorker;
 pub use config::StoreConfig;
 pub use counts::{SegmentSummary, StoreCounts};
@@ -80,9 +79,9 @@ pub use expiry_limit::ExpiryLimit;
 pub use labels::remote_id;
 #[doc(hidden)]
 pub use names::{SampleBatch, SeriesHandle};
-pub use open::OpenedStore;
 #[doc(hidden)]
-pub use read::handle::GAP_NOTICE;
+pub use notices::{CUT_CAUSE, DataGap, GAP_NOTICE, NamedBytes, RetentionCut};
+pub use open::OpenedStore;
 pub use read::handle::Store;
 pub use read::levels::Resolution;
 #[doc(hidden)]
@@ -111,6 +110,8 @@ pub use segment::handover::{
 pub use segment::missing::segments_lost_before_backup;
 #[doc(hidden)]
 pub use segment::repeats::find_repeated_rollups;
+#[doc(hidden)]
+pub use spare_state::HeldRetention;
 pub use time_range::TimeRange;
 #[doc(hidden)]
 pub use wal::backlog::BacklogFile;

@@ -1,8 +1,8 @@
 //! Opens a store: replays what is on the disk, and hands out the reader's handle and the writer.
 
 use crate::compact::horizon::RetentionHorizon;
-use crate::compact::maintenance::count_plain_wal;
 use crate::compact::schedule::Maintenance;
+use crate::compact::wal_release::count_plain_wal;
 use crate::directory::{SEGMENTS_DIR, WAL_DIR};
 use crate::encryption::DirectoryKeys;
 use crate::error::io_error;

@@ -83,8 +83,8 @@ pub(crate) struct StoreState {
     pub(crate) size_cuts: Mutex<SizeCuts>,
     /// Whether the size cap waits for late rows to be rolled up. Relaxed: it guards no other data.
     pub(crate) awaits_rollups: AtomicBool,
-    /// Times whose samples are known to be missing, each with the warning for its queries.
-    pub(crate) gaps: Mutex<Vec<(TimeRange, String)>>,
+    pub(crate) gaps: Mutex<Vec<crate::DataGap>>,
+    pub(crate) failures: crate::compact::failure_streak::FailureStreak,
     /// See [`crate::Store::conflicting_samples`]. Relaxed: it is only a count.
     pub(crate) conflicts: AtomicU64,
     /// The highest segment number so far. Relaxed: the writer and its worker use it in turns.
@@ -124,6 +124,7 @@ impl StoreState {
             size_cuts: Mutex::new(SizeCuts::load(&config.dir)),
             awaits_rollups: AtomicBool::new(false),
             gaps: Mutex::default(),
+            failures: crate::compact::failure_streak::FailureStreak::default(),
             conflicts: AtomicU64::new(0),
             replaced: Mutex::default(),
             is_held: AtomicBool::new(false),

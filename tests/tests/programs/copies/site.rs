@@ -86,10 +86,7 @@ impl CopySite {
         let of_lines = LineAnswer::ask(&self.http[at], &(now_ms() - 3_600_000..now_ms()))
             .expect("an answer")
             .warnings;
-        [
-            self.cluster.query(at, "count(ledger)").1.concat(),
-            of_lines.iter().map(Value::to_string).collect(),
-        ]
+        [self.cluster.query(at, "count(ledger)").1.concat(), of_lines.concat()]
     }
 
     /// Waits for answers without warnings, and checks them.

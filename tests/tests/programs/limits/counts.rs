@@ -11,7 +11,7 @@ use std::io::{Read, Write};
 use strobe_broker::remote_write::encode;
 use strobe_store::RemoteSeries;
 use strobe_tests::ledger::post_remote_write;
-use strobe_tests::{Folder, http_get, pause, run, wait};
+use strobe_tests::{Folder, http_get, pause, wait};
 use strobe_wire::schema::Labels;
 
 /// Sends one delta for each of nine services, so that every broker owns some.
@@ -65,6 +65,30 @@ fn a_delta_that_is_resent_after_its_owner_died_counts_once() {
     }
 }
 
+/// A broker that had just started began totals of its own, and each step back to the owner's counted as an increase.
+#[test]
+fn deltas_count_once_through_quick_restarts() {
+    let mut site = CopySite::start("restarted-deltas", ["copies=1"; 3]);
+    site.cluster.wait_until_balanced(PATIENCE_S);
+    let mut end_ms = now_ms();
+    let mut send = |address: &str, value| {
+        pause(20);
+        let start_ms = std::mem::replace(&mut end_ms, now_ms());
+        send_deltas(address, [start_ms, end_ms], value);
+    };
+    send(&site.http[0], 1_000_000);
+    for at in 0..3 {
+        site.cluster.kill(at);
+        site.cluster.restart(at);
+        (0..3).for_each(|next| send(&site.http[(at + next) % 3], 1));
+    }
+
+    wait("the warnings end", PATIENCE_S, || site.cluster.query(1, "jobs_total").1.is_empty());
+    let found = increases(&site.http[1]);
+    let is_right = |total: &f64| (1_000_009.0..=1_000_012.0).contains(total);
+    assert!(found.len() == 9 && found.iter().all(is_right), "{found:?}");
+}
+
 /// 36 lines were found for 30, without a warning.
 #[test]
 fn lines_that_are_resent_after_their_owner_died_for_good_count_once() {
@@ -103,17 +127,16 @@ fn the_time_since_a_backup_is_reported_after_its_restore_until_it_is_given_up() 
     let (backup, before_ms) = (format!("{}/backup", folder.text()), now_ms());
     write(&server, &[(before_ms, 1.0)]);
     push_lines(&server, "a", [(before_ms, "kept".to_owned())].into_iter());
-    assert!(strobe(&server, &["backup", &backup]).0);
-    server.program.stop();
-    std::fs::remove_dir_all(&server.dir).unwrap();
-    assert!(run("strobe", &["restore", &backup, "--dir", server.dir.to_str().unwrap()]).0);
-    server.restart();
+    super::restore_from_backup(&mut server, &backup);
+    let first_start_ms = now_ms();
+    super::restore_from_backup(&mut server, &format!("{backup}-2"));
 
     let warns_at = |at_ms| {
         [(PROMQL, "m"), (LOGQL, r#"count_over_time({service_name="a"}[5m])"#)]
             .map(|(path, query)| ask(&server.http, path, query, at_ms).1.contains("was restored"))
     };
-    assert_eq!([warns_at(before_ms), warns_at(now_ms())], [[false; 2], [true; 2]]);
+    let times = [before_ms, first_start_ms, now_ms()];
+    assert_eq!(times.map(warns_at), [[false; 2], [true; 2], [true; 2]]);
     let (is_well, status) = strobe(&server, &["status"]);
     assert!(is_well && status.contains("was restored"), "{status}");
     assert!(strobe(&server, &["store", "forget-losses"]).0);

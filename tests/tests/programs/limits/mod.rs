@@ -40,3 +40,13 @@ const PROMQL: &str = "/api/v1/query";
 const LOGQL: &str = "/loki/api/v1/query";
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
+
+/// Backs the server up, loses its disk, and starts it again from the backup.
+fn restore_from_backup(server: &mut Server, backup: &str) {
+    assert!(strobe(server, &["backup", backup]).0);
+    server.program.stop();
+    std::fs::remove_dir_all(&server.dir).unwrap();
+    let dir = server.dir.to_str().unwrap();
+    assert!(run("strobe", &["restore", backup, "--dir", dir]).0);
+    server.restart();
+}

@@ -44,6 +44,8 @@ fn a_dropped_rule_deletes_nothing_until_a_rollback_is_too_late() {
     server.program.kill();
     server.restart();
     wait_for("the wait goes on", || is_waiting(&server));
+    super::restore_from_backup(&mut server, &format!("{}/backup", folder.text()));
+    wait_for("the wait is restored", || is_waiting(&server));
     strobe(&server, &["logs", "compact"]);
     assert_eq!(line_count(&server), Some(300.0));
     config(&server, &["rollback"]);
@@ -54,7 +56,8 @@ fn a_dropped_rule_deletes_nothing_until_a_rollback_is_too_late() {
     config(&server, &["unset", RULES]);
     wait_for("the wait is shown", || is_waiting(&server));
     std::fs::write(&file, config(&server, &["show"])).unwrap();
-    config(&server, &["apply", file.to_str().unwrap(), "--reason", "test", "--now"]);
+    let printed = config(&server, &["apply", file.to_str().unwrap(), "--reason", "test", "--now"]);
+    assert!(printed.contains("ends the waits"), "{printed}");
     wait_for("the lines expire", || line_count(&server).is_none());
 }
 
@@ -109,6 +112,7 @@ fn a_check_fails_on_each_file_that_cannot_be_used() {
         "broker.alerts.rules = '/absent'",
         "broker.store = 'rediss://localhost:1'\nbroker.redis_ca = '/absent'",
         "broker.archive = 's3://b/p'\nbroker.archive_unencrypted = true\nbroker.archive_credentials_file = '/absent'",
+        "broker.name = 'a:1'\nbroker.seeds = 'a:1'\nbroker.cluster_secret = '/absent'",
         "broker.logs.kubeconfig = '/absent'",
         "broker.mysql.url = 'mysql://u@localhost/d'\nbroker.mysql.password_file = '/absent'",
         "viz.tls_cert = '/absent'\nviz.tls_key = '/absent'",

@@ -1,6 +1,7 @@
 //! The model of logs: every acknowledged line that no deletion has taken.
 
 use crate::access::client::HttpClient;
+use crate::model::query::excusing_warnings;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,7 +14,7 @@ pub(crate) struct LineMap(pub(crate) BTreeMap<String, i64>);
 /// What a broker has found, sorted by text.
 pub(crate) struct LineAnswer {
     pub(crate) texts: Vec<String>,
-    pub(crate) warnings: Vec<Value>,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl LineMap {
@@ -71,7 +72,7 @@ impl LineAnswer {
             .flat_map(|it| it["values"].as_array().unwrap());
         let mut texts: Vec<_> = values.map(|value| value[1].as_str().unwrap().to_owned()).collect();
         texts.sort();
-        Some(Self { texts, warnings: json["warnings"].as_array().cloned().unwrap_or_default() })
+        Some(Self { texts, warnings: excusing_warnings(&json) })
     }
 }
 

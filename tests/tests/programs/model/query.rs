@@ -106,13 +106,8 @@ impl Query {
                 values.0.insert((time_ms.parse().unwrap(), instance.to_owned()), value);
             }
         }
-        let warnings = json["warnings"].as_array().into_iter().flatten();
         let is_approximate = json["infos"].to_string().contains("approximated from");
-        Some(Answer {
-            values,
-            warnings: warnings.map(ToString::to_string).collect(),
-            is_approximate,
-        })
+        Some(Answer { values, warnings: excusing_warnings(&json), is_approximate })
     }
 
     pub(crate) fn evaluate(&self, model: &SampleMap) -> Values {
@@ -182,6 +177,12 @@ impl Values {
 
 fn next_hour(time_ms: i64) -> i64 {
     (time_ms / HOUR_MS + 1) * HOUR_MS
+}
+
+/// Leaves out the warning of the time between a backup and its restore: no plan writes then, so nothing may lack.
+pub(crate) fn excusing_warnings(answer: &serde_json::Value) -> Vec<String> {
+    let warnings = answer["warnings"].as_array().into_iter().flatten().map(ToString::to_string);
+    warnings.filter(|text| !text.contains("restored from an earlier state")).collect()
 }
 
 const LOOKBACK_MS: i64 = 5 * MINUTE_MS;

@@ -104,6 +104,7 @@ fn a_unit_is_read_with_its_drop_ins_wrappers_and_quotes() {
         ("podman run --name 'db' postgres", "db"),
         ("podman run --name ${NAME} postgres", "web"),
         ("podman run --rm etcd --name node1", "web"),
+        ("podman --log-level warn container run -p 1:1 etcd --name node1", "web"),
     ] {
         let mut host = host_with(&[
             ("etc/systemd/system/web.service", &format!("[Service]\nExecStart={command}\n")),
@@ -118,6 +119,20 @@ fn a_unit_is_read_with_its_drop_ins_wrappers_and_quotes() {
 }
 
 #[test]
+fn the_first_start_in_a_new_slice_is_no_restart_and_hides_none() {
+    let text = "[Service]\nRestart=always\nExecStart=podman run --name web-%i nginx\n";
+    let mut host = host_with(&[("etc/systemd/system/web@.service", text)]);
+    host.read();
+    let unit = "system.slice/system-web.slice/web@eu.service";
+    for _ in 0..2 {
+        host.start(unit);
+        host.read();
+        host.stop(unit);
+    }
+    assert_eq!(restarts(&mut host), [("{web-eu}".to_owned(), 1.0)]);
+}
+
+#[test]
 fn jobs_and_other_services_stay_quiet() {
     let oneshot = QUADLET.replace("Restart=always", "Type=oneshot");
     for files in [
@@ -125,6 +140,8 @@ fn jobs_and_other_services_stay_quiet() {
             [..],
         &[(UNIT_FILE, QUADLET), ("etc/systemd/system/often.timer", "[Timer]\nUnit=web.service\n")],
         &[(UNIT_FILE, &oneshot)],
+        &[(UNIT_FILE, "[Service]\nRestart=always\nExecStart=tool run --executor docker\n")],
+        &[(UNIT_FILE, "[Service]\nRestart=always\nExecStart=podman exec web npm run serve\n")],
         &[(UNIT_FILE, "[Service]\nExecStart=/usr/bin/podman run --rm backup\n")],
         &[("usr/lib/systemd/system/web.service", "[Service]\nExecStart=/usr/sbin/cron -f\n")],
     ] {

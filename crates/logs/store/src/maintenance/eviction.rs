@@ -7,8 +7,7 @@
 //! Each segment's share of each service is estimated from its index, once. A block's stored bytes are divided among
 //! its chunks by the length of their text.
 
-use super::retention::INDEX_LOADS_MAX;
-use crate::config::CompiledConfig;
+use crate::config::{CompiledConfig, INDEX_LOADS_MAX};
 use crate::segment::cache::IndexCache;
 use crate::segment::index::SegmentIndex;
 use crate::segment::reader::Segment;
@@ -17,6 +16,7 @@ use crate::stream::LogStream;
 use foldhash::{HashMap, HashSet};
 use std::cmp::Reverse;
 use std::sync::Arc;
+use strobe_store::NamedBytes;
 
 /// Who takes the space of each segment. Call [`Self::refresh`] until it is complete, then [`Self::choose`].
 #[derive(Debug)]
@@ -133,7 +133,7 @@ impl SpaceUsage {
     }
 
     /// Returns the bytes of each service, largest first.
-    pub(crate) fn by_service(&self, view: &StoreView) -> Vec<(String, u64)> {
+    pub(crate) fn by_service(&self, view: &StoreView) -> Vec<NamedBytes> {
         let mut totals = HashMap::<&str, u64>::default();
         for segment in view.segments.iter() {
             let Some(shares) = self.by_segment.get(&segment.summary.number) else { continue };
@@ -147,10 +147,9 @@ impl SpaceUsage {
                     u64::try_from(bytes).unwrap_or(0);
             }
         }
-        let mut services =
-            Vec::from_iter(totals.into_iter().map(|(name, it)| (name.to_owned(), it)));
-        services.sort_by(|a, b| (Reverse(a.1), &a.0).cmp(&(Reverse(b.1), &b.0)));
-        services
+        NamedBytes::ranked(
+            totals.into_iter().map(|(name, bytes)| NamedBytes { name: name.to_owned(), bytes }),
+        )
     }
 
     fn evictable_groups(&self, view: &StoreView) -> HashSet<&StreamGroup> {

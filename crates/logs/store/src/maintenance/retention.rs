@@ -5,7 +5,7 @@
 
 use super::level_purges::LevelPurges;
 use crate::chunk::TimeBounds;
-use crate::config::{CompiledConfig, LevelRetentions, MINUTE_NS, cutoff_ns};
+use crate::config::{CompiledConfig, INDEX_LOADS_MAX, LevelRetentions, MINUTE_NS, cutoff_ns};
 use crate::directory::StoreDirectory;
 use crate::segment::cache::IndexCache;
 use crate::segment::reader::Segment;
@@ -130,6 +130,3 @@ pub(super) fn excess_bytes(view: &StoreView, wal_bytes: u64) -> u64 {
     let bytes_max = view.config.bytes_max();
     (view.segment_bytes() + wal_bytes.min(bytes_max / 4)).saturating_sub(bytes_max)
 }
-
-/// For one step of the maintenance.
-pub(super) const INDEX_LOADS_MAX: usize = 32;

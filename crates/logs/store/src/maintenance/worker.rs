@@ -8,9 +8,9 @@ use super::catalog::SegmentCatalog;
 use super::eviction::Eviction;
 use super::job::CompactionJob;
 use super::plan::{JobPlan, JobPlanner, is_plain};
-use super::retention::{ExpirySchedule, INDEX_LOADS_MAX, excess_bytes};
+use super::retention::{ExpirySchedule, excess_bytes};
 use super::seal::seal;
-use crate::config::{MINUTE_NS, cutoff_ns};
+use crate::config::{INDEX_LOADS_MAX, MINUTE_NS, cutoff_ns};
 use crate::error::LogStoreError;
 use crate::manifest::DataLoss;
 use crate::segment::reader::Segment;
@@ -220,7 +220,12 @@ impl LogMaintenance {
     }
 
     /// Records the lines that are about to go.
-    fn note_eviction(&mut self, view: &StoreView, eviction: &Eviction, usage: &[(String, u64)]) {
+    fn note_eviction(
+        &mut self,
+        view: &StoreView,
+        eviction: &Eviction,
+        usage: &[strobe_store::NamedBytes],
+    ) {
         let (segment, config) = (&eviction.segment, &view.config);
         let mut evicted = lock(&self.shared.evicted).clone();
         evicted.begin(self.shared.now_ns(), config.bytes_max(), usage);

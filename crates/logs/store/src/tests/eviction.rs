@@ -104,7 +104,7 @@ fn the_operator_and_the_queries_of_the_removed_lines_are_told() {
     let end_ns = test.now_ns;
 
     let usage = test.store.service_bytes();
-    assert!(usage[0].0 == "flood" && usage[0].1 > 2 * usage[1].1, "{usage:?}");
+    assert!(usage[0].name == "flood" && usage[0].bytes > 2 * usage[1].bytes, "{usage:?}");
     for _ in 0..2 {
         let cut = test.store.retention_cut().unwrap();
         assert!(cut.is_ongoing && cut.largest == "flood", "{cut:?}");

@@ -268,9 +268,9 @@ impl<'a> Block<'a> {
         self.regions.iter().skip(2).map(|region| region.length)
     }
 
-    /// Returns each column of a group, with about what part of the group's stored size it takes.
-    pub(crate) fn column_shares(&self, index: usize) -> Result<Vec<(usize, f64)>, String> {
-        let ColumnGroup { bytes, bits, first, column_ranges } = self.group(index)?;
+    /// Returns about what part of a group's stored size each of its columns takes.
+    pub(crate) fn column_shares(&self, index: usize) -> Result<Vec<f64>, String> {
+        let ColumnGroup { bytes, bits, column_ranges, .. } = self.group(index)?;
 
         // Bits are stored as they are, and the bytes of all columns are compressed together.
         let stored_bytes = self.group_bytes().nth(index).unwrap_or(0);
@@ -279,7 +279,7 @@ impl<'a> Block<'a> {
             .iter()
             .map(|(bytes, bits)| bytes.len() as f64 * ratio + bits.len() as f64);
         let total = sizes.clone().sum::<f64>().max(f64::MIN_POSITIVE);
-        Ok((first..).zip(sizes.map(|size| size / total)).collect())
+        Ok(sizes.map(|size| size / total).collect())
     }
 
     /// Calls `each` with the (time, raw bits) of `column`, which is in `group`.

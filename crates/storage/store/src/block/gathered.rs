@@ -13,6 +13,8 @@ pub(crate) struct GatheredSeries {
     pub(super) values: Vec<f64>,
     /// The index of each sample that is not later than the one before it.
     run_starts: Vec<usize>,
+    /// See [`Self::mark_as_later`].
+    later_count: usize,
 }
 
 impl GatheredSeries {
@@ -28,6 +30,7 @@ impl GatheredSeries {
         self.times.clear();
         self.values.clear();
         self.run_starts.clear();
+        self.later_count = 0;
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = Sample> {
@@ -52,6 +55,31 @@ impl GatheredSeries {
     pub(crate) fn retain(&mut self, is_kept: impl Fn(&Sample) -> bool) {
         let all = std::mem::take(self);
         self.extend(all.iter().filter(is_kept));
+    }
+
+    /// Notes that the samples so far were written later than those that are gathered next.
+    pub(crate) fn mark_as_later(&mut self) {
+        self.later_count = self.len();
+    }
+
+    /// Puts the samples since [`Self::mark_as_later`] first, so that of two for one time the earlier write wins.
+    pub(crate) fn put_earlier_first(&mut self) {
+        let count = std::mem::take(&mut self.later_count);
+        if count == 0 || self.len() <= count {
+            return;
+        }
+
+        // Usually the earlier samples end before the later ones begin, and the ends of the runs show that.
+        let (of_later, of_earlier) =
+            self.run_starts.split_at(self.run_starts.partition_point(|start| *start <= count));
+        let firsts = of_later.iter().copied().filter(|start| *start < count).chain([0]);
+        let lasts = of_earlier.iter().copied().chain([self.len()]).map(|end| end - 1);
+        if firsts.map(|at| self.times[at]).min() <= lasts.map(|at| self.times[at]).max() {
+            self.times.rotate_left(count);
+            self.values.rotate_left(count);
+            let starts = (1..self.times.len()).filter(|&at| self.times[at - 1] >= self.times[at]);
+            self.run_starts = starts.collect();
+        }
     }
 
     /// Moves the samples into `times` and `values`, ascending and with one sample for each time.

@@ -13,7 +13,7 @@
 //! older part.
 
 use super::horizon::RetentionHorizon;
-use super::level::{HOURS, MINUTES, step_end};
+use super::level::{HOURS, MINUTES, STEPS_MS, step_end};
 use crate::segment::{OpenSegment, Segment};
 use std::sync::Arc;
 
@@ -203,8 +203,6 @@ fn divide(segment: &Segment, loaded: &OpenSegment) -> Vec<i64> {
     ends_ms
 }
 
-/// The steps of the levels, from fine to coarse.
-pub(crate) const STEPS_MS: [u32; 3] = [0, MINUTES.step_ms, HOURS.step_ms];
 const PARTS: u64 = 32;
 const TRIMMED_PARTS_MIN: usize = 4;
 const SLOTS: i64 = 1024;

@@ -58,3 +58,5 @@ pub(crate) const MINUTES: RollupLevel =
 /// Hours out of minutes.
 pub(crate) const HOURS: RollupLevel =
     RollupLevel { input_step_ms: 60_000, step_ms: 3_600_000, window_ms: 86_400_000 };
+/// The steps of the levels, from fine to coarse.
+pub(crate) const STEPS_MS: [u32; 3] = [0, MINUTES.step_ms, HOURS.step_ms];

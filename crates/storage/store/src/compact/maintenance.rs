@@ -12,6 +12,9 @@ use super::rewrite::RewriteProgress;
 use super::rollup::{RollupJob, skip_empty_windows};
 use super::schedule::{Maintenance, first_window, next_window};
 use super::task::{MaintenanceTask, StepOutcome};
+use super::wal_release::{
+    note_sealed_wal, plain_wal, release_wal, unsealed_wal_max, wal_oldest, wal_unsealed,
+};
 use super::worker::WorkerHandle;
 use crate::directory::{SEGMENTS_DIR, remove_unfinished};
 use crate::error::io_error;
@@ -78,7 +81,10 @@ pub(crate) fn tick(writer: &mut StoreWriter, now_ms: i64) -> Result<(), StoreErr
         return Ok(());
     }
 
-    run_next_step(writer, now_ms).inspect_err(|_| abandon_jobs(writer, now_ms))
+    run_next_step(writer, now_ms).inspect_err(|why| {
+        writer.shared.failures.note(why, now_ms);
+        abandon_jobs(writer, now_ms);
+    })
 }
 
 /// Keeps a clock that was set back from postponing all maintenance by as much.
@@ -265,10 +271,6 @@ fn due_retention(writer: &mut StoreWriter, now_ms: i64) -> Option<RetentionPass>
     })
 }
 
-fn wal_oldest(writer: &StoreWriter) -> u64 {
-    writer.journal.closed().first().map_or_else(|| writer.journal.active(), |(number, _)| *number)
-}
-
 /// Returns the job that is to take a step now, starting it if need be.
 fn next_task(writer: &mut StoreWriter, now_ms: i64) -> Result<Option<MaintenanceTask>, StoreError> {
     if let Some(job) = writer.maintenance.seal.take() {
@@ -280,8 +282,7 @@ fn next_task(writer: &mut StoreWriter, now_ms: i64) -> Result<Option<Maintenance
     let config = writer.shared.config();
 
     // A WAL that outgrows its share of the size cap is sealed early, so that it does not displace history.
-    let wal_max = (config.bytes_max / WAL_SHARE).max(config.wal_file_bytes.saturating_mul(2));
-    if writer.shared.is_head_full() || wal_max < wal_unsealed(writer) {
+    if writer.shared.is_head_full() || unsealed_wal_max(&config) < wal_unsealed(writer) {
         return start_seal(writer, i64::MAX).map(Some);
     }
 
@@ -340,17 +341,6 @@ fn next_copying_task(writer: &mut StoreWriter, now_ms: i64) -> Option<Maintenanc
     is_due.then_some(MaintenanceTask::Rewrite { job, now_ms, wal_oldest })
 }
 
-/// Returns the numbers of the WAL files from before encryption was turned on.
-fn plain_wal(writer: &StoreWriter) -> impl Iterator<Item = u64> {
-    let numbers = writer.journal.closed().iter().map(|(number, _)| *number);
-    numbers.take_while(|number| Some(*number) <= writer.maintenance.plain_wal_through)
-}
-
-/// Publishes how many such files are left.
-pub(crate) fn count_plain_wal(writer: &StoreWriter) {
-    writer.shared.plain_wal_files.store(plain_wal(writer).count(), Ordering::Relaxed);
-}
-
 fn start_seal(writer: &mut StoreWriter, cut_ms: i64) -> Result<MaintenanceTask, StoreError> {
     // The seal will cover the closed WAL file, so all of that file's rows must be in the head.
     writer.commit_now()?;
@@ -360,51 +350,6 @@ fn start_seal(writer: &mut StoreWriter, cut_ms: i64) -> Result<MaintenanceTask, 
     let job = SealJob::new(path, cut_ms, through, &writer.shared)?;
     writer.shared.spill.rotate();
     Ok(MaintenanceTask::Seal(job))
-}
-
-/// Returns how many bytes of the WAL a seal would free.
-fn wal_unsealed(writer: &StoreWriter) -> u64 {
-    let sealed = |number: &u64| writer.maintenance.sealed_wal_files.contains(number);
-    let closed = writer.journal.closed().iter().filter(|(number, _)| !sealed(number));
-    closed.map(|(_, bytes)| bytes).sum::<u64>() + writer.journal.active_bytes()
-}
-
-/// Notes which of the WAL files up to `through` a finished seal has made dispensable.
-fn note_sealed_wal(writer: &mut StoreWriter, cut_ms: i64, through: u64) {
-    // A file with a row at or past the cut has to wait for a later seal.
-    for &(number, _) in writer.journal.closed() {
-        let last = writer.wal_last_ms.get(&number).copied();
-        let sealed = number <= through && last.is_none_or(|last| last < cut_ms);
-        if sealed && !writer.maintenance.sealed_wal_files.contains(&number) {
-            writer.maintenance.sealed_wal_files.push(number);
-        }
-    }
-}
-
-/// Removes the WAL files whose rows are sealed and whose deduplication windows are saved. Without those
-/// windows, a frame that an agent sends again after a restart would be stored twice.
-fn release_wal(writer: &mut StoreWriter) -> Result<(), StoreError> {
-    let kept = writer.maintenance.windows_kept_through;
-    let bytes_left_min = writer.journal.bytes().checked_sub(RELEASE_BYTES_MAX);
-    while bytes_left_min < Some(writer.journal.bytes())
-        && let Some(at) =
-            writer.maintenance.sealed_wal_files.iter().position(|number| Some(*number) <= kept)
-    {
-        let number = writer.maintenance.sealed_wal_files.remove(at);
-        crate::wal::backlog::keep(&writer.shared, number);
-        crate::wal::losses::list_files(&writer.shared.config().dir, Some(number));
-        if let Err(error) = writer.journal.remove(number) {
-            // Put back, so that the next call tries again.
-            writer.maintenance.sealed_wal_files.push(number);
-            return Err(error.into());
-        }
-        writer.wal_last_ms.remove(&number);
-    }
-
-    count_plain_wal(writer);
-    let wal_bytes = writer.journal.bytes();
-    writer.shared.update_counts(|counts| counts.wal_bytes = wal_bytes);
-    Ok(())
 }
 
 /// Seals every row and rolls up every sample before it returns, without waiting for windows to end.
@@ -631,8 +576,6 @@ fn begin_rollup(
 const SEAL_MS: i64 = 600_000;
 /// Rows may come this late and still be in their block.
 const SEAL_DELAY_MS: i64 = 30_000;
-/// The unsealed WAL may take the size cap divided by this.
-const WAL_SHARE: u64 = 4;
 const RETENTION_EVERY_MS: i64 = 2_000;
 const REST_EVERY_MS: i64 = 60_000;
 const CONVERSION_LOOK_MS: i64 = 2_000;
@@ -642,5 +585,3 @@ const REWRITE_RETRY_MS: i64 = 60_000;
 const RETRY_MS: i64 = 10_000;
 /// After so many failures in a row, the size cap no longer waits for rollups.
 const FAILURES_MAX: u32 = 5;
-/// The WAL that is removed at once. Commits wait meanwhile, and the kernel takes some 10 ms to free this much.
-const RELEASE_BYTES_MAX: u64 = 64 << 20;

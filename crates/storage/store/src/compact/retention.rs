@@ -71,7 +71,7 @@ impl RetentionPass {
                 self.rollup_oldest_ms,
             );
         }
-        super::size_cuts::refresh(shared, self.now_ms);
+        super::cut_report::refresh(shared, self.now_ms);
         unload(&shared.segments(), LOADED_MAX, LOADED_BYTES_MAX);
         if self.is_rest_due {
             release_idle_memory(shared, self.now_ms);

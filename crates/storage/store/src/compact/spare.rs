@@ -8,8 +8,7 @@ use super::horizon::RetentionHorizon;
 use super::level::{HOURS, MINUTES};
 use crate::segment::Segment;
 use crate::state::StoreState;
-use crate::{Store, StoreConfig, TimeRange};
-use serde::{Deserialize, Serialize};
+use crate::{HeldRetention, Store, StoreConfig, TimeRange};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use strobe_wire::sync::lock;
@@ -31,49 +30,6 @@ pub struct RawHistory {
     pub has_expired: bool,
     /// Where the rollups of those begin, unless a Redis may have older ones.
     pub rollups_from_ms: Option<i64>,
-}
-
-/// Retentions that hold beside a store's own, so that shortening those deletes nothing yet.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
-pub struct HeldRetention {
-    pub raw_ms: i64,
-    pub minutes_ms: i64,
-    pub hours_ms: i64,
-    /// Whether raw samples may outlast `raw_ms`.
-    pub is_minimum: bool,
-}
-
-impl HeldRetention {
-    /// Returns retentions that keep whatever either of the two keeps.
-    #[must_use]
-    pub fn or(self, other: Self) -> Self {
-        Self {
-            raw_ms: self.raw_ms.max(other.raw_ms),
-            minutes_ms: self.minutes_ms.max(other.minutes_ms),
-            hours_ms: self.hours_ms.max(other.hours_ms),
-            is_minimum: self.is_minimum || other.is_minimum,
-        }
-    }
-
-    /// Returns whether `other` lets any samples expire sooner.
-    #[must_use]
-    pub fn outlasts(self, other: Self) -> bool {
-        let longest_ms = |it: Self| {
-            let spare_ms = if it.is_minimum { it.raw_ms.max(it.minutes_ms) } else { it.raw_ms };
-            [it.raw_ms, spare_ms, it.minutes_ms, it.hours_ms]
-        };
-        longest_ms(self).into_iter().zip(longest_ms(other)).any(|(own, others)| own > others)
-    }
-
-    fn of(config: &StoreConfig, is_minimum: bool) -> Self {
-        Self {
-            raw_ms: config.raw_retention_ms,
-            minutes_ms: config.minute_retention_ms,
-            hours_ms: config.hour_retention_ms,
-            is_minimum,
-        }
-    }
 }
 
 impl Store {

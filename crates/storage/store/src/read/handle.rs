@@ -277,9 +277,9 @@ impl Store {
         self.query.as_ref().map(|query| query.notices()).unwrap_or_default()
     }
 
-    /// Has the queries of each time get its notice, which ends with [`GAP_NOTICE`], in place of earlier ones.
+    /// Has the queries of each time get its notice, in place of earlier ones.
     #[doc(hidden)]
-    pub fn set_gaps(&self, gaps: Vec<(TimeRange, String)>) {
+    pub fn set_gaps(&self, gaps: Vec<crate::DataGap>) {
         *strobe_wire::sync::lock(&self.shared.gaps) = gaps;
     }
 
@@ -288,6 +288,13 @@ impl Store {
     #[must_use]
     pub fn conflicting_samples(&self) -> u64 {
         self.shared.conflicts.load(Ordering::Relaxed)
+    }
+
+    /// Returns why sealing or retention fails, once it has done so for minutes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lasting_failure(&self, now_ms: i64) -> Option<String> {
+        self.shared.failures.lasting(now_ms)
     }
 
     /// Returns the newest segment's number, and how many segments there are.
@@ -319,9 +326,6 @@ impl Store {
     }
 }
 
-/// Ends the text for a gap. Brokers recognise each other's by it.
-#[doc(hidden)]
-pub const GAP_NOTICE: &str = "may be missing: the broker was restored from an earlier state";
 const EXPIRED: &str = "samples expired during the query and are missing; run it again";
 const HANDING_OVER: &str = "a broker is being drained: results from rollups may miss or double-count samples until it has left";
 /// Damaged blocks beyond this many are counted but not logged.

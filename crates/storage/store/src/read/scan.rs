@@ -169,7 +169,10 @@ impl Store {
         // Redis may still have raw samples where only rollups are left here, which lowers the floors.
         let redis_listing = self.list_in_redis(part, bounds);
         let floors = self.floors(redis_listing.as_deref());
+        let count = locations.len();
+        buffers.gathered.iter_mut().take(count).for_each(GatheredSeries::mark_as_later);
         self.gather_segments(part, locations, self.segments_for(bounds, floors), buffers)?;
+        buffers.gathered.iter_mut().take(count).for_each(GatheredSeries::put_earlier_first);
 
         let Some(redis_listing) = redis_listing else { return Ok(()) };
         let range_of_step = |step| floors.clip(step, bounds);
@@ -367,12 +370,16 @@ pub(crate) fn gather_memory(
 
     // Young blocks may have to be read from the disk, which must not block the writer.
     drop(state);
+    if source.origin == SourceOrigin::Local && !young.is_empty() {
+        buffers.gathered.iter_mut().take(locations.len()).for_each(GatheredSeries::mark_as_later);
+    }
     for (schema, wanted, number, body) in young {
         let mut block = LazyBlock::new(body.data(), BlockLocation::Young(number));
         let mut load_group = |group| block.group(group, cache, buffers.admission);
         push_block(0, Some(&schema), wanted, bounds, &mut buffers.gathered, &mut load_group)
             .map_err(|why| StoreError::Corrupt { path: "young".into(), offset: 0, why })?;
     }
+    buffers.gathered.iter_mut().take(locations.len()).for_each(GatheredSeries::put_earlier_first);
     Ok(())
 }
 

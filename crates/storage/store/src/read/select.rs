@@ -79,9 +79,9 @@ impl Store {
     pub(super) fn warn_of_gaps(&self, range: TimeRange) {
         self.warn_if_catalog_unread(range.start_ms);
         self.warn_of_missing_segments(range);
-        for (gap, warning) in lock(&self.shared.gaps).iter() {
-            if range.overlaps(gap.start_ms, gap.end_ms) {
-                self.note(warning.clone());
+        for gap in lock(&self.shared.gaps).iter() {
+            if range.overlaps(gap.span.start_ms, gap.span.end_ms) {
+                self.note(gap.text.clone());
             }
         }
         for lost in self

@@ -3,35 +3,34 @@
 //! Places in the segments are drawn evenly by bytes. Each stands for an equal share of the store, which goes to the
 //! metrics of the column group at that place, by the sizes of their columns. So the cost does not grow with the store.
 
-use crate::Store;
-use crate::block::{Block, BlockData};
+use crate::block::{Block, BlockData, GROUP_COLUMNS};
 use crate::compact::bucket::ROLLUP_FIELDS;
 use crate::segment::{FooterEntry, OpenSegment, Segment};
 use crate::state::StoreState;
+use crate::{NamedBytes, Store};
 use foldhash::HashMap;
-use std::cmp::Reverse;
 
 impl Store {
     /// Returns the estimated bytes of each metric in the segments, with its rollups, largest first. A metric with less
     /// than about a thousandth of the store may be missing.
     #[doc(hidden)]
     #[must_use]
-    pub fn metric_bytes(&self) -> Vec<(String, u64)> {
+    pub fn metric_bytes(&self) -> Vec<NamedBytes> {
         metric_bytes(&self.shared)
     }
 }
 
-pub(crate) fn metric_bytes(shared: &StoreState) -> Vec<(String, u64)> {
+pub(crate) fn metric_bytes(shared: &StoreState) -> Vec<NamedBytes> {
     let segments = shared.segments();
     let total_bytes: u64 = segments.iter().map(|segment| segment.bytes).sum();
     let mut weights = HashMap::<String, f64>::default();
-    for (segment, draws) in draw(&segments, |segment| segment.bytes, FILE_DRAWS) {
+    for Drawn { item: segment, draws } in draw(&segments, |segment| segment.bytes, FILE_DRAWS) {
         // What cannot be read, or only from the archive, is taken to be like the rest.
         let Some(loaded) = segment.loaded().ok().filter(|it| !it.file.is_evicted()) else {
             continue;
         };
         let length = |entry: &FooterEntry| u64::from(entry.length);
-        for (entry, draws) in draw(loaded.entries(), length, draws * DRAWS_PER_FILE) {
+        for Drawn { item: entry, draws } in draw(loaded.entries(), length, draws * DRAWS_PER_FILE) {
             let block = DrawnBlock { segment, loaded: &loaded, entry, draws };
             block.add_to(&mut weights, shared);
         }
@@ -39,10 +38,15 @@ pub(crate) fn metric_bytes(shared: &StoreState) -> Vec<(String, u64)> {
 
     let bytes_per_weight = total_bytes as f64 / weights.values().sum::<f64>();
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a part of a u64")]
-    let to_bytes = |(name, weight): (String, f64)| (name, (weight * bytes_per_weight) as u64);
-    let mut metrics = Vec::from_iter(weights.into_iter().map(to_bytes));
-    metrics.sort_by(|a, b| (Reverse(a.1), &a.0).cmp(&(Reverse(b.1), &b.0)));
-    metrics
+    let to_bytes = |weight: f64| (weight * bytes_per_weight) as u64;
+    NamedBytes::ranked(
+        weights.into_iter().map(|(name, weight)| NamedBytes { name, bytes: to_bytes(weight) }),
+    )
+}
+
+struct Drawn<'a, T> {
+    item: &'a T,
+    draws: u64,
 }
 
 struct DrawnBlock<'a> {
@@ -61,8 +65,10 @@ impl DrawnBlock<'_> {
         let fields = if self.segment.step_ms == 0 { 1 } else { ROLLUP_FIELDS };
 
         let groups = Vec::from_iter(block.group_bytes().enumerate());
-        for (&(index, _), draws) in draw(&groups, |(_, bytes)| *bytes as u64, self.draws) {
-            for (column, share) in block.column_shares(index).ok()? {
+        for Drawn { item: &(index, _), draws } in
+            draw(&groups, |(_, bytes)| *bytes as u64, self.draws)
+        {
+            for (column, share) in (index * GROUP_COLUMNS..).zip(block.column_shares(index).ok()?) {
                 let metric = &schema.columns.get(column / fields)?.name;
                 *weights.entry(metric.clone()).or_default() += share * draws as f64;
             }
@@ -71,8 +77,8 @@ impl DrawnBlock<'_> {
     }
 }
 
-/// Spreads `count` draws over the items by their sizes. Returns those that were hit, and how often.
-fn draw<T>(items: &[T], size_of: impl Fn(&T) -> u64, count: u64) -> Vec<(&T, u64)> {
+/// Spreads `count` draws over the items by their sizes. Returns those that were hit.
+fn draw<T>(items: &[T], size_of: impl Fn(&T) -> u64, count: u64) -> Vec<Drawn<'_, T>> {
     let total: u64 = items.iter().map(&size_of).sum();
 
     // Hosts repeat the same sections, so equal distances would hit the same one again and again.
@@ -85,9 +91,12 @@ fn draw<T>(items: &[T], size_of: impl Fn(&T) -> u64, count: u64) -> Vec<(&T, u64
     let mut end = 0;
     let hits = items.iter().map(|item| {
         end += u128::from(size_of(item));
-        (item, std::iter::from_fn(|| places.next_if(|place| *place < end)).count() as u64)
+        Drawn {
+            item,
+            draws: std::iter::from_fn(|| places.next_if(|place| *place < end)).count() as u64,
+        }
     });
-    hits.filter(|(_, hits)| *hits > 0).collect()
+    hits.filter(|hit| hit.draws > 0).collect()
 }
 
 /// Each file that is drawn has its index read.

@@ -3,8 +3,7 @@
 use super::listing::SourceListing;
 use super::visibility::{OtherReaders, RedisView, VisibleStores};
 use crate::TimeRange;
-use crate::compact::size_cuts::CUT_NOTICE;
-use crate::read::handle::GAP_NOTICE;
+use crate::notices::{CUT_NOTICE, GAP_NOTICE};
 use crate::read::snapshot::StoreSnapshot;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};

@@ -141,8 +141,8 @@ fn the_space_of_each_metric_is_estimated() {
 
     let total_bytes = clocked.store.counts().segment_bytes;
     let metrics = clocked.store.metric_bytes();
-    assert_eq!(metrics[0].0, "m");
-    assert!((total_bytes * 8 / 10..=total_bytes).contains(&metrics[0].1), "{metrics:?}");
+    assert_eq!(metrics[0].name, "m");
+    assert!((total_bytes * 8 / 10..=total_bytes).contains(&metrics[0].bytes), "{metrics:?}");
 }
 
 proptest! {

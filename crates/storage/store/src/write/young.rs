@@ -4,7 +4,7 @@
 use super::section::{HeadSection, YoungBlock};
 use super::spill::{BlockBytes, SpillFile};
 use crate::block::encode::{BlockContent, LEVEL_YOUNG, encode};
-use crate::block::{Block, BlockData, BlockMeta, RowTable};
+use crate::block::{Block, BlockData, BlockMeta, ROWS_MAX, RowTable};
 use std::sync::Arc;
 use strobe_wire::schema::ColumnKind;
 
@@ -29,6 +29,12 @@ pub(crate) fn encode_young_if_due(
         seals_begun = seals.saturating_sub(1);
     }
     section.latest().on_young_block(&rows, section.young_end_ms());
+
+    // A backfill may bring more rows at once than a block has.
+    while ROWS_MAX < rows.len() {
+        let rest = rows.split_off(ROWS_MAX);
+        push_young(source, id, section, std::mem::replace(&mut rows, rest), seals_begun, spill);
+    }
     push_young(source, id, section, rows, seals_begun, spill);
 
     // Many small blocks are merged into one, which is smaller and is opened only once.

@@ -4,7 +4,7 @@ use super::{FOLD_ROWS, RemoteStaging, StagedSeries};
 use crate::TimeRange;
 use crate::block::Sample;
 use crate::block::encode::{BlockContent, LEVEL_SEALED, encode};
-use crate::block::{BlockMeta, RowTable, TimedColumn};
+use crate::block::{BlockMeta, ROWS_MAX, RowTable, TimedColumn};
 use crate::names::{REMOTE_SECTION, SectionSchema};
 use crate::write::head::SourceState;
 use crate::write::seal_boundary::SealSide;
@@ -88,8 +88,14 @@ pub(crate) fn seal(source: u128, state: &mut SourceState, cut_ms: i64, number: u
 
     // What could not be aligned cannot wait any longer, because its WAL files are about to go.
     sort_by_name(&state.remote, &mut unaligned);
-    for chunk in unaligned.chunks(SECTION_COLUMNS_MAX) {
-        seal_with_own_times(source, state, chunk);
+    while !unaligned.is_empty() {
+        // A backfill may give a series more samples than a block has rows.
+        let firsts =
+            Vec::from_iter(unaligned.iter_mut().map(|column| column.split_off_first(ROWS_MAX)));
+        for chunk in firsts.chunks(SECTION_COLUMNS_MAX) {
+            seal_with_own_times(source, state, chunk);
+        }
+        unaligned.retain(|column| !column.samples.is_empty());
     }
 
     // A series that was silent from one seal to the next loses its home, and is pruned.
@@ -295,6 +301,13 @@ impl StagedSeries {
 }
 
 impl TakenColumn<'_> {
+    /// Removes and returns the first samples, at most `count` of them.
+    fn split_off_first(&mut self, count: usize) -> Self {
+        let (samples, rest) = self.samples.split_at(count.min(self.samples.len()));
+        self.samples = rest;
+        Self { samples, ..*self }
+    }
+
     fn times(&self) -> impl Iterator<Item = i64> {
         self.samples.iter().map(|sample| sample.time_ms)
     }

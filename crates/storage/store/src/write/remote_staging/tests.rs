@@ -286,3 +286,51 @@ proptest! {
         prop_assert_eq!(found(&place.open().0), wanted(&all));
     }
 }
+
+/// Such a series could not be read, and no seal succeeded any more.
+#[test]
+fn a_series_may_have_more_unsealed_samples_than_a_block_has_rows() {
+    let count = i64::try_from(crate::block::ROWS_MAX).unwrap() + 1000;
+    let long = |number, from| {
+        series(
+            "j",
+            number,
+            (from..from + count).map(|at| (T0 + at, value(number, T0 + at))).collect(),
+        )
+    };
+    let short = |number| series("j", number, vec![(T0 + 2 * count, 1.0)]);
+
+    // One series keeps its own times, and two with the same times become rows.
+    let own_times = vec![vec![short(0), long(1, 0)]];
+    let rows = vec![vec![long(0, 0), long(1, 0)], vec![short(0), short(1)]];
+    for requests in [own_times, rows] {
+        let place = Place::new("long");
+        let (store, mut writer, _) = place.open();
+        let mut all = Vec::new();
+        requests.into_iter().for_each(|request| send(&mut writer, &mut all, request));
+        assert!(found(&store) == wanted(&all));
+        writer.settle(T0 + 1_300_000).unwrap();
+        assert!(found(&store) == wanted(&all) && store.counts().blocks_sealed > 1);
+    }
+}
+
+/// A second value was returned until the next seal, and the first one after it.
+#[test]
+fn the_first_value_of_a_time_is_returned_wherever_it_is() {
+    for is_sealed in [false, true] {
+        let place = Place::new("first-value");
+        let (store, mut writer, _) = place.open();
+        let mut all = Vec::new();
+        let of = |value| vec![series("j", 0, (0..200).map(|at| (T0 + at * 1000, value)).collect())];
+        send(&mut writer, &mut all, of(1.0));
+        if is_sealed {
+            writer.settle(T0 + 1_300_000).unwrap();
+        }
+        for value in [2.0, 3.0] {
+            send(&mut writer, &mut all, of(value));
+            assert_eq!(found(&store), wanted(&all), "{is_sealed}");
+        }
+        writer.settle(T0 + 2_000_000).unwrap();
+        assert_eq!(found(&store), wanted(&all));
+    }
+}
