@@ -81,7 +81,11 @@ pub(crate) fn write_history(dir: &str) {
 
 /// Returns the number of old samples, or the warnings.
 fn old_samples(site: &CopySite, at: usize) -> Result<u64, String> {
-    let (counts, warnings) = site.cluster.query(at, "sum by (instance) (count_over_time(old[1d]))");
+    let (counts, mut warnings) =
+        site.cluster.query(at, "sum by (instance) (count_over_time(old[1d]))");
+
+    // No old sample is written between a snapshot and its restore.
+    warnings.retain(|text| !text.contains("restored from an earlier state"));
     if warnings.is_empty() { Ok(counts.values().sum()) } else { Err(warnings.concat()) }
 }
 

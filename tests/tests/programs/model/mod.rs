@@ -15,7 +15,7 @@ pub(crate) mod clock;
 mod fleet;
 pub(crate) mod lines;
 mod plan;
-mod query;
+pub(crate) mod query;
 mod random;
 #[expect(clippy::print_stdout, reason = "the steps so far explain a failure")]
 mod run;

@@ -179,7 +179,7 @@ fn next_hour(time_ms: i64) -> i64 {
     (time_ms / HOUR_MS + 1) * HOUR_MS
 }
 
-/// Leaves out the warning of the time between a backup and its restore: no plan writes then, so nothing may lack.
+/// Leaves out the warning of the time between a backup and its restore: no test writes then, so nothing may lack.
 pub(crate) fn excusing_warnings(answer: &serde_json::Value) -> Vec<String> {
     let warnings = answer["warnings"].as_array().into_iter().flatten().map(ToString::to_string);
     warnings.filter(|text| !text.contains("restored from an earlier state")).collect()

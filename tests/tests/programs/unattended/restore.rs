@@ -34,7 +34,7 @@ impl ArchivedCluster {
             &format!("/api/v1/query?query={}", escape("count_over_time(ledger[1h])")),
         )
         .ok()?;
-        Some(body.parse::<serde_json::Value>().ok()?["warnings"].to_string())
+        Some(crate::model::query::excusing_warnings(&body.parse().ok()?).concat())
     }
 
     /// Checks that all brokers have everything, sends more, and uploads it.
@@ -42,8 +42,8 @@ impl ArchivedCluster {
         wait("three brokers vote", PATIENCE_S, || {
             self.command(0, "cluster status --json").matches(r#""voter""#).count() == 3
         });
-        wait("no query warns", PATIENCE_S, || {
-            (0..3).all(|at| self.warnings(at).as_deref() == Some("null"))
+        wait("no query warns of more than the time since the snapshot", PATIENCE_S, || {
+            (0..3).all(|at| self.warnings(at).as_deref() == Some(""))
         });
         sent.send_to_each(&self.http);
         self.http.iter().for_each(|address| sent.assert_at(address));

@@ -148,12 +148,13 @@ fn the_space_of_each_metric_is_estimated() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
 
-    /// Days are backfilled in any order, between live samples and restarts, under a cap that binds.
+    /// Days are backfilled in any order, between live samples and restarts, under a cap that binds. Hours
+    /// and the newest day take some 56 KB, and the WAL of a backfill may take half of the cap.
     #[test]
     fn while_the_hours_fit_no_sample_is_uncounted_and_the_newest_day_is_raw(
         order in Just(Vec::from_iter(0..6_i64)).prop_shuffle(),
         steps in prop::collection::vec((0..30_i64, any::<bool>()), 6),
-        bytes_max in 50_000..100_000_u64,
+        bytes_max in 130_000..200_000_u64,
     ) {
         let place = Place::new("cap-model");
         let mut clocked = open(&place, NOW_MS, bytes_max);
