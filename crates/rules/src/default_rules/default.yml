@@ -459,7 +459,7 @@ groups:
         annotations:
           summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} removes {{ if eq $labels.code "logs-cut" }}log lines{{ else }}samples{{ end }} before their time, because of its size limit'
           description: '{{ with printf "strobe_finding{code=%q, broker=%q, largest!=\"\"} == 1" $labels.code $labels.broker | query }}The most space goes to {{ . | first | label "largest" }}. {{ end }}See `strobe store space`. Raise the limit, send less, or shorten the retention.'
-          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name={{ $labels.code }}'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=samples-cut'
 
       - alert: SealingFails
         expr: strobe_finding{code="sealing-fails"} == 1
