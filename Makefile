@@ -1,6 +1,6 @@
 # Two commands: `make run` and `make test`. Both do all their own set-up.
 # And `make cluster`: three brokers with Redis and Sentinels on this machine.
-.PHONY: run cluster test test-kubernetes test-cross web api lint compat release-check tune perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
+.PHONY: run cluster test drills test-kubernetes test-cross web api lint compat release-check tune perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
 
 run: ARGS ?= --logs '/var/log/**/*.log' --journal
 run: setup-run web
@@ -16,6 +16,11 @@ cluster: setup-cluster web
 # ARGS selects tests: see `scripts/test --help`.
 test: setup-test web
 	scripts/test $(ARGS)
+
+# Real failures, and what a receiver is sent for each. It needs root. ARGS selects drills: see tests/e2e/drills/run.
+drills: setup-test web
+	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-agent
+	tests/e2e/drills/run $(ARGS)
 
 # Discovery and the Helm chart against a real API server. It needs root. ARGS selects files of tests/e2e/kubernetes.
 test-kubernetes: setup-kubernetes web
@@ -38,10 +43,11 @@ lint: setup-lint web
 # Puts the agent that is shipped among the other release builds.
 SHIPPED_AGENT = scripts/agent-build && cd "$${CARGO_TARGET_DIR:-target}" && install agent/strobe-agent release/
 
-# Before a release: all tests with every seed, the builds that users make, the public API, and the agents' sizes.
+# Before a release: all tests with every seed, the drills, the builds that users make, the public API, and the agents' sizes.
 release-check: setup-test web
 	STROBE_ALL_SEEDS=1 NEXTEST_PROFILE=release-check scripts/test
 	scripts/test --doc
+	$(MAKE) drills
 	scripts/compat
 	scripts/agent-small
 	@rustup target list --installed | grep -q -- -linux-musl || \

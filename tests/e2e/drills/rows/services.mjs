@@ -1,0 +1,153 @@
+// A site, a scrape target or a user's rule fails.
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { clientOf } from "../../../../viz/web/test/strobe-kit.mjs";
+import { issue, issueChain } from "../../checks/support/certificates.mjs";
+import { startSite } from "../../checks/support/sites.mjs";
+import { QUEUE_ALERT_S } from "../support/queue.mjs";
+import { firing, resolved } from "../support/timeline.mjs";
+
+const MINUTE_S = 60;
+/** Three checks 30 s apart, the rule's minute, and two evaluations. */
+const CHECK_FAILING_S = 195;
+/** How long a channel from the browser may wait for related alerts. */
+const CHANNEL_WAIT_S = 30;
+
+/** @type {import("../table.mjs").Row[]} */
+export const SERVICE_ROWS = [
+  {
+    name: "second-site-fails",
+    setups: ["strobe-1"],
+    minutes: 8,
+    // Only an administrator who is signed in can add a channel.
+    options: { router: "none", args: ["--sign-in=always"] },
+    async run({ brokers: [broker], receiver }, step) {
+      const key = await broker.command("key", "create", "drill", "--role=administrator");
+      const browser = clientOf(broker.url, { authorization: `Bearer ${key}` });
+      await browser.postJson("channels/add", { name: "ops", kind: "webhook", settings: { url: receiver.url } });
+      const shop = await startCheckedSite(broker, "shop");
+      const blog = await startCheckedSite(broker, "blog");
+
+      // A channel that waits 5 minutes between notifications would miss the second deadline by a minute.
+      const withinS = CHECK_FAILING_S + CHANNEL_WAIT_S;
+      await step("the shop fails", () => shop.fail(), { expect: [firing("CheckFailing", withinS, shop.labels)] });
+      await step("the blog fails too", () => blog.fail(), { expect: [firing("CheckFailing", withinS, blog.labels)] });
+      await step("both recover", () => [shop, blog].map((site) => site.recover()), {
+        expect: [shop, blog].map((site) => resolved("CheckFailing", 120, site.labels)),
+      });
+    },
+  },
+  {
+    name: "site-fails",
+    setups: ["strobe-1", "alertmanager-1"],
+    minutes: 4,
+    async run({ brokers: [broker] }, step) {
+      const shop = await startCheckedSite(broker, "shop");
+      await step("the shop answers 503", () => shop.fail(), {
+        expect: [firing("CheckFailing", CHECK_FAILING_S, shop.labels)],
+      });
+      await step("it recovers", () => shop.recover(), { expect: [resolved("CheckFailing", 90, shop.labels)] });
+    },
+  },
+  {
+    name: "certificate-expires",
+    setups: ["strobe-1"],
+    minutes: 5,
+    options: {
+      hasFakeClock: true,
+      prepare(installation) {
+        const file = join(installation.dir, "credentials.yml");
+        installation.chain = issueChain();
+        const tlsConfig = { ca_file: installation.chain.root.certFile };
+        writeFileSync(file, JSON.stringify([{ hosts: ["127.0.0.1"], tls_config: tlsConfig }]));
+        installation.extraArgs.push(`--set=broker.check_credentials=${file}`);
+      },
+    },
+    async run({ brokers: [broker], chain }, step) {
+      const site = await startSite(issue("server", "Shop", { issuer: chain.intermediate, days: 3 }));
+
+      // Checks follow the monotonic clock, so on the fast clock this is the default of 30 s.
+      const addCheck = () => broker.command("checks", "add", `https://127.0.0.1:${site.port}/`, "--interval=2s");
+      broker.clock.speedUp();
+      await step("a certificate has 3 days left", addCheck, {
+        expect: [firing("ServiceCertificateEnding", 20 * MINUTE_S)],
+      });
+      await step("it is renewed", () => site.server.setSecureContext(chain.leaf), {
+        expect: [resolved("ServiceCertificateEnding", 40 * MINUTE_S)],
+      });
+    },
+  },
+  {
+    name: "target-dies",
+    setups: ["strobe-1", "alertmanager-1"],
+    minutes: 5,
+    options: { hasQueue: true },
+    async run({ queue }, step) {
+      // Here the series is really gone, so the user's rules on missing data must fire.
+      const onMissingData = (expectation) =>
+        ["QueueMissing", "TooFewQueues"].map((name) => expectation(name, QUEUE_ALERT_S));
+      const labels = { instance: queue.instance };
+      await step("all is well", () => {}, { lastsS: MINUTE_S });
+      await step("a scrape target stops", () => queue.stop(), {
+        expect: [...onMissingData(firing), firing("HostLost", 195, labels)],
+      });
+      await step("it starts", () => queue.start(), {
+        expect: [...onMissingData(resolved), resolved("HostLost", 135, labels)],
+      });
+    },
+  },
+  {
+    name: "rule-fails",
+    setups: ["strobe-1", "alertmanager-1"],
+    quick: "alertmanager-1",
+    minutes: 2,
+    options: { hasQueue: true },
+    async run(installation, step) {
+      const { queue } = installation;
+      const reportLimits = (...tiers) => {
+        queue.extraMetrics = tiers.map((tier) => `queue_limit{tier="${tier}"} 100\n`).join("");
+      };
+      reportLimits("gold");
+      await installation.applyRules("limits", [
+        { alert: "QueueOverLimit", expr: "queue_length > on (instance) queue_limit" },
+      ]);
+
+      await step("a second series makes a rule's match ambiguous", () => reportLimits("gold", "silver"), {
+        expect: [firing("StrobeRuleFailing", 120)],
+      });
+      await step("that series ends", () => reportLimits("gold"), { expect: [resolved("StrobeRuleFailing", 90)] });
+    },
+  },
+  {
+    name: "series-limit",
+    setups: ["strobe-1", "alertmanager-1"],
+    minutes: 1,
+    // The default limit grows with the machine's memory.
+    options: { hasQueue: true, args: ["--set=broker.series_max=1000"] },
+    async run({ queue }, step) {
+      const addRequestIds = () => {
+        queue.extraMetrics = Array.from({ length: 2000 }, (_, id) => `queue_request{id="${id}"} 1\n`).join("");
+      };
+
+      // The drill ends before the resolution, which takes an hour.
+      await step("a target reports a series for each request", addRequestIds, {
+        expect: [firing("SeriesRefused", 90)],
+      });
+    },
+  },
+];
+
+async function startCheckedSite(broker, name) {
+  const site = await startSite();
+  await broker.command("checks", "add", `http://127.0.0.1:${site.port}/switched`, `--host=${name}`);
+  return {
+    labels: { instance: name },
+    fail() {
+      site.status = 503;
+    },
+    recover() {
+      site.status = 200;
+    },
+  };
+}

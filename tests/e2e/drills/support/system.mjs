@@ -1,0 +1,15 @@
+// Runs the system's tools, and undoes what would outlast a drill's namespaces.
+
+import { execFileSync } from "node:child_process";
+
+/** Returns the program's output, and throws if it fails. */
+export const system = (program, ...args) => execFileSync(program, args, { encoding: "utf8", stdio: "pipe" });
+
+/**
+ * Runs `undo` when the drill ends, also on an error or a signal: process-kit.mjs turns those into an exit.
+ * It runs before the programs are killed, because one that waits for a frozen disk cannot die.
+ */
+export function onExit(undo) {
+  process.prependListener("exit", undo);
+}
+for (const signal of ["SIGHUP", "SIGQUIT"]) process.on(signal, () => process.exit(130));

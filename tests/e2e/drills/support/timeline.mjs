@@ -1,0 +1,132 @@
+// Compares what the receiver gets with what a drill expects, and prints both as they happen.
+//
+// A drill is a sequence of steps. A notification must be expected by the step in which it arrives, so a resolution
+// before the repair fails the drill, as does any other alert. A drill continues after a problem, to show what follows.
+
+import { setTimeout as sleep } from "node:timers/promises";
+
+/** A step lasts for one more evaluation after its last notification, in which a flapping alert would show. */
+const SETTLE_S = 15;
+/** Heartbeat is repeated every 10 s, so one that has not come for this long has stopped. */
+const HEARTBEAT_GAP_S_MAX = 45;
+/** Agents see the real machine, whose state is not the drill's. These count only in a drill that expects them. */
+const MACHINE_ALERTS =
+  /^(Disk(Full|FullSoon|Failing)|MemoryExhausted|SwapStorm|RaidDegraded|FlashWornOut|LinkErrors|Container.*)$/;
+
+/** @typedef {{ status: string, name: string, withinS: number, labels: Record<string, string> }} Expectation */
+
+/** Expects one notification, at most `withinS` after the step's action. @returns {Expectation} */
+export const firing = (name, withinS, labels = {}) => ({ status: "firing", name, withinS, labels });
+/** @type {typeof firing} */
+export const resolved = (name, withinS, labels = {}) => ({ status: "resolved", name, withinS, labels });
+
+export class Timeline {
+  hasFailed = false;
+  /** How far a fast clock has run ahead. Deadlines are in the broker's time. */
+  skippedS = 0;
+
+  #allowed;
+  /** @type {Expectation[]} What all steps so far have expected. */
+  #expected = [];
+  /** @type {Expectation[]} What the current step still waits for. */
+  #pending = [];
+  #actedS = 0;
+  #heartbeatS = Number.NEGATIVE_INFINITY;
+
+  constructor(allowed) {
+    this.#allowed = allowed;
+  }
+
+  /**
+   * Runs `act`, and waits for the notifications. All times count from the end of `act`.
+   *
+   * @param {string} title
+   * @param {() => unknown} act
+   * @param {{ expect?: Expectation[], lastsS?: number, heartbeatStopsS?: number, heartbeatBeatsS?: number }} outcome
+   *   `lastsS` is the step's minimum length. The others are deadlines for Heartbeat to stop, or to arrive.
+   */
+  async step(title, act, { expect = [], lastsS = 0, heartbeatStopsS, heartbeatBeatsS } = {}) {
+    this.#print(title);
+    this.#expected.push(...expect);
+    this.#pending = [...expect];
+    this.#actedS = Number.POSITIVE_INFINITY;
+    await act();
+    this.#actedS = this.#nowS();
+
+    if (heartbeatBeatsS) await this.#expectHeartbeat(heartbeatBeatsS);
+    await this.#waitUntil(() => this.#pending.every(({ withinS }) => this.#elapsedS() > withinS));
+    for (const { status, name, labels, withinS } of this.#pending.splice(0)) {
+      this.fail(`missing after ${withinS} s: ${describe(status, name, labels)}`);
+    }
+
+    const silenceEndS = heartbeatStopsS ? heartbeatStopsS + HEARTBEAT_GAP_S_MAX : 0;
+    const endS = Math.max(this.#elapsedS() + SETTLE_S, lastsS, silenceEndS);
+    await this.#waitUntil(() => this.#elapsedS() >= endS);
+    if (heartbeatStopsS) this.#checkHeartbeatStopped(heartbeatStopsS);
+  }
+
+  /** Judges an alert that was delivered. `status` is firing, resolved or repeated. */
+  record(status, { alertname: name, ...labels }) {
+    if (name === "Heartbeat") {
+      if (status !== "resolved") this.#heartbeatS = this.#nowS();
+      return;
+    }
+
+    const text = describe(status, name, labels);
+    const isAbout = (expectation) =>
+      expectation.name === name && Object.entries(expectation.labels).every(([key, value]) => labels[key] === value);
+    const index = this.#pending.findIndex((expectation) => expectation.status === status && isAbout(expectation));
+    if (index >= 0) {
+      const [{ withinS }] = this.#pending.splice(index, 1);
+      const timing = `after ${Math.round(this.#elapsedS())} s of ${withinS}`;
+      if (this.#elapsedS() > withinS) this.fail(`late: ${text} ${timing}`);
+      else this.#print(`  ${text} ${timing}`);
+    } else if (this.#allowed.includes(name)) {
+      this.#print(`  ${text} (allowed)`);
+    } else if (MACHINE_ALERTS.test(name) && !this.#expected.some(isAbout)) {
+      this.#print(`  ${text} (about the test machine)`);
+    } else {
+      this.fail(`unexpected: ${text}`);
+    }
+  }
+
+  fail(problem) {
+    this.hasFailed = true;
+    this.#print(`  PROBLEM ${problem}`);
+  }
+
+  async #expectHeartbeat(withinS) {
+    const hasArrived = () => this.#heartbeatS > this.#actedS;
+    await this.#waitUntil(() => hasArrived() || this.#elapsedS() > withinS);
+    if (hasArrived()) this.#print(`  Heartbeat after ${Math.round(this.#elapsedS())} s of ${withinS}`);
+    else this.fail(`missing after ${withinS} s: Heartbeat`);
+  }
+
+  #checkHeartbeatStopped(withinS) {
+    const lastS = Math.round(this.#heartbeatS - this.#actedS);
+    if (lastS > withinS) this.fail(`Heartbeat must stop within ${withinS} s, but arrived after ${lastS} s`);
+    else this.#print(`  the last Heartbeat came after ${lastS} s of ${withinS}`);
+  }
+
+  async #waitUntil(isDone) {
+    while (!isDone()) await sleep(250);
+  }
+
+  #nowS() {
+    return performance.now() / 1000 + this.skippedS;
+  }
+
+  #elapsedS() {
+    return Math.max(0, this.#nowS() - this.#actedS);
+  }
+
+  /** The time of day finds the place in the programs' logs. */
+  #print(text) {
+    console.log(`  ${new Date().toISOString().slice(11, 19)} ${this.#nowS().toFixed(0).padStart(5)} s  ${text}`);
+  }
+}
+
+function describe(status, name, { severity: _severity, ...labels }) {
+  const pairs = Object.entries(labels).map((pair) => pair.join("="));
+  return `${status} ${name}{${pairs.join(",")}}`;
+}
