@@ -13,8 +13,8 @@ import { SETUPS, TABLE } from "./table.mjs";
 const PERFORM = fileURLToPath(new URL("perform.mjs", import.meta.url));
 /** In its own PID namespace, a drill's agents see its mounts, and none of its processes can outlive it. */
 const UNSHARE = ["--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child=SIGTERM"];
-/** An idle debug build takes up to 4 % of a core. */
-const BROKERS_MAX = Number(process.env.STROBE_DRILL_BROKERS ?? 54);
+/** An idle debug build takes up to 4 % of a core. On two cores, 80 of them starve each other into elections. */
+const BROKERS_MAX = Number(process.env.STROBE_DRILL_BROKERS ?? 30);
 const DRILL_MS_MAX = 25 * 60_000;
 
 const { values: flags, positionals: words } = parseArgs({

@@ -2,6 +2,7 @@
 
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { FAST_CLOCK_ALERTS } from "../support/clock.mjs";
 import { LoopDisk } from "../support/disks.mjs";
 import { causeOomKills } from "../support/memory.mjs";
 import { firing, resolved } from "../support/timeline.mjs";
@@ -36,6 +37,7 @@ export const HOST_ROWS = [
     setups: ["strobe-1"],
     minutes: 4,
     options: { hasFakeClock: true },
+    allowed: FAST_CLOCK_ALERTS,
     async run(installation, step) {
       const [{ clock }] = installation.brokers;
       const disk = new LoopDisk(join(installation.dir, "data"));
@@ -52,6 +54,7 @@ export const HOST_ROWS = [
     setups: ["strobe-1"],
     minutes: 7,
     options: { hasFakeClock: true },
+    allowed: FAST_CLOCK_ALERTS,
     async run(installation, step) {
       const [{ clock }] = installation.brokers;
       const disk = new LoopDisk(join(installation.dir, "data"));
@@ -97,6 +100,7 @@ export const HOST_ROWS = [
     setups: ["strobe-1"],
     minutes: 4,
     options: { hasFakeClock: true },
+    allowed: FAST_CLOCK_ALERTS,
     async run(installation, step) {
       const [{ clock }] = installation.brokers;
 

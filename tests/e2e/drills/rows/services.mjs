@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { clientOf } from "../../../../viz/web/test/strobe-kit.mjs";
 import { issue, issueChain } from "../../checks/support/certificates.mjs";
 import { startSite } from "../../checks/support/sites.mjs";
+import { FAST_CLOCK_ALERTS } from "../support/clock.mjs";
 import { QUEUE_ALERT_S } from "../support/queue.mjs";
 import { firing, resolved } from "../support/timeline.mjs";
 
@@ -23,7 +24,7 @@ export const SERVICE_ROWS = [
     // Only an administrator who is signed in can add a channel.
     options: { router: "none", args: ["--sign-in=always"] },
     async run({ brokers: [broker], receiver }, step) {
-      const key = await broker.command("key", "create", "drill", "--role=administrator");
+      const [key] = /strobe_\w+/.exec(await broker.command("key", "create", "drill", "--role=administrator"));
       const browser = clientOf(broker.url, { authorization: `Bearer ${key}` });
       await browser.postJson("channels/add", { name: "ops", kind: "webhook", settings: { url: receiver.url } });
       const shop = await startCheckedSite(broker, "shop");
@@ -64,6 +65,7 @@ export const SERVICE_ROWS = [
         installation.extraArgs.push(`--set=broker.check_credentials=${file}`);
       },
     },
+    allowed: FAST_CLOCK_ALERTS,
     async run({ brokers: [broker], chain }, step) {
       const site = await startSite(issue("server", "Shop", { issuer: chain.intermediate, days: 3 }));
 

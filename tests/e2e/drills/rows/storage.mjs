@@ -84,7 +84,8 @@ export const STORAGE_ROWS = [
     setups: ["strobe-1", "alertmanager-1"],
     minutes: 10,
     options: { hasQueue: true, args: ["--heartbeat"], disk: "ext4" },
-    allowed: ["SealingFails"],
+    // A rule that waits for the disk overruns its interval.
+    allowed: ["SealingFails", "StrobeRuleGroupSlow"],
     run: (installation, step) => runOutage(installation, step, FROZEN),
   },
   {
@@ -92,7 +93,8 @@ export const STORAGE_ROWS = [
     setups: ["strobe-1", "alertmanager-1"],
     quick: "strobe-1",
     minutes: 4,
-    options: { hasQueue: true },
+    // A full tmpfs would still let the broker create directories.
+    options: { hasQueue: true, disk: "ext4" },
     async run({ brokers: [broker] }, step) {
       const restartOnFullDisk = async () => {
         await broker.kill("SIGTERM");

@@ -59,12 +59,20 @@ export class LoopDisk {
 
   /** Allocates without writing, so the sparse image stays small. */
   fill() {
+    const filler = join(this.path, "filler");
+    mkdirSync(filler);
     const { bavail, bsize } = statfsSync(this.path);
-    system("fallocate", "-l", String(bavail * bsize - MIB), join(this.path, "filler"));
+    system("fallocate", "-l", String(bavail * bsize - MIB), join(filler, "large"));
+
+    // Each directory takes one block at once, so these use up the very last.
+    const takeBlocks = () => {
+      for (let index = 0; ; index++) mkdirSync(join(filler, String(index)));
+    };
+    assert.throws(takeBlocks, { code: "ENOSPC" });
   }
 
   free() {
-    rmSync(join(this.path, "filler"));
+    rmSync(join(this.path, "filler"), { recursive: true });
   }
 
   /** Blocks every write until `thaw`. */

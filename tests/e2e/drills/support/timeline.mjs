@@ -109,7 +109,7 @@ export class Timeline {
   }
 
   async #waitUntil(isDone) {
-    while (!isDone()) await sleep(250);
+    while (!isDone()) await sleep(500);
   }
 
   #nowS() {
