@@ -61,6 +61,9 @@ export class LoopDisk {
   fill() {
     const filler = join(this.path, "filler");
     mkdirSync(filler);
+
+    // Pending writes and deletions would give blocks back later.
+    system("sync", "--file-system", this.path);
     const { bavail, bsize } = statfsSync(this.path);
     system("fallocate", "-l", String(bavail * bsize - MIB), join(filler, "large"));
 
