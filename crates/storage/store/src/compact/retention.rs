@@ -5,6 +5,7 @@ use super::horizon::RetentionHorizon;
 use super::level::{HOURS, MINUTES, RollupLevel, step_end};
 use super::restore;
 use super::spare::{RetentionLimits, are_minutes_wasteful};
+use super::wal_release::WAL_SHARE;
 use crate::directory::SEGMENTS_DIR;
 use crate::error::io_error;
 use crate::segment::Segment;
@@ -91,8 +92,13 @@ impl RetentionPass {
             && shared.redis_history.get().is_none()
             && super::rewrite::has_room_to_copy(shared, 0).unwrap_or(false);
 
+        // What a burst has added beyond the WAL's share is being sealed, and will take far less room then.
+        let wal_bytes = match may_wait {
+            true => self.unsealed_bytes.min(limits.config.bytes_max / WAL_SHARE),
+            false => self.wal_bytes,
+        };
+
         // A WAL that cannot be released counts for at most half the cap, so it cannot displace all history.
-        let wal_bytes = if may_wait { self.unsealed_bytes } else { self.wal_bytes };
         bytes = bytes.saturating_add(wal_bytes.min(limits.config.bytes_max / 2));
         bytes = bytes.saturating_add(shared.schemas.file_bytes());
 
@@ -304,10 +310,22 @@ fn rolled_up_test<'a>(
 
 /// Returns whether removing one of this store's rollups could make a later job count samples again.
 fn is_needed_for_rollups(rollup: &Segment, segments: &[Arc<Segment>]) -> bool {
-    let are_own_minutes = rollup.step_ms == MINUTES.step_ms && rollup.origin == 0;
-    is_last_record(rollup, segments)
-        || are_own_minutes
-            && awaits_late_rows(TimeRange::new(rollup.first_ms, rollup.last_ms), segments)
+    is_last_record(rollup, segments) || is_base_of_late_rows(rollup, i64::MAX, segments)
+}
+
+/// Returns whether late rows build on a file's minutes before some time. Without those, the hours would count their
+/// samples a second time.
+pub(super) fn is_base_of_late_rows(
+    segment: &Segment,
+    before_ms: i64,
+    segments: &[Arc<Segment>],
+) -> bool {
+    let span = TimeRange::new(segment.first_ms, segment.last_ms.min(before_ms.saturating_sub(1)));
+    segment.step_ms == MINUTES.step_ms
+        && segment.origin == 0
+        && !span.is_empty()
+        && !segment.is_newer_than(HOURS.through(segments))
+        && awaits_late_rows(span, segments)
 }
 
 /// Returns whether a file is its level's newest, and so the only record of which input has been rolled up.
@@ -325,7 +343,7 @@ pub(super) fn is_last_record(rollup: &Segment, segments: &[Arc<Segment>]) -> boo
 }
 
 /// Returns whether late rows extend the minutes of this time. The hours then need those to tell what is new.
-pub(super) fn awaits_late_rows(span: TimeRange, segments: &[Arc<Segment>]) -> bool {
+fn awaits_late_rows(span: TimeRange, segments: &[Arc<Segment>]) -> bool {
     let shares_window = |other: &Arc<Segment>| {
         MINUTES.window_start(other.first_ms) <= MINUTES.window_start(span.end_ms)
             && MINUTES.window_start(span.start_ms) <= MINUTES.window_start(other.last_ms)

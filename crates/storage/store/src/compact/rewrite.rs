@@ -6,6 +6,7 @@
 
 use super::expired_cuts;
 use super::level::{HOURS, MINUTES};
+use super::retention::is_base_of_late_rows;
 use super::rewrite_blocks::SectionRewrite;
 use super::{merge_plan, replaced};
 use crate::deletion::DeletionList;
@@ -101,7 +102,13 @@ fn begin(shared: &StoreState, now_ms: i64) -> Result<RewriteProgress, StoreError
         shared.deletions.note_purged(&deletions, &segments)?;
     }
 
-    if let Some(segment) = segments.iter().find(|it| it.awaits_trim() && it.is_rewritable(now_ms)) {
+    // Late rows may have come since the size cap asked for a trim.
+    let is_trim_due = |segment: &&Arc<Segment>| {
+        segment.awaits_trim()
+            && segment.is_rewritable(now_ms)
+            && !is_base_of_late_rows(segment, segment.trim_before_ms(), &segments)
+    };
+    if let Some(segment) = segments.iter().find(is_trim_due) {
         let job = RewriteJob::new(vec![Arc::clone(segment)], Arc::clone(&deletions), shared)?;
         let job = RewriteJob { from_ms: segment.trim_before_ms(), has_deleted: true, ..job };
         return Ok(RewriteProgress::Continues(Box::new(job)));
@@ -233,17 +240,19 @@ impl RewriteJob {
     }
 
     fn finish(self, shared: &StoreState, wal_oldest: u64) -> Result<(), StoreError> {
-        let Self { inputs, newest, deletions, has_deleted, out, .. } = self;
+        let Self { inputs, newest, deletions, has_deleted, from_ms, out, .. } = self;
         if inputs.len() == 1 && !has_deleted {
             newest.note_purged(deletions.revision);
             out.discard();
             return Ok(());
         }
 
-        // Retention may have taken an input meanwhile.
+        // Meanwhile retention may have taken an input, or late rows may have come to need what a trim leaves out.
         let is_stored =
             |input: &Arc<Segment>| shared.segments().iter().any(|it| Arc::ptr_eq(it, input));
-        if !inputs.iter().all(is_stored) {
+        if !inputs.iter().all(is_stored)
+            || is_base_of_late_rows(&newest, from_ms, &shared.segments())
+        {
             out.discard();
             return Ok(());
         }

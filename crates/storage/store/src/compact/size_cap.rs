@@ -6,7 +6,7 @@
 use super::cap_plan::{CapPlanner, FileCut, last_boundary_within};
 use super::horizon::RetentionHorizon;
 use super::level::{HOURS, MINUTES};
-use super::retention::{RetentionSweep, awaits_late_rows, is_last_record, oldest_sample_ms};
+use super::retention::{RetentionSweep, is_base_of_late_rows, is_last_record, oldest_sample_ms};
 use super::rewrite::has_room_to_copy;
 use super::spare::are_minutes_wasteful;
 use crate::segment::Segment;
@@ -36,7 +36,7 @@ impl RetentionSweep<'_> {
         let mut newest = shared.segments().to_vec();
         newest.sort_by_key(|segment| (segment.step_ms == HOURS.step_ms, segment.last_ms));
         for segment in newest {
-            if self.is_over_cap() {
+            if self.is_over_cap() && !self.is_base(&segment) {
                 self.remove_for_cap(&segment)?;
             }
         }
@@ -73,7 +73,8 @@ impl RetentionSweep<'_> {
         let is_whole = segment.last_ms < cut.before_ms;
         let is_ready = self.pass.rollup_oldest_ms.is_none() && self.is_rolled_up_until(cut);
         let is_needed = is_last_record(segment, &self.shared.segments());
-        if is_whole && (is_ready && !is_needed || !self.may_wait) {
+        let may_force = !self.may_wait && !self.is_base(segment);
+        if is_whole && (is_ready && !is_needed || may_force) {
             return self.remove_for_cap(segment).map(|()| true);
         }
 
@@ -99,7 +100,12 @@ impl RetentionSweep<'_> {
         let segments = self.shared.segments();
         span.end_ms <= self.shared.rolled_ms(next)
             && !segment.is_newer_than(next.through(&segments))
-            && !(next == HOURS && awaits_late_rows(span, &segments))
+            && !is_base_of_late_rows(segment, cut.before_ms, &segments)
+    }
+
+    /// Even without room for rollups, such minutes go only after the late rows that build on them.
+    fn is_base(&self, segment: &Segment) -> bool {
+        is_base_of_late_rows(segment, i64::MAX, &self.shared.segments())
     }
 
     fn remove_for_cap(&mut self, segment: &Segment) -> Result<(), StoreError> {

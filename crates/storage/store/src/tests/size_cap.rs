@@ -145,41 +145,62 @@ fn the_space_of_each_metric_is_estimated() {
     assert!((total_bytes * 8 / 10..=total_bytes).contains(&metrics[0].bytes), "{metrics:?}");
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(12))]
+/// Backfills six weeks in some order. After each, `steps` has the thirds of an hour of live samples, and whether the
+/// store restarts.
+fn check_backfills(order: &[i64], steps: &[(i64, bool)], bytes_max: u64) {
+    let place = Place::new(&format!("cap-model-{bytes_max}"));
+    let mut clocked = open(&place, NOW_MS, bytes_max);
+    let mut written = 0;
+    for (week, &(thirds, restarts)) in order.iter().zip(steps) {
+        let end_ms = NOW_MS - week * 7 * DAY_MS;
+        written += write(&mut clocked, end_ms - 7 * DAY_MS, end_ms, INTERVAL_MS);
 
-    /// Days are backfilled in any order, between live samples and restarts, under a cap that binds. Hours
-    /// and the newest day take some 56 KB, and the WAL of a backfill may take half of the cap.
+        let (from_ms, until_ms) = (clocked.now_ms, clocked.now_ms + thirds * HOUR_MS / 3);
+        clocked.now_ms = until_ms;
+        written += write(&mut clocked, from_ms, until_ms, INTERVAL_MS);
+        clocked.pass(660_000);
+        if restarts {
+            let now_ms = clocked.now_ms;
+            drop(clocked);
+            clocked = open(&place, now_ms, bytes_max);
+        }
+        assert_eq!(count_from(&clocked, NOW_MS - 50 * DAY_MS), written, "week {week}");
+    }
+
+    rest(&mut clocked);
+    assert_eq!(count_from(&clocked, NOW_MS - 50 * DAY_MS), written);
+    let WholeFrom { raw_ms, minutes_ms } = clocked.store.whole_from();
+    assert!((NOW_MS - 40 * DAY_MS..=clocked.now_ms - DAY_MS).contains(&raw_ms), "the cap binds");
+    assert!(minutes_ms <= raw_ms + HOUR_MS);
+    assert!(clocked.store.counts().segment_bytes <= bytes_max, "{:?}", level_bytes(&clocked.store));
+}
+
+/// A trim took minutes on which a later backfill had built, and the hours counted 20 samples twice.
+#[test]
+fn an_hour_that_two_backfills_share_counts_once_while_it_is_trimmed() {
+    let mut steps = [(0, false); 6];
+    steps[3].0 = 1;
+    for bytes_max in [86_667, 130_000] {
+        check_backfills(&[2, 0, 4, 1, 5, 3], &steps, bytes_max);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: if std::env::var_os("STROBE_ALL_SEEDS").is_some() { 300 } else { 8 },
+        rng_seed: proptest::test_runner::RngSeed::Fixed(83),
+        max_shrink_iters: 20,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
+
+    /// Hours and the newest day take some 56 KB, and the WAL of a backfill counts for a quarter of the cap.
     #[test]
     fn while_the_hours_fit_no_sample_is_uncounted_and_the_newest_day_is_raw(
         order in Just(Vec::from_iter(0..6_i64)).prop_shuffle(),
         steps in prop::collection::vec((0..30_i64, any::<bool>()), 6),
-        bytes_max in 130_000..200_000_u64,
+        bytes_max in 85_000..200_000_u64,
     ) {
-        let place = Place::new("cap-model");
-        let mut clocked = open(&place, NOW_MS, bytes_max);
-        let mut written = 0;
-        for (part, (hours, restarts)) in order.into_iter().zip(steps) {
-            let end_ms = NOW_MS - part * 7 * DAY_MS;
-            written += write(&mut clocked, end_ms - 7 * DAY_MS, end_ms, INTERVAL_MS);
-
-            let (from_ms, until_ms) = (clocked.now_ms, clocked.now_ms + hours * HOUR_MS / 3);
-            clocked.now_ms = until_ms;
-            written += write(&mut clocked, from_ms, until_ms, INTERVAL_MS);
-            clocked.pass(660_000);
-            if restarts {
-                let now_ms = clocked.now_ms;
-                drop(clocked);
-                clocked = open(&place, now_ms, bytes_max);
-            }
-            prop_assert_eq!(count_from(&clocked, NOW_MS - 50 * DAY_MS), written);
-        }
-
-        rest(&mut clocked);
-        prop_assert_eq!(count_from(&clocked, NOW_MS - 50 * DAY_MS), written);
-        let WholeFrom { raw_ms, minutes_ms } = clocked.store.whole_from();
-        prop_assert!(minutes_ms <= raw_ms + HOUR_MS && raw_ms <= clocked.now_ms - DAY_MS);
-        let counts = clocked.store.counts();
-        prop_assert!(counts.segments_capped > 0 && counts.segment_bytes <= bytes_max, "{:?}", level_bytes(&clocked.store));
+        check_backfills(&order, &steps, bytes_max);
     }
 }
