@@ -40,6 +40,11 @@ fn expired_lines_are_read_from_the_archive_within_the_requesters_rights() {
         .args(["--set=broker.logs.retention=1h", "--set=broker.logs.query_time=20s"]);
     strobe.restart();
     wait_until_up(admin);
+    strobe.command(&["store", "resume-expiry"]).unwrap();
+    wait_for("the old lines have expired", || {
+        let stats = loki(admin, "index/stats", &[("query", BANK)]);
+        stats["entries"] == 5
+    });
 
     let all = texts(&lines);
     assert_eq!(search(admin, SHOP, "forward", 5000), all);
@@ -157,6 +162,15 @@ fn a_broker_with_an_empty_disk_returns_every_byte_that_was_archived() {
     assert!(queries.map(|query| print(&server, query)) == before, "the lines differ");
 }
 
+/// Ends the day for which a shortened retention waits, and has its lines removed.
+fn remove_expired_lines(server: &Server) {
+    for words in [["store", "resume-expiry"], ["logs", "compact"]] {
+        let mut command = Command::new(program_path("strobe"));
+        let output = command.args(words).arg("--dir").arg(&server.dir).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+}
+
 #[test]
 fn lines_that_a_rule_has_removed_stay_readable_without_the_rule() {
     let database = MariaDb::start("rule");
@@ -172,9 +186,7 @@ fn lines_that_a_rule_has_removed_stay_readable_without_the_rule() {
         server.program.command().env("STROBE_LOGS_RETENTION_RULES", rules);
         server.restart();
         wait_until_up(http);
-        let mut compact = Command::new(program_path("strobe"));
-        let output = compact.args(["logs", "compact", "--dir"]).arg(&server.dir).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
+        remove_expired_lines(&server);
         assert_eq!(search(http, SHOP, "forward", 10), texts(&lines));
     }
 
@@ -197,9 +209,7 @@ fn lines_that_were_removed_during_an_outage_stay_readable() {
     server.program.stop();
     server.program.command().env("STROBE_LOGS_RETENTION", "1h");
     server.restart();
-    let mut compact = Command::new(program_path("strobe"));
-    let output = compact.args(["logs", "compact", "--dir"]).arg(&server.dir).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
+    remove_expired_lines(&server);
     server.program.stop();
 
     database.restart();
