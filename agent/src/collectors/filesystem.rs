@@ -7,6 +7,7 @@ use super::common::{
     Collector, ColumnValues, CounterRepair, FileRoots, GAUGE, MountFilter, PollContext,
     PollOutcome, PolledSource, column,
 };
+use super::mount_intent;
 use crate::kernel::open_file::{FileShape, OpenFile, ReadBuffer};
 use crate::kernel::statfs_pool::{StatfsPool, StatfsResult, StatfsTarget, statfs_space};
 use crate::kernel::text::{lines, unescape_octal};
@@ -37,6 +38,8 @@ struct MountTable {
     last: Vec<u8>,
     list: Vec<MountEntry>,
     index_by_key: HashMap<Vec<u8>, usize>,
+    /// The mount points that were read-only against their settings at the start, and have been ever since.
+    unexpected: Vec<PathBuf>,
     /// Mounts that there is no room for.
     refused: usize,
     pool: StatfsPool,
@@ -58,6 +61,8 @@ pub(super) struct MountEntry {
     path: PathBuf,
     kind: String,
     readonly: bool,
+    /// Whether it has the column that says that it is meant to be writable.
+    is_unexpected: bool,
     /// Identifies it by device, mount point and type.
     key: Vec<u8>,
 }
@@ -110,6 +115,10 @@ impl MountTable {
             last: Vec::new(),
             list: Vec::new(),
             index_by_key: HashMap::new(),
+            unexpected: match cfg!(feature = "small") {
+                true => Vec::new(),
+                false => mount_intent::unexpectedly_readonly(roots),
+            },
             refused: 0,
             pool: StatfsPool::new(statfs_space),
             interval_ns: roots.filesystem_interval_ms.saturating_mul(1_000_000),
@@ -171,6 +180,9 @@ impl MountTable {
             self.last.extend_from_slice(bytes);
             self.list = select_mounts(bytes, &self.rootfs, &self.filter);
             self.refused = truncate_mounts(&mut self.list);
+            if !cfg!(feature = "small") {
+                self.mark_unexpected();
+            }
             let index_by_key = self.list.iter().enumerate();
             self.index_by_key =
                 index_by_key.map(|(at, mount)| (mount.key().to_owned(), at)).collect();
@@ -188,6 +200,15 @@ impl MountTable {
         true
     }
 
+    fn mark_unexpected(&mut self) {
+        for mount in &mut self.list {
+            mount.is_unexpected = mount.readonly && self.unexpected.contains(&mount.path);
+        }
+        let is_marked =
+            |path: &PathBuf| self.list.iter().any(|it| it.is_unexpected && it.path == *path);
+        self.unexpected.retain(is_marked);
+    }
+
     fn is_ready(&self, now_ns: u64) -> bool {
         let Some(asked_ns) = self.asked_ns else { return false };
         WAIT_NS <= now_ns.saturating_sub(asked_ns) || self.pool.is_settled(now_ns)
@@ -200,7 +221,7 @@ impl MountTable {
             // The pool also lists calls that still hang on mounts that are gone.
             let Some(mount) = list.get(index) else { return };
             hung += u64::from(answer == StatfsResult::Hung);
-            out.put(0, mount.key(), &mount.values(answer), CounterRepair::None);
+            mount.put(answer, out);
         });
         if answered {
             self.hung = hung;
@@ -209,7 +230,7 @@ impl MountTable {
 
         // A worker holds the pool's lock. The mounts are put without values, so that their columns stay.
         for mount in list {
-            out.put(0, mount.key(), &mount.values(StatfsResult::Pending), CounterRepair::None);
+            mount.put(StatfsResult::Pending, out);
         }
     }
 }
@@ -245,7 +266,15 @@ pub(super) fn parse_mounts(bytes: &[u8]) -> Vec<MountEntry> {
             let mut options = options.split(|byte| *byte == b',');
             let readonly = options.any(|option| option == b"ro" || option == b"emergency_ro");
             let path = PathBuf::from(OsStr::from_bytes(&path));
-            mounts.push(MountEntry { device, point, path, kind, readonly, key });
+            mounts.push(MountEntry {
+                device,
+                point,
+                path,
+                kind,
+                readonly,
+                is_unexpected: false,
+                key,
+            });
         }
     }
     mounts
@@ -272,13 +301,23 @@ impl MountEntry {
         KINDS_TRUSTED.contains(&self.kind.as_str())
     }
 
+    fn put(&self, answer: StatfsResult, out: &mut ColumnValues) {
+        let values = self.values(answer);
+        let used = values.get(..self.column_count()).unwrap_or_default();
+        out.put(0, self.key(), used, CounterRepair::None);
+    }
+
+    fn column_count(&self) -> usize {
+        COLUMN_NAMES.len() - usize::from(!self.is_unexpected)
+    }
+
     /// Returns its values in the order of [`columns`](Self::columns).
-    fn values(&self, answer: StatfsResult) -> [Option<u64>; 7] {
+    fn values(&self, answer: StatfsResult) -> [Option<u64>; COLUMN_NAMES.len()] {
         match answer {
-            StatfsResult::Pending => [None; 7],
+            StatfsResult::Pending => [None; COLUMN_NAMES.len()],
             StatfsResult::Failed | StatfsResult::Hung => {
                 // Only `node_filesystem_device_error` has a value.
-                [Some(1), None, None, None, None, None, None]
+                [Some(1), None, None, None, None, None, None, None]
             }
             StatfsResult::Space(space) => [
                 Some(0),
@@ -288,6 +327,7 @@ impl MountEntry {
                 Some(space.available_bytes),
                 Some(space.files),
                 Some(space.files_free),
+                Some(1),
             ],
         }
     }
@@ -295,17 +335,8 @@ impl MountEntry {
     pub(super) fn columns(&self) -> Vec<Column> {
         let labels =
             [("device", self.device.as_str()), ("fstype", &self.kind), ("mountpoint", &self.point)];
-        [
-            "node_filesystem_device_error",
-            "node_filesystem_readonly",
-            "node_filesystem_size_bytes",
-            "node_filesystem_free_bytes",
-            "node_filesystem_avail_bytes",
-            "node_filesystem_files",
-            "node_filesystem_files_free",
-        ]
-        .map(|name| column(name, &labels, GAUGE))
-        .into()
+        let names = COLUMN_NAMES.iter().take(self.column_count());
+        names.map(|name| column(name, &labels, GAUGE)).collect()
     }
 }
 
@@ -336,6 +367,16 @@ fn truncate_mounts(mounts: &mut Vec<MountEntry>) -> usize {
     over
 }
 
+const COLUMN_NAMES: [&str; 8] = [
+    "node_filesystem_device_error",
+    "node_filesystem_readonly",
+    "node_filesystem_size_bytes",
+    "node_filesystem_free_bytes",
+    "node_filesystem_avail_bytes",
+    "node_filesystem_files",
+    "node_filesystem_files_free",
+    "strobe_filesystem_readonly_unexpected",
+];
 /// The kernel signals mounts that come, go and change, but not a file system that it makes read-only
 /// after an error. So the list is read at least this often.
 const LIST_NS: u64 = 30_000_000_000;
