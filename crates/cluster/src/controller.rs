@@ -4,11 +4,11 @@
 //! 1. Leave a joint configuration.
 //! 2. Transfer leadership, if the leader itself has left.
 //! 3. Report a member that went down or came back.
-//! 4. Reassign the shards of members that are gone, all at once.
+//! 4. Reassign the shards of members that are gone or full, all at once.
 //! 5. Promote a learner that has caught up.
 //! 6. Make raft's configuration match the members.
 //! 7. Move shards to where the hash ring wants them, a few at a time.
-//! 8. Transfer leadership, if the leader is draining.
+//! 8. Transfer leadership, if the leader is draining or full.
 //!
 //! The leader makes nobody leave. Only a draining broker knows when its data is safe elsewhere, so it
 //! proposes [`members::MemberChange::leave`] itself.
@@ -17,6 +17,7 @@ use crate::kinds::members::{self, Member, MemberStage};
 use crate::kinds::shards::{ShardMove, ShardOwnership};
 use crate::kinds::{EncodedCommand, shards};
 use crate::state::AgreedState;
+use crate::storage_room::{self, StorageRoom};
 use raft::eraftpb::{
     ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState,
 };
@@ -48,6 +49,8 @@ pub(crate) struct PeerProgress {
     pub(crate) silent_for: Duration,
     /// The highest log index that it is known to have.
     pub(crate) matched: u64,
+    /// `None` until it has been heard by this leader.
+    pub(crate) room: Option<StorageRoom>,
 }
 
 /// A shard that the hash ring assigns to another broker than its owner.
@@ -90,7 +93,7 @@ impl LeaderView<'_> {
         self.reassign_orphans(&members, &plan)
             .or_else(|| self.promote(&members))
             .or_else(|| self.configure(&members))
-            .or_else(|| self.rebalance(&plan))
+            .or_else(|| self.rebalance(&members, &plan))
             .or_else(|| self.hand_over(&members))
     }
 
@@ -109,7 +112,7 @@ impl LeaderView<'_> {
                 let stage = member.stage();
                 let serves =
                     matches!(stage, MemberStage::Voter | MemberStage::Draining) && !member.down;
-                serves && member.id == owned.owner
+                serves && member.id == owned.owner && self.room(member.id) != StorageRoom::Full
             })
         };
 
@@ -118,7 +121,10 @@ impl LeaderView<'_> {
         (!lost.is_empty()).then(|| LeaderAction::Propose(move_command(&lost)))
     }
 
-    fn rebalance(&self, plan: &[PlannedMove]) -> Option<LeaderAction> {
+    fn rebalance(&self, members: &[Member], plan: &[PlannedMove]) -> Option<LeaderAction> {
+        if !self.knows_all_rooms(members) {
+            return None;
+        }
         let batch: Vec<_> = plan.iter().take(self.moves_max).collect();
         (!batch.is_empty()).then(|| LeaderAction::Rebalance(move_command(&batch)))
     }
@@ -131,11 +137,11 @@ impl LeaderView<'_> {
 
         // A draining broker is left out of the ring, which is what moves its shards away.
         let may_own = |member: &&Member| member.stage() == MemberStage::Voter && !member.down;
-        let brokers: Vec<BrokerId> =
-            members.iter().filter(may_own).map(|member| BrokerId(member.id)).collect();
+        let with_room = |member: &Member| (BrokerId(member.id), self.room(member.id));
+        let rooms = members.iter().filter(may_own).map(with_room).collect();
 
         let current = shards::owners(self.state);
-        let wanted = current.assign(&brokers);
+        let wanted = storage_room::assign(&current, &rooms);
         let planned = |shard| {
             Some(PlannedMove {
                 ownership: shards::owned(self.state, shard),
@@ -200,10 +206,11 @@ impl LeaderView<'_> {
         Some(LeaderAction::Configure(v2))
     }
 
-    /// Transfers leadership if this broker is draining or has left.
+    /// Transfers leadership if this broker is draining or has left, or cannot store what a leader writes.
     fn hand_over(&self, members: &[Member]) -> Option<LeaderAction> {
         let me = members.iter().find(|member| member.id == self.me)?;
-        if !matches!(me.stage(), MemberStage::Draining | MemberStage::Left) {
+        let is_leaving = matches!(me.stage(), MemberStage::Draining | MemberStage::Left);
+        if !is_leaving && self.room(self.me) != StorageRoom::Full {
             return None;
         }
 
@@ -217,8 +224,18 @@ impl LeaderView<'_> {
         // quickest.
         let candidates = self.peers.iter().filter(|(id, _)| **id != self.me && may_lead(id));
         candidates
+            .filter(|(_, peer)| is_leaving || peer.room == Some(StorageRoom::Ample))
             .max_by_key(|(_, peer)| peer.matched)
             .map(|(&id, _)| LeaderAction::TransferLeadership(id))
+    }
+
+    fn room(&self, id: u64) -> StorageRoom {
+        self.peers.get(&id).and_then(|peer| peer.room).unwrap_or(StorageRoom::Ample)
+    }
+
+    fn knows_all_rooms(&self, members: &[Member]) -> bool {
+        let mut up = members.iter().filter(|it| it.stage() == MemberStage::Voter && !it.down);
+        up.all(|member| self.peers.get(&member.id).is_none_or(|peer| peer.room.is_some()))
     }
 
     fn is_heard(&self, id: u64) -> bool {
@@ -243,7 +260,8 @@ mod tests {
     use crate::kinds;
 
     fn peer(silent_ms: u64, matched: u64) -> PeerProgress {
-        PeerProgress { silent_for: Duration::from_millis(silent_ms), matched }
+        let room = Some(StorageRoom::Ample);
+        PeerProgress { silent_for: Duration::from_millis(silent_ms), matched, room }
     }
 
     /// Runs what the controller proposes until it proposes no more.
@@ -339,6 +357,25 @@ mod tests {
         let did = settle(&mut state, &mut conf, &peers);
         assert_eq!(did.last().unwrap(), "transfer 3");
         assert_eq!(shards::owned_by(&state, 1), 0);
+    }
+
+    /// A broker below `free_min` kept its shards, and no alert of any remote-write target was sent.
+    #[test]
+    fn a_full_leader_gives_up_its_shards_at_once_and_then_the_lead() {
+        let mut state = members::first_state(1, "a:1", 1);
+        let mut conf = ConfState::from((vec![1], vec![]));
+        let mut peers = BTreeMap::from([(1, peer(0, 100)), (2, peer(0, 100))]);
+        let add = members::MemberChange::add("b:1", 2);
+        kinds::apply(&mut state, add.kind, &add.body).unwrap().unwrap();
+        settle(&mut state, &mut conf, &peers);
+
+        let moved = format!("2 Ok({})", shards::owned_by(&state, 1));
+        peers.insert(1, PeerProgress { room: Some(StorageRoom::Full), ..peer(0, 100) });
+        assert_eq!(settle(&mut state, &mut conf, &peers), [&moved, "transfer 2"]);
+
+        // A new leader has not heard yet that the broker without shards is full.
+        peers.insert(1, PeerProgress { room: None, ..peer(0, 100) });
+        assert_eq!(settle(&mut state, &mut conf, &peers), [""; 0]);
     }
 
     /// A drained broker was elected just before it was let go. What it proposed was refused, since it was

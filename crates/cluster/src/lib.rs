@@ -33,6 +33,7 @@ mod session;
 #[doc(hidden)]
 pub mod simulated_disk;
 mod state;
+mod storage_room;
 mod store;
 mod transfer;
 
@@ -45,6 +46,8 @@ pub use node::{ClusterNode, NodeError, NodeEvent, NodeOutput, NodeRole, NodeStat
 pub use proposals::ProposalOutcome;
 pub use refusal::CommandRefusal;
 pub use state::{AgreedState, ImageError};
+#[doc(hidden)]
+pub use storage_room::StorageRoom;
 pub use store::{NodeIdentity, RaftStore, StoreError};
 
 #[doc(hidden)]

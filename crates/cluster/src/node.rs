@@ -32,6 +32,7 @@ use crate::kinds::members;
 use crate::peer::{PeerEnvelope, PeerPayload, RemovalNotice};
 use crate::proposals::{PendingProposals, ProposalOutcome};
 use crate::state::AgreedState;
+use crate::storage_room::StorageRoom;
 use crate::store::{RaftStore, StoreError};
 use crate::transfer::{IncomingSnapshot, OutgoingSnapshot};
 use bytes::Bytes;
@@ -60,6 +61,8 @@ pub struct ClusterNode {
     heard_at: BTreeMap<u64, Instant>,
     /// Peers that count as silent whatever `heard_at` says, until their next message.
     ended: BTreeSet<u64>,
+    /// What each peer has last said of its disk, and this node's own room.
+    rooms: BTreeMap<u64, StorageRoom>,
     hurry: Option<FailoverHurry>,
     /// The last leader that this node has known.
     last_leader: u64,
@@ -206,6 +209,7 @@ impl ClusterNode {
             receiving: None,
             heard_at: BTreeMap::new(),
             ended: BTreeSet::new(),
+            rooms: BTreeMap::from([(id, StorageRoom::Ample)]),
             hurry: None,
             last_leader: raft::INVALID_ID,
             tick_at: now + config.tick(),
@@ -239,6 +243,7 @@ impl ClusterNode {
         let identity = self.raft.store().identity();
         let envelope = PeerEnvelope::decode(bytes).ok();
         let envelope = envelope.filter(|envelope| envelope.is_for(identity));
+        let room = envelope.as_ref().map_or(StorageRoom::Ample, PeerEnvelope::room);
         let Some(PeerEnvelope { body: Some(body), .. }) = envelope
             .filter(|envelope| envelope.from == from && self.is_known_disk(from, envelope.disk))
         else {
@@ -249,6 +254,7 @@ impl ClusterNode {
         // Any accepted message shows that the peer is alive, which is what the controller goes by.
         self.heard_at.insert(from, now);
         self.ended.remove(&from);
+        self.note_room(from, room);
 
         // A removed broker is no longer sent the log, so it may never see its own removal there.
         if matches!(body, PeerPayload::Raft(_)) && self.is_removed(from) {
@@ -458,7 +464,8 @@ impl ClusterNode {
     }
 
     fn send(&mut self, to: u64, body: PeerPayload) {
-        let envelope = PeerEnvelope::new(self.raft.store().identity(), to, body);
+        let envelope =
+            PeerEnvelope::new(self.raft.store().identity(), to, self.rooms[&self.id()], body);
         self.outputs.push_back(NodeOutput::Send { to, bytes: envelope.encode_to_vec() });
     }
 

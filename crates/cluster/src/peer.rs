@@ -4,6 +4,7 @@
 //! back under its old id is ignored, since it would vote without knowing what it had promised.
 
 use crate::codec;
+use crate::storage_room::StorageRoom;
 use crate::store::NodeIdentity;
 use bytes::Bytes;
 use prost::Message;
@@ -23,6 +24,8 @@ pub(crate) struct PeerEnvelope {
     pub(crate) disk: u64,
     #[prost(oneof = "PeerPayload", tags = "6, 7, 8, 9, 10")]
     pub(crate) body: Option<PeerPayload>,
+    #[prost(enumeration = "StorageRoom", tag = "11")]
+    pub(crate) room: i32,
 }
 
 /// The content of a message.
@@ -91,10 +94,23 @@ pub(crate) enum SnapshotVerdict {
 }
 
 impl PeerEnvelope {
-    pub(crate) fn new(identity: NodeIdentity, to: u64, body: PeerPayload) -> Self {
+    pub(crate) fn new(
+        identity: NodeIdentity,
+        to: u64,
+        room: StorageRoom,
+        body: PeerPayload,
+    ) -> Self {
         let [high, low] = halves(identity.cluster);
         let NodeIdentity { broker: from, disk, .. } = identity;
-        Self { cluster_high: high, cluster_low: low, from, to, disk, body: Some(body) }
+        Self {
+            cluster_high: high,
+            cluster_low: low,
+            from,
+            to,
+            disk,
+            body: Some(body),
+            room: room.into(),
+        }
     }
 
     /// Whether it is meant for this broker of this cluster.

@@ -16,7 +16,7 @@ pub struct HostRecord {
     /// Its `instance` label.
     #[prost(string, tag = "1")]
     pub instance: String,
-    /// Its tags, separated by commas.
+    /// Its other labels, in a form that the brokers choose.
     #[prost(string, tag = "2")]
     pub tags: String,
     /// When it was first recorded.
@@ -54,6 +54,15 @@ impl HostChange {
 #[must_use]
 pub fn host(state: &AgreedState, host: HostId) -> Option<HostRecord> {
     load(state, &key(KIND, &host.0.to_be_bytes()))
+}
+
+/// Returns every host with its id.
+#[doc(hidden)]
+pub fn all(state: &AgreedState) -> impl Iterator<Item = (HostId, HostRecord)> {
+    state.scan(&[KIND]).filter_map(|(key, value)| {
+        let id = u128::from_be_bytes(*key.last_chunk()?);
+        Some((HostId(id), HostRecord::decode(value).ok()?))
+    })
 }
 
 /// Returns the number of hosts.

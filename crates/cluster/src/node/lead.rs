@@ -3,9 +3,22 @@
 use super::ClusterNode;
 use crate::controller::{LeaderAction, LeaderView, PeerProgress};
 use crate::kinds::{self, EncodedCommand, members};
+use crate::storage_room::StorageRoom;
 use std::time::{Duration, Instant};
 
 impl ClusterNode {
+    /// Sets what this node tells the leader of its disk.
+    #[doc(hidden)]
+    pub fn set_room(&mut self, room: StorageRoom) {
+        self.note_room(self.id(), room);
+    }
+
+    pub(super) fn note_room(&mut self, broker: u64, room: StorageRoom) {
+        if self.rooms.insert(broker, room) != Some(room) {
+            self.balanced_placement = None;
+        }
+    }
+
     pub(super) fn run_controller(&mut self, now: Instant) {
         // The state must reflect the previous action, and all that earlier leaders committed. Otherwise the
         // controller would decide on outdated facts.
@@ -24,7 +37,8 @@ impl ClusterNode {
             let has_ended = self.ended.contains(&id);
             let silent =
                 if has_ended { Duration::MAX } else { now.saturating_duration_since(heard) };
-            (id, PeerProgress { silent_for: silent, matched: progress.matched })
+            let room = self.rooms.get(&id).copied();
+            (id, PeerProgress { silent_for: silent, matched: progress.matched, room })
         };
         let peers = raft.prs().iter().map(peer_progress).collect();
         let silence = self.config.heartbeat * MISSED_HEARTBEATS;
@@ -75,6 +89,11 @@ impl ClusterNode {
 
         for (&id, _) in self.raft.raft.prs().iter() {
             let is_down = members::member(self.raft.store().state(), id).is_some_and(|it| it.down);
+
+            // A follower hears little from the others, so what it knows of their room may be old.
+            if id != self.raft.raft.id {
+                self.rooms.remove(&id);
+            }
             match self.heard_at.get_mut(&id) {
                 // It has to be heard before it gets shards again.
                 None if is_down => _ = self.ended.insert(id),
