@@ -104,14 +104,22 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFull'
 
       - alert: FilesystemReadOnly
-        # Only a change counts, so mounts that are read-only by design stay quiet, also if an update has opened
-        # them for a moment. The alert then holds itself until the mount is writable.
+        # A change counts, so mounts that are read-only by design stay quiet, also if an update has opened
+        # them for a moment. The alert then holds itself until the mount is writable. A host that was off is
+        # compared with earlier times, a new one with its last minutes, and an agent knows from fstab what was meant.
         expr: |-
           topk by (instance, device) (1,
             node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} == 1
             and on (instance, device, mountpoint) (
-              (node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 15m == 0
-                unless node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 2h == 1)
+              (
+                node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 15m
+                  or node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 30m
+                  or node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 2h
+                  or node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 1d
+                  or min_over_time(node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}[3m] offset 1m)
+              ) == 0
+                unless node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 2h == 1
+              or strobe_filesystem_readonly_unexpected
               or last_over_time(ALERTS{alertname="FilesystemReadOnly", alertstate="firing"}[1h])
             )
           )

@@ -1,5 +1,7 @@
 //! The rules that are on from the start. They are an ordinary rule file, which people can read and copy.
 
+use crate::rule_file::RuleDefinition;
+
 /// Returns the names of all default rules.
 #[must_use]
 pub fn default_rule_names() -> Vec<&'static str> {
@@ -25,12 +27,30 @@ pub fn default_rule_file(disabled: &[String]) -> String {
     file
 }
 
-/// Returns the text of a rule file with one alert that always fires, for a dead man's switch.
+/// Returns the text of the default rules that say that other rules are blind, without those named in `disabled`. They
+/// stay on when the default rules are turned off.
+#[doc(hidden)]
+#[must_use]
+pub fn safeguard_rule_file(disabled: &[String]) -> String {
+    let others = default_rule_names().into_iter().filter(|name| !SAFEGUARDS.contains(name));
+    default_rule_file(&Vec::from_iter(others.map(str::to_owned).chain(disabled.iter().cloned())))
+}
+
+/// Returns the text of a rule file with one alert that fires while Strobe works, for a dead man's switch.
 #[must_use]
 pub fn heartbeat_rule_file() -> &'static str {
     include_str!("heartbeat.yml")
 }
 
+/// Returns whether this is the alerting rule of [`heartbeat_rule_file`], or a copy of it.
+pub(crate) fn is_heartbeat(rule: &RuleDefinition) -> bool {
+    rule.name == HEARTBEAT_ALERT && rule.reads("strobe_heartbeat_timestamp_seconds")
+}
+
+/// The name of the alert in [`heartbeat_rule_file`].
+#[doc(hidden)]
+pub const HEARTBEAT_ALERT: &str = "Heartbeat";
+const SAFEGUARDS: [&str; 3] = ["BrokerDiskFull", "ShardsWithoutOwner", "BrokerClockOff"];
 /// The name under which the default rule file is listed.
 pub const DEFAULT_RULES_NAME: &str = "default";
 const DEFAULT_RULES: &str = include_str!("default.yml");

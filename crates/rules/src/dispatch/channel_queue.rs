@@ -131,6 +131,15 @@ impl ChannelQueue {
         Some(message)
     }
 
+    /// Has a rejected message wait longer than a deferred one, since a service may lock out who keeps a wrong password.
+    pub(super) fn postpone_rejected(&mut self, number: u64, now_ms: i64) {
+        let message = &self.messages[&number];
+        let wait_ms = REJECTED_WAIT_FACTOR * retry_wait_ms(message.attempts.count);
+        if self.lane(message.group).next() == Some(number) {
+            self.ready.set(number, Some(now_ms + wait_ms));
+        }
+    }
+
     pub(super) fn remove(&mut self, number: u64, now_ms: i64) -> Option<QueuedMessage> {
         let message = self.messages.remove(&number)?;
         self.ready.set(number, None);
@@ -187,6 +196,8 @@ pub const SENDS_PER_CHANNEL_MAX: usize = 8;
 const LANE_MESSAGES_MAX: usize = 16;
 const RETRY_MS_MIN: i64 = 1000;
 const RETRY_MS_MAX: i64 = 60_000;
+/// The longest wait is then Alertmanager's default `group_interval`, at which it tries again.
+const REJECTED_WAIT_FACTOR: i64 = 5;
 const FAILURES_BEFORE_PROBING: u32 = 16;
 const PROBE_INTERVAL_MS: i64 = 2000;
 

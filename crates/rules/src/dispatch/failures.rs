@@ -5,7 +5,7 @@ use super::dispatcher::AlertDispatcher;
 use super::group::{ChannelReceipt, GroupId};
 use super::intake::POSTED_PERCENT_MAX;
 use super::logs::DeliveryEntry;
-use super::message::QueuedMessage;
+use super::message::{AttemptState, QueuedMessage};
 use super::record::RecordTable;
 use super::sending::queue_key;
 use crate::alert::ReportedAlert;
@@ -52,10 +52,56 @@ impl AlertDispatcher {
             self.copy_to_fallback(number, &entry.channel);
         }
         if is_rejected {
-            self.give_up(number, None);
-        } else {
-            self.give_up_old_messages(key);
+            self.on_rejection(number);
         }
+        self.give_up_old_messages(key);
+    }
+
+    /// What still fires is told again anyway, but a resolution is in no later message. So that is kept.
+    fn on_rejection(&mut self, number: u64) {
+        let Some(message) = self.message_mut(number) else { return };
+        if message.alerts.values().all(|snapshot| snapshot.ends_ms.is_none()) {
+            return self.give_up(number, None);
+        }
+        message.attempts.was_rejected = true;
+        let key = self.queue_keys[&number];
+        self.queues.entry(key).or_default().postpone_rejected(number, self.now_ms);
+        self.pass_on_resolutions(number);
+    }
+
+    /// Drops a rejected message in favour of the next of its lane, if there is one, which gets its resolutions. It may
+    /// be rejected for good, and must not hold that one up.
+    pub(super) fn pass_on_resolutions(&mut self, number: u64) {
+        let Some(rejected) = self.message(number) else { return };
+        if !rejected.attempts.was_rejected || rejected.attempts.is_in_flight {
+            return;
+        }
+        let queue = &self.queues[&self.queue_keys[&number]];
+        let Some(next_number) = queue.lane(rejected.group).find(|other| *other > number) else {
+            return;
+        };
+
+        // A message that was tried may have arrived, so its content must not change.
+        let next = queue.messages[&next_number].clone();
+        if next.attempts.count > 0 {
+            return;
+        }
+        let mut joined = QueuedMessage {
+            id: next.id.clone(),
+            attempts: AttemptState::default(),
+            ..rejected.clone()
+        };
+        joined.alerts.retain(|fingerprint, snapshot| {
+            snapshot.ends_ms.is_some() && !next.alerts.contains_key(fingerprint)
+        });
+        for fingerprint in joined.alerts.keys() {
+            self.alerts.held_mut(*fingerprint).message_count += 1;
+        }
+        joined.merge(next);
+
+        *self.message_mut(next_number).expect("it is in the lane") = joined;
+        self.changes.mark(RecordTable::Messages, next_number);
+        self.give_up(number, None);
     }
 
     /// Drops a message, and logs the reason if there is one. What still fires is told again soon.

@@ -54,6 +54,9 @@ pub(super) struct AttemptState {
     /// The entry of the delivery log that the next failure replaces.
     #[serde(skip)]
     pub(super) log_key: Option<u64>,
+    /// Whether the message waits only for the sake of its resolutions.
+    #[serde(skip)]
+    pub(super) was_rejected: bool,
 }
 
 impl QueuedMessage {

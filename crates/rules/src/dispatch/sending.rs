@@ -107,6 +107,7 @@ impl AlertDispatcher {
         message.attempts = AttemptState::default();
 
         let (key, now_ms) = (queue_key(&channel.id), self.now_ms);
+        let group = message.group;
         let number = self
             .open_queue(channel)
             .merge_target(message.group, now_ms)
@@ -136,6 +137,11 @@ impl AlertDispatcher {
             self.next_message_number += 1;
         }
         self.changes.mark(RecordTable::Messages, number);
+
+        let first = self.queues[&key].lane(group).next();
+        if let Some(first) = first {
+            self.pass_on_resolutions(first);
+        }
     }
 
     /// Prepares a waiting message for taking in the one that closes its incident, which one firing alert would

@@ -1,7 +1,7 @@
 //! Decides what it means that a series has left a rule's result, or has entered it, when data may be missing.
 //!
-//! For a rule in Prometheus' format, only an answer that is known to be incomplete counts: a partial one, and those
-//! just after a restart. The questions are asked only when an alert begins or ends, and each at most once for a rule and round.
+//! For a rule in Prometheus' format, only an answer that is known to be incomplete counts: a partial one, one from an
+//! [outage](super::data_outage), and those just after a restart. The questions are asked only when an alert begins or ends, and each at most once for a rule and round.
 
 use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause, ENDED_SERIES_MS};
 use super::round::{EvaluationRound, INSTANCE, SourceLiveness, UP, labels_agree};
@@ -69,6 +69,14 @@ impl<'a> EvidenceGatherer<'a> {
             return None;
         }
 
+        // A count or an increase is too small if some of its samples are out of reach.
+        let facts = &self.rule.facts;
+        let can_shrink = self.spans_hosts(alert) || 0 < facts.window_ms;
+        let may_be_an_effect = facts.tests_absence || facts.tests_for_less && can_shrink;
+        if may_be_an_effect && let Some(reason) = round.outage_reason(self.rule) {
+            return Some(reason);
+        }
+
         // Lines that are there prove their condition, even if their host has died since.
         if self.rule.is_logql() {
             if !self.rule.can_fire_on_missing_data() {
@@ -79,11 +87,8 @@ impl<'a> EvidenceGatherer<'a> {
             }
         }
 
-        // A count or an increase is too small if some of its samples are out of reach.
-        let facts = &self.rule.facts;
-        let can_shrink = self.spans_hosts(alert) || 0 < facts.window_ms;
         if let Some(gap) = self.gap
-            && (facts.tests_absence || facts.tests_for_less && can_shrink)
+            && may_be_an_effect
             && round.now_ms - gap.since_ms < SETTLE_MS
         {
             return Some(gap.reason.clone());
@@ -127,6 +132,13 @@ impl<'a> EvidenceGatherer<'a> {
             return Some(RESTARTED.to_owned());
         }
 
+        // What would hold on missing data and does not has really ended.
+        if !self.rule.facts.tests_absence
+            && let Some(reason) = round.outage_reason(self.rule)
+        {
+            return Some(reason);
+        }
+
         let gap = self.gap.filter(|gap| round.now_ms - gap.since_ms < SETTLE_MS)?;
         (!self.can_see_past(gap, alert, round)).then(|| gap.reason.clone())
     }
@@ -137,6 +149,10 @@ impl<'a> EvidenceGatherer<'a> {
         alert: &ActiveAlert,
         round: &mut EvaluationRound<'_>,
     ) -> AbsenceVerdict {
+        if let Some(reason) = round.outage_reason(self.rule) {
+            return AbsenceVerdict::Unknown(DoubtCause::Outage, reason);
+        }
+
         // Lines are not sampled, so a series that leaves a complete result has ended.
         if self.rule.is_logql() {
             let gap = self.gap.filter(|gap| self.may_hide_lines(gap, round));

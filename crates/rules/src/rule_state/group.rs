@@ -56,6 +56,12 @@ impl RuleGroupState {
             .collect()
     }
 
+    /// Keeps a step of the wall clock from counting as time that has passed.
+    #[doc(hidden)]
+    pub fn follow_clock_step(&mut self, step_ms: i64) {
+        self.rules.iter_mut().for_each(|rule| rule.follow_clock_step(step_ms));
+    }
+
     /// Evaluates every rule. Returns the alerts that have begun to fire, have changed or have ended.
     pub fn evaluate(&mut self, now_ms: i64, source: &mut dyn RuleDataSource) -> Vec<ReportedAlert> {
         let mut round = EvaluationRound {

@@ -14,6 +14,7 @@
 //! code. It calls `new`, perhaps `InheritedState::distribute`, and then `evaluate` once an interval.
 
 mod active_alert;
+mod data_outage;
 mod evidence;
 mod group;
 mod restore;
@@ -26,6 +27,8 @@ mod source;
 mod tests;
 
 pub use active_alert::ActiveAlert;
+#[doc(hidden)]
+pub use data_outage::DataOutage;
 pub use group::RuleGroupState;
 pub use restore::InheritedState;
 pub use rule::RuleState;

@@ -67,6 +67,15 @@ impl EvaluationRound<'_> {
         self.settings.missing_data == MissingDataPolicy::Resolve
     }
 
+    /// Returns why Strobe itself may lack data that `rule` reads.
+    pub(super) fn outage_reason(&mut self, rule: &RuleDefinition) -> Option<String> {
+        if self.ignores_missing_data() {
+            return None;
+        }
+        let outage = self.source.outages().iter().find(|outage| outage.concerns(rule))?;
+        Some(outage.reason.clone())
+    }
+
     /// Returns whether lost hosts and vanished series mean nothing special to `rule`.
     pub(super) fn follows_prometheus(&self, rule: &RuleDefinition) -> bool {
         self.ignores_missing_data() || rule.holding == AlertHolding::Off

@@ -4,6 +4,7 @@ use super::active_alert::{ActiveAlert, DoubtCause};
 use super::evidence::{AbsenceVerdict, DataGap, EvidenceGatherer, RETIRED, has_host_returned};
 use super::round::{EvaluationRound, INSTANCE, UP};
 use super::source::RecordedSample;
+use crate::default_rules::is_heartbeat;
 use crate::labels::{ALERT_NAME, LabelFingerprint, LabelSet};
 use crate::rule_file::{RuleDefinition, RuleKind};
 use crate::rule_template::{TemplateContext, sample_value};
@@ -59,6 +60,16 @@ impl RuleState {
     pub fn lost_instances(&self) -> impl Iterator<Item = &str> {
         let alerts = self.definition.reads(UP).then(|| self.alerts());
         alerts.into_iter().flatten().map(|alert| alert.series.value(INSTANCE))
+    }
+
+    /// Moves the times from which `for` and `keep_firing_for` count.
+    pub(super) fn follow_clock_step(&mut self, step_ms: i64) {
+        for alert in Arc::make_mut(&mut self.alerts).values_mut() {
+            if alert.fired_ms.is_none() {
+                alert.active_ms = alert.active_ms.saturating_add(step_ms);
+            }
+            alert.cleared_ms = alert.cleared_ms.map(|at_ms| at_ms.saturating_add(step_ms));
+        }
     }
 
     /// Evaluates the rule, adds its changed alerts to the round, and returns the samples to record.
@@ -253,6 +264,11 @@ impl RuleState {
         evidence: &mut EvidenceGatherer<'_>,
         round: &mut EvaluationRound<'_>,
     ) -> bool {
+        // The heartbeat is proof that all works, and an unknown one would be a false proof.
+        if is_heartbeat(&self.definition) {
+            return false;
+        }
+
         let verdict = match &self.last_error {
             Some(why) => AbsenceVerdict::Unknown(
                 DoubtCause::Outage,

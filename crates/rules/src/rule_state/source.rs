@@ -1,5 +1,6 @@
 //! What rules are evaluated with: a source of data, and the settings of the installation.
 
+use super::data_outage::DataOutage;
 use crate::labels::LabelSet;
 use crate::log_rules::NO_LOGS;
 use crate::rule_file::{RecordingRules, RuleDefinition};
@@ -47,6 +48,12 @@ pub trait RuleDataSource {
     #[doc(hidden)]
     fn recording_rules(&mut self) -> Option<&RecordingRules> {
         None
+    }
+
+    /// Returns the recent times in which Strobe could not take in data.
+    #[doc(hidden)]
+    fn outages(&mut self) -> &[DataOutage] {
+        &[]
     }
 
     /// Is called after each rule of a group, in their order, for a source that times them.

@@ -1,8 +1,8 @@
 //! Stories of alerts. Each step gives the second, the answers to queries, and what has to be reported.
 
 use super::{
-    InheritedState, MissingDataPolicy, QueryAnswer, RecordedSample, RuleDataSource, RuleGroupState,
-    RuleSettings,
+    DataOutage, InheritedState, MissingDataPolicy, QueryAnswer, RecordedSample, RuleDataSource,
+    RuleGroupState, RuleSettings,
 };
 use crate::alert::ReportedAlert;
 use crate::rule_file::{RecordingRules, RuleFile};
@@ -17,6 +17,7 @@ struct ScriptedSource {
     log: String,
     for_states: Vec<RecordedSample>,
     recording_rules: RecordingRules,
+    outages: Vec<DataOutage>,
 }
 
 struct AlertStory {
@@ -78,6 +79,10 @@ impl RuleDataSource for ScriptedSource {
     fn recording_rules(&mut self) -> Option<&RecordingRules> {
         Some(&self.recording_rules)
     }
+
+    fn outages(&mut self) -> &[DataOutage] {
+        &self.outages
+    }
 }
 
 impl AlertStory {
@@ -114,6 +119,11 @@ impl AlertStory {
     fn step(&mut self, second: i64, script: &str, wanted: &str) {
         self.source.script = script.to_owned();
         assert_eq!(describe(&self.state.evaluate(second * 1000, &mut self.source)), wanted);
+    }
+
+    fn set_outage(&mut self, length_s: i64, ended_ago_s: i64) {
+        let (length_ms, ended_ago_ms) = (length_s * 1000, ended_ago_s * 1000);
+        self.source.outages = vec![DataOutage { reason: "full".into(), length_ms, ended_ago_ms }];
     }
 
     fn take_over(&mut self, inherited: InheritedState) -> String {
@@ -420,4 +430,65 @@ fn a_reload_ends_only_what_no_rule_raises_any_more() {
     story.step(2, "max(x) > 8: =10", "a resolved, fires");
     assert_eq!(story.reload(AlertStory::of_group("name: g")), "given up");
     assert_eq!(story.source.log.matches("NaN").count(), 2);
+}
+
+/// Five minutes after the only broker's disk had filled, every firing alert was sent as resolved.
+#[test]
+fn an_outage_of_strobe_resolves_nothing_until_the_window_is_whole_again() {
+    for (expr, length_s, wait_s) in
+        [("x > 9", 600, 90), ("rate(x[5m]) > 9", 600, 390), ("rate(x[1h]) > 9", 60, 90)]
+    {
+        let mut story = AlertStory::prometheus(&format!("expr: '{expr}'"));
+        story.step(0, &format!("{expr}: a=10"), "a fires");
+        story.set_outage(length_s, 0);
+        story.step(600, "", "a unknown: full");
+        story.set_outage(length_s, wait_s - 1);
+        story.step(600 + wait_s - 1, "", "");
+        story.set_outage(length_s, wait_s);
+        story.step(600 + wait_s, "", "a resolved");
+    }
+}
+
+#[test]
+fn in_an_outage_only_what_is_there_can_fire() {
+    for (expr, wanted) in
+        [("absent(x)", ""), ("rate(x[1m]) < 1", ""), ("x < 1", "a fires"), ("x > 9", "a fires")]
+    {
+        let mut story = AlertStory::prometheus(&format!("expr: '{expr}'"));
+        story.set_outage(600, 0);
+        story.step(0, &format!("{expr}: a=0"), wanted);
+        story.source.outages.clear();
+        story.step(1, &format!("{expr}: a=0"), if wanted.is_empty() { "a fires" } else { "" });
+    }
+}
+
+#[test]
+fn the_alert_about_an_outage_ends_with_it() {
+    let mut story = AlertStory::prometheus("expr: strobe_finding == 1");
+    story.set_outage(600, 0);
+    story.step(0, "strobe_finding == 1: a=1", "a fires");
+    story.step(1, "", "a resolved");
+}
+
+#[test]
+fn a_step_of_the_clock_does_not_count_towards_for() {
+    let mut story = AlertStory::prometheus("expr: x > 9, for: 1m");
+    story.step(0, "x > 9: a=10", "");
+    story.state.follow_clock_step(3_600_000);
+    story.step(3_659, "x > 9: a=10", "");
+    story.step(3_660, "x > 9: a=10", "a fires");
+}
+
+#[test]
+fn the_heartbeat_stops_whenever_its_sample_is_not_read_back() {
+    let text = crate::default_rules::heartbeat_rule_file();
+    for script in ["", "fails", "partial"] {
+        let mut file = RuleFile::parse("f", text.as_bytes()).unwrap();
+        let beats = format!("{}: a=1", file.groups[0].rules[1].query());
+        let state = RuleGroupState::new(file.groups.remove(0), RuleSettings::default());
+        let mut story = AlertStory { state, source: ScriptedSource::default() };
+        story.step(0, &beats, "a fires");
+        story.set_outage(60, 0);
+        story.step(60, script, "a resolved");
+    }
 }

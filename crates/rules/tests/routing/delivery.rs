@@ -57,6 +57,33 @@ fn what_was_rejected_is_told_again_soon() {
     assert_eq!((world.attempts.len(), world.dispatcher.counters().given_up), (2, 1));
 }
 
+/// A receiver answered 404 for 15 s, and the resolution was lost for good.
+#[test]
+fn a_rejected_resolution_is_sent_again_even_after_a_restart() {
+    let mut world = TestWorld::new(ONE_GROUP);
+    world
+        .fire("A")
+        .until("1m")
+        .end("A")
+        .answer("a", Rejected)
+        .until("5m44s")
+        .answer("a", Delivered);
+    world.until("1h").assert_told(&["30s a +A", "5m45s a -A"]);
+
+    let mut world = TestWorld::new(ONE_GROUP);
+    world.fire("A").until("1m").end("A").answer("a", Rejected).until("3h").restart().until("4h");
+    assert!(world.attempts.len() < 60, "{}", world.attempts.len());
+    world.answer("a", Delivered).until("5h");
+    assert_eq!(world.dispatcher.counters().delivered, 1);
+}
+
+#[test]
+fn a_rejected_resolution_holds_up_no_new_alert() {
+    let mut world = TestWorld::new(ONE_GROUP);
+    world.fire("A").until("1m").end("A").answer("a", Rejected).until("25m50s").answer("a", Delivered);
+    world.fire("B").until("1h").assert_told(&["30s a +A", "26m a -A +B"]);
+}
+
 #[test]
 fn a_successful_test_ends_the_failure_and_the_wait() {
     let mut world = TestWorld::new(ONE_GROUP);

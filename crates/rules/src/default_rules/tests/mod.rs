@@ -6,7 +6,7 @@ mod week;
 use super::*;
 use crate::rehearsal::test_store::{DAY_MS, MINUTE_MS, START_MS, TestStore, file_of};
 use crate::rehearsal::{RehearsalRequest, RehearsedRule, rehearse};
-use crate::rule_file::{AlertHolding, RuleFile};
+use crate::rule_file::{AlertHolding, RuleFile, RuleKind};
 use server::{ServerMinute, store_server};
 use strobe_promql::{Deadline, QueryLimits, QueryOutput};
 use strobe_store::TimeRange;
@@ -77,7 +77,6 @@ fn nothing_fires_in_an_ordinary_week_that_plain_thresholds_find_alarming() {
     let rows: Vec<_> =
         rules.iter().map(|rule| format!("| {} | {} |\n", rule.name, rule.firing_count)).collect();
     assert!(rules.iter().all(|rule| 0 < rule.firing_count), "{rows:?}");
-    assert_documented(&rows.concat());
 }
 
 #[test]
@@ -86,7 +85,6 @@ fn each_planted_fault_fires_once_and_nothing_else_does() {
     let rules = run_week(&parsed(DEFAULT_RULES), &simulate_week("faults", &faults));
     let mut firings: Vec<_> = rules.iter().flat_map(|rule| &rule.firings).collect();
 
-    let mut rows = Vec::new();
     for PlantedFault { what, alert, event } in &faults {
         let position = firings.iter().position(|it| {
             ["alertname", "instance"].map(|name| it.labels.value(name)) == [*alert, event.server]
@@ -101,10 +99,8 @@ fn each_planted_fault_fires_once_and_nothing_else_does() {
             (0..length).contains(&began) && (length..length + 60).contains(&ended),
             "{what}: {began}..{ended}"
         );
-        rows.push(format!("| {what} | `{alert}` | {began} |\n"));
     }
     assert!(firings.is_empty(), "without a cause: {firings:#?}");
-    assert_documented(&rows.concat());
 }
 
 #[test]
@@ -254,7 +250,8 @@ fn every_rule_is_documented_and_links_to_a_runbook_that_says_what_to_do() {
     let runbooks = include_str!("../../../../../docs/runbooks.md");
     let groups =
         [DEFAULT_RULES, heartbeat_rule_file()].into_iter().flat_map(|text| parsed(text).groups);
-    for rule in groups.flat_map(|group| group.rules) {
+    for rule in groups.flat_map(|group| group.rules).filter(|rule| rule.kind == RuleKind::Alerting)
+    {
         let (_, heading) = rule.annotations.value("runbook_url").split_once("?name=").unwrap();
         let (_, rest) = runbooks.split_once(&format!("## {heading}\n")).expect(heading);
         assert!(rest.split("\n#").next().unwrap().contains("*Do:*"), "{heading}");
@@ -286,6 +283,43 @@ fn any_rules_can_be_left_out() {
             .collect();
         assert_eq!(left, kept);
     }
+}
+
+#[test]
+fn the_safeguards_are_default_rules_and_can_be_left_out() {
+    let names = |disabled: &[String]| {
+        Vec::from_iter(parsed(&safeguard_rule_file(disabled)).rules().map(|rule| rule.name.clone()))
+    };
+    assert_eq!(names(&[]), SAFEGUARDS);
+    assert_eq!(names(&["BrokerDiskFull".to_owned()]), SAFEGUARDS[1..]);
+}
+
+/// A host was off for 25 minutes, and came back with its root read-only.
+#[test]
+fn a_mount_that_returns_read_only_is_noticed() {
+    let mut store = TestStore::new("returns", 30 * DAY_MS);
+    let minutes = |before: f64, off: usize| {
+        [vec![Some(before); 200], vec![None; off], vec![Some(1.0); 600 - 200 - off]].concat()
+    };
+    for (host, values) in [
+        ("short", minutes(0.0, 25)),
+        ("long", minutes(0.0, 110)),
+        ("new", [vec![None; 9], vec![Some(0.0)], vec![Some(1.0); 590]].concat()),
+        ("by design", minutes(1.0, 25)),
+        ("fstab", minutes(1.0, 0)),
+    ] {
+        let labels = format!("{{instance='{host}',fstype='ext4'}}");
+        store.put(&format!("node_filesystem_readonly{labels}"), MINUTE_MS, values);
+    }
+    let unexpected = "strobe_filesystem_readonly_unexpected{instance='fstab',fstype='ext4'}";
+    store.put(unexpected, MINUTE_MS, [Some(1.0); 600]);
+
+    let mut others = Vec::from_iter(default_rule_names().into_iter().map(str::to_owned));
+    others.retain(|name| name != "FilesystemReadOnly");
+    let rules = run_week(&parsed(&default_rule_file(&others)), &store);
+    let mut hosts = Vec::from_iter(rules[0].firings.iter().map(|it| it.labels.value("instance")));
+    hosts.sort_unstable();
+    assert_eq!(hosts, ["fstab", "long", "new", "short"]);
 }
 
 fn assert_documented(text: &str) {

@@ -1,0 +1,43 @@
+//! Times in which Strobe itself is why data is missing, and which rules they concern.
+//!
+//! An answer from such a time looks complete: the samples are simply not there. So nothing is concluded from what it
+//! lacks, until the senders have resumed and the rule's window has left the outage behind.
+
+use crate::rule_file::RuleDefinition;
+
+/// A time in which samples were not stored, or were dated by a clock that has been set since.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct DataOutage {
+    /// A clause for people, such as "broker 2 cannot store samples".
+    pub reason: String,
+    pub length_ms: i64,
+    /// 0 while it lasts.
+    pub ended_ago_ms: i64,
+}
+
+impl DataOutage {
+    /// An outage that ended longer ago than this concerns no rule.
+    pub const CONCERN_MS_MAX: i64 = RESUME_MS + WINDOW_MS_MAX;
+
+    /// Returns whether the result of `rule` may be wrong because of this outage.
+    pub(super) fn concerns(&self, rule: &RuleDefinition) -> bool {
+        let facts = &rule.facts;
+        let reads_stored_data = rule.is_logql()
+            || facts.reads_any_metric
+            || facts.metrics.iter().any(|name| name != FINDINGS);
+
+        // A gap makes a rate or a count too small by its share of the window.
+        let window_ms = facts.window_ms.min(WINDOW_MS_MAX);
+        let is_negligible = self.length_ms.saturating_mul(NEGLIGIBLE_SHARE) < window_ms;
+        let wait_ms = RESUME_MS + if is_negligible { 0 } else { window_ms };
+        reads_stored_data && self.ended_ago_ms < wait_ms
+    }
+}
+
+/// Queries read this metric from memory, whatever the disk does.
+const FINDINGS: &str = "strobe_finding";
+/// Prometheus' default scrape interval, and the longest pause of an agent between two attempts.
+const RESUME_MS: i64 = 90_000;
+/// A window of days is trusted before all of it lies behind an outage.
+const WINDOW_MS_MAX: i64 = 3_600_000;
+const NEGLIGIBLE_SHARE: i64 = 10;
