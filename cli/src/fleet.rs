@@ -200,6 +200,11 @@ pub(crate) fn config(command: &FleetConfigCommand) -> Result<ExitCode, String> {
             let reason = reason
                 .as_deref()
                 .map_or(String::new(), |r| format!("reason={}", percent_encode(r)));
+            // A rollback is urgent, and goes ahead without a preview.
+            let preview = rollback_preview(to, *of).unwrap_or_default();
+            if preview.contains("a retention becomes shorter") {
+                output::print(&preview);
+            }
             let response = to.call("POST", &path("rollback"), &(number("number", of) + &reason))?;
             let made =
                 parse_json(&response)?.get("number").and_then(Value::as_u64).unwrap_or_default();
@@ -212,6 +217,15 @@ pub(crate) fn config(command: &FleetConfigCommand) -> Result<ExitCode, String> {
         FleetConfigCommand::Unset { change } => return change_key(change, None),
     });
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns what going back to a version would do; by default to the one before the active one.
+fn rollback_preview(to: &LocalBroker, number: Option<u64>) -> Result<String, String> {
+    let versions = parse_json(&call(to, "history", "")?)?;
+    let replaced = versions.as_array().into_iter().flatten().filter(|it| it["stage"] == "replaced");
+    let previous = replaced.filter_map(|version| version["number"].as_u64()).max();
+    let text = call(to, "show", &format!("number={}", number.or(previous).unwrap_or(0)))?;
+    to.call_with_body("POST", &path("try"), "", &text)
 }
 
 /// Sets or removes a key of the active version.

@@ -218,8 +218,8 @@ pub(crate) fn run(args: &UpArgs) -> Result<(), String> {
 
 fn serve(args: &UpArgs, loaded: &LoadedSettings, broker: &Broker) -> Result<(), String> {
     let viz = if args.no_viz { None } else { Some(start_viz(loaded, broker)?) };
-    let agent = if args.no_agent { None } else { Some(start_agent(loaded, broker)?) };
-    if agent.is_some() {
+    let agent = if args.no_agent { None } else { start_agent_if_possible(loaded, broker)? };
+    if !args.no_agent {
         serve_metrics(&loaded.agent()?)?;
     }
 
@@ -234,8 +234,8 @@ fn serve(args: &UpArgs, loaded: &LoadedSettings, broker: &Broker) -> Result<(), 
     // This thread blocks on the signals, so another one has to look after the agent.
     let stopping = AtomicBool::new(false);
     let outcome = std::thread::scope(|scope| {
-        let agent =
-            agent.map(|agent| scope.spawn(|| supervise_agent(agent, loaded, broker, &stopping)));
+        let supervise = || supervise_agent(agent, loaded, broker, &stopping);
+        let agent = (!args.no_agent).then(|| scope.spawn(supervise));
         let waited =
             broker.wait_for_stop_signal().map_err(|why| format!("cannot wait for signals: {why}"));
 
@@ -258,12 +258,12 @@ fn serve(args: &UpArgs, loaded: &LoadedSettings, broker: &Broker) -> Result<(), 
 /// Keeps the agent enrolled with this broker until `stopping` is set, then stops it. The flag carries no
 /// other data.
 fn supervise_agent(
-    agent: Agent,
+    mut agent: Option<Agent>,
     loaded: &LoadedSettings,
     broker: &Broker,
     stopping: &AtomicBool,
 ) -> Result<(), String> {
-    let (mut agent, mut authority) = (agent, broker.authority());
+    let mut authority = broker.authority();
     while !stopping.load(Ordering::Acquire) {
         std::thread::park_timeout(AUTHORITY_CHECK_INTERVAL);
 
@@ -272,12 +272,36 @@ fn supervise_agent(
         let current = broker.authority();
         if current != authority {
             authority = current;
-            agent.stop().map_err(|why| why.to_string())?;
-            agent = start_agent(loaded, broker)?;
+            agent.take().map_or(Ok(()), Agent::stop).map_err(|why| why.to_string())?;
             log::warn!("the broker joined a cluster; enrolling this host with that cluster");
         }
+        if agent.is_none() && has_free_space(broker) {
+            agent = Some(start_agent(loaded, broker)?);
+        }
     }
-    agent.stop().map_err(|why| why.to_string())
+    agent.map_or(Ok(()), Agent::stop).map_err(|why| why.to_string())
+}
+
+/// Returns `None` if the agent has to wait for free space. Alerting needs none, and must not end with it.
+fn start_agent_if_possible(
+    loaded: &LoadedSettings,
+    broker: &Broker,
+) -> Result<Option<Agent>, String> {
+    match start_agent(loaded, broker) {
+        Err(why) if !has_free_space(broker) => {
+            log::error!("this host is not monitored until its disk has free space: {why}");
+            Ok(None)
+        }
+        started => started.map(Some),
+    }
+}
+
+fn has_free_space(broker: &Broker) -> bool {
+    // If the disk cannot even say, the attempt to start shows why.
+    nix::sys::statvfs::statvfs(&broker.config().dir).map_or(true, |disk| {
+        let has_inodes = disk.files() == 0 || disk.files_available() >= AGENT_FILES_MIN;
+        has_inodes && disk.blocks_available() >= AGENT_BLOCKS_MIN
+    })
 }
 
 /// Starts this host's agent.
@@ -420,4 +444,7 @@ pub(crate) fn wall_ms() -> i64 {
 
 /// How often to check whether the broker has joined a cluster.
 const AUTHORITY_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// What an agent needs to enrol: a token in the registry, and its few small files.
+const AGENT_BLOCKS_MIN: nix::libc::fsblkcnt_t = 1024;
+const AGENT_FILES_MIN: nix::libc::fsfilcnt_t = 16;
 const TOKEN_LIFETIME: Duration = Duration::from_secs(60);

@@ -110,6 +110,15 @@ mod checks {
     }
 }
 
+mod drills {
+    use super::run;
+
+    #[test]
+    fn quick() {
+        run("tests/e2e/drills/run --quick");
+    }
+}
+
 mod kernel {
     use super::run;
 

@@ -13,6 +13,7 @@ use crate::system::threads::{WakeSignal, lock};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::Thread;
 use std::time::Duration;
+use strobe_rules::alert::ReportedAlert;
 use strobe_rules::dispatch::AlertDispatcher;
 use strobe_rules::notification::{ChannelId, DeliveryOutcome};
 
@@ -29,6 +30,17 @@ pub(crate) struct AlertService {
     pub(crate) work: WakeSignal,
     pub(super) observers: Mutex<Vec<Thread>>,
     pub(super) forwarding: Mutex<ForwardingStatus>,
+    /// Present while this broker reports that nobody does the alerting.
+    pub(super) outage_alerts: Mutex<Option<OutageAlerts>>,
+}
+
+/// What the Alertmanagers of `prometheus.yml` have to hear while no rule is evaluated.
+#[derive(Clone, Debug)]
+pub(super) struct OutageAlerts {
+    /// The alert about the outage.
+    pub(super) cause: Arc<ReportedAlert>,
+    /// The alerts that fired when it began. `None` if the agreed state cannot be read.
+    pub(super) firing: Option<Vec<Arc<ReportedAlert>>>,
 }
 
 /// The Alertmanagers of `prometheus.yml`, by their URLs.
@@ -51,6 +63,21 @@ pub(crate) enum AlertingPlace {
 impl AlertService {
     pub(crate) fn place(&self) -> AlertingPlace {
         place_of(&lock(&self.coordinator))
+    }
+
+    /// Like [`Self::place`], but just after a failover it waits a few seconds for a place that `is_usable`.
+    pub(crate) fn await_place(&self, is_usable: impl Fn(&AlertingPlace) -> bool) -> AlertingPlace {
+        let is_unsettled = |coordinator: &AlertCoordinator| {
+            let since_ms = self.peers.now().monotonic_ms - coordinator.leader_changed_ms();
+            since_ms < FAILOVER_MS_MAX && !is_usable(&place_of(coordinator))
+        };
+        place_of(&self.wait_while(lock(&self.coordinator), FAILOVER_TIMEOUT, is_unsettled))
+    }
+
+    /// Waits a few seconds for alerting to leave a broker that cannot be reached. Returns whether it has.
+    pub(crate) fn await_move_from(&self, broker: u64) -> bool {
+        let stays = |it: &AlertCoordinator| place_of(it) == AlertingPlace::Broker(broker);
+        !stays(&self.wait_while(lock(&self.coordinator), FAILOVER_TIMEOUT, stays))
     }
 
     /// Returns a number while this broker does the alerting, and another one each time that it begins to.
@@ -215,7 +242,11 @@ fn place_of(coordinator: &AlertCoordinator) -> AlertingPlace {
 
 /// As long as the control plane tries to have a command agreed.
 const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(10);
-const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(1);
+/// A new leader may wait 3 s for its predecessor.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(4);
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Later, every open page would keep a thread waiting for a leader that is not coming.
+const FAILOVER_MS_MAX: i64 = 8_000;
 const FINISH_TIMEOUT: Duration = Duration::from_secs(2);
 const NOT_HERE: &str = "alerting is moving to another broker; try again in a moment";
 const HAS_LEFT: &str = "this broker has left its cluster; query another broker for alerts";

@@ -1,7 +1,7 @@
 //! Everything that alerting is configured by, put together from the settings and the agreed documents.
 
 use super::documents::{DocumentTable, StoredDocument};
-use super::files::{NamedText, RoutingFiles};
+use super::files::{NamedText, ROUTING_NAME, RoutingFiles};
 use super::settings::{AlertSettings, RULES_TEXT_KEY};
 use std::sync::Arc;
 use strobe_rules::routing::RoutingConfig;
@@ -158,6 +158,3 @@ impl std::fmt::Debug for AlertDocuments {
             .finish_non_exhaustive()
     }
 }
-
-/// The name of a file is always an absolute path, so none is mistaken for this.
-pub(crate) const ROUTING_NAME: &str = "channels added in the dashboard";

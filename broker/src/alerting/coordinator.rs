@@ -39,6 +39,8 @@ pub(crate) struct AlertCoordinator {
     is_stopping: bool,
     /// Since when this broker has led, on the monotonic clock.
     leading_ms: Option<i64>,
+    /// When the leader was last seen to change, on the monotonic clock.
+    leader_changed_ms: i64,
     /// After a failure, no task is given before this time on the monotonic clock.
     retry_ms: i64,
 }
@@ -117,6 +119,9 @@ impl AlertCoordinator {
             self.stage = CoordinatorStage::StandingBy;
         }
 
+        if view.leader != self.view.leader {
+            self.leader_changed_ms = now.monotonic_ms;
+        }
         self.leading_ms = view.leads().then(|| self.leading_ms.unwrap_or(now.monotonic_ms));
         (self.view, self.gate) = (view, gate);
 
@@ -303,6 +308,10 @@ impl AlertCoordinator {
 
     pub(crate) fn is_unrecorded(&self) -> bool {
         self.holding().is_some_and(|held| held.is_unrecorded)
+    }
+
+    pub(crate) fn leader_changed_ms(&self) -> i64 {
+        self.leader_changed_ms
     }
 
     pub(crate) fn view(&self) -> &PlaneView {

@@ -4,9 +4,8 @@ pub(crate) use crate::alerting::configuration::{AlertDocuments, DocumentSource, 
 
 use super::peer_service::AlertPeerService;
 use super::settings::{AlertSettings, EXTERNAL_URL_KEY};
-use crate::alerting::configuration::ROUTING_NAME;
 use crate::alerting::documents::{DocumentStamp, DocumentTable, ReloadScope};
-use crate::alerting::files::{self, LocalFiles, RoutingFiles};
+use crate::alerting::files::{self, LocalFiles, ROUTING_NAME, RoutingFiles};
 use crate::cluster::run::PlaneHandle;
 use crate::http::error::{ServiceError, UNCONFIRMED};
 use crate::settings::config::BrokerConfig;
@@ -233,6 +232,11 @@ impl DocumentService {
             needs_log_support |= findings.map_err(ServiceError::invalid)?.needs_log_support;
         }
         if needs_log_support { self.admit_log_rules() } else { Ok(()) }
+    }
+
+    /// Returns the channels that a routing file would remove.
+    pub(crate) fn dashboard_channels(&self) -> Result<Vec<String>, ServiceError> {
+        self.plane.read(DocumentTable::of).map(|table| dashboard_channels(&table))
     }
 
     /// Returns the agreed rule files and routing, as the audit log compares them.

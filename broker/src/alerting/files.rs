@@ -154,6 +154,7 @@ impl RoutingFiles {
 
     pub(crate) fn parse(&self) -> Result<Arc<RoutingConfig>, String> {
         let NamedText { name, text } = &self.config;
+        let text = self.with_form_interval().unwrap_or_else(|| text.clone());
         let mut config =
             RoutingConfig::parse(name, text.as_bytes()).map_err(|why| why.to_string())?;
         config.channels.set_directory(self.folder());
@@ -171,6 +172,15 @@ impl RoutingFiles {
         let config = self.parse()?;
         let warnings = config.warnings.iter().map(ToString::to_string);
         Ok(warnings.chain(config.channels.template_warnings()).collect())
+    }
+
+    /// Returns the text of the dashboard's routing with its present interval, which earlier versions did not write.
+    fn with_form_interval(&self) -> Option<String> {
+        let text = Some(&self.config.text).filter(|_| self.config.name == ROUTING_NAME)?;
+        let mut routing: serde_json::Value = serde_json::from_str(text).ok()?;
+        let route = routing.get_mut("route")?.as_object_mut()?;
+        route.insert("group_interval".to_owned(), FORM_GROUP_INTERVAL.into());
+        Some(format!("{routing:#}"))
     }
 
     fn folder(&self) -> &Path {
@@ -251,6 +261,11 @@ fn read_text(path: &Path) -> Result<NamedText, String> {
 pub(crate) fn too_large() -> String {
     format!("rule files, routing and templates must not exceed {} MiB in total", BYTES_MAX >> 20)
 }
+
+/// The name of a file is always an absolute path, so none is mistaken for this.
+pub(crate) const ROUTING_NAME: &str = "channels added in the dashboard";
+/// With Alertmanager's 5 minutes, a second failure would be reported that much later than the first.
+pub(crate) const FORM_GROUP_INTERVAL: &str = "30s";
 
 #[cfg(test)]
 mod tests {

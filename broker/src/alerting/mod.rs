@@ -15,6 +15,7 @@ pub(crate) mod alert_service;
 pub(crate) mod configuration;
 pub(crate) mod coordinator;
 pub(crate) mod delivery_service;
+mod destination;
 pub(crate) mod document_service;
 pub(crate) mod documents;
 pub(crate) mod files;

@@ -2,13 +2,16 @@
 
 use super::document_service::{AlertDocuments, DocumentService, DocumentSource};
 use super::rules::heap_release::HeapRelease;
+use super::rules::outage_watch::OutageWatch;
 use super::rules::rule_set::{LoadedRuleFile, RuleFileOrigin, RuleFileSource, RuleSet};
 use crate::http::error::ServiceError;
 use crate::system::threads::lock;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
-use strobe_rules::default_rules::{DEFAULT_RULES_NAME, default_rule_file, heartbeat_rule_file};
+use strobe_rules::default_rules::{
+    DEFAULT_RULES_NAME, default_rule_file, heartbeat_rule_file, safeguard_rule_file,
+};
 use strobe_rules::rule_file::{RuleFile, RuleGroup};
 use strobe_rules::rule_state::{RuleGroupState, RuleSettings};
 
@@ -21,6 +24,7 @@ pub(crate) struct RuleService {
     /// The file that is being saved, which need not be parsed again when it comes into force.
     checked: Mutex<Weak<LoadedRuleFile>>,
     pub(super) published: Mutex<PublishedRules>,
+    pub(crate) outages: Mutex<OutageWatch>,
 }
 
 /// What the rule threads show of their work. Empty at a broker that does not do the alerting.
@@ -48,6 +52,8 @@ pub(crate) struct GroupStatus {
     /// One for each rule, after the first round.
     pub(crate) rule_durations: Vec<Duration>,
     pub(crate) missed_rounds: i64,
+    /// The sum of the clock's steps that its state has followed; `None` before the first round.
+    pub(crate) stepped_ms: Option<i64>,
 }
 
 /// A rule file that is to be stored.
@@ -62,12 +68,13 @@ pub(crate) struct RuleFileUpload {
 }
 
 impl RuleService {
-    pub(crate) fn new(documents: Arc<DocumentService>) -> Self {
+    pub(crate) fn new(documents: Arc<DocumentService>, outages: OutageWatch) -> Self {
         Self {
             documents,
             rule_set: Mutex::default(),
             checked: Mutex::default(),
             published: Mutex::default(),
+            outages: Mutex::new(outages),
         }
     }
 
@@ -86,6 +93,7 @@ impl RuleService {
                 generation: Some(documents.generation),
                 settings,
                 default_interval_ms: documents.settings.evaluation_interval_ms,
+                safeguards: safeguards(&documents, &current),
                 ..RuleSet::load(file_texts(&documents), &current, checked.as_ref())
             });
         }
@@ -175,7 +183,14 @@ impl GroupName {
 impl GroupStatus {
     pub(crate) fn new(state: RuleGroupState) -> Arc<Self> {
         let (duration, rule_durations) = (Duration::ZERO, Vec::new());
-        Arc::new(Self { state, evaluated_ms: None, duration, rule_durations, missed_rounds: 0 })
+        Arc::new(Self {
+            state,
+            evaluated_ms: None,
+            duration,
+            rule_durations,
+            missed_rounds: 0,
+            stepped_ms: None,
+        })
     }
 
     /// Returns whether this is the status of this very version of the group.
@@ -191,11 +206,6 @@ pub(crate) fn no_such_file(name: &str) -> ServiceError {
 
 fn file_texts(documents: &AlertDocuments) -> Vec<RuleFileSource> {
     let settings = &documents.settings;
-    let built_in = |name: &str, text: &str| RuleFileSource {
-        name: name.to_owned(),
-        text: text.into(),
-        origin: RuleFileOrigin::BuiltIn,
-    };
     let defaults = settings
         .default_rules
         .then(|| built_in(DEFAULT_RULES_NAME, &default_rule_file(&settings.disabled_rules)));
@@ -212,6 +222,20 @@ fn file_texts(documents: &AlertDocuments) -> Vec<RuleFileSource> {
     stored.chain(defaults).chain(heartbeat).collect()
 }
 
+/// Returns the default rules that stay on while the others are off.
+fn safeguards(documents: &AlertDocuments, previous: &RuleSet) -> Option<Arc<LoadedRuleFile>> {
+    let settings = Some(&documents.settings).filter(|settings| !settings.default_rules)?;
+    let source = built_in(DEFAULT_RULES_NAME, &safeguard_rule_file(&settings.disabled_rules));
+
+    // A file that is parsed again would have its groups start anew.
+    let known = previous.safeguards.clone().filter(|file| file.source == source);
+    Some(known.unwrap_or_else(|| Arc::new(LoadedRuleFile::parse(source, None))))
+}
+
+fn built_in(name: &str, text: &str) -> RuleFileSource {
+    RuleFileSource { name: name.to_owned(), text: text.into(), origin: RuleFileOrigin::BuiltIn }
+}
+
 fn check_name(name: &str) -> Result<(), ServiceError> {
     if [DEFAULT_RULES_NAME, HEARTBEAT_NAME].contains(&name) {
         return Err(ServiceError::refused(format!(
@@ -221,4 +245,4 @@ fn check_name(name: &str) -> Result<(), ServiceError> {
     Ok(())
 }
 
-const HEARTBEAT_NAME: &str = "heartbeat";
+pub(super) const HEARTBEAT_NAME: &str = "heartbeat";

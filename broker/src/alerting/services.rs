@@ -6,6 +6,7 @@ use super::document_service::DocumentService;
 use super::documents::ReloadScope;
 use super::peer_service::AlertPeerService;
 use super::rule_service::RuleService;
+use super::rules::outage_watch::OutageWatch;
 use crate::access::AccessServices;
 use crate::access::audit_service::AuditService;
 use crate::dashboards::DashboardService;
@@ -82,8 +83,10 @@ impl AlertingServices {
             work: WakeSignal::default(),
             observers: Mutex::default(),
             forwarding: Mutex::default(),
+            outage_alerts: Mutex::default(),
         });
-        let rules = Arc::new(RuleService::new(documents.clone()));
+        let outages = OutageWatch::new(parts.store.newest_sealed_ms());
+        let rules = Arc::new(RuleService::new(documents.clone(), outages));
         let started_ms = wall_ms();
         Self {
             alert_peers,

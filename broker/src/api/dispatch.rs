@@ -65,7 +65,7 @@ pub(super) fn answer_forwarded(
     };
 
     let response = permission::check(services, route, requester).and_then(|()| {
-        match services.alerting.alerts.place() {
+        match services.alerting.alerts.await_place(|place| *place == AlertingPlace::Here) {
             AlertingPlace::Here => {
                 call_handler(services, route, request, requester, caller, effects)
             }
@@ -136,18 +136,30 @@ fn call_if_permitted(
         services.access.auth.counts.add(event);
     })?;
 
-    let place = if route.is_at_alerting_broker {
-        services.alerting.alerts.place()
-    } else {
-        AlertingPlace::Here
+    let alerts = &services.alerting.alerts;
+    let find_place = || match route.is_at_alerting_broker {
+        true => alerts.await_place(|place| !matches!(place, AlertingPlace::Nowhere(_))),
+        false => AlertingPlace::Here,
     };
-    let outcome = match place {
+    let call_at = |place| match place {
         AlertingPlace::Here => call_handler(services, route, request, requester, caller, effects),
         AlertingPlace::Broker(id) => {
             forward::send(services, id, request, requester, caller, effects)
         }
         AlertingPlace::Nowhere(why) => Err(ServiceError::unavailable(why)),
     };
+    let place = find_place();
+    let mut outcome = call_at(place.clone());
+
+    // The leader may have died a moment ago. A page asks again by itself, and a change may have been made already.
+    let may_repeat = request.method == "GET" && requester.role() == RequesterRole::Owner;
+    if let AlertingPlace::Broker(id) = place
+        && outcome.is_err()
+        && may_repeat
+        && alerts.await_move_from(id)
+    {
+        outcome = call_at(find_place());
+    }
 
     // A query can run for minutes, and even its error may name series that are out of reach by now.
     if route.access == RouteAccess::Read {

@@ -15,6 +15,7 @@
 mod command_log;
 pub(crate) mod feature_gate;
 pub(crate) mod feature_support;
+pub(crate) mod host_record;
 pub(crate) mod join_terms;
 pub(crate) mod keys;
 mod peer_names;

@@ -23,7 +23,7 @@ use strobe_cluster::kinds::members::{self, MemberStage};
 use strobe_cluster::kinds::{EncodedCommand, hosts, placement, revocations, rollouts, versions};
 use strobe_cluster::{
     ClusterNode, CommandId, NodeConfig, NodeError, NodeEvent, NodeIdentity, NodeOutput, NodeRole,
-    ProposalOutcome, RaftStore, ReadTicket,
+    ProposalOutcome, RaftStore, ReadTicket, StorageRoom,
 };
 use strobe_wire::ids::HostId;
 
@@ -82,7 +82,7 @@ pub enum PlaneCommand {
         host: u128,
         /// Its `instance` label.
         instance: String,
-        /// Its other labels, as comma-separated `name=value`.
+        /// Its other labels, as text.
         tags: String,
         /// The wall time of the hello.
         now_ms: i64,
@@ -203,6 +203,10 @@ impl ControlPlane {
     /// Asks the others at once whether this broker is still a member.
     pub(super) fn doubt_membership(&mut self, now: Instant) {
         (self.is_in_doubt, self.check_at) = (true, now);
+    }
+
+    pub(super) fn set_room(&mut self, room: StorageRoom) {
+        self.node.set_room(room);
     }
 
     pub(super) fn has_left(&self) -> bool {

@@ -16,9 +16,11 @@ use crate::metrics::MetricServices;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
 use crate::parts::BrokerParts;
+use crate::system::clock::{elapsed_ms, monotonic, sleep_until};
 use crate::system::threads::{WakeSignal, lock};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use strobe_cluster::kinds::copies::{BrokerCopies, CopyStage, CopyTable, DataCopy, LostRange};
 use strobe_cluster::{CommandRefusal, ProposalOutcome};
 use strobe_copies::{StoreKind, WalEnds, WalPosition};
@@ -177,6 +179,19 @@ impl CopyService {
         lock(&self.link).clone().filter(|link| link.failure().is_none())
     }
 
+    /// Gives the partner a moment to get all that is stored. Its copy answers while this broker is stopped, and tells
+    /// what a sender repeats from what is new.
+    pub(crate) fn finish_sending(&self) {
+        let asked_at = monotonic();
+        let is_current =
+            || lock(&self.progress).wal_current_at.iter().all(|at| *at >= Some(asked_at));
+        while self.open_link().is_some() && !is_current() && elapsed_ms(asked_at) < FINISH_MS_MAX {
+            self.parts.copy_gate.work.raise();
+            self.log_replies.work.raise();
+            sleep_until(monotonic() + FINISH_POLL);
+        }
+    }
+
     pub(super) fn wake_senders(&self) {
         self.parts.copy_gate.work.raise();
         self.log_replies.work.raise();
@@ -222,3 +237,5 @@ pub(super) fn new_id() -> u64 {
 
 pub(super) const NEW_CLUSTER_FILE: &str = "new-cluster";
 const ATTEMPTS_MAX: usize = 10;
+const FINISH_MS_MAX: u64 = 1_000;
+const FINISH_POLL: Duration = Duration::from_millis(5);

@@ -13,6 +13,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError, sync_channel};
 use std::time::Duration;
+use strobe_cluster::StorageRoom;
 use strobe_store::Durability;
 use strobe_store::{RemoteSeries, SampleBatch, StoreError};
 use strobe_wire::schema::Labels;
@@ -43,6 +44,10 @@ impl WriteService {
         labels_at: &dyn Fn(usize) -> Option<Labels>,
     ) -> Vec<String> {
         let origin = WriteOrigin { sender: SeriesSender::Scrapes, ..WriteOrigin::rules() };
+        if self.soundness.disk().room() == StorageRoom::Full && self.owners.owns_nothing() {
+            return Vec::from_iter(self.pass_on_scraped(values, labels_at, &origin));
+        }
+
         let times = time_bounds(&self.intake.store, wall_ms());
         let mut batch = SampleBatch::with_capacity(values.len());
         let mut untimely = 0;
@@ -93,6 +98,26 @@ impl WriteService {
             .filter(|it| it.0 > 0)
             .map(|(count, why)| format!("dropped samples {why}: {count}"))
             .collect()
+    }
+
+    /// Has other brokers store a scrape, since only this one may be able to reach its target. Returns why they did not.
+    fn pass_on_scraped(
+        &self,
+        values: &[ScrapedValue],
+        labels_at: &dyn Fn(usize) -> Option<Labels>,
+        origin: &WriteOrigin,
+    ) -> Option<String> {
+        // A series that has ended has no labels here, so it gets no stale marker.
+        let series = values.iter().enumerate().filter_map(|(index, value)| {
+            let samples = vec![(value.at_ms, value.value)];
+            Some(RemoteSeries { labels: labels_at(index)?, samples })
+        });
+        let failure = self.store_unrepeated(series.collect(), origin).err();
+        if failure.is_some() {
+            self.scraped.dropped_samples.fetch_add(values.len() as u64, Ordering::Relaxed);
+        }
+        *lock(&self.scraped.failure) = None;
+        failure.map(|why| format!("dropped samples that no other broker has taken: {why}"))
     }
 
     /// Makes a target's `up` and `scrape_*` series active even if others have used up the series limits, or no alert could

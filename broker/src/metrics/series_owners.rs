@@ -90,6 +90,11 @@ impl SeriesOwners {
         lock(&self.map).clone()
     }
 
+    /// Returns whether other brokers own all shards.
+    pub(super) fn owns_nothing(&self) -> bool {
+        self.shared_map().is_some_and(|map| map.owned().all(|(_, owner)| owner.broker != map.me))
+    }
+
     /// Has each part of a remote-write message stored, and returns the response for all of them.
     pub(super) fn route(
         &self,
@@ -125,11 +130,12 @@ impl SeriesOwners {
         combine(responses)
     }
 
-    /// Like [`Self::route`], for what rules have recorded. Nobody repeats that, so what an owner fails to store is
+    /// Like [`Self::route`], for what is recorded or scraped. Nobody repeats that, so what an owner fails to store is
     /// stored here.
-    pub(super) fn route_recorded(
+    pub(super) fn route_unrepeated(
         &self,
         series: Vec<RemoteSeries>,
+        origin: &WriteOrigin,
         store: &dyn Fn(Vec<RemoteSeries>) -> Result<(), String>,
     ) -> Result<(), String> {
         let Some(map) = self.shared_map() else { return store(series) };
@@ -151,7 +157,7 @@ impl SeriesOwners {
             };
             let sent: Vec<_> = parts.iter_mut().map(|(owner, part)| (*owner, last(part))).collect();
             let bodies = sent.iter().map(|(owner, part)| (*owner, encode(part)));
-            let mut answers = self.forward(PEER_WRITE_PATH, &WriteOrigin::rules(), bodies, || {});
+            let mut answers = self.forward(PEER_WRITE_PATH, origin, bodies, || {});
             for (owner, part) in sent {
                 match answers.remove(&owner).flatten() {
                     Some(ApiResponse { status: 204, .. }) => {}

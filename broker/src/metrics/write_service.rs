@@ -213,9 +213,18 @@ impl WriteService {
 
     /// Stores what rules have recorded. Fails if any series is over their limit; the others are stored.
     pub(crate) fn store_recorded(&self, series: Vec<RemoteSeries>) -> Result<(), String> {
-        self.owners.route_recorded(series, &|series| {
+        self.store_unrepeated(series, &WriteOrigin::rules())
+    }
+
+    /// Has series that nobody would send again stored by their owners, or else here.
+    pub(super) fn store_unrepeated(
+        &self,
+        series: Vec<RemoteSeries>,
+        origin: &WriteOrigin,
+    ) -> Result<(), String> {
+        self.owners.route_unrepeated(series, origin, &|series| {
             let mut batch = SampleBatch::with_capacity(series.len());
-            let refusal = self.intake.admit(&WriteOrigin::rules(), series, &mut batch);
+            let refusal = self.intake.admit(origin, series, &mut batch);
             self.store_batch(batch)?;
             refusal.map_or(Ok(()), |SeriesRefusal { samples, explanation, .. }| {
                 Err(format!("rejected {samples} samples {explanation}"))
@@ -254,6 +263,11 @@ impl WriteService {
         &self,
         input: impl FnOnce(Durability, SyncSender<Result<(), StoreError>>) -> WriterInput,
     ) -> Result<(), String> {
+        // Each caller would wait for its timeout, and rules and requests would soon have no thread left.
+        if self.soundness.disk().writer.is_stalled() {
+            return Err(NOT_RESPONDING.to_owned());
+        }
+
         // The rest of the writer's queue is kept for the network loop, which must never wait for room.
         if WRITES_MAX <= self.waiting.fetch_add(1, Ordering::Relaxed) {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
@@ -266,7 +280,7 @@ impl WriteService {
         let outcome = match self.commands.try_send(input(class, reply)) {
             Ok(()) => match answer.recv_timeout(WRITE_TIMEOUT) {
                 Ok(stored) => stored.map_err(|why| why.to_string()),
-                Err(_) => Err("the store is not responding; retry later".to_owned()),
+                Err(_) => Err(NOT_RESPONDING.to_owned()),
             },
             Err(_) => Err("the store is falling behind; retry later".to_owned()),
         };
@@ -302,7 +316,7 @@ impl WriteService {
         let (reply, answer) = sync_channel(1);
         let sent = self.commands.try_send(WriteCommand::Link(folder, reply).into());
         sent.map_err(|_| "the store is falling behind; retry later")?;
-        answer.recv_timeout(LINK_TIMEOUT).map_err(|_| "the store is not responding; retry later")?
+        answer.recv_timeout(LINK_TIMEOUT).map_err(|_| NOT_RESPONDING)?
     }
 
     /// Has the writer do one step of a handover between brokers, however long that takes.
@@ -334,6 +348,7 @@ pub(super) fn join_responses(responses: impl Iterator<Item = ApiResponse>) -> Ap
 
 /// Calls of [`WriteService::store`] that may wait at once. One more is refused.
 pub(crate) const WRITES_MAX: usize = 64;
+const NOT_RESPONDING: &str = "the store is not responding; retry later";
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 const LINK_TIMEOUT: Duration = Duration::from_secs(60);
 const BACKFILL_WAIT: Duration = Duration::from_secs(3);

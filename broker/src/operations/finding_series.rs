@@ -189,6 +189,20 @@ impl BrokerSurvey<'_> {
         conditions
     }
 
+    /// Returns why some of the cluster's new samples are missing, or are not where rules look for them.
+    pub(crate) fn data_fault(&self) -> Option<String> {
+        let members = &self.report?.members;
+        let tolerated = self.asked.start_ms - SKEW_MS_MAX..=self.asked.end_ms + SKEW_MS_MAX;
+        members.iter().filter(|member| member.shards > 0).find_map(|member| {
+            let (id, vitals) = (member.id, &self.vitals.get(&member.id)?.vitals);
+            if !vitals.storing {
+                return Some(format!("broker {id} cannot store samples"));
+            }
+            (!tolerated.contains(&vitals.now_ms))
+                .then(|| format!("the clocks of broker {id} and the leader differ"))
+        })
+    }
+
     fn is_silent(&self, broker: u64) -> bool {
         let mut members = self.report.iter().flat_map(|report| &report.members);
         members.any(|member| member.id == broker) && !self.vitals.contains_key(&broker)
@@ -245,6 +259,8 @@ const IN_MEMORY_MS: i64 = 60_000;
 const STORE_EVERY_MS: i64 = 15_000;
 /// Far more than synchronised clocks differ by.
 const CLOCK_MS_MAX: i64 = 5_000;
+/// Beyond this, the usual windows of rules miss a broker's samples.
+const SKEW_MS_MAX: i64 = 60_000;
 /// A loss is an event. It is held so that it outlasts any `group_wait`, and a run of losses is one alert.
 const RISE_HELD_MS: u64 = 3_600_000;
 

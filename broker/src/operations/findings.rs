@@ -110,6 +110,13 @@ pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<
         let kind = if *is_routine { FindingSeverity::Note } else { FindingSeverity::Bad };
         found.push(ClusterFinding { kind, code: NOT_SOUND, why: format!("{name} {phrase}") });
     }
+    if report.is_short_of_room && report.vitals.storing {
+        let why = format!(
+            "{name} has been refusing writes, and takes no shards until it has had half as much again as \
+             broker.free_min free for a while"
+        );
+        push_bad(found, STORE_REFUSES, &why);
+    }
     report.copy.iter().for_each(|status| of_copies(name, status, found));
     if let Some(trouble) = &report.archive_trouble {
         let why = format!("{name} has trouble with its archive: {trouble}");
@@ -240,8 +247,8 @@ pub fn stalled() -> ClusterFinding {
 pub fn of_broker(name: &str, vitals: &BrokerVitals, found: &mut Vec<ClusterFinding>) {
     if !vitals.storing {
         let why = format!(
-            "{name} is rejecting frames: its disk is full, below the free-space floor or failing; agents \
-             buffer their data and fail over to other brokers"
+            "{name} is rejecting frames: its disk is full, below the free-space floor, failing or hung; agents \
+             buffer their data, and move to other brokers that have room"
         );
         push_bad(found, STORE_REFUSES, &why);
     }

@@ -30,6 +30,7 @@ use crate::system::threads::{StopFlag, lock};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
+use strobe_cluster::StorageRoom;
 use strobe_log_store::LogStore;
 use strobe_promql::SeriesOverlay;
 use strobe_store::redis::MirrorCounts;
@@ -153,6 +154,7 @@ impl HealthService {
             has_found_damage: lock(&self.damaged_blocks).has_risen(damaged, wall_ms()),
             has_deferred_logs: lock(&self.deferred_logs).has_risen(deferred, wall_ms()),
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
+            is_short_of_room: self.peers.soundness.disk().room() == StorageRoom::Full,
             expiry_delay: self.expiry.delay(),
             sample_cut: self.store.retention_cut(ALL_TIME).map(ReportedCut::from),
             log_cut: self.log_store.retention_cut().map(ReportedCut::from),

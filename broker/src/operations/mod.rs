@@ -21,6 +21,7 @@ mod read_positions;
 pub(crate) mod redis_sharing_service;
 pub(crate) mod restore;
 mod retention_wait;
+mod room;
 pub(crate) mod routes;
 pub(crate) mod run;
 pub mod scaling;

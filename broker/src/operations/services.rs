@@ -17,6 +17,7 @@ use crate::alerting::AlertingServices;
 use crate::alerting::alert_service::AlertService;
 use crate::alerting::document_service::DocumentService;
 use crate::alerting::peer_service::AlertPeerService;
+use crate::alerting::rule_service::RuleService;
 use crate::copies::CopyService;
 use crate::forwarding::ForwardingService;
 use crate::hosts::HostServices;
@@ -68,6 +69,7 @@ pub(crate) struct OperationServices {
     pub(super) alert_peers: Arc<AlertPeerService>,
     pub(super) alerts: Arc<AlertService>,
     pub(super) documents: Arc<DocumentService>,
+    pub(super) rules: Arc<RuleService>,
 }
 
 impl OperationServices {
@@ -180,6 +182,7 @@ impl OperationServices {
             own_instance: OnceLock::new(),
         };
         let config_preview = ConfigPreviewService {
+            documents: documents.clone(),
             config: config.clone(),
             store: store.clone(),
             logs: logs.store.clone(),
@@ -224,6 +227,7 @@ impl OperationServices {
             alert_peers,
             alerts,
             documents,
+            rules: alerting.rules.clone(),
         }
     }
 }

@@ -69,6 +69,8 @@ pub(crate) struct VitalsReport {
     pub(crate) has_refused_series: bool,
     /// Whether it could not store logs within the last hour.
     pub(crate) has_deferred_logs: bool,
+    /// Whether it has asked its cluster to take its shards.
+    pub(crate) is_short_of_room: bool,
     pub(crate) expiry_delay: Option<ExpiryDelay>,
     /// What its size limits have removed before its time.
     pub(crate) sample_cut: Option<ReportedCut>,

@@ -214,6 +214,7 @@ impl RunningBroker {
         self.services.alerting.alerts.finish_sending();
         self.services.forwarding.stop();
         self.services.metrics.writes.flush_scraped();
+        self.services.copies.finish_sending();
 
         // Each loop waits in its own way: in a poll, on a queue, or parked.
         self.parts.threads.stop_flag().set();

@@ -47,6 +47,8 @@ pub(crate) struct ReceivedResponse {
     status: StatusCode,
     pub(super) content_type: String,
     pub(super) body: ResponseBody,
+    /// The server's clock, in the response to a POST.
+    pub(crate) date_ms: Option<i64>,
 }
 
 /// A connection that stays open for a target's next request.
@@ -321,6 +323,8 @@ impl ReceivedResponse {
     fn read(response: Response<Body>, request: &OutgoingRequest<'_>) -> io::Result<Self> {
         let status = response.status();
         let content_type = header(&response, "content-type").to_owned();
+        let date =
+            request.body.and_then(|_| jiff::fmt::rfc2822::parse(header(&response, "date")).ok());
         let is_gzip = header(&response, "content-encoding").eq_ignore_ascii_case("gzip");
         let from: Box<dyn io::Read> = match response.into_body().into_reader() {
             _ if !status.is_success() => Box::new(io::empty()),
@@ -330,6 +334,7 @@ impl ReceivedResponse {
         Ok(Self {
             status,
             content_type,
+            date_ms: date.map(|date| date.timestamp().as_millisecond()),
             body: ResponseBody::read(from, request.limit, request.deadline)?,
         })
     }

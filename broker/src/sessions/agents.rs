@@ -128,6 +128,10 @@ impl AgentSessions {
         self.addresses.insert(session, address);
     }
 
+    pub(super) fn follow_clock_step(&mut self, step_ms: i64) {
+        self.ingest.follow_clock_step(step_ms);
+    }
+
     /// Applies what the agent said before its hello about its spool and its clocks.
     pub(super) fn resume(&mut self, session: SessionId, resume: &ResumeInfo, is_clustered: bool) {
         if let Some(spooled) = &resume.spooled {

@@ -14,7 +14,7 @@
 use super::connections::ConnectionTable;
 use super::stream::{StreamAddress, StreamRole, StreamState};
 use crate::cluster::run::ClusterLinkParts;
-use crate::cluster::{PeerMessage, PlaneCommand, ShardMap};
+use crate::cluster::{PeerMessage, PlaneCommand, ShardMap, host_record};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -246,10 +246,7 @@ impl ClusterLink {
 
     /// Asks the control plane to record a host in the agreed state.
     pub(super) fn register_host(&mut self, hello: &Hello, now_ms: i64) {
-        let labels = hello.labels.iter().map(|(name, value)| format!("{name}={value}"));
-        let tags = labels.collect::<Vec<_>>().join(",");
-        let instance = hello.instance.clone();
-        self.send_to_plane(PlaneCommand::Host { host: hello.host, instance, tags, now_ms });
+        self.send_to_plane(host_record::registration(hello, now_ms));
     }
 
     /// Returns the answer to a broker that has been added as a member.

@@ -170,6 +170,11 @@ impl SessionServer {
         self.pipeline.deferral = crate::metrics::writer::deferral_for(commit_every);
     }
 
+    /// Call this before the first turn after the wall clock was set.
+    pub(crate) fn follow_clock_step(&mut self, step_ms: i64) {
+        self.agents.follow_clock_step(step_ms);
+    }
+
     /// Counts the hosts that hold their frames back as heard. Call it at least once a second.
     pub(crate) fn confirm_batching_hosts(&mut self, now_ms: i64) {
         self.agents.confirm_batching_hosts(now_ms);

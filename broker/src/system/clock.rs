@@ -45,3 +45,6 @@ pub(crate) fn sleep_until(at: Instant) {
         std::thread::sleep(left);
     }
 }
+
+/// A smaller step of the wall clock leaves the newest samples within the usual windows of rules.
+pub(crate) const CLOCK_STEP_MS_MIN: i64 = 45_000;

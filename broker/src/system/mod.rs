@@ -3,6 +3,7 @@
 pub(crate) mod clock;
 pub(crate) mod config_files;
 pub(crate) mod database;
+pub(crate) mod disk_health;
 pub(crate) mod error;
 pub(crate) mod line_buffer;
 pub(crate) mod query_memory;

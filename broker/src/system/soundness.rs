@@ -4,6 +4,7 @@
 //! the cluster might never see them. One that only lacks history or a quorum goes on, and warns.
 
 use crate::system::clock::{monotonic, sleep_until};
+use crate::system::disk_health::DiskHealth;
 use crate::system::threads::lock;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -41,6 +42,7 @@ struct SharedFaults {
     changed: Condvar,
     /// `None` outside a cluster.
     membership: Mutex<Option<MembershipWord>>,
+    disk: DiskHealth,
 }
 
 /// For how long the faults can be relied on. After a pause, writes may come before the control plane has had its turn.
@@ -85,6 +87,10 @@ impl BrokerFault {
 }
 
 impl Soundness {
+    pub(crate) fn disk(&self) -> &DiskHealth {
+        &self.0.disk
+    }
+
     pub(crate) fn set(&self, fault: BrokerFault, holds: bool) {
         let mut faults = lock(&self.0.faults);
         if if holds { faults.insert(fault) } else { faults.remove(&fault) } {

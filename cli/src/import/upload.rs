@@ -56,7 +56,10 @@ impl ImportConflicts {
             .and_then(|text| serde_json::from_str::<Self>(&text).map_err(|why| why.to_string()))
         {
             Ok(found) if found.is_complete => found,
-            Ok(found) => Self { doubt: Some("a broker did not answer".to_owned()), ..found },
+            Ok(found) => {
+                let why = "only rollups are left of their time, or a broker did not answer";
+                Self { doubt: Some(why.to_owned()), ..found }
+            }
             Err(why) => Self { doubt: Some(why), ..Self::default() },
         }
     }

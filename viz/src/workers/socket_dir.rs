@@ -11,14 +11,28 @@ use std::{fs, io, process};
 pub(super) struct SocketDir(PathBuf);
 
 impl SocketDir {
-    /// Creates it in `dir`, or in the temporary directory if `dir` will not do.
-    pub(super) fn create(dir: &Path) -> io::Result<Self> {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
+    /// Creates it in `dir`, and has `bind` put the socket there. If that disk is full, others are tried: the dashboard is
+    /// needed most then.
+    pub(super) fn create_with<T>(
+        dir: &Path,
+        bind: impl Fn(&Path) -> io::Result<T>,
+    ) -> io::Result<(Self, T)> {
+        let attempt = |base: &Path| {
+            let dir = Self::create_in(base)?;
+            bind(&dir.socket()).map(|bound| (dir, bound))
+        };
 
         // A socket's path has at most 108 bytes, of which our two names take up to 40.
         let fits = dir.as_os_str().len() + 40 < 108 && fs::create_dir_all(dir).is_ok();
-        let base = if fits { dir.to_path_buf() } else { std::env::temp_dir() };
-        remove_left_behind(&base);
+        let temporary = std::env::temp_dir();
+        attempt(if fits { dir } else { &temporary }).or_else(|first_error| {
+            attempt(&temporary).or_else(|_| attempt(Path::new(IN_MEMORY))).or(Err(first_error))
+        })
+    }
+
+    fn create_in(base: &Path) -> io::Result<Self> {
+        static NEXT: AtomicU32 = AtomicU32::new(0);
+        remove_left_behind(base);
 
         // An existing directory is never reused: in the temporary directory it could be anybody's.
         let mut builder = fs::DirBuilder::new();
@@ -74,6 +88,7 @@ fn remove_left_behind(base: &Path) {
 }
 
 const SOCKET: &str = "http.sock";
+const IN_MEMORY: &str = "/dev/shm";
 
 #[cfg(test)]
 mod tests {

@@ -30,8 +30,8 @@ pub(crate) struct HttpWorkers {
 impl HttpWorkers {
     /// Binds the server's socket. Call [`Self::start`] next.
     pub(crate) fn bind(config: &VizConfig, access: &AccessConfig) -> io::Result<Self> {
-        let dir = SocketDir::create(&config.dir)?;
-        let server = Server::http_unix(&dir.socket()).map_err(io::Error::other)?;
+        let bind = |socket: &std::path::Path| Server::http_unix(socket).map_err(io::Error::other);
+        let (dir, server) = SocketDir::create_with(&config.dir, bind)?;
         let pools: &[_] = if access.asks_sign_in { &WorkerPool::ALL } else { &WorkerPool::OPEN };
         Ok(Self { threads: Vec::new(), pools, server: Arc::new(server), dir })
     }

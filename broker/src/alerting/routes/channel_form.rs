@@ -4,8 +4,7 @@
 //! settings are accepted, because others would let an administrator read the broker's files or run commands.
 
 use crate::alerting::AlertingServices;
-use crate::alerting::configuration::ROUTING_NAME;
-use crate::alerting::files::{NamedText, RoutingFiles};
+use crate::alerting::files::{FORM_GROUP_INTERVAL, NamedText, ROUTING_NAME, RoutingFiles};
 use crate::http::body::Json;
 use crate::http::call::ServiceCall;
 use crate::http::error::{ServiceError, bad_value};
@@ -102,6 +101,7 @@ fn routing_of(receivers: &[Value]) -> Option<RoutingFiles> {
         "route": {
             "receiver": receivers.first()?["name"],
             "group_by": ["alertname"],
+            "group_interval": FORM_GROUP_INTERVAL,
             "routes": routes.collect::<Value>(),
         },
         "receivers": receivers,

@@ -2,7 +2,7 @@
 
 use super::params::{DEFAULT_LIMIT, PageParams, required_text};
 use crate::alerting::AlertingServices;
-use crate::alerting::configuration::ROUTING_NAME;
+use crate::alerting::files::ROUTING_NAME;
 use crate::http::body::{Form, Json};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;

@@ -2,6 +2,7 @@
 
 pub(crate) mod heap_release;
 pub(crate) mod ledger;
+pub(crate) mod outage_watch;
 pub(crate) mod rule_set;
 pub(crate) mod schedule;
 pub(crate) mod trouble;

@@ -17,6 +17,8 @@ pub(crate) struct RuleSet {
     pub(crate) default_interval_ms: i64,
     pub(crate) recording_rules: RecordingRules,
     pub(crate) files: Vec<Arc<LoadedRuleFile>>,
+    /// The default rules that stay on without the others. No list of rules has them, which thus equals Prometheus'.
+    pub(crate) safeguards: Option<Arc<LoadedRuleFile>>,
     pub(crate) warnings: Vec<String>,
     pub(crate) cycles: Vec<String>,
 }
@@ -81,6 +83,10 @@ impl RuleSet {
 
     pub(crate) fn groups(&self) -> impl Iterator<Item = &RuleGroup> {
         self.files.iter().flat_map(|file| &file.parsed.groups)
+    }
+
+    pub(crate) fn evaluated_groups(&self) -> impl Iterator<Item = &RuleGroup> {
+        self.groups().chain(self.safeguards.iter().flat_map(|file| &file.parsed.groups))
     }
 
     pub(crate) fn interval_ms(&self, group: &RuleGroup) -> i64 {

@@ -1,9 +1,11 @@
 //! The thread for what the alerting thread must not wait for: it asks the other members whether they support
 //! alerting, loads this broker's files when their paths change, and tells people when nobody does the alerting.
 
+use super::forward::own_alerts;
 use super::parts::AlertingParts;
 use crate::access::audit_service::AuditService;
 use crate::alerting::AlertingServices;
+use crate::alerting::alert_service::OutageAlerts;
 use crate::alerting::delivery_service::{LinkChoice, not_sent};
 use crate::alerting::documents::ReloadScope;
 use crate::alerting::files::{LocalFiles, unmatched_patterns};
@@ -123,7 +125,10 @@ impl AlertWatchLoop {
 
         match (cause, &self.reporter) {
             (Some(cause), _) if is_due && !self.is_reporting() => self.begin_report(cause),
-            (None, Some(reporter)) => lock(reporter).resolve(now),
+            (None, Some(reporter)) => {
+                lock(reporter).resolve(now);
+                *lock(&self.parts.alerts.outage_alerts) = None;
+            }
             _ => {}
         }
         self.reporter.take_if(|reporter| lock(reporter).is_finished(now));
@@ -139,18 +144,25 @@ impl AlertWatchLoop {
     fn begin_report(&mut self, cause: OutageCause) {
         let documents = self.parts.documents.current();
         let (config, settings) = (documents.sending_config(), &documents.settings);
-        if !config.has_routes() || !cause.falls_to(self.view.me, &self.parts.peers.survey()) {
+        let has_audience = config.has_routes() || documents.forwarding().is_some();
+        if !has_audience || !cause.falls_to(self.view.me, &self.parts.peers.survey()) {
             return;
         }
 
         // If even the local copy of the state cannot be read, telling too much is the lesser harm.
         let (seed, now_ms) = (self.parts.alerts.new_seed(), self.parts.peers.now().wall_ms);
-        let silences = self.parts.plane.read(RecordSnapshot::of).map(|snapshot| {
-            snapshot.restore(Arc::clone(&config), seed, now_ms).silences().cloned().collect()
+        let snapshot = self.parts.plane.read(RecordSnapshot::of).ok();
+        let last_state = snapshot.map(|it| it.restore(Arc::clone(&config), seed, now_ms));
+        let silences = last_state.as_ref().map(|state| state.silences().cloned().collect());
+
+        let mut alert =
+            cause.alert(self.view.me, settings.external_labels.clone(), &settings.external_url);
+        alert.starts_ms = now_ms;
+        *lock(&self.parts.alerts.outage_alerts) = Some(OutageAlerts {
+            cause: Arc::new(alert.clone()),
+            firing: last_state.as_ref().map(own_alerts),
         });
 
-        let alert =
-            cause.alert(self.view.me, settings.external_labels.clone(), &settings.external_url);
         let dispatcher = AlertDispatcher::new(config, seed, now_ms);
         let reporter = OutageReporter::new(dispatcher, silences.unwrap_or_default(), alert, now_ms);
         self.reporter = Some(Arc::new(Mutex::new(reporter)));

@@ -7,6 +7,7 @@ use super::join::{JoinedCluster, request_to_join};
 use super::queues::{PlaneSenders, PlaneThread, stop_thread};
 use super::raft_thread::{self, open_database, open_store};
 use super::single_node;
+use crate::cluster::host_record;
 use crate::cluster::{
     ClusterReport, ConfigVersions, PlaneCommand, PlaneRequest, PlaneResponse, StateVisitor,
     load_alone,
@@ -25,6 +26,7 @@ use strobe_cluster::{
     AgreedState, CommandRefusal, NodeIdentity, ProposalOutcome, RaftStore, RaftTiming,
 };
 use strobe_wire::lookup::addresses;
+use strobe_wire::message::Hello;
 use strobe_wire::pki::{CertificateAuthority, EnrolmentToken};
 use strobe_wire::shard::Shard;
 
@@ -235,7 +237,13 @@ impl PlaneHandle {
 
     /// Like [`Self::propose`], for a command whose loss does no harm.
     pub(crate) fn propose_without_waiting(&self, command: EncodedCommand) {
-        drop(submit(self.commands(), PlaneRequest::Propose(command)));
+        drop(self.submit(self.commands(), PlaneRequest::Propose(command)));
+    }
+
+    /// Has a host recorded in the agreed state, unless it is there. Returns false if the queue has no room.
+    pub(crate) fn register_host(&self, hello: &Hello, now_ms: i64) -> bool {
+        let command = host_record::registration(hello, now_ms);
+        self.commands().is_some_and(|commands| commands.try_send(command).is_ok())
     }
 
     /// Gives a shard to the broker `to`. Returns 0 if that broker owned it already.
@@ -245,14 +253,14 @@ impl PlaneHandle {
 
     /// Sends a request to whichever thread runs, and waits for its response.
     pub(crate) fn ask(&self, request: PlaneRequest) -> Result<PlaneResponse, ServiceError> {
-        wait_for(&submit(self.commands(), request)?)
+        wait_for(&self.submit(self.commands(), request)?)
     }
 
     /// Like [`Self::ask`], but fails outside a cluster.
     pub(crate) fn ask_cluster(&self, request: PlaneRequest) -> Result<PlaneResponse, ServiceError> {
         // The sender is cloned, so that the lock is not held during the wait.
         let commands = lock(&self.membership).raft.as_ref().map(|thread| thread.commands.clone());
-        wait_for(&submit(commands, request)?)
+        wait_for(&self.submit(commands, request)?)
     }
 
     /// Queues `visit` within the request that `wrap` makes. Returns where its result will arrive.
@@ -264,8 +272,27 @@ impl PlaneHandle {
         // A `PlaneResponse` cannot carry any `T`, so the result comes back on a channel of its own.
         let (reply, result) = sync_channel(1);
         let visitor = StateVisitor(Box::new(move |state| drop(reply.try_send(visit(state)))));
-        submit(self.commands(), wrap(PlaneRequest::Look(visitor)))?;
+        self.submit(self.commands(), wrap(PlaneRequest::Look(visitor)))?;
         Ok(result)
+    }
+
+    /// Queues a request without waiting for room. Returns where its response will arrive.
+    fn submit(
+        &self,
+        commands: Option<SyncSender<PlaneCommand>>,
+        request: PlaneRequest,
+    ) -> Result<Receiver<PlaneResponse>, ServiceError> {
+        let commands = commands.ok_or_else(|| ServiceError::unavailable(NOT_CLUSTERED))?;
+
+        // Alerting has to go on beside a hung disk, and cannot wait for a timeout at every step.
+        if self.network.soundness.disk().plane.is_stalled() {
+            return Err(ServiceError::unavailable(STUCK));
+        }
+        let (reply, response) = sync_channel(1);
+        commands
+            .try_send(PlaneCommand::Ask(request, reply))
+            .map_err(|_| ServiceError::unavailable(STUCK))?;
+        Ok(response)
     }
 
     fn commands(&self) -> Option<SyncSender<PlaneCommand>> {
@@ -347,19 +374,6 @@ pub(crate) fn no_reply(seed: &str) -> String {
     format!(
         "no reply from {seed} (UDP); check the address and firewall, and that a broker is running there"
     )
-}
-
-/// Queues a request without waiting for room. Returns where its response will arrive.
-fn submit(
-    commands: Option<SyncSender<PlaneCommand>>,
-    request: PlaneRequest,
-) -> Result<Receiver<PlaneResponse>, ServiceError> {
-    let commands = commands.ok_or_else(|| ServiceError::unavailable(NOT_CLUSTERED))?;
-    let (reply, response) = sync_channel(1);
-    commands
-        .try_send(PlaneCommand::Ask(request, reply))
-        .map_err(|_| ServiceError::unavailable(STUCK))?;
-    Ok(response)
 }
 
 fn wait_for<T>(response: &Receiver<T>) -> Result<T, ServiceError> {

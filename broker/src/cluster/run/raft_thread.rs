@@ -55,7 +55,9 @@ impl RaftLoop {
     fn run(&mut self, first: ControlPlane) {
         let mut next = Some(first);
         while let Some(mut plane) = next.take() {
-            let Err(why) = self.drive(&mut plane) else { return };
+            let outcome = self.drive(&mut plane);
+            self.network.soundness.disk().plane.end_step();
+            let Err(why) = outcome else { return };
 
             // A disk may recover, for example when space is freed. Other failures are final.
             let may_resume = matches!(why, NodeError::Store(_));
@@ -78,11 +80,16 @@ impl RaftLoop {
     fn drive(&mut self, plane: &mut ControlPlane) -> Result<(), NodeError> {
         loop {
             let wait = plane.timeout().saturating_duration_since(monotonic());
+            let disk = self.network.soundness.disk();
+            disk.plane.end_step();
             let first = match self.commands.recv_timeout(wait) {
                 Ok(PlaneCommand::Stop) | Err(RecvTimeoutError::Disconnected) => return Ok(()),
                 Ok(command) => Some(command),
                 Err(RecvTimeoutError::Timeout) => None,
             };
+
+            disk.plane.begin_step();
+            plane.set_room(disk.room());
 
             // Commands that have queued up are taken together, and share a write to the disk.
             let now = monotonic();

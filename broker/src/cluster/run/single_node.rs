@@ -40,7 +40,13 @@ fn run(mut node: SingleNode, commands: &Receiver<PlaneCommand>, network: &PlaneS
             network.publish(event);
         }
 
-        match commands.recv_timeout(node.timeout().saturating_duration_since(monotonic())) {
+        let stall = &network.soundness.disk().plane;
+        stall.end_step();
+        let received = commands.recv_timeout(node.timeout().saturating_duration_since(monotonic()));
+        if !matches!(received, Ok(PlaneCommand::Stop) | Err(RecvTimeoutError::Disconnected)) {
+            stall.begin_step();
+        }
+        match received {
             Ok(PlaneCommand::Stop) | Err(RecvTimeoutError::Disconnected) => return node.compact(),
             Ok(command) => node.take(command),
             Err(RecvTimeoutError::Timeout) => {}

@@ -3,8 +3,8 @@
 //! In a cluster, the owner of a host's shard reports on it, and only while that broker knows who leads: a broker that
 //! is cut off does not hear hosts that have gone elsewhere.
 
-use crate::cluster::ClusterReport;
 use crate::cluster::run::PlaneHandle;
+use crate::cluster::{ClusterReport, host_record};
 use crate::hosts::HostServices;
 use crate::hosts::ephemeral;
 use crate::hosts::host_service::HostService;
@@ -20,7 +20,7 @@ use std::collections::HashMap;
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use strobe_cluster::kinds::targets;
+use strobe_cluster::kinds::{hosts, targets};
 use strobe_store::{HostSample, StoreError};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::HostInfo;
@@ -132,6 +132,7 @@ impl LivenessLoop {
         if matches!(self.shards, OwnShards::Some(_)) && (have_changed || self.ask_peers_at <= now) {
             self.ask_peers_at = now + ASK_PEERS_EVERY;
             self.register_inherited_hosts();
+            self.reconcile_with_agreed_hosts();
         }
 
         if self.retired.refresh_at <= now {
@@ -150,6 +151,36 @@ impl LivenessLoop {
             // Of a known host only the times are merged, on which an ephemeral one retires.
             if self.registry.host(id).is_none() || self.registry.grants().hosts.contains_key(&id) {
                 self.registry.restore(HostInfo { connected: false, ..info });
+            }
+        }
+    }
+
+    /// Registers the hosts that only the agreed state still knows, as after a power cut from which their broker has not
+    /// returned. In turn it has those recorded that have not said hello since the cluster was created.
+    fn reconcile_with_agreed_hosts(&self) {
+        // If the plane does not answer, the next turn will do.
+        let shards = self.shards.clone();
+        let Ok(mut agreed) = self.plane.read(move |state| {
+            HashMap::<_, _>::from_iter(hosts::all(state).filter(|(id, _)| shards.contain(*id)))
+        }) else {
+            return;
+        };
+
+        let mut unrecorded = Vec::new();
+        self.registry.each_host(&mut |info, _| {
+            let id = HostId(info.hello.host);
+            let is_own = self.shards.contain(id);
+            if agreed.remove(&id).is_none() && is_own && info.connected {
+                unrecorded.push(info.hello.clone());
+            }
+        });
+
+        for (id, record) in agreed {
+            self.registry.restore(host_record::host_info(id, record));
+        }
+        for hello in unrecorded.iter().take(RECORDED_AT_ONCE) {
+            if !self.plane.register_host(hello, wall_ms()) {
+                break;
             }
         }
     }
@@ -281,4 +312,6 @@ impl RetiredHosts {
 const NETWORK_STALL: Duration = Duration::from_secs(2);
 const ASK_PEERS_EVERY: Duration = Duration::from_secs(60);
 const REFRESH_RETIRED_EVERY: Duration = Duration::from_secs(2);
+/// A quarter of the queue to the control plane.
+const RECORDED_AT_ONCE: usize = 1024;
 const CHANGES_AT_ONCE: usize = 16;

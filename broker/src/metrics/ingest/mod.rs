@@ -322,6 +322,14 @@ impl Ingest {
         Ok(())
     }
 
+    /// Has the rows of open sessions dated by this broker's clock as it is now. They would otherwise be where no rule
+    /// looks for them, or be lost as too far ahead.
+    pub(crate) fn follow_clock_step(&mut self, step_ms: i64) {
+        for clock in self.sessions.values_mut().filter_map(|session| session.clock.as_mut()) {
+            clock.broker_ns = clock.broker_ns.saturating_add(now_ns(step_ms));
+        }
+    }
+
     /// Records the clock readings that the session's host sent before its hello.
     pub fn clock(&mut self, session: SessionId, clock: HostClock) {
         if let Some(known) = self.sessions.get_mut(&session) {

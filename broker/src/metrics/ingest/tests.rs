@@ -151,6 +151,23 @@ fn a_row_whose_time_is_far_off_becomes_a_loss_in_its_place() {
     assert_eq!(losses(&mut ingest), [(2, "time".to_owned(), 2, 2), (4, "time".into(), 4, 4)]);
 }
 
+/// After the broker's clock was set back by an hour, every row of a connected host was lost as too far ahead.
+#[test]
+fn rows_follow_a_step_of_the_brokers_clock() {
+    let mut ingest = opened();
+    let FrameHeader { wall_ns, boottime_ns, .. } = header(1);
+    ingest.clock(ONE, HostClock { wall_ns, boottime_ns, broker_ns: wall_ns });
+
+    let mut offset_ms = 0;
+    for (seq, step_ms) in [(1, -3_600_000), (2, 7_200_000), (3, -3_600_000)] {
+        ingest.follow_clock_step(step_ms);
+        offset_ms += step_ms;
+        let header = FrameHeader { wall_ns, boottime_ns, ..header(seq) };
+        let verdict = ingest.frame(ONE, &row(&header, &[1]), NOW + offset_ms);
+        assert_eq!(verdict, Ok(FrameVerdict::store(&header, wall_ns + offset_ms * 1_000_000)));
+    }
+}
+
 /// A broker that lost its disk hears of an agent in the middle of its life.
 #[test]
 fn what_a_session_skips_is_told_unless_the_agent_tells_it() {

@@ -24,7 +24,7 @@ pub(super) struct WriteConflicts {
     count: u64,
     /// Describes one of them.
     example: Option<String>,
-    /// Whether every broker has answered.
+    /// Whether every broker has answered, and the time still has its raw samples.
     is_complete: bool,
 }
 
@@ -63,7 +63,10 @@ pub(super) fn find(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse
             conflicts.add(series, times, values);
         }
     });
-    conflicts.is_complete = reach.map_err(ServiceError::unavailable)? != LookupReach::Partial;
+    let has_raw_samples =
+        written.is_empty() || store.levels_from(range, None).raw_ms <= range.start_ms;
+    conflicts.is_complete =
+        reach.map_err(ServiceError::unavailable)? != LookupReach::Partial && has_raw_samples;
     Ok(response::serialized(&conflicts))
 }
 

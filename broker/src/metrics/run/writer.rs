@@ -5,6 +5,7 @@ use crate::metrics::writer::{HOSTS_AT_ONCE, WriteCommand, WriteEvent, WriteLoop}
 use crate::parts::BrokerParts;
 use crate::storage::copy_gate::CopyGate;
 use crate::system::clock::{monotonic, sleep_until, wall_ms};
+use crate::system::disk_health::DiskHealth;
 use crate::system::error::BrokerError;
 use crate::system::threads::wake;
 use mio::Waker;
@@ -32,9 +33,10 @@ pub(crate) fn start(
     let (sender, events) = channel();
     let waker = Arc::clone(&parts.waker);
     let copy_gate = Arc::clone(&parts.copy_gate);
-    parts
-        .threads
-        .spawn("strobe-writer", move || run(writer, &commands, &sender, &waker, &copy_gate))?;
+    let soundness = parts.soundness.clone();
+    parts.threads.spawn("strobe-writer", move || {
+        run(writer, &commands, &sender, &waker, &copy_gate, soundness.disk());
+    })?;
     Ok(events)
 }
 
@@ -44,10 +46,14 @@ fn run(
     events: &Sender<WriteEvent>,
     waker: &Waker,
     copy_gate: &CopyGate,
+    disk: &DiskHealth,
 ) {
     while !writer.is_done() {
         let wait = writer.timeout().saturating_duration_since(monotonic());
-        match commands.recv_timeout(wait) {
+        disk.writer.end_step();
+        let received = commands.recv_timeout(wait);
+        disk.writer.begin_step();
+        match received {
             Ok(command) => {
                 writer.take_input(command);
                 // Until something is due, further commands wait in the queue instead of each waking this thread.
@@ -67,9 +73,17 @@ fn run(
             continue;
         }
 
+        // A handover may take minutes on a sound disk.
+        if writer.has_admin_tasks() {
+            disk.writer.end_step();
+        }
+
         let mut has_reported = false;
         writer.on_timeout(now, wall_ms(), &mut |event| {
             has_reported = true;
+            if matches!(event, WriteEvent::Stopped | WriteEvent::Resumed) {
+                disk.set_refusing(matches!(event, WriteEvent::Stopped));
+            }
             // The network loop may have ended before the writer. Then nobody is acknowledged.
             drop(events.send(event));
         });

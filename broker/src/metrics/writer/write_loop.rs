@@ -155,6 +155,10 @@ impl WriteLoop {
         self.timeout().min(now + self.commit_every)
     }
 
+    pub(crate) fn has_admin_tasks(&self) -> bool {
+        !self.admin_tasks.is_empty()
+    }
+
     /// Returns whether the writer has been told to stop, and has written everything.
     #[must_use]
     pub fn is_done(&self) -> bool {

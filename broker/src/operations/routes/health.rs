@@ -20,6 +20,12 @@ pub(crate) fn ready(
     if let Some(why) = health.peers.soundness.refusal().or_else(|| lock(&health.unready).clone()) {
         return Ok(response::text_with_status(503, &format!("Strobe is not ready: {why}.")));
     }
+    if health.peers.soundness.disk().writer.is_stalled() {
+        return Ok(response::text_with_status(
+            503,
+            "Strobe is not ready: its disk is not responding.",
+        ));
+    }
     Ok(match health.is_stopping() {
         true => response::text_with_status(503, "Strobe is stopping."),
         false => response::text("Strobe is ready."),

@@ -2,7 +2,7 @@
 //! segments of other brokers that leave.
 //!
 //! ```text
-//!  draining ──▶ owns no shard ──▶ its agents are gone ──▶ what is sealed is handed over
+//!  draining ──▶ owns no shard ──▶ its agents are gone ──▶ it is archived ──▶ what is sealed is handed over
 //!     ──▶ Complete: takes no samples, all is sealed ──▶ the rest is handed over ──▶ it is read there ──▶ left
 //! ```
 //!
@@ -50,6 +50,8 @@ struct DrainLoop {
     is_closed: bool,
     /// When its samples were first found handed over. Its outputs have to get that far.
     handed_over_ms: Option<i64>,
+    /// How many rounds of the archive had begun when its agents were gone.
+    rounds_before: Option<u64>,
 }
 
 /// This broker's segments after another has adopted them. Queries here no longer read them.
@@ -81,6 +83,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
         heirs: Vec::new(),
         is_closed: false,
         handed_over_ms: None,
+        rounds_before: None,
     };
 
     // A broker may never learn from its own state that it has left, so one that was draining takes no more writes.
@@ -116,7 +119,7 @@ impl DrainLoop {
         self.store.set_leaving(draining.is_some());
         if draining.is_none() {
             self.logs.cancel();
-            self.handed_over_ms = None;
+            (self.handed_over_ms, self.rounds_before) = (None, None);
         }
         let waits_for = draining.and_then(|me| self.try_to_leave(me, &report).err());
 
@@ -170,6 +173,7 @@ impl DrainLoop {
 
         // This comes first, since a copy whose origin is removed becomes data of this broker.
         self.health.copies.check_holds_nothing()?;
+        self.upload_to_archive()?;
         self.hand_over_logs(report)?;
         let successor = self.hand_over_to_member(report)?;
         self.check_peers_know_successor(successor, report)?;
@@ -195,6 +199,24 @@ impl DrainLoop {
         log::warn!("this broker's data has been handed over: leaving the cluster");
         let left = self.plane.propose_to_cluster(MemberChange::leave(me.id));
         left.map(drop).map_err(|why| format!("requesting to leave: {why}"))
+    }
+
+    /// Fails until the archive has all that this broker has stored. Its successor uploads that only minutes later.
+    fn upload_to_archive(&mut self) -> Result<(), String> {
+        let Some(bucket) = &self.health.bucket else { return Ok(()) };
+        let status = bucket.status();
+        let before = *self.rounds_before.get_or_insert(status.rounds_begun);
+        let ended = status.rounds_ended.saturating_sub(before);
+
+        // An archive that is down must not keep the broker for ever: the data goes to another, and has its alert.
+        if status.is_paused || ended >= ARCHIVE_ROUNDS_MAX || ended > 0 && status.problem.is_none()
+        {
+            return Ok(());
+        }
+        if ended == 0 && status.rounds_begun == before {
+            bucket.work.raise();
+        }
+        Err("uploading to the archive".to_owned())
     }
 
     fn hand_over_logs(&self, report: &ClusterReport) -> Result<(), String> {
@@ -417,6 +439,7 @@ fn staying_members(report: &ClusterReport) -> impl Iterator<Item = &MemberReport
     })
 }
 
+const ARCHIVE_ROUNDS_MAX: u64 = 3;
 const IDLE_WAIT: Duration = Duration::from_secs(1);
 /// The wait between turns while a handover is under way.
 const BUSY_WAIT: Duration = Duration::from_millis(500);

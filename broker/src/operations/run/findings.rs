@@ -2,6 +2,7 @@
 //!
 //! Only the broker that evaluates rules does it: the leader, or one outside any cluster.
 
+use crate::alerting::rule_service::RuleService;
 use crate::cluster::run::PlaneHandle;
 use crate::metrics::write_service::WriteService;
 use crate::operations::OperationServices;
@@ -10,6 +11,7 @@ use crate::operations::health_service::HealthService;
 use crate::parts::BrokerParts;
 use crate::system::clock::wall_ms;
 use crate::system::error::BrokerError;
+use crate::system::threads::lock;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::time::Duration;
@@ -19,6 +21,7 @@ struct FindingLoop {
     plane: Arc<PlaneHandle>,
     health: Arc<HealthService>,
     writes: Arc<WriteService>,
+    rules: Arc<RuleService>,
     series: FindingSeries,
     last_write: Option<Receiver<Result<(), StoreError>>>,
 }
@@ -29,6 +32,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
         plane: Arc::clone(&parts.plane),
         health: Arc::clone(&services.health),
         writes: Arc::clone(&services.writes),
+        rules: Arc::clone(&services.rules),
         series: FindingSeries::new(services.health.findings.clone()),
         last_write: None,
     };
@@ -51,14 +55,18 @@ impl FindingLoop {
         let report = match self.plane.is_clustered().then(|| self.plane.report()) {
             None => None,
             Some(Ok(report)) if report.leader == Some(report.me) => Some(report),
-            Some(_) => return self.series.withdraw(),
+            Some(_) => {
+                lock(&self.rules.outages).surveyed_fault = None;
+                return self.series.withdraw();
+            }
         };
 
         let start_ms = wall_ms();
         let vitals = self.health.cluster_reports(report.as_ref().map_or(NO_BROKER, |it| it.me));
         let asked = TimeRange { start_ms, end_ms: wall_ms() };
-        let history =
-            self.series.update(BrokerSurvey { report: report.as_ref(), vitals: &vitals, asked });
+        let survey = BrokerSurvey { report: report.as_ref(), vitals: &vitals, asked };
+        let history = self.series.update(survey);
+        lock(&self.rules.outages).surveyed_fault = survey.data_fault();
 
         // Rules read memory. The history is for charts, so it has a gap rather than pile up behind a bad disk.
         let last_result = self.last_write.as_ref().map(Receiver::try_recv);

@@ -1,10 +1,11 @@
-//! The threads that guard expiry, follow deletions, archive, publish findings, drain this broker and propose scaling.
+//! The threads that guard expiry, follow deletions, archive, publish findings, watch the disk, drain this broker and propose scaling.
 
 mod archive;
 pub(crate) mod drain;
 mod expiry;
 pub(crate) mod findings;
 mod idle_rules;
+mod room;
 pub(crate) mod scaling;
 
 use super::OperationServices;
@@ -24,6 +25,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
     idle_rules::start(parts, services.health.clone())?;
     archive::start(parts, services)?;
     findings::start(parts, services)?;
+    room::start(parts)?;
     drain::start(parts, services)?;
     scaling::start(parts, services)
 }

@@ -13,7 +13,7 @@ use crate::operations::settings_applier::SettingsApplier;
 use crate::peers::{LETTERS_MAX, PeerClient, PeerRequest};
 use crate::sessions::{AnsweredLogBatch, LogRelay, SessionServer};
 use crate::storage::copy_gate::CopyGate;
-use crate::system::clock::{monotonic, sleep_until, wall_ms, wall_s};
+use crate::system::clock::{CLOCK_STEP_MS_MIN, monotonic, sleep_until, wall_ms, wall_s};
 use crate::system::error::BrokerError;
 use crate::system::threads::StopFlag;
 use mio::{Events, Interest, Poll, Token, Waker};
@@ -89,6 +89,8 @@ impl NetworkLoop {
         let mut has_more_work = false;
         let (mut last_turn_at, mut publish_at) = (monotonic(), monotonic());
 
+        let mut last_turn_ms = wall_ms();
+
         while !self.stopping.is_set() {
             // Which event came does not matter: every turn looks at the socket and at all queues.
             let wait = if has_more_work { Duration::ZERO } else { self.time_to_wait() };
@@ -103,7 +105,13 @@ impl NetworkLoop {
             }
 
             let (now, now_ms) = (monotonic(), wall_ms());
-            last_turn_at = now;
+            let elapsed_ms = i64::try_from((now - last_turn_at).as_millis()).unwrap_or(i64::MAX);
+            let step_ms = (now_ms - last_turn_ms).saturating_sub(elapsed_ms);
+            if step_ms.abs() >= CLOCK_STEP_MS_MIN {
+                self.sessions.follow_clock_step(step_ms);
+            }
+            (last_turn_at, last_turn_ms) = (now, now_ms);
+
             // The link has no clock, and needs the date to check certificates.
             self.sessions.link.set_wall_s(wall_s());
             let received =
@@ -121,7 +129,8 @@ impl NetworkLoop {
             // Other threads cannot look into the sessions, so they get a copy of the counts.
             if publish_at <= now {
                 publish_at = now + PUBLISH_EVERY;
-                let counts = SessionCounts { turned_at: Some(now), ..self.sessions.counts() };
+                let mut counts = SessionCounts { turned_at: Some(now), ..self.sessions.counts() };
+                counts.storing &= !self.peers.soundness.disk().writer.is_stalled();
                 self.settings.on_timeout(now, counts.storing);
                 self.health.publish_net_counts(counts);
                 self.stream_owners.note_turn(now);

@@ -117,7 +117,9 @@ impl SessionServer {
                     self.agents.skip_acknowledged_elsewhere(&hello, &stream.resume);
                 }
                 if let Some(cluster) = &mut self.cluster {
-                    cluster.register_host(&hello, now_ms);
+                    // A namesake has another name in its series than it reports.
+                    let known = self.registry.host(HostId(hello.host));
+                    cluster.register_host(known.as_ref().map_or(&hello, |it| &it.hello), now_ms);
                 }
 
                 // With this list the agent can find another broker if this one fails.

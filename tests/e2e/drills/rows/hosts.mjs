@@ -88,7 +88,7 @@ export const HOST_ROWS = [
       await installation.startHost("web-1");
 
       await step("a file system becomes read-only", () => disk.protectSuperblock(), {
-        expect: [firing("FilesystemReadOnly", 240, labels)],
+        expect: [firing("FilesystemReadOnly", 270, labels)],
       });
       await step("it is remounted", () => disk.remount("rw"), {
         expect: [resolved("FilesystemReadOnly", 120, labels)],

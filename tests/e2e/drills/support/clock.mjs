@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 
-/** A fast clock gains this much each second, which is well below the minute that a broker takes for a step. */
+/** A fast clock gains this much each second, which is well below the 45 s that a broker takes for a step. */
 const GAIN_S = 14;
 
 /** On a fast clock, an evaluation has only a second, so it may truly overrun its interval. */

@@ -37,6 +37,8 @@ pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<
         rules: Arc::clone(&services.rules),
         plane: Arc::clone(&parts.plane),
         registry: parts.registry.clone(),
+        peers: Arc::clone(&services.alert_peers),
+        soundness: parts.soundness.clone(),
     };
     let ((jobs, job_queue), (event_sender, events)) = (channel(), channel());
     let worker = Arc::new(RuleWorker {
@@ -99,6 +101,8 @@ impl RuleCoordinator {
                 return;
             }
 
+            // This is done without a tenure too, so that a successor knows of its own disk and clock.
+            self.environment.observe_outages();
             self.follow_tenure();
             for event in events {
                 // A round of an earlier tenure frees its worker too.

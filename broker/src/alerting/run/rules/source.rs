@@ -1,5 +1,6 @@
 //! Answers the queries of one round of a group from the cluster's stores, and writes what it records.
 
+use crate::alerting::peer_service::AlertPeerService;
 use crate::alerting::rule_service::RuleService;
 use crate::alerting::rules::rule_set::RuleSet;
 use crate::cluster::run::PlaneHandle;
@@ -8,6 +9,8 @@ use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
 use crate::storage::registry::HostRegistry;
 use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::soundness::Soundness;
+use crate::system::threads::lock;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,7 +19,9 @@ use strobe_logql::LogEngine;
 use strobe_promql::{CallerHandle, LabelScope, NAME, QueryError, StandingAnswer, StandingQuery};
 use strobe_rules::log_rules::{KeywordWatch, query_logs};
 use strobe_rules::rule_file::{RecordingRules, RuleDefinition};
-use strobe_rules::rule_state::{QueryAnswer, RecordedSample, RuleDataSource, RuleState};
+use strobe_rules::rule_state::{
+    DataOutage, QueryAnswer, RecordedSample, RuleDataSource, RuleState,
+};
 use strobe_store::RemoteSeries;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 use strobe_wire::schema::Labels;
@@ -32,6 +37,8 @@ pub(super) struct RuleEnvironment {
     pub(super) rules: Arc<RuleService>,
     pub(super) plane: Arc<PlaneHandle>,
     pub(super) registry: HostRegistry,
+    pub(super) peers: Arc<AlertPeerService>,
+    pub(super) soundness: Soundness,
 }
 
 /// The data source of one round. [`Self::flush`] has to be called at its end.
@@ -49,6 +56,7 @@ pub(super) struct BrokerDataSource<'a> {
     unwritten: Vec<RemoteSeries>,
     retired: Option<HashSet<String>>,
     reported_lost: Option<HashSet<String>>,
+    outages: Option<Vec<DataOutage>>,
     /// The rules that were in force when the round was handed out.
     pub(super) rule_set: Option<&'a RuleSet>,
 }
@@ -73,6 +81,7 @@ impl<'a> BrokerDataSource<'a> {
             unwritten: Vec::new(),
             retired: None,
             reported_lost: None,
+            outages: None,
             rule_set: None,
         }
     }
@@ -216,6 +225,10 @@ impl RuleDataSource for BrokerDataSource<'_> {
         self.rule_set.map(|rule_set| &rule_set.recording_rules)
     }
 
+    fn outages(&mut self) -> &[DataOutage] {
+        self.outages.get_or_insert_with(|| self.environment.observe_outages())
+    }
+
     fn finish_rule(&mut self) {
         let now = monotonic();
         self.rule_durations.push(now - std::mem::replace(&mut self.rule_started_at, now));
@@ -223,6 +236,12 @@ impl RuleDataSource for BrokerDataSource<'_> {
 }
 
 impl RuleEnvironment {
+    pub(super) fn observe_outages(&self) -> Vec<DataOutage> {
+        // The clocks are read under the lock, so that the watch never sees time go back for that reason.
+        let mut watch = lock(&self.rules.outages);
+        watch.observe(self.peers.now(), self.soundness.disk().is_storing())
+    }
+
     /// Returns the hosts that were retired, removed or revoked.
     fn retired_instances(&self) -> HashSet<String> {
         let all = self.plane.read(targets::targets).unwrap_or_default().into_iter();

@@ -3,7 +3,7 @@
 use super::source::{BrokerDataSource, RuleEnvironment};
 use super::worker::{RoundEvent, RoundJob};
 use crate::alerting::alert_service::AlertService;
-use crate::alerting::rule_service::{GroupName, GroupStatus, PublishedRules};
+use crate::alerting::rule_service::{GroupName, GroupStatus, HEARTBEAT_NAME, PublishedRules};
 use crate::alerting::rules::ledger::AlertLedger;
 use crate::alerting::rules::rule_set::RuleSet;
 use crate::alerting::rules::schedule::{RuleSchedule, ScheduledRound};
@@ -45,6 +45,8 @@ struct RunningGroup {
     failing: TroubleWatch,
     incomplete: TroubleWatch,
     slow: TroubleWatch,
+    /// The reviews since its last round. Unlike time, they do not pass while the whole process is paused.
+    idle_reviews: u64,
 }
 
 impl RuleTenure {
@@ -90,7 +92,7 @@ impl RuleTenure {
 
         let mut inherited = std::mem::take(&mut self.inherited);
         let mut to_start: HashMap<_, _> =
-            new.groups().map(|group| (GroupName::of(group), group)).collect();
+            new.evaluated_groups().map(|group| (GroupName::of(group), group)).collect();
         self.groups.retain(|_, running| {
             let name = GroupName::of(running.status.state.group());
             let stays = has_same_settings
@@ -102,7 +104,8 @@ impl RuleTenure {
             stays
         });
 
-        let started = new.groups().filter(|group| to_start.contains_key(&GroupName::of(group)));
+        let started =
+            new.evaluated_groups().filter(|group| to_start.contains_key(&GroupName::of(group)));
         let mut states: Vec<_> =
             started.map(|group| RuleGroupState::new(group.clone(), new.settings.clone())).collect();
         let (caller, now_ms) = (CallerHandle::default(), wall_ms());
@@ -165,6 +168,11 @@ impl RuleTenure {
                 // A reload may have replaced the group while its round was running.
                 let Some(running) = self.groups.get_mut(&group_id) else { return };
                 changes.into_iter().for_each(|alert| self.ledger.apply(alert));
+                if std::mem::take(&mut running.idle_reviews) >= HEARTBEAT_REVIEWS_MAX
+                    && running.is_heartbeat()
+                {
+                    status.state.firing().into_iter().for_each(|alert| self.ledger.apply(alert));
+                }
 
                 let group = status.state.group();
                 running.observe(
@@ -186,6 +194,7 @@ impl RuleTenure {
         if self.review_ms <= now_ms {
             self.review_ms = now_ms + REVIEW_EVERY_MS;
             self.ledger.offer_refused_again();
+            self.review_idle_groups();
             self.review_troubles();
         }
 
@@ -199,11 +208,34 @@ impl RuleTenure {
         }
     }
 
+    /// Ends the heartbeat if its rule no longer runs, as when all workers wait for a disk. Routing would repeat it.
+    fn review_idle_groups(&mut self) {
+        for running in self.groups.values_mut() {
+            running.idle_reviews += 1;
+            if running.idle_reviews == HEARTBEAT_REVIEWS_MAX && running.is_heartbeat() {
+                for alert in running.status.state.firing() {
+                    self.ledger.apply(ReportedAlert { ends_ms: Some(wall_ms()), ..alert });
+                }
+            }
+        }
+    }
+
+    /// Returns a sentence if no group has finished a round for long.
+    fn standstill(&self) -> Option<String> {
+        let is_overdue = |running: &RunningGroup| {
+            let interval_ms = self.rule_set.interval_ms(running.status.state.group());
+            running.idle_reviews * REVIEW_EVERY_MS > interval_ms.unsigned_abs() + STANDSTILL_MS
+        };
+        let idle_reviews = self.groups.values().map(|running| running.idle_reviews).min()?;
+        (idle_reviews * REVIEW_EVERY_MS > STANDSTILL_MS && self.groups.values().any(is_overdue))
+            .then(|| "No rule has been evaluated for 5 minutes. The disk may be hung.".to_owned())
+    }
+
     /// Raises and ends the alerts about rules.
     fn review_troubles(&mut self) {
         let RuleSet { settings, files, cycles, .. } = &*self.rule_set;
-        let failure =
-            files.iter().find_map(|file| file.error.clone()).or_else(|| self.ledger.refusal());
+        let failure = files.iter().find_map(|file| file.error.clone());
+        let failure = failure.or_else(|| self.ledger.refusal()).or_else(|| self.standstill());
         let mut wanted =
             Vec::from_iter(failure.map(|why| RuleTrouble::Failing.alert(&why, settings)));
         wanted.extend(
@@ -211,7 +243,8 @@ impl RuleTenure {
         );
         wanted.extend(self.incomplete_data_alert());
 
-        for running in self.groups.values() {
+        // The heartbeat says that it fails by stopping.
+        for running in self.groups.values().filter(|running| !running.is_heartbeat()) {
             for watch in [&running.failing, &running.slow]
                 .into_iter()
                 .filter(|it| it.is_troubled != Some(false))
@@ -280,7 +313,12 @@ impl RunningGroup {
             failing,
             incomplete,
             slow,
+            idle_reviews: 0,
         }
+    }
+
+    fn is_heartbeat(&self) -> bool {
+        self.status.state.group().file == HEARTBEAT_NAME
     }
 
     fn observe(&mut self, status: &GroupStatus, interval_ms: i64, now_ms: u64) {
@@ -324,3 +362,6 @@ impl Drop for RunningGroup {
 /// No rule runs while the pending alerts are looked up, so they are not waited for long.
 const RESTORE_MS_MAX: u64 = 5_000;
 const REVIEW_EVERY_MS: u64 = 5_000;
+/// A minute, in which the heartbeat has four rounds.
+const HEARTBEAT_REVIEWS_MAX: u64 = 12;
+const STANDSTILL_MS: u64 = 300_000;

@@ -59,6 +59,11 @@ impl RuleWorker {
         let RoundJob { round, at_ms, .. } = *job;
         // Working on a copy lets a reload go on from the last finished round without waiting.
         let mut state = job.before.state.clone();
+        self.environment.observe_outages();
+        let stepped_ms = lock(&self.environment.rules.outages).stepped_ms;
+        if let Some(followed_ms) = job.before.stepped_ms.filter(|ms| *ms != stepped_ms) {
+            state.follow_clock_step(stepped_ms - followed_ms);
+        }
         let standing =
             job.standing.get_or_init(|| standing_queries(state.group(), round.interval_ms));
 
@@ -80,6 +85,7 @@ impl RuleWorker {
             rule_durations: std::mem::take(&mut source.rule_durations),
             missed_rounds: job.before.missed_rounds
                 + (at_ms - round.due_ms).max(0) / round.interval_ms,
+            stepped_ms: Some(stepped_ms),
         });
         let is_slow = SLOW_ROUND_MS < status.duration.as_millis();
         // This goes before the flush, so that alerts do not wait for the disk.

@@ -1,0 +1,60 @@
+//! Whether this broker's disk takes writes. A disk that hangs returns no error, so it shows only in a thread that
+//! does not come back.
+
+use crate::system::clock::monotonic;
+use crate::system::threads::lock;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use strobe_cluster::StorageRoom;
+
+/// What the threads that write have found. It is part of [`super::soundness::Soundness`].
+#[derive(Debug, Default)]
+pub(crate) struct DiskHealth {
+    pub(crate) writer: StallWatch,
+    pub(crate) plane: StallWatch,
+    /// Whether the last commit has failed. Relaxed: it carries nothing else.
+    is_refusing: AtomicBool,
+    room: Mutex<StorageRoom>,
+}
+
+/// Knows since when a thread has been in one step of its work.
+#[derive(Debug, Default)]
+pub(crate) struct StallWatch(Mutex<Option<Instant>>);
+
+impl DiskHealth {
+    /// Returns whether a sample that came now would be stored.
+    pub(crate) fn is_storing(&self) -> bool {
+        !self.is_refusing.load(Ordering::Relaxed) && !self.writer.is_stalled()
+    }
+
+    pub(crate) fn set_refusing(&self, is_refusing: bool) {
+        self.is_refusing.store(is_refusing, Ordering::Relaxed);
+    }
+
+    /// Returns what this broker tells the leader of its cluster.
+    pub(crate) fn room(&self) -> StorageRoom {
+        *lock(&self.room)
+    }
+
+    pub(crate) fn set_room(&self, room: StorageRoom) {
+        *lock(&self.room) = room;
+    }
+}
+
+impl StallWatch {
+    pub(crate) fn begin_step(&self) {
+        *lock(&self.0) = Some(monotonic());
+    }
+
+    pub(crate) fn end_step(&self) {
+        *lock(&self.0) = None;
+    }
+
+    pub(crate) fn is_stalled(&self) -> bool {
+        lock(&self.0).is_some_and(|since| since + STALL_MIN < monotonic())
+    }
+}
+
+/// A busy disk can take seconds for a sync. After this long, most senders have given their requests up.
+const STALL_MIN: Duration = Duration::from_secs(15);
