@@ -182,15 +182,15 @@ impl DocumentService {
 
     /// Reads this broker's files, and puts all of them in force or none. Returns a report for people.
     pub(crate) fn reload(&self, scope: ReloadScope, author: &str) -> Result<String, ServiceError> {
-        let mut removed = Vec::new();
+        let mut channels_before = Vec::new();
         let outcome = self.change(|table, me| {
             let settings = &self.current().settings;
             let files = LocalFiles::read(settings).map_err(ServiceError::invalid)?;
 
+            channels_before = dashboard_channels(table);
+
             // A standalone broker is broker 1 of the cluster that it may found.
-            let before = dashboard_channels(table);
             table.publish(&files, &stamp(Some(me.max(1)), author), scope);
-            removed = if dashboard_channels(table).is_empty() { before } else { Vec::new() };
             let mut lines = files::unmatched_patterns(settings);
             if table.is_changed() {
                 let findings = files.check().map_err(ServiceError::invalid)?;
@@ -204,7 +204,10 @@ impl DocumentService {
             Ok(lines)
         });
         let outcome = outcome.map(|mut lines| {
-            lines.extend(removal_warning(&removed));
+            // A table shows its changes only once they are agreed.
+            if self.dashboard_channels().is_ok_and(|channels| channels.is_empty()) {
+                lines.extend(removal_warning(&channels_before));
+            }
             lines.join("\nwarning: ")
         });
 

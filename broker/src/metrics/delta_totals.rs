@@ -389,6 +389,7 @@ mod tests {
         assert_eq!(send_after(&mut new(), [10, 20], 3.0, seen(), &[15, 25]), "26=0 27=3");
         assert_eq!(send_after(&mut new(), [10, 20], 3.0, unseen(), &[]), "101=0 102=3");
         assert_eq!(send_after(&mut new(), [900, 910], 3.0, unseen(), &[]), "911=0 912=3");
+        assert_eq!(send_after(&mut new(), [900, 910], 3.0, seen(), &[911, 912]), "");
 
         // The shard has been elsewhere, where the same point was added again.
         let totals = &mut new();

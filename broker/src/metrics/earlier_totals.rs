@@ -72,7 +72,13 @@ impl EarlierTotals {
 
     /// Returns whether a total was stored at the end of this point, as it is when the point has been added.
     pub(super) fn has_end_of(&self, point: &DeltaPoint<'_>) -> bool {
-        self.times.get(&point.key()).is_some_and(|times| times.contains(&point.id.end_ms))
+        let end_ms = point.id.end_ms;
+
+        // Where an owner could not be asked, the zero and the total were put just after the end.
+        self.times.get(&point.key()).is_some_and(|times| {
+            times.contains(&end_ms)
+                || times.contains(&(end_ms + 1)) && times.contains(&(end_ms + 2))
+        })
     }
 
     /// Returns the time of the last sample near this point, if that was looked up.

@@ -5,6 +5,7 @@
 use super::remote_write::time_bounds;
 use super::series_intake::WriteOrigin;
 use super::series_limits::{SeriesHash, SeriesSender};
+use super::series_owners::OwnPart;
 use super::write_service::WriteService;
 use crate::metrics::writer::WriterInput;
 use crate::system::clock::{monotonic, wall_ms};
@@ -44,7 +45,9 @@ impl WriteService {
         labels_at: &dyn Fn(usize) -> Option<Labels>,
     ) -> Vec<String> {
         let origin = WriteOrigin { sender: SeriesSender::Scrapes, ..WriteOrigin::rules() };
-        if self.soundness.disk().room() == StorageRoom::Full && self.owners.owns_nothing() {
+        let disk = self.soundness.disk();
+        let is_failing = disk.room() == StorageRoom::Full || !disk.is_storing();
+        if is_failing && self.owners.shared_map().is_some() {
             return Vec::from_iter(self.pass_on_scraped(values, labels_at, &origin));
         }
 
@@ -112,11 +115,11 @@ impl WriteService {
             let samples = vec![(value.at_ms, value.value)];
             Some(RemoteSeries { labels: labels_at(index)?, samples })
         });
-        let failure = self.store_unrepeated(series.collect(), origin).err();
+        let failure = self.store_unrepeated(series.collect(), origin, OwnPart::PassOn).err();
         if failure.is_some() {
             self.scraped.dropped_samples.fetch_add(values.len() as u64, Ordering::Relaxed);
         }
-        *lock(&self.scraped.failure) = None;
+        lock(&self.scraped.failure).clone_from(&failure);
         failure.map(|why| format!("dropped samples that no other broker has taken: {why}"))
     }
 

@@ -47,6 +47,14 @@ pub(crate) struct SeriesOwners {
     pub(super) changed_ms: AtomicI64,
 }
 
+/// What becomes of the series whose shards this broker owns.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum OwnPart {
+    Store,
+    /// It cannot store, and still has shards. With a hung disk it never learns that they have moved.
+    PassOn,
+}
+
 /// The line of JSON before a forwarded body. A member is believed about the sender's rights.
 #[derive(Serialize, Deserialize)]
 struct ForwardedWriteHead {
@@ -90,11 +98,6 @@ impl SeriesOwners {
         lock(&self.map).clone()
     }
 
-    /// Returns whether other brokers own all shards.
-    pub(super) fn owns_nothing(&self) -> bool {
-        self.shared_map().is_some_and(|map| map.owned().all(|(_, owner)| owner.broker != map.me))
-    }
-
     /// Has each part of a remote-write message stored, and returns the response for all of them.
     pub(super) fn route(
         &self,
@@ -136,15 +139,22 @@ impl SeriesOwners {
         &self,
         series: Vec<RemoteSeries>,
         origin: &WriteOrigin,
+        own_part: OwnPart,
         store: &dyn Fn(Vec<RemoteSeries>) -> Result<(), String>,
     ) -> Result<(), String> {
         let Some(map) = self.shared_map() else { return store(series) };
+        let other = map.owned().map(|(_, owner)| owner.broker).find(|broker| *broker != map.me);
+        let substitute = other.filter(|_| own_part == OwnPart::PassOn).unwrap_or(map.me);
+
         let mut parts: BTreeMap<u64, Vec<RemoteSeries>> = BTreeMap::new();
         for one in series {
             let source =
                 SOURCE_LABELS.map(|name| one.labels.value(name).unwrap_or_default().as_bytes());
-            let owner =
-                if fits_remote_write(&one.labels) { owner_of(&map, source) } else { map.me };
+            let owner = match owner_of(&map, source) {
+                _ if !fits_remote_write(&one.labels) => map.me,
+                owner if owner == map.me => substitute,
+                owner => owner,
+            };
             parts.entry(owner).or_default().push(one);
         }
 

@@ -11,7 +11,7 @@ use super::scrape_buffer::ScrapeBuffer;
 use super::series_intake::{AdmittedWrite, IntakeError, SeriesIntake, WriteOrigin};
 use super::series_limits::SeriesSender;
 use super::series_limits::{SeriesCounts, SeriesRefusal};
-use super::series_owners::{PEER_DELTAS_PATH, PEER_WRITE_PATH, SeriesOwners};
+use super::series_owners::{OwnPart, PEER_DELTAS_PATH, PEER_WRITE_PATH, SeriesOwners};
 use super::stored_samples::StoredSamples;
 use super::writer::{HandoverCommand, WriteCommand};
 use crate::http::response::{text_with_status, written};
@@ -213,7 +213,7 @@ impl WriteService {
 
     /// Stores what rules have recorded. Fails if any series is over their limit; the others are stored.
     pub(crate) fn store_recorded(&self, series: Vec<RemoteSeries>) -> Result<(), String> {
-        self.store_unrepeated(series, &WriteOrigin::rules())
+        self.store_unrepeated(series, &WriteOrigin::rules(), OwnPart::Store)
     }
 
     /// Has series that nobody would send again stored by their owners, or else here.
@@ -221,8 +221,9 @@ impl WriteService {
         &self,
         series: Vec<RemoteSeries>,
         origin: &WriteOrigin,
+        own_part: OwnPart,
     ) -> Result<(), String> {
-        self.owners.route_unrepeated(series, origin, &|series| {
+        self.owners.route_unrepeated(series, origin, own_part, &|series| {
             let mut batch = SampleBatch::with_capacity(series.len());
             let refusal = self.intake.admit(origin, series, &mut batch);
             self.store_batch(batch)?;

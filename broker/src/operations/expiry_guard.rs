@@ -239,10 +239,17 @@ impl ExpiryGuard {
 
         // Logs are refused below twice the floor, which is thus where a disk begins to be full.
         let floor_bytes = self.settings.hot().free_bytes_min.saturating_mul(2);
-        let is_full = wait.until_ms().is_some()
-            && strobe_journal::free_bytes(&self.dir).is_ok_and(|free| free < floor_bytes);
-        self.store.hold_retention(wait.held_for_samples(is_full));
-        self.logs.hold_retention(wait.held_for_logs(is_full));
+        if wait.until_ms().is_some()
+            && strobe_journal::free_bytes(&self.dir).is_ok_and(|free| free < floor_bytes)
+        {
+            log::warn!(
+                "the disk is nearly full, so the shortened retention deletes now; a rollback will not \
+                 bring that data back"
+            );
+            wait.end();
+        }
+        self.store.hold_retention(wait.held_for_samples());
+        self.logs.hold_retention(wait.held_for_logs());
 
         if state.is_wait_unsaved || before.as_ref() != Some(wait) {
             let failure = save(&self.dir, WAIT_FILE, wait).err();
@@ -259,6 +266,11 @@ impl ExpiryGuard {
         self.store.expiry_limit().set_suspended(is_suspended);
         self.logs.set_expiry_suspended(is_suspended);
     }
+}
+
+/// Returns for how long the broker has not run, by the time that it saved last. Call it before the threads start.
+pub(super) fn downtime_ms(dir: &Path) -> i64 {
+    load::<TrustedClock>(dir, CLOCK_FILE).map_or(0, |it| wall_ms().saturating_sub(it.trusted_ms))
 }
 
 /// Makes a restored directory count from the time of its backup, as if the broker had been stopped since.

@@ -77,18 +77,17 @@ impl RetentionWait {
         self.earlier.clear();
     }
 
-    /// Returns what the store of samples has to hold. A disk that `is_full` does not wait.
-    pub(super) fn held_for_samples(&self, is_full: bool) -> HeldRetention {
-        self.held(is_full).map(|it| it.samples).fold(HeldRetention::default(), HeldRetention::or)
+    /// Returns what the store of samples has to hold.
+    pub(super) fn held_for_samples(&self) -> HeldRetention {
+        self.held().map(|it| it.samples).fold(HeldRetention::default(), HeldRetention::or)
     }
 
-    pub(super) fn held_for_logs(&self, is_full: bool) -> Vec<LogStoreConfig> {
-        self.held(is_full).map(Retentions::log_config).collect()
+    pub(super) fn held_for_logs(&self) -> Vec<LogStoreConfig> {
+        self.held().map(Retentions::log_config).collect()
     }
 
-    fn held(&self, is_full: bool) -> impl Iterator<Item = &Retentions> {
-        let earlier = self.earlier.iter().filter(move |_| !is_full).map(|(retention, _)| retention);
-        earlier.chain([&self.present])
+    fn held(&self) -> impl Iterator<Item = &Retentions> {
+        self.earlier.iter().map(|(retention, _)| retention).chain([&self.present])
     }
 }
 
@@ -203,19 +202,19 @@ mod tests {
     }
 
     #[test]
-    fn each_earlier_retention_holds_for_a_day_unless_the_disk_is_full() {
-        let held = |wait: &RetentionWait, is_full| {
-            Vec::from_iter(wait.held_for_logs(is_full).iter().map(|it| it.retention_ms))
+    fn each_earlier_retention_holds_for_a_day() {
+        let held = |wait: &RetentionWait| {
+            Vec::from_iter(wait.held_for_logs().iter().map(|it| it.retention_ms))
         };
         let mut wait = RetentionWait::new(&logs(30, &[]), 0, true);
         wait.follow(logs(7, &[]), WaitOrder::Wait, 0);
         wait.follow(logs(3, &[]), WaitOrder::Wait, 1000);
         wait.follow(logs(2, &[]), WaitOrder::Skip, 2000);
-        assert_eq!((held(&wait, false), held(&wait, true)), (vec![30, 7, 2], vec![2]));
+        assert_eq!(held(&wait), [30, 7, 2]);
         assert_eq!(wait.until_ms(), Some(WAIT_MS + 1000));
 
         wait.follow(logs(2, &[]), WaitOrder::Wait, WAIT_MS);
-        assert_eq!(held(&wait, false), [7, 2]);
+        assert_eq!(held(&wait), [7, 2]);
         wait.follow(logs(30, &[]), WaitOrder::Wait, WAIT_MS);
         assert_eq!(wait.until_ms(), None);
     }

@@ -5,7 +5,7 @@ use super::cluster_service::ClusterService;
 use super::config_preview_service::ConfigPreviewService;
 use super::config_service::ConfigService;
 use super::deletion_service::DeletionService;
-use super::expiry_guard::ExpiryGuard;
+use super::expiry_guard::{ExpiryGuard, downtime_ms};
 use super::health_service::HealthService;
 use super::redis_sharing_service::RedisSharingService;
 use super::restore::gap::RestoreGap;
@@ -37,6 +37,7 @@ use crate::storage::StorageServices;
 use crate::storage::bucket::stranded_history;
 use crate::storage::encryption_service::EncryptionService;
 use crate::storage::redis_service::RedisService;
+use crate::system::threads::lock;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -101,6 +102,10 @@ impl OperationServices {
         let alert_peers = alerting.alert_peers.clone();
         let alerts = alerting.alerts.clone();
         let documents = alerting.documents.clone();
+
+        let is_full = strobe_journal::free_bytes(&config.dir)
+            .is_ok_and(|free| free < settings.hot().free_bytes_min);
+        lock(&alerting.rules.outages).note_start(downtime_ms(&config.dir), !is_full);
 
         let health = Arc::new(HealthService {
             dir: parts.config.dir.clone(),

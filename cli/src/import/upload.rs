@@ -67,10 +67,13 @@ impl ImportConflicts {
 
 /// Returns whether the brokers may have any samples of a time, so that an import has to be compared with those.
 pub(super) fn may_have_samples(client: &PollingClient<'_>, times: &RangeInclusive<i64>) -> bool {
+    // The rollup of an hour is dated at its end.
+    const HOUR_S: i64 = 3600;
+    let (start_s, end_s) = (times.start() / 1000, times.end() / 1000 + 1 + HOUR_S);
     let request = ApiRequest {
         method: "GET".to_owned(),
         path: "/api/v1/label/__name__/values".to_owned(),
-        query: format!("start={}&end={}&limit=1", times.start() / 1000, times.end() / 1000 + 1),
+        query: format!("start={start_s}&end={end_s}&limit=1"),
         ..ApiRequest::default()
     };
     let answer =

@@ -5,6 +5,7 @@
 //! | a broker cannot store, or its clock differs from the leader's | its disk's health, and the survey of findings |
 //! | the clock was set | the distance of the two clocks |
 //! | the process was paused | the time between two looks |
+//! | the broker was down, or has started on a full disk | the time that it saved last, and the free space |
 //!
 //! After a step back, the clock comes to times that have samples already. These would alternate with the new ones, so
 //! that is an outage too.
@@ -49,13 +50,25 @@ impl OutageWatch {
         Self { earlier_runs, ..Self::default() }
     }
 
+    /// Takes what is known at the broker's start, which is 0 on the monotonic clock.
+    pub(crate) fn note_start(&mut self, downtime_ms: i64, has_room: bool) {
+        // The first write has yet to fail, and the rules must not trust the time until then.
+        let (reason, length_ms) = match has_room {
+            false => (NOT_STORING, downtime_ms.max(DOWNTIME_MS_MIN)),
+            true => ("the broker was down", downtime_ms),
+        };
+        if length_ms >= DOWNTIME_MS_MIN {
+            self.remember(OutageSpan { reason: reason.into(), length_ms, end_ms: 0 });
+        }
+    }
+
     /// Returns the outages that may concern a rule now.
     pub(crate) fn observe(&mut self, now: AlertTime, is_storing: bool) -> Vec<DataOutage> {
         let elapsed_ms = self.follow_clocks(now);
         let is_repeating = self.set_back_ms.is_some_and(|at| now.monotonic_ms - at < REPEAT_MS_MAX)
             && self.earlier_runs.iter().any(|run| run.contains(&now.wall_ms));
         let reason = (!is_storing)
-            .then(|| "the broker cannot store samples".to_owned())
+            .then(|| NOT_STORING.to_owned())
             .or_else(|| self.surveyed_fault.clone())
             .or_else(|| is_repeating.then(|| REPEATING.to_owned()));
 
@@ -124,10 +137,13 @@ impl OutageWatch {
     }
 }
 
+const NOT_STORING: &str = "the broker cannot store samples";
 const REPEATING: &str = "the broker's clock was set back, and old samples are mixed with new ones";
 const OUTAGE_MS_MIN: i64 = 10_000;
 /// Longer than the thread that looks can wait for the control plane.
 const PAUSE_MS_MIN: i64 = 60_000;
+/// The time is saved once a minute, so a downtime may seem that much longer than it was.
+const DOWNTIME_MS_MIN: i64 = 120_000;
 /// A clock that was set back by years must not keep alerts from resolving for as long.
 const REPEAT_MS_MAX: i64 = 86_400_000;
 const REMEMBERED_MAX: usize = 16;
@@ -167,6 +183,18 @@ mod tests {
         clocks.run(601, false);
         assert_eq!(clocks.run(30, true), [[600, 30]]);
         assert!(clocks.run(4000, true).is_empty());
+    }
+
+    #[test]
+    fn a_long_downtime_and_a_start_without_room_are_outages() {
+        let after_start = |downtime_ms, has_room| {
+            let mut clocks = Clocks::new();
+            clocks.watch.note_start(downtime_ms, has_room);
+            clocks.run(5, true)
+        };
+        assert!(after_start(70_000, true).is_empty());
+        assert_eq!(after_start(600_000, true), [[600, 5]]);
+        assert_eq!(after_start(0, false), [[120, 5]]);
     }
 
     #[test]

@@ -171,15 +171,16 @@ impl LivenessLoop {
             let id = HostId(info.hello.host);
             let is_own = self.shards.contain(id);
             if agreed.remove(&id).is_none() && is_own && info.connected {
-                unrecorded.push(info.hello.clone());
+                unrecorded.push(info.clone());
             }
         });
 
         for (id, record) in agreed {
             self.registry.restore(host_record::host_info(id, record));
         }
-        for hello in unrecorded.iter().take(RECORDED_AT_ONCE) {
-            if !self.plane.register_host(hello, wall_ms()) {
+        for info in unrecorded.iter().take(RECORDED_AT_ONCE) {
+            // With the present time, a host that was just retired would seem to have sent since.
+            if !self.plane.register_host(&info.hello, info.last_seen_ms) {
                 break;
             }
         }

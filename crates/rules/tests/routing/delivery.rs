@@ -80,7 +80,13 @@ fn a_rejected_resolution_is_sent_again_even_after_a_restart() {
 #[test]
 fn a_rejected_resolution_holds_up_no_new_alert() {
     let mut world = TestWorld::new(ONE_GROUP);
-    world.fire("A").until("1m").end("A").answer("a", Rejected).until("25m50s").answer("a", Delivered);
+    world
+        .fire("A")
+        .until("1m")
+        .end("A")
+        .answer("a", Rejected)
+        .until("25m50s")
+        .answer("a", Delivered);
     world.fire("B").until("1h").assert_told(&["30s a +A", "26m a -A +B"]);
 }
 

@@ -130,6 +130,21 @@ export const CLUSTER_ROWS = [
       await drainQueue(step, queue, 120);
     },
   },
+  {
+    name: "only-broker-stopped",
+    setups: ["strobe-1"],
+    minutes: 9,
+    options: { hasQueue: true },
+    async run(installation, step) {
+      const { queue } = installation;
+      const [broker] = installation.brokers;
+      await jamQueue(step, queue);
+
+      await step("the broker is stopped", () => broker.kill("SIGTERM"), { lastsS: 320 });
+      await step("it starts", () => broker.start(), { lastsS: 60 });
+      await drainQueue(step, queue, 120);
+    },
+  },
 ];
 
 /** The other two brokers take over. Neither the firing alert nor the healthy host may notice. */

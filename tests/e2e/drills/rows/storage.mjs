@@ -65,6 +65,32 @@ export const STORAGE_ROWS = [
     },
   },
   {
+    name: "scraper-disk-hangs",
+    setups: ["strobe-3"],
+    minutes: 8,
+    options: {
+      hasQueue: true,
+      // Its writes to the replicated log make the control plane hang before the shards move.
+      args: ["--heartbeat"],
+      disk: "ext4",
+      prepare({ queue }) {
+        const target = (instance) => ({ targets: [queue.instance], labels: { instance } });
+        queue.scrapeConfig.static_configs = SENDERS.map(target);
+      },
+    },
+    allowed: ["DataHasOneCopy", "BrokerDown", "BrokerDiskFull", "SealingFails"],
+    async run(installation, step) {
+      const { queue } = installation;
+      const [{ disk }] = (await installation.roles()).followers;
+      await installation.untilStored(`count(queue_length) == ${SENDERS.length}`);
+
+      await step("the disk of a follower that scrapes hangs", () => disk.freeze(), { lastsS: 60 });
+      await step("the queues jam", () => queue.jam(), { expect: forEachSender(firing, 90) });
+      await step("the disk is repaired", () => disk.thaw(), { lastsS: 60 });
+      await step("the queues drain", () => queue.drain(), { expect: forEachSender(resolved, 150) });
+    },
+  },
+  {
     name: "only-disk-full",
     setups: ["strobe-1", "alertmanager-1"],
     minutes: 10,

@@ -42,3 +42,19 @@ fn added_channels_get_every_alert_and_never_replace_a_file() {
     assert_eq!(add("gamma", "webhook", "url", &url), 422);
     assert_eq!(admin.json("channels")["is_editable"], false);
 }
+
+#[test]
+fn the_log_names_added_channels_that_a_configured_file_has_replaced() {
+    let strobe = TestStrobe::start("channel-file", &[]);
+    let admin = strobe.with_key(&strobe.create_key("admin", "administrator", ""));
+    let settings = json!({"url": format!("{}/-/healthy", strobe.http.url())});
+    admin
+        .post_json("channels/add", &json!({"name": "ops", "kind": "webhook", "settings": settings}))
+        .json();
+
+    let file = format!("{}/alertmanager.yml", strobe.folder.text());
+    std::fs::write(&file, "{route: {receiver: own}, receivers: [{name: own}]}").expect("writable");
+    let key = "broker.alerts.alertmanager_config";
+    strobe.command(&["config", "set", key, &file, "--now"]).expect("it is applied");
+    strobe.wait_for_line("replaced the channels added in the dashboard: ops");
+}

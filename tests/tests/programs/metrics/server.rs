@@ -62,7 +62,11 @@ pub(crate) fn assert_stored_series_are_listed(families: &MetricFamilies) {
     // The second check fails, and so has a reason.
     strobe.command(&[&["hosts", "add", "db1"], &details[..], &["--check", "tcp:1"]].concat());
 
+    // The heartbeat would add its labels to `ALERTS` too.
+    let beating = RunningStrobe::start("metrics-heartbeat", &["--heartbeat"]);
+
     for (name, family) in families.iter().filter(|(_, family)| family.source == GENERATED) {
+        let strobe = if name.starts_with("strobe_heartbeat_") { &beating } else { &strobe };
         let what = format!("{name} appears with the labels {:?}", family.labels);
         wait(&what, WAIT_S, || {
             let series = query(&strobe.address, name);

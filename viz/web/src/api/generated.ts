@@ -2912,7 +2912,7 @@ export interface WriteConflicts {
    */
   example: string | null;
   /**
-   * Whether every broker has answered.
+   * Whether every broker has answered, and the time still has its raw samples.
    */
   is_complete: boolean;
 }
