@@ -23,6 +23,7 @@ pub(crate) struct OutageWatch {
     pub(crate) surveyed_fault: Option<String>,
     /// The sum of all steps of the wall clock.
     pub(crate) stepped_ms: i64,
+    pub(crate) has_started_without_room: bool,
     last: Option<AlertTime>,
     /// The wall time since the last step.
     running_since_ms: i64,
@@ -52,6 +53,8 @@ impl OutageWatch {
 
     /// Takes what is known at the broker's start, which is 0 on the monotonic clock.
     pub(crate) fn note_start(&mut self, downtime_ms: i64, has_room: bool) {
+        self.has_started_without_room = !has_room;
+
         // The first write has yet to fail, and the rules must not trust the time until then.
         let (reason, length_ms) = match has_room {
             false => (NOT_STORING, downtime_ms.max(DOWNTIME_MS_MIN)),

@@ -12,9 +12,13 @@ use crate::alerting::view::PlaneView;
 use crate::http::error::ServiceError;
 use crate::parts::BrokerParts;
 use crate::system::error::BrokerError;
-use crate::system::threads::spawn;
+use crate::system::threads::{lock, spawn};
 use std::sync::Arc;
 use std::time::Duration;
+use strobe_rules::alert::ReportedAlert;
+use strobe_rules::default_rules::HEARTBEAT_ALERT;
+use strobe_rules::dispatch::AlertDispatcher;
+use strobe_rules::labels::ALERT_NAME;
 
 struct AlertLoop {
     parts: AlertingParts,
@@ -92,7 +96,15 @@ impl AlertLoop {
 
         let (snapshot, seed) =
             (self.parts.plane.read(RecordSnapshot::of)?, self.parts.alerts.new_seed());
-        self.parts.alerts.drive(|coordinator, now| coordinator.restore(&snapshot, seed, now));
+        let is_stale = self.view.is_standalone()
+            && self.parts.documents.current().settings.heartbeat
+            && lock(&self.parts.rules.outages).has_started_without_room;
+        self.parts.alerts.drive(|coordinator, now| {
+            coordinator.restore(&snapshot, seed, now);
+            if is_stale && let Some(dispatcher) = coordinator.begin_input(now) {
+                end_heartbeat(dispatcher, now.wall_ms);
+            }
+        });
         Ok(())
     }
 
@@ -145,6 +157,19 @@ impl AlertLoop {
                 .min(self.look_ms - now.monotonic_ms)
         });
         Duration::from_millis(idle_ms.max(1).unsigned_abs())
+    }
+}
+
+/// On a full disk its end was not saved, so each restart would send it once more.
+fn end_heartbeat(dispatcher: &mut AlertDispatcher, now_ms: i64) {
+    let firing = dispatcher.alerts().map(|view| view.alert);
+    let beats = firing.filter(|alert| alert.labels.value(ALERT_NAME) == HEARTBEAT_ALERT);
+    for alert in Vec::from_iter(beats.cloned()) {
+        if let Err(why) =
+            dispatcher.report(ReportedAlert { ends_ms: Some(now_ms), ..alert }, now_ms)
+        {
+            log::warn!("cannot end the heartbeat: {why}");
+        }
     }
 }
 
