@@ -5,9 +5,8 @@
 
 use super::common::{
     Collector, ColumnValues, CounterRepair, FileRoots, GAUGE, MountFilter, PollContext,
-    PollOutcome, PolledSource, column,
+    PollOutcome, PolledSource, column, unexpectedly_readonly,
 };
-use super::mount_intent;
 use crate::kernel::open_file::{FileShape, OpenFile, ReadBuffer};
 use crate::kernel::statfs_pool::{StatfsPool, StatfsResult, StatfsTarget, statfs_space};
 use crate::kernel::text::{lines, unescape_octal};
@@ -117,7 +116,7 @@ impl MountTable {
             index_by_key: HashMap::new(),
             unexpected: match cfg!(feature = "small") {
                 true => Vec::new(),
-                false => mount_intent::unexpectedly_readonly(roots),
+                false => unexpectedly_readonly(roots),
             },
             refused: 0,
             pool: StatfsPool::new(statfs_space),

@@ -52,7 +52,6 @@ mod mdadm;
 mod meminfo;
 mod meminfo_numa;
 mod mmc;
-mod mount_intent;
 mod mountstats;
 mod netclass;
 pub(crate) mod netdev;

@@ -172,7 +172,10 @@ impl SessionServer {
 
     /// Call this before the first turn after the wall clock was set.
     pub(crate) fn follow_clock_step(&mut self, step_ms: i64) {
-        self.agents.follow_clock_step(step_ms);
+        // In a cluster, the clock of the broker that evaluates rules may still be right.
+        if self.cluster.is_none() {
+            self.agents.follow_clock_step(step_ms);
+        }
     }
 
     /// Counts the hosts that hold their frames back as heard. Call it at least once a second.

@@ -297,7 +297,7 @@ mod tests {
     #[test]
     fn a_broken_connection_fails_only_what_no_worker_has_and_is_made_again() {
         let base = std::env::temp_dir().join(format!("viz-queue-{}", std::process::id()));
-        let (dir, ()) = SocketDir::create_with(&base, |_| Ok(())).unwrap();
+        let dir = SocketDir::create_with(&base, |_| Ok(())).unwrap().dir;
         let server = UnixListener::bind(dir.socket()).unwrap();
         server.set_nonblocking(true).unwrap();
         let poll = mio::Poll::new().unwrap();

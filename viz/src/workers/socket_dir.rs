@@ -10,16 +10,22 @@ use std::{fs, io, process};
 #[derive(Debug)]
 pub(super) struct SocketDir(PathBuf);
 
+/// A server that listens on the socket of `dir`.
+pub(super) struct BoundSocket<T> {
+    pub(super) dir: SocketDir,
+    pub(super) server: T,
+}
+
 impl SocketDir {
     /// Creates it in `dir`, and has `bind` put the socket there. If that disk is full, others are tried: the dashboard is
     /// needed most then.
     pub(super) fn create_with<T>(
         dir: &Path,
         bind: impl Fn(&Path) -> io::Result<T>,
-    ) -> io::Result<(Self, T)> {
+    ) -> io::Result<BoundSocket<T>> {
         let attempt = |base: &Path| {
             let dir = Self::create_in(base)?;
-            bind(&dir.socket()).map(|bound| (dir, bound))
+            bind(&dir.socket()).map(|server| BoundSocket { dir, server })
         };
 
         // A socket's path has at most 108 bytes, of which our two names take up to 40.

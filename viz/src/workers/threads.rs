@@ -10,7 +10,7 @@ use tiny_http::{Method, Request, Server};
 
 use super::pools::WorkerPool;
 use super::queue::{RequestQueue, TicketTable};
-use super::socket_dir::SocketDir;
+use super::socket_dir::{BoundSocket, SocketDir};
 use crate::access::config::AccessConfig;
 use crate::config::VizConfig;
 use crate::relay::REQUEST_NUMBER;
@@ -31,7 +31,7 @@ impl HttpWorkers {
     /// Binds the server's socket. Call [`Self::start`] next.
     pub(crate) fn bind(config: &VizConfig, access: &AccessConfig) -> io::Result<Self> {
         let bind = |socket: &std::path::Path| Server::http_unix(socket).map_err(io::Error::other);
-        let (dir, server) = SocketDir::create_with(&config.dir, bind)?;
+        let BoundSocket { dir, server } = SocketDir::create_with(&config.dir, bind)?;
         let pools: &[_] = if access.asks_sign_in { &WorkerPool::ALL } else { &WorkerPool::OPEN };
         Ok(Self { threads: Vec::new(), pools, server: Arc::new(server), dir })
     }

@@ -87,7 +87,10 @@ fn a_rejected_resolution_holds_up_no_new_alert() {
         .answer("a", Rejected)
         .until("25m50s")
         .answer("a", Delivered);
-    world.fire("B").until("1h").assert_told(&["30s a +A", "26m a -A +B"]);
+    world
+        .fire("B")
+        .until("1h")
+        .assert_told(&["30s a +A", "26m a -A +B This summarises 2 delayed messages."]);
 }
 
 #[test]

@@ -5,7 +5,6 @@ use super::horizon::RetentionHorizon;
 use super::level::{HOURS, MINUTES, RollupLevel, step_end};
 use super::restore;
 use super::spare::{RetentionLimits, are_minutes_wasteful};
-use super::wal_release::WAL_SHARE;
 use crate::directory::SEGMENTS_DIR;
 use crate::error::io_error;
 use crate::segment::Segment;
@@ -428,6 +427,8 @@ fn release_idle_memory(shared: &StoreState, now_ms: i64) {
     }
 }
 
+/// The unsealed WAL may take the size cap divided by this.
+pub(super) const WAL_SHARE: u64 = 4;
 /// How many of the segments that one pass removes stay open for running queries.
 const KEPT_OPEN_MAX: usize = 16;
 /// So many evicted schemas free megabytes, which are worth returning to the system.

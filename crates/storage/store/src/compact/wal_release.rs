@@ -1,5 +1,6 @@
 //! Which WAL files are sealed, and their removal.
 
+use super::retention::WAL_SHARE;
 use crate::{StoreConfig, StoreError, StoreWriter};
 use std::sync::atomic::Ordering;
 
@@ -71,7 +72,5 @@ pub(super) fn release_wal(writer: &mut StoreWriter) -> Result<(), StoreError> {
 
 /// The WAL that is removed at once. Commits wait meanwhile, and the kernel takes some 10 ms to free this much.
 const RELEASE_BYTES_MAX: u64 = 64 << 20;
-/// The unsealed WAL may take the size cap divided by this.
-pub(super) const WAL_SHARE: u64 = 4;
 /// Less than this would make segments that are mostly index.
 const EARLY_SEAL_BYTES_MIN: u64 = 4 << 20;

@@ -192,7 +192,7 @@ fn remote_write_series_keep_their_own_times_and_bits() {
 #[test]
 fn the_size_cap_takes_the_oldest_and_says_so() {
     let place = Place::new("cap");
-    let config = StoreConfig { bytes_max: 2_800, ..place.config() };
+    let config = StoreConfig { bytes_max: 2_300, ..place.config() };
     let OpenedStore { store, mut writer, .. } = OpenedStore::open(config, T0).unwrap();
     for window in 0..5_u64 {
         write(&mut writer, HOST, window * 600..window * 600 + 600);
@@ -202,7 +202,7 @@ fn the_size_cap_takes_the_oldest_and_says_so() {
     settle(&mut writer, T0 + 3_103_000);
     let counts = store.counts();
     assert!(0 < counts.segments_capped && counts.segments_capped < 5, "{counts:?}");
-    assert!(counts.segment_bytes <= 2_800, "{counts:?}");
+    assert!(counts.segment_bytes <= 2_300, "{counts:?}");
     let found = &dump(&store)[0].1;
     assert_eq!(found.last(), expected(2999..3000).last());
     assert!(T0 + 600_000 <= found[0].0);
@@ -211,7 +211,7 @@ fn the_size_cap_takes_the_oldest_and_says_so() {
 #[test]
 fn sealing_and_the_size_cap_go_on_when_the_clock_is_set_back() {
     let place = Place::new("clock-back");
-    let config = StoreConfig { bytes_max: 2_800, ..place.config() };
+    let config = StoreConfig { bytes_max: 2_300, ..place.config() };
     let OpenedStore { store, mut writer, .. } = OpenedStore::open(config, T0).unwrap();
     settle(&mut writer, T0 + 86_400_000);
     settle(&mut writer, T0);

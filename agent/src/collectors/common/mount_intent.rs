@@ -3,7 +3,7 @@
 //! A change to read-only shows in a mount's history. This is for one that was read-only before the agent started, as
 //! after a failed check at boot. The files are read once, so that a disk that hangs later does not stop the sampler.
 
-use super::common::FileRoots;
+use super::roots::FileRoots;
 use crate::kernel::text::{lines, unescape_octal};
 use std::ffi::OsStr;
 use std::fs;
@@ -11,7 +11,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 /// Returns their mount points, as the host sees them.
-pub(super) fn unexpectedly_readonly(roots: &FileRoots) -> Vec<PathBuf> {
+pub(crate) fn unexpectedly_readonly(roots: &FileRoots) -> Vec<PathBuf> {
     // Without one of the files, fewer mounts are known to be meant otherwise. Many systems have no fstab.
     let mountinfo = fs::read(roots.procfs.join("1/mountinfo"))
         .or_else(|_| fs::read(roots.procfs.join("self/mountinfo")));
