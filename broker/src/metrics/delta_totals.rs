@@ -22,6 +22,8 @@ pub(super) struct DeltaTotals {
     bytes: usize,
     bytes_max: usize,
     swept_ms: i64,
+    /// The count of map changes at the last warning about repeated points.
+    warned_changes: u64,
 }
 
 /// One delta. A number is treated as a histogram that has only a sum.
@@ -121,7 +123,13 @@ impl DeltaPoint<'_> {
 
 impl DeltaTotals {
     pub(super) fn new() -> Self {
-        Self { totals: HashMap::new(), bytes: 0, bytes_max: 2 * expanded_bytes_max(), swept_ms: 0 }
+        Self {
+            totals: HashMap::new(),
+            bytes: 0,
+            bytes_max: 2 * expanded_bytes_max(),
+            swept_ms: 0,
+            warned_changes: 0,
+        }
     }
 
     /// Returns the points of which it has to be known what others have stored.
@@ -151,6 +159,24 @@ impl DeltaTotals {
                 |total: &RunningTotal| total.recent.iter().any(|it| it.end_ms == point.id.end_ms);
             !earlier.has_end_of(point) || self.totals.get(&point.key()).is_some_and(is_own)
         });
+    }
+
+    /// Returns a warning if one of these points may count twice, once for each change of owners.
+    pub(super) fn repeat_warning(
+        &mut self,
+        points: &[DeltaPoint<'_>],
+        earlier: &EarlierTotals,
+    ) -> Option<String> {
+        if self.warned_changes == earlier.map_changes {
+            return None;
+        }
+        let point = points.iter().find(|point| earlier.may_have_added(point))?;
+        self.warned_changes = earlier.map_changes;
+        Some(format!(
+            "OTLP deltas from just before a broker went down may count twice, because it cannot be asked \
+             whether it has added them. One such series is {}",
+            point.series.describe()
+        ))
     }
 
     /// Adds the points, and returns messages with their totals.
@@ -353,8 +379,10 @@ mod tests {
 
         earlier.times.insert(points[0].key(), stored_ms.iter().copied().collect());
         totals.drop_earlier(&mut points, &earlier);
+        let warning = totals.repeat_warning(&points, &earlier);
         let stored = totals.add(&points, &earlier, &mut tally).concat();
         let mut words = Vec::from_iter(tally.refused().map(|it| it.0.word().to_owned()));
+        words.extend(warning.map(|_| "warning".to_owned()));
         read_series(&stored, &mut tally, |it| {
             words.extend(it.samples.iter().map(|it| format!("{}={}", it.at_ms, it.value)));
         })
@@ -387,7 +415,7 @@ mod tests {
         assert_eq!(send_after(&mut new(), [10, 20], 3.0, seen(), &[10, 20]), "");
         assert_eq!(send_after(&mut new(), [10, 20], 3.0, seen(), &[10]), "11=0 20=3");
         assert_eq!(send_after(&mut new(), [10, 20], 3.0, seen(), &[15, 25]), "26=0 27=3");
-        assert_eq!(send_after(&mut new(), [10, 20], 3.0, unseen(), &[]), "101=0 102=3");
+        assert_eq!(send_after(&mut new(), [10, 20], 3.0, unseen(), &[]), "warning 101=0 102=3");
         assert_eq!(send_after(&mut new(), [900, 910], 3.0, unseen(), &[]), "911=0 912=3");
         assert_eq!(send_after(&mut new(), [900, 910], 3.0, seen(), &[911, 912]), "");
 

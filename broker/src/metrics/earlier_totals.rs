@@ -81,6 +81,13 @@ impl EarlierTotals {
         })
     }
 
+    /// Returns whether a former owner that could not be asked may have added this point.
+    pub(super) fn may_have_added(&self, point: &DeltaPoint<'_>) -> bool {
+        self.reach != LookupReach::Whole
+            && self.map_changes > 0
+            && point.id.end_ms < self.changed_ms
+    }
+
     /// Returns the time of the last sample near this point, if that was looked up.
     pub(super) fn last_stored_ms(&self, point: &DeltaPoint<'_>) -> Option<i64> {
         let TimeRange { start_ms, end_ms } = near(point);

@@ -173,8 +173,10 @@ impl WriteService {
         }
         let mut table = lock(&self.delta_totals);
         table.drop_earlier(&mut points, &earlier);
+        let warning = table.repeat_warning(&points, &earlier);
         let totals = table.add(&points, &earlier, &mut tally);
         drop(table);
+        warning.inspect(|text| log::warn!("{text}"));
 
         // Several senders of one total are no conflict.
         let origin = WriteOrigin {
