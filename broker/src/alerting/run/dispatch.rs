@@ -96,12 +96,12 @@ impl AlertLoop {
 
         let (snapshot, seed) =
             (self.parts.plane.read(RecordSnapshot::of)?, self.parts.alerts.new_seed());
-        let is_stale = self.view.is_standalone()
+        let is_heartbeat_stale = self.view.is_standalone()
             && self.parts.documents.current().settings.heartbeat
             && lock(&self.parts.rules.outages).has_started_without_room;
         self.parts.alerts.drive(|coordinator, now| {
             coordinator.restore(&snapshot, seed, now);
-            if is_stale && let Some(dispatcher) = coordinator.begin_input(now) {
+            if is_heartbeat_stale && let Some(dispatcher) = coordinator.begin_input(now) {
                 end_heartbeat(dispatcher, now.wall_ms);
             }
         });
@@ -160,7 +160,7 @@ impl AlertLoop {
     }
 }
 
-/// On a full disk its end was not saved, so each restart would send it once more.
+/// Resolves a restored heartbeat. On a full disk its end was not saved, so each restart would send it once more.
 fn end_heartbeat(dispatcher: &mut AlertDispatcher, now_ms: i64) {
     let firing = dispatcher.alerts().map(|view| view.alert);
     let beats = firing.filter(|alert| alert.labels.value(ALERT_NAME) == HEARTBEAT_ALERT);
