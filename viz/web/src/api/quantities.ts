@@ -1,4 +1,4 @@
-// What "file system used", "CPU busy" and a host's totals mean, for the charts and for the rule form.
+// What "file system used", "CPU busy", "available memory" and a host's totals mean, for the charts and the rule form.
 //
 // The broker has the same choice of devices in broker/src/hosts/devices.rs, which explains it.
 // test/quantity-pages.mjs checks that the fleet table, the charts and the rules agree.
@@ -47,6 +47,15 @@ export const DISKS: DeviceChoice = {
     DISKS_SHOWN,
   ],
 };
+
+/**
+ * Returns the PromQL for available memory. The kernel counts ZFS' cache (ARC) as used, although ZFS gives it up on
+ * demand, down to `c_min`. `selector` is empty, or label matchers in braces.
+ */
+export function availableMemory(selector = ""): string {
+  const available = `node_memory_MemAvailable_bytes${selector}`;
+  return `${available} + clamp_min(node_zfs_arc_size${selector} - node_zfs_arc_c_min${selector}, 0) or ${available}`;
+}
 
 /** Returns the test of a filter. */
 export function filterTest({ label, not, pattern }: LabelFilter): (labels: Record<string, string>) => boolean {

@@ -7,6 +7,7 @@ import type { ChartData } from "../../charts/data";
 import type { CardSpec } from "../host/chart-card";
 import { loadHistory } from "../host/history";
 import { assemble, type Moment, type Term } from "../host/terms";
+import { ARC_TERMS, reclaimableArc } from "../host/zfs-cache";
 
 export interface ComparedHost {
   id: string;
@@ -53,8 +54,12 @@ export const COMPARISONS: readonly ComparisonSpec[] = [
     description: "Share of memory that is not available to programs.",
     unit: "percent",
     atLeast: 1,
-    terms: [gauge("available", "node_memory_MemAvailable_bytes"), gauge("total", "node_memory_MemTotal_bytes")],
-    figure: (moment) => 1 - read(moment, "available") / read(moment, "total"),
+    terms: [
+      gauge("available", "node_memory_MemAvailable_bytes"),
+      gauge("total", "node_memory_MemTotal_bytes"),
+      ...ARC_TERMS,
+    ],
+    figure: (moment) => Math.max(0, 1 - (read(moment, "available") + reclaimableArc(moment)) / read(moment, "total")),
   },
   {
     id: "load",

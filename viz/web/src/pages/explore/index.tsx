@@ -2,6 +2,7 @@
 
 import type { VNode } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
+import { availableMemory } from "../../api/quantities";
 import { currentQuery, link, replaceQuery } from "../../app/router";
 import { TimeControls, urlSelection } from "../../app/time-toolbar";
 import { Actions, Button, LinkButton } from "../../ui/button";
@@ -12,7 +13,7 @@ import { Results } from "./results";
 
 const EXAMPLES: Record<string, ExploreQuery> = {
   "CPU time by mode": { language: "promql", text: "sum by (mode) (rate(node_cpu_seconds_total[1m]))" },
-  "Available memory": { language: "promql", text: "node_memory_MemAvailable_bytes" },
+  "Available memory": { language: "promql", text: availableMemory() },
   "Log lines by service": {
     language: "logql",
     text: 'sum by (service_name) (count_over_time({service_name=~".+"}[1m]))',

@@ -6,7 +6,14 @@ import { now } from "../../api/clock";
 import { queryFiguresAt, valuesBy } from "../../api/figures";
 import type { ListedMachine } from "../../api/generated";
 import type { Series } from "../../api/promql";
-import { BUSY_MODES, DISKS_SHOWN, FILESYSTEMS_SHOWN, filterMatcher, LINKS } from "../../api/quantities";
+import {
+  availableMemory,
+  BUSY_MODES,
+  DISKS_SHOWN,
+  FILESYSTEMS_SHOWN,
+  filterMatcher,
+  LINKS,
+} from "../../api/quantities";
 import { type QueryResult, useQuery } from "../../api/query";
 import type { LiveHost } from "../../api/types/live";
 import { instanceMatcher, listScrapedHosts } from "../host/scraped";
@@ -79,7 +86,7 @@ function figureQueries(hosts: string) {
     cpu: `${busy} / ${by("sum", rate("cpu_seconds_total"))}`,
     cores: by("count", gauge("cpu_seconds_total", 'mode="idle"')),
     load: by("max", gauge("load1")),
-    memory: by("max", `1 - ${gauge("memory_MemAvailable_bytes")} / ${gauge("memory_MemTotal_bytes")}`),
+    memory: by("max", `1 - (${availableMemory(`{${hosts}}`)}) / ${gauge("memory_MemTotal_bytes")}`),
     diskBusy: by("max", `clamp_max(${rate("disk_io_time_seconds_total", filterMatcher(DISKS_SHOWN))}, 1)`),
     diskFull: by("max", `${used} / (${used} + ${space("avail")} > 0)`),
     received: traffic("node_network_receive_bytes_total"),

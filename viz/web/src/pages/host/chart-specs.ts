@@ -3,6 +3,7 @@
 import { BUSY_MODES, type DeviceChoice, DISKS, DISKS_SHOWN, FILESYSTEMS_SHOWN, LINKS } from "../../api/quantities";
 import type { CardSpec } from "./chart-card";
 import type { Finish, Lines, Moment, Term } from "./terms";
+import { ARC_TERMS, reclaimableArc } from "./zfs-cache";
 
 export interface ChartSpec extends CardSpec {
   terms: Term[];
@@ -100,10 +101,13 @@ const memory: Finish = (moment) => {
   const of = (key: string) => moment.get(key) ?? 0;
 
   // Kernels before 3.14 do not say what is available. The kernel's reserve is free, but not available.
-  const available = moment.get("available") ?? of("free") + of("cached") + of("slab") + of("buffers");
+  const kernelAvailable = moment.get("available") ?? of("free") + of("cached") + of("slab") + of("buffers");
+
+  // The ARC is sampled less often, so the sum can be too high just after it has shrunk.
+  const available = Math.min(total, kernelAvailable + reclaimableArc(moment));
   const free = Math.min(of("free"), available);
   return new Map([
-    ["Used", Math.max(0, total - available)],
+    ["Used", total - available],
     ["Cache", available - free],
     ["Free", free],
   ]);
@@ -227,6 +231,7 @@ export const GROUPS: readonly ChartGroup[] = [
           value("buffers", "node_memory_Buffers_bytes"),
           value("cached", "node_memory_Cached_bytes"),
           value("slab", "node_memory_SReclaimable_bytes"),
+          ...ARC_TERMS,
         ],
         finish: memory,
       },

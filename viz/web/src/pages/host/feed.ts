@@ -17,7 +17,17 @@ import type { ChartData } from "../../charts/data";
 import { type ChartSpec, GROUPS, METRICS, TERMS } from "./chart-specs";
 import { loadHistory } from "./history";
 import { type Point, type Reading, Tracker } from "./rates";
-import { append, assemble, evaluate, type Grid, historyTerm, trim, trimEnd } from "./terms";
+import {
+  append,
+  assemble,
+  evaluate,
+  type Grid,
+  historyTerm,
+  lastSlowValues,
+  type Moment,
+  trim,
+  trimEnd,
+} from "./terms";
 
 interface ChartState {
   spec: ChartSpec;
@@ -25,6 +35,8 @@ interface ChartState {
   grid: Grid | null;
   /** The last point covers only part of a step, so the next one replaces it. */
   isLastPointOpen: boolean;
+  /** The snapshot's last values of the slow terms. They stand in until the first live row of each arrives. */
+  slowValues: Moment;
 }
 
 const RETRY_MS = 5000;
@@ -46,7 +58,13 @@ export class HostFeed {
   /** Distinguishes the host's own series from those that its agent scrapes. */
   info: ListedMachine | undefined;
   private readonly charts: ChartState[] = GROUPS.flatMap(({ charts }) =>
-    charts.map((spec) => ({ spec, data: signal(undefined), grid: null, isLastPointOpen: false })),
+    charts.map((spec) => ({
+      spec,
+      data: signal(undefined),
+      grid: null,
+      isLastPointOpen: false,
+      slowValues: new Map(),
+    })),
   );
   /** No chart has a line: the window is outside the time in which the host reported. */
   readonly isEmpty = computed(() => this.charts.every(({ data }) => data.value?.lines.length === 0));
@@ -151,7 +169,9 @@ export class HostFeed {
     const series = [...history.terms];
     for (const chart of this.charts) {
       const { terms, finish } = chart.spec;
-      chart.grid = assemble(terms, series.splice(0, terms.length), history, finish);
+      const own = series.splice(0, terms.length);
+      chart.grid = assemble(terms, own, history, finish);
+      chart.slowValues = lastSlowValues(terms, own);
       chart.isLastPointOpen = false;
       if (!this.selection.fixed) trimEnd(chart.grid);
       chart.data.value = copyOf(chart.grid, this.approximations);
@@ -198,7 +218,8 @@ export class HostFeed {
     const hasGap = point.gap || (last > 0 && seconds - last > silenceMax);
     if (hasGap && !chart.isLastPointOpen) append(grid, last + this.stepMs / 1000, new Map(), false);
 
-    const values = point.gap ? new Map() : chart.spec.finish(evaluate(chart.spec.terms, readings));
+    const moment = new Map([...chart.slowValues, ...evaluate(chart.spec.terms, readings)]);
+    const values = point.gap ? new Map() : chart.spec.finish(moment);
     append(grid, seconds, values, chart.isLastPointOpen);
     chart.isLastPointOpen = !point.closed;
   }

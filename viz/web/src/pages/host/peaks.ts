@@ -1,7 +1,8 @@
 // The lowest and highest values between the points of a host's charts.
 //
 // A point is the mean over its step, which hides a short peak in a long window. Only gauges have bands: a rate is a
-// mean by definition, and rollups keep no extremes of it.
+// mean by definition, and rollups keep no extremes of it. Memory has none on a host with ZFS: its cache grows as
+// available memory falls, so the sum of their minima would show a peak that never was.
 
 import type { ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
@@ -13,6 +14,7 @@ import type { HostFeed } from "./feed";
 import { queryTerms, stepsUpTo } from "./history";
 import { hostMatchers } from "./term-query";
 import { assemble, type Grid } from "./terms";
+import { ARC_TERMS } from "./zfs-cache";
 
 /** By the id of the chart. */
 export type HostPeaks = ReadonlyMap<string, LineBands>;
@@ -50,7 +52,11 @@ async function loadPeaks(
     const scope = { matchers: hostMatchers(host), rangeFunction, rangeMs: stepMs };
     const { history } = await queryTerms(allTerms, () => scope, steps, signal);
     const series = [...history.terms];
-    return GAUGE_CHARTS.map(({ terms, finish }) => assemble(terms, series.splice(0, terms.length), history, finish));
+    return GAUGE_CHARTS.map(({ terms, finish }) => {
+      const own = series.splice(0, terms.length);
+      const hasArc = terms.some((term, at) => ARC_TERMS.includes(term) && Object.keys(own[at] ?? {}).length > 0);
+      return assemble(terms, hasArc ? [] : own, history, finish);
+    });
   };
 
   const [ofMinima, ofMaxima] = await Promise.all([loadGrids("min_over_time"), loadGrids("max_over_time")]);

@@ -16,6 +16,8 @@ export interface Term {
   where?: LabelFilter;
   /** Takes only the devices that make up the host's total. */
   total?: DeviceChoice;
+  /** It is sampled less often than the rest of its chart, so a value also stands for later steps. Not with `by`. */
+  isSlow?: boolean;
 }
 
 export type Moment = Map<string, number>;
@@ -27,6 +29,9 @@ export interface Grid {
   times: number[];
   lines: Map<string, (number | null)[]>;
 }
+
+/** How far the value of a slow term reaches. It is the lookback of PromQL. */
+const SLOW_REACH_MS = 300_000;
 
 /** As the broker takes it. */
 export function historyTerm({ metric, how, agg, by, where, total }: Term): ChartTerm {
@@ -76,7 +81,8 @@ export function assemble(
   terms.forEach((term, at) => {
     for (const [label, values] of Object.entries(answer[at] ?? {})) {
       const key = term.by ? `${term.key}|${label}` : term.key;
-      values.forEach((value, i) => value !== null && moments[i]?.set(key, value));
+      const filled = term.isSlow ? fillGaps(values, Math.floor(SLOW_REACH_MS / grid.step)) : values;
+      filled.forEach((value, i) => value !== null && moments[i]?.set(key, value));
     }
   });
   const lines: Grid["lines"] = new Map();
@@ -88,6 +94,16 @@ export function assemble(
     }
   });
   return { times, lines };
+}
+
+/** The newest value of each slow term in a chart's part of a snapshot. */
+export function lastSlowValues(terms: readonly Term[], answer: readonly ChartHistory["terms"][number][]): Moment {
+  const moment: Moment = new Map();
+  terms.forEach(({ key, isSlow }, at) => {
+    const value = isSlow ? answer[at]?.[""]?.filter((one) => one !== null).at(-1) : undefined;
+    if (value !== undefined) moment.set(key, value);
+  });
+  return moment;
 }
 
 /** Forgets the end of which nothing is known: live points belong there, whatever the clocks say. */
@@ -121,6 +137,15 @@ export function trim(grid: Grid, seconds: number): void {
   if (count === 0) return;
   grid.times.splice(0, count);
   for (const values of grid.lines.values()) values.splice(0, count);
+}
+
+/** Repeats each value over the next `reach` steps without one, and the first value over the steps before it. */
+function fillGaps(values: readonly (number | null)[], reach: number): (number | null)[] {
+  let knownAt = values.findIndex((value) => value !== null);
+  return values.map((value, at) => {
+    if (value !== null) knownAt = at;
+    return Math.abs(at - knownAt) <= reach ? (values[knownAt] ?? null) : null;
+  });
 }
 
 function fold(agg: Term["agg"], before: number, value: number, count: number): number {

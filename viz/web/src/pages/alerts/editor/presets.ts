@@ -1,6 +1,7 @@
 // What the rule form can watch without a metric's name: the figures of the fleet table and the charts, in PromQL.
 
 import {
+  availableMemory,
   BUSY_MODES,
   type DeviceChoice,
   DISKS,
@@ -22,6 +23,7 @@ function totalMib(metric: string, { marker, filters }: DeviceChoice): string {
 
 // As in df, blocks that are reserved for root are neither used nor available. Some senders drop the free bytes.
 const FILESYSTEM_USED = `100 * (1 - ${filesystem("avail_bytes")} / (node_filesystem_size_bytes - node_filesystem_free_bytes + node_filesystem_avail_bytes or node_filesystem_size_bytes))`;
+const MEMORY_USED = `100 * (1 - (${availableMemory()}) / node_memory_MemTotal_bytes)`;
 const CPU_BUSY = `100 * ${cpuTime(select("node_cpu_seconds_total", BUSY_MODES))} / ${cpuTime("node_cpu_seconds_total")}`;
 const DISK_BUSY = `100 * rate(${select("node_disk_io_time_seconds_total", DISKS_SHOWN)}[1m])`;
 
@@ -29,7 +31,7 @@ const DISK_BUSY = `100 * rate(${select("node_disk_io_time_seconds_total", DISKS_
 export const PRESETS: Record<string, string> = {
   [FILESYSTEM_USED]: "File system used, %",
   [`100 * (1 - ${filesystem("files_free")} / node_filesystem_files)`]: "Inodes used, %",
-  "100 * (1 - node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes)": "Memory used, %",
+  [MEMORY_USED]: "Memory used, %",
   "100 * (1 - node_memory_SwapFree_bytes / node_memory_SwapTotal_bytes)": "Swap used, %",
   [CPU_BUSY]: "CPU busy, %",
   [DISK_BUSY]: "Disk busy, %",
@@ -52,6 +54,10 @@ const FORMER_PRESETS = new Map<unknown, FormerPreset>([
   [
     "100 * (1 - node_filesystem_avail_bytes / node_filesystem_size_bytes)",
     { replacement: FILESYSTEM_USED, fault: "counts reserved blocks as used" },
+  ],
+  [
+    "100 * (1 - node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes)",
+    { replacement: MEMORY_USED, fault: "counts the ZFS cache as used" },
   ],
   [
     '100 * (1 - avg without (cpu, mode) (rate(node_cpu_seconds_total{mode="idle"}[1m])))',
