@@ -29,6 +29,7 @@ import { DialogOutlet } from "../../ui/dialog";
 import { HostAlerts, useHostAlerts } from "./alerts";
 import { BurstList, BurstPanel } from "./bursts";
 import { HostFeed } from "./feed";
+import { HardwareHeadlines } from "./hardware/section";
 import { HostHeader } from "./header";
 import { describeLastWeek, useLastWeek } from "./last-week";
 import { HostLogs } from "./logs";
@@ -118,7 +119,7 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
   const events = useStrobeMarks({ fromMs: from, toMs: to }, info && [info.instance], info ? EVENT_KINDS : []);
   const lastWeek = useLastWeek(id, selection, week !== null);
   const peaks = usePeaks(info, selection, feed);
-  const usage = useHostUsage(info?.instance, selection);
+  const usage = useHostUsage(info, selection);
   const cursorMs = useSignal<number | null>(null);
   const chartProps = {
     marks: alerts.data?.marks,
@@ -134,6 +135,7 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
   return (
     <>
       {info && <HostAlerts instance={info.instance} query={alerts} />}
+      <HardwareHeadlines query={usage.hardware} info={info} selection={selection} />
       <div hidden={isHidden}>
         <TimeToolbar selection={selection} shown={feed.window} cursorMs={cursorMs}>
           <Switch label="Last week" isOn={week !== null} onToggle={() => setQuery({ lastWeek: week ? null : "1" })} />

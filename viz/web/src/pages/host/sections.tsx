@@ -11,6 +11,7 @@ import { GROUPS } from "./chart-specs";
 import { ContainerTable } from "./containers";
 import type { HostFeed } from "./feed";
 import { FilesystemTable } from "./filesystems";
+import { HardwareSection, hasHardware } from "./hardware/section";
 import { isScraped } from "./header";
 import type { LatencyProps } from "./latency/section";
 import { sectionId } from "./section-links";
@@ -22,13 +23,14 @@ interface SectionsProps extends Omit<ChartGridProps, "charts"> {
   selection: TimeSelection;
 }
 
-const TITLES = ["Processor", "Memory", "Processes", "Containers", "Disk", "Network", "Kernel", "Latency"];
+const TITLES = ["Processor", "Memory", "Processes", "Containers", "Disk", "Network", "Kernel", "Hardware", "Latency"];
 
 /** The sections that have something to show, in order. */
-export function sectionTitles(feed: HostFeed, { containers, filesystems, latency }: HostUsage): string[] {
+export function sectionTitles(feed: HostFeed, { containers, filesystems, hardware, latency }: HostUsage): string[] {
   return TITLES.filter((title) => {
     if (title === "Processes") return true;
     if (title === "Containers") return Boolean(containers.error || containers.data?.containers.length);
+    if (title === "Hardware") return hasHardware(hardware);
     if (title === "Latency") return Boolean(latency.data);
     return !feed.isEmpty.value || (title === "Disk" && Boolean(filesystems.data));
   });
@@ -49,6 +51,7 @@ export function HostSections({ info, usage, selection, ...grid }: SectionsProps)
     Disk:
       failure("file systems", filesystems.error) ??
       (filesystems.data && <FilesystemTable list={filesystems.data} labelledBy="free-space" />),
+    Hardware: <HardwareSection query={usage.hardware} info={info} selection={selection} />,
     Latency: info && latency.data && (
       <LazyLatency instance={info.instance} selection={selection} coverage={latency.data} />
     ),

@@ -1,5 +1,6 @@
 // Loads the tables of a host over the selected window, and keeps them current while the window is live.
 
+import type { ListedMachine } from "../../api/generated";
 import { type QueryResult, useQuery } from "../../api/query";
 import { currentWindow, selectionKey, type TimeSelection } from "../../app/time-selection";
 import { rangeMs, type TimeWindow } from "../../app/time-window";
@@ -7,6 +8,7 @@ import { type Consumers, loadConsumers } from "./consumers";
 import { type ContainerList, loadContainers } from "./container-usage";
 import { type Coverage, loadCoverage } from "./coverage";
 import { type FilesystemList, loadLastFilesystems } from "./filesystem-usage";
+import type { HardwareReport } from "./hardware/report";
 
 /** Null stands for a window without such samples. */
 export interface HostUsage {
@@ -14,6 +16,7 @@ export interface HostUsage {
   cgroup: QueryResult<Consumers | null>;
   containers: QueryResult<ContainerList>;
   filesystems: QueryResult<FilesystemList | null>;
+  hardware: QueryResult<HardwareReport | null>;
   /** When the host had strobe-kernel. For a host without it, this is the only query of the Latency section. */
   latency: QueryResult<Coverage | null>;
 }
@@ -24,8 +27,9 @@ const REFRESH_MS_MAX = 30_000;
 /** An average over a long window changes slowly, and is expensive. */
 const REFRESH_SHARE = 1 / 500;
 
-/** Nothing is loaded until `instance` is known. */
-export function useHostUsage(instance: string | undefined, selection: TimeSelection): HostUsage {
+/** Nothing is loaded until `info` is known. */
+export function useHostUsage(info: ListedMachine | undefined, selection: TimeSelection): HostUsage {
+  const instance = info?.instance;
   const host = `instance=${JSON.stringify(instance)}`;
   return {
     process: useWindowQuery(instance, selection, (window, signal) =>
@@ -34,6 +38,10 @@ export function useHostUsage(instance: string | undefined, selection: TimeSelect
     cgroup: useWindowQuery(instance, selection, (window, signal) => loadConsumers("cgroup", instance!, window, signal)),
     containers: useWindowQuery(instance, selection, (window, signal) => loadContainers(host, window, signal)),
     filesystems: useWindowQuery(instance, selection, (window, signal) => loadLastFilesystems(host, window, signal)),
+    // Its code is kept out of the page's first load.
+    hardware: useWindowQuery(instance, selection, async (window, signal) =>
+      (await import("./hardware/load")).loadHardware(info!, window, signal),
+    ),
     latency: useWindowQuery(instance, selection, (window, signal) =>
       loadCoverage(`strobe_kernel_up{${host}}`, window, signal),
     ),
