@@ -8,5 +8,6 @@ import "./diagnosis/overview.mjs";
 import "./diagnosis/containers.mjs";
 import "./diagnosis/latency.mjs";
 import "./diagnosis/storage.mjs";
+import "./diagnosis/hardware.mjs";
 import "./diagnosis/dashboards.mjs";
 import "./diagnosis/editors.mjs";

@@ -31,6 +31,7 @@ const RACKS = { a: "r10", b: "r9", c: "r10" };
 const INVENTORY = {
   hosts: new Map(Object.entries(RACKS).map(([id, rack]) => [id, { labels: { rack } }])),
   isComplete: true,
+  faults: new Map(),
 };
 
 function storeOf(hosts) {

@@ -12,6 +12,7 @@ import { DialogOutlet } from "../../ui/dialog";
 import { AddHostButton } from "./add-host";
 import { BrokerWarnings, useBrokerWarnings } from "./brokers";
 import { CompareButton, FleetControls, useIsNarrow } from "./controls";
+import { faultsByHost, useHardwareFaults } from "./hardware";
 import { HeatMap } from "./heat-map";
 import { Machines, selectMachines } from "./machines";
 import { NoHosts } from "./no-hosts";
@@ -44,7 +45,15 @@ export default function FleetPage({ query }: PageProps): VNode {
   const allHosts = useMemo(() => hosts?.concat(scraped.data?.listed ?? []), [hosts, scraped.data]);
   const warnings = useBrokerWarnings();
   const isComplete = warnings.length === 0;
-  const inventory = useMemo(() => ({ hosts: allHosts ? byId(allHosts) : null, isComplete }), [allHosts, isComplete]);
+  const hardware = useHardwareFaults();
+  const inventory = useMemo(
+    () => ({
+      hosts: allHosts ? byId(allHosts) : null,
+      isComplete,
+      faults: faultsByHost(hardware.data ?? [], allHosts ?? []),
+    }),
+    [allHosts, isComplete, hardware.data],
+  );
   const groups = useGroups(store, inventory, view);
   const machines = useMemo(() => selectMachines(hosts ?? [], view.filter), [hosts, view.filter]);
 
@@ -72,6 +81,9 @@ export default function FleetPage({ query }: PageProps): VNode {
       {store.trouble.value && <p class="note page-note" role="alert">{`No live data: ${store.trouble.value}.`}</p>}
       {scraped.error && !store.trouble.value && (
         <p class="note">{`Cannot load the hosts that have only a node_exporter: ${scraped.error}`}</p>
+      )}
+      {hardware.error && !store.trouble.value && (
+        <p class="note">{`Cannot load the hardware faults, so they are old or missing: ${hardware.error}`}</p>
       )}
       <BrokerWarnings warnings={warnings} />
       {groups.length === 0 ? (

@@ -8,6 +8,7 @@ import { alertsLink, hostLink, link } from "../../app/links";
 import { counted } from "../../ui/format";
 import type { Tone } from "../../ui/tone";
 import { ALARM } from "./attention";
+import { FAULT_FILTER, type HostFaults } from "./hardware";
 
 export interface Problem {
   kind: string;
@@ -38,13 +39,23 @@ export interface FleetFacts {
   targets: ScrapeTargetList | undefined;
   /** The labels of the blackbox_exporter probes that fail. Their targets are up, since the exporter answers. */
   failedProbes: Labels[];
+  /** The hardware faults, by the name of their host. */
+  faults: ReadonlyMap<string, HostFaults>;
   alerts: AlertSummary | null;
 }
 
 export const EXAMPLES_MAX = 3;
 const PROBES_PATH = "/d/built-in:probes";
 
-export function listProblems({ hosts, machines, checks, targets, failedProbes, alerts }: FleetFacts): Problem[] {
+export function listProblems({
+  hosts,
+  machines,
+  checks,
+  targets,
+  failedProbes,
+  faults,
+  alerts,
+}: FleetFacts): Problem[] {
   const lost = hosts.filter(({ state }) => state === "lost");
   const late = hosts.filter(({ state }) => state === "late");
   const reporting = hosts.filter(({ state }) => state !== "lost");
@@ -57,6 +68,7 @@ export function listProblems({ hosts, machines, checks, targets, failedProbes, a
     checkProblem(allChecks, "down", "alarm"),
     probeProblem(failedProbes),
     targets && targetProblem(targets),
+    hardwareProblem(hosts, faults),
     alerts && alertProblem(alerts),
     checkProblem(allChecks, "failing", "warn"),
     hostProblem(late, { kind: "late", tone: "warn", href: link("/", { sort: "state" }) }),
@@ -71,6 +83,19 @@ function hostProblem(hosts: LiveHost[], problem: Pick<Problem, "kind" | "tone" |
     .slice(0, EXAMPLES_MAX)
     .map(({ id, instance }) => ({ text: instance, label: `${instance}: ${problem.kind}`, href: hostLink(id) }));
   return { ...problem, title: `${counted(hosts.length, "host")} ${problem.kind}`, count: hosts.length, examples };
+}
+
+function hardwareProblem(hosts: LiveHost[], faults: FleetFacts["faults"]): Problem {
+  const faulty = hosts.filter(({ instance }) => faults.has(instance));
+  const isAlarm = ({ instance }: LiveHost) => faults.get(instance)!.tone === "alarm";
+  faulty.sort((a, b) => Number(isAlarm(b)) - Number(isAlarm(a)));
+
+  const examples = faulty
+    .slice(0, EXAMPLES_MAX)
+    .map(({ id, instance }) => ({ text: `${instance}: ${faults.get(instance)!.titles[0]}`, href: hostLink(id) }));
+  const title = `${counted(faulty.length, "host")} with faulty hardware`;
+  const tone = faulty.some(isAlarm) ? "alarm" : "warn";
+  return { kind: "hardware", title, href: link("/", { q: FAULT_FILTER }), tone, count: faulty.length, examples };
 }
 
 function checkProblem(checks: CheckFacts[], state: "down" | "failing", tone: Tone): Problem {

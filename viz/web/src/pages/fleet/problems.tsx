@@ -42,6 +42,7 @@ export function Problems({ store, inventory, machines }: ProblemsProps): VNode |
         checks,
         targets,
         failedProbes: probes ?? [],
+        faults: inventory.faults,
         alerts: alertSummary.value,
       }),
     [hosts, machines, checks, targets, probes, alertSummary.value],

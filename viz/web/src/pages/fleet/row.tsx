@@ -12,12 +12,14 @@ import { Sparkline } from "../../charts/sparkline";
 import { ago, counted, format, percent, whole } from "../../ui/format";
 import { StateBadge } from "../../ui/host-state";
 import { pressureSeverity, saturation, severity, topPressure } from "./attention";
+import type { HostFaults } from "./hardware";
 import { labelOf } from "./selection";
 import type { HostEntry } from "./store";
 
 interface HostRowProps {
   entry: HostEntry;
   info: ListedMachine | undefined;
+  faults: HostFaults | undefined;
   index: number;
   /** The label columns. */
   columns: string[];
@@ -30,7 +32,7 @@ interface HostRowProps {
 const PRESSURE_MIN = 0.0005;
 const WARNINGS: Record<string, string> = { "disk busy": "disk busy", "disk full": "low disk space" };
 
-export function HostRow({ entry, info, index, columns, selected, nowMs }: HostRowProps): VNode {
+export function HostRow({ entry, info, faults, index, columns, selected, nowMs }: HostRowProps): VNode {
   const host = entry.host.value;
   const trend = entry.trend.value;
 
@@ -47,7 +49,7 @@ export function HostRow({ entry, info, index, columns, selected, nowMs }: HostRo
         </a>
         {alertTag(host.instance)}
       </th>
-      {cell("state", <StateBadge state={host.state} />, reason(host, nowMs))}
+      {cell("state", <StateBadge state={host.state} />, reason(host, faults, nowMs))}
       {columns.map((name) => labelCell(name, labelOf(name, host, info)))}
       {cell("cpu", <Sparkline values={trend.cpu} max={1} />, number(percent(values.cpu), severity(values.cpu)))}
       {shareCell("memory", values.mem, percent)}
@@ -136,9 +138,18 @@ function alertTag(instance: string): VNode | null {
 }
 
 /** Why the host needs attention, or else its size and load. */
-function reason(host: LiveHost, nowMs: ReadonlySignal<number>): VNode {
+function reason(host: LiveHost, faults: HostFaults | undefined, nowMs: ReadonlySignal<number>): VNode {
   if (host.state !== "fresh")
     return <span class="why">{host.last_seen_ms && ago(nowMs.value - host.last_seen_ms)}</span>;
+
+  if (faults) {
+    const { titles, tone } = faults;
+    return (
+      <span class="why" title={titles.join(", ")} data-severity={tone}>
+        {titles.length > 1 ? `${titles[0]} +${titles.length - 1}` : titles[0]}
+      </span>
+    );
+  }
 
   const worst = saturation(host);
   const level = severity(worst.share);

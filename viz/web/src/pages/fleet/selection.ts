@@ -5,6 +5,7 @@ import type { ListedMachine } from "../../api/generated";
 import type { LiveHost } from "../../api/types/live";
 import { stateLabel } from "../../ui/host-state";
 import { compareNames, matches, saturationLevel, searchTerms } from "./attention";
+import { faultTerms } from "./hardware";
 import { comparison, sortedLabelName } from "./sort";
 import type { HostEntry, Inventory } from "./store";
 import type { FleetView } from "./view";
@@ -30,8 +31,9 @@ export const PROPERTIES = ["group", "tags", "state", "kernel", "version"];
 const LABEL_NAMES_MAX = 30;
 
 /** `entries` are in the order of their names. The heat map keeps that order, so that its cells stay in place. */
-export function selectGroups(entries: HostEntry[], { hosts }: Inventory, view: FleetView): HostGroup[] {
-  const isMatch = (host: LiveHost) => matches(host, view.filter, searchTerms(hosts?.get(host.id)));
+export function selectGroups(entries: HostEntry[], { hosts, faults }: Inventory, view: FleetView): HostGroup[] {
+  const isMatch = (host: LiveHost) =>
+    matches(host, view.filter, `${searchTerms(hosts?.get(host.id))} ${faultTerms(faults.get(host.instance))}`);
   const matching = view.filter ? entries.filter((entry) => isMatch(entry.host.peek())) : entries;
   const sorted = view.heat ? matching : sortEntries(matching, hosts, view.sort);
   if (!view.groupBy) return sorted.length > 0 ? [{ value: "", entries: sorted }] : [];

@@ -6,6 +6,7 @@ import type { ChartHistory, ChartTerm, ListedMachine } from "../../api/generated
 import { BUSY_MODES } from "../../api/quantities";
 import type { LiveHost, LiveMessage, Subscription } from "../../api/types/live";
 import { compareNames } from "./attention";
+import type { HostFaults } from "./hardware";
 
 export interface HostEntry {
   host: Signal<LiveHost>;
@@ -27,6 +28,8 @@ export interface Inventory {
   hosts: ReadonlyMap<string, ListedMachine> | null;
   /** False while a broker does not respond, because the list may then lack its hosts. */
   isComplete: boolean;
+  /** The hardware faults, by the name of their host. */
+  faults: ReadonlyMap<string, HostFaults>;
 }
 
 const TREND_POINTS = 60;

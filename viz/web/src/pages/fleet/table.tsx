@@ -72,8 +72,17 @@ function SizedTable(props: FleetTableProps & { rowPx: number }): VNode {
       const group = { id, index, nowMs, group: row, groupBy: view.groupBy, isOpen: !collapsed.has(id) };
       return <GroupRow key={id} {...group} onToggle={toggle} />;
     }
-    const { id } = row.host.peek();
-    return <HostRow key={id} entry={row} info={inventory.hosts?.get(id)} {...{ index, columns, selected, nowMs }} />;
+    const { id, instance } = row.host.peek();
+    const faults = inventory.faults.get(instance);
+    return (
+      <HostRow
+        key={id}
+        entry={row}
+        info={inventory.hosts?.get(id)}
+        faults={faults}
+        {...{ index, columns, selected, nowMs }}
+      />
+    );
   };
 
   return (
