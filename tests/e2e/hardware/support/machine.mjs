@@ -26,7 +26,7 @@ export const VIRTUAL_DISKS = Array.from(
   { length: 10 },
   (_, index) => `/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_virtual${index}`,
 );
-const NVME_COUNT = 2;
+export const NVME_DRIVES = [0, 1].map((index) => `/dev/disk/by-id/nvme-QEMU_NVMe_Ctrl_NVME${index}`);
 const DISK_BYTES = 256 << 20;
 
 /** A boot takes a minute of an idle core, and much longer on a loaded machine. */
@@ -102,7 +102,7 @@ export class Machine {
 
   /** Sets the critical warning bits in the health log of the drive whose serial number is NVME`index`. */
   setNvmeWarning(index, value) {
-    return this.qmp("qom-set", { path: `nvme${index}`, property: "smart_critical_warning", value });
+    return this.qmp("qom-set", { path: `/machine/peripheral/nvme${index}`, property: "smart_critical_warning", value });
   }
 
   /** Plugs in or pulls the cable of eth1 or eth2. */
@@ -152,7 +152,7 @@ function diskArgs(dir) {
   const sata = (_, index) => addDisk(`sata${index}`, `ide-hd,bus=ide.${index},serial=SATA${index}`);
   const virtual = (_, index) => addDisk(`virtual${index}`, "scsi-hd");
   return [
-    ...Array.from({ length: NVME_COUNT }, nvme).flat(),
+    ...NVME_DRIVES.flatMap(nvme),
     ...SATA_DISKS.flatMap(sata),
     ...["-device", "virtio-scsi", ...VIRTUAL_DISKS.flatMap(virtual)],
   ];
