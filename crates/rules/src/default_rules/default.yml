@@ -132,6 +132,7 @@ groups:
 
       - alert: MemoryExhausted
         # A container at its own limit stalls and is killed too, while the host has memory to spare.
+        # The kernel counts ZFS' ARC as used, but ZFS gives it back down to its minimum size.
         expr: |-
           min_over_time(node_memory_MemAvailable_bytes[3m]) / node_memory_MemTotal_bytes < 0.1
           and (
@@ -139,6 +140,8 @@ groups:
             or rate(node_pressure_memory_stalled_seconds_total[3m] offset 1m) > 0.2
             or increase(node_vmstat_oom_kill[3m]) > 0
           )
+          unless (min_over_time(node_memory_MemAvailable_bytes[3m]) + min_over_time(node_zfs_arc_size[3m]) - node_zfs_arc_c_min)
+            / node_memory_MemTotal_bytes >= 0.1
         keep_firing_for: 30m
         labels: {severity: critical}
         annotations:
@@ -181,20 +184,40 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=SwapStorm'
 
       - alert: RaidDegraded
-        # A scrub leaves all disks active.
+        # A scrub leaves all disks active. md counts a disk that is gone as active until a request to it fails. An array
+        # that goes on to fail has not recovered, so the alert holds itself.
         expr: |-
           node_md_disks_required - ignoring (state) node_md_disks{state="active"} > 0
           or max without (state) (node_zfs_zpool_state{state=~"degraded|faulted|unavail"}) > 0
+          or strobe_btrfs_devices_missing > 0
+          or (strobe_md_disks_missing > 0 unless (strobe_md_broken == 1 or strobe_md_inactive == 1))
+          or (strobe_md_broken == 1 or strobe_md_inactive == 1 or max without (state) (node_zfs_zpool_state{state="suspended"}) == 1)
+            and ignoring (alertname, alertstate, severity) ALERTS{alertname="RaidDegraded", alertstate="firing"}
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: 'RAID array {{ $labels.device }}{{ $labels.zpool }} on {{ $labels.instance }} has lost a disk'
+          summary: '{{ with $labels.uuid }}The btrfs file system {{ . }}{{ else }}RAID array {{ $labels.device }}{{ $labels.zpool }}{{ end }} on {{ $labels.instance }} has lost a disk'
           description: 'Verify your backups, then replace the disk.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RaidDegraded'
 
+      - alert: RaidFailed
+        # node_md_state is of no use here: the container of a healthy IMSM array is inactive too.
+        expr: |-
+          strobe_md_broken == 1
+          or strobe_md_inactive == 1
+          or max without (state) (node_zfs_zpool_state{state="suspended"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ with $labels.zpool }}ZFS pool {{ . }} on {{ $labels.instance }} is suspended{{ else }}RAID array {{ $labels.device }} on {{ $labels.instance }} is broken or did not assemble{{ end }}'
+          description: 'Its data is unavailable. Check cables and power first, and do not create it anew.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RaidFailed'
+
       - alert: DiskFailing
-        # A disk that is merely busy completes requests; fstrim completes only discards. SMART needs root, so it
-        # counts where an exporter or a text file provides it.
+        # A disk that is merely busy completes requests; fstrim completes only discards.
+        # From SMART come a failed verdict, a drive that has stopped answering, and a failed drive that has vanished
+        # within a day. An NVMe drive also fails its verdict while it is hot, which for strobe-hardware is Overheating.
+        # The sources name a drive differently (nvme0, nvme0n1, /dev/nvme0), and the first to fire keeps the alert.
         expr: |-
           (
             rate(node_disk_io_time_seconds_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m) > 0.9
@@ -203,8 +226,34 @@ groups:
             unless rate(node_disk_discards_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m) > 0
           )
           or node_nvme_info{state="dead"}
-          or smartctl_device_smart_status == 0
-          or smartmon_device_smart_healthy == 0
+          or (
+            (
+              (smartctl_device_smart_status == 0 unless (smartctl_device_critical_warning == 2 and on (instance, job) strobe_hardware_up))
+              or max without (state, serial_number) (strobe_drive_state{state="hanging"})
+              or max without (state, serial_number) (strobe_drive_state{state="error"})
+                and on (instance, device) (smartctl_device_smart_status or ALERTS{alertname="DiskFailing", alertstate="firing"})
+              or (smartctl_device_smart_status offset 30m or smartctl_device_smart_status offset 1d)
+                and ignoring (alertname, alertstate, severity) ALERTS{alertname="DiskFailing", alertstate="firing"}
+                unless smartctl_device_smart_status
+            )
+            unless on (instance, device) (
+              (
+                node_nvme_info{state="dead"}
+                or label_replace(smartmon_device_smart_healthy == 0, "device", "$1", "disk", "/dev/(.+)")
+                or label_replace(smartmon_device_smart_healthy == 0, "device", "$1", "device", "/dev/(.+)")
+                or group by (instance, device) (label_replace(
+                  label_replace(ALERTS{alertname="DiskFailing", device=~"nvme.+n.+"}, "block_device", "$1", "device", "(.*)"),
+                  "device", "$1", "device", "(nvme[0-9]+).*"
+                ))
+              )
+              unless on (instance, device) ALERTS{alertname="DiskFailing", alertstate="firing", state!="dead"}
+            )
+          )
+          or (
+            smartmon_device_smart_healthy == 0
+            unless on (instance, disk) label_replace(ALERTS{alertname="DiskFailing", alertstate="firing", disk=""}, "disk", "/dev/$1", "device", "(.+)")
+            unless on (instance, device) label_replace(ALERTS{alertname="DiskFailing", alertstate="firing", device=~"[a-z].*"}, "device", "/dev/$1", "device", "(.+)")
+          )
         for: 4m
         keep_firing_for: 30m
         labels: {severity: critical}
@@ -212,6 +261,68 @@ groups:
           summary: 'Disk {{ $labels.device }}{{ $labels.disk }} on {{ $labels.instance }} is hanging or reports a failure'
           description: 'Check dmesg and smartctl, verify your backups, and replace the disk.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFailing'
+
+      - alert: DiskErrors
+        # Pending sectors are unreadable now, so any count, except the one that a healthy Crucial MX500 shows at times.
+        # The other counters never fall, so only growth counts, and only while the name belongs to the same drive.
+        # ALERTS_FOR_STATE holds the alert for a day where there is less history than that.
+        # It does not begin for a drive that has DiskFailing, or a btrfs that has RaidDegraded.
+        expr: |-
+          (
+            max without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+              smartctl_device_attribute{attribute_id="197", attribute_value_type="raw"} > 0
+              unless (smartctl_device_attribute{attribute_id="197", attribute_value_type="raw"} == 1 and on (instance, device) smartctl_device{model_name=~".*MX500.*"})
+            )
+            or (
+              sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"}
+              )
+              > sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"} offset 4m
+              )
+              unless on (instance, device) (smartctl_device unless smartctl_device offset 4m)
+            )
+            or (
+              sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"}
+              )
+              > sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"} offset 1d
+              )
+              unless on (instance, device) (smartctl_device unless smartctl_device offset 1d)
+            )
+            or sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+              {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"}
+            ) > 0
+              and ignoring (alertname, severity) time() - ALERTS_FOR_STATE{alertname="DiskErrors"} < 86400
+            or max without (type) (
+              node_btrfs_device_errors_total > node_btrfs_device_errors_total offset 4m
+              or node_btrfs_device_errors_total > node_btrfs_device_errors_total offset 1d
+              or node_btrfs_device_errors_total > 0
+                and ignoring (type, alertname, severity) time() - ALERTS_FOR_STATE{alertname="DiskErrors"} < 86400
+            )
+          )
+          unless on (instance, device) (smartctl_device_smart_status == 0 unless on (instance, device) ALERTS{alertname="DiskErrors", alertstate="firing"})
+          unless on (instance, uuid) (strobe_btrfs_devices_missing > 0 unless on (instance, uuid) ALERTS{alertname="DiskErrors", alertstate="firing"})
+        keep_firing_for: 30m
+        keep_unknown_for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ if $labels.uuid }}Device {{ or $labels.device $labels.devid }} of the btrfs file system {{ $labels.uuid }} on {{ $labels.instance }} has new errors{{ else }}Disk {{ $labels.device }} on {{ $labels.instance }} has unreadable sectors or new media errors{{ end }}'
+          description: 'Verify your backups and run a scrub. Replace the disk if the errors keep growing.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskErrors'
+
+      - alert: DiskWornOut
+        # It does not begin for a drive that has DiskFailing.
+        expr: |-
+          smartctl_device_percentage_used >= 90
+          unless on (instance, device) (smartctl_device_smart_status == 0 unless on (instance, device) ALERTS{alertname="DiskWornOut", alertstate="firing"})
+        keep_unknown_for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: 'SSD {{ $labels.device }} on {{ $labels.instance }} has used {{ $value }} % of its rated endurance'
+          description: 'Plan its replacement. Until then, reduce what is written to it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskWornOut'
 
       - alert: FlashWornOut
         # An eMMC reports its wear in tenths, and warns when it has used 80 % of its spare blocks.
@@ -221,6 +332,254 @@ groups:
           summary: 'The eMMC {{ $labels.device }} of {{ $labels.instance }} is nearly worn out'
           description: 'Back it up and plan its replacement. Until then, reduce what is written to it.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FlashWornOut'
+
+      - alert: MemoryErrors
+        # The counters begin at 0 with each boot, which repairs nothing, so the alert stays for a day. An uncorrectable
+        # error often crashes the host, and no alert begins while that is lost: the offsets find the error afterwards.
+        expr: |-
+          label_replace(
+            max_over_time(node_edac_uncorrectable_errors_total[3m]) > 0
+              or max_over_time(node_edac_uncorrectable_errors_total[3m] offset 15m) > 0
+              or max_over_time(node_edac_uncorrectable_errors_total[3m] offset 2h) > 0,
+            "severity", "critical", "", ""
+          )
+          or ignoring (severity) label_replace(
+            node_edac_correctable_errors_total - node_edac_correctable_errors_total offset 1h >= 100
+              or node_edac_correctable_errors_total - node_edac_correctable_errors_total offset 10m >= 100
+              or increase(node_edac_correctable_errors_total[3m] offset 1m) >= 100,
+            "severity", "warning", "", ""
+          )
+        keep_firing_for: 1d
+        annotations:
+          summary: 'Memory controller {{ $labels.controller }} on {{ $labels.instance }} reports {{ if eq $labels.severity "critical" }}uncorrectable{{ else }}many correctable{{ end }} errors'
+          description: 'Find the module in dmesg or in the event log of the BMC, and replace it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=MemoryErrors'
+
+      - alert: Overheating
+        # A reading is compared with its limit, because alarm flags latch: coretemp's stays set until the next boot.
+        # Unset limits read 0, 127, 255 or 65261.85 °C, and open inputs 127 °C. On Super I/O chips both can be anything.
+        # A BMC also calls a cold sensor critical, but a margin to a limit is near 0 when its part is hot.
+        # `x != x` is true for NaN: a sensor without a reading holds its alert.
+        expr: |-
+          max without (sensor) (
+            (
+              node_hwmon_temp_celsius >= (node_hwmon_temp_crit_celsius > 50)
+              or node_hwmon_temp_celsius >= (node_hwmon_temp_max_celsius > 50) - 5 and node_hwmon_temp_alarm == 1
+            ) < 126
+            unless on (instance, chip) node_hwmon_chip_names{chip_name=~"nct6.*|it8.*|w83.*|f71.*|f8.*|sch5.*|dme1737|pc87.*|smsc47.*"}
+          )
+          or max without (device) (label_replace(
+            smartctl_device_critical_warning == 2 and on (instance, job) strobe_hardware_up
+              unless on (instance, device) smartctl_device_temperature{temperature_type="current"} < 20,
+            "chip", "nvme_$1", "device", "(.*)"
+          ))
+          or max without (temperature_type) (smartctl_device_temperature{temperature_type="current"})
+            >= max without (temperature_type) (smartctl_device_temperature{temperature_type="drive_trip"} > 50)
+          or ipmi_temperature_state == 2
+            and (ipmi_temperature_celsius >= 20 or ipmi_temperature_state{name=~"(?i).*(margin|mr?gn|dts).*"})
+          or ipmi_sensor_state{type="Temperature"} == 2
+          or (ipmi_temperature_state or ipmi_sensor_state{type="Temperature"}) != 0 != 1
+            and ignoring (alertname, alertstate, severity) last_over_time(ALERTS{alertname="Overheating", alertstate="firing"}[1h])
+        for: 4m
+        keep_firing_for: 10m
+        keep_unknown_for: 1d
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ with $labels.chip }}{{ with printf "node_hwmon_chip_names{instance=%q, chip=%q}" $labels.instance . | query }}{{ . | first | label "chip_name" }} ({{ $labels.chip }}){{ else }}{{ $labels.chip }}{{ end }}{{ else }}{{ if $labels.id }}Sensor {{ $labels.name }}{{ else }}Disk {{ $labels.device }}{{ end }}{{ end }} on {{ $labels.instance }} has reached its temperature limit'
+          description: 'Check the fans, the airflow and the room temperature. Reduce the load until it has cooled.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=Overheating'
+
+      - alert: FanFailed
+        # The BMC's verdict on a fan counts at once. No reading (NaN), an absent fan, lost redundancy and 0 rpm in hwmon
+        # are normal for an empty slot, so they count only after 3 good minutes, and the alert then holds itself.
+        # `!= 0 != 1` leaves critical and NaN. A new alert yields to a better one: that of a redundancy sensor to any,
+        # and that of a status sensor or a second rotor (Fan1B) to the speed sensor with its number.
+        # GPUs, laptops and power supplies stop their fans on purpose, as does a duty cycle under 30 % (77 of 255).
+        expr: |-
+          (
+            (
+              ipmi_fan_speed_state == 2
+              or (ipmi_sensor_state{type="Fan", name!~"(?i).*(pres|redund).*|fans"} == 2 unless strobe_ipmi_present{type="Fan"} == 0)
+              or (ipmi_fan_speed_state or ipmi_sensor_state{type="Fan"}) != 0 != 1
+                and ignoring (alertname, alertstate, severity) (
+                  avg_over_time(ipmi_fan_speed_state[3m] offset 3m) == 0
+                  or avg_over_time(ipmi_fan_speed_state[3m] offset 15m) == 0
+                  or avg_over_time(ipmi_fan_speed_state[3m] offset 1d) == 0
+                  or avg_over_time(ipmi_sensor_state{type="Fan"}[3m] offset 3m) == 0
+                  or avg_over_time(ipmi_sensor_state{type="Fan"}[3m] offset 15m) == 0
+                  or avg_over_time(ipmi_sensor_state{type="Fan"}[3m] offset 1d) == 0
+                  or last_over_time(ALERTS{alertname="FanFailed"}[1h])
+                )
+            )
+            unless on (instance, id) (
+              (
+                ipmi_sensor_state{type="Fan", name=~"(?i).*redund.*|fans"}
+                  and on (instance) ALERTS{alertname="FanFailed", name!~"(?i).*redund.*|fans"}
+                or label_replace(ipmi_sensor_state{type="Fan"} or ipmi_fan_speed_state{name=~".*[0-9]B.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*")
+                  and on (instance, number) label_replace(
+                    ALERTS{alertname="FanFailed", type!="Fan", name=~".*[0-9].*", name!~".*[0-9]B.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*"
+                  )
+                or (ipmi_fan_speed_state or ipmi_sensor_state{type="Fan"}) and on (instance) ipmi_chassis_power_state == 0
+              )
+              unless on (instance, id) ALERTS{alertname="FanFailed", alertstate="firing"}
+            )
+          )
+          or (
+            node_hwmon_fan_rpm == 0
+            and ignoring (alertname, alertstate, severity) (
+              (
+                min_over_time(node_hwmon_fan_rpm[3m] offset 3m) > 0
+                or min_over_time(node_hwmon_fan_rpm[3m] offset 15m) > 0
+                or min_over_time(node_hwmon_fan_rpm[3m] offset 1d) > 0
+                or ALERTS{alertname="FanFailed"}
+              )
+              unless on (instance, chip, sensor) label_replace(node_hwmon_pwm < 77, "sensor", "fan$1", "sensor", "pwm(.*)")
+              or last_over_time(ALERTS{alertname="FanFailed", alertstate="firing"}[1h])
+            )
+            unless on (instance, chip) node_hwmon_chip_names{chip_name=~"amdgpu|radeon|nouveau|i915|xe|thinkpad|dell_.*|applesmc|macsmc.*|asus|asusec|hp|cros_ec|acpi_fan|surface_fan|steamdeck.*|system76.*|pwmfan|gpio_fan|corsairpsu"}
+          )
+        for: 4m
+        keep_firing_for: 10m
+        keep_unknown_for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ if $labels.chip }}Fan {{ $labels.sensor }} of {{ $labels.chip }} on {{ $labels.instance }} has stopped{{ else }}Fan sensor {{ $labels.name }} on {{ $labels.instance }} reports a failed or missing fan{{ end }}'
+          description: 'Check the temperatures, then reseat or replace the fan.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FanFailed'
+
+      - alert: PowerSupplyFailed
+        # As in FanFailed: an absent supply, no reading and lost redundancy are normal for an empty bay, and count only
+        # after 3 good minutes. The state of a pulled supply is often nominal, so strobe_ipmi_present has to tell.
+        # A new alert of a redundancy or power unit sensor yields to any other, and that of a presence sensor to the
+        # status sensor with its number.
+        expr: |-
+          (
+            (ipmi_sensor_state{type="Power Supply", name!~"(?i).*(pres|redund).*|power supplies"} == 2 unless strobe_ipmi_present{type="Power Supply"} == 0)
+            or ipmi_sensor_state{type=~"Power Supply|Power Unit"} != 0 != 1
+              and ignoring (alertname, alertstate, severity) (
+                avg_over_time(ipmi_sensor_state{type=~"Power Supply|Power Unit"}[3m] offset 3m) == 0
+                or avg_over_time(ipmi_sensor_state{type=~"Power Supply|Power Unit"}[3m] offset 15m) == 0
+                or avg_over_time(ipmi_sensor_state{type=~"Power Supply|Power Unit"}[3m] offset 1d) == 0
+                or last_over_time(ALERTS{alertname="PowerSupplyFailed"}[1h])
+              )
+            or strobe_ipmi_present{type="Power Supply"} == 0
+              and ignoring (alertname, alertstate, severity) (
+                min_over_time(strobe_ipmi_present{type="Power Supply"}[3m] offset 3m) == 1
+                or min_over_time(strobe_ipmi_present{type="Power Supply"}[3m] offset 15m) == 1
+                or min_over_time(strobe_ipmi_present{type="Power Supply"}[3m] offset 1d) == 1
+                or last_over_time(ALERTS{alertname="PowerSupplyFailed"}[1h])
+              )
+          )
+          unless on (instance, id) (
+            (
+              (ipmi_sensor_state{type="Power Unit"} or ipmi_sensor_state{type="Power Supply", name=~"(?i).*redund.*|power supplies"})
+                and on (instance) ALERTS{alertname="PowerSupplyFailed", type="Power Supply", name!~"(?i).*redund.*|power supplies"}
+              or label_replace(ipmi_sensor_state{type="Power Supply", name=~"(?i).*pres.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*")
+                and on (instance, number) label_replace(
+                  ALERTS{alertname="PowerSupplyFailed", name=~".*[0-9].*", name!~"(?i).*pres.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*"
+                )
+              or (ipmi_sensor_state{type=~"Power Supply|Power Unit"} != ipmi_sensor_state{type=~"Power Supply|Power Unit"})
+                and on (instance) ipmi_chassis_power_state == 0
+            )
+            unless on (instance, id) ALERTS{alertname="PowerSupplyFailed", alertstate="firing"}
+          )
+        for: 4m
+        keep_unknown_for: 1d
+        labels: {severity: critical}
+        annotations:
+          summary: 'Power sensor {{ $labels.name }} (ID {{ $labels.id }}) on {{ $labels.instance }} reports a failed, unplugged or missing power supply'
+          description: 'Check its cord and its feed, then reseat or replace it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PowerSupplyFailed'
+
+      - alert: Undervoltage
+        # The flag of a Raspberry Pi lasts 2 s and is read every 15 s, so one sample stands for many dips. Set, it is
+        # 0.001. Other chips have this flag set on unused inputs.
+        expr: |-
+          max without (sensor) (max_over_time(node_hwmon_in_lcrit_alarm_volts[3m] offset 1m)) > 0
+          and on (instance, chip) node_hwmon_chip_names{chip_name="rpi_volt"}
+        keep_firing_for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: 'The supply voltage of {{ $labels.instance }} has dropped too low'
+          description: 'Use a stronger power supply or a shorter cable. Undervoltage corrupts SD cards.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=Undervoltage'
+
+      - alert: BondDegraded
+        # A backup link counts as active. A bond with one link left always fires. Any other may have members that were
+        # never cabled, so it must have had more links, and the alert holds itself until one returns.
+        # A member that has vanished with its card leaves a bond of one.
+        expr: |-
+          node_bonding_active == 1 and node_bonding_slaves > 1
+          or (node_bonding_active < node_bonding_slaves or node_bonding_active == 1)
+            and ignoring (alertname, alertstate, severity) (
+              node_bonding_active < min_over_time(node_bonding_active[3m] offset 3m)
+              or node_bonding_active < min_over_time(node_bonding_active[3m] offset 15m)
+              or node_bonding_active < min_over_time(node_bonding_active[3m] offset 1d)
+              or ALERTS{alertname="BondDegraded"} unless on (instance, master) (
+                node_bonding_active > min_over_time(node_bonding_active[3m] offset 1m)
+                or node_bonding_active > max_over_time(node_bonding_active[3m] offset 1d)
+              )
+            )
+        for: 4m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Bond {{ $labels.master }} on {{ $labels.instance }} has lost a link, and has {{ $value }} left'
+          description: 'Find the link in /proc/net/bonding, and check its cable and its switch port.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=BondDegraded'
+
+      - alert: HardwareNotWatched
+        # strobe-hardware leaves drives and the BMC to an exporter that runs on the host. That exporter counts as
+        # collected if its series have the host's name, without domain and port, or the serial number of one of its drives.
+        expr: |-
+          label_replace(strobe_hardware_up == 0, "cause", "helper", "", "")
+          or (
+            label_replace(max without (device, state, serial_number) (strobe_drive_state{state="denied"}), "cause", "denied", "", "")
+            or label_replace(
+              max without (state, serial_number) (strobe_drive_state{state="error"}) unless on (instance, device) ALERTS{alertname="DiskFailing"},
+              "cause", "drive", "", ""
+            )
+            or label_replace(max without (collector) (ipmi_up{collector="ipmi"}) == 0, "cause", "bmc", "", "")
+            or label_replace(max without (short_name) (
+              label_replace(strobe_hardware_exporter, "short_name", "$1", "instance", "([0-9.]{7,}|[^.:]+).*")
+              unless on (short_name, exporter) label_replace(
+                label_replace(group by (instance) (smartctl_device), "exporter", "smartctl", "", "")
+                  or label_replace(group by (instance) (strobe_drive_state{state="exporter", serial_number!=""} and on (serial_number) smartctl_device), "exporter", "smartctl", "", "")
+                  or label_replace(group by (instance) (ipmi_up), "exporter", "ipmi", "", ""),
+                "short_name", "$1", "instance", "([0-9.]{7,}|[^.:]+).*"
+              )
+            ), "cause", "exporter", "", "")
+          )
+            unless on (instance) strobe_hardware_up == 0
+        for: 10m
+        keep_firing_for: 5m
+        keep_unknown_for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ if eq $labels.cause "helper" }}strobe-hardware on {{ $labels.instance }} has stopped reporting
+            {{- else if eq $labels.cause "denied" }}strobe-hardware on {{ $labels.instance }} lacks the rights to read drives
+            {{- else if eq $labels.cause "drive" }}The health of disk {{ $labels.device }} on {{ $labels.instance }} cannot be read
+            {{- else if eq $labels.cause "bmc" }}The BMC of {{ $labels.instance }} does not answer
+            {{- else }}{{ $labels.exporter }}_exporter runs on {{ $labels.instance }}, but its metrics do not arrive{{ end }}
+          description: 'A failure of this hardware would raise no alert.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=HardwareNotWatched'
+
+      - alert: SystemdUnitFailed
+        # The agent's series exists only while its unit is failed. Nobody restarts scopes, the units of systemd-run and
+        # of Podman's health checks, or those of one connection, such as sshd@3-10.0.0.1:22-10.0.0.2:5100.service.
+        expr: |-
+          strobe_systemd_unit_failed{name!~".*[.]scope|run-(r[0-9a-f]+|u?[0-9]+|p[0-9]+-i[0-9]+)[.]service|[0-9a-f]{64}.*|.+@[0-9]+-([0-9_-]+-[0-9]+|.+:[0-9]+-.+:[0-9]+)[.]service"} == 1
+          or on (instance, name) max without (state, type) (
+            node_systemd_unit_state{state="failed", name!~".*[.]scope|run-(r[0-9a-f]+|u?[0-9]+|p[0-9]+-i[0-9]+)[.]service|[0-9a-f]{64}.*|.+@[0-9]+-([0-9_-]+-[0-9]+|.+:[0-9]+-.+:[0-9]+)[.]service"}
+          ) == 1
+        for: 2m
+        keep_firing_for: 4m
+        keep_unknown_for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: 'Unit {{ $labels.name }} on {{ $labels.instance }} has failed'
+          description: 'See `systemctl status` for the cause. Restart the unit, or clear it with `systemctl reset-failed`.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=SystemdUnitFailed'
 
       - alert: LinkErrors
         # Drops are ordinary, errors are not. The 100 keeps a few errors on an idle link from counting.
