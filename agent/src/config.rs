@@ -242,20 +242,24 @@ impl AgentConfig {
         keys.map(|key| (key, self.settings.origin(key)))
     }
 
-    /// Returns this configuration with the `container` collector, unless that is disabled or the installation is
-    /// older than the collector. There, cAdvisor may report the same series, and sums would double.
+    /// Returns this configuration with the collectors `container` and `systemd_failed`, unless they are disabled or
+    /// the installation is older than they are. There, cAdvisor may report the same series, and units that failed
+    /// long ago would all alert at the upgrade.
     #[doc(hidden)]
     #[must_use]
     pub fn with_installation_defaults(&self) -> Self {
         #[cfg_attr(feature = "small", expect(unused_mut, reason = "it has no such collector"))]
         let mut config = self.clone();
         #[cfg(not(feature = "small"))]
-        if container_default(&self.settings)
-            .ok()
-            .flatten()
-            .unwrap_or_else(|| crate::installation::collects_containers(&self.dir))
         {
-            config.choice.enable.push("container".to_owned());
+            use crate::installation::{CONTAINERS_MARK, FAILED_UNITS_MARK, has_mark};
+            let containers = container_default(&self.settings).ok().flatten();
+            if containers.unwrap_or_else(|| has_mark(&self.dir, CONTAINERS_MARK)) {
+                config.choice.enable.push("container".to_owned());
+            }
+            if has_mark(&self.dir, FAILED_UNITS_MARK) {
+                config.choice.enable.push("systemd_failed".to_owned());
+            }
         }
         config
     }

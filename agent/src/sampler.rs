@@ -221,6 +221,8 @@ impl Sampler {
     }
 }
 
+#[cfg(all(test, not(feature = "small")))]
+mod hardware_tests;
 #[cfg(test)]
 mod kernel_tests;
 #[cfg(test)]

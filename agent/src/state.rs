@@ -1,5 +1,5 @@
 //! The files that an agent keeps across restarts: `host.toml`, `identity.pem`, `brokers`, `configuration`,
-//! `collects-containers` and `agent.lock`.
+//! `collects-containers`, `collects-failed-units` and `agent.lock`.
 //!
 //! ```text
 //! host.toml   id = "32 hex"               this host's random identity
@@ -17,7 +17,7 @@
 //! A running agent holds `agent.lock`. A second agent on the same directory is refused, because two
 //! sessions with one id would be forked.
 
-use crate::installation::{CONTAINERS_FILE, HOST_FILE, collects_containers};
+use crate::installation::{CONTAINERS_MARK, FAILED_UNITS_MARK, HOST_FILE, has_mark};
 use crate::machine::{HardwareFact, MachineIdentity};
 use crate::remote_config::PushedVersion;
 use nix::fcntl::{Flock, FlockArg};
@@ -90,8 +90,10 @@ impl StateDirectory {
                 kept.reconcile(dir, machine)?
             }
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                if cfg!(not(feature = "small")) && collects_containers(dir) {
-                    write_private(dir, CONTAINERS_FILE, b"")?;
+                for mark in [CONTAINERS_MARK, FAILED_UNITS_MARK] {
+                    if cfg!(not(feature = "small")) && has_mark(dir, mark) {
+                        write_private(dir, mark, b"")?;
+                    }
                 }
                 let new = HostFile::new(HostId(random()?), machine, None);
                 new.save(dir)?;

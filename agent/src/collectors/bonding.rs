@@ -27,7 +27,11 @@ fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
         let labels = [("master", master)];
         let active = column("node_bonding_active", &labels, GAUGE);
         found.add_sum(states.collect(), ValueFormat::Is("up"), active);
+
+        // An interface that joins must not count as down until the next discovery.
         let count = column("node_bonding_slaves", &labels, GAUGE);
-        found.add_value(dir.join("bonding/slaves"), ValueFormat::Words, count);
+        found.rediscover_on_change(|found| {
+            found.add_value(dir.join("bonding/slaves"), ValueFormat::Words, count);
+        });
     }
 }

@@ -1,11 +1,12 @@
-//! The `btrfs` collector, which reads /sys/fs/btrfs. Device errors are left out: they would take an ioctl
-//! on the mount point.
+//! The `btrfs` collector, which reads /sys/fs/btrfs.
 
 use super::common::{
-    Collector, DiscoveredFiles, FileRoots, GAUGE, MINUTE_MS, ValueFileSpec, ValueFormat, column,
-    gauge_file,
+    COUNTER, Collector, DiscoveredFiles, FileRoots, GAUGE, MINUTE_MS, ValueFileSpec, ValueFormat,
+    column, gauge_file,
 };
 use crate::kernel::sysfs::{list_names, read_text};
+use crate::kernel::text::{lines, number, words};
+use std::path::Path;
 use strobe_wire::schema::ColumnKind;
 
 pub(super) const COLLECTOR: Collector = Collector::discovered("btrfs", discover)
@@ -13,7 +14,7 @@ pub(super) const COLLECTOR: Collector = Collector::discovered("btrfs", discover)
     .every(MINUTE_MS)
     .large_build_only()
     .may_hang()
-    .help("allocation of each file system");
+    .help("allocation, device errors and missing devices of each file system");
 
 fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
     let base = roots.sysfs.join("fs/btrfs");
@@ -44,6 +45,8 @@ fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
             );
         }
 
+        add_health(&dir, &uuid, &devices, found);
+
         for group in ["data", "metadata", "system"] {
             let labels = [("uuid", &*uuid), ("block_group_type", group)];
             let reserved = column("node_btrfs_reserved_bytes", &labels, GAUGE);
@@ -64,6 +67,38 @@ fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
     }
 }
 
+/// Adds the missing devices, and from Linux 5.14 the errors of each.
+fn add_health(dir: &Path, uuid: &str, devices: &[String], found: &mut DiscoveredFiles) {
+    let ids = list_names(&dir.join("devinfo"));
+
+    // A device that is pulled while mounted is not marked as missing: only its link dangles. The loss of its `size`
+    // has caused this discovery.
+    let pulled = devices.iter().filter(|device| !dir.join("devices").join(device).exists()).count();
+    let missing = column("strobe_btrfs_devices_missing", &[("uuid", uuid)], GAUGE);
+    let flags: Vec<_> = ids.iter().map(|id| dir.join("devinfo").join(id).join("missing")).collect();
+    if 0 < pulled {
+        let marked = flags.iter().filter(|flag| read_text(flag).is_some_and(|text| text == "1"));
+        found.add_constant((pulled + marked.count()) as u64, missing);
+    } else {
+        found.add_sum(flags, ValueFormat::Unsigned(1), missing);
+    }
+
+    // sysfs does not say which name belongs to which id, so only a sole device is named.
+    let name = devices.first().filter(|_| ids.len() == 1).map_or("", String::as_str);
+    for id in &ids {
+        for (kind, format) in ERRORS {
+            let labels = [("uuid", uuid), ("devid", id), ("device", name), ("type", kind)];
+            let errors = column("node_btrfs_device_errors_total", &labels, COUNTER);
+            found.add_value(dir.join("devinfo").join(id).join("error_stats"), format, errors);
+        }
+    }
+}
+
+/// Finds a line such as `write_errs 3`.
+fn error_count(text: &[u8], name: &[u8]) -> Option<u64> {
+    lines(text).find_map(|line| number(words(line.strip_prefix(name)?).next()?))
+}
+
 /// Returns how many bytes on disk one byte of data takes.
 fn allocation_ratio(mode: &str, devices: usize) -> f64 {
     let devices = f64::from(u32::try_from(devices).unwrap_or(u32::MAX));
@@ -76,6 +111,13 @@ fn allocation_ratio(mode: &str, devices: usize) -> f64 {
     }
 }
 
+const ERRORS: [(&str, ValueFormat); 5] = [
+    ("write", ValueFormat::Custom(|text| error_count(text, b"write_errs"))),
+    ("read", ValueFormat::Custom(|text| error_count(text, b"read_errs"))),
+    ("flush", ValueFormat::Custom(|text| error_count(text, b"flush_errs"))),
+    ("corruption", ValueFormat::Custom(|text| error_count(text, b"corruption_errs"))),
+    ("generation", ValueFormat::Custom(|text| error_count(text, b"generation_errs"))),
+];
 const LAYOUT: &[ValueFileSpec] = &[
     gauge_file("used_bytes", "node_btrfs_used_bytes"),
     gauge_file("total_bytes", "node_btrfs_size_bytes"),

@@ -1,13 +1,16 @@
-//! The `mdadm` collector, which reads /proc/mdstat.
+//! The `mdadm` collector, which reads /proc/mdstat, and /sys/block/*/md for what that file does not tell.
 
 use super::common::{
-    Collector, ColumnValues, CounterRepair, DiscoveredFiles, FileFormat, FileRoots, GAUGE, column,
+    Collector, ColumnValues, CounterRepair, DiscoveredFiles, FileFormat, FileRoots, GAUGE,
+    ValueFormat, column,
 };
 use crate::kernel::open_file::FileShape;
+use crate::kernel::sysfs::list_names;
 use crate::kernel::text::{lines, number, words};
 use strobe_wire::schema::Column;
 
 pub(super) const COLLECTOR: Collector = Collector::discovered("mdadm", discover)
+    .watches("block")
     .fails_without_proc("mdstat")
     .may_hang()
     .help("disks and state of each software RAID");
@@ -16,6 +19,42 @@ pub(super) const FORMAT: FileFormat = FileFormat::new(parse, |entry| columns(ent
 
 fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
     found.add_table(roots.procfs.join("mdstat"), FileShape::UNTIL_END, FORMAT, "");
+    if found.is_empty() {
+        return;
+    }
+
+    let base = roots.sysfs.join("block");
+    for device in list_names(&base).iter().filter(|name| name.starts_with("md")) {
+        let dir = base.join(device).join("md");
+        let column = |metric| column(metric, &[("device", device)], GAUGE);
+
+        // An array that starts or changes its level has other files.
+        found.rediscover_on_change(|found| {
+            for (file, format, metric) in ATTRIBUTES {
+                found.add_value(dir.join(file), format, column(metric));
+            }
+        });
+
+        // An array without redundancy has no such file, and node_exporter reports 0.
+        if !dir.join("degraded").exists() {
+            found.add_constant(0, column("node_md_degraded"));
+        }
+
+        // The kernel fails a member only at the next I/O to it. Until then, a pulled disk is a dangling link.
+        let mut gone = Vec::new();
+        for member in list_names(&dir) {
+            let member_dir = dir.join(&member);
+            if member.starts_with("dev-") && !member_dir.join("block").exists() {
+                gone.push(member_dir.join("state"));
+            }
+        }
+        found.add_sum(gone, ValueFormat::Custom(is_in_sync), column("strobe_md_disks_missing"));
+    }
+}
+
+/// Parses a member's comma-separated flags.
+fn is_in_sync(flags: &[u8]) -> Option<u64> {
+    Some(u64::from(contains(flags, "in_sync") && !contains(flags, "faulty")))
 }
 
 /// Parses `md1 : active raid1 sdb1[1] sda1[0](F)`, the line of size and state below it, and any line of
@@ -34,11 +73,12 @@ fn parse(bytes: &[u8], out: &mut ColumnValues) {
             continue;
         }
 
-        let Some(status) = lines.next() else { break };
+        // An inactive array without members has no second line.
+        let status = lines.next_if(|line| line.starts_with(b" ")).unwrap_or(b"");
 
         // Lines about a bitmap or a recovery may follow, up to the empty line between arrays.
         let mut progress: &[u8] = b"";
-        while let Some(more) = lines.next_if(|line| !line.trim_ascii().is_empty()) {
+        while let Some(more) = lines.next_if(|line| line.starts_with(b" ")) {
             if ["recovery", "resync", "check"].iter().any(|word| contains(more, word)) {
                 progress = more;
             }
@@ -92,6 +132,10 @@ fn array_values(
         }),
     };
 
+    // The container of IMSM or DDF arrays is always inactive. An array in it has `external:/md127/0`.
+    let is_container = contains(status, "external:imsm") || contains(status, "external:ddf");
+    let is_unassembled = state == b"inactive" && 0 < count("[") && !is_container;
+
     // At most one state is 1: an array that is being synced does not count as active.
     let busy = !progress.is_empty();
     let flag = |truth: bool| Some(u64::from(truth));
@@ -107,6 +151,7 @@ fn array_values(
         flag(checking),
         size,
         synced,
+        flag(is_unassembled),
     ]
 }
 
@@ -118,7 +163,14 @@ fn contains(line: &[u8], word: &str) -> bool {
     line.windows(word.len()).any(|part| part == word.as_bytes())
 }
 
-const METRICS: [(&str, &str); 11] = [
+/// A striped array that has lost a disk is `broken`, while /proc/mdstat of Linux 6.1 still calls it active.
+const ATTRIBUTES: [(&str, ValueFormat, &str); 3] = [
+    ("array_state", ValueFormat::Is("broken"), "strobe_md_broken"),
+    ("degraded", ValueFormat::Unsigned(1), "node_md_degraded"),
+    // During a reshape, the former number follows in parentheses.
+    ("raid_disks", ValueFormat::Leading(1), "node_md_raid_disks"),
+];
+const METRICS: [(&str, &str); 12] = [
     ("node_md_disks_required", ""),
     ("node_md_disks", "active"),
     ("node_md_disks", "failed"),
@@ -130,4 +182,5 @@ const METRICS: [(&str, &str); 11] = [
     ("node_md_state", "check"),
     ("node_md_blocks", ""),
     ("node_md_blocks_synced", ""),
+    ("strobe_md_inactive", ""),
 ];

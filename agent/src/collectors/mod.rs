@@ -41,6 +41,7 @@ mod entropy;
 mod fibrechannel;
 mod filefd;
 mod filesystem;
+mod hardware;
 mod hwmon;
 mod infiniband;
 mod interrupts;
@@ -75,6 +76,7 @@ mod softirqs;
 mod softnet;
 mod stat;
 mod systemd;
+mod systemd_failed;
 mod tapestats;
 mod tcp_listen;
 mod tcpstat;
@@ -171,6 +173,8 @@ pub const CATALOG: &[Collector] = &[
     mmc::COLLECTOR,
     kernel_latency::COLLECTOR,
     zfs_dataset::COLLECTOR,
+    hardware::COLLECTOR,
+    systemd_failed::COLLECTOR,
 ];
 
 /// Returns the catalog sorted by [`Collector::read_order`].

@@ -118,7 +118,7 @@ impl StatefulSource for SystemdUnits {
 impl SystemdUnits {
     /// Prepares to ask the systemd of the host whose root is `rootfs`.
     fn new(rootfs: &Path) -> Self {
-        let socket = rootfs.join("run/dbus/system_bus_socket");
+        let socket = rootfs.join(BUS_SOCKET);
         Self { socket, bus: None, types: BTreeMap::new(), snapshot: None }
     }
 
@@ -130,18 +130,9 @@ impl SystemdUnits {
 
         let property = |name| ["org.freedesktop.systemd1.Manager", name];
         let [version, state] = [property("Version"), property("SystemState")];
-        let manager = |interface, member, strings| DbusCall {
-            destination: SYSTEMD,
-            path: "/org/freedesktop/systemd1",
-            interface,
-            member,
-            strings,
-        };
-        let replies = bus.call_all(&[
-            manager("org.freedesktop.systemd1.Manager", "ListUnits", &[]),
-            manager(PROPERTIES, "Get", &version),
-            manager(PROPERTIES, "Get", &state),
-        ])?;
+        let get =
+            |strings| DbusCall { interface: PROPERTIES, member: "Get", strings, ..MANAGER_CALL };
+        let replies = bus.call_all(&[MANAGER_CALL, get(&version), get(&state)])?;
 
         // The list is needed; the version and the system's state may be missing.
         let mut replies = replies.into_iter();
@@ -183,11 +174,11 @@ fn fetch_properties(
                 continue;
             }
             calls.push(DbusCall {
-                destination: SYSTEMD,
                 path: &unit.path,
                 interface: PROPERTIES,
                 member: "Get",
                 strings: &property.arguments,
+                ..MANAGER_CALL
             });
             targets.push((at, property.slot));
         }
@@ -242,6 +233,11 @@ impl SystemdUnit {
     fn is_kind(&self, kind: &str) -> bool {
         self.name.ends_with(kind)
     }
+}
+
+/// Returns the names in a list of units.
+pub(super) fn unit_names(list: DbusBody) -> Option<Vec<String>> {
+    Some(parse(list)?.into_iter().map(|unit| unit.name).collect())
 }
 
 /// Parses the reply to `ListUnits`, whose signature is `a(ssssssouso)`.
@@ -301,7 +297,16 @@ const fn property(
     UnitProperty { kind, arguments: [interface, name], slot }
 }
 
-const SYSTEMD: &str = "org.freedesktop.systemd1";
+pub(super) const BUS_SOCKET: &str = "run/dbus/system_bus_socket";
+/// Lists all units. The other calls differ from it in a few fields.
+pub(super) const MANAGER_CALL: DbusCall<'_> = DbusCall {
+    destination: "org.freedesktop.systemd1",
+    path: "/org/freedesktop/systemd1",
+    interface: "org.freedesktop.systemd1.Manager",
+    member: "ListUnits",
+    strings: &[],
+    is_array: false,
+};
 const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 const STATES: [&str; 5] = ["active", "activating", "deactivating", "inactive", "failed"];
 const COUNTED_ONLY: [&str; 5] = [".automount", ".device", ".mount", ".scope", ".slice"];

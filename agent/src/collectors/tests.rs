@@ -397,7 +397,7 @@ fn hostile_tables_are_left_out_or_have_no_value() {
     let raid = read(mdadm::FORMAT, b"md0 : active raid1 sda1[0]\n  nonsense\n\nmd1 : active");
     assert_eq!(
         (raid.len(), &*raid[0], &*raid[9]),
-        (11, "node_md_disks_required{device=md0} -", "node_md_blocks{device=md0} -",)
+        (24, "node_md_disks_required{device=md0} -", "node_md_blocks{device=md0} -",)
     );
 }
 

@@ -41,10 +41,10 @@ struct TextfileDirectory {
 }
 
 #[derive(Debug)]
-struct TextfileContents {
+pub(super) struct TextfileContents {
     path: String,
-    modified_ns: Option<u64>,
-    bytes: Vec<u8>,
+    pub(super) modified_ns: Option<u64>,
+    pub(super) bytes: Vec<u8>,
 }
 
 fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
@@ -129,10 +129,7 @@ impl StatefulSource for TextfileDirectory {
 fn columns(shape: u8, key: &[u8]) -> Vec<Column> {
     let text = String::from_utf8_lossy(key);
     match shape {
-        SHAPE_SERIES => {
-            // Only lines that `check` has accepted are put, so the fallback is not reached.
-            vec![parse(&text).unwrap_or_else(|_| column("", &[], ColumnKind::Float))]
-        }
+        SHAPE_SERIES => vec![series_column(key)],
         SHAPE_MTIME => {
             let kind = ColumnKind::Gauge { scale: 9 };
             vec![column("node_textfile_mtime_seconds", &[("file", &text)], kind)]
@@ -141,7 +138,12 @@ fn columns(shape: u8, key: &[u8]) -> Vec<Column> {
     }
 }
 
-fn read(path: &Path) -> Result<TextfileContents, String> {
+/// Names the column of a line that [`check`] has accepted, so the fallback is not reached.
+pub(super) fn series_column(series: &[u8]) -> Column {
+    parse(&String::from_utf8_lossy(series)).unwrap_or_else(|_| column("", &[], ColumnKind::Float))
+}
+
+pub(super) fn read(path: &Path) -> Result<TextfileContents, String> {
     let message = |why: std::io::Error| why.to_string();
     let file = File::open(path).map_err(message)?;
     let modified = file.metadata().and_then(|data| data.modified()).map_err(message)?;
@@ -165,7 +167,7 @@ fn read(path: &Path) -> Result<TextfileContents, String> {
 }
 
 /// Checks that every line is a comment or a sample. The error names the first that is not, and why.
-fn check(bytes: &[u8]) -> Result<(), String> {
+pub(super) fn check(bytes: &[u8]) -> Result<(), String> {
     for (number, line) in file_lines(bytes).enumerate() {
         let sample = sample(line).transpose();
         let checked = sample.map_or(Ok(()), |sample| parse(sample?.series).map(drop));
@@ -196,7 +198,7 @@ fn notes(texts: &[&[u8]]) -> BTreeMap<String, FamilyNote> {
     notes
 }
 
-fn samples(bytes: &[u8]) -> impl Iterator<Item = Option<TextSample<'_>>> {
+pub(super) fn samples(bytes: &[u8]) -> impl Iterator<Item = Option<TextSample<'_>>> {
     file_lines(bytes).map(|line| sample(line).ok().flatten())
 }
 

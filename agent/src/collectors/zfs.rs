@@ -35,7 +35,7 @@ fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
 
         // One column for each state reads the same file, and the one that matches is 1.
         if dir.join("state").exists() {
-            for state in ["online", "degraded", "faulted", "offline", "removed", "unavail"] {
+            for state in POOL_STATES {
                 let labels = [("zpool", &**pool), ("state", state)];
                 let column = column("node_zfs_zpool_state", &labels, GAUGE);
                 found.add_value(dir.join("state"), ValueFormat::IsAnyCase(state), column);
@@ -90,10 +90,12 @@ fn pool_columns(pool: &str, name: &str) -> Vec<Column> {
     vec![column(&format!("node_zfs_zpool_{}", metric_name_part(name)), &[("zpool", pool)], GAUGE)]
 }
 
+const POOL_STATES: [&str; 7] =
+    ["online", "degraded", "faulted", "offline", "removed", "unavail", "suspended"];
 const KSTAT_FILES: [(&str, &str); 11] = [
     ("abdstats", "zfs_abd"),
     ("arcstats", "zfs_arc"),
-    ("dbuf_stats", "zfs_dbuf"),
+    ("dbufstats", "zfs_dbuf"),
     ("dmu_tx", "zfs_dmu_tx"),
     ("dnodestats", "zfs_dnode"),
     ("fm", "zfs_fm"),

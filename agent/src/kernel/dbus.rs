@@ -26,6 +26,8 @@ pub(crate) struct DbusCall<'a> {
     pub(crate) member: &'a str,
     /// Its arguments, all of them strings.
     pub(crate) strings: &'a [&'a str],
+    /// Whether they are sent as one argument, an array.
+    pub(crate) is_array: bool,
 }
 
 /// The arguments of a reply, read from front to back.
@@ -79,6 +81,7 @@ impl DbusConnection {
             interface: name,
             member,
             strings: &[],
+            is_array: false,
         }])?;
         Ok(bus)
     }
@@ -195,6 +198,15 @@ fn encode(call: &DbusCall<'_>, serial: u32, out: &mut Vec<u8>) {
         body.extend(text.bytes().chain([0]));
     }
 
+    // An array is its length in bytes, and then its elements.
+    let mut signature = vec![b's'; call.strings.len()];
+    if call.is_array {
+        let elements = std::mem::take(&mut body);
+        number(&mut body, elements.len());
+        body.extend(elements);
+        signature = b"as".to_vec();
+    }
+
     out.extend([b'l', METHOD_CALL, 0, VERSION]);
     number(out, body.len());
     out.extend(serial.to_le_bytes());
@@ -215,11 +227,10 @@ fn encode(call: &DbusCall<'_>, serial: u32, out: &mut Vec<u8>) {
         out.extend(text.bytes().chain([0]));
     }
 
-    if !call.strings.is_empty() {
+    if !signature.is_empty() {
         pad(out, 8);
-        let count = u8::try_from(call.strings.len()).unwrap_or(u8::MAX);
-        out.extend([SIGNATURE, 1, b'g', 0, count]);
-        out.extend(call.strings.iter().map(|_| b's').chain([0]));
+        out.extend([SIGNATURE, 1, b'g', 0, u8::try_from(signature.len()).unwrap_or(u8::MAX)]);
+        out.extend(signature.into_iter().chain([0]));
     }
 
     let fields = u32::try_from(out.len() - fields_at - 4).unwrap_or(u32::MAX);
@@ -358,6 +369,7 @@ mod tests {
         interface: "a.b.Properties",
         member: "Get",
         strings: &["one", "three"],
+        is_array: false,
     };
 
     /// A reply in either order: what it answers, and a body.
@@ -398,6 +410,14 @@ mod tests {
         ];
         assert_eq!(out[16..96], fields.concat());
         assert_eq!(&out[96..], b"\x03\0\0\0one\0\x05\0\0\0three\0");
+        assert_eq!(length(&out[..16]), Some(out.len() - 16));
+    }
+
+    #[test]
+    fn an_array_of_strings_begins_with_its_length() {
+        let mut out = Vec::new();
+        encode(&DbusCall { is_array: true, ..GET }, 9, &mut out);
+        assert_eq!(&out[88..], b"\x08\x01g\0\x02as\0\x12\0\0\0\x03\0\0\0one\0\x05\0\0\0three\0");
         assert_eq!(length(&out[..16]), Some(out.len() - 16));
     }
 

@@ -1,7 +1,7 @@
 //! The sampler on trees that change.
 
 #[path = "../../tests/agent/tree/mod.rs"]
-mod tree;
+pub(super) mod tree;
 
 use super::*;
 use std::collections::BTreeMap;
@@ -248,7 +248,7 @@ fn server(name: &str, choice: CollectorChoice) -> (tree::Tree, Sampler) {
     (tree, sampler)
 }
 
-fn rows(sampler: &mut Sampler, second: u64) -> BTreeMap<String, BTreeMap<String, f64>> {
+pub(super) fn rows(sampler: &mut Sampler, second: u64) -> BTreeMap<String, BTreeMap<String, f64>> {
     let mut rows = BTreeMap::new();
     let now = TickTime { wall_ns: 0, boottime_ns: second * 1_000_000_000 };
     sampler.tick(now, |row| {

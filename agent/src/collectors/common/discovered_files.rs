@@ -119,6 +119,13 @@ impl DiscoveredFiles {
         self.infos.iter_mut().skip(infos).for_each(|info| info.is_seldom = true);
     }
 
+    /// Repeats discovery whenever a value that `add` adds has changed.
+    pub(crate) fn rediscover_on_change(&mut self, add: impl FnOnce(&mut Self)) {
+        let before = self.value_files.len();
+        add(self);
+        self.value_files.iter_mut().skip(before).for_each(|file| file.is_structural = true);
+    }
+
     /// Adds a file of many values, if it exists. `subject` is handed to the format when it names columns.
     pub(crate) fn add_table(
         &mut self,
@@ -241,9 +248,12 @@ impl DiscoveredFiles {
 
         // The first reading after a discovery includes everything.
         let all = self.readings.is_multiple_of(SELDOM_READINGS);
+        let is_first = self.readings == 0;
         self.readings = self.readings.wrapping_add(1);
         for file in self.value_files.iter_mut().filter(|file| all || !file.is_seldom) {
+            let before = file.value;
             file.read(buffer, &mut changes);
+            changes.gone |= file.is_structural && !is_first && file.value != before;
         }
         for info in self.infos.iter_mut().filter(|info| all || !info.is_seldom) {
             info.read(buffer, &mut changes);

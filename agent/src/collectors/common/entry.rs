@@ -47,6 +47,8 @@ pub(crate) enum CollectorSource {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum AbsencePolicy {
     IsFine,
+    /// It is fine too if its source exists and lists nothing.
+    MayBeEmpty,
     Fails,
     /// It has failed unless this path exists below /proc: an empty list is a valid answer.
     NeedsProc(&'static str),
@@ -161,6 +163,11 @@ impl Collector {
         Self { absence: AbsencePolicy::IsFine, ..self }
     }
 
+    /// Reports success also while its source has no values.
+    pub(crate) const fn may_be_empty(self) -> Self {
+        Self { absence: AbsencePolicy::MayBeEmpty, ..self }
+    }
+
     /// Reports failure on a host where it finds nothing.
     pub(crate) const fn fails_if_absent(self) -> Self {
         Self { absence: AbsencePolicy::Fails, ..self }
@@ -251,7 +258,7 @@ impl Collector {
 impl AbsencePolicy {
     pub(crate) fn is_fine(self, roots: &FileRoots) -> bool {
         match self {
-            Self::IsFine => true,
+            Self::IsFine | Self::MayBeEmpty => true,
             Self::Fails => false,
             Self::NeedsProc(path) => roots.procfs.join(path).exists(),
             Self::NeedsSys(path) => roots.sysfs.join(path).exists(),

@@ -36,6 +36,8 @@ pub(crate) struct ValueFile {
     pub(crate) value: Option<u64>,
     /// Whether it is left out of most readings.
     pub(crate) is_seldom: bool,
+    /// Whether another value means that there are other files to read.
+    pub(super) is_structural: bool,
 }
 
 /// How a file's text becomes a number.
@@ -118,7 +120,7 @@ pub(crate) const fn value_file(
 impl ValueFile {
     pub(super) fn new(paths: Vec<PathBuf>, format: ValueFormat, column: Column) -> Self {
         let files = paths.into_iter().map(AttributeFile::new).collect();
-        Self { column, format, files, value: None, is_seldom: false }
+        Self { column, format, files, value: None, is_seldom: false, is_structural: false }
     }
 
     pub(crate) fn read(&mut self, buffer: &mut ReadBuffer, changes: &mut ReadingChanges) {
