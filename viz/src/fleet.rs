@@ -10,6 +10,7 @@ use strobe_wire::frame::RowView;
 use strobe_wire::schema::{Column, Schema};
 
 use crate::traffic::{HostTraffic, MarkedLinks, marked_link};
+use crate::zfs_cache::ZfsCache;
 
 #[doc(hidden)]
 pub use crate::deprecated::names::in_fleet::*;
@@ -94,6 +95,8 @@ enum ColumnRole {
     Load1,
     MemoryTotal,
     MemoryAvailable,
+    ZfsCacheSize,
+    ZfsCacheMin,
     SwapTotal,
     SwapFree,
     /// Holds the column indices of the same file system's free bytes and of those available to ordinary
@@ -129,6 +132,19 @@ impl SummaryPlan {
     /// Returns the links that the schema marks as counted.
     pub(crate) fn marked_links(&self, schema: &Schema) -> MarkedLinks {
         MarkedLinks(self.inputs(schema).filter_map(marked_link).map(str::to_owned).collect())
+    }
+
+    /// Returns what a row says of ZFS' cache.
+    pub(crate) fn zfs_cache(&self, values: &PreviousValues) -> ZfsCache {
+        let mut cache = ZfsCache::default();
+        for ((_, role), value) in self.columns.iter().zip(&values.0) {
+            match role {
+                ColumnRole::ZfsCacheSize => cache.size_bytes = *value,
+                ColumnRole::ZfsCacheMin => cache.min_bytes = *value,
+                _ => {}
+            }
+        }
+        cache
     }
 
     /// Computes the figures of `row`. Without the row `before` it there are no rates.
@@ -223,6 +239,8 @@ impl SummaryTotals {
             | ColumnRole::Rx(_)
             | ColumnRole::Tx(_)
             | ColumnRole::LinkMark => {}
+            // `SummaryPlan::zfs_cache` has these.
+            ColumnRole::ZfsCacheSize | ColumnRole::ZfsCacheMin => {}
         }
     }
 
@@ -306,6 +324,8 @@ fn column_role(column: &Column, schema: &Schema) -> Option<ColumnRole> {
         "node_load1" => ColumnRole::Load1,
         "node_memory_MemTotal_bytes" => ColumnRole::MemoryTotal,
         "node_memory_MemAvailable_bytes" => ColumnRole::MemoryAvailable,
+        "node_zfs_arc_size" => ColumnRole::ZfsCacheSize,
+        "node_zfs_arc_c_min" => ColumnRole::ZfsCacheMin,
         "node_memory_SwapTotal_bytes" => ColumnRole::SwapTotal,
         "node_memory_SwapFree_bytes" => ColumnRole::SwapFree,
         "node_filesystem_size_bytes" if FILESYSTEMS_SHOWN.takes(label("fstype")) => {

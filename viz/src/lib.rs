@@ -32,6 +32,7 @@ mod transport;
 pub mod web_socket;
 mod workers;
 mod write_buffer;
+mod zfs_cache;
 
 mod deprecated;
 

@@ -32,6 +32,8 @@ enum HistoryTerm {
     CpuAll,
     MemoryAvailable,
     MemoryAll,
+    ZfsCacheSize,
+    ZfsCacheMin,
     Load,
     Received,
     Sent,
@@ -60,7 +62,7 @@ pub(super) fn file_system_query(matcher: &str, by: &str) -> String {
     format!("max by ({by}, fstype) (({size} - {free}) / ({size} - {free} + {available}))")
 }
 
-fn terms() -> [Value; 9] {
+fn terms() -> [Value; 11] {
     let term =
         |metric, how| json!({ "metric": metric, "how": how, "agg": "sum", "by": "instance" });
     let mut busy = term("node_cpu_seconds_total", "rate");
@@ -70,6 +72,8 @@ fn terms() -> [Value; 9] {
         term("node_cpu_seconds_total", "rate"),
         term("node_memory_MemAvailable_bytes", "value"),
         term("node_memory_MemTotal_bytes", "value"),
+        term("node_zfs_arc_size", "value"),
+        term("node_zfs_arc_c_min", "value"),
         term("node_load1", "value"),
         term("total:node_network_receive_bytes_total", "rate"),
         term("total:node_network_transmit_bytes_total", "rate"),
@@ -111,8 +115,21 @@ impl HistoryTerms {
     }
 
     fn memory(&self, host: &HostListing) -> Vec<Option<f64>> {
-        let available = self.shares([HistoryTerm::MemoryAvailable, HistoryTerm::MemoryAll], host);
-        available.map(|share| Some(1.0 - share?)).collect()
+        let available = self.values(HistoryTerm::MemoryAvailable, host);
+        let totals = self.values(HistoryTerm::MemoryAll, host);
+        let used = |index: usize| {
+            let available = (*available.get(index)?)? + self.reclaimable_cache(host, index);
+            let share = 1.0 - available / (*totals.get(index)?)?;
+            share.is_finite().then_some(share.max(0.0))
+        };
+        (0..available.len()).map(used).collect()
+    }
+
+    /// Returns the bytes that ZFS would give back on demand. Linux counts them as used.
+    fn reclaimable_cache(&self, host: &HostListing, index: usize) -> f64 {
+        let bytes = |term| *self.values(term, host).get(index)?;
+        let both = bytes(HistoryTerm::ZfsCacheSize).zip(bytes(HistoryTerm::ZfsCacheMin));
+        both.map_or(0.0, |(size, min)| (size - min).max(0.0))
     }
 
     fn shares(

@@ -17,6 +17,7 @@ use strobe_wire::schema::Schema;
 
 use crate::fleet::{PreviousRow, PreviousValues, RowSummary, SummaryPlan, SummaryTotals};
 use crate::traffic::{HostTraffic, MarkedLinks};
+use crate::zfs_cache::ZfsCache;
 
 /// A schema, with the plan that summarises its rows for the fleet table.
 #[derive(Debug)]
@@ -280,16 +281,19 @@ impl LiveHost {
     fn summary(&self, now_ms: i64, scope: &LabelScope) -> HostSummary {
         let mut all = SummaryTotals::default();
         let mut traffic = HostTraffic::default();
+        let mut zfs_cache = ZfsCache::default();
         let mut has_marks = false;
         for section in self.own_sections().filter(|it| it.is_in(scope, &self.info.hello)) {
             all.add(&section.totals);
             traffic.add(&section.traffic);
+            zfs_cache.add(section.known.plan.zfs_cache(&section.previous));
             has_marks |= !section.known.marked.0.is_empty();
         }
         if !has_marks {
             traffic.ignore_marks();
         }
 
+        let available = all.memory_available.map(|bytes| bytes + zfs_cache.reclaimable_bytes());
         let state = HostFreshness::of(&self.info, now_ms);
         let to_permille = |share: f64| round(share, 1e3);
         let to_percent = |share: f64| round(share, 1e2);
@@ -299,7 +303,7 @@ impl LiveHost {
             cpu: all.cpu().map(to_permille),
             load1: all.load1.map(round_digits),
             cores: all.cores(),
-            mem: SummaryTotals::used(all.memory_total, all.memory_available).map(to_permille),
+            mem: SummaryTotals::used(all.memory_total, available).map(to_permille),
             swap: SummaryTotals::used(all.swap_total, all.swap_free).map(to_permille),
             disk_busy: all.disk_busy.map(to_percent),
             fs: all.filesystem.map(to_percent),

@@ -139,6 +139,24 @@ fn the_fleet_row_is_worked_out_of_two_ticks() {
 }
 
 #[test]
+fn what_zfs_would_give_back_is_not_used_memory() {
+    let gauge = |name| column(name, &[], ColumnKind::Gauge { scale: 0 });
+    let columns = vec![gauge("node_zfs_arc_c_min"), gauge("node_zfs_arc_size")];
+    let zfs = Arc::new(Schema { section: "zfs".into(), columns });
+
+    for (arc, used) in [([100, 700], 0.35), ([100, 60], 0.95)] {
+        let mut world = World::new();
+        world.update(1, info(HOST, "nas"));
+        world.update(1, FeedUpdate::Schema(mixed()));
+        world.update(1, FeedUpdate::Schema(Arc::clone(&zfs)));
+        world.update(1, frame(HOST, &mixed(), 1, &[0, 1000, 50, 0, 0, 0, 0, 0, 0, 0, 0, 0]));
+        world.update(1, frame(HOST, &zfs, 1, &arc));
+        world.watch(1, &json!({"watch": {"fleet": true}}));
+        assert_eq!(world.texts(1)[0]["hosts"][0]["mem"], used);
+    }
+}
+
+#[test]
 fn the_fleet_changes_once_a_second_by_what_changed() {
     let mut world = World::new();
     for (id, name) in [(1, "a"), (2, "b")] {

@@ -266,9 +266,13 @@ impl ChartTerm {
             // A plain selector would bridge five minutes of silence.
             TermFunction::Value => "avg_over_time",
         };
-        // File systems are read every 5 s (agent.filesystem_interval), so a shorter window would show
-        // holes.
-        let least_ms = if self.metric.starts_with("node_filesystem_") { 17_500 } else { 0 };
+        // File systems are read every 5 s (agent.filesystem_interval) and ZFS every 15 s, so a shorter window
+        // would show holes.
+        let least_ms = match self.metric.as_str() {
+            metric if metric.starts_with("node_filesystem_") => 17_500,
+            metric if metric.starts_with("node_zfs_") => 52_500,
+            _ => 0,
+        };
 
         let aggregate = match self.agg {
             TermAggregation::Sum => "sum",
