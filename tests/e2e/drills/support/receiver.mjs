@@ -9,19 +9,21 @@ export class Receiver {
   status = 200;
   undeliveredCount = 0;
 
+  #host;
   #port;
   #timeline;
   #server = createServer((request, response) => this.#respond(request, response));
   #statusByAlert = new Map();
 
-  constructor(port, timeline) {
+  constructor(port, timeline, host = "127.0.0.1") {
+    this.#host = host;
     this.#port = port;
     this.#timeline = timeline;
-    this.url = `http://127.0.0.1:${port}/`;
+    this.url = `http://${host}:${port}/`;
   }
 
   async start() {
-    await once(this.#server.listen(this.#port, "127.0.0.1"), "listening");
+    await once(this.#server.listen(this.#port, this.#host), "listening");
   }
 
   stop() {
