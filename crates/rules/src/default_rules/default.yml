@@ -10,7 +10,22 @@ groups:
     rules:
       - alert: HostLost
         # A reboot is over before this fires, and a host that comes and goes stays one alert.
-        expr: up == 0
+        # In Kubernetes, one failure takes down several targets. No alert begins for those of a node whose agent is
+        # lost, for cAdvisor while its kubelet is down, or for a pod in a crash loop. KubeletUnverified and
+        # PodsNotWatched report the other targets that are left out.
+        expr: |-
+          up{job!="strobe-kubernetes"} == 0
+          unless (up{job=~"kubelet|cadvisor"} and on (node) label_replace(strobe_kubelet_verified == 0, "node", "$1", "instance", "(.+)"))
+          unless (
+            (
+              up{job=~"kubelet|cadvisor|pods", node!=""}
+                and on (node) label_replace(up{job!~"kubelet|cadvisor|pods", instance!~".*:.*"} == 0, "node", "$1", "instance", "(.+)")
+              or (up{job="cadvisor"} or up{job="kubelet", metrics_path=~"/metrics/.+"})
+                and on (cluster, instance) up{job="kubelet", metrics_path=~"/metrics|"} == 0
+              or up{job="pods"} and on (cluster, namespace, pod) ALERTS{alertname="PodCrashLooping"}
+            )
+            unless on (cluster, job, instance, metrics_path) ALERTS{alertname="HostLost", alertstate="firing"}
+          )
         for: 2m
         keep_firing_for: 1m
         labels: {severity: critical}
@@ -616,10 +631,21 @@ groups:
         # The threshold is that of OomKills, which fires first where the kernel's log is collected. A pod's cgroup
         # includes the kills of its containers and outlives them, so a pod has one alert. cAdvisor also reports
         # cgroups with neither a name nor a pod, which `vector` matches.
+        # It does not begin for a pod that has PodCrashLooping, or had it while the kills still count.
         expr: |-
           max by (instance, namespace, pod, name) (label_replace(
-            container_oom_events_total and on (instance, id) time() - container_start_time_seconds < 1800
-              or container_oom_events_total - container_oom_events_total offset 30m,
+            (
+              container_oom_events_total and on (instance, id) time() - container_start_time_seconds < 1800
+              or container_oom_events_total - container_oom_events_total offset 30m
+            )
+            unless on (cluster, namespace, pod) (
+              (
+                ALERTS{alertname="PodCrashLooping"}
+                or ALERTS{alertname="PodCrashLooping", alertstate="firing"} offset 10m
+                or ALERTS{alertname="PodCrashLooping", alertstate="firing"} offset 20m
+              )
+              unless on (namespace, pod) ALERTS{alertname="ContainerOomKills", alertstate="firing"}
+            ),
             "name", "", "pod", ".+"
           )) >= 5
           unless on (name, pod) vector(1)
@@ -635,12 +661,17 @@ groups:
       - alert: ContainerRestarting
         # The series appears with the first restart, and begins anew with the agent. Kubernetes waits up to 5 minutes
         # between restarts. `for` outlasts the 10 minutes, so a container that soon recovers stays quiet.
+        # It does not begin for a container that has PodCrashLooping.
         expr: |-
           (
             strobe_container_restarts_total - (strobe_container_restarts_total offset 1h <= strobe_container_restarts_total)
             or strobe_container_restarts_total
           ) >= 5
           unless strobe_container_restarts_total == strobe_container_restarts_total offset 10m
+          unless on (cluster, namespace, pod, container) (
+            ALERTS{alertname="PodCrashLooping"}
+            unless on (cluster, namespace, pod, container) ALERTS{alertname="ContainerRestarting", alertstate="firing"}
+          )
         for: 15m
         keep_firing_for: 15m
         labels: {severity: warning}
@@ -707,6 +738,207 @@ groups:
           summary: 'The collector {{ $labels.collector }} on {{ $labels.instance }} is stuck'
           description: 'A driver, a device or a remote file system does not answer. Its metrics are missing until it does.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CollectorStuck'
+
+  - name: strobe-kubernetes
+    # The series come from a broker or from kube-state-metrics, and the source can change at any time. So the rules
+    # remove the labels that describe the source. Series with `exported_pod` carry the name of the wrong pod.
+    # A pod's series end when it is deleted, which resolves its alerts. The last term of each rule holds them while the
+    # watch fails, and for an hour after all pod states of a cluster have ended.
+    interval: 1m
+    keep_unknown_for: 0s
+    rules:
+      - alert: PodCrashLooping
+        # It begins with 3 restarts in 30 minutes, if the container is down, has just restarted, or has restarted in each
+        # of the last two 10 minutes. `for` outlasts a short burst, such as a wait for a database. It ends after
+        # 10 minutes of running, as Kubernetes' back-off does. The value is the exit code, or -1 without one.
+        expr: |-
+          (
+            (
+              topk without (reason) (1, max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_reason", exported_pod=""} == 1))
+                * on (cluster, namespace, pod, container) group_left () max by (cluster, namespace, pod, container) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_exitcode", exported_pod=""})
+              or ignoring (reason) -topk without (reason) (1, max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_reason", exported_pod=""} == 1))
+              or ignoring (reason) -group without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
+            )
+            and on (cluster, namespace, pod, container) (
+              (
+                max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
+                  - max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 30m)
+                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
+              ) >= 3
+              and on (cluster, namespace, pod, container) (
+                {__name__=~"kube_pod_(init_)?container_status_(waiting|terminated)_reason", reason!~"Completed|ContainerCreating|PodInitializing|.*Image.*|CreateContainer.*", exported_pod=""} == 1
+                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
+                  > min by (cluster, namespace, pod, container, uid) (min_over_time({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""}[3m]))
+                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""}) > (
+                  max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 10m)
+                    > max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 20m)
+                )
+              )
+              or ALERTS{alertname="PodCrashLooping", alertstate="firing"} and on (cluster, namespace, pod, container) (
+                {__name__=~"kube_pod_(init_)?container_status_(waiting|terminated)_reason", reason!="Completed", exported_pod=""} == 1
+                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""}) > 0
+                  unless max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
+                    == max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 10m)
+              )
+            )
+            unless on (cluster, namespace, pod) (kube_pod_status_phase{phase=~"Succeeded|Failed", exported_pod=""} == 1 or kube_pod_deletion_timestamp{exported_pod=""})
+          )
+          or ignoring (reason) -(
+            max without (alertname, alertstate, severity) (ALERTS{alertname="PodCrashLooping", alertstate="firing"})
+            and on (cluster) (
+              up{job="strobe-kubernetes"} == 0
+              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
+                unless group by (cluster) (kube_pod_info)
+            )
+            unless on (cluster, namespace, pod) kube_pod_status_phase{exported_pod=""}
+          )
+        for: 6m
+        keep_firing_for: 2m
+        labels: {severity: warning, reason: ''}
+        annotations:
+          summary: >-
+            Container {{ $labels.namespace }}/{{ $labels.pod }}/{{ $labels.container }} keeps restarting
+            {{- if eq $labels.reason "OOMKilled" }}: it runs out of memory (OOMKilled)
+            {{- else if ge $value 0.0 }}: it exits with code {{ $value }} ({{ $labels.reason }})
+            {{- else if $labels.reason }}: {{ $labels.reason }}{{ end }}
+          description: '{{ if eq $labels.reason "OOMKilled" }}Raise its memory limit, or find the leak.{{ else }}See `kubectl logs --previous -n {{ $labels.namespace }} {{ $labels.pod }} -c {{ $labels.container }}`.{{ end }}'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PodCrashLooping'
+
+      - alert: PodCannotStart
+        # After one of these errors any reason for waiting counts, because the reason changes with each attempt.
+        expr: |-
+          (
+            topk without (reason) (1, max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason!="CrashLoopBackOff", exported_pod=""} == 1))
+            and on (cluster, namespace, pod, container) (
+              {__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason=~".*Image.*|RegistryUnavailable|SignatureValidationFailed|CreateContainer.*", exported_pod=""} == 1
+              or ALERTS{alertname="PodCannotStart"}
+            )
+            unless on (cluster, namespace, pod) (kube_pod_status_phase{phase=~"Succeeded|Failed", exported_pod=""} == 1 or kube_pod_deletion_timestamp{exported_pod=""})
+            unless on (cluster, namespace, pod, container) (
+              ALERTS{alertname="PodCrashLooping", alertstate="firing"}
+              unless on (cluster, namespace, pod, container) ALERTS{alertname="PodCannotStart", alertstate="firing"}
+            )
+          )
+          or ignoring (reason) (
+            max without (alertname, alertstate, severity) (ALERTS{alertname="PodCannotStart", alertstate="firing"})
+            and on (cluster) (
+              up{job="strobe-kubernetes"} == 0
+              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
+                unless group by (cluster) (kube_pod_info)
+            )
+            unless on (cluster, namespace, pod) kube_pod_status_phase{exported_pod=""}
+          )
+        for: 5m
+        keep_firing_for: 2m
+        labels: {severity: warning, reason: ''}
+        annotations:
+          summary: >-
+            Container {{ $labels.namespace }}/{{ $labels.pod }}/{{ $labels.container }} cannot start
+            {{- if match "Image|Registry|Signature" $labels.reason }}: its image cannot be pulled ({{ $labels.reason }})
+            {{- else if eq $labels.reason "CreateContainerConfigError" }}: its configuration is invalid or incomplete ({{ $labels.reason }})
+            {{- else if $labels.reason }}: {{ $labels.reason }}{{ end }}
+          description: 'The events in `kubectl describe pod -n {{ $labels.namespace }} {{ $labels.pod }}` have the error.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PodCannotStart'
+
+      - alert: PodPending
+        # A new node takes a few minutes. It does not begin for a pod that has one of the two alerts above.
+        expr: |-
+          (
+            (
+              label_replace(
+                max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container) (kube_pod_status_unschedulable{exported_pod=""} == 1),
+                "reason", "no node can take it (Unschedulable)", "", ""
+              )
+              or ignoring (reason) label_replace(
+                max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason="ContainerCreating", exported_pod=""} == 1),
+                "reason", "its volumes, network or images are not ready (ContainerCreating)", "", ""
+              )
+              or ignoring (reason) label_replace(
+                max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason="PodInitializing", exported_pod=""} == 1),
+                "reason", "its init containers have not finished (PodInitializing)", "", ""
+              )
+              or ignoring (reason) max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container, phase) (kube_pod_status_phase{phase="Pending", exported_pod=""} == 1)
+            )
+            and on (cluster, namespace, pod) kube_pod_status_phase{phase="Pending", exported_pod=""} == 1
+            unless on (cluster, namespace, pod) kube_pod_deletion_timestamp{exported_pod=""}
+            unless on (cluster, namespace, pod) (
+              ALERTS{alertname=~"PodCrashLooping|PodCannotStart"}
+              unless on (cluster, namespace, pod) ALERTS{alertname="PodPending", alertstate="firing"}
+            )
+          )
+          or ignoring (reason) (
+            max without (alertname, alertstate, severity) (ALERTS{alertname="PodPending", alertstate="firing"})
+            and on (cluster) (
+              up{job="strobe-kubernetes"} == 0
+              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
+                unless group by (cluster) (kube_pod_info)
+            )
+            unless on (cluster, namespace, pod) kube_pod_status_phase{exported_pod=""}
+          )
+        for: 10m
+        keep_firing_for: 2m
+        labels: {severity: warning, reason: ''}
+        annotations:
+          summary: 'Pod {{ $labels.namespace }}/{{ $labels.pod }} stays pending{{ with $labels.reason }}: {{ . }}{{ end }}'
+          description: 'The events in `kubectl describe pod -n {{ $labels.namespace }} {{ $labels.pod }}` say what it waits for.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PodPending'
+
+      - alert: JobFailed
+        # A job has failed only after its last retry. Of a CronJob, the latest finished run counts, and the run's name is
+        # no label of the alert, so failures in a row stay one alert.
+        expr: |-
+          (
+            topk without (job_name) (1,
+              max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, pod, container) (kube_job_status_start_time{exported_namespace=""})
+                * on (cluster, namespace, job_name) group_left (cronjob) max by (cluster, namespace, job_name, cronjob) (
+                  label_replace(kube_job_owner{owner_kind="CronJob", exported_namespace=""}, "cronjob", "$1", "owner_name", "(.+)")
+                )
+              and on (cluster, namespace, job_name) {__name__=~"kube_job_(failed|complete)", condition="true", exported_namespace=""} == 1
+            )
+            and on (cluster, namespace, job_name) kube_job_failed{condition="true", exported_namespace=""} == 1
+          )
+          or (
+            max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, pod, container, condition) (kube_job_failed{condition="true", exported_namespace=""} == 1)
+            unless on (cluster, namespace, job_name) kube_job_owner{owner_kind="CronJob", exported_namespace=""}
+          )
+          or (
+            max without (alertname, alertstate, severity) (ALERTS{alertname="JobFailed", alertstate="firing"})
+            and on (cluster) (
+              up{job="strobe-kubernetes"} == 0
+              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
+                unless group by (cluster) (kube_pod_info)
+            )
+            unless on (cluster, namespace, job_name) kube_job_owner{exported_namespace=""}
+            unless on (cluster, namespace, cronjob) label_replace(kube_job_owner{owner_kind="CronJob", exported_namespace=""}, "cronjob", "$1", "owner_name", "(.+)")
+          )
+        keep_firing_for: 2m
+        labels: {severity: warning, job_name: '{{ if not $labels.cronjob }}{{ $labels.job_name }}{{ end }}'}
+        annotations:
+          summary: '{{ with $labels.cronjob }}The last run of CronJob {{ $labels.namespace }}/{{ . }}{{ else }}Job {{ $labels.namespace }}/{{ $labels.job_name }}{{ end }} has failed'
+          description: 'See `kubectl describe job -n {{ $labels.namespace }} {{ or $labels.job_name $labels.cronjob }}` and the logs of its pods.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=JobFailed'
+
+      - alert: PodsNotWatched
+        # An upgrade of the API server takes less.
+        expr: up{job="strobe-kubernetes"} == 0
+        for: 5m
+        keep_firing_for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Strobe cannot watch the pods of {{ with $labels.cluster }}cluster {{ . }}{{ else }}its Kubernetes cluster{{ end }}'
+          description: 'A failing pod or job may raise no alert. The Targets page has the error, under strobe-kubernetes.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PodsNotWatched'
+
+      - alert: KubeletUnverified
+        expr: strobe_kubelet_verified == 0
+        for: 3m
+        keep_firing_for: 2m
+        keep_unknown_for: auto
+        labels: {severity: warning}
+        annotations:
+          summary: 'The kubelet of {{ $labels.instance }} is not scraped, because its certificate cannot be verified'
+          description: "Set `serverTLSBootstrap: true` for the kubelet and approve its certificate request. The chart's value `scrape.kubeletInsecureSkipVerify` also works, but is less safe."
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=KubeletUnverified'
 
   - name: strobe-kernel-logs
     # The journal, kmsg and syslog call the kernel `kernel`. Its files are kern.log on Debian, and messages on Red Hat.
