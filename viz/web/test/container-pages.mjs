@@ -124,6 +124,68 @@ test("an alert about a container leads to its lines", async () => {
   });
 });
 
+test("pods in trouble come first with their reason, and a deleted pod does not run", async () => {
+  // The Containers page shows the present, so these series end now.
+  const end = Date.now();
+  const recent = (name, labels, values = [1, 1, 1, 1, 1]) => ({
+    labels: { __name__: name, namespace: "k8s", ...labels },
+    samples: values.map((value, index) => [end - 160_000 + index * 40_000, value]),
+  });
+  const source = { job: "strobe-kubernetes", instance: "kubernetes" };
+  const state = (name, pod, labels, values) => recent(`kube_pod_${name}`, { ...source, pod, ...labels }, values);
+  const app = (name, pod, labels, values) =>
+    state(`container_status_${name}`, pod, { container: "app", ...labels }, values);
+  const cadvisor = (pod, values) =>
+    ["last_seen", "cpu_usage_seconds_total", "memory_working_set_bytes"].map((name) => {
+      const labels = { job: "cadvisor", instance: "node1", pod, container: "app", name: pod, image: "app:1" };
+      return recent(`container_${name}`, labels, values);
+    });
+  await strobe.writeAll([
+    ...["loop", "oom", "typo", "init", "done"].map((pod) => state("info", pod, { node: "node1" })),
+    app("restarts_total", "loop", {}, [7, 7, 8, 8, 8]),
+    app("restarts_total", "loop", { job: "kube-state-metrics" }, [7, 7, 8, 8, 8]),
+    app("waiting_reason", "loop", { reason: "CrashLoopBackOff" }),
+    app("last_terminated_reason", "loop", { reason: "Error" }),
+    app("last_terminated_exitcode", "loop", {}, [3, 3, 3, 3, 3]),
+    ...cadvisor("oom"),
+    app("restarts_total", "oom", {}, [3, 3, 4, 4, 4]),
+    app("last_terminated_reason", "oom", { reason: "OOMKilled" }),
+    state("status_phase", "typo", { phase: "Pending" }),
+    app("waiting_reason", "typo", { reason: "ImagePullBackOff" }),
+    state("init_container_status_waiting_reason", "init", { container: "load", reason: "CreateContainerConfigError" }),
+    state("info", "huge"),
+    state("status_phase", "huge", { phase: "Pending" }),
+    state("status_unschedulable", "huge"),
+    state("status_phase", "done", { phase: "Failed" }),
+    app("terminated_reason", "done", { reason: "Error" }),
+    ...cadvisor("deleted", [1, 2]),
+  ]);
+
+  const check = async (page) => {
+    const rows = page.getByRole("table", { name: "Containers" }).locator("tbody tr");
+    await rows.first().waitFor();
+    const read = (row) => row.locator("th button, .row-note, td").allTextContents();
+    const cells = await Promise.all((await rows.all()).map(read));
+    assert.deepEqual(
+      cells.map((row) => [...row.slice(0, -5), row.at(-1)]),
+      [
+        ["k8s/oom/app", "Restarted: out of memory", "node1", "app:1", "4"],
+        ["k8s/huge", "Pending: no node fits", "–", "Not running", "–"],
+        ["k8s/init/load", "Cannot start: invalid configuration", "node1", "Not running", "–"],
+        ["k8s/loop/app", "Crash loop: exit code 3", "node1", "Not running", "8"],
+        ["k8s/typo/app", "Cannot pull its image", "node1", "Not running", "–"],
+        ["k8s/deleted/app", "node1", "Not running", "–"],
+      ],
+    );
+    await checkAccessibility(page, ".row-note");
+    const path = `${process.env.STROBE_SCREENS}/pods-${page.viewportSize().width}.png`;
+    if (process.env.STROBE_SCREENS) await page.screenshot({ path });
+  };
+  for (const width of [1280, 360]) {
+    await visit("#/containers?container.q=k8s/", check, { axe: true, viewport: { width, height: 900 } });
+  }
+});
+
 test("there is no table without containers", async () =>
   visit(await hostAt(to - 3_600_000), async (page) => {
     await page.getByText("This host reports no processes").waitFor();

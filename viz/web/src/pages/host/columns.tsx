@@ -22,10 +22,13 @@ export function hostColumn<Row extends { instance: string }>(): RankedColumn<Row
     kind: "text",
     isAscending: true,
     sortValue: ({ instance }) => instance,
-    cell: ({ instance }) => (
-      <a href={hostLink(namedHostId(instance))} title={instance}>
-        {instance}
-      </a>
-    ),
+    cell: ({ instance }) =>
+      instance ? (
+        <a href={hostLink(namedHostId(instance))} title={instance}>
+          {instance}
+        </a>
+      ) : (
+        "–"
+      ),
   };
 }

@@ -81,11 +81,12 @@ export function ContainerTable({ list, labelledBy, fleetCharts }: ContainerTable
       coverage={fleetCharts ?? list.coverage}
       subject={subjectOfLabels({ ...usage.labels, instance: usage.instance }, true)}
     >
-      {fleetCharts && HOST.cell(usage)}
+      {fleetCharts && usage.instance !== "" && HOST.cell(usage)}
       <span class="hint">{usage.isRunning ? usage.image : "Not running"}</span>
     </UsageDetails>
   );
   const time = fleetCharts ? "the last 5 minutes" : "the time range";
+  const hasStatus = list.containers.some(({ status }) => status);
   return (
     <RankedTable<ContainerUsage>
       name="container"
@@ -93,18 +94,31 @@ export function ContainerTable({ list, labelledBy, fleetCharts }: ContainerTable
       plural="containers"
       columns={fleetCharts ? [NAME, { ...HOST, hiddenOn: "phone" }, ...FIGURES] : [NAME, ...FIGURES]}
       defaultSort="cpu"
+      isUrgent={({ status }) => status?.isTrouble === true}
+      noteOf={statusNote}
       rows={list.containers}
       keyOf={containerKey}
-      searchText={({ title, image, instance }) => `${title} ${image} ${fleetCharts ? instance : ""}`}
+      searchText={(row) => `${row.title} ${row.image} ${row.status?.text ?? ""} ${fleetCharts ? row.instance : ""}`}
       shownCount={fleetCharts ? SHOWN_COUNT.fleet : SHOWN_COUNT.host}
       details={details}
     >
       <p class="explain">
         CPU, as a share of one core, throttling and network are averages over {time}. Memory is the working set.
-        Restarts count since the agent started. {describePartial(list.coverage)}
+        Restarts count since {hasStatus && "the pod was created, or else since "}the agent started.{" "}
+        {describePartial(list.coverage)}
       </p>
       <ApproximationMark approximations={list.approximations} />
     </RankedTable>
+  );
+}
+
+function statusNote({ status }: ContainerUsage): VNode | null {
+  return (
+    status && (
+      <p class="row-note" data-tone={status.isTrouble ? "warn" : "quiet"}>
+        {status.text}
+      </p>
+    )
   );
 }
 

@@ -34,6 +34,10 @@ interface RankedTableProps<Row> {
   shownCount: number;
   /** Rows that are shown wherever they rank, unless the user has chosen an order. */
   pinned?: readonly Row[];
+  /** Such rows come first, unless the user has chosen an order. */
+  isUrgent?(row: Row): boolean;
+  /** Stands under a row's name, where every screen has room for it. */
+  noteOf?(row: Row): ComponentChildren;
   /** Sums up the rows that are not shown, as a last row named "All others". */
   sumOthers?(hidden: Row[]): Row | null;
   details?(row: Row): ComponentChildren;
@@ -44,7 +48,7 @@ interface RankedTableProps<Row> {
 const MORE_ROWS = 100;
 
 export function RankedTable<Row>(props: RankedTableProps<Row>): VNode {
-  const { name, plural, columns, defaultSort, rows, keyOf, pinned = [] } = props;
+  const { name, plural, columns, defaultSort, rows, keyOf, isUrgent, pinned = [] } = props;
   const [shownCount, setShownCount] = useState(props.shownCount);
   const filter = currentQuery().get(`${name}.q`) ?? "";
   const sort = currentQuery().get(`${name}.sort`) ?? defaultSort;
@@ -52,6 +56,10 @@ export function RankedTable<Row>(props: RankedTableProps<Row>): VNode {
   const order = parseOrder(sort, columns) ?? parseOrder(defaultSort, columns)!;
 
   const matching = sortRows(filterRows(rows, filter, props.searchText), order, keyOf);
+  if (isUrgent && !currentQuery().has(`${name}.sort`)) {
+    matching.sort((a, b) => Number(isUrgent(b)) - Number(isUrgent(a)));
+  }
+
   const isShown = (row: Row, rank: number) =>
     rank < shownCount || keyOf(row) === openKey || (sort === defaultSort && pinned.includes(row));
   const shown = matching.filter(isShown);
@@ -133,13 +141,13 @@ function TableHead<Row>({ columns, order, onSort }: TableHeadProps<Row>): VNode 
   );
 }
 
-interface TableRowProps<Row> extends Pick<RankedTableProps<Row>, "columns" | "keyOf" | "details"> {
+interface TableRowProps<Row> extends Pick<RankedTableProps<Row>, "columns" | "keyOf" | "noteOf" | "details"> {
   row: Row;
   isOpen: boolean;
   onToggle(key: string): void;
 }
 
-function TableRow<Row>({ row, columns, keyOf, details, isOpen, onToggle }: TableRowProps<Row>): VNode {
+function TableRow<Row>({ row, columns, keyOf, noteOf, details, isOpen, onToggle }: TableRowProps<Row>): VNode {
   const title = columns[0]!.cell(row);
   return (
     <Fragment>
@@ -152,6 +160,7 @@ function TableRow<Row>({ row, columns, keyOf, details, isOpen, onToggle }: Table
           ) : (
             title
           )}
+          {noteOf?.(row)}
         </th>
         {cellsOf(row, columns)}
       </tr>
