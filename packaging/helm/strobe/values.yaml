@@ -53,7 +53,9 @@ agent:
   stateDirectory: ""
   # Further flags of strobe-agent, such as --interval=5s.
   extraArgs: []
-  # With scrape.cadvisor=false, an agent needs up to 64 MB for 1,000 containers.
+  # The kubelet's HTTPS port, at which the agent checks the certificate that the brokers must verify.
+  kubeletPort: 10250
+  # While it collects containers, an agent needs up to 64 MB for 1,000 of them.
   resources:
     requests: { cpu: 20m, memory: 32Mi }
     limits: { memory: 256Mi }
@@ -98,8 +100,25 @@ scrape:
   kubeletInsecureSkipVerify: false
   # Pods with the annotation prometheus.io/scrape: "true".
   pods: true
+  # Annotated pods whose own labels are kept, such as `namespace` and `pod`. They can forge any series.
+  # An entry matches the pods that have all its labels. An empty namespace is the release's.
+  honorLabels:
+    - { namespace: kube-system, labels: { app.kubernetes.io/name: kube-state-metrics } }
+    - { namespace: "", labels: { app.kubernetes.io/name: kube-state-metrics } }
+  # Publish the states of pods and jobs under kube-state-metrics' names. The default alerts on pods need them.
+  podStates: true
+  # Use kube-prometheus' job names and `metrics_path` label, and scrape the API server.
+  kubePrometheus: false
   # Further entries of scrape_configs. The brokers get the permissions that their kubernetes_sd_configs need.
   extraConfigs: []
+
+# The Prometheus Operator's ServiceMonitors, PodMonitors and PrometheusRules. The namespaces must exist, and the
+# brokers may read their Secrets and ConfigMaps.
+monitors:
+  # Objects in these namespaces are confined to the targets and series of their own.
+  namespaces: []
+  # Objects in these may scrape any target, keep its labels, and query all series.
+  trustedNamespaces: []
 
 rbac:
   create: true

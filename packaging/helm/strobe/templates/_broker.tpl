@@ -15,6 +15,15 @@ broker.prometheus_config: /etc/strobe/config/prometheus.yml
 {{- if and .Values.logs.enabled .Values.logs.podLabels }}
 broker.logs.pod_labels: {{ join "," .Values.logs.podLabels | quote }}
 {{- end }}
+{{- if include "strobe.publishesPodStates" . }}
+broker.kubernetes.pod_states: true
+{{- end }}
+{{- with (.Values.monitors).namespaces }}
+broker.kubernetes.monitor_namespaces: {{ join "," . | quote }}
+{{- end }}
+{{- with (.Values.monitors).trustedNamespaces }}
+broker.kubernetes.trusted_namespaces: {{ join "," . | quote }}
+{{- end }}
 
 {{- /* A single broker also leaves room for a copy, so that going to 3 replicas deletes nothing. */}}
 {{- $size := .Values.broker.storage.size }}
@@ -26,6 +35,11 @@ broker.logs.size_max: {{ div (mul $sizeMiB 15) 100 }}MiB
 {{- $names := list $name $service (print $service ".svc") (print $service ".svc." .Values.clusterDomain) }}
 viz.listen: 0.0.0.0:7800
 viz.names: {{ concat .Values.broker.names $names | join "," | quote }}
+{{- end }}
+
+{{/* Not empty if they do. `helm upgrade --reuse-values` from an older chart lacks the value, and gets the default. */}}
+{{- define "strobe.publishesPodStates" -}}
+{{ if dig "podStates" true .Values.scrape }}true{{ end }}
 {{- end }}
 
 {{- define "strobe.antiAffinity" -}}

@@ -63,3 +63,23 @@ imagePullSecrets: {{ toJson . }}
 {{- end }}
 {{- $state }}
 {{- end }}
+
+{{/* Every pod has such mounts. Those of persistent volumes, such as kubernetes.io~csi, stay watched. */}}
+{{- define "strobe.excludedMounts" -}}
+{{- list
+  "default"
+  `/pods/[^/]+/volumes/kubernetes\.io~(projected|secret|configmap|downward-api|empty-dir)/`
+  `/pods/[^/]+/volume-subpaths/`
+  `/(sandboxes/[^/]+|overlay-containers/[^/]+/userdata)/shm$`
+  `/io\.containerd\.runtime\.v2\.task/`
+  | join "|" }}
+{{- end }}
+
+{{/* The agent's flags, as a JSON array. A --job in agent.extraArgs replaces the chart's. */}}
+{{- define "strobe.agentArgs" -}}
+{{- $args := .Values.agent.extraArgs | default list }}
+{{- if and .Values.scrape.kubePrometheus (not (regexMatch "(^| )--job([= ]|$)" (join " " $args))) }}
+  {{- $args = prepend $args "--job=node-exporter" }}
+{{- end }}
+{{- toJson $args }}
+{{- end }}

@@ -1,6 +1,10 @@
 {{- $agent := .Values.agent }}
 {{- $override := include "strobe.containerCollectorOverride" . }}
-{{- $collectsContainers := eq ($override | default (ternary "off" "on" .Values.scrape.cadvisor)) "on" }}
+{{- $scrape := .Values.scrape }}
+{{- $checksKubelet := and (or $scrape.kubelet $scrape.cadvisor) (not $scrape.kubeletInsecureSkipVerify) }}
+{{- /* Beside cAdvisor, the collector stands by, and reports only while the kubelet's certificate fails the check. */}}
+{{- $collectsByDefault := or $checksKubelet (not $scrape.cadvisor) }}
+{{- $collectsContainers := eq ($override | default (ternary "on" "off" $collectsByDefault)) "on" }}
 {{- if $agent.enabled }}
 apiVersion: apps/v1
 kind: DaemonSet
@@ -37,7 +41,7 @@ spec:
         - name: agent
           {{- include "strobe.image" (list . "agent") | nindent 10 }}
           command: [strobe-agent]
-          {{- with $agent.extraArgs }}
+          {{- with include "strobe.agentArgs" . | fromJsonArray }}
           args: {{- toYaml . | nindent 12 }}
           {{- end }}
           # Variables instead of flags, so that `strobe-agent doctor` sees them under `kubectl exec`.
@@ -50,7 +54,21 @@ spec:
             - { name: STROBE_ROOTFS, value: /host }
             - { name: STROBE_PROCFS, value: /host/proc }
             - { name: STROBE_SYSFS, value: /host/sys }
-            - { name: STROBE_CONTAINERS, value: {{ not .Values.scrape.cadvisor | quote }} }
+            - { name: STROBE_CONTAINERS, value: {{ quote $collectsByDefault }} }
+            {{- if $checksKubelet }}
+            - name: NODE_IP
+              valueFrom: { fieldRef: { fieldPath: status.hostIP } }
+            # The brackets are needed for an IPv6 address, and allowed for an IPv4 one.
+            - { name: STROBE_KUBELET, value: "[$(NODE_IP)]:{{ $agent.kubeletPort | default 10250 }}" }
+            - { name: STROBE_KUBELET_CA, value: /etc/strobe/kubernetes/ca.crt }
+            {{- if or (not $scrape.cadvisor) (eq $override "on") }}
+            - { name: STROBE_KUBELET_SCRAPED, value: "false" }
+            {{- end }}
+            {{- end }}
+            {{- /* Server-side apply refuses a container that has one variable twice. */}}
+            {{- if not (contains `"STROBE_FILESYSTEM_MOUNT_POINTS_EXCLUDE"` (toJson $agent.extraEnv)) }}
+            - { name: STROBE_FILESYSTEM_MOUNT_POINTS_EXCLUDE, value: {{ include "strobe.excludedMounts" . | quote }} }
+            {{- end }}
             {{- if .Values.logs.enabled }}
             - { name: STROBE_LOGS, value: "/var/log/pods/*/*/*.log" }
             {{- end }}
@@ -69,6 +87,9 @@ spec:
           volumeMounts:
             - { name: state, mountPath: /var/lib/strobe-agent }
             - { name: token, mountPath: /etc/strobe/secret, readOnly: true }
+            {{- if $checksKubelet }}
+            - { name: cluster-ca, mountPath: /etc/strobe/kubernetes, readOnly: true }
+            {{- end }}
             # The mount is recursive, so it includes the cgroups and the container runtimes' files in /run.
             - { name: host, mountPath: /host, readOnly: true, mountPropagation: HostToContainer }
             {{- if .Values.logs.enabled }}
@@ -89,6 +110,11 @@ spec:
             defaultMode: 0400
             items:
               - { key: agent-token, path: agent-token }
+        {{- if $checksKubelet }}
+        # Kubernetes puts it into every namespace. It is the CA with which the brokers verify the kubelets.
+        - name: cluster-ca
+          configMap: { name: kube-root-ca.crt }
+        {{- end }}
         - name: host
           hostPath: { path: / }
         {{- if .Values.logs.enabled }}

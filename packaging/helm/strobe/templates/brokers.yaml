@@ -16,8 +16,9 @@ spec:
   serviceName: {{ include "strobe.name" . }}-brokers
   # No broker becomes ready until the others run.
   podManagementPolicy: Parallel
-  # Gives agents and copies time to return to a broker before the next one restarts.
-  minReadySeconds: 10
+  # A restarted broker finds the others by DNS, so the previous one's old address must have left the caches.
+  # CoreDNS keeps it for 30 s. Agents and copies return to that broker meanwhile.
+  minReadySeconds: 35
   selector:
     matchLabels: {{- include "strobe.selector" (list . "broker") | nindent 6 }}
   template:
@@ -79,6 +80,11 @@ spec:
             httpGet: { path: /-/ready, port: https, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 5
+          {{- if semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version }}
+          # The Service still sends requests to a deleted pod until every node's proxy has removed it.
+          lifecycle:
+            preStop: { sleep: { seconds: 5 } }
+          {{- end }}
           resources: {{- toYaml $broker.resources | nindent 12 }}
           securityContext:
             readOnlyRootFilesystem: true

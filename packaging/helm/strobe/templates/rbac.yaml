@@ -9,7 +9,7 @@ metadata:
   {{- end }}
 {{- if .Values.rbac.create }}
 {{- $role := printf "%s:%s" (include "strobe.name" .) .Release.Namespace }}
-{{- $groups := dict "endpointslices" "discovery.k8s.io" "ingresses" "networking.k8s.io" }}
+{{- $groups := dict "endpointslices" "discovery.k8s.io" "ingresses" "networking.k8s.io" "jobs" "batch" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -23,6 +23,9 @@ rules:
   {{- if or .Values.scrape.kubelet .Values.scrape.cadvisor }}
   # Kubelets are scraped directly, because nodes/proxy would also allow running commands in containers.
   - { apiGroups: [""], resources: [nodes/metrics], verbs: [get] }
+  {{- end }}
+  {{- if .Values.scrape.kubePrometheus }}
+  - { nonResourceURLs: [/metrics], verbs: [get] }
   {{- end }}
   {{- with .Values.rbac.extraRules }}
   {{- toYaml . | nindent 2 }}
