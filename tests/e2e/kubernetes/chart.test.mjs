@@ -6,6 +6,8 @@ import { CHART, helm, IMAGES, installed, kubectl, NAMESPACE } from "./support/he
 import { object } from "./support/objects.mjs";
 import { run } from "./support/system.mjs";
 
+const NAMESPACES = ["default", NAMESPACE, "shop", "platform", "bank"];
+
 const api = await ApiServer.create();
 const brokerTemplate = () => installed("statefulset", "strobe").spec.template;
 
@@ -19,6 +21,8 @@ test("invalid values are refused", () => {
   assert.throws(() => helm("install", { broker: { replicaCount: 3 } }), /replicaCount/);
   assert.throws(() => helm("install", { broker: { storage: { size: "50GB" } } }), /size/);
   assert.throws(() => helm("install", extraJob({ role: "pods" })), /unknown role pods/);
+  assert.throws(() => helm("install", { monitors: { namespaces: ["a,b"] } }), /namespaces/);
+  assert.throws(() => helm("install", { scrape: { honorLabels: [{ namespace: "shop", labels: {} }] } }), /labels/);
 });
 
 test("an installation without the Secret says how to create it", () => {
@@ -26,7 +30,35 @@ test("an installation without the Secret says how to create it", () => {
 });
 
 test("brokers get only the permissions that the default jobs need", () => {
-  assert.deepEqual(permissions(), ["list,watch nodes", "list,watch pods", "get nodes/metrics"]);
+  assert.deepEqual(permissions(), ["list,watch jobs", "list,watch nodes", "list,watch pods", "get nodes/metrics"]);
+  assert.equal(kubectl("get", "roles", "--all-namespaces", "--selector=app.kubernetes.io/name=strobe"), "");
+});
+
+test("brokers may get Secrets only in the monitored namespaces, and list them nowhere", async () => {
+  for (const name of ["shop", "platform", "bank"]) await api.add(object("Namespace", name));
+  helm("upgrade", { monitors: { namespaces: ["shop"] } });
+  assert.deepEqual(namespacesWhere("get", "secrets"), ["shop"]);
+  assert.deepEqual(namespacesWhere("watch", "services"), ["shop"]);
+
+  helm("upgrade", { monitors: { namespaces: ["shop", "platform"], trustedNamespaces: ["platform"] } });
+  assert.deepEqual(namespacesWhere("get", "secrets"), ["shop", "platform"]);
+  assert.deepEqual(namespacesWhere("list", "secrets"), []);
+  assert.deepEqual(namespacesWhere("watch", "services"), NAMESPACES);
+});
+
+test("the API server is discovered with permissions in its namespace only", () => {
+  helm("upgrade", { scrape: { kubePrometheus: true } });
+  assert.deepEqual(namespacesWhere("watch", "endpointslices"), ["default"]);
+  assert.deepEqual(namespacesWhere("get", "secrets"), []);
+  helm("upgrade");
+});
+
+test("the values of an older chart still give the pods' states", () => {
+  const scrape = { podStates: null, honorLabels: null, kubePrometheus: null };
+  helm("upgrade", { scrape, monitors: null, agent: { kubeletPort: null } });
+  assert.ok(brokerTemplate().spec.containers[0].args.includes("--set=broker.kubernetes.pod_states=true"));
+  assert.equal(agentVariable("STROBE_KUBELET"), "[$(NODE_IP)]:10250");
+  helm("upgrade");
 });
 
 test("a broker's pod meets the restricted Pod Security Standard", async () => {
@@ -83,7 +115,26 @@ test("optional values reach the pods", () => {
   }
 });
 
-test("agents collect containers exactly if cAdvisor is not scraped", () => {
+test("the user's own job name and mount filter replace the chart's", () => {
+  const filter = { name: "STROBE_FILESYSTEM_MOUNT_POINTS_EXCLUDE", value: "default" };
+  helm("upgrade", { scrape: { kubePrometheus: true }, agent: { extraArgs: ["--job=own"], extraEnv: [filter] } });
+  assert.deepEqual(agentContainer().args, ["--job=own"]);
+  assert.equal(agentVariable(filter.name), filter.value);
+});
+
+test("the collector yields to a verified kubelet only if cAdvisor is scraped and the user has not forced it", () => {
+  for (const [values, scraped] of [
+    [{}, undefined],
+    [{ scrape: { cadvisor: false } }, "false"],
+    [{ agent: { extraArgs: ["--collector.container"] } }, "false"],
+  ]) {
+    helm("upgrade", values);
+    assert.equal(agentVariable("STROBE_CONTAINERS"), "true");
+    assert.equal(agentVariable("STROBE_KUBELET_SCRAPED"), scraped);
+  }
+});
+
+test("without verification, agents collect containers exactly if cAdvisor is not scraped", () => {
   assert.deepEqual(agentWith({ cadvisor: true }), { byDefault: "false", add: undefined });
   assert.deepEqual(agentWith({ cadvisor: false }), { byDefault: "true", add: ["DAC_READ_SEARCH"] });
 });
@@ -131,7 +182,10 @@ test("strobe-kernel gets two capabilities and the agents' placement, and leaves 
 });
 
 test("brokers that discover nothing get no permissions", () => {
-  helm("upgrade", { logs: { enabled: false }, scrape: { kubelet: false, cadvisor: false, pods: false } });
+  helm("upgrade", {
+    logs: { enabled: false },
+    scrape: { kubelet: false, cadvisor: false, pods: false, podStates: false },
+  });
   assert.deepEqual(permissions(), []);
 });
 
@@ -145,12 +199,35 @@ function extraJob(discovery) {
   return { scrape: { extraConfigs: [{ job_name: "extra", kubernetes_sd_configs: [discovery] }] } };
 }
 
-/** Returns the collector's default and the agent's added capabilities. Logs are off, because they need the same capability. */
+/**
+ * Returns the collector's default and the agent's added capabilities, when the kubelet's certificate plays no part.
+ * Logs are off, because they need the same capability.
+ */
 function agentWith({ cadvisor, ...agent }) {
-  helm("upgrade", { logs: { enabled: false }, scrape: { cadvisor }, agent });
-  const [{ env, securityContext }] = installed("daemonset", "strobe-agent").spec.template.spec.containers;
-  const byDefault = env.find(({ name }) => name === "STROBE_CONTAINERS").value;
-  return { byDefault, add: securityContext.capabilities.add };
+  helm("upgrade", { logs: { enabled: false }, scrape: { cadvisor, kubeletInsecureSkipVerify: true }, agent });
+  assert.equal(agentVariable("STROBE_KUBELET"), undefined);
+  return { byDefault: agentVariable("STROBE_CONTAINERS"), add: agentContainer().securityContext.capabilities.add };
+}
+
+function agentContainer() {
+  return installed("daemonset", "strobe-agent").spec.template.spec.containers[0];
+}
+
+function agentVariable(name) {
+  return agentContainer().env.find((variable) => variable.name === name)?.value;
+}
+
+/** Asks the API server in which of the test's namespaces the brokers may do this. */
+function namespacesWhere(verb, resource) {
+  const account = `--as=system:serviceaccount:${NAMESPACE}:strobe`;
+  return NAMESPACES.filter((namespace) => {
+    try {
+      return run("kubectl", "auth", "can-i", verb, resource, `--namespace=${namespace}`, account) === "yes";
+    } catch (error) {
+      assert.match(error.stdout, /^no/, error);
+      return false;
+    }
+  });
 }
 
 function permissions() {

@@ -1,57 +1,45 @@
-// Changes broker.replicas in the order in which a StatefulSet does it. The tests run in order.
+// Changes broker.replicas on a real node, as the manual describes. The tests run in order.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ApiServer } from "./support/api-server.mjs";
-import { AdminSession, assertVoters, clusterStatus, startBroker } from "./support/brokers.mjs";
-import { createSecret, helm } from "./support/helm.mjs";
+import { assertVoters, clusterStatus, install, rolledOut, strobeIn } from "./support/brokers.mjs";
+import { helm } from "./support/helm.mjs";
+import { KubernetesNode } from "./support/node.mjs";
 import { eventually } from "./support/system.mjs";
 
-await ApiServer.create();
-const scrape = { kubelet: false, cadvisor: false, pods: false };
-helm("install", { scrape, broker: { replicas: 1 } });
-createSecret();
-
-const brokers = [startBroker(0)];
-let clusterId;
-let admin;
+const scrape = { kubelet: false, cadvisor: false, pods: false, podStates: false };
+const admin = await install(await KubernetesNode.start(), { scrape, broker: { replicas: 1 } });
+const clusterId = clusterStatus("strobe-0").cluster;
 
 test("a single broker starts without scrape jobs", async () => {
-  await brokers[0].ready();
-  clusterId = clusterStatus(brokers[0]).cluster;
-  admin = await AdminSession.signIn(brokers[0]);
-  await admin.push(brokers[0], "on pod 0");
+  await admin.push("on pod 0");
+  await assertCluster(["strobe-0"], ["on pod 0"]);
+});
+
+test("the agent reports containers if cAdvisor is not scraped", async () => {
+  const query = 'container_memory_working_set_bytes{container="broker"}';
+  await eventually(async () => assert.deepEqual(await admin.labels(query, "job", "pod"), ["node strobe-0"]));
 });
 
 test("two more brokers join while the first still has its old seeds", async () => {
   helm("upgrade", { scrape, broker: { replicas: 3 } });
-  brokers.push(startBroker(1), startBroker(2));
-  for (const broker of brokers) await broker.ready();
-  await restartFirst();
-  await assertCluster(["on pod 0"]);
+  await rolledOut();
+  await assertCluster(["strobe-0", "strobe-1", "strobe-2"], ["on pod 0"]);
 });
 
 test("one broker keeps all data after the others are drained", async () => {
-  await admin.push(brokers[2], "on pod 2");
-  const leaving = [brokers[2], brokers[1]];
-  for (const broker of leaving) {
-    brokers[0].exec("strobe", "cluster", "drain", clusterStatus(broker).broker);
-    brokers.pop();
-    await eventually(() => assertVoters(brokers, clusterId), 120);
+  await admin.at("strobe-2").push("on pod 2");
+  const pods = ["strobe-0", "strobe-1", "strobe-2"];
+  while (pods.length > 1) {
+    strobeIn("strobe-0", "cluster", "drain", clusterStatus(pods.pop()).broker);
+    await eventually(() => assertVoters(pods, clusterId), 120);
   }
 
   helm("upgrade", { scrape, broker: { replicas: 1, allowScaleDown: true } });
-  for (const broker of leaving) await broker.stop();
-  await restartFirst();
-  await assertCluster(["on pod 0", "on pod 2"]);
+  await rolledOut();
+  await assertCluster(pods, ["on pod 0", "on pod 2"]);
 });
 
-async function restartFirst() {
-  await brokers[0].stop();
-  brokers[0] = startBroker(0);
-  await brokers[0].ready();
-}
-
-async function assertCluster(lines) {
-  await eventually(() => assertVoters(brokers, clusterId));
-  await eventually(async () => assert.deepEqual(await admin.lines(brokers.at(-1), '{job="pushed"}'), lines));
+async function assertCluster(pods, lines) {
+  await eventually(() => assertVoters(pods, clusterId));
+  await eventually(async () => assert.deepEqual(await admin.at(pods.at(-1)).lines('{job="pushed"}'), lines));
 }

@@ -1,4 +1,4 @@
-// A real kube-apiserver with etcd. No controller runs, so the tests write each object's status themselves.
+// A real kube-apiserver with etcd. Without ./node.mjs no controller runs, so a test writes each object's status itself.
 import { readFileSync } from "node:fs";
 import { Agent } from "node:https";
 import { Daemon, eventually, request, run, WORK, write } from "./system.mjs";
@@ -6,18 +6,20 @@ import { Daemon, eventually, request, run, WORK, write } from "./system.mjs";
 /** The address of the node and of the API server, on the bridge that pods are attached to. */
 export const NODE_IP = "10.77.0.1";
 export const API_URL = `https://${NODE_IP}:6443`;
+export const SERVICE_RANGE = "10.96.0.0/24";
 export const ADMIN_TOKEN = "test-administrator";
 export const IN_CLUSTER_ENV = { KUBERNETES_SERVICE_HOST: NODE_IP, KUBERNETES_SERVICE_PORT: "6443" };
 export const ACCOUNT_DIR = "/var/run/secrets/kubernetes.io/serviceaccount";
 export const KUBECONFIG = `${WORK}/.kube/config`;
 
 export class ApiServer {
-  static async create() {
+  static async create({ hasNode = false } = {}) {
     run("sh", "-ec", NETWORK_AND_KEYS);
     write(`${WORK}/tokens.csv`, `${ADMIN_TOKEN},admin,admin,system:masters\n`);
     new Daemon("etcd", ["etcd", "--data-dir=etcd"]);
 
     const api = new ApiServer();
+    api.flags = [...FLAGS, ...(hasNode ? WITH_NODE : WITHOUT_NODE)];
     await api.start();
     writeKubeconfig();
     return api;
@@ -28,7 +30,7 @@ export class ApiServer {
   async start(port = 6443) {
     this.url = `https://${NODE_IP}:${port}`;
     this.agent = new Agent({ ca: this.ca, keepAlive: true });
-    this.daemon = new Daemon("kube-apiserver", ["kube-apiserver", `--secure-port=${port}`, ...FLAGS]);
+    this.daemon = new Daemon("kube-apiserver", ["kube-apiserver", `--secure-port=${port}`, ...this.flags]);
     await eventually(() => this.call("GET", "/readyz"), 180);
   }
 
@@ -59,7 +61,7 @@ export class ApiServer {
 }
 
 function collectionPath({ apiVersion, kind, metadata }) {
-  const plural = { Endpoints: "endpoints", Ingress: "ingresses" }[kind] ?? `${kind.toLowerCase()}s`;
+  const plural = kind === "Endpoints" ? "endpoints" : kind.toLowerCase() + (kind.endsWith("s") ? "es" : "s");
   const scope = metadata.namespace ? `/namespaces/${metadata.namespace}` : "";
   return `/${apiVersion === "v1" ? "api" : "apis"}/${apiVersion}${scope}/${plural}`;
 }
@@ -82,7 +84,7 @@ const NETWORK_AND_KEYS = `
   issue() { name=$1; shift; openssl req -x509 -newkey rsa:2048 -nodes -keyout $name.key -out $name.crt "$@"; }
   leaf="-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE"
   issue ca -subj /CN=kubernetes
-  issue node $leaf -subj /CN=node -addext subjectAltName=IP:${NODE_IP}
+  issue node $leaf -subj /CN=node -addext subjectAltName=IP:${NODE_IP},IP:10.96.0.1,DNS:kubernetes
   issue admin $leaf -subj /CN=admin/O=system:masters
   openssl genrsa -out accounts.key 2048
 `;
@@ -96,10 +98,15 @@ const FLAGS = [
   "--client-ca-file=ca.crt",
   "--token-auth-file=tokens.csv",
   "--authorization-mode=RBAC",
-  "--endpoint-reconciler-type=none",
-  "--service-cluster-ip-range=10.96.0.0/24",
+  `--service-cluster-ip-range=${SERVICE_RANGE}`,
   "--service-account-key-file=accounts.key",
   "--service-account-signing-key-file=accounts.key",
   `--service-account-issuer=${API_URL}`,
-  "--disable-admission-plugins=ServiceAccount",
+];
+const WITHOUT_NODE = ["--endpoint-reconciler-type=none", "--disable-admission-plugins=ServiceAccount"];
+/** For `kubectl exec` and `kubectl logs`. */
+const WITH_NODE = [
+  "--kubelet-client-certificate=admin.crt",
+  "--kubelet-client-key=admin.key",
+  "--kubelet-preferred-address-types=InternalIP",
 ];

@@ -4,7 +4,11 @@ import { run, WORK, write } from "./system.mjs";
 
 export const NAMESPACE = "monitoring";
 export const CHART = fileURLToPath(new URL("../../../../packaging/helm/strobe", import.meta.url));
-export const IMAGES = "--set=broker.image.repository=images.test/strobe,agent.image.repository=images.test/agent";
+/** The images of ./build-images. */
+export const IMAGES = [
+  "--set=broker.image.repository=localhost/strobe,broker.image.tag=test",
+  "agent.image.repository=localhost/strobe-agent,agent.image.tag=test",
+].join();
 
 /** `verb` is "install" or "upgrade". */
 export function helm(verb, values = {}) {

@@ -1,5 +1,8 @@
 // Builders of Kubernetes objects. An id is NAME or NAMESPACE/NAME.
 
+/** The image that ./build-images makes for the pods of a real node. */
+export const BUSYBOX = "localhost/busybox:test";
+
 export function object(kind, id, { labels, annotations, ownerReferences, ...fields } = {}) {
   const [name, namespace] = id.split("/").reverse();
   const metadata = { name, namespace, labels, annotations, ownerReferences };
@@ -33,4 +36,13 @@ export function container(name, ...ports) {
   return { name, image: `images.test/${name}:1.2`, ports };
 }
 
-const API_VERSIONS = { EndpointSlice: "discovery.k8s.io/v1", Ingress: "networking.k8s.io/v1" };
+const API_VERSIONS = {
+  CustomResourceDefinition: "apiextensions.k8s.io/v1",
+  EndpointSlice: "discovery.k8s.io/v1",
+  Ingress: "networking.k8s.io/v1",
+  Job: "batch/v1",
+  PodMonitor: "monitoring.coreos.com/v1",
+  PrometheusRule: "monitoring.coreos.com/v1",
+  ServiceMonitor: "monitoring.coreos.com/v1",
+  StorageClass: "storage.k8s.io/v1",
+};

@@ -1,43 +1,54 @@
-// Stand-ins for what Strobe monitors on a node: an application, the kubelet's metrics, and container logs.
-import { appendFileSync, chownSync, mkdirSync, readFileSync } from "node:fs";
-import http from "node:http";
-import https from "node:https";
-import { NODE_IP } from "./api-server.mjs";
-import { WORK } from "./system.mjs";
-import { nodeRoot } from "./volumes.mjs";
+// The pods that Strobe monitors on the real node. All run BusyBox. An id is NAMESPACE/NAME.
+import assert from "node:assert/strict";
+import { BUSYBOX, object } from "./objects.mjs";
+import { eventually, run } from "./system.mjs";
 
-export function serveApplication(port) {
-  listen(http.createServer(sendMetrics), port);
+/** The annotations that make the chart scrape an `exporter`. */
+export const SCRAPED = {
+  "prometheus.io/scrape": "true",
+  "prometheus.io/port": "8080",
+  "prometheus.io/path": "/metrics.txt",
+};
+
+/** A pod whose container `app` runs the script. `container` and `spec` add fields. */
+export function shellPod(id, script, { container, spec, ...metadata } = {}) {
+  const app = { name: "app", image: BUSYBOX, command: ["sh", "-c", script], ...container };
+  // As the first process, a shell ignores SIGTERM.
+  return object("Pod", id, { ...metadata, spec: { containers: [app], terminationGracePeriodSeconds: 0, ...spec } });
 }
 
-/** Like a kubelet, it asks the API server whether the client's token may read nodes/metrics. */
-export function serveKubelet(api) {
-  const path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
-  const review = { spec: { resourceAttributes: { verb: "get", resource: "nodes", subresource: "metrics" } } };
-  const keys = { cert: readFileSync(`${WORK}/node.crt`), key: readFileSync(`${WORK}/node.key`) };
-  const server = https.createServer(keys, async (request, response) => {
-    const token = request.headers.authorization?.replace("Bearer ", "") ?? "none";
-    const answer = await api.call("POST", path, review, token).catch(() => null);
-    if (answer?.json().status.allowed) sendMetrics(request, response);
-    else response.writeHead(403).end();
-  });
-  listen(server, 10250);
+/** A pod that serves `metrics` at /metrics.txt, on the port `web`. `login` is the USER:PASSWORD that it requires. */
+export function exporter(id, metrics, { login, ...metadata } = {}) {
+  const script = `mkdir /www; echo "$METRICS" >/www/metrics.txt; echo "$ACCESS" >/httpd.conf
+    exec httpd -f -p 8080 -h /www -c /httpd.conf`;
+  const env = [
+    { name: "METRICS", value: metrics },
+    { name: "ACCESS", value: login ? `/:${login}` : "" },
+  ];
+  return shellPod(id, script, { ...metadata, container: { env, ports: [{ name: "web", containerPort: 8080 }] } });
 }
 
-/** Appends a line in the CRI format. The directory belongs to another user, so the agent needs its capability. */
-export function logLine({ metadata, spec }, line) {
-  const directory = `${nodeRoot(spec.nodeName)}/var/log/pods/${metadata.namespace}_${metadata.name}_${metadata.uid}/app`;
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  chownSync(directory, 1000, 1000);
-  appendFileSync(`${directory}/0.log`, `${new Date().toISOString()} stdout F ${line}\n`);
+/** Returns the pod once it is ready. */
+export function readyPod(id) {
+  const [namespace, name] = id.split("/");
+  return eventually(() => {
+    const pod = JSON.parse(run("kubectl", "--namespace", namespace, "get", "pod", name, "--output=json"));
+    assert.ok(isReady(pod), `${id} is not ready`);
+    return pod;
+  }, 120);
 }
 
-function sendMetrics(request, response) {
-  response.writeHead(200, { "content-type": "text/plain; version=0.0.4" }).end(`served{path="${request.url}"} 1\n`);
+export function isReady({ metadata, status }) {
+  const hasCondition = status.conditions?.some(({ type, status }) => type === "Ready" && status === "True");
+  return hasCondition && !metadata.deletionTimestamp;
 }
 
-/** The server does not keep the test's process alive. */
-function listen(server, port) {
-  server.on("connection", (socket) => socket.unref());
-  server.listen(port, NODE_IP).unref();
+export function runInPod(id, script) {
+  const [namespace, name] = id.split("/");
+  return run("kubectl", "--namespace", namespace, "exec", name, "--", "sh", "-c", script);
+}
+
+/** Makes the container's first process print the line. */
+export function logLine(id, line) {
+  runInPod(id, `echo "${line}" >/proc/1/fd/1`);
 }
