@@ -4,23 +4,25 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { Program } from "../../../viz/web/test/process-kit.mjs";
 import { BrokerBudget } from "./support/budget.mjs";
-import { SETUPS, TABLE } from "./table.mjs";
 
 const PERFORM = fileURLToPath(new URL("perform.mjs", import.meta.url));
 /** In its own PID namespace, a drill's agents see its mounts, and none of its processes can outlive it. */
 const UNSHARE = ["--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child=SIGTERM"];
 /** An idle debug build takes up to 4 % of a core. On two cores, 80 of them starve each other into elections. */
 const BROKERS_MAX = Number(process.env.STROBE_DRILL_BROKERS ?? 30);
-const DRILL_MS_MAX = 25 * 60_000;
+/** A drill is killed after twice its usual time, but no sooner than this. */
+const DRILL_MINUTES_MAX = 25;
 
 const { values: flags, positionals: words } = parseArgs({
-  options: { quick: { type: "boolean" }, list: { type: "boolean" } },
+  options: { quick: { type: "boolean" }, list: { type: "boolean" }, table: { type: "string" } },
   allowPositionals: true,
 });
+const table = flags.table ? pathToFileURL(flags.table).href : new URL("table.mjs", import.meta.url).href;
+const { SETUPS, TABLE } = await import(table);
 const drills = selectDrills();
 const budget = new BrokerBudget(BROKERS_MAX);
 
@@ -55,10 +57,11 @@ function selectDrills() {
 async function perform({ row, setup, name }) {
   const dir = mkdtempSync(join(tmpdir(), `strobe-drill-${row.name}-${setup}-`));
   const logFile = join(dir, "drill.log");
-  const program = new Program("unshare", [...UNSHARE, process.execPath, PERFORM, row.name, setup, dir], { logFile });
+  const command = [process.execPath, PERFORM, table, row.name, setup, dir];
+  const program = new Program("unshare", [...UNSHARE, ...command], { logFile });
 
   // `unshare` ignores SIGTERM. When it is killed, the drill gets SIGTERM and cleans up.
-  const timer = setTimeout(() => program.kill(), DRILL_MS_MAX);
+  const timer = setTimeout(() => program.kill(), Math.max(DRILL_MINUTES_MAX, 2 * row.minutes) * 60_000);
   const { code } = await program.ended;
   clearTimeout(timer);
 

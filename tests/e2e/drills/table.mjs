@@ -18,6 +18,7 @@ import { STORAGE_ROWS } from "./rows/storage.mjs";
  * @property {(
  *   installation: import("./support/installation.mjs").Installation,
  *   step: import("./support/timeline.mjs").Timeline["step"],
+ *   check: import("./support/timeline.mjs").Timeline["check"],
  * ) => Promise<void>} run
  */
 

@@ -22,6 +22,7 @@ import { system } from "./system.mjs";
  * @property {"ext4"} [disk] Puts the brokers on loop devices instead of tmpfs.
  * @property {boolean} [hasFakeClock] Gives each broker a `clock`.
  * @property {boolean} [hasQueue] Scrapes the `queue` service, and applies its owner's rules.
+ * @property {object[]} [scrapeConfigs] More entries for `scrape_configs` in prometheus.yml.
  * @property {"none"} [router] Starts without any routing, whatever the setup.
  * @property {(installation: Installation) => unknown} [prepare] Runs before the brokers start.
  */
@@ -95,7 +96,8 @@ export class Installation {
     await Promise.all([this.receiver.start(), backup.start()]);
     const routes = this.#writeYaml("alertmanager.yml", alertmanagerYml(this.receiver, backup));
 
-    const prometheus = { scrape_configs: this.#options.hasQueue ? [this.queue.scrapeConfig] : [] };
+    const { hasQueue, scrapeConfigs = [] } = this.#options;
+    const prometheus = { scrape_configs: hasQueue ? [this.queue.scrapeConfig, ...scrapeConfigs] : scrapeConfigs };
     if (this.router === "alertmanager") {
       this.alertmanager = await startAlertmanager(this.dir, routes);
       prometheus.alerting = { alertmanagers: [{ static_configs: [{ targets: [this.alertmanager.address] }] }] };

@@ -26,6 +26,7 @@ export class Timeline {
   skippedS = 0;
 
   #allowed;
+  #isEmulated;
   /** @type {Expectation[]} What all steps so far have expected. */
   #expected = [];
   /** @type {Expectation[]} What the current step still waits for. */
@@ -33,8 +34,10 @@ export class Timeline {
   #actedS = 0;
   #heartbeatS = Number.NEGATIVE_INFINITY;
 
-  constructor(allowed) {
+  /** With `isEmulated`, the agents see only a machine that the drill controls, so every alert counts. */
+  constructor(allowed, { isEmulated = false } = {}) {
     this.#allowed = allowed;
+    this.#isEmulated = isEmulated;
   }
 
   /**
@@ -65,6 +68,16 @@ export class Timeline {
     if (heartbeatStopsS) this.#checkHeartbeatStopped(heartbeatStopsS);
   }
 
+  /** Checks something other than notifications. `probe` throws if that is wrong, and may return a text to print. */
+  async check(claim, probe) {
+    try {
+      const details = await probe();
+      this.#print(`  ${claim}${details ? `: ${details}` : ""}`);
+    } catch (error) {
+      this.fail(`not true: ${claim}: ${error.message}`);
+    }
+  }
+
   /** Judges an alert that was delivered. `status` is firing, resolved or repeated. */
   record(status, { alertname: name, ...labels }) {
     if (name === "Heartbeat") {
@@ -83,7 +96,7 @@ export class Timeline {
       else this.#print(`  ${text} ${timing}`);
     } else if (this.#allowed.includes(name)) {
       this.#print(`  ${text} (allowed)`);
-    } else if (MACHINE_ALERTS.test(name) && !this.#expected.some(isAbout)) {
+    } else if (!this.#isEmulated && MACHINE_ALERTS.test(name) && !this.#expected.some(isAbout)) {
       this.#print(`  ${text} (about the test machine)`);
     } else {
       this.fail(`unexpected: ${text}`);
