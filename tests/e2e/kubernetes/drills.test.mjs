@@ -12,8 +12,16 @@ import { object } from "./support/objects.mjs";
 import { eventually, run } from "./support/system.mjs";
 import { shellPod } from "./support/workloads.mjs";
 
-const FIRES_S = 780;
-const RESOLVES_S = 420;
+/** Each is the rule's `for`, the time until its condition holds, and 2 evaluations. */
+const FIRES_WITHIN_S = {
+  PodCrashLooping: 600,
+  PodCannotStart: 480,
+  PodPending: 780,
+  JobFailed: 240,
+  KubeletUnverified: 360,
+};
+/** The rules keep firing for 2 minutes. */
+const RESOLVES_WITHIN_S = 300;
 
 const limits = { memory: "20Mi" };
 const FAILURES = [
@@ -48,13 +56,13 @@ test("pods in trouble and a self-signed kubelet each send one alert", async () =
   const create = async () => {
     for (const item of [...FAILURES.map(({ item }) => item), ...HARMLESS]) await node.api.add(item);
   };
-  await timeline.step("the pods and jobs are created", create, { expect: expectations(firing, FIRES_S) });
+  await timeline.step("the pods and jobs are created", create, { expect: alerts(firing) });
   assert.ok(!timeline.hasFailed, "see the lines with PROBLEM");
 });
 
 test("the alert on the OOM loop names the reason", async () => {
-  const { alerts } = (await admin.get("/api/v1/alerts")).data;
-  const alert = alerts.find(({ labels }) => labels.alertname === "PodCrashLooping" && labels.pod === "leaks");
+  const { data } = await admin.get("/api/v1/alerts");
+  const alert = data.alerts.find(({ labels }) => labels.alertname === "PodCrashLooping" && labels.pod === "leaks");
   assert.match(JSON.stringify(alert), /OOMKilled/);
 });
 
@@ -80,7 +88,7 @@ test("all alerts resolve after the repair", async () => {
     await node.restartKubelet("signed");
   };
   const title = "they are deleted, and the kubelet gets a signed certificate";
-  await timeline.step(title, repair, { expect: expectations(resolved, RESOLVES_S) });
+  await timeline.step(title, repair, { expect: alerts(resolved) });
   assert.ok(!timeline.hasFailed, "see the lines with PROBLEM");
 });
 
@@ -88,12 +96,13 @@ test("cAdvisor takes over the containers from the agent", async () => {
   await eventually(async () => assert.deepEqual(await containerSources(), ["cadvisor"]), 120);
 });
 
-/** `status` is `firing` or `resolved`. */
-function expectations(status, withinS) {
+/** Returns the expected notifications. `status` is `firing` or `resolved`. */
+function alerts(status) {
+  const expect = (name, labels) => status(name, status === firing ? FIRES_WITHIN_S[name] : RESOLVES_WITHIN_S, labels);
   const ofObjects = FAILURES.map(({ alert, item: { kind, metadata } }) =>
-    status(alert, withinS, { namespace: metadata.namespace, [kind === "Job" ? "job_name" : "pod"]: metadata.name }),
+    expect(alert, { namespace: metadata.namespace, [kind === "Job" ? "job_name" : "pod"]: metadata.name }),
   );
-  return [...ofObjects, status("KubeletUnverified", withinS, { instance: NODE_NAME })];
+  return [...ofObjects, expect("KubeletUnverified", { instance: NODE_NAME })];
 }
 
 function containerSources() {

@@ -36,7 +36,8 @@ export class QueryLoop {
       if (String(counts) === String(expected.counts)) continue;
 
       const askedAt = new Date((time + DELAY_S) * 1000).toISOString();
-      problems.push(`${askedAt} ${error ?? `${counts} instead of ${expected.counts}; warnings: ${warnings}`}`);
+      const difference = `lacks ${expected.counts.filter((count) => !counts?.includes(count))}; warnings: ${warnings}`;
+      problems.push(`${askedAt} ${error ?? difference}`);
     }
 
     const total = this.#answers.length;
