@@ -18,8 +18,8 @@ import {
   RAID5,
   RETURN_DISKS,
 } from "./support/arrays.mjs";
-import { Machine, NVME_DRIVES, SATA_DISKS } from "./support/machine.mjs";
-import { IPMIMONITORING, NVME_RELIABILITY_DEGRADED } from "./support/oracles.mjs";
+import { Machine, NVME_DRIVES, NVME_RELIABILITY_DEGRADED, SATA_DISKS, SETTLE } from "./support/machine.mjs";
+import { IPMIMONITORING } from "./support/oracles.mjs";
 import { addSasDisks, predictSasFailures } from "./support/sas.mjs";
 import { REDUNDANT, SENSORS, SUPPLY } from "./support/sensors.mjs";
 
@@ -55,13 +55,13 @@ async function captureArrays() {
   await capture("raid1-healthy", RAID1, RAID1.create);
   await capture("raid1-pulled", RAID1, "udevadm control --stop-exec-queue", RAID1.pullDisk);
   await capture("raid1-faulty", RAID1, RAID1.write);
-  await capture("raid1-degraded", RAID1, "udevadm control --start-exec-queue", "udevadm settle");
+  await capture("raid1-degraded", RAID1, "udevadm control --start-exec-queue", SETTLE);
   await machine.run(RAID1.stop);
 
   await capture("raid0-healthy", RAID0, RAID0.create);
   await capture("raid0-pulled", RAID0, "udevadm control --stop-exec-queue", RAID0.pullDisk);
-  await capture("raid0-broken", RAID0, RAID0.write, "udevadm control --start-exec-queue", "udevadm settle");
-  await machine.run(RAID0.stop);
+  await capture("raid0-broken", RAID0, RAID0.write);
+  await machine.run(`mdadm --stop ${RAID0.path}; udevadm control --start-exec-queue`);
 
   await capture("raid5-inactive", RAID5, RAID5.create, RAID5.stop, assembleFrom(RAID5.disks.slice(0, 1)));
   await capture("imsm", IMSM, RAID5.stop, IMSM.create);

@@ -1,6 +1,6 @@
 // Shell scripts that create, break and repair arrays in the guest. Each array has disks of its own.
 
-import { SATA_DISKS, VIRTUAL_DISKS } from "./machine.mjs";
+import { SATA_DISKS, SETTLE, VIRTUAL_DISKS } from "./machine.mjs";
 
 /** To the kernel, this is the same as a disk that is pulled out. */
 export const pullDisk = (disk) => `echo 1 >/sys/block/$(basename $(realpath ${disk}))/device/delete`;
@@ -10,7 +10,7 @@ export const RETURN_DISKS = `
   for host in /sys/class/scsi_host/*; do
     case $(<$host/proc_name) in ahci | virtio_scsi) echo "0 - 0" >$host/scan ;; esac
   done
-  udevadm settle`;
+  ${SETTLE}`;
 
 class MdArray {
   constructor(name, level, disks) {
@@ -19,9 +19,8 @@ class MdArray {
     this.disks = disks;
 
     const layout = `--level=${level} --raid-devices=${disks.length} ${disks.join(" ")}`;
-    this.create = `mdadm --create ${this.path} --run --assume-clean ${layout}; udevadm settle`;
-    this.stop = `udevadm settle; mdadm --stop ${this.path}`;
-    this.assemble = `mdadm --assemble ${this.path} ${disks.join(" ")}`;
+    this.create = `mdadm --create ${this.path} --run --assume-clean ${layout}; ${SETTLE}`;
+    this.stop = `${SETTLE}; mdadm --stop ${this.path}`;
     this.pullDisk = pullDisk(disks.at(-1));
     /** md only notices a missing disk when it uses it. The write fails on an array without redundancy. */
     this.write = `dd if=/dev/zero of=${this.path} bs=1M count=2 oflag=direct || true`;
@@ -40,7 +39,7 @@ class Container {
       export IMSM_NO_PLATFORM=1
       mdadm --create /dev/md/${format} --run --metadata=${format} ${members} ${disks.join(" ")}
       mdadm --create /dev/md/${format}-volume --run --assume-clean --level=1 ${members} /dev/md/${format} || true
-      udevadm settle
+      ${SETTLE}
       test -b /dev/md/${format}-volume`;
     this.stop = `mdadm --stop /dev/md/${format}-volume /dev/md/${format}`;
     this.detail = `mdadm --detail /dev/md/${format} /dev/md/${format}-volume`;
@@ -57,12 +56,13 @@ class Btrfs {
     this.create = `
       mkfs.btrfs --quiet --force --label ${label} --uuid ${uuid} ${profile} ${disks.join(" ")}
       mkdir -p ${this.path}
-      udevadm settle
+      ${SETTLE}
       ${this.mount}`;
     this.unmount = `umount ${this.path}`;
     this.mountDegraded = `btrfs device scan --forget; mount -o degraded ${disks[0]} ${this.path}`;
     this.pullDisk = pullDisk(disks.at(-1));
     this.write = `dd if=/dev/zero of=${this.path}/file bs=64K count=1 conv=fsync; btrfs filesystem sync ${this.path}`;
+    this.replaceDisk = (spare) => `btrfs replace start -B -f -r ${disks.length} ${spare} ${this.path}`;
     this.detail = `btrfs filesystem show ${this.path} || true; btrfs device stats ${this.path}`;
   }
 }

@@ -6,7 +6,8 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { Program } from "../../../../viz/web/test/process-kit.mjs";
 
-const ROOT = join(process.env.XDG_CACHE_HOME ?? join(homedir(), ".cache"), "strobe/emulators");
+export const CACHE = join(process.env.XDG_CACHE_HOME ?? join(homedir(), ".cache"), "strobe");
+const ROOT = join(CACHE, "emulators");
 const TRIPLET = process.arch === "arm64" ? "aarch64-linux-gnu" : "x86_64-linux-gnu";
 
 export const FIRMWARE_DIRS = [join(ROOT, "usr/share/seabios"), join(ROOT, "usr/share/qemu")];

@@ -19,6 +19,8 @@ export const RELEASE = process.env.STROBE_GUEST_RELEASE ?? "trixie";
 
 /** QEMU's user-mode network passes what is sent here to the host's loopback address. */
 export const HOST_ADDRESS = "10.0.2.2";
+/** With `reachesHost`, this address leads to the same port of the guest, which is smartctl_exporter's. */
+export const FORWARDED_ADDRESS = "127.0.0.1:9633";
 
 /** The guest's paths of its disks. Kernel names, such as sda, differ from boot to boot. */
 export const SATA_DISKS = Array.from({ length: 6 }, (_, index) => `/dev/disk/by-id/ata-QEMU_HARDDISK_SATA${index}`);
@@ -27,10 +29,14 @@ export const VIRTUAL_DISKS = Array.from(
   (_, index) => `/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_virtual${index}`,
 );
 export const NVME_DRIVES = [0, 1].map((index) => `/dev/disk/by-id/nvme-QEMU_NVMe_Ctrl_NVME${index}`);
+/** The bit of an NVMe drive's critical warning that says that its media are failing. */
+export const NVME_RELIABILITY_DEGRADED = 4;
 const DISK_BYTES = 256 << 20;
 
 /** A boot takes a minute of an idle core, and much longer on a loaded machine. */
-const COMMAND_MS_MAX = 10 * 60_000;
+const COMMAND_S_MAX = 15 * 60;
+/** Waits for udev, for longer than its default of 2 minutes. */
+export const SETTLE = `udevadm settle --timeout=${COMMAND_S_MAX}`;
 
 /** Builds the guest's image unless it is cached, and returns its directory. */
 export function buildImage() {
@@ -47,18 +53,24 @@ export class Machine {
 
   /**
    * With `reachesHost`, the guest can reach whatever this process can, so use it only in a network namespace.
-   * QEMU cannot forward UDP from a restricted guest.
+   * QEMU cannot forward UDP from a restricted guest. Without `hasArrayDisks` it has 1 SATA disk and no virtual one,
+   * and boots faster.
    */
-  static async boot(dir, { reachesHost = false } = {}) {
+  static async boot(dir, { reachesHost = false, hasArrayDisks = true } = {}) {
     const machine = new Machine(dir);
     mkdirSync(machine.share, { recursive: true });
     machine.bmc = await Bmc.start(dir);
 
-    const args = [...systemArgs(buildImage()), ...diskArgs(dir), ...networkArgs(reachesHost), ...machine.bmc.qemuArgs];
+    const args = [
+      ...systemArgs(buildImage()),
+      ...diskArgs(dir, hasArrayDisks),
+      ...networkArgs(reachesHost),
+      ...machine.bmc.qemuArgs,
+    ];
     const qemu = startEmulator("qemu-system-x86_64", args, { cwd: dir });
     await qemu.waitUntil("QEMU listens", () => existsSync(join(dir, "commands.sock")));
     await machine.run(`
-      udevadm settle
+      ${SETTLE}
       modprobe --all ipmi_si ipmi_devintf
       ip link set eth0 up
       ip address add 10.0.2.15/24 dev eth0`);
@@ -112,7 +124,7 @@ export class Machine {
 
   async #exchange(socketName, request, isReply) {
     const socket = connect(join(this.#dir, socketName));
-    socket.setTimeout(COMMAND_MS_MAX, () => socket.destroy(new Error(`no reply on ${socketName}`)));
+    socket.setTimeout(COMMAND_S_MAX * 1000, () => socket.destroy(new Error(`no reply on ${socketName}`)));
     socket.write(`${request}\n`);
     try {
       for await (const line of createInterface({ input: socket })) if (isReply(line)) return line;
@@ -126,6 +138,7 @@ export class Machine {
 function systemArgs(image) {
   const kernelOptions = [
     "console=ttyS0 rw loglevel=4 panic=-1 net.ifnames=0",
+    `systemd.default_timeout_start_sec=${COMMAND_S_MAX} udev.event_timeout=${COMMAND_S_MAX}`,
     // These only make the emulation faster.
     "mitigations=off init_on_alloc=0 cryptomgr.notests nokaslr norandmaps tsc=reliable",
   ].join(" ");
@@ -142,7 +155,7 @@ function systemArgs(image) {
   ];
 }
 
-function diskArgs(dir) {
+function diskArgs(dir, hasArrayDisks) {
   const addDisk = (id, device) => {
     writeFileSync(join(dir, `${id}.img`), "");
     truncateSync(join(dir, `${id}.img`), DISK_BYTES);
@@ -151,6 +164,7 @@ function diskArgs(dir) {
   const nvme = (_, index) => addDisk(`flash${index}`, `nvme,id=nvme${index},serial=NVME${index}`);
   const sata = (_, index) => addDisk(`sata${index}`, `ide-hd,bus=ide.${index},serial=SATA${index}`);
   const virtual = (_, index) => addDisk(`virtual${index}`, "scsi-hd");
+  if (!hasArrayDisks) return [...NVME_DRIVES.flatMap(nvme), ...SATA_DISKS.slice(0, 1).flatMap(sata)];
   return [
     ...NVME_DRIVES.flatMap(nvme),
     ...SATA_DISKS.flatMap(sata),
@@ -161,7 +175,7 @@ function diskArgs(dir) {
 /** eth0 leads to the host. eth1 and eth2 are for a bond, and lead nowhere. */
 function networkArgs(reachesHost) {
   return ["eth0", "eth1", "eth2"].flatMap((id) => {
-    const restrict = reachesHost && id === "eth0" ? "off" : "on";
-    return ["-netdev", `user,id=${id},ipv6=off,restrict=${restrict}`, "-device", `virtio-net,netdev=${id},romfile=`];
+    const access = reachesHost && id === "eth0" ? `hostfwd=tcp:${FORWARDED_ADDRESS}-:9633` : "restrict=on";
+    return ["-netdev", `user,id=${id},ipv6=off,${access}`, "-device", `virtio-net,netdev=${id},romfile=`];
   });
 }
