@@ -1,6 +1,6 @@
 # Two commands: `make run` and `make test`. Both do all their own set-up.
 # And `make cluster`: three brokers with Redis and Sentinels on this machine.
-.PHONY: run cluster test drills test-kubernetes test-cross web api lint compat release-check tune perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
+.PHONY: run cluster test drills test-hardware test-kubernetes test-cross web api lint compat release-check tune perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
 
 run: ARGS ?= --logs '/var/log/**/*.log' --journal
 run: setup-run web
@@ -21,6 +21,12 @@ test: setup-test web
 drills: setup-test web
 	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-agent
 	tests/e2e/drills/run $(ARGS)
+
+# The same for failing drives, arrays and sensors, on a real kernel under QEMU. It needs root. ARGS selects drills.
+test-hardware: web
+	scripts/setup hardware
+	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-agent --bin strobe-hardware
+	tests/e2e/hardware/run $(ARGS)
 
 # Discovery and the Helm chart against a real API server. It needs root. ARGS selects files of tests/e2e/kubernetes.
 test-kubernetes: setup-kubernetes web
@@ -48,6 +54,7 @@ release-check: setup-test web
 	STROBE_ALL_SEEDS=1 NEXTEST_PROFILE=release-check scripts/test
 	scripts/test --doc
 	$(MAKE) drills
+	$(MAKE) test-hardware
 	scripts/compat
 	scripts/agent-small
 	@rustup target list --installed | grep -q -- -linux-musl || \
