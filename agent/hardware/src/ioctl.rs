@@ -156,6 +156,9 @@ impl DeviceFile {
 
         // Some adapters set a host status beside the drive's own CHECK CONDITION.
         sense.truncate(header.sense_len.into());
+        if sense.is_empty() && header.host_status == SG_TIMED_OUT {
+            return Err(io::Error::from(io::ErrorKind::TimedOut).into());
+        }
         if sense.is_empty() && (header.host_status != 0 || header.status != 0) {
             let status = u32::from(header.host_status) << 16 | u32::from(header.status);
             return Err(DeviceError::Status { command: command.name, status });
@@ -231,6 +234,7 @@ const NVME_ADMIN: libc::Ioctl = libc::_IOWR::<NvmePassthrough>(b'N' as u32, 0x41
 const SG_IO: libc::Ioctl = 0x2285;
 const SG_NO_DATA: c_int = -1;
 const SG_FROM_DEVICE: c_int = -3;
+const SG_TIMED_OUT: u16 = 3;
 const SENSE_BYTES: u8 = 32;
 /// As long as smartctl's. The kernel resets a drive when this ends, so it must not be short.
 const SCSI_TIMEOUT_MS: c_uint = 60_000;

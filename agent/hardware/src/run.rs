@@ -43,13 +43,13 @@ pub(crate) fn run(options: &RunOptions) -> Result<(), HardwareError> {
     log(&format!("writing {path} every {} s", INTERVAL.as_secs()));
 
     while !readings.is_stopping {
-        let began = Instant::now();
+        let began = now();
         readings.start_round()?;
 
         // The report waits only briefly for slow devices. It is written again when they have answered or count
         // as hanging.
         for patience in [PROMPT, drives::HANGING_AFTER] {
-            readings.wait(Instant::now() + patience, HardwareMonitor::is_idle);
+            readings.wait(now() + patience, HardwareMonitor::is_idle);
             if readings.is_stopping {
                 break;
             }
@@ -67,7 +67,7 @@ pub(crate) fn run(options: &RunOptions) -> Result<(), HardwareError> {
 pub(crate) fn print_once(options: &RunOptions) -> Result<(), HardwareError> {
     let mut readings = ReadLoop::new(options, HardwareMonitor::default());
     readings.start_round()?;
-    readings.wait(Instant::now() + bmc::HANGING_AFTER, HardwareMonitor::is_idle);
+    readings.wait(now() + bmc::HANGING_AFTER, HardwareMonitor::is_idle);
 
     let mut text = BufWriter::new(stdout());
     let mut out = SampleWriter::new(&mut text);
@@ -104,11 +104,11 @@ impl<'a> ReadLoop<'a> {
         }
 
         for device in self.monitor.set_devices(names, bmc) {
-            let Some(job) = self.monitor.begin(&device, Instant::now()) else { continue };
+            let Some(job) = self.monitor.begin(&device, now()) else { continue };
             self.spawn(move || LoopEvent::Finished(job.run()))?;
 
             // Taking turns keeps few threads alive at once, and spreads the commands.
-            self.wait(Instant::now() + TURN, |monitor| !monitor.is_being_read(&device));
+            self.wait(now() + TURN, |monitor| !monitor.is_being_read(&device));
         }
         Ok(())
     }
@@ -127,9 +127,9 @@ impl<'a> ReadLoop<'a> {
     /// Takes the results of jobs until `is_done`, the deadline or a signal.
     fn wait(&mut self, deadline: Instant, is_done: impl Fn(&HardwareMonitor) -> bool) {
         while !self.is_stopping && !is_done(&self.monitor) {
-            match self.events.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
+            match self.events.recv_timeout(deadline.saturating_duration_since(now())) {
                 Ok(LoopEvent::Finished(outcome)) => {
-                    if let Some(news) = self.monitor.finish(outcome, Instant::now()) {
+                    if let Some(news) = self.monitor.finish(outcome, now()) {
                         log(&news);
                     }
                 }
@@ -145,8 +145,13 @@ impl<'a> ReadLoop<'a> {
             drives: self.options.drives == ReportMode::Auto && self.exporters.has_smartctl(),
             bmc: self.options.bmc == ReportMode::Auto && self.exporters.has_ipmi(),
         };
-        self.monitor.write(left, Instant::now(), out);
+        self.monitor.write(left, now(), out);
     }
+}
+
+#[expect(clippy::disallowed_methods, reason = "the one place where the clock is read")]
+pub(crate) fn now() -> Instant {
+    Instant::now()
 }
 
 /// The agent's `hardware` collector takes a report of three intervals' age to be stale.

@@ -71,17 +71,12 @@ fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
 fn add_health(dir: &Path, uuid: &str, devices: &[String], found: &mut DiscoveredFiles) {
     let ids = list_names(&dir.join("devinfo"));
 
-    // A device that is pulled while mounted is not marked as missing: only its link dangles. The loss of its `size`
-    // has caused this discovery.
-    let pulled = devices.iter().filter(|device| !dir.join("devices").join(device).exists()).count();
+    // A device that is pulled while mounted is not marked as missing: only its link dangles. One that was missing
+    // at the mount has no link.
+    let links = devices.iter().map(|device| dir.join("devices").join(device));
+    let flags = ids.iter().map(|id| dir.join("devinfo").join(id).join("missing"));
     let missing = column("strobe_btrfs_devices_missing", &[("uuid", uuid)], GAUGE);
-    let flags: Vec<_> = ids.iter().map(|id| dir.join("devinfo").join(id).join("missing")).collect();
-    if 0 < pulled {
-        let marked = flags.iter().filter(|flag| read_text(flag).is_some_and(|text| text == "1"));
-        found.add_constant((pulled + marked.count()) as u64, missing);
-    } else {
-        found.add_sum(flags, ValueFormat::Unsigned(1), missing);
-    }
+    found.add_sum(links.chain(flags).collect(), ValueFormat::DanglingOrNumber, missing);
 
     // sysfs does not say which name belongs to which id, so only a sole device is named.
     let name = devices.first().filter(|_| ids.len() == 1).map_or("", String::as_str);

@@ -103,6 +103,29 @@ fn a_disk_that_is_pulled_from_an_idle_mirror_is_missing_until_the_kernel_fails_i
     assert_eq!(values.get("node_md_degraded{md0}"), Some(&1.0));
 }
 
+/// The count was taken only at a discovery, so it rose minutes late and stayed after the repair.
+#[test]
+fn a_btrfs_device_is_missing_from_when_it_is_pulled_until_it_is_replaced() {
+    let files = "sys/fs/btrfs/u/metadata_uuid\tu\n\
+                 sys/fs/btrfs/u/allocation/global_rsv_size\t1\n\
+                 sys/fs/btrfs/u/devinfo/1/missing\t0\n\
+                 sys/fs/btrfs/u/devices/sda\t-> ../../../../devices/sda\n\
+                 sys/devices/sda/ro\t0\n\
+                 sys/devices/sdb/ro\t0";
+    let mut tree = Tree::unpack("btrfs", files);
+    let mut host = SampledHost::new(&tree.0);
+    let mut missing = || host.read().get("strobe_btrfs_devices_missing{u}").copied();
+    assert_eq!(missing(), Some(0.0));
+
+    fs::remove_dir_all(tree.path("sys/devices/sda")).unwrap();
+    assert_eq!(missing(), Some(1.0));
+
+    tree.overlay(
+        "sys/fs/btrfs/u/devices/sda\t!\nsys/fs/btrfs/u/devices/sdb\t-> ../../../../devices/sdb",
+    );
+    assert_eq!(missing(), Some(0.0));
+}
+
 /// An array without members has no second line, and the array after it was taken for its progress.
 #[test]
 fn only_an_inactive_array_with_members_has_failed_to_assemble() {

@@ -1,11 +1,14 @@
 // What the pages say about hardware and about ZFS' cache, without a browser. diagnosis/hardware.mjs runs the queries.
 
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import test from "node:test";
 import { load } from "./load.mjs";
 
-const [{ buildReport }, { hostFinder }, { GROUPS }, { assemble }] = await Promise.all(
-  ["hardware/report", "hardware/exporters", "chart-specs", "terms"].map((name) => load(`pages/host/${name}`)),
+const [{ buildReport }, { hostFinder }, { FAULT_CHECKS, selectorFor }, { GROUPS }, { assemble }] = await Promise.all(
+  ["hardware/report", "hardware/exporters", "hardware/faults", "chart-specs", "terms"].map((name) =>
+    load(`pages/host/${name}`),
+  ),
 );
 
 /** `series` are triples of name, labels and value. */
@@ -62,4 +65,12 @@ test("ZFS' cache counts as cache between its samples too", () => {
   const values = { total: [128, 128, 128], available: [8, 8, 8], arc: [null, 100, null], "arc-min": [null, 4, null] };
   const answer = terms.map(({ key }) => ({ "": values[key] ?? [] }));
   assert.deepEqual(assemble(terms, answer, { from: 0, step: 1000, count: 3 }, finish).lines.get("Used"), [24, 24, 24]);
+});
+
+test("the checks of faults use the names and the exceptions of the default rules", () => {
+  const rules = readFileSync(new URL("../../../crates/rules/src/default_rules/default.yml", import.meta.url), "utf8");
+  for (const { alertName, query } of FAULT_CHECKS) {
+    const wanted = alertName ? [`alert: ${alertName}\n`] : (query(selectorFor([])).match(/\w*name[=!]~"[^"]+"/g) ?? []);
+    for (const text of wanted) assert.ok(rules.includes(text), text);
+  }
 });

@@ -168,6 +168,7 @@ fn storage_request(command: u8, data: &[u8]) -> IpmiRequest {
 fn data_of<'r>(reply: &'r [u8], command: &'static str) -> Result<&'r [u8], DeviceError> {
     match reply {
         [0, data @ ..] => Ok(data),
+        [TIMED_OUT, ..] => Err(std::io::Error::from(std::io::ErrorKind::TimedOut).into()),
         [code, ..] => Err(DeviceError::Status { command, status: (*code).into() }),
         [] => Err(DeviceError::Malformed(command)),
     }

@@ -4,7 +4,7 @@ use super::sensors::{self, IpmiRequest, SensorTable};
 use super::{BmcOutcome, WatchedBmc};
 use crate::error::DeviceError;
 use crate::report::render;
-use std::time::Instant;
+use crate::run;
 
 /// A repository of records, which all have the same reading.
 #[derive(Default)]
@@ -57,7 +57,7 @@ fn record(fields: &[(usize, u8)]) -> Vec<u8> {
 
 fn written(bmc: &mut WatchedBmc, table: Result<SensorTable, DeviceError>) -> String {
     bmc.finish(BmcOutcome { table });
-    render(|out| bmc.write(Instant::now(), out))
+    render(|out| bmc.write(run::now(), out))
 }
 
 /// Returns the values of the only sensor: its state, its presence if it tells one, and its reading.

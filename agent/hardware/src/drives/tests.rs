@@ -6,6 +6,7 @@ use super::{ScsiCommand, ScsiReply, WatchedDrive, ata, is_failed_line, scsi};
 use crate::error::DeviceError;
 use crate::fuzz::drive_report;
 use crate::report::render;
+use crate::run;
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
@@ -224,7 +225,7 @@ fn written(drive: &WatchedDrive, now: Instant) -> String {
 
 #[test]
 fn a_failed_drive_stays_failed_until_it_is_replaced() {
-    let now = Instant::now();
+    let now = run::now();
     let mut drive = WatchedDrive::new(false);
     finish(&mut drive, "A", failing(), now);
 
@@ -248,7 +249,7 @@ fn a_failed_drive_stays_failed_until_it_is_replaced() {
 
 #[test]
 fn a_failed_drive_that_sleeps_through_a_restart_stays_failed() {
-    let now = Instant::now();
+    let now = run::now();
     let mut drive = WatchedDrive::new(true);
     finish(&mut drive, "A", DriveFinding::Answer(DriveAnswer::Asleep), now);
     assert_eq!(value(&written(&drive, now), "smart_status").as_deref(), Some("0"));
@@ -256,7 +257,7 @@ fn a_failed_drive_that_sleeps_through_a_restart_stays_failed() {
 
 #[test]
 fn a_drive_that_hangs_has_one_reading_and_says_so() {
-    let now = Instant::now();
+    let now = run::now();
     let later = now + Duration::from_secs(60);
     let mut drive = WatchedDrive::new(false);
     assert!(drive.begin("sda", now).is_some());
@@ -268,7 +269,7 @@ fn a_drive_that_hangs_has_one_reading_and_says_so() {
 
 #[test]
 fn a_resting_disk_is_left_alone_for_longer_than_its_standby_timer() {
-    let now = Instant::now();
+    let now = run::now();
     let mut drive = WatchedDrive::new(false);
     finish(&mut drive, "A", failing(), now);
 

@@ -59,6 +59,8 @@ pub(crate) enum ValueFormat {
     IsAnyCase(&'static str),
     /// How many words it has.
     Words,
+    /// For a link to a device's directory, 1 if that is gone and 0 otherwise. For a plain file, its number.
+    DanglingOrNumber,
     /// No file is read: always this.
     Constant(u64),
 }
@@ -132,7 +134,14 @@ impl ValueFile {
         // If any file has no value, the sum has none.
         self.value = Some(0);
         for file in &mut self.files {
-            let found = file.read(buffer, changes).and_then(|bytes| self.format.parse(bytes));
+            // The small build has no collector with such links.
+            let has_links = cfg!(not(feature = "small"))
+                && matches!(self.format, ValueFormat::DanglingOrNumber);
+            let found = match has_links {
+                true if file.path.is_dir() => Some(0),
+                true if file.path.is_symlink() => Some(1),
+                _ => file.read(buffer, changes).and_then(|bytes| self.format.parse(bytes)),
+            };
 
             // Gauges are in two's complement, so a wrapping sum is right for negative ones too.
             self.value = self.value.zip(found).map(|(sum, value)| sum.wrapping_add(value));
@@ -163,6 +172,7 @@ impl ValueFormat {
                 Some(u64::from(text.eq_ignore_ascii_case(wanted.as_bytes())))
             }
             Self::Words => u64::try_from(words(text).count()).ok(),
+            Self::DanglingOrNumber => number(text),
             Self::Constant(value) => Some(value),
         }
     }
