@@ -85,6 +85,11 @@ impl CopyView {
             self.table.orphans.iter().filter(|it| !is_answered(it)).map(|it| it.origin).collect();
         recovering.dedup();
 
+        let has_usable_copy = |broker: &&BrokerCopies| {
+            let best = broker.best_copy(|holder| self.is_up(holder));
+            self.stage(broker.origin) != MemberStage::Left
+                && best.is_some_and(|copy| copy.stage() > CopyStage::Partial)
+        };
         let is_leaving = |id: u64| self.stage(id) == MemberStage::Draining && self.is_up(id);
         DataLocations {
             staying: others()
@@ -94,6 +99,8 @@ impl CopyView {
             stand_ins,
             recovering,
             losses: self.table.losses.clone(),
+            copied: others().filter(has_usable_copy).map(|broker| broker.origin).collect(),
+            ..DataLocations::default()
         }
     }
 }

@@ -4,7 +4,7 @@ use super::host_list::decode_hosts;
 use super::protocol::{HOSTS_PATH, LIST_TIMEOUT_MS};
 use super::query::PeerQuery;
 use super::round::{DeliveredAnswer, RequestRound};
-use super::stand_ins::{DataLocations, LocalRequest};
+use super::stand_ins::{DataLocations, LocalRequest, StandInRoute};
 use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, COPY_PUSH_KEYS_PATH};
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::soundness::Soundness;
@@ -75,6 +75,8 @@ struct PeerClientState {
     locations_for_rules: Arc<DataLocations>,
     /// Since when a copy answers, by its origin.
     stand_ins_since: BTreeMap<u64, Instant>,
+    /// Since when neither a member nor its copy has answered a query.
+    unanswered_since: BTreeMap<u64, Instant>,
     /// Takes the requests for the copies that this broker holds.
     local_copies: Option<SyncSender<LocalRequest>>,
     /// The hosts that each member listed last.
@@ -124,6 +126,33 @@ impl PeerClient {
         let has_settled = |origin: u64| elapsed_ms(state.stand_ins_since[&origin]) >= FAILOVER_MS;
         state.locations_for_rules = Arc::new(locations.for_rules(has_settled));
         state.locations = Arc::new(locations);
+    }
+
+    /// Notes that nobody has answered for a member. Returns whether its copy may be about to, so that a query should
+    /// wait. The time counts for all queries together, so a member that stays away delays only the first ones.
+    pub(super) fn awaits_handover(&self, member: u64) -> bool {
+        let mut state = self.lock();
+        let since = *state.unanswered_since.entry(member).or_insert_with(monotonic);
+
+        // Rules hold their alerts on a partial answer, and must not fall behind.
+        !self.is_for_rules
+            && state.locations.copied.contains(&member)
+            && elapsed_ms(since) < HANDOVER_MS_MAX
+    }
+
+    pub(super) fn note_answer(&self, member: u64) {
+        self.lock().unanswered_since.remove(&member);
+    }
+
+    /// Returns the copy that answers for a member now. That of a removed broker could overlap with its heir.
+    pub(super) fn current_route(&self, member: u64) -> Option<StandInRoute> {
+        let state = self.lock();
+        state
+            .locations
+            .stand_ins
+            .get(&member)
+            .copied()
+            .filter(|_| state.locations.copied.contains(&member))
     }
 
     pub(crate) fn set_local_copies(&self, queue: Option<SyncSender<LocalRequest>>) {
@@ -393,6 +422,8 @@ impl PeerStores for PeerClient {
 pub const LETTERS_MAX: usize = 1024;
 /// By then agents and senders have sent to other brokers what a failed one had not acknowledged.
 const FAILOVER_MS: u64 = 15_000;
+/// An election, the verdict that a member is down, and opening its copy.
+const HANDOVER_MS_MAX: u64 = 15_000;
 /// A broker may have to open a thousand files for what it alone is asked.
 const ASK_ONE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Into how many waits that time is divided.

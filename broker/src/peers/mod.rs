@@ -9,7 +9,7 @@
 //! Every member is asked at once, for one page at a time. The asker requests each next page, so what is in flight is
 //! bounded by the numbers of members and queries. A member answers from its own store, on threads that do not run
 //! queries of their own, so two brokers cannot wait for each other. A member that is not connected, or silent for
-//! 2 s, is left out, and the answer's warnings name it.
+//! 2 s, is left out, and the answer's warnings name it. One that has just stopped, and has a copy, is waited for.
 
 mod client;
 pub(crate) mod host_list;

@@ -382,6 +382,68 @@ mod tests {
         assert_eq!(ask_busy_member(5_000), [""; 0]);
     }
 
+    /// In a rolling upgrade, answers lacked a stopped member's data until its copy had been opened.
+    #[test]
+    fn a_query_waits_until_the_copy_of_a_stopped_member_answers() {
+        let poll = mio::Poll::new().unwrap();
+        let waker = Arc::new(mio::Waker::new(poll.registry(), mio::Token(0)).unwrap());
+        let (requests, queue) = sync_channel(1000);
+        let client = PeerClient::new(requests, waker);
+        client.set_members(1, &[1, 2, 3].map(|id| (id, format!("b{id}"))));
+        let locations =
+            |stand_ins| DataLocations { stand_ins, copied: vec![2], ..DataLocations::default() };
+        client.set_locations(locations(BTreeMap::new()));
+
+        std::thread::scope(|scope| {
+            let asker = scope.spawn(|| {
+                let query = client.reach().unwrap();
+                let clock = || ClockReading::Elapsed(0);
+                let mut answered = BTreeSet::new();
+                let mut on_answer =
+                    |member, _: &[u8]| Ok(answered.insert(member).then_some(None).unwrap());
+                let mut on_failure = |_, why| panic!("{why}");
+                query
+                    .ask_members(
+                        PATH,
+                        &[],
+                        Deadline::new(&clock, 12_000),
+                        &mut on_failure,
+                        &mut on_answer,
+                    )
+                    .unwrap();
+                (answered, query.warnings())
+            });
+
+            let route = crate::peers::stand_ins::StandInRoute {
+                holder: 3,
+                copy: 7,
+                is_exact: false,
+                is_whole: true,
+            };
+            let mut copy_statuses = [503, 200].into_iter();
+            while !asker.is_finished() {
+                let Ok(PeerRequest::Ask { to, ticket, request }) =
+                    queue.recv_timeout(CHECK_DEADLINE_EVERY)
+                else {
+                    continue;
+                };
+                let status = if request.path == PATH {
+                    Some(200).filter(|_| to == 3)
+                } else {
+                    copy_statuses.next()
+                };
+                if to == 2 {
+                    client.set_locations(locations([(2, route)].into()));
+                }
+                client.deliver(ticket, status.map(|status| response::bytes(status, [])));
+            }
+
+            let (answered, warnings) = asker.join().unwrap();
+            assert_eq!(answered, [2, 3].into());
+            assert!(warnings[0].contains("its copy on broker 3 answers"), "{warnings:?}");
+        });
+    }
+
     #[test]
     fn a_member_that_never_finishes_is_left_out_before_the_query_times_out() {
         let warnings = ask_busy_member(u64::MAX);

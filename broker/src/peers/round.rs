@@ -25,6 +25,18 @@ pub(super) struct RequestRound<'a> {
     locations: Arc<DataLocations>,
     /// By the member for which a copy was asked.
     attempts: BTreeMap<u64, CopyAttempt>,
+    /// The copies that answer. They are those of `locations`, until a first request is repeated.
+    routes: BTreeMap<u64, StandInRoute>,
+    /// Each member's first request for stored data, and `None` once that has had its outcome.
+    first_requests: BTreeMap<u64, Option<FirstRequest>>,
+}
+
+/// When a broker stops, seconds pass until its copy answers. A first request is repeated through that time.
+struct FirstRequest {
+    body: Vec<u8>,
+    asked_ms: u64,
+    /// Set while it waits for its next attempt.
+    repeat_at: Option<Instant>,
 }
 
 /// A copy closes when its origin returns, a moment before the asker learns of that. So the origin is tried next, but only
@@ -77,6 +89,8 @@ impl<'a> RequestRound<'a> {
             open: BTreeMap::new(),
             locations: Arc::default(),
             attempts: BTreeMap::new(),
+            routes: BTreeMap::new(),
+            first_requests: BTreeMap::new(),
         }
     }
 
@@ -84,12 +98,19 @@ impl<'a> RequestRound<'a> {
     pub(super) fn with_stand_ins(mut self, locations: &Arc<DataLocations>) -> Self {
         if STORED_DATA_PATHS.contains(&self.path) {
             self.locations = Arc::clone(locations);
+            self.routes.clone_from(&locations.stand_ins);
         }
         self
     }
 
     /// Sends a request. Returns `false` if the network loop's queue is full.
     pub(super) fn ask(&mut self, broker: u64, body: Vec<u8>, now_ms: u64) -> bool {
+        if self.locations.copied.contains(&broker) {
+            let first =
+                || Some(FirstRequest { body: body.clone(), asked_ms: now_ms, repeat_at: None });
+            self.first_requests.entry(broker).or_insert_with(first);
+        }
+
         let (method, path) = ("POST".to_owned(), self.path.to_owned());
         let mut request = ApiRequest { method, path, body, ..ApiRequest::default() };
         if let Some(route) = self.route(broker) {
@@ -115,15 +136,19 @@ impl<'a> RequestRound<'a> {
 
     fn route(&self, member: u64) -> Option<StandInRoute> {
         let is_refused = matches!(self.attempts.get(&member), Some(CopyAttempt::Refused { .. }));
-        self.locations.stand_ins.get(&member).copied().filter(|_| !is_refused)
+        self.routes.get(&member).copied().filter(|_| !is_refused)
     }
 
     pub(super) fn is_done(&self) -> bool {
-        self.open.is_empty()
+        self.open.is_empty() && self.waiting().next().is_none()
     }
 
     /// Waits up to `timeout` for the next reply. It may return `None` earlier.
     pub(super) fn receive(&mut self, timeout: Duration) -> Option<MemberReply> {
+        if let Some(unsent) = self.repeat_due_requests() {
+            return Some(unsent);
+        }
+
         let DeliveredAnswer { ticket, mut response } = self.answers.recv_timeout(timeout).ok()?;
         // The answer may have been on its way while its request was given up.
         let OpenRequest { broker, asked_ms } = self.open.remove(&ticket)?;
@@ -144,15 +169,68 @@ impl<'a> RequestRound<'a> {
             }
             _ => {}
         }
-        Some(MemberReply { broker, response })
+        let is_unavailable = response.as_ref().is_none_or(|response| response.status == 503);
+        (!self.postpone(broker, is_unavailable)).then_some(MemberReply { broker, response })
+    }
+
+    /// Takes the outcome of a request. Returns whether it will be repeated.
+    fn postpone(&mut self, member: u64, is_unavailable: bool) -> bool {
+        let Some(slot @ Some(_)) = self.first_requests.get_mut(&member) else { return false };
+        if !is_unavailable {
+            self.client.note_answer(member);
+        }
+
+        let is_repeated = is_unavailable && self.client.awaits_handover(member);
+        let repeat_at = Some(monotonic() + REPEAT_AFTER);
+        *slot =
+            slot.take().filter(|_| is_repeated).map(|first| FirstRequest { repeat_at, ..first });
+        is_repeated
+    }
+
+    /// Asks whoever answers for each member by now. Returns the reply of one that could not be asked.
+    fn repeat_due_requests(&mut self) -> Option<MemberReply> {
+        let now = monotonic();
+        let due = self.waiting().filter(|(_, first)| first.repeat_at <= Some(now));
+        for member in Vec::from_iter(due.map(|(member, _)| member)) {
+            let first = self.first_requests.get_mut(&member)?.as_mut()?;
+            first.repeat_at = None;
+            let body = first.body.clone();
+            let asked_ms = first.asked_ms;
+
+            self.attempts.remove(&member);
+            self.routes.remove(&member);
+            if let Some(route) = self.client.current_route(member) {
+                self.routes.insert(member, route);
+                lock(&self.locations.late_routes).insert(member, route);
+            }
+            if !self.ask(member, body, asked_ms) {
+                return Some(MemberReply { broker: member, response: None });
+            }
+        }
+        None
+    }
+
+    /// Returns the first requests that are between two attempts.
+    fn waiting(&self) -> impl Iterator<Item = (u64, &FirstRequest)> {
+        let all = self
+            .first_requests
+            .iter()
+            .filter_map(|(member, first)| Some((*member, first.as_ref()?)));
+        all.filter(|(_, first)| first.repeat_at.is_some())
     }
 
     /// Returns when each member that has not answered yet was asked.
     pub(super) fn asked_ms_by_member(&self) -> BTreeMap<u64, u64> {
-        self.open.values().map(|request| (request.broker, request.asked_ms)).collect()
+        let waiting = self.waiting().map(|(member, first)| (member, first.asked_ms));
+        self.open
+            .values()
+            .map(|request| (request.broker, request.asked_ms))
+            .chain(waiting)
+            .collect()
     }
 
     pub(super) fn give_up(&mut self, member: u64) {
+        self.first_requests.insert(member, None);
         let requests = self.open.extract_if(.., |_, request| request.broker == member);
         requests.for_each(|(ticket, _)| self.client.forget(ticket));
     }
@@ -208,6 +286,7 @@ impl Drop for PeerWatch {
     }
 }
 
+const REPEAT_AFTER: Duration = Duration::from_millis(200);
 /// Longer than a connection to a hanging member lasts.
 const PING_LIFETIME_MS: u64 = 30_000;
 /// How long a member may take for a sign of life.

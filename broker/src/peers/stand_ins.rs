@@ -1,8 +1,11 @@
 //! Who answers for the members that are down, and which data nobody can answer for.
 //!
-//! A query keeps one [`DataLocations`] from its start to its end, so exactly one broker answers for each member.
+//! A query keeps one [`DataLocations`] from its start to its end, so exactly one broker answers for each member. Only
+//! for a member that stops just then may it turn to a copy that came into use later.
 
+use crate::system::threads::lock;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
 use strobe_cluster::kinds::copies::LostRange;
 use strobe_store::TimeRange;
 use strobe_wire::message::ApiRequest;
@@ -17,6 +20,10 @@ pub(crate) struct DataLocations {
     /// The brokers whose data is being recovered, and has no stand-in.
     pub(crate) recovering: Vec<u64>,
     pub(crate) losses: Vec<LostRange>,
+    /// The members that have a copy which could answer for them.
+    pub(crate) copied: Vec<u64>,
+    /// The later routes that queries with these locations have turned to. They are kept for the warnings.
+    pub(crate) late_routes: Arc<Mutex<BTreeMap<u64, StandInRoute>>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +53,7 @@ impl DataLocations {
 
     /// Returns the same without the gaps that are only a lost broker's last second, once its failover has settled.
     pub(super) fn for_rules(&self, has_settled: impl Fn(u64) -> bool) -> Self {
-        let mut locations = self.clone();
+        let mut locations = Self { late_routes: Arc::default(), ..self.clone() };
         for (origin, route) in &mut locations.stand_ins {
             route.is_exact |= route.is_whole && has_settled(*origin);
         }
@@ -65,7 +72,9 @@ impl DataLocations {
         let removed = removed
             .map(|id| format!("the data of broker {id} is being recovered, and may be missing"));
 
-        let inexact = self.stand_ins.iter().filter(|(id, route)| !route.is_exact && !failed.contains(id)).filter_map(|(id, route)| {
+        let mut routes = lock(&self.late_routes).clone();
+        routes.extend(&self.stand_ins);
+        let inexact = routes.iter().filter(|(id, route)| !route.is_exact && !failed.contains(id)).filter_map(|(id, route)| {
             Some(format!(
                 "broker {id} ({}) is not connected: its copy on broker {} answers, and may lack what it stored last",
                 members.get(id)?,

@@ -87,6 +87,7 @@ impl WatchedRound<'_> {
 
     fn fail(&mut self, broker: u64, why: &str) {
         self.watch.client.count_silent();
+        self.round.give_up(broker);
         self.pending.remove(&broker);
         self.outcomes.insert(broker, Err(why.to_owned()));
     }

@@ -43,6 +43,10 @@ pub(super) struct ClusterLink {
 struct PeerConnection {
     /// Every address that its name resolves to. The first is dialled, and moves to the back if that fails.
     remotes: VecDeque<SocketAddr>,
+    /// The port in its name. `None` if it has an IP address instead, which cannot move.
+    named_port: Option<u16>,
+    /// The one of `remotes` that comes from its own connection, and not from the name server.
+    learned: Option<SocketAddr>,
     state: PeerState,
     /// The transport's count at the last check.
     datagrams_received: u64,
@@ -76,22 +80,26 @@ impl ClusterLink {
 
     /// Updates which brokers are dialled, and where.
     pub(super) fn set_members(&mut self, map: &ShardMap, now: Instant) {
-        self.peers.retain(|id, _| map.peers.iter().any(|(known, _)| known == id));
+        let others = || map.addresses.iter().filter(|(id, _)| *id != map.me);
+        self.peers.retain(|id, _| others().any(|(known, _)| known == id));
 
-        for (id, address) in &map.addresses {
-            // This broker itself has no resolved address in the map, nor has a name whose lookup failed.
+        for (id, address) in others() {
+            // A name whose lookup has failed has no address, until its broker connects.
             let remotes = map.peers.iter().filter(|(known, _)| known == id);
             let remotes: VecDeque<SocketAddr> = remotes.map(|(_, remote)| *remote).collect();
-            if remotes.is_empty() {
-                continue;
-            }
-
-            // Unless an address is new, a known peer keeps the order in which its addresses are tried.
             let peer =
                 self.peers.entry(*id).or_insert_with(|| PeerConnection::new(remotes.clone(), now));
+            let name = Some(address).filter(|address| address.parse::<SocketAddr>().is_err());
+            peer.named_port = name.and_then(|name| name.rsplit_once(':')?.1.parse().ok());
+            peer.learned.take_if(|learned| remotes.contains(learned));
+
+            // Unless an address is new, a known peer keeps the order in which its addresses are tried.
             if !remotes.iter().all(|remote| peer.remotes.contains(remote)) {
-                log::info!("broker {id} ({address}) is now at {remotes:?}");
+                if !peer.remotes.is_empty() {
+                    log::info!("broker {id} ({address}) is now at {remotes:?}");
+                }
                 (peer.remotes, peer.was_reached) = (remotes, false);
+                peer.remotes.extend(peer.learned);
             }
         }
 
@@ -128,7 +136,10 @@ impl ClusterLink {
         subject: Option<CertificateSubject>,
         now: Instant,
     ) -> bool {
-        let Some(id) = self.dialled_broker(conn) else { return false };
+        let Some(id) = self.dialled_broker(conn) else {
+            self.learn_address(link, conn, subject, now);
+            return false;
+        };
 
         // An address proves nothing: another broker of the same cluster may be listening there by now.
         let expected =
@@ -295,6 +306,45 @@ impl ClusterLink {
         self.dropped_commands
     }
 
+    /// Dials a named peer where its own connection comes from.
+    ///
+    /// A pod restarts with another address, and name servers give the old one for up to 30 s more. The peer counts as
+    /// up as soon as it reaches the leader, so its copy stops answering, and queries would lack its data that long.
+    fn learn_address(
+        &mut self,
+        link: &mut QuicLink,
+        conn: ConnId,
+        subject: Option<CertificateSubject>,
+        now: Instant,
+    ) {
+        let broker = subject.filter(|subject| subject.role == CertificateRole::Broker);
+        let Some(id) = broker.and_then(|subject| u64::try_from(subject.host.0).ok()) else {
+            return;
+        };
+        let Some(peer) = self.peers.get_mut(&id) else { return };
+        let Some((source, port)) = link.remote(conn).zip(peer.named_port) else { return };
+        let remote = SocketAddr::new(source.ip().to_canonical(), port);
+        if peer.remotes.contains(&remote) {
+            return;
+        }
+
+        // It is only a candidate: the dial checks who answers there, and the name's addresses keep their turns.
+        let dialled = peer.remotes.front().copied().filter(|_| peer.control_stream().is_some());
+        let former = peer.learned.replace(remote).filter(|former| Some(*former) != dialled);
+        peer.remotes.retain(|known| Some(*known) != former);
+        if dialled.is_some() {
+            peer.remotes.insert(1, remote);
+            return;
+        }
+
+        if let Some(opening) = peer.conn() {
+            link.close(now, opening, "the broker has moved");
+        }
+        peer.remotes.push_front(remote);
+        peer.was_reached = false;
+        peer.dial(link, id, now);
+    }
+
     fn control_stream(&self, broker: u64) -> Option<StreamAddress> {
         self.peers.get(&broker)?.control_stream()
     }
@@ -309,6 +359,8 @@ impl PeerConnection {
         let state = PeerState::Waiting { until: now };
         Self {
             remotes,
+            named_port: None,
+            learned: None,
             state,
             datagrams_received: 0,
             heard_at: None,
