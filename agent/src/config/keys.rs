@@ -197,6 +197,30 @@ pub(super) const HOST_KEYS: &[SettingKey] = &[
         default: "auto",
         help: "Whether the container collector is on where no list of collectors names it: true, false, or auto, which is true in a new installation.",
     },
+    #[cfg(feature = "logs")]
+    SettingKey {
+        name: "agent.kubelet",
+        flag: "kubelet",
+        env: "STROBE_KUBELET",
+        default: "",
+        help: "IP:PORT of this node's kubelet. The container collector then reports only while kubelet_ca has not signed its certificate.",
+    },
+    #[cfg(feature = "logs")]
+    SettingKey {
+        name: "agent.kubelet_ca",
+        flag: "kubelet-ca",
+        env: "STROBE_KUBELET_CA",
+        default: "",
+        help: "The PEM file of the cluster's certificate authority.",
+    },
+    #[cfg(feature = "logs")]
+    SettingKey {
+        name: "agent.kubelet_scraped",
+        flag: "kubelet-scraped",
+        env: "STROBE_KUBELET_SCRAPED",
+        default: "true",
+        help: "Whether brokers scrape containers from that kubelet. With false, the container collector always reports.",
+    },
     SettingKey {
         name: "agent.recorder.on",
         flag: "recorder",

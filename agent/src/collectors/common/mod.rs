@@ -11,6 +11,8 @@ mod discovered_files;
 mod entry;
 mod file_format;
 mod guest_paths;
+#[cfg(feature = "logs")]
+mod kubelet;
 mod listed_file;
 mod mount_filter;
 mod mount_intent;

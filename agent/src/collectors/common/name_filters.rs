@@ -4,6 +4,8 @@
 
 #[cfg(feature = "inputs")]
 use super::device_filter::DevicePattern;
+#[cfg(feature = "logs")]
+use super::kubelet::KubeletCheck;
 use super::mount_filter::MountFilter;
 #[cfg(feature = "inputs")]
 use strobe_wire::settings::{Settings, SettingsError};
@@ -18,6 +20,9 @@ pub(crate) struct NameFilters {
     pub(crate) netclass: DevicePattern,
     #[cfg(feature = "inputs")]
     pub(crate) diskstats: DevicePattern,
+    /// Leaves out all containers while brokers get them from the kubelet. Only the build with logs has TLS over TCP.
+    #[cfg(feature = "logs")]
+    pub(crate) kubelet: Option<KubeletCheck>,
 }
 
 #[cfg(feature = "inputs")]
@@ -25,6 +30,8 @@ impl NameFilters {
     pub(crate) fn of(settings: &Settings) -> Result<Self, SettingsError> {
         Ok(Self {
             mounts: MountFilter::of(settings)?,
+            #[cfg(feature = "logs")]
+            kubelet: KubeletCheck::of(settings)?,
             netdev: DevicePattern::of(
                 settings,
                 "agent.netdev.device_include",

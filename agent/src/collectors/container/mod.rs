@@ -57,11 +57,19 @@ struct Containers {
     restarts: RestartCounts,
     learned_directories: Vec<(RuntimeInstance, PathBuf)>,
     totals: [Option<u64>; TOTALS.len()],
+    kubelet: KubeletStatus,
     last_serial: u64,
     readings: u64,
     refused: u64,
     has_warned: bool,
     text: Vec<u8>,
+}
+
+/// What the check of the kubelet has found, if there is one.
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
+struct KubeletStatus {
+    is_verified: Option<bool>,
+    supplies_containers: bool,
 }
 
 fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
@@ -117,6 +125,13 @@ impl NumberedSource for Containers {
         self.follow_groups(now_ns);
         self.readings += 1;
 
+        // The guests are still followed, so that they are known when the kubelet's certificate changes.
+        let kubelet = self.check_kubelet(now_ns);
+        let has_kubelet_changed = std::mem::replace(&mut self.kubelet, kubelet) != kubelet;
+        if kubelet.supplies_containers {
+            return has_kubelet_changed;
+        }
+
         // A host without containers is read too, whenever a service has started.
         if !self.guests.is_empty() {
             self.text.resize(TEXT_BYTES, 0);
@@ -129,7 +144,7 @@ impl NumberedSource for Containers {
             refused: self.finder.refused,
         };
 
-        let mut has_changed = false;
+        let mut has_changed = has_kubelet_changed;
         for guest in &mut self.guests {
             if guest.has_stale_subjects() {
                 self.last_serial += 1;
@@ -156,7 +171,14 @@ impl NumberedSource for Containers {
     }
 
     fn for_each_series(&self, visit: &mut dyn FnMut(u64, usize, usize)) {
-        // Serials begin at 1, so the totals have the numbers of serial 0.
+        // Serials begin at 1, so the totals and the kubelet have the numbers of serial 0.
+        if self.kubelet.is_verified.is_some() {
+            visit(TOTALS.len() as u64, KUBELET_MEMBER, 0);
+        }
+        if self.kubelet.supplies_containers {
+            return;
+        }
+
         for (index, _) in self.totals.iter().enumerate().filter(|(_, total)| total.is_some()) {
             visit(index as u64, TOTALS_MEMBER, index);
         }
@@ -171,6 +193,7 @@ impl NumberedSource for Containers {
     fn column(&self, member: usize, index: usize) -> Option<Column> {
         match member {
             TOTALS_MEMBER => Some(column(TOTALS.get(index)?, &[], GAUGE)),
+            KUBELET_MEMBER => Some(column("strobe_kubelet_verified", &[], GAUGE)),
             RESTARTS_MEMBER => Some(self.restarts.restarted.get(index)?.column()),
             _ => self.guests.get(member - FIRST_GUEST_MEMBER)?.column(index),
         }
@@ -179,6 +202,7 @@ impl NumberedSource for Containers {
     fn value(&self, member: usize, index: usize) -> Option<u64> {
         match member {
             TOTALS_MEMBER => *self.totals.get(index)?,
+            KUBELET_MEMBER => self.kubelet.is_verified.map(u64::from),
             RESTARTS_MEMBER => Some(self.restarts.restarted.get(index)?.restarts),
             _ => Some(self.guests.get(member - FIRST_GUEST_MEMBER)?.samples.get(index)?.value),
         }
@@ -202,12 +226,26 @@ impl Containers {
             restarts: RestartCounts::default(),
             learned_directories: Vec::new(),
             totals: [None; _],
+            kubelet: KubeletStatus::default(),
             last_serial: 0,
             readings: 0,
             refused: 0,
             has_warned: false,
             text: Vec::new(),
         })
+    }
+
+    #[cfg_attr(not(feature = "logs"), expect(unused_variables, reason = "there is no check"))]
+    fn check_kubelet(&mut self, now_ns: u64) -> KubeletStatus {
+        #[cfg(feature = "logs")]
+        if let Some(check) = &mut self.roots.filters.kubelet {
+            check.update(now_ns);
+            return KubeletStatus {
+                is_verified: check.is_verified,
+                supplies_containers: check.supplies_containers(),
+            };
+        }
+        KubeletStatus::default()
     }
 
     /// Adds and removes guests, and looks up the names that are due.
@@ -393,7 +431,8 @@ const TOTALS: [&str; 4] =
     ["strobe_containers", "strobe_containers_unnamed", "machine_cpu_cores", "machine_memory_bytes"];
 const TOTALS_MEMBER: usize = 0;
 const RESTARTS_MEMBER: usize = 1;
-const FIRST_GUEST_MEMBER: usize = 2;
+const KUBELET_MEMBER: usize = 2;
+const FIRST_GUEST_MEMBER: usize = 3;
 /// Version 1 has 130 bytes for each disk of the host.
 const TEXT_BYTES: usize = 128 << 10;
 
