@@ -44,6 +44,8 @@ pub(crate) enum DocumentSource {
     Fleet,
     /// The page, or `strobe rules apply`.
     Applied,
+    /// A PrometheusRule object.
+    Kubernetes,
 }
 
 /// An `alertmanager.yml`, as written and as parsed.
@@ -145,10 +147,17 @@ impl LoadedRouting {
 
 impl RuleDocument {
     fn of(StoredDocument { content, stamp }: StoredDocument<NamedText>) -> Self {
-        let source = stamp.broker.map_or(DocumentSource::Applied, |_| DocumentSource::File);
+        let source = match stamp.broker {
+            Some(_) => DocumentSource::File,
+            None if stamp.author == OBJECT_AUTHOR => DocumentSource::Kubernetes,
+            None => DocumentSource::Applied,
+        };
         Self { name: content.name, text: content.text.into(), source }
     }
 }
+
+/// The author of the rule files that come from Kubernetes. No account can have this name.
+pub(super) const OBJECT_AUTHOR: &str = "a PrometheusRule object";
 
 // The routing holds secrets.
 impl std::fmt::Debug for AlertDocuments {

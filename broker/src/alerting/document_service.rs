@@ -2,6 +2,7 @@
 
 pub(crate) use crate::alerting::configuration::{AlertDocuments, DocumentSource, RuleDocument};
 
+use super::configuration::OBJECT_AUTHOR;
 use super::peer_service::AlertPeerService;
 use super::settings::{AlertSettings, EXTERNAL_URL_KEY};
 use crate::alerting::documents::{DocumentStamp, DocumentTable, ReloadScope};
@@ -32,6 +33,8 @@ pub(crate) struct DocumentService {
     changing: Mutex<()>,
     /// Whether this broker's files were refused the last time. Relaxed: it carries nothing else.
     has_reload_failed: AtomicBool,
+    /// A sentence for each valid PrometheusRule that could not be stored.
+    refused_objects: Mutex<Vec<String>>,
 }
 
 /// What the current configuration was made from.
@@ -62,6 +65,7 @@ impl DocumentService {
             basis: Mutex::new(DocumentBasis { own_settings: config.settings.clone(), mark: None }),
             changing: Mutex::default(),
             has_reload_failed: AtomicBool::new(false),
+            refused_objects: Mutex::default(),
             config,
             plane,
             peers,
@@ -130,6 +134,22 @@ impl DocumentService {
             table.set_rule_file(name, edit(old.as_deref())?, &stamp(None, author));
             Ok(())
         })
+    }
+
+    /// Stores the rule file of a PrometheusRule object; `None` removes it.
+    pub(super) fn store_rule_object(
+        &self,
+        name: &str,
+        text: Option<&str>,
+    ) -> Result<(), ServiceError> {
+        self.change(|table, _| {
+            table.set_rule_file(name, text.map(str::to_owned), &stamp(None, OBJECT_AUTHOR));
+            Ok(())
+        })
+    }
+
+    pub(super) fn set_refused_objects(&self, sentences: Vec<String>) {
+        *lock(&self.refused_objects) = sentences;
     }
 
     /// Fails unless every member supports rules over logs. From then on, one that is merely down is no obstacle.
@@ -262,7 +282,7 @@ impl DocumentService {
             documents.is_restored.then(|| RESTORED.to_owned()),
             (!documents.settings.send).then(|| SENDING_OFF.to_owned()),
         ];
-        problems.into_iter().flatten().collect()
+        problems.into_iter().flatten().chain(lock(&self.refused_objects).clone()).collect()
     }
 
     /// Calls `edit` with the current documents and this broker's id, and has its changes agreed.

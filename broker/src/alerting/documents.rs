@@ -49,6 +49,8 @@ pub(crate) struct DocumentStamp {
 pub(crate) enum ReloadScope {
     /// Its rules, or its routing, if they differ from what it has read before.
     Changed,
+    /// Only its rules, if they differ.
+    ChangedRules,
     All,
 }
 
@@ -137,8 +139,10 @@ impl DocumentTable {
             }
         }
 
-        self.publish_single(ROUTING, files.routing.clone(), stamp, scope);
-        self.publish_single(PROMETHEUS, files.prometheus.clone(), stamp, scope);
+        if scope != ReloadScope::ChangedRules {
+            self.publish_single(ROUTING, files.routing.clone(), stamp, scope);
+            self.publish_single(PROMETHEUS, files.prometheus.clone(), stamp, scope);
+        }
     }
 
     fn publish_single<T: Serialize + DeserializeOwned + PartialEq>(

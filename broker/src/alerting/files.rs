@@ -91,26 +91,46 @@ pub(crate) struct FileFindings {
     pub(crate) needs_log_support: bool,
 }
 
+/// The rule files that a broker's settings match.
+pub(super) struct RulePaths {
+    promql: BTreeSet<PathBuf>,
+    loki: Vec<PathBuf>,
+}
+
+impl RulePaths {
+    /// `more_patterns` are those of `prometheus.yml`.
+    pub(super) fn find(settings: &AlertSettings, more_patterns: &[String]) -> Result<Self, String> {
+        // A file that several patterns match must be loaded only once.
+        let mut promql = BTreeSet::new();
+        for pattern in &settings.rule_patterns {
+            promql.extend(rule_paths(pattern)?);
+        }
+        for pattern in more_patterns {
+            promql.extend(matching_files(pattern)?);
+        }
+        let loki = loki_files::select(settings, &mut promql)?.into_iter().collect();
+        Ok(Self { promql, loki })
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &PathBuf> {
+        self.promql.iter().chain(&self.loki)
+    }
+}
+
 impl LocalFiles {
     pub(crate) fn read(settings: &AlertSettings) -> Result<Self, String> {
-        // A file that several patterns match must be loaded only once.
-        let mut paths = BTreeSet::new();
-        for pattern in &settings.rule_patterns {
-            paths.extend(rule_paths(pattern)?);
-        }
         let mut prometheus = None;
+        let mut patterns = Vec::new();
         if let Some(path) = &settings.prometheus_config {
             let config = read_config(path, settings.dialect).map_err(|why| why.to_string())?;
-            for pattern in &config.rule_patterns {
-                paths.extend(matching_files(pattern)?);
-            }
             prometheus =
                 Some(NamedText { name: path.display().to_string(), text: config.alerting_text() });
+            patterns = config.rule_patterns;
         }
-        let loki_paths = loki_files::select(settings, &mut paths)?;
 
-        let mut rules = read_all(paths.iter().chain(&loki_paths).cloned())?;
-        rules.iter_mut().skip(paths.len()).for_each(|file| mark_as_lokis(&mut file.text));
+        let paths = RulePaths::find(settings, &patterns)?;
+        let mut rules = read_all(paths.all().cloned())?;
+        rules.iter_mut().skip(paths.promql.len()).for_each(|file| mark_as_lokis(&mut file.text));
         let routing =
             settings.alertmanager_config.as_deref().map(RoutingFiles::read).transpose()?;
         Ok(Self { rules, routing, prometheus })

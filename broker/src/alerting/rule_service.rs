@@ -216,7 +216,9 @@ fn file_texts(documents: &AlertDocuments) -> Vec<RuleFileSource> {
         text: Arc::clone(&file.text),
         origin: match file.source {
             DocumentSource::Applied => RuleFileOrigin::Applied,
-            DocumentSource::File | DocumentSource::Fleet => RuleFileOrigin::Configured,
+            DocumentSource::File | DocumentSource::Fleet | DocumentSource::Kubernetes => {
+                RuleFileOrigin::Configured
+            }
         },
     });
     stored.chain(defaults).chain(heartbeat).collect()

@@ -36,7 +36,7 @@ pub(crate) struct AlertingServices {
     pub(super) audit: Arc<AuditService>,
     /// Their files are reloaded together with the rule files.
     pub(super) dashboards: Arc<DashboardService>,
-    scraping: Arc<ScrapeService>,
+    pub(super) scraping: Arc<ScrapeService>,
     pub(super) queries: Arc<QueryService>,
     pub(super) log_queries: LogQueryService,
     pub(super) writes: Arc<WriteService>,

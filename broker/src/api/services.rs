@@ -100,7 +100,7 @@ impl Services {
             ChangeServices { queries: metrics.queries.clone(), log_queries: logs.queries.clone() };
         let hosts = HostServices::new(parts, &metrics, checks);
         let dashboards = Arc::new(DashboardService::new(parts, &access));
-        let scraping = Arc::new(ScrapeService::new(parts, metrics.writes.clone()));
+        let scraping = Arc::new(ScrapeService::new(parts, &metrics));
         let forwarding = Arc::new(ForwardingService::new(parts, &metrics, &scraping, aggregator));
         let alerting =
             AlertingServices::new(parts, &access, &metrics, &logs, &dashboards, &scraping);

@@ -21,6 +21,7 @@ use crate::metrics::series_limits::keys::SERIES_KEYS;
 use crate::operations::keys::OPERATION_KEYS;
 use crate::scraping::keys::SCRAPE_KEYS;
 use crate::scraping::kubernetes::pod_labels;
+use crate::scraping::kubernetes::settings::KubeSettings;
 use crate::settings::config::{
     BrokerConfig, Durability, HotSettings, StoreChoice, address, audit_bytes_max, count, file,
     fit_defaults, parse_store, prefix, raft_timing, redis_identity, retention_ms, split_list,
@@ -52,6 +53,7 @@ impl BrokerConfig {
         CopySettings::of(settings)?;
         LogSettings::of(settings)?;
         pod_labels::allowed_names(settings)?;
+        KubeSettings::of(settings)?;
         MysqlSettings::of(settings)?;
         crate::operations::keys::clock_jump_ms_max(settings)?;
 

@@ -5,6 +5,7 @@ use crate::alerting::run::watch;
 use crate::hosts::run::probes::check_probe_credentials;
 use crate::logs::mysql::settings::MysqlSettings;
 use crate::scraping::kubernetes::pod_labels;
+use crate::scraping::kubernetes::settings::KubeSettings;
 use crate::settings::config::BrokerConfig;
 use crate::storage::bucket::keys::BucketSettings;
 use crate::storage::encryption;
@@ -35,6 +36,8 @@ pub fn check_named_files(config: &BrokerConfig) -> Result<Vec<String>, String> {
         keys.map_err(|why| why.to_string()).map_err(named("broker.archive_credentials_file"))?;
     }
     pod_labels::check_files(settings).map_err(named("broker.logs.kubeconfig"))?;
+    let kubernetes = KubeSettings::of(settings).map_err(|why| why.to_string())?;
+    kubernetes.check_files().map_err(named("broker.kubernetes.kubeconfig"))?;
     oidc::check_files(settings)?;
 
     if let Some(mysql) = MysqlSettings::of(settings).map_err(|why| why.to_string())? {

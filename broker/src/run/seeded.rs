@@ -128,13 +128,15 @@ impl SeededStart {
                 .accounts
                 .hash_password(password)
                 .map_err(|why| ServiceError::invalid(format!("admin-password: {why}")))?;
-            access.accounts.add_by_link(
-                &token,
-                &AccountRecord {
-                    hash: Some(hash),
-                    ..AccountRecord::new("admin", AccountRole::Administrator)
-                },
-            )?;
+            let admin = AccountRecord {
+                hash: Some(hash),
+                ..AccountRecord::new("admin", AccountRole::Administrator)
+            };
+            if let Err(why) = access.accounts.add_by_link(&token, &admin) {
+                // Another broker may have been quicker, while this one hashed the password.
+                access.auth.refresh()?;
+                return if access.auth.setup_token().is_none() { Ok(()) } else { Err(why) };
+            }
             log::warn!("created the user admin, with the password in the cluster secret");
         }
         Ok(())

@@ -29,6 +29,10 @@ impl BodyLimit {
 }
 
 impl ResponseBody {
+    pub(super) fn of_text(text: String) -> Self {
+        Self { bytes: text.into_bytes(), charged: 0 }
+    }
+
     pub(super) fn read(
         mut from: impl Read,
         limit: BodyLimit,

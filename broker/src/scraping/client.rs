@@ -320,6 +320,17 @@ impl RequestHop<'_> {
 }
 
 impl ReceivedResponse {
+    /// Stands for a response with this text, in Prometheus' format.
+    pub(super) fn of_page(text: String) -> Self {
+        let content_type = "text/plain; version=0.0.4".to_owned();
+        Self {
+            status: StatusCode::OK,
+            content_type,
+            body: ResponseBody::of_text(text),
+            date_ms: None,
+        }
+    }
+
     fn read(response: Response<Body>, request: &OutgoingRequest<'_>) -> io::Result<Self> {
         let status = response.status();
         let content_type = header(&response, "content-type").to_owned();

@@ -1,4 +1,4 @@
-//! The setting that turns scraping on.
+//! The settings that turn scraping on.
 
 use crate::metrics::keys::MetricSettings;
 use std::path::PathBuf;
@@ -26,10 +26,40 @@ pub(super) fn version_warning(settings: &Settings) -> Option<&'static str> {
     )
 }
 
-pub(crate) const SCRAPE_KEYS: &[SettingKey] = &[SettingKey {
-    name: "broker.prometheus_config",
-    flag: "prometheus-config",
-    env: "STROBE_PROMETHEUS_CONFIG",
-    default: "",
-    help: "Path to a prometheus.yml with targets to scrape, rule files and Alertmanagers.",
-}];
+pub(crate) const SCRAPE_KEYS: &[SettingKey] = &[
+    SettingKey {
+        name: "broker.prometheus_config",
+        flag: "prometheus-config",
+        env: "STROBE_PROMETHEUS_CONFIG",
+        default: "",
+        help: "Path to a prometheus.yml with targets to scrape, rule files and Alertmanagers.",
+    },
+    SettingKey {
+        name: "broker.kubernetes.pod_states",
+        flag: "kubernetes-pod-states",
+        env: "STROBE_KUBERNETES_POD_STATES",
+        default: "false",
+        help: "Publish the states of Kubernetes' pods and jobs under the names of kube-state-metrics, where that is not collected.",
+    },
+    SettingKey {
+        name: "broker.kubernetes.monitor_namespaces",
+        flag: "kubernetes-monitor-namespaces",
+        env: "STROBE_KUBERNETES_MONITOR_NAMESPACES",
+        default: "",
+        help: "Comma-separated namespaces whose ServiceMonitors, PodMonitors and PrometheusRules are read. Each is confined to its own namespace.",
+    },
+    SettingKey {
+        name: "broker.kubernetes.trusted_namespaces",
+        flag: "kubernetes-trusted-namespaces",
+        env: "STROBE_KUBERNETES_TRUSTED_NAMESPACES",
+        default: "",
+        help: "Comma-separated namespaces whose ServiceMonitors, PodMonitors and PrometheusRules are read, and may reach all others.",
+    },
+    SettingKey {
+        name: "broker.kubernetes.kubeconfig",
+        flag: "kubernetes-kubeconfig",
+        env: "STROBE_KUBERNETES_KUBECONFIG",
+        default: "",
+        help: "The kubeconfig file for these settings and for logs.pod_labels, if the broker does not run in a pod.",
+    },
+];

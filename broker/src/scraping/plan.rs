@@ -3,10 +3,13 @@
 use super::client::ConfiguredClient;
 use super::discovery::{FoundGroups, TargetSources};
 use super::slot::TargetSlot;
+use crate::http::client::parse_url;
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 use strobe_rules::labels::LabelSet;
-use strobe_scrape::config::{PrometheusConfig, ScrapeJob};
+use strobe_scrape::config::ScrapeJob;
+use strobe_scrape::kubernetes::monitor::CONFINED_INTERVAL_MS_MIN;
 use strobe_scrape::sharing::TargetId;
 use strobe_scrape::target::{ScrapeTarget, TargetError};
 
@@ -19,10 +22,28 @@ pub(super) struct ScrapePlan {
     pub(super) problems: Vec<String>,
 }
 
+/// A job, and where it comes from.
+#[derive(Clone, Debug)]
+pub(crate) struct PlannedJob {
+    pub(super) job: Arc<ScrapeJob>,
+    pub(super) origin: JobOrigin,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum JobOrigin {
+    /// `prometheus.yml`, or a monitor in a trusted namespace.
+    Configured,
+    /// A monitor in another namespace, which may scrape only that namespace's pods.
+    Confined,
+    /// The broker itself, which also makes the page.
+    PodStates,
+}
+
 /// A job with its targets.
 #[derive(Debug)]
 pub(super) struct ScrapePool {
     pub(super) job: Arc<ScrapeJob>,
+    pub(super) origin: JobOrigin,
     pub(super) client: Arc<ConfiguredClient>,
     pub(super) active: Vec<DiscoveredTarget<Arc<ScrapeTarget>>>,
     pub(super) dropped: Vec<DiscoveredTarget<TargetError>>,
@@ -51,19 +72,20 @@ impl ScrapePlan {
     /// Returns `None` if nothing has changed.
     pub(super) fn successor(
         &self,
-        config: &PrometheusConfig,
+        jobs: &BTreeMap<String, PlannedJob>,
         sources: &TargetSources,
     ) -> Option<Self> {
         let mut next = Self::default();
-        let mut has_changed = self.pools.len() != config.jobs.len();
-        for (name, job) in &config.jobs {
+        let mut has_changed = self.pools.len() != jobs.len();
+        for (name, planned) in jobs {
+            let job = &planned.job;
             let found = sources.found(&job.discovery);
             let old = self.pools.get(name);
             let same = old.filter(|old| Arc::ptr_eq(&old.job, job) && old.found == found).cloned();
             has_changed |= same.is_none();
             next.pools.insert(
                 name.clone(),
-                same.unwrap_or_else(|| Arc::new(ScrapePool::new(job, found, old))),
+                same.unwrap_or_else(|| Arc::new(ScrapePool::new(planned, found, old))),
             );
         }
         if !has_changed {
@@ -120,7 +142,8 @@ impl ScrapePlan {
 }
 
 impl ScrapePool {
-    fn new(job: &Arc<ScrapeJob>, found: FoundGroups, old: Option<&Arc<Self>>) -> Self {
+    fn new(planned: &PlannedJob, found: FoundGroups, old: Option<&Arc<Self>>) -> Self {
+        let job = &planned.job;
         let mut active = Vec::new();
         let mut dropped = Vec::new();
         let mut seen = HashSet::new();
@@ -156,7 +179,7 @@ impl ScrapePool {
                 let labels = labels_at(job, &found, place);
                 (
                     texts(&labels).fold(TargetId(0).with(&job.name), |id, text| id.with(text)),
-                    job.target(labels).map(Arc::new),
+                    planned.target(labels).map(Arc::new),
                 )
             };
             let (id, outcome) =
@@ -180,6 +203,7 @@ impl ScrapePool {
         );
         Self {
             job: Arc::clone(job),
+            origin: planned.origin,
             client,
             active,
             dropped,
@@ -193,7 +217,36 @@ impl ScrapePool {
     }
 }
 
+impl PlannedJob {
+    fn target(&self, discovered: LabelSet) -> Result<ScrapeTarget, TargetError> {
+        let mut target = self.job.target(discovered)?;
+
+        // Relabeling can set an interval too.
+        if self.origin == JobOrigin::Confined {
+            target.interval_ms = target.interval_ms.max(CONFINED_INTERVAL_MS_MIN);
+        }
+        Ok(target)
+    }
+}
+
 impl PlannedTarget {
+    /// Returns whether its URL leads to the pod that was discovered. Relabeling, or an Endpoints object that was
+    /// written by hand, could make it lead anywhere.
+    pub(super) fn is_at_its_pod(&self) -> bool {
+        let discovered = self.pool.discovered_labels(self.discovered());
+        let pod_ip = discovered.value("__meta_kubernetes_pod_ip").parse::<IpAddr>().ok();
+        let uri = parse_url(&self.target().url).ok();
+        let host = uri.and_then(|uri| uri.host()?.trim_matches(['[', ']']).parse::<IpAddr>().ok());
+        host.is_some() && host == pod_ip
+    }
+
+    /// Returns whether it was discovered as a Kubernetes node.
+    pub(super) fn is_kubelet(&self) -> bool {
+        let discovered = self.pool.discovered_labels(self.discovered());
+        discovered.value("__meta_kubernetes_namespace").is_empty()
+            && !discovered.value("__meta_kubernetes_node_name").is_empty()
+    }
+
     pub(super) fn discovered(&self) -> &DiscoveredTarget<Arc<ScrapeTarget>> {
         &self.pool.active[self.index]
     }

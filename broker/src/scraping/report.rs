@@ -99,7 +99,7 @@ impl ScrapeService {
         let plan = self.plan().unwrap_or_default();
         let roster = self.roster();
         let filter = &request.filter;
-        let mut list = TargetList { is_configured: self.path.is_some(), ..TargetList::default() };
+        let mut list = TargetList { is_configured: self.is_configured(), ..TargetList::default() };
         let mut metadata = BTreeMap::new();
 
         for planned in
@@ -162,7 +162,8 @@ impl ScrapeService {
             .into_iter()
             .flatten()
             .map(|text| if me == 0 { text } else { format!("broker {me}: {text}") });
-        own.chain(plan.problems.iter().cloned()).collect()
+        let generated = lock(&self.generated).problems.clone();
+        own.chain(generated).chain(plan.problems.iter().cloned()).collect()
     }
 }
 

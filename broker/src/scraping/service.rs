@@ -2,7 +2,11 @@
 
 use super::files::read_config;
 use super::keys::{config_path, dialect, version_warning};
-use super::plan::ScrapePlan;
+use super::kubernetes::pod_states::PodStates;
+use super::kubernetes::rule_objects::WantedRuleFiles;
+use super::kubernetes::settings::KubeSettings;
+use super::plan::{PlannedJob, ScrapePlan};
+use crate::metrics::MetricServices;
 use crate::metrics::write_service::WriteService;
 use crate::parts::BrokerParts;
 use crate::peers::PeerClient;
@@ -23,6 +27,9 @@ use strobe_store::Store;
 pub(crate) struct ScrapeService {
     pub(super) path: Option<PathBuf>,
     pub(super) loaded: Mutex<LoadedConfig>,
+    pub(super) kubernetes: KubeSettings,
+    pub(super) pod_states: Option<PodStates>,
+    pub(super) generated: Mutex<GeneratedConfig>,
     /// `None` until the first round of discovery.
     pub(super) plan: Mutex<Option<Arc<ScrapePlan>>>,
     pub(super) membership: Mutex<ScraperMembership>,
@@ -44,6 +51,15 @@ pub(super) struct LoadedConfig {
     pub(super) has_reload_failed: bool,
 }
 
+/// What is made of Kubernetes' objects.
+#[derive(Debug, Default)]
+pub(super) struct GeneratedConfig {
+    pub(super) jobs: Vec<PlannedJob>,
+    /// `None` until it is known which namespaces have been listed.
+    pub(super) rule_files: Option<Arc<WantedRuleFiles>>,
+    pub(super) problems: Vec<String>,
+}
+
 #[derive(Debug)]
 pub(super) struct ScraperMembership {
     pub(super) roster: Arc<ScraperRoster>,
@@ -51,15 +67,22 @@ pub(super) struct ScraperMembership {
 }
 
 impl ScrapeService {
-    pub(crate) fn new(parts: &BrokerParts, writes: Arc<WriteService>) -> Self {
+    pub(crate) fn new(parts: &BrokerParts, metrics: &MetricServices) -> Self {
         let roster = Arc::new(ScraperRoster { is_passive: true, ..ScraperRoster::default() });
         let path = config_path(&parts.config.settings);
         version_warning(&parts.config.settings)
             .filter(|_| path.is_some())
             .inspect(|text| log::warn!("{text}"));
+
+        // Without any namespace, the rule files of an earlier configuration are known to be unwanted.
+        let kubernetes = KubeSettings::of(&parts.config.settings).expect("checked with the config");
+        let rule_files = (!kubernetes.is_enabled()).then(Arc::default);
         Self {
             path,
             loaded: Mutex::default(),
+            pod_states: PodStates::start(&kubernetes, &metrics.queries),
+            kubernetes,
+            generated: Mutex::new(GeneratedConfig { rule_files, ..GeneratedConfig::default() }),
             plan: Mutex::default(),
             membership: Mutex::new(ScraperMembership { roster, is_leaving: false }),
             metadata: Mutex::default(),
@@ -68,15 +91,33 @@ impl ScrapeService {
             store: parts.store.clone(),
             broker: Arc::clone(&parts.config),
             peers: parts.peers.clone(),
-            writes,
+            writes: Arc::clone(&metrics.writes),
         }
+    }
+
+    /// Returns whether there is anything to scrape.
+    pub(super) fn is_configured(&self) -> bool {
+        self.path.is_some() || self.kubernetes.is_enabled()
+    }
+
+    /// Returns the rule files that PrometheusRule objects stand for, once that is known.
+    pub(crate) fn wanted_rule_files(&self) -> Option<Arc<WantedRuleFiles>> {
+        lock(&self.generated).rule_files.clone()
     }
 
     /// Reads the file again. After an error the previous one stays in force.
     pub(crate) fn reload(&self) -> Result<(), FileProblem> {
-        let Some(path) = &self.path else { return Ok(()) };
-        let config = read_config(path, dialect(&self.broker.settings))
-            .inspect_err(|_| self.note_failed_reload())?;
+        let dialect = dialect(&self.broker.settings);
+        let Some(path) = &self.path else {
+            // Generated jobs take Prometheus' defaults.
+            let mut loaded = lock(&self.loaded);
+            if self.kubernetes.is_enabled() && loaded.config.is_none() {
+                loaded.config = Some(Arc::new(PrometheusConfig::parse_as("", b"", dialect)?));
+                loaded.at_ms = wall_ms();
+            }
+            return Ok(());
+        };
+        let config = read_config(path, dialect).inspect_err(|_| self.note_failed_reload())?;
         log::info!("loaded {}; scrape jobs: {}", path.display(), config.jobs.len());
         config.warnings.iter().for_each(|warning| log::warn!("{warning}"));
         *lock(&self.loaded) = LoadedConfig {

@@ -3,7 +3,7 @@
 use super::ScrapeService;
 use super::body::{BodyLimit, TOO_LARGE};
 use super::client::{KeptConnection, OutgoingRequest, ReceivedResponse};
-use super::plan::PlannedTarget;
+use super::plan::{JobOrigin, PlannedTarget};
 use crate::metrics::scrape_buffer::ScrapedValue;
 use crate::metrics::series_limits::SeriesHash;
 use crate::system::clock::{monotonic, wall_ms};
@@ -29,6 +29,8 @@ struct ScrapeState {
     report_keys: [SeriesHash; REPORT_METRICS.len()],
     connection: Option<KeptConnection>,
     usual_bytes: usize,
+    /// What the broker has to say about a page that it made itself.
+    page_warning: Option<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -85,9 +87,10 @@ impl DueScrape {
                     .map(|metric| SeriesHash::of(&target.report_labels(metric))),
                 connection: None,
                 usual_bytes: 0,
+                page_warning: None,
             })
         });
-        let response = self.fetch(state, connection);
+        let response = self.respond(service, state, connection);
         state.connection.take_if(|_| connection != ConnectionUse::Keep || response.is_err());
 
         // Samples take many times the memory of their text.
@@ -126,7 +129,8 @@ impl DueScrape {
             job.limits.samples.unwrap_or(0) as f64,
             if error.as_deref() == Some(TOO_LARGE) { -1.0 } else { body_bytes as f64 },
         ];
-        let warning = self.store(service, state, &content, report);
+        let warning =
+            self.store(service, state, &content, report).or_else(|| state.page_warning.take());
         *lock(&self.planned.slot.status) = TargetStatus {
             is_busy: false,
             scraped_ms: Some(self.at_ms),
@@ -143,6 +147,29 @@ impl DueScrape {
         if let Some(mut state) = lock(&self.planned.slot.state).take() {
             let content = state.end_series();
             self.store(service, &state, &content, [f64::from_bits(STALE); REPORT_METRICS.len()]);
+        }
+    }
+
+    fn respond(
+        &self,
+        service: &ScrapeService,
+        state: &mut ScrapeState,
+        connection: ConnectionUse,
+    ) -> Result<ReceivedResponse, String> {
+        match (self.planned.pool.origin, &service.pod_states) {
+            (JobOrigin::PodStates, Some(states)) if connection != ConnectionUse::Refuse => {
+                let page = states.page()?;
+                state.page_warning = page.warning;
+                Ok(ReceivedResponse::of_page(page.text))
+            }
+            (JobOrigin::Confined, _) if !self.planned.is_at_its_pod() => {
+                Err(NOT_ITS_POD.to_owned())
+            }
+            _ => self.fetch(state, connection).map_err(|why| {
+                let is_unverified =
+                    why.contains("invalid peer certificate") && self.planned.is_kubelet();
+                if is_unverified { format!("{why}. {UNVERIFIED_KUBELET}") } else { why }
+            }),
         }
     }
 
@@ -259,6 +286,8 @@ const REPORT_METRICS: [&str; 8] = [
 ];
 /// The others need `extra_scrape_metrics`.
 const USUAL_REPORT_COUNT: usize = 5;
+const NOT_ITS_POD: &str = "not scraped: outside a trusted namespace, a monitor may scrape only the addresses of that namespace's pods";
+const UNVERIFIED_KUBELET: &str = "Many kubelets sign their own certificate: enable their serverTLSBootstrap, or set the chart's scrape.kubeletInsecureSkipVerify";
 const BODY_BYTES_DEFAULT: usize = 128 << 20;
 const LARGE_BYTES_MIN: usize = 1 << 20;
 static LARGE_RESPONSES: Mutex<()> = Mutex::new(());

@@ -29,12 +29,35 @@ fn podman_and_containerd_are_named_and_measured() {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
 }
 
+/// Runs the unit tests of the default rules in one file.
+fn test_default_rules(file: &str) {
+    let cases =
+        format!("{}/../crates/rules/src/default_rules/tests/{file}", env!("CARGO_MANIFEST_DIR"));
+    let (is_ok, printed, error) = run("strobe", &["rules", "test", &cases]);
+    assert!(is_ok, "{printed}{error}");
+}
+
 #[test]
 fn the_default_alerts_fire_for_containers() {
-    let cases = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../crates/rules/src/default_rules/tests/containers.yml"
-    );
-    let (is_ok, printed, error) = run("strobe", &["rules", "test", cases]);
-    assert!(is_ok, "{printed}{error}");
+    test_default_rules("containers.yml");
+}
+
+#[test]
+fn the_default_alerts_fire_for_pods() {
+    test_default_rules("pods.yml");
+}
+
+#[test]
+fn the_default_alerts_fire_for_drives_and_arrays() {
+    test_default_rules("drives.yml");
+}
+
+#[test]
+fn the_default_alerts_fire_for_sensors() {
+    test_default_rules("sensors.yml");
+}
+
+#[test]
+fn the_default_alerts_fire_for_memory_bonds_and_units() {
+    test_default_rules("host.yml");
 }

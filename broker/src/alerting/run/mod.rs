@@ -1,8 +1,10 @@
 //! The threads that evaluate rules, dispatch notifications and watch the cluster.
 
 pub(crate) mod dispatch;
+mod file_follower;
 mod forward;
 pub(crate) mod parts;
+mod rule_objects;
 pub(crate) mod rules;
 pub(crate) mod watch;
 

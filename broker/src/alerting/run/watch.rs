@@ -1,8 +1,10 @@
 //! The thread for what the alerting thread must not wait for: it asks the other members whether they support
-//! alerting, loads this broker's files when their paths change, and tells people when nobody does the alerting.
+//! alerting, loads this broker's files and Kubernetes' rules when they change, and tells people when nobody does the alerting.
 
+use super::file_follower::{FileFollower, FileStamps};
 use super::forward::own_alerts;
 use super::parts::AlertingParts;
+use super::rule_objects::RuleObjectSync;
 use crate::access::audit_service::AuditService;
 use crate::alerting::AlertingServices;
 use crate::alerting::alert_service::OutageAlerts;
@@ -16,7 +18,9 @@ use crate::alerting::view::{PeerAlerting, PlaneView};
 use crate::cluster::feature_support::ProposalGate;
 use crate::http::audit_event::AuditEvent;
 use crate::parts::BrokerParts;
+use crate::scraping::ScrapeService;
 use crate::settings::config::BrokerConfig;
+use crate::system::clock::monotonic;
 use crate::system::error::BrokerError;
 use crate::system::threads::{lock, spawn};
 use std::sync::{Arc, Mutex};
@@ -31,6 +35,10 @@ struct AlertWatchLoop {
     /// The id that this broker had when it last loaded its files, and the settings that named them.
     loaded_as: Option<u64>,
     loaded_settings: AlertSettings,
+    /// `None` until they have been loaded.
+    follower: Option<FileFollower>,
+    scraping: Arc<ScrapeService>,
+    rule_objects: RuleObjectSync,
     /// How long an outage lasts before people are told.
     patience_ms: i64,
     /// When the outage began, on the monotonic clock.
@@ -54,6 +62,9 @@ pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<
         gate: ProposalGate::Open,
         loaded_as: None,
         loaded_settings: AlertSettings::default(),
+        follower: None,
+        scraping: Arc::clone(&services.scraping),
+        rule_objects: RuleObjectSync::default(),
         patience_ms: i64::try_from(patience.as_millis()).unwrap_or(i64::MAX),
         outage_ms: None,
         reporter: None,
@@ -88,29 +99,60 @@ impl AlertWatchLoop {
         self.send_outage_messages();
         if self.view.leader.is_some() && !self.view.has_left && self.gate == ProposalGate::Open {
             self.load_files();
+            self.store_rule_objects();
         }
     }
 
     fn load_files(&mut self) {
         let settings = &self.parts.documents.current().settings;
-        if self.loaded_as == Some(self.view.me) && self.loaded_settings.has_same_paths(settings) {
-            return;
-        }
+        let config = self.scraping.config();
+        let stamp = || {
+            FileStamps::take(settings, config.as_ref().map_or(&[], |config| &config.rule_patterns))
+        };
 
+        if self.loaded_as != Some(self.view.me) || !self.loaded_settings.has_same_paths(settings) {
+            let stamps = stamp();
+            if self.reload(ReloadScope::Changed) {
+                self.loaded_as = Some(self.view.me);
+                self.loaded_settings = settings.clone();
+                self.follower = Some(FileFollower::new(stamps, monotonic()));
+            }
+        } else if let Some(scope) =
+            self.follower.as_mut().and_then(|follower| follower.poll(monotonic(), stamp))
+            && self.reload(scope)
+        {
+            self.follower.iter_mut().for_each(FileFollower::settle);
+        }
+    }
+
+    /// Returns `false` if it has to be tried again. A wrong file stays wrong until it changes.
+    fn reload(&self, scope: ReloadScope) -> bool {
         let before = self.parts.documents.audited_state();
-        let report = self.parts.documents.reload(ReloadScope::Changed, "broker");
+        let report = self.parts.documents.reload(scope, "broker");
 
         // Files that were edited while the broker was down are a change like any other.
         let after = self.parts.documents.audited_state();
-        if report.is_ok() && before != after {
+        if let Some(report) = report.as_ref().ok().filter(|_| before != after) {
+            if self.follower.is_some() {
+                log::info!("files have changed: {report}");
+            }
             let (who, outcome) = ("broker".to_owned(), "done".to_owned());
             let event = AuditEvent { who, what: "alerts/reload", on: String::new(), outcome };
             self.audit.write_change(event, before, after);
         }
 
-        // A wrong file stays wrong until somebody mends it and asks for a reload.
-        if !report.is_err_and(|why| why.is_temporary()) {
-            (self.loaded_as, self.loaded_settings) = (Some(self.view.me), settings.clone());
+        let is_settled = !report.is_err_and(|why| why.is_temporary());
+        if is_settled {
+            self.parts.alerts.work.raise();
+        }
+        is_settled
+    }
+
+    fn store_rule_objects(&mut self) {
+        if self.parts.alerts.tenure().is_some()
+            && let Some(wanted) = self.scraping.wanted_rule_files()
+            && self.rule_objects.sync(wanted, &self.parts.documents)
+        {
             self.parts.alerts.work.raise();
         }
     }

@@ -19,9 +19,15 @@ pub(super) struct ApiClient {
     connection: Option<KeptConnection>,
 }
 
+#[derive(Debug, thiserror::Error)]
 pub(super) enum KubeError {
     /// The server cannot continue from this resource version, so the objects have to be listed again.
+    #[error("the resource version is too old")]
     Outdated,
+    /// There is no such object or resource.
+    #[error("{0}")]
+    Absent(String),
+    #[error("{0}")]
     Failed(String),
 }
 
@@ -97,7 +103,8 @@ impl KubeError {
             return Self::Outdated;
         }
         let message = status["message"].as_str().unwrap_or_default().replace(char::is_control, " ");
-        Self::Failed(format!("the API server returned {code} {message:.400}"))
+        let why = format!("the API server returned {code} {message:.400}");
+        if code == 404 { Self::Absent(why) } else { Self::Failed(why) }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Adds a pod's Kubernetes labels to its logs. The broker does it, so that agents need no access to the API.
 
+use super::settings::KubeSettings;
 use super::watch::{ResourceWatch, WATCHES, WatchState, WatchedResource};
 use crate::logs::LogReply;
 use crate::logs::ingest::writer::RunLabeler;
@@ -9,7 +10,7 @@ use crate::system::threads::lock;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
-use strobe_scrape::kubernetes::config::{ApiServer, ObjectKind, ObjectSelector};
+use strobe_scrape::kubernetes::config::ApiServer;
 use strobe_scrape::kubernetes::labels::{PackedLabels, label_name};
 use strobe_wire::logs::{LogLabel, LogRun};
 use strobe_wire::schema::is_label_name;
@@ -39,16 +40,10 @@ pub(crate) fn start(settings: &Settings) -> Option<RunLabeler> {
     let names = Some(allowed_names(settings).expect("checked with the config"))
         .filter(|it| !it.is_empty())?;
     let server = match settings.text("broker.logs.kubeconfig") {
-        "" => ApiServer::InCluster,
+        "" => KubeSettings::of(settings).expect("checked with the config").server(),
         path => ApiServer::Kubeconfig(path.into()),
     };
-    let kind = ObjectKind::Pod;
-    let pods = ResourceWatch::shared(WatchedResource {
-        server,
-        kind,
-        path: kind.path(None),
-        selector: ObjectSelector::default(),
-    });
+    let pods = ResourceWatch::shared(WatchedResource::pods(server));
     lock(&pods.state).keeps_deleted = true;
 
     let mut labels =

@@ -1,7 +1,7 @@
 //! The targets of one item of `kubernetes_sd_configs`.
 
 use super::client::ACCOUNT_DIR;
-use super::watch::{ResourceWatch, WatchedResource};
+use super::watch::{ResourceWatch, WatchedKind, WatchedResource};
 use crate::system::threads::lock;
 use foldhash::HashSet;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -60,12 +60,8 @@ impl KubeSource {
         for watches in
             self.watches.iter().filter(|all| all.iter().all(|it| lock(&it.state).revision > 0))
         {
-            let index = ObjectIndex(
-                watches
-                    .iter()
-                    .map(|it| (it.resource.kind, lock(&it.state).objects.clone()))
-                    .collect(),
-            );
+            let objects = watches.iter().map(|watch| lock(&watch.state).objects.clone());
+            let index = ObjectIndex(config.watched.keys().copied().zip(objects).collect());
             self.is_truncated |= !index.visit_groups(config, &mut |group| {
                 self.groups.push(old.get(&group).cloned().unwrap_or_else(|| group.into()));
             });
@@ -94,7 +90,7 @@ fn start_watches(config: &KubeDiscovery) -> Result<Vec<Vec<Arc<ResourceWatch>>>,
         Vec::from_iter(config.watched.iter().map(|(&kind, selector)| {
             ResourceWatch::shared(WatchedResource {
                 server: config.server.clone(),
-                kind,
+                kind: WatchedKind::Discovered(kind),
                 path: kind.path(namespace.as_deref()),
                 selector: selector.clone(),
             })

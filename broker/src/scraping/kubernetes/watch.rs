@@ -15,13 +15,23 @@ use std::time::{Duration, Instant};
 use strobe_scrape::kubernetes::config::{ApiServer, ObjectKind, ObjectSelector};
 use strobe_scrape::kubernetes::labels::PackedLabels;
 use strobe_scrape::kubernetes::object::{KubeObject, object_key};
+use strobe_scrape::kubernetes::states::{JobState, ObjectState};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct WatchedResource {
     pub(super) server: ApiServer,
-    pub(super) kind: ObjectKind,
+    pub(super) kind: WatchedKind,
     pub(super) path: String,
     pub(super) selector: ObjectSelector,
+}
+
+/// What is kept of each object.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum WatchedKind {
+    Discovered(ObjectKind),
+    Job,
+    /// The whole `spec`, of a custom resource.
+    Definition,
 }
 
 #[derive(Debug)]
@@ -36,6 +46,8 @@ pub(super) struct WatchState {
     /// Counts their changes. It is 0 until the first list is complete.
     pub(super) revision: u64,
     pub(super) error: Option<String>,
+    /// Whether the error is that the server has no such resource.
+    pub(super) is_absent: bool,
     pub(super) keeps_deleted: bool,
     /// The labels of deleted objects, by key and UID.
     pub(super) deleted: BTreeMap<[Box<str>; 2], PackedLabels>,
@@ -68,7 +80,49 @@ impl ResourceWatch {
     }
 }
 
+impl WatchedResource {
+    /// Stands for all objects at `path`.
+    pub(super) fn all(server: ApiServer, kind: WatchedKind, path: String) -> Self {
+        Self { server, kind, path, selector: ObjectSelector::default() }
+    }
+
+    /// Stands for all pods. The labels of logs, the states of pods and unrestricted jobs share this watch.
+    pub(super) fn pods(server: ApiServer) -> Self {
+        Self::all(server, WatchedKind::Discovered(ObjectKind::Pod), ObjectKind::Pod.path(None))
+    }
+
+    /// Stands for the objects of one of the Prometheus Operator's resources in a namespace.
+    pub(super) fn definitions(server: ApiServer, namespace: &str, plural: &str) -> Self {
+        let path = format!("/apis/monitoring.coreos.com/v1/namespaces/{namespace}/{plural}");
+        Self::all(server, WatchedKind::Definition, path)
+    }
+}
+
+impl WatchedKind {
+    fn parse(self, json: &Value) -> KubeObject {
+        let state = match self {
+            Self::Discovered(kind) => return KubeObject::parse(kind, json),
+            Self::Job => ObjectState::Job(JobState::parse(json)),
+            Self::Definition => ObjectState::Definition(json["spec"].to_string().into()),
+        };
+        KubeObject::of_state(json, state)
+    }
+}
+
+/// Returns the `spec` that a watch of definitions has kept.
+pub(super) fn spec_of(object: &KubeObject) -> Value {
+    match object.state.as_deref() {
+        Some(ObjectState::Definition(json)) => serde_json::from_str(json).unwrap_or_default(),
+        _ => Value::Null,
+    }
+}
+
 impl WatchState {
+    fn set_error(&mut self, error: Option<KubeError>) {
+        self.is_absent = matches!(error, Some(KubeError::Absent(_)));
+        self.error = error.map(|why| why.to_string());
+    }
+
     /// Adds, changes or removes an object.
     fn set(&mut self, key: Box<str>, new: Option<Arc<KubeObject>>) {
         if self.objects.get(&key) == new.as_ref() {
@@ -102,7 +156,7 @@ impl WatchLoop {
             match self.follow() {
                 Ok(()) => {}
                 Err(KubeError::Outdated) => self.version = None,
-                Err(KubeError::Failed(why)) => _ = self.update(|state| state.error = Some(why)),
+                Err(why) => _ = self.update(|state| state.set_error(Some(why))),
             }
 
             // Whatever ends a watch early must not make a loop of requests.
@@ -119,14 +173,14 @@ impl WatchLoop {
                 KubeError::Outdated => {
                     KubeError::Failed("the list expired before its last page".to_owned())
                 }
-                failed @ KubeError::Failed(_) => failed,
+                failed @ (KubeError::Failed(_) | KubeError::Absent(_)) => failed,
             })?);
         }
 
         // The server ends the watch, so a connection that has silently died is noticed by the timeout.
         let query = json!({"watch": "1", "allowWatchBookmarks": "true", "resourceVersion": self.version, "timeoutSeconds": "50"});
         let mut events = BufReader::new(client.get(&self.path(query), TIMEOUT)?);
-        while self.update(|state| state.error = None).is_some() {
+        while self.update(|state| state.set_error(None)).is_some() {
             let mut line = Vec::new();
             if events.by_ref().take(EVENT_BYTES_MAX).read_until(b'\n', &mut line)? == 0 {
                 break;
@@ -145,7 +199,7 @@ impl WatchLoop {
             Some("BOOKMARK") => {}
             Some("DELETED") => _ = self.update(|state| state.set(key, None)),
             Some("ADDED" | "MODIFIED") => {
-                let object = Arc::new(KubeObject::parse(self.resource.kind, json));
+                let object = Arc::new(self.resource.kind.parse(json));
                 check_count(self.update(|state| state.objects.len()).unwrap_or(0))?;
                 self.update(|state| state.set(key, Some(object)));
             }
@@ -171,7 +225,7 @@ impl WatchLoop {
             for json in page["items"].as_array().into_iter().flatten() {
                 // Unchanged objects are shared, so a second list takes little memory.
                 let key = object_key(&json["metadata"]);
-                let object = KubeObject::parse(self.resource.kind, json);
+                let object = self.resource.kind.parse(json);
                 let known = self
                     .update(|state| state.objects.get(&key).cloned())
                     .ok_or(KubeError::Outdated)?;

@@ -1,25 +1,36 @@
-//! The threads of scraping. None runs without a `prometheus.yml`.
+//! The threads of scraping. None runs unless there is something to scrape.
 
+mod generated;
 mod roster;
 mod scheduler;
 mod workers;
 
 use super::ScrapeService;
 use super::discovery::TargetSources;
+use super::plan::{JobOrigin, PlannedJob};
 use crate::parts::BrokerParts;
 use crate::system::error::BrokerError;
 use crate::system::threads::lock;
+use generated::JobGenerator;
 use roster::RosterSurvey;
 use scheduler::ScrapeScheduler;
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) fn start(parts: &BrokerParts, service: &Arc<ScrapeService>) -> Result<(), BrokerError> {
-    if service.path.is_none() {
+    if !service.is_configured() {
         return Ok(());
     }
     service.reload().map_err(|why| BrokerError::Agreed(why.to_string()))?;
+
+    if service.kubernetes.is_enabled() {
+        let mut generator = JobGenerator::new(Arc::clone(service));
+        parts.threads.repeat("strobe-monitors", move || {
+            generator.turn();
+            DISCOVER_EVERY
+        })?;
+    }
 
     let mut sources = TargetSources::default();
     let shared = Arc::clone(service);
@@ -43,10 +54,22 @@ pub(crate) fn start(parts: &BrokerParts, service: &Arc<ScrapeService>) -> Result
 
 fn update_plan(service: &ScrapeService, sources: &mut TargetSources) {
     let Some(config) = service.config() else { return };
-    sources.refresh(&Vec::from_iter(config.jobs.values().flat_map(|job| &job.discovery)));
+
+    // A job of the file comes last, and so replaces a generated one of the same name.
+    let configured = config
+        .jobs
+        .values()
+        .map(|job| PlannedJob { job: Arc::clone(job), origin: JobOrigin::Configured });
+    let generated = lock(&service.generated).jobs.clone();
+    let jobs: BTreeMap<String, PlannedJob> = generated
+        .into_iter()
+        .chain(configured)
+        .map(|planned| (planned.job.name.clone(), planned))
+        .collect();
+    sources.refresh(&Vec::from_iter(jobs.values().flat_map(|planned| &planned.job.discovery)));
 
     let mut plan = service.plan().unwrap_or_default();
-    if let Some(next) = plan.successor(&config, sources) {
+    if let Some(next) = plan.successor(&jobs, sources) {
         let known: HashSet<&String> = plan.problems.iter().collect();
         next.problems
             .iter()

@@ -34,7 +34,7 @@ pub struct RuleGroup {
 /// The faults of a rule file. Printed one a line.
 #[derive(Clone, Debug, thiserror::Error)]
 pub struct RuleFileError {
-    problems: Vec<FileProblem>,
+    pub(super) problems: Vec<FileProblem>,
 }
 
 #[derive(Default)]

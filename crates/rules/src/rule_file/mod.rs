@@ -7,6 +7,7 @@ mod file;
 mod form;
 mod holding;
 mod recording_rules;
+mod resource;
 mod ruler;
 #[cfg(test)]
 mod tests;
@@ -19,5 +20,7 @@ pub use form::form_to_yaml;
 pub(crate) use holding::AlertHolding;
 #[doc(hidden)]
 pub use recording_rules::RecordingRules;
+#[doc(hidden)]
+pub use resource::{ResourceError, RuleConfinement, rule_file_of_resource};
 #[doc(hidden)]
 pub use ruler::{RulerGroup, to_yaml};

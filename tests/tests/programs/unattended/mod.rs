@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a failure here is a failed test")]
 
 mod kubernetes;
+mod kubernetes_objects;
 mod restore;
 mod seeds;
 mod tokens;

@@ -109,6 +109,18 @@ impl PrometheusConfig {
         self.add_jobs(file, &root)
     }
 
+    /// Reads one job that is in no file, with the defaults of `global`.
+    #[doc(hidden)]
+    pub fn read_generated_job(
+        &self,
+        json: &[u8],
+        warnings: &mut Vec<FileProblem>,
+    ) -> Result<ScrapeJob, FileProblem> {
+        // With one name for all, jobs that discover the same objects share their source.
+        let name = "generated";
+        ScrapeJob::read(name, &yaml::parse(name, json)?, &self.global, self.dialect, warnings)
+    }
+
     /// The example file of Prometheus has the section, but no address in it.
     #[must_use]
     pub fn has_alertmanagers(&self) -> bool {

@@ -2,6 +2,7 @@
 
 use super::config::ObjectKind;
 use super::labels::{LabelPacker, PackedLabels};
+use super::states::{ObjectState, PodState};
 use serde_json::Value;
 use std::borrow::Cow;
 
@@ -18,6 +19,9 @@ pub struct KubeObject {
     /// A slice's type of addresses, or the first family of a service that has two.
     pub(super) ip_family: Box<str>,
     pub(super) targets: Vec<ObjectTarget>,
+    /// What is kept of it for other uses than targets.
+    #[doc(hidden)]
+    pub state: Option<Box<ObjectState>>,
 }
 
 #[derive(PartialEq, Eq, Debug, Default)]
@@ -98,6 +102,19 @@ impl KubeObject {
             details: details.pack(),
             service,
             targets,
+            state: (kind == ObjectKind::Pod)
+                .then(|| ObjectState::Pod(PodState::parse(json)).into()),
+        }
+    }
+
+    /// Returns an object that has no targets.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_state(json: &Value, state: ObjectState) -> Self {
+        Self {
+            uid: text(&json["metadata"]["uid"]).into(),
+            state: Some(state.into()),
+            ..Self::default()
         }
     }
 }
@@ -314,14 +331,14 @@ fn node_key(name: &Value) -> Box<str> {
     format!("/{}", text(name)).into()
 }
 
-fn text(value: &Value) -> Cow<'_, str> {
+pub(super) fn text(value: &Value) -> Cow<'_, str> {
     match value {
         Value::Number(_) | Value::Bool(_) => value.to_string().into(),
         _ => value.as_str().unwrap_or_default().into(),
     }
 }
 
-fn items(list: &Value) -> &[Value] {
+pub(super) fn items(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
 }
 
@@ -330,7 +347,7 @@ fn items_or_null(list: &Value) -> &[Value] {
     if items(list).is_empty() { &[Value::Null] } else { items(list) }
 }
 
-fn find<'a>(list: &'a Value, field: &str, wanted: &Value) -> &'a Value {
+pub(super) fn find<'a>(list: &'a Value, field: &str, wanted: &Value) -> &'a Value {
     items(list).iter().find(|item| item[field] == *wanted).unwrap_or(&Value::Null)
 }
 

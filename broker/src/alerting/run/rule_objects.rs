@@ -1,0 +1,68 @@
+//! Stores the rule files of PrometheusRule objects in the replicated state. There they outlast a restart while the API
+//! server is away, and every broker shows the same.
+
+use crate::alerting::configuration::{DocumentSource, RuleDocument};
+use crate::alerting::document_service::DocumentService;
+use crate::scraping::kubernetes::rule_objects::WantedRuleFiles;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// What was last compared.
+#[derive(Default)]
+pub(super) struct RuleObjectSync {
+    wanted: Option<Arc<WantedRuleFiles>>,
+    generation: u64,
+}
+
+impl RuleObjectSync {
+    /// Returns whether anything was stored or removed. Only the broker that does the alerting calls it.
+    pub(super) fn sync(
+        &mut self,
+        wanted: Arc<WantedRuleFiles>,
+        documents: &DocumentService,
+    ) -> bool {
+        let current = documents.current();
+        let is_known = self.wanted.as_ref().is_some_and(|known| Arc::ptr_eq(known, &wanted));
+        if is_known && self.generation == current.generation {
+            return false;
+        }
+
+        // Each file is a change of its own, so one that is too large keeps no other out.
+        let mut refusals = Vec::new();
+        let mut has_changed = false;
+        for (key, text) in differences(&wanted, &current.rule_files) {
+            match documents.store_rule_object(&format!("{PREFIX}{key}"), text) {
+                Ok(()) => has_changed = true,
+                Err(why) if why.is_temporary() => return has_changed,
+                Err(why) => {
+                    let sentence = format!("PrometheusRule {key} is not loaded: {why}");
+                    log::warn!("{sentence}");
+                    refusals.push(sentence);
+                }
+            }
+        }
+
+        documents.set_refused_objects(refusals);
+        *self = Self { wanted: Some(wanted), generation: current.generation };
+        has_changed
+    }
+}
+
+/// Returns the text to store under each key, and `None` for a file to remove. Removals come first, to make room.
+fn differences<'a>(
+    wanted: &'a WantedRuleFiles,
+    stored: &'a [RuleDocument],
+) -> Vec<(&'a str, Option<&'a str>)> {
+    let stored = stored.iter().filter(|file| file.source == DocumentSource::Kubernetes);
+    let stored: BTreeMap<&str, &str> =
+        stored.filter_map(|file| Some((file.name.strip_prefix(PREFIX)?, &*file.text))).collect();
+
+    let removed = stored.keys().filter(|key| wanted.lacks(key)).map(|key| (*key, None));
+    let valid = wanted.files.iter().filter_map(|(key, text)| Some((&**key, text.as_deref()?)));
+    let changed = valid
+        .filter(|(key, text)| stored.get(key) != Some(text))
+        .map(|(key, text)| (key, Some(text)));
+    removed.chain(changed).collect()
+}
+
+const PREFIX: &str = "kubernetes:";

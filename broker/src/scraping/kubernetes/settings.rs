@@ -1,0 +1,63 @@
+//! What the broker reads from Kubernetes besides the targets of `prometheus.yml`.
+
+use super::client::ApiClient;
+use crate::settings::config::split_list;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use strobe_scrape::kubernetes::config::ApiServer;
+use strobe_wire::settings::{Settings, SettingsError, boolean};
+
+#[derive(Clone, Debug)]
+pub(crate) struct KubeSettings {
+    pub(super) kubeconfig: Option<PathBuf>,
+    pub(super) has_pod_states: bool,
+    /// Those in which the operator's objects are read.
+    pub(super) namespaces: BTreeMap<String, NamespaceTrust>,
+}
+
+/// How far the objects of a namespace may reach.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum NamespaceTrust {
+    Confined,
+    Trusted,
+}
+
+impl KubeSettings {
+    pub(crate) fn of(settings: &Settings) -> Result<Self, SettingsError> {
+        let mut namespaces = BTreeMap::new();
+        for (key, trust) in [
+            ("broker.kubernetes.monitor_namespaces", NamespaceTrust::Confined),
+            ("broker.kubernetes.trusted_namespaces", NamespaceTrust::Trusted),
+        ] {
+            let names = settings.parse(key, namespace_names)?;
+            namespaces.extend(names.into_iter().map(|name| (name, trust)));
+        }
+        Ok(Self {
+            kubeconfig: std::path::absolute(settings.text("broker.kubernetes.kubeconfig")).ok(),
+            has_pod_states: settings.parse("broker.kubernetes.pod_states", boolean)?,
+            namespaces,
+        })
+    }
+
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.has_pod_states || !self.namespaces.is_empty()
+    }
+
+    /// Reads the kubeconfig file, if one is named.
+    pub(crate) fn check_files(&self) -> Result<(), String> {
+        self.kubeconfig.as_ref().map_or(Ok(()), |_| ApiClient::new(&self.server()).map(drop))
+    }
+
+    pub(super) fn server(&self) -> ApiServer {
+        self.kubeconfig.clone().map_or(ApiServer::InCluster, ApiServer::Kubeconfig)
+    }
+}
+
+fn namespace_names(text: &str) -> Result<Vec<String>, String> {
+    let names = split_list(text);
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    match names.iter().find(|name| !name.bytes().all(is_allowed)) {
+        Some(name) => Err(format!("{name:?} is not the name of a namespace")),
+        None => Ok(names),
+    }
+}
