@@ -28,9 +28,9 @@ test-hardware: web
 	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-agent --bin strobe-hardware
 	tests/e2e/hardware/run $(ARGS)
 
-# Discovery and the Helm chart against a real API server. It needs root. ARGS selects files of tests/e2e/kubernetes.
+# Discovery and the Helm chart on a real node. It needs root. ARGS selects files of tests/e2e/kubernetes.
 test-kubernetes: setup-kubernetes web
-	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-agent --bin strobe-kernel
+	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-broker --bin strobe-viz --bin strobe-agent --bin strobe-kernel
 	scripts/test-kubernetes $(ARGS)
 
 # Other processors, under emulation. ARCHS selects them, and ARGS the parts: see scripts/test-cross.
@@ -55,6 +55,7 @@ release-check: setup-test web
 	scripts/test --doc
 	$(MAKE) drills
 	$(MAKE) test-hardware
+	$(MAKE) test-kubernetes
 	scripts/compat
 	scripts/agent-small
 	@rustup target list --installed | grep -q -- -linux-musl || \
@@ -101,7 +102,7 @@ soak-week: setup-perf web
 
 # Debian and RPM packages, in target/package. It fails if a static agent is over its size limit.
 package: setup-package web agent-small
-	cargo build --release --bin strobe --bin strobe-broker --bin strobe-viz --bin strobe-hugepages
+	cargo build --release --bin strobe --bin strobe-broker --bin strobe-viz --bin strobe-hugepages --bin strobe-hardware
 	$(SHIPPED_AGENT)
 	cargo build --release --package strobe-log-c
 	case $$(uname -m) in x86_64 | aarch64) cargo build --release --package strobe-kernel ;; esac
