@@ -10,8 +10,11 @@ const SETTLE_S = 15;
 /** Heartbeat is repeated every 10 s, so one that has not come for this long has stopped. */
 const HEARTBEAT_GAP_S_MAX = 45;
 /** Agents see the real machine, whose state is not the drill's. These count only in a drill that expects them. */
-const MACHINE_ALERTS =
-  /^(Disk(Full|FullSoon|Failing)|MemoryExhausted|SwapStorm|RaidDegraded|FlashWornOut|LinkErrors|Container.*)$/;
+const MACHINE_ALERTS = new RegExp(
+  "^(Disk(Full|FullSoon|Failing|Errors|WornOut)|Memory(Exhausted|Errors)|SwapStorm|Raid(Degraded|Failed)|" +
+    "FlashWornOut|LinkErrors|BondDegraded|Overheating|(Fan|PowerSupply|SystemdUnit)Failed|Undervoltage|" +
+    "HardwareNotWatched|Container.*)$",
+);
 
 /** @typedef {{ status: string, name: string, withinS: number, labels: Record<string, string> }} Expectation */
 

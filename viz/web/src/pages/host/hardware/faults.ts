@@ -73,7 +73,7 @@ const ARRAY_CHECKS: FaultCheck[] = [
     ...ARRAY_FAILED,
     kinds: ["zfs"],
     query: (select) => `${select("node_zfs_zpool_state", 'state=~"suspended|faulted|unavail"')} > 0`,
-    describe: (_, { state }) => `is ${state === "unavail" ? "unavailable" : state}: its data is unreachable`,
+    describe: (_, { state }) => `(ZFS pool) is ${state === "unavail" ? "unavailable" : state}: its data is unreachable`,
   },
   {
     ...ARRAY_DEGRADED,
@@ -87,13 +87,13 @@ const ARRAY_CHECKS: FaultCheck[] = [
     ...ARRAY_DEGRADED,
     kinds: ["zfs"],
     query: (select) => `${select("node_zfs_zpool_state", 'state="degraded"')} > 0`,
-    describe: () => "is degraded",
+    describe: () => "(ZFS pool) is degraded",
   },
   {
     ...ARRAY_DEGRADED,
     kinds: ["btrfs"],
     query: (select) => `${select("strobe_btrfs_devices_missing")} > 0`,
-    describe: (missing) => `has lost ${counted(missing, "device")}`,
+    describe: (missing) => `(btrfs) has lost ${counted(missing, "device")}`,
   },
 ];
 
