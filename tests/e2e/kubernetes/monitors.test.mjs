@@ -27,7 +27,8 @@ const login = object("Secret", "shop/login", { stringData: { user: "scraper", pa
 await api.add(login);
 await api.add(object("Secret", "bank/bank-login", { stringData: { token: "of the bank" } }));
 
-const notifications = new Notifications();
+// The bad objects raise this alert if the tests take over 3 minutes.
+const notifications = new Notifications(["MonitoringObjectRefused"]);
 const { timeline, brokerValues } = notifications;
 const values = {
   broker: brokerValues,

@@ -9,14 +9,19 @@ import { applyConfigMap, mountedConfigMap } from "./brokers.mjs";
 const MACHINE_ALERTS = ["DiskFull", "DiskFullSoon", "DiskFailing", "MemoryExhausted", "SwapStorm", "RaidDegraded"];
 
 export class Notifications {
-  timeline = new Timeline(MACHINE_ALERTS, { isEmulated: true });
   /** The `broker` values that send all alerts to the webhook. */
   brokerValues = {
     settings: { "broker.alerts.alertmanager_config": "/etc/strobe/routes/alertmanager.yml" },
     ...mountedConfigMap("routes"),
   };
 
-  #receiver = new Receiver(9095, this.timeline, NODE_IP);
+  #receiver;
+
+  /** `allowed` names alerts that are true during the test, but that may or may not be sent. */
+  constructor(allowed = []) {
+    this.timeline = new Timeline([...MACHINE_ALERTS, ...allowed], { isEmulated: true });
+    this.#receiver = new Receiver(9095, this.timeline, NODE_IP);
+  }
 
   /** The release's namespace must exist. */
   async start() {
