@@ -68,6 +68,12 @@ impl ChunkedQuery {
         }
     }
 
+    /// Drops the answers that were computed ahead. The next chunk is a small one.
+    pub(super) fn forget(&mut self) {
+        (self.labels, self.rows, self.values) = (Vec::new(), Vec::new(), 0);
+        (self.start_ms, self.steps) = (i64::MIN, 0);
+    }
+
     /// Returns what an instant query at `at_ms` would.
     pub(super) fn samples_at(
         &mut self,

@@ -1,17 +1,18 @@
 //! Answers the queries of replayed rules, and keeps in memory what they would have recorded.
 //!
-//! Most expressions depend only on the past and are answered from chunks. One that reads the replay's own
-//! alerts has to be evaluated at each step; all that it reads besides is computed ahead, like a recorded series.
+//! Most expressions depend only on the past and are answered from chunks. So is one that reads the replay's own
+//! alerts, while none of those is active. Otherwise it has to be evaluated at each step; all that it reads besides
+//! is then computed ahead, like a recorded series.
 
 use super::chunk::{ChunkedQuery, QueryRunner};
 use super::plan::RehearsalPlan;
 use super::request::{QueryFailure, RehearsalError};
-use super::syntax::replayed_name;
-use crate::labels::LabelSet;
+use super::syntax::{ALERT_METRICS, replayed_name};
+use crate::labels::{ALERT_NAME, LabelSet};
 use crate::log_rules::language::QueryLanguage;
 use crate::rule_file::{RecordingRules, RuleDefinition};
 use crate::rule_state::{QueryAnswer, RecordedSample, RuleDataSource};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use strobe_promql::{NAME, RawSeries, Sample, SeriesOverlay, StandingQuery};
 use strobe_wire::schema::STALE;
 
@@ -28,6 +29,8 @@ pub(super) struct ReplaySource<'a> {
     /// Rules that ask at the same times share their answers.
     queries: BTreeMap<RuleCadence, HashMap<String, ReplayedQuery>>,
     parts_named: usize,
+    /// How many samples each alert or metric has recorded.
+    recorded_counts: HashMap<String, usize>,
     /// The values in the overlay and in all chunks.
     values_held: usize,
 }
@@ -52,8 +55,21 @@ pub(super) struct MetricRecipe<'a> {
 
 enum ReplayedQuery {
     Chunked(Box<ChunkedQuery>),
-    Stepped(Box<StandingQuery>),
+    Feedback(Box<FeedbackQuery>),
     Failed(QueryFailure),
+}
+
+/// An expression that reads what the replay records.
+struct FeedbackQuery {
+    text: String,
+    /// The names of the alerts and metrics that it reads of the replay.
+    sources: BTreeSet<String>,
+    /// How many samples they had recorded at the last answer.
+    recorded_count: usize,
+    /// Its answers hold until one of the sources records another sample.
+    chunked: ChunkedQuery,
+    /// Made when the first sample is recorded, which most alerts never do.
+    stepped: Option<StandingQuery>,
 }
 
 impl<'a> ReplaySource<'a> {
@@ -64,7 +80,7 @@ impl<'a> ReplaySource<'a> {
     ) -> Self {
         // Until the first of these is recorded, every step would search the store and the peers for it.
         let recorded = plan.feedback.metrics.iter().map(String::as_str);
-        for metric in recorded.chain(["ALERTS", "ALERTS_FOR_STATE"]) {
+        for metric in recorded.chain(ALERT_METRICS) {
             overlay.cover(&replayed_name(metric), i64::MIN);
         }
 
@@ -77,6 +93,7 @@ impl<'a> ReplaySource<'a> {
             abort: None,
             queries,
             parts_named: 0,
+            recorded_counts: HashMap::new(),
             values_held: 0,
         }
     }
@@ -103,8 +120,16 @@ impl<'a> ReplaySource<'a> {
     pub(super) fn steady_count(&self, expression: &str, at_ms: i64) -> Option<usize> {
         match self.queries.get(&self.cadence)?.get(expression)? {
             ReplayedQuery::Chunked(query) => query.steady_count(at_ms),
-            ReplayedQuery::Stepped(_) | ReplayedQuery::Failed(_) => None,
+            ReplayedQuery::Feedback(query) => {
+                let is_current = query.recorded_count == self.recorded_count(&query.sources);
+                query.chunked.steady_count(at_ms).filter(|_| is_current)
+            }
+            ReplayedQuery::Failed(_) => None,
         }
+    }
+
+    fn recorded_count(&self, sources: &BTreeSet<String>) -> usize {
+        sources.iter().filter_map(|name| self.recorded_counts.get(name)).sum()
     }
 
     fn answer(
@@ -113,28 +138,50 @@ impl<'a> ReplaySource<'a> {
         at_ms: i64,
     ) -> Result<QueryAnswer, QueryFailure> {
         match query {
-            ReplayedQuery::Chunked(query) => {
-                // The answer may replace the query's chunk, so its values are counted anew.
-                self.values_held -= query.values;
-                let samples = query.samples_at(at_ms, &self.runner);
-                self.hold(query.values)?;
-                Ok(QueryAnswer { samples: samples?, partial_reason: None })
-            }
-            ReplayedQuery::Stepped(query) => {
-                let QueryRunner { engine, limits, deadline, .. } = &self.runner;
-                let answer = engine.standing(query, at_ms, limits, *deadline)?;
-                QueryAnswer::from_output(answer.output).map_err(QueryFailure::Rule)
-            }
+            ReplayedQuery::Chunked(query) => self.answer_from_chunk(query, at_ms),
+            ReplayedQuery::Feedback(query) => self.answer_with_feedback(query, at_ms),
             ReplayedQuery::Failed(failure) => Err(failure.clone()),
         }
     }
 
-    /// Prepares an expression that is first asked at `start_ms`.
+    fn answer_from_chunk(
+        &mut self,
+        query: &mut ChunkedQuery,
+        at_ms: i64,
+    ) -> Result<QueryAnswer, QueryFailure> {
+        // The answer may replace the query's chunk, so its values are counted anew.
+        self.values_held -= query.values;
+        let samples = query.samples_at(at_ms, &self.runner);
+        self.hold(query.values)?;
+        Ok(QueryAnswer { samples: samples?, partial_reason: None })
+    }
+
+    fn answer_with_feedback(
+        &mut self,
+        query: &mut FeedbackQuery,
+        at_ms: i64,
+    ) -> Result<QueryAnswer, QueryFailure> {
+        let recorded_count = self.recorded_count(&query.sources);
+        if std::mem::replace(&mut query.recorded_count, recorded_count) == recorded_count {
+            return self.answer_from_chunk(&mut query.chunked, at_ms);
+        }
+
+        // The chunk was computed without the new samples. More are likely to follow, so no new one is made yet.
+        self.values_held -= query.chunked.values;
+        query.chunked.forget();
+        let stepped = match &mut query.stepped {
+            Some(stepped) => stepped,
+            unset @ None => unset.insert(self.prepare_steps(&query.text, at_ms)?),
+        };
+        let QueryRunner { engine, limits, deadline, .. } = &self.runner;
+        let answer = engine.standing(stepped, at_ms, limits, *deadline)?;
+        QueryAnswer::from_output(answer.output).map_err(QueryFailure::Rule)
+    }
+
     fn prepare(
         &mut self,
         text: &str,
         language: QueryLanguage,
-        start_ms: i64,
     ) -> Result<ReplayedQuery, QueryFailure> {
         // A template can ask ever new expressions, so each counts against the memory.
         self.hold(text.len())?;
@@ -146,10 +193,25 @@ impl<'a> ReplaySource<'a> {
             return Ok(chunked());
         }
         let mut expr = strobe_promql::parse(text)?;
-        if !feedback.is_read_by(&mut expr) {
+        let sources = feedback.sources_of(&mut expr);
+        if sources.is_empty() {
             return Ok(chunked());
         }
 
+        feedback.redirect(&mut expr);
+        Ok(ReplayedQuery::Feedback(Box::new(FeedbackQuery {
+            text: text.to_owned(),
+            sources,
+            recorded_count: 0,
+            chunked: ChunkedQuery::new(expr.to_string(), language, step_ms),
+            stepped: None,
+        })))
+    }
+
+    /// Computes the parts of an expression that read no feedback, from `start_ms` on. Returns what is left of it.
+    fn prepare_steps(&mut self, text: &str, start_ms: i64) -> Result<StandingQuery, QueryFailure> {
+        let (feedback, step_ms) = (&self.plan.feedback, self.cadence.step_ms);
+        let mut expr = strobe_promql::parse(text)?;
         let mut parts = Vec::new();
         feedback.extract_parts(&mut expr, &mut |part| {
             self.parts_named += 1;
@@ -158,18 +220,27 @@ impl<'a> ReplaySource<'a> {
             name
         });
         for (name, expression) in &parts {
-            self.compute(MetricRecipe {
+            let computed = self.compute(MetricRecipe {
                 name,
                 expression,
-                language,
+                language: QueryLanguage::PromQl,
                 labels: &LabelSet::default(),
                 start_ms,
                 step_ms,
-            })?;
+            });
+            match computed {
+                Ok(()) => {}
+                // The part may fail at a few steps only. The whole expression then fails at just those.
+                Err(QueryFailure::Rule(_)) => {
+                    expr = strobe_promql::parse(text)?;
+                    break;
+                }
+                Err(failure) => return Err(failure),
+            }
         }
 
         feedback.redirect(&mut expr);
-        Ok(ReplayedQuery::Stepped(Box::new(StandingQuery::parse(&expr.to_string())?)))
+        Ok(StandingQuery::parse(&expr.to_string())?)
     }
 
     fn hold(&mut self, values: usize) -> Result<(), QueryFailure> {
@@ -198,7 +269,7 @@ impl<'a> ReplaySource<'a> {
         let (text, mut query) = known.unwrap_or_else(|| {
             (
                 expression.to_owned(),
-                self.prepare(expression, language, at_ms).unwrap_or_else(ReplayedQuery::Failed),
+                self.prepare(expression, language).unwrap_or_else(ReplayedQuery::Failed),
             )
         });
         let answer = self.answer(&mut query, at_ms);
@@ -228,7 +299,12 @@ impl RuleDataSource for ReplaySource<'_> {
         }
         self.hold(samples.len()).map_err(|failure| self.explain(failure))?;
         for RecordedSample { mut labels, value } in samples {
-            labels.set(NAME, replayed_name(labels.value(NAME)));
+            let metric = labels.value(NAME);
+            let is_alert = ALERT_METRICS.contains(&metric);
+            let source = if is_alert { labels.value(ALERT_NAME) } else { metric };
+            *self.recorded_counts.entry(source.to_owned()).or_default() += 1;
+
+            labels.set(NAME, replayed_name(metric));
             self.overlay.insert(labels, [Sample { at_ms, value }]);
         }
         Ok(())

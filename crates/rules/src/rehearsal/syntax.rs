@@ -8,6 +8,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use strobe_promql::{NAME, operands};
 
+/// The metrics that every alerting rule records.
+pub(super) const ALERT_METRICS: [&str; 2] = ["ALERTS", "ALERTS_FOR_STATE"];
+
 /// A selector of an expression.
 #[derive(Debug)]
 pub(super) struct SelectorUse {
@@ -48,20 +51,38 @@ impl SelectorUse {
 
 impl FeedbackSeries {
     pub(super) fn contains(&self, selector: &VectorSelector) -> bool {
+        !self.read_by_selector(selector).is_empty()
+    }
+
+    /// Returns the names of the alerts and metrics that `expr` reads of the replay.
+    pub(super) fn sources_of(&self, expr: &mut Expr) -> BTreeSet<String> {
+        let mut sources = BTreeSet::new();
+        visit_selectors(expr, Duration::ZERO, &mut |selector, _| {
+            sources.extend(self.read_by_selector(selector).into_iter().cloned());
+        });
+        sources
+    }
+
+    fn read_by_selector(&self, selector: &VectorSelector) -> Vec<&String> {
         let metric = metric_of(selector);
-        if !["ALERTS", "ALERTS_FOR_STATE"].contains(&metric) {
-            return self.metrics.contains(metric);
+        if !ALERT_METRICS.contains(&metric) {
+            return Vec::from_iter(self.metrics.get(metric));
         }
 
         // The alerts of other files have a real past, so only a selector that names one of ours is replayed.
-        let mut names =
-            selector.matchers.matchers.iter().filter(|matcher| matcher.name == ALERT_NAME);
-        names.any(|matcher| match matcher.op {
-            MatchOp::Equal => self.alerts.contains(&matcher.value),
-            MatchOp::Re(_) => strobe_store::compile_pattern(&matcher.value)
-                .is_ok_and(|pattern| self.alerts.iter().any(|name| pattern.is_match(name))),
-            MatchOp::NotEqual | MatchOp::NotRe(_) => false,
-        })
+        let mut read = Vec::new();
+        for matcher in selector.matchers.matchers.iter().filter(|it| it.name == ALERT_NAME) {
+            match matcher.op {
+                MatchOp::Equal => read.extend(self.alerts.get(&matcher.value)),
+                MatchOp::Re(_) => {
+                    if let Ok(pattern) = strobe_store::compile_pattern(&matcher.value) {
+                        read.extend(self.alerts.iter().filter(|name| pattern.is_match(name)));
+                    }
+                }
+                MatchOp::NotEqual | MatchOp::NotRe(_) => {}
+            }
+        }
+        read
     }
 
     pub(super) fn is_read_by(&self, expr: &mut Expr) -> bool {

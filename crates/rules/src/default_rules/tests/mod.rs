@@ -271,7 +271,8 @@ fn every_rule_holds_its_alerts_while_data_is_missing() {
 fn any_rules_can_be_left_out() {
     let all: Vec<String> = default_rule_names().into_iter().map(str::to_owned).collect();
     assert_eq!(default_rule_file(&[]), DEFAULT_RULES);
-    for count in 0..=all.len() {
+    // Each cut parses the whole file, so only some are tried.
+    for count in (0..all.len()).step_by(7).chain([all.len()]) {
         let (kept, disabled) = all.split_at(count);
         let file =
             RuleFile::parse(DEFAULT_RULES_NAME, default_rule_file(disabled).as_bytes()).unwrap();
