@@ -3,6 +3,7 @@
 //! The agent takes an old file to mean that this program has died or hangs, and no file to mean that it is off.
 //! So a clean stop renames the file, and the next start reads from it what it cannot ask a sleeping drive.
 
+use std::borrow::Cow;
 use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Write};
@@ -12,6 +13,7 @@ use std::path::{Path, PathBuf};
 /// Writes samples, and keeps the first error for [`Self::finish`].
 pub(crate) struct SampleWriter<'a> {
     out: &'a mut dyn Write,
+    line: String,
     outcome: io::Result<()>,
 }
 
@@ -23,7 +25,7 @@ pub(crate) struct ReportFile {
 
 impl<'a> SampleWriter<'a> {
     pub(crate) fn new(out: &'a mut dyn Write) -> Self {
-        Self { out, outcome: Ok(()) }
+        Self { out, line: String::new(), outcome: Ok(()) }
     }
 
     /// Writes one line. Empty labels are left out, as Prometheus does when it stores them.
@@ -43,13 +45,19 @@ impl<'a> SampleWriter<'a> {
         labels: &[(&str, &str)],
         value: &dyn Display,
     ) -> io::Result<()> {
-        write!(self.out, "{name}")?;
-        let mut separator = '{';
+        // With 100 drives there are 7,000 lines, and formatting them would be most of this program's work.
+        let line = &mut self.line;
+        line.clear();
+        line.push_str(name);
+        let mut separator = "{";
         for (label, text) in labels.iter().filter(|(_, text)| !text.is_empty()) {
-            write!(self.out, "{separator}{label}=\"{}\"", escape(text))?;
-            separator = ',';
+            line.extend([separator, label, "=\"", &escape(text), "\""]);
+            separator = ",";
         }
-        writeln!(self.out, "{} {value}", if separator == ',' { "}" } else { "" })
+        line.push_str(if separator == "," { "} " } else { " " });
+
+        self.out.write_all(line.as_bytes())?;
+        writeln!(self.out, "{value}")
     }
 }
 
@@ -63,7 +71,7 @@ impl ReportFile {
         let draft = self.sibling("new");
         let mut options = File::options();
         options.write(true).create(true).truncate(true).custom_flags(libc::O_NOFOLLOW);
-        let mut file = BufWriter::new(options.open(&draft)?);
+        let mut file = BufWriter::with_capacity(BUFFER_BYTES, options.open(&draft)?);
 
         let mut samples = SampleWriter::new(&mut file);
         write(&mut samples);
@@ -94,9 +102,14 @@ impl ReportFile {
     }
 }
 
-fn escape(text: &str) -> String {
-    text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n")
+fn escape(text: &str) -> Cow<'_, str> {
+    if !text.bytes().any(|byte| matches!(byte, b'\\' | b'"' | b'\n')) {
+        return text.into();
+    }
+    text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n").into()
 }
+
+const BUFFER_BYTES: usize = 64 << 10;
 
 /// Returns what `write` writes.
 #[cfg(any(test, fuzzing))]

@@ -7,6 +7,7 @@ use super::common::{
 use crate::kernel::open_file::FileShape;
 use crate::kernel::sysfs::list_names;
 use crate::kernel::text::{lines, number, words};
+use std::path::Path;
 use strobe_wire::schema::Column;
 
 pub(super) const COLLECTOR: Collector = Collector::discovered("mdadm", discover)
@@ -26,30 +27,48 @@ fn discover(roots: &FileRoots, found: &mut DiscoveredFiles) {
     let base = roots.sysfs.join("block");
     for device in list_names(&base).iter().filter(|name| name.starts_with("md")) {
         let dir = base.join(device).join("md");
-        let column = |metric| column(metric, &[("device", device)], GAUGE);
 
-        // An array that starts or changes its level has other files.
-        found.rediscover_on_change(|found| {
-            for (file, format, metric) in ATTRIBUTES {
-                found.add_value(dir.join(file), format, column(metric));
-            }
-        });
+        // A striped array that has lost a disk is `broken`, while /proc/mdstat of Linux 6.1 still calls it active.
+        let broken = column("strobe_md_broken", &[("device", device)], GAUGE);
+        found.add_value(dir.join("array_state"), ValueFormat::Is("broken"), broken);
 
-        // An array without redundancy has no such file, and node_exporter reports 0.
-        if !dir.join("degraded").exists() {
-            found.add_constant(0, column("node_md_degraded"));
+        // The small build learns of a lost member only from /proc/mdstat.
+        if cfg!(not(feature = "small")) {
+            add_members(&dir, device, found);
         }
-
-        // The kernel fails a member only at the next I/O to it. Until then, a pulled disk is a dangling link.
-        let mut gone = Vec::new();
-        for member in list_names(&dir) {
-            let member_dir = dir.join(&member);
-            if member.starts_with("dev-") && !member_dir.join("block").exists() {
-                gone.push(member_dir.join("state"));
-            }
-        }
-        found.add_sum(gone, ValueFormat::Custom(is_in_sync), column("strobe_md_disks_missing"));
     }
+}
+
+fn add_members(dir: &Path, device: &str, found: &mut DiscoveredFiles) {
+    let column = |metric| column(metric, &[("device", device)], GAUGE);
+
+    // An array that starts or changes its level has other files. In a reshape, the former number follows the new one.
+    found.rediscover_on_change(|found| {
+        found.add_value(
+            dir.join("raid_disks"),
+            ValueFormat::Leading(1),
+            column("node_md_raid_disks"),
+        );
+        found.add_value(dir.join("degraded"), ValueFormat::Unsigned(1), column("node_md_degraded"));
+    });
+
+    // An array without redundancy has no such file, and node_exporter reports 0.
+    if !dir.join("degraded").exists() {
+        found.add_constant(0, column("node_md_degraded"));
+    }
+
+    // The kernel fails a member only at the next I/O to it. Until then, a pulled disk is a dangling link.
+    let members = list_names(dir)
+        .into_iter()
+        .filter(|name| name.starts_with("dev-"))
+        .map(|name| dir.join(name));
+    let gone =
+        members.filter(|member| !member.join("block").exists()).map(|member| member.join("state"));
+    found.add_sum(
+        gone.collect(),
+        ValueFormat::Custom(is_in_sync),
+        column("strobe_md_disks_missing"),
+    );
 }
 
 /// Parses a member's comma-separated flags.
@@ -163,13 +182,6 @@ fn contains(line: &[u8], word: &str) -> bool {
     line.windows(word.len()).any(|part| part == word.as_bytes())
 }
 
-/// A striped array that has lost a disk is `broken`, while /proc/mdstat of Linux 6.1 still calls it active.
-const ATTRIBUTES: [(&str, ValueFormat, &str); 3] = [
-    ("array_state", ValueFormat::Is("broken"), "strobe_md_broken"),
-    ("degraded", ValueFormat::Unsigned(1), "node_md_degraded"),
-    // During a reshape, the former number follows in parentheses.
-    ("raid_disks", ValueFormat::Leading(1), "node_md_raid_disks"),
-];
 const METRICS: [(&str, &str); 12] = [
     ("node_md_disks_required", ""),
     ("node_md_disks", "active"),
