@@ -37,13 +37,23 @@ impl GrantService {
         draft: ReusableToken,
     ) -> Result<(), ServiceError> {
         let hash = TokenHash::of(&token.secret).0.to_vec();
-        if self.current()?.tokens.iter().any(|it| it.hash == hash) {
+        let is_registered =
+            || self.current().map(|table| table.tokens.iter().any(|known| known.hash == hash));
+        if is_registered()? {
             return Ok(());
         }
-        self.change(
-            GrantChange::Issue(ReusableToken { hash, created_ms: wall_ms(), ..draft })
-                .command(None),
-        )?;
+
+        // All seeds register the same token at their first start, and another may have been quicker.
+        let issue = GrantChange::Issue(ReusableToken {
+            hash: hash.clone(),
+            created_ms: wall_ms(),
+            ..draft
+        });
+        if let Err(why) = self.change(issue.command(None))
+            && !is_registered()?
+        {
+            return Err(why);
+        }
         self.refresh().map(drop)
     }
 

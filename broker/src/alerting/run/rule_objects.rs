@@ -14,6 +14,14 @@ pub(super) struct RuleObjectSync {
     generation: u64,
 }
 
+/// A difference between the objects and the stored files.
+struct FileChange<'a> {
+    /// `NAMESPACE/NAME`.
+    key: &'a str,
+    /// `None` removes the file.
+    text: Option<&'a str>,
+}
+
 impl RuleObjectSync {
     /// Returns whether anything was stored or removed. Only the broker that does the alerting calls it.
     pub(super) fn sync(
@@ -30,7 +38,7 @@ impl RuleObjectSync {
         // Each file is a change of its own, so one that is too large keeps no other out.
         let mut refusals = Vec::new();
         let mut has_changed = false;
-        for (key, text) in differences(&wanted, &current.rule_files) {
+        for FileChange { key, text } in differences(&wanted, &current.rule_files) {
             match documents.store_rule_object(&format!("{PREFIX}{key}"), text) {
                 Ok(()) => has_changed = true,
                 Err(why) if why.is_temporary() => return has_changed,
@@ -48,20 +56,18 @@ impl RuleObjectSync {
     }
 }
 
-/// Returns the text to store under each key, and `None` for a file to remove. Removals come first, to make room.
-fn differences<'a>(
-    wanted: &'a WantedRuleFiles,
-    stored: &'a [RuleDocument],
-) -> Vec<(&'a str, Option<&'a str>)> {
+/// Removals come first, to make room.
+fn differences<'a>(wanted: &'a WantedRuleFiles, stored: &'a [RuleDocument]) -> Vec<FileChange<'a>> {
     let stored = stored.iter().filter(|file| file.source == DocumentSource::Kubernetes);
     let stored: BTreeMap<&str, &str> =
         stored.filter_map(|file| Some((file.name.strip_prefix(PREFIX)?, &*file.text))).collect();
 
-    let removed = stored.keys().filter(|key| wanted.lacks(key)).map(|key| (*key, None));
+    let removed =
+        stored.keys().filter(|key| wanted.lacks(key)).map(|key| FileChange { key, text: None });
     let valid = wanted.files.iter().filter_map(|(key, text)| Some((&**key, text.as_deref()?)));
     let changed = valid
         .filter(|(key, text)| stored.get(key) != Some(text))
-        .map(|(key, text)| (key, Some(text)));
+        .map(|(key, text)| FileChange { key, text: Some(text) });
     removed.chain(changed).collect()
 }
 

@@ -358,6 +358,7 @@ impl LogWriteLoop {
     fn report(&mut self, outcome: &LogReply) {
         let (event, why) = match outcome {
             LogReply::Stored => return,
+            LogReply::Retry(why) if why == LABELS_AWAITED => return,
             LogReply::Retry(why) => (LogIngestEvent::Deferred, why),
             LogReply::Refused(why) => (LogIngestEvent::Malformed, why),
         };
@@ -378,6 +379,9 @@ impl fmt::Debug for LogWriteLoop {
         formatter.debug_struct("LogWriteLoop").finish_non_exhaustive()
     }
 }
+
+/// Why a [`RunLabeler`] asks for a retry just after a start. That is no failure to store, so it raises no finding.
+pub(crate) const LABELS_AWAITED: &str = "the broker is listing the pods";
 
 /// Only what can never be stored is refused, because a refusal makes the sender drop its entries.
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]

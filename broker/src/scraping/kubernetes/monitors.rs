@@ -4,6 +4,7 @@
 //! each minute: a watch would need the right to read them all.
 
 use super::client::{ApiClient, KubeError};
+use super::pod_states::RefusedObject;
 use super::settings::{KubeSettings, NamespaceTrust};
 use super::watch::{ResourceWatch, WatchedResource, spec_of};
 use crate::scraping::plan::{JobOrigin, PlannedJob};
@@ -135,8 +136,7 @@ impl MonitorJobs {
     pub(crate) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         for source in &self.sources {
-            let kind =
-                if source.kind == MonitorKind::Pod { "PodMonitor" } else { "ServiceMonitor" };
+            let kind = source.kind_name();
             let namespace = &source.namespace;
             let state = lock(&source.watch.state);
             if let Some(why) = state.error.as_ref().filter(|_| !state.is_absent) {
@@ -156,9 +156,29 @@ impl MonitorJobs {
         }
         problems
     }
+
+    /// Returns the monitors that are not scraped. Of those beyond a namespace's limit, it returns the first.
+    pub(crate) fn refused(&self) -> Vec<RefusedObject> {
+        let mut refused = Vec::new();
+        for source in &self.sources {
+            let failed = source
+                .translated
+                .iter()
+                .filter(|(_, monitor)| monitor.jobs.is_empty() && !monitor.problems.is_empty());
+            let state = lock(&source.watch.state);
+            let unread = state.objects.keys().nth(source.objects_max());
+            let keys = failed.map(|(key, _)| key).chain(unread).cloned();
+            refused.extend(keys.map(|key| RefusedObject { kind: source.kind_name(), key }));
+        }
+        refused
+    }
 }
 
 impl MonitorSource {
+    fn kind_name(&self) -> &'static str {
+        if self.kind == MonitorKind::Pod { "PodMonitor" } else { "ServiceMonitor" }
+    }
+
     fn objects_max(&self) -> usize {
         if self.trust == NamespaceTrust::Trusted {
             TRUSTED_OBJECTS_MAX

@@ -3,7 +3,7 @@
 use super::settings::KubeSettings;
 use super::watch::{ResourceWatch, WATCHES, WatchState, WatchedResource};
 use crate::logs::LogReply;
-use crate::logs::ingest::writer::RunLabeler;
+use crate::logs::ingest::writer::{LABELS_AWAITED, RunLabeler};
 use crate::settings::config::split_list;
 use crate::system::clock::monotonic;
 use crate::system::threads::lock;
@@ -87,9 +87,7 @@ impl PodLabels {
             self.logged_error.clone_from(&state.error);
         }
         if state.revision == 0 && monotonic() < self.patient_until {
-            return Err(LogReply::Retry(
-                state.error.clone().unwrap_or_else(|| "the broker is listing the pods".to_owned()),
-            ));
+            return Err(LogReply::Retry(LABELS_AWAITED.to_owned()));
         }
 
         let labels =

@@ -24,6 +24,15 @@ pub(crate) struct PodStates {
     queries: Arc<QueryService>,
     /// As of the last complete answers, and what partial ones have added since.
     foreign: Mutex<ForeignSeries>,
+    refused: Mutex<Vec<RefusedObject>>,
+}
+
+/// A monitor or a `PrometheusRule` that is not in force. Its targets have no `up`, so only its own series can alert.
+#[derive(Debug)]
+pub(crate) struct RefusedObject {
+    pub(crate) kind: &'static str,
+    /// `NAMESPACE/NAME`.
+    pub(crate) key: Box<str>,
 }
 
 /// The objects of which another source has series.
@@ -31,6 +40,8 @@ pub(crate) struct PodStates {
 struct ForeignSeries {
     /// `NAMESPACE/NAME/UID`. With the UID, the pods of another cluster do not count.
     pods: HashSet<String>,
+    /// The UIDs in `pods`.
+    uids: HashSet<String>,
     /// `NAMESPACE/NAME`.
     jobs: HashSet<String>,
     /// The UIDs of pods whose series carry the namespace of their scrape target instead of their own.
@@ -56,7 +67,12 @@ impl PodStates {
             jobs: ResourceWatch::shared(jobs),
             queries: Arc::clone(queries),
             foreign: Mutex::default(),
+            refused: Mutex::default(),
         })
+    }
+
+    pub(crate) fn set_refused(&self, objects: Vec<RefusedObject>) {
+        *lock(&self.refused) = objects;
     }
 
     /// Returns its item of `scrape_configs`. There is none during the first lists, so that a broker which has just
@@ -107,8 +123,18 @@ impl PodStates {
             }
         }
 
+        // Kubernetes allows no character in a name that would need escaping.
+        text.extend(lock(&self.refused).iter().map(|RefusedObject { kind, key }| {
+            let (namespace, name) = key.split_once('/').unwrap_or_default();
+            format!("strobe_kubernetes_object_refused{{kind=\"{kind}\",namespace=\"{namespace}\",name=\"{name}\"}} 1\n")
+        }));
+
         let is_mislabelled = pods.values().any(|pod| foreign.mislabelled.contains(&*pod.uid));
-        Ok(StatePage { text, warning: is_mislabelled.then(|| MISLABELLED.to_owned()) })
+        let is_moved = pods
+            .iter()
+            .any(|(key, pod)| foreign.uids.contains(&*pod.uid) && !is_foreign_pod(key, pod));
+        let warning = is_mislabelled.then_some(MISLABELLED).or(is_moved.then_some(MOVED));
+        Ok(StatePage { text, warning: warning.map(str::to_owned) })
     }
 
     fn update(&self, foreign: &mut ForeignSeries) {
@@ -134,6 +160,7 @@ impl PodStates {
                 foreign.mislabelled.insert(uid.to_owned());
             } else if job.is_empty() {
                 foreign.pods.insert(format!("{namespace}/{pod}/{uid}"));
+                foreign.uids.insert(uid.to_owned());
             } else {
                 foreign.jobs.insert(format!("{namespace}/{job}"));
             }
@@ -164,3 +191,5 @@ const AWAITED_S: i64 = 120;
 const QUERY_MS_MAX: u64 = 5_000;
 const MISLABELLED: &str = "kube-state-metrics is scraped without honor_labels, so its series name its own pod and are \
     there beside these; name it in the chart's scrape.honorLabels";
+const MOVED: &str = "kube-state-metrics' series name pods in the wrong namespace, and may raise false alerts; if a \
+    monitor scrapes it, add its namespace to the chart's monitors.trustedNamespaces";

@@ -2,7 +2,7 @@
 
 use crate::scraping::ScrapeService;
 use crate::scraping::kubernetes::monitors::MonitorJobs;
-use crate::scraping::kubernetes::pod_states::PodStates;
+use crate::scraping::kubernetes::pod_states::{PodStates, RefusedObject};
 use crate::scraping::kubernetes::rule_objects::RuleObjects;
 use crate::scraping::plan::{JobOrigin, PlannedJob};
 use crate::system::clock::monotonic;
@@ -32,6 +32,14 @@ impl JobGenerator {
         self.monitors.update(&config, monotonic());
         let mut problems = self.monitors.problems();
         let rule_files = self.rules.update(&mut problems);
+        if let Some(states) = &self.service.pod_states {
+            let mut refused = self.monitors.refused();
+            let invalid = rule_files.files.iter().filter(|(_, text)| text.is_none());
+            refused.extend(
+                invalid.map(|(key, _)| RefusedObject { kind: "PrometheusRule", key: key.clone() }),
+            );
+            states.set_refused(refused);
+        }
 
         let mut generated = lock(&self.service.generated);
         for problem in problems.iter().filter(|problem| !generated.problems.contains(problem)) {

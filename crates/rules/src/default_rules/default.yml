@@ -12,17 +12,18 @@ groups:
         # A reboot is over before this fires, and a host that comes and goes stays one alert.
         # In Kubernetes, one failure takes down several targets. No alert begins for those of a node whose agent is
         # lost, for cAdvisor while its kubelet is down, or for a pod in a crash loop. KubeletUnverified and
-        # PodsNotWatched report the other targets that are left out.
+        # PodsNotWatched report the other targets that are left out. A monitor can give its targets a node's name,
+        # but they keep their namespace, and so never count as its agent.
         expr: |-
           up{job!="strobe-kubernetes"} == 0
-          unless (up{job=~"kubelet|cadvisor"} and on (node) label_replace(strobe_kubelet_verified == 0, "node", "$1", "instance", "(.+)"))
+          unless (up{job=~"kubelet|cadvisor"} and on (node) label_replace(strobe_kubelet_verified{namespace=""} == 0, "node", "$1", "instance", "(.+)"))
           unless (
             (
               up{job=~"kubelet|cadvisor|pods", node!=""}
-                and on (node) label_replace(up{job!~"kubelet|cadvisor|pods", instance!~".*:.*"} == 0, "node", "$1", "instance", "(.+)")
+                and on (node) label_replace(up{job!~"kubelet|cadvisor|pods", instance!~".*:.*", namespace=""} == 0, "node", "$1", "instance", "(.+)")
               or (up{job="cadvisor"} or up{job="kubelet", metrics_path=~"/metrics/.+"})
-                and on (cluster, instance) up{job="kubelet", metrics_path=~"/metrics|"} == 0
-              or up{job="pods"} and on (cluster, namespace, pod) ALERTS{alertname="PodCrashLooping"}
+                and on (cluster, instance) up{job="kubelet", metrics_path=~"/metrics|", namespace=~"kube-system|"} == 0
+              or up{pod!=""} and on (cluster, namespace, pod) ALERTS{alertname="PodCrashLooping"}
             )
             unless on (cluster, job, instance, metrics_path) ALERTS{alertname="HostLost", alertstate="firing"}
           )
@@ -30,7 +31,7 @@ groups:
         keep_firing_for: 1m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} is down or unreachable'
+          summary: '{{ $labels.instance }}{{ if and $labels.pod (ne $labels.job "pods") }} (pod {{ $labels.namespace }}/{{ $labels.pod }}){{ end }} is down or unreachable'
           description: 'Check its power, network and agent or, for a scrape target, its error under Targets. If it was decommissioned, retire it.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=HostLost'
 
@@ -203,12 +204,14 @@ groups:
         # that goes on to fail has not recovered, so the alert holds itself.
         expr: |-
           node_md_disks_required - ignoring (state) node_md_disks{state="active"} > 0
-          or max without (state) (node_zfs_zpool_state{state=~"degraded|faulted|unavail"}) > 0
+          or max without (state) (node_zfs_zpool_state{state="degraded"}) > 0
           or strobe_btrfs_devices_missing > 0
           or (strobe_md_disks_missing > 0 unless (strobe_md_broken == 1 or strobe_md_inactive == 1))
-          or (strobe_md_broken == 1 or strobe_md_inactive == 1 or max without (state) (node_zfs_zpool_state{state="suspended"}) == 1)
+          or (strobe_md_broken == 1 or strobe_md_inactive == 1 or max without (state) (node_zfs_zpool_state{state=~"suspended|faulted|unavail"}) == 1)
             and ignoring (alertname, alertstate, severity) ALERTS{alertname="RaidDegraded", alertstate="firing"}
         for: 2m
+        # An array that is gone, as after a reboot at which it did not start, has not been repaired.
+        keep_unknown_for: 1d
         labels: {severity: critical}
         annotations:
           summary: '{{ with $labels.uuid }}The btrfs file system {{ . }}{{ else }}RAID array {{ $labels.device }}{{ $labels.zpool }}{{ end }} on {{ $labels.instance }} has lost a disk'
@@ -220,11 +223,12 @@ groups:
         expr: |-
           strobe_md_broken == 1
           or strobe_md_inactive == 1
-          or max without (state) (node_zfs_zpool_state{state="suspended"}) == 1
+          or max without (state) (node_zfs_zpool_state{state=~"suspended|faulted|unavail"}) == 1
         for: 2m
+        keep_unknown_for: 1d
         labels: {severity: critical}
         annotations:
-          summary: '{{ with $labels.zpool }}ZFS pool {{ . }} on {{ $labels.instance }} is suspended{{ else }}RAID array {{ $labels.device }} on {{ $labels.instance }} is broken or did not assemble{{ end }}'
+          summary: '{{ with $labels.zpool }}ZFS pool {{ . }} on {{ $labels.instance }} is suspended or has failed{{ else }}RAID array {{ $labels.device }} on {{ $labels.instance }} is broken or did not assemble{{ end }}'
           description: 'Its data is unavailable. Check cables and power first, and do not create it anew.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RaidFailed'
 
@@ -929,8 +933,19 @@ groups:
           description: 'A failing pod or job may raise no alert. The Targets page has the error, under strobe-kubernetes.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PodsNotWatched'
 
+      - alert: MonitoringObjectRefused
+        # A chart may create a monitor before its Secret. A broker that has just started has not read the objects yet.
+        expr: strobe_kubernetes_object_refused{job="strobe-kubernetes"} == 1
+        for: 3m
+        keep_firing_for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} is refused'
+          description: 'Its targets are not scraped, or its new rules are not loaded. The Targets page has the reason.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=MonitoringObjectRefused'
+
       - alert: KubeletUnverified
-        expr: strobe_kubelet_verified == 0
+        expr: strobe_kubelet_verified{namespace=""} == 0
         for: 3m
         keep_firing_for: 2m
         keep_unknown_for: auto

@@ -15,11 +15,16 @@ struct RecordedMetric<'a> {
     rules: Vec<&'a RuleDefinition>,
 }
 
+/// How the name of a file begins that the broker has made from a `PrometheusRule`.
+const KUBERNETES_PREFIX: &str = "kubernetes:";
+
 /// Returns warnings about cycles of recording rules, and about groups of one name in different files.
 #[must_use]
 pub fn check_together(files: &[RuleFile]) -> Vec<String> {
     let mut first_files = HashMap::new();
-    let repeated = files.iter().flat_map(|file| &file.groups).filter_map(|group| {
+    // A chart that is installed twice has the same groups in two objects, and that is no mistake.
+    let own_files = files.iter().filter(|file| !file.name.starts_with(KUBERNETES_PREFIX));
+    let repeated = own_files.flat_map(|file| &file.groups).filter_map(|group| {
         let first = *first_files.entry(&group.name).or_insert(&group.file);
         let message = format!("the group `{}` is also in {first}; both are evaluated", group.name);
         (*first != group.file).then(|| FileProblem::new(&group.file, message).to_string())

@@ -88,8 +88,12 @@ fn serve(mut stream: TcpStream, state: &Mutex<MockState>) {
     let path = head.split([' ', '?']).nth(1).unwrap_or_default();
     let mut state = state.lock().unwrap();
     let page = state.pages.get(path).cloned().unwrap_or((404, String::new()));
-    let (status, body) =
-        if page.0 == 200 && head.contains("watch=1") { (410, String::new()) } else { page };
+    let expired = json!({"type": "ERROR", "object": {"code": 410}});
+    let (status, body) = if page.0 == 200 && head.contains("watch=1") {
+        (200, format!("{expired}\n"))
+    } else {
+        page
+    };
     state.requests.push(head);
 
     // The broker may have ended.
@@ -134,9 +138,15 @@ fn pod_states_yield_to_kube_state_metrics_pod_by_pod() {
     cluster.set("/metrics", 200, phase("a", "uid-a") + &phase("b", "elsewhere"));
     let spec =
         json!({"podMetricsEndpoints": [{"port": "http", "interval": "1s", "honorLabels": true}]});
-    cluster.list(&definitions("shop", "podmonitors"), &[object("shop", "ksm", &spec)]);
+    let bad = json!({"podMetricsEndpoints": [{"bearerTokenFile": "token"}]});
+    let monitors = [object("shop", "ksm", &spec), object("shop", "bad", &bad)];
+    cluster.list(&definitions("shop", "podmonitors"), &monitors);
     cluster.await_count(r#"kube_pod_info{job="strobe-kubernetes", pod="a"}"#, 0);
     cluster.await_count(r#"kube_pod_info{job="strobe-kubernetes", pod="b"}"#, 1);
+
+    // The same page names the objects that are not in force.
+    cluster.await_count(r#"strobe_kubernetes_object_refused{kind="PodMonitor", name="bad"}"#, 1);
+    cluster.await_count("strobe_kubernetes_object_refused", 1);
 
     cluster.set("/api/v1/pods", 403, json!({"message": "pods is forbidden"}));
     cluster.await_count(r#"up{job="strobe-kubernetes"} == 0"#, 1);

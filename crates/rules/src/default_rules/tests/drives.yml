@@ -20,6 +20,9 @@ tests:
       # A degraded pool that is then suspended has not recovered.
       - {series: 'node_zfs_zpool_state{instance="worse",zpool="tank",state="degraded"}', values: 1x9 0x20}
       - {series: 'node_zfs_zpool_state{instance="worse",zpool="tank",state="suspended"}', values: 0x9 1x20}
+      # Nor has a suspended pool that is then faulted.
+      - {series: 'node_zfs_zpool_state{instance="still worse",zpool="tank",state="suspended"}', values: 1x9 0x20}
+      - {series: 'node_zfs_zpool_state{instance="still worse",zpool="tank",state="faulted"}', values: 0x9 1x20}
       # These stay quiet.
       - {series: 'strobe_md_inactive{instance="imsm",device="md127"}', values: 0x30}
       - {series: 'node_md_state{instance="imsm",device="md127",state="inactive"}', values: 1x30}
@@ -35,11 +38,28 @@ tests:
           - {labels: '{alertname="RaidDegraded",instance="worse"}', value: 1}
           - {labels: '{alertname="RaidDegraded",instance="idle mirror"}', value: 1}
           - {labels: '{alertname="RaidDegraded",instance="mirror"}', value: 1}
-          - {labels: '{alertname="RaidDegraded",instance="faulted"}', value: 1}
+          - {labels: '{alertname="RaidFailed",instance="faulted"}', value: 1}
+          - {labels: '{alertname="RaidFailed",instance="still worse"}', value: 1}
           - {labels: '{alertname="RaidDegraded",instance="btrfs"}', value: 1}
       - expr: changes(ALERTS_FOR_STATE[3d]) > 0
         eval_time: 30m
         exp_samples: []
+
+  - name: an array that vanishes has not recovered, and one that returns whole has
+    interval: 1m
+    input_series:
+      - {series: 'up{job="node",instance="a"}', values: 1x30}
+      - {series: 'strobe_btrfs_devices_missing{job="node",instance="a",uuid="gone"}', values: 1x9 stale}
+      - {series: 'strobe_btrfs_devices_missing{job="node",instance="a",uuid="back"}', values: 1x9 stale _x5 0x14}
+      - {series: 'node_zfs_zpool_state{job="node",instance="a",zpool="gone",state="suspended"}', values: 1x9 stale}
+      - {series: 'node_zfs_zpool_state{job="node",instance="a",zpool="back",state="suspended"}', values: 1x9 stale _x5 0x14}
+      - {series: 'strobe_md_inactive{job="node",instance="a",device="back"}', values: 1x9 stale _x5 0x14}
+    promql_expr_test:
+      - expr: count by (alertname, uuid, zpool, device) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="RaidDegraded",uuid="gone"}', value: 1}
+          - {labels: '{alertname="RaidFailed",zpool="gone"}', value: 1}
 
   - name: a failing drive has one alert, whichever sources report it
     interval: 1m

@@ -176,6 +176,11 @@ tests:
       - {series: 'up{job="node",instance="stopped"}', values: 1x8}
       - {series: 'up{job="kubelet",instance="stopped",node="stopped"}', values: 0x8}
       - {series: 'up{job="cadvisor",instance="stopped",node="stopped"}', values: 0x8}
+      # A monitor in one namespace names its target after the node. That hides nothing of another namespace.
+      - {series: 'up{job="web",instance="fine",namespace="shop",pod="web"}', values: 0x8}
+      - {series: 'strobe_kubelet_verified{job="web",instance="fine",namespace="shop"}', values: 0x8}
+      - {series: 'up{job="kubelet",instance="fine",node="fine"}', values: 0x8}
+      - {series: 'up{job="pods",instance="10.0.0.2:80",node="fine",namespace="billing",pod="deaf"}', values: 0x8}
       # With kube-prometheus' names, and no agent.
       - {series: 'up{job="kubelet",instance="10.1.0.1:10250",node="n",metrics_path="/metrics"}', values: 0x8}
       - {series: 'up{job="kubelet",instance="10.1.0.1:10250",node="n",metrics_path="/metrics/cadvisor"}', values: 0x8}
@@ -186,4 +191,17 @@ tests:
           - {labels: '{alertname="KubeletUnverified",job="node",instance="self-signed"}', value: 1}
           - {labels: '{alertname="HostLost",job="node",instance="lost"}', value: 1}
           - {labels: '{alertname="HostLost",job="kubelet",instance="stopped"}', value: 1}
+          - {labels: '{alertname="HostLost",job="web",instance="fine"}', value: 1}
+          - {labels: '{alertname="HostLost",job="kubelet",instance="fine"}', value: 1}
+          - {labels: '{alertname="HostLost",job="pods",instance="10.0.0.2:80"}', value: 1}
           - {labels: '{alertname="HostLost",job="kubelet",instance="10.1.0.1:10250"}', value: 1}
+
+  - name: a refused object alerts, unless it only waits for its Secret
+    interval: 1m
+    input_series:
+      - {series: 'strobe_kubernetes_object_refused{job="strobe-kubernetes",kind="PodMonitor",name="bad"}', values: 1x8}
+      - {series: 'strobe_kubernetes_object_refused{job="strobe-kubernetes",kind="PodMonitor",name="early"}', values: 1 1 stale}
+    promql_expr_test:
+      - expr: count by (alertname, name) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 8m
+        exp_samples: [{labels: '{alertname="MonitoringObjectRefused",name="bad"}', value: 1}]

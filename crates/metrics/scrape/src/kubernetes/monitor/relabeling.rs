@@ -11,7 +11,8 @@ pub(super) fn target_rules(
 ) -> Result<Vec<Value>, MonitorError> {
     // The operator leaves the job's name here for the object's own rules.
     let mut rules = vec![copy("job", "__tmp_prometheus_job_name")];
-    if endpoint["filterRunning"] != false {
+    // A pod that has ended keeps its address in its status, while a pod of another namespace may have it by now.
+    if endpoint["filterRunning"] != false || !monitor.is_trusted {
         rules.push(filter("drop", &[meta("pod_phase")], "Failed|Succeeded"));
     }
 

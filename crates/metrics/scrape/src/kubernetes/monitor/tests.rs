@@ -77,6 +77,15 @@ fn a_pod_monitor_is_its_own_job() {
 }
 
 #[test]
+fn only_a_trusted_monitor_scrapes_the_address_of_a_pod_that_has_ended() {
+    let spec = json!({"selector": {}, "podMetricsEndpoints": [{"filterRunning": false}]});
+    for is_trusted in [false, true] {
+        let job = read(&translate(MonitorKind::Pod, is_trusted, &spec).unwrap());
+        assert_eq!(target(&job, &format!("{POD} pod_phase=Succeeded")).is_some(), is_trusted);
+    }
+}
+
+#[test]
 fn secrets_become_text_and_never_a_file() {
     let key = |name: &str| json!({"name": name, "key": "k"});
     let endpoint = json!({

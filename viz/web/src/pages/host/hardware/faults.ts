@@ -214,6 +214,7 @@ const BOARD_CHECKS: FaultCheck[] = [
 
 /** An alert may outlast its cause, so the words are true of the past too. */
 const ALERT_CHECKS: FaultCheck[] = [
+  alertCheck("RaidFailed", ARRAY_FAILED, ["zfs", "md"], "has failed"),
   alertCheck("RaidDegraded", ARRAY_DEGRADED, ["btrfs", "zfs", "md"], "has lost a disk"),
   alertCheck("DiskFailing", DRIVE_FAILING, ["drive"], "has hung, vanished or reported a failure"),
   alertCheck("MemoryErrors", MEMORY_FAILING, ["memory"], "has had uncorrectable errors", 'errors="uncorrectable"'),
