@@ -134,7 +134,8 @@ pub fn http_post(address: &str, path: &str, form: &str) -> std::io::Result<(u16,
 /// What the socket says.
 pub fn http(address: &str, request: &str) -> std::io::Result<(u16, String)> {
     let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(Duration::from_secs(10)))?;
+    // A query waits up to 15 s for the copy of a broker that has just stopped.
+    stream.set_read_timeout(Some(Duration::from_secs(20)))?;
     stream.write_all(request.as_bytes())?;
     let mut text = Vec::new();
     stream.read_to_end(&mut text)?;

@@ -6,7 +6,6 @@ use super::*;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::Path;
-use std::time::SystemTime;
 
 /// A sampler that reads a minute later each time.
 struct SampledHost {
@@ -189,7 +188,8 @@ fn a_dead_helper_keeps_its_verdicts_and_a_stopped_one_has_no_series() {
     fs::write(&path, text).unwrap();
     assert_eq!(read(), current);
 
-    File::open(&path).unwrap().set_modified(SystemTime::now() - Duration::from_mins(4)).unwrap();
+    let written = fs::metadata(&path).unwrap().modified().unwrap();
+    File::open(&path).unwrap().set_modified(written - Duration::from_mins(4)).unwrap();
     assert_eq!(read(), stale);
 
     fs::write(&path, "smartctl_device{").unwrap();

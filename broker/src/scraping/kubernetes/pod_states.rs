@@ -133,7 +133,7 @@ impl PodStates {
         let is_moved = pods
             .iter()
             .any(|(key, pod)| foreign.uids.contains(&*pod.uid) && !is_foreign_pod(key, pod));
-        let warning = is_mislabelled.then_some(MISLABELLED).or(is_moved.then_some(MOVED));
+        let warning = is_mislabelled.then_some(MISLABELLED).or_else(|| is_moved.then_some(MOVED));
         Ok(StatePage { text, warning: warning.map(str::to_owned) })
     }
 
