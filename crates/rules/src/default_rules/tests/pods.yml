@@ -205,3 +205,20 @@ tests:
       - expr: count by (alertname, name) (count_over_time(ALERTS{alertstate="firing"}[1h]))
         eval_time: 8m
         exp_samples: [{labels: '{alertname="MonitoringObjectRefused",name="bad"}', value: 1}]
+
+  - name: a crash loop behind a monitor has one alert, and hides no target of another namespace
+    interval: 1m
+    input_series:
+      - {series: 'up{job="web",instance="10.0.0.1:80",namespace="shop",pod="loop"}', values: 0x30}
+      - {series: 'up{job="web",instance="10.0.0.2:80",namespace="billing",pod="loop"}', values: 0x30}
+      - {series: 'kube_pod_container_status_restarts_total{namespace="shop",pod="loop",container="app"}', values: 3+1x30}
+      - {series: 'up{job="kubelet",instance="n",namespace="shop"}', values: 0x30}
+      - {series: 'up{job="cadvisor",instance="n",node="n"}', values: 0x30}
+    promql_expr_test:
+      - expr: count by (alertname, job, namespace) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="PodCrashLooping",namespace="shop"}', value: 1}
+          - {labels: '{alertname="HostLost",job="web",namespace="billing"}', value: 1}
+          - {labels: '{alertname="HostLost",job="kubelet",namespace="shop"}', value: 1}
+          - {labels: '{alertname="HostLost",job="cadvisor"}', value: 1}
