@@ -40,6 +40,7 @@ macro_rules! targets {
 targets! {
     block "../fuzz/fuzz_targets/block.rs",
     credentials "../fuzz/fuzz_targets/credentials.rs",
+    device_replies "../fuzz/fuzz_targets/device_replies.rs",
     log_archive "../fuzz/fuzz_targets/log_archive.rs",
     frame "../fuzz/fuzz_targets/frame.rs",
     front "../fuzz/fuzz_targets/front.rs",

@@ -19,7 +19,7 @@ mod captured_tests;
 mod drives;
 mod error;
 mod exporters;
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, feature = "fuzz"))]
 #[doc(hidden)]
 pub mod fuzz;
 #[expect(unsafe_code, reason = "the kernel passes commands to devices only by ioctl")]

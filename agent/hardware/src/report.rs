@@ -112,7 +112,7 @@ fn escape(text: &str) -> Cow<'_, str> {
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// Returns what `write` writes.
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, feature = "fuzz"))]
 pub(crate) fn render(write: impl FnOnce(&mut SampleWriter<'_>)) -> String {
     let mut bytes = Vec::new();
     write(&mut SampleWriter::new(&mut bytes));

@@ -89,8 +89,10 @@ const MOVING: &[&str] = &[
     "node_nf_conntrack_entries",
 ];
 /// Our default collectors whose names node_exporter lacks: most are parts of its own, split off for their cost.
-const OUR_PARTS: [&str; 10] = [
+const OUR_PARTS: [&str; 12] = [
     "zfs_dataset",
+    "hardware",
+    "systemd_failed",
     "kernel_latency",
     "mmc",
     "clocksource",
@@ -380,7 +382,9 @@ fn compare(
     }
     for name in ours.keys().filter(|name| metrics.contains(&metric(name))) {
         let success = name.starts_with("node_scrape_collector_success");
-        if !success && !theirs.contains_key(name) && !is_shifted_there(name) {
+        // Debian's node_exporter predates this state of a pool.
+        let is_newer = name.starts_with("node_zfs_zpool_state{state=\"suspended|");
+        if !success && !is_newer && !theirs.contains_key(name) && !is_shifted_there(name) {
             wrong.push(format!("not theirs: {name}"));
         }
     }

@@ -13,7 +13,7 @@ mod sense;
 mod sysfs;
 mod watched;
 
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, feature = "fuzz"))]
 pub(crate) use health::DriveAnswer;
 pub(crate) use health::VERDICT;
 pub(crate) use job::{DriveJob, DriveOutcome};

@@ -49,7 +49,8 @@ fn the_list_of_metrics_is_current() {
 
 #[test]
 fn every_described_metric_exists_in_the_source() {
-    let names = source_names::in_directories(&["agent/src", "viz/src", "wire/src"]);
+    let names =
+        source_names::in_directories(&["agent/src", "agent/hardware/src", "viz/src", "wire/src"]);
 
     // The other test finds the broker's series in a running broker.
     for (name, family) in described() {
